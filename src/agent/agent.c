@@ -12,21 +12,36 @@
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "cluster/peer_file.h"
+#include "cluster/cluster.h"
+#include "cluster/identity_check.h"
+#include "cluster/join.h"
+#include "cluster/keys.h"
+#include "cluster/labels.h"
+#include "cluster/purpose_keys.h"
+#include "cluster/seeds.h"
 #include "health.h"
-#include "images/blob_server.h"
-#include "images/pulls.h"
+#include "host_info.h"
+#include "images/images.h"
 #include "ingress_proxy/drain.h"
 #include "ingress_proxy/ingress_proxy.h"
 #include "jobs.h"
+#include "listeners/connections.h"
+#include "network/pod_network.h"
 #include "network/policies.h"
 #include "network/services.h"
 #include "pods/devices.h"
+#include "pods/pod_table.h"
+#include "pods/pods.h"
+#include "pods/usage.h"
 #include "seal/random.h"
 #include "state/crash_quarantine.h"
-#include "volumes/nfs_servers.h"
-#include "volumes/volume_review.h"
+#include "state/crashes.h"
+#include "state/persistence.h"
+#include "step.h"
+#include "submit.h"
+#include "volumes/volumes.h"
 
+#define AGENT_SOFTWARE "shoal/" SHOAL_VERSION
 /* Open file limit. It covers peer and API connections, pods, images and state. */
 #define FILES_MAX 16384
 
@@ -119,7 +134,7 @@ static int open_net(struct agent *agent, const struct address *listen, struct er
     };
     const struct net_config config = {
         .identity = &agent->identity,
-        .cluster = &agent->cluster,
+        .cluster = keys_current(agent),
         .generation = agent->generation,
         .listen = *listen,
     };
@@ -133,48 +148,6 @@ static int parse_listen(const struct agent *agent, struct address *ret_listen, s
         address_parse(agent->options->listen, NET_PORT_DEFAULT, ret_listen, error) < 0)
         return error_prefix(error, "--listen");
     return 0;
-}
-
-/* ---- seeds; names are resolved at startup and periodically afterward */
-
-static void on_resolved(void *context, const struct address *addresses, size_t addresses_count,
-                        const struct error *error)
-{
-    struct agent *agent = context;
-    agent->resolving_count--;
-    if (error != NULL && agent->log_resolve_errors)
-        agent_log(agent, "--join: %s", error->message);
-    for (size_t i = 0; i < addresses_count && agent->seeds_count < CORE_SEEDS_MAX; i++)
-        agent->seeds[agent->seeds_count++] = addresses[i];
-    if (agent->resolving_count > 0 || agent->closing)
-        return;
-    if (agent->core == NULL)
-        uv_stop(agent->loop);
-    else if (agent->seeds_count > 0)
-        agent_step(agent, &(struct event){.kind = EVENT_SEEDS,
-                                          .seeds = agent->seeds,
-                                          .seeds_count = agent->seeds_count});
-}
-
-void seeds_resolve(struct agent *agent)
-{
-    if (agent->resolving_count > 0)
-        return;
-    boot_ms_t now_boot_ms = agent_now().boot_ms;
-    agent->log_resolve_errors = agent->resolve_logged_boot_ms == 0 ||
-                                now_boot_ms >= agent->resolve_logged_boot_ms + SEEDS_LOG_MS;
-    if (agent->log_resolve_errors)
-        agent->resolve_logged_boot_ms = now_boot_ms;
-    agent->seeds_count = 0;
-    agent->resolving_count = agent->options->join_count;
-    for (size_t i = 0; i < agent->options->join_count; i++)
-        (void)net_resolve(agent->loop, agent->options->join[i], NET_PORT_DEFAULT, on_resolved,
-                          agent);
-}
-
-static void on_resolve_timer(uv_timer_t *timer)
-{
-    seeds_resolve(timer->data);
 }
 
 /* ---- the core */
@@ -209,7 +182,7 @@ static int open_core(struct agent *agent, struct error *error)
     labels_fill(agent, &labels, self);
     self->software = text_bytes(AGENT_SOFTWARE);
     uint8_t pod_subnet[5];
-    self->pod_subnet = subnet_encode(&agent->pod_subnet, pod_subnet);
+    self->pod_subnet = subnet_encode(network_pod_subnet(agent), pod_subnet);
     uint8_t tunnel_key[PODNET_KEY_BYTES];
     if (podnet_key(agent->podnet, tunnel_key))
         self->tunnel_key = (struct bytes){tunnel_key, sizeof(tunnel_key)};
@@ -227,8 +200,8 @@ static int open_core(struct agent *agent, struct error *error)
         (struct service_agent_ports){.members = net_address(agent->net).port,
                                      .api = agent->options->api_port,
                                      .tunnels = {PODNET_TUNNEL_PORT, PODNET_WIREGUARD_PORT}};
-    config->seeds_count = agent->seeds_count;
-    memcpy(config->seeds, agent->seeds, sizeof(agent->seeds[0]) * agent->seeds_count);
+    const struct address *seeds = seeds_list(agent, &config->seeds_count);
+    memcpy(config->seeds, seeds, sizeof(seeds[0]) * config->seeds_count);
     seal_random_bytes(&config->seed, sizeof(config->seed));
     devices_open(agent);
     int result = host_capacity(agent, &self->capacity, error);
@@ -244,38 +217,11 @@ static int open_core(struct agent *agent, struct error *error)
 
 /* ---- startup */
 
-static void init_handles(struct agent *agent)
-{
-    uv_timer_t *const timers[] = {
-        &agent->commit_retry,  &agent->commit_gather, &agent->resolve_timer, &agent->image_timer,
-        &agent->configs_timer, &agent->core_timer,    &agent->api_timer,     &agent->secrets_timer,
-        &agent->usage_timer,   &agent->left_timer,    &agent->start_timer,   &agent->clones_timer,
-        &agent->health_timer,  &agent->volumes_timer};
-    uv_signal_t *const signals[] = {&agent->sigterm, &agent->sigint};
-    for (size_t i = 0; i < sizeof(timers) / sizeof(timers[0]); i++) {
-        ASSERT(uv_timer_init(agent->loop, timers[i]) == 0);
-        timers[i]->data = agent;
-    }
-    for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++) {
-        ASSERT(uv_signal_init(agent->loop, signals[i]) == 0);
-        signals[i]->data = agent;
-    }
-    ASSERT(uv_pipe_init(agent->loop, &agent->socket, 0) == 0);
-    agent->socket.data = agent;
-}
-
 static int create_dir(const char *path, mode_t mode, struct error *error)
 {
     if (mkdir(path, mode) < 0 && errno != EEXIST)
         return error_set_errno(error, errno, "cannot create directory %s", path);
     return 0;
-}
-
-static int open_images_and_network(struct agent *agent, struct error *error)
-{
-    char path[4096];
-    (void)snprintf(path, sizeof(path), "%s/images", agent->options->data_dir);
-    return image_store_open(path, &agent->images, error) < 0 ? -1 : network_open(agent, error);
 }
 
 /* Opens everything that acts on objects, except in safe mode. */
@@ -303,11 +249,8 @@ static int open_all(struct agent *agent, struct error *error)
         create_dir(agent->options->run_dir, 0755, error) < 0 || state_open(agent, error) < 0 ||
         labels_load(agent, error) < 0)
         return -1;
-    seeds_resolve(agent);
-    peer_file_load(agent);
-    if (agent->resolving_count > 0)
-        (void)uv_run(agent->loop, UV_RUN_DEFAULT);
-    if (agent->has_token && !agent->closing && join_run(agent, error) < 0)
+    seeds_load(agent);
+    if (!agent->closing && join_run(agent, error) < 0)
         return -1;
     struct address listen;
     if (parse_listen(agent, &listen, error) < 0 ||
@@ -318,8 +261,8 @@ static int open_all(struct agent *agent, struct error *error)
     if (open_net(agent, &listen, error) < 0)
         return -1;
     struct address bound = net_address(agent->net);
-    if (host_advertise(agent, &bound, error) < 0 || open_images_and_network(agent, error) < 0 ||
-        open_core(agent, error) < 0)
+    if (host_advertise(agent, &bound, error) < 0 || images_open_store(agent, error) < 0 ||
+        network_open(agent, error) < 0 || open_core(agent, error) < 0)
         return -1;
     quarantine_open(agent);
     agent_step(agent, &(struct event){.kind = EVENT_START});
@@ -327,88 +270,62 @@ static int open_all(struct agent *agent, struct error *error)
         return -1;
     secrets_open(agent);
     health_open(agent);
-    if (agent->options->join_count > 0)
-        (void)uv_timer_start(&agent->resolve_timer, on_resolve_timer, SEEDS_RESOLVE_MS,
-                             SEEDS_RESOLVE_MS);
+    seeds_watch(agent);
     return 0;
 }
 
 /* ---- shutdown; pods and the shim keep running */
 
-static void close_handle(uv_handle_t *handle)
+static void close_if_owned(uv_handle_t *handle, void *agent)
 {
-    if (!uv_is_closing(handle))
+    if (handle->data == agent && !uv_is_closing(handle))
         uv_close(handle, NULL);
 }
 
 static void close_all(struct agent *agent)
 {
     agent->closing = agent->shut_down = true;
-    if (agent->api != NULL)
-        listeners_close(agent);
+    listeners_close(agent);
     identity_close(agent);
-    api_port_close(agent);
     ingress_drain_close(agent);
-    network_stop(agent);
+    network_close(agent);
     ingress_proxy_close(agent);
-    services_close(agent);
-    policies_close(agent);
     if (agent->runtime != NULL)
         pods_close(agent);
-    pulls_close(agent);
-    blobs_close(agent);
-    nfs_servers_close(agent);
+    images_close(agent);
+    volumes_close(agent);
     jobs_close(agent->jobs);
     if (agent->net != NULL)
         net_close(agent->net, NULL, NULL);
-    uv_handle_t *const handles[] = {(uv_handle_t *)&agent->health_timer,
-                                    (uv_handle_t *)&agent->commit_retry,
-                                    (uv_handle_t *)&agent->commit_gather,
-                                    (uv_handle_t *)&agent->resolve_timer,
-                                    (uv_handle_t *)&agent->image_timer,
-                                    (uv_handle_t *)&agent->configs_timer,
-                                    (uv_handle_t *)&agent->core_timer,
-                                    (uv_handle_t *)&agent->api_timer,
-                                    (uv_handle_t *)&agent->secrets_timer,
-                                    (uv_handle_t *)&agent->usage_timer,
-                                    (uv_handle_t *)&agent->left_timer,
-                                    (uv_handle_t *)&agent->clones_timer,
-                                    (uv_handle_t *)&agent->start_timer,
-                                    (uv_handle_t *)&agent->sigterm,
-                                    (uv_handle_t *)&agent->sigint,
-                                    (uv_handle_t *)&agent->socket,
-                                    (uv_handle_t *)&agent->iterations.prepare,
-                                    (uv_handle_t *)&agent->volumes_timer};
-    for (size_t i = 0; i < sizeof(handles) / sizeof(handles[0]); i++)
-        close_handle(handles[i]);
+    uv_close((uv_handle_t *)&agent->iterations.prepare, NULL);
+    uv_walk(agent->loop, close_if_owned, agent);
     (void)uv_run(agent->loop, UV_RUN_DEFAULT);
-    volume_review_close(agent);
     if (agent->displaced) {
         identity_stop_pods(agent);
         (void)uv_run(agent->loop, UV_RUN_DEFAULT);
     }
-    api_port_free(agent);
-    api_free(agent->api);
+}
+
+static void free_all(struct agent *agent)
+{
+    volumes_free(agent);
+    listeners_free(agent);
     network_free(agent);
     ingress_proxy_free(agent);
-    services_release(agent);
-    policies_release(agent);
-    image_store_close(agent->images);
-    state_close(agent);
-    devices_close(agent);
-    json_decref(agent->labels);
-    json_decref(agent->reloader);
+    images_free(agent);
+    state_free(agent);
+    pod_table_free(agent);
     crashes_close();
     core_free(agent->core);
-    effects_fini(&agent->effects);
-    mem_free(agent->deferred);
-    host_forget_submits(agent);
+    stepper_free(agent);
+    submits_free(agent);
+    health_free(agent);
+    cluster_free(agent);
     seal_identity_fini(&agent->identity);
-    seal_cluster_fini(&agent->cluster);
-    seal_cluster_fini(&agent->token);
-    buf_fini(&agent->ring);
-    explicit_bzero(agent->secrets, sizeof(agent->secrets));
+    mem_free(agent);
 }
+
+/* ---- the process */
 
 static void on_signal(uv_signal_t *signal, int number)
 {
@@ -417,6 +334,37 @@ static void on_signal(uv_signal_t *signal, int number)
               "%s: stopping the agent; its pods keep running and the next agent will adopt them",
               number == SIGTERM ? "SIGTERM" : "SIGINT");
     agent_stop(agent);
+}
+
+static void stop_on_signal(struct agent *agent, uv_signal_t *signal, int number)
+{
+    ASSERT(uv_signal_init(agent->loop, signal) == 0);
+    signal->data = agent;
+    (void)uv_signal_start(signal, on_signal, number);
+}
+
+void agent_timer_init(struct agent *agent, uv_timer_t *timer)
+{
+    ASSERT(uv_timer_init(agent->loop, timer) == 0);
+    timer->data = agent;
+}
+
+static void init_all(struct agent *agent)
+{
+    iterations_open(&agent->iterations, agent->loop);
+    agent_timer_init(agent, &agent->left_timer);
+    stop_on_signal(agent, &agent->sigterm, SIGTERM);
+    stop_on_signal(agent, &agent->sigint, SIGINT);
+    stepper_init(agent);
+    submits_init(agent);
+    health_init(agent);
+    cluster_init(agent);
+    state_init(agent);
+    listeners_init(agent);
+    pod_table_init(agent);
+    images_init(agent);
+    volumes_init(agent);
+    network_init(agent);
 }
 
 static void log_startup(const struct agent *agent)
@@ -498,13 +446,8 @@ int agent_run(const struct agent_options *options, struct error *error)
     /* Use one heap for all threads, so that memory freed by a worker can be reused by the main
      * thread. */
     (void)mallopt(M_ARENA_MAX, 1);
-    effects_init(&agent->effects);
-    RB_INIT(&agent->pods);
     ASSERT(uv_loop_init(&loop) == 0);
-    iterations_open(&agent->iterations, &loop);
-    init_handles(agent);
-    (void)uv_signal_start(&agent->sigterm, on_signal, SIGTERM);
-    (void)uv_signal_start(&agent->sigint, on_signal, SIGINT);
+    init_all(agent);
     int result = set_name(agent, options->name, error);
     if (result == 0)
         result = seal_init(error);
@@ -519,7 +462,7 @@ int agent_run(const struct agent_options *options, struct error *error)
         }
     }
     close_all(agent);
+    free_all(agent);
     ASSERT(uv_loop_close(&loop) == 0);
-    mem_free(agent);
     return result;
 }

@@ -1,10 +1,14 @@
-/* Implements `struct api_host`, the API's interface to the agent. */
+#include "api_host.h"
+
 #include <stdio.h>
 #include <string.h>
 
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "cluster/keys.h"
+#include "cluster/labels.h"
+#include "cluster/purpose_keys.h"
 #include "health.h"
 #include "images/blob_server.h"
 #include "images/loaded_images.h"
@@ -13,15 +17,26 @@
 #include "ingress_proxy/drain.h"
 #include "ingress_proxy/ingress_entries.h"
 #include "ingress_proxy/ingress_proxy.h"
+#include "listeners/api_port.h"
+#include "listeners/connections.h"
+#include "metrics.h"
 #include "network/net_check.h"
 #include "pods/ephemeral_containers.h"
 #include "pods/pod_exec.h"
 #include "pods/pod_logs.h"
+#include "pods/pods.h"
+#include "runtime/runtime.h"
 #include "seal/random.h"
+#include "state/online_backup.h"
+#include "submit.h"
+#include "transport/tunnel.h"
 #include "volumes/volume_adopt.h"
 #include "volumes/volume_receive.h"
 #include "volumes/volume_send.h"
 #include "volumes/volume_usage.h"
+
+/* Delay between the response to `shoal leave` and the agent's exit. */
+#define LEFT_PAUSE_MS 200
 
 static struct core *host_core(void *context)
 {
@@ -91,123 +106,6 @@ static void host_wake(void *context)
     listeners_arm(context);
 }
 
-/* ---- writes */
-
-/* A nearly full disk accepts only deletions, which free space. */
-static bool cannot_store(const struct agent *agent, const struct core_request *request,
-                         struct error *error)
-{
-    if (agent->disk_error.code != ERROR_NONE)
-        (void)error_set(error, agent->disk_error.code,
-                        "this node cannot store data: %.900s; try another node",
-                        agent->disk_error.message);
-    else if (disk_is_low(agent->disk) && request->verb != CORE_DELETE)
-        (void)error_set(error, ERROR_NO_SPACE,
-                        "the disk of node %s is full and accepts only deletions; try another node",
-                        agent->name);
-    return error->code != ERROR_NONE;
-}
-
-void host_submit(void *context, const struct core_request *request,
-                 void (*reply)(void *user, enum error_code code, const char *message,
-                               struct bytes object),
-                 void *user)
-{
-    struct agent *agent = context;
-    struct pending_submit *submit = MEM_NEW(struct pending_submit);
-    *submit = (struct pending_submit){
-        .id = ++agent->submits_created_count, .reply = reply, .user = user, .next = agent->submits};
-    submit->waits_for_disk = (request->ack == CORE_ACK_LOCAL || request->ack == CORE_ACK_SHOWN) &&
-                             request->strong == NULL;
-    agent->submits = submit;
-    struct event event = {.kind = EVENT_REQUEST, .request = *request};
-    event.request.id = submit->id;
-    struct error error = ERROR_INIT;
-    if (cannot_store(agent, request, &error)) {
-        agent->submits = submit->next;
-        reply(user, error.code, error.message, (struct bytes){.data = NULL});
-        mem_free(submit);
-        return;
-    }
-    agent_step(agent, &event);
-}
-
-/* Moves the request from the pending list to the reply queue, with its response. */
-static void queue_reply(struct agent *agent, struct pending_submit **link, enum error_code code,
-                        const char *message, struct bytes object)
-{
-    struct pending_submit *submit = *link;
-    struct pending_submit **end = &agent->replied;
-    *link = submit->next;
-    submit->next = NULL;
-    submit->code = code;
-    buf_append_text(&submit->message, message);
-    buf_append(&submit->object, object.data, object.size_bytes);
-    while (*end != NULL)
-        end = &(*end)->next;
-    *end = submit;
-}
-
-static void free_submit(struct pending_submit *submit)
-{
-    buf_fini(&submit->message);
-    buf_fini(&submit->object);
-    mem_free(submit);
-}
-
-/* A reply callback may submit the next request immediately, as a pipelined connection does, and
- * that steps the core. Replies are therefore delivered one at a time, and never during a step. */
-void host_deliver(struct agent *agent)
-{
-    if (agent->stepping || agent->delivering)
-        return;
-    agent->delivering = true;
-    while (agent->replied != NULL) {
-        struct pending_submit *submit = agent->replied;
-        agent->replied = submit->next;
-        submit->reply(submit->user, submit->code, buf_text(&submit->message),
-                      (struct bytes){submit->object.data, submit->object.size_bytes});
-        free_submit(submit);
-    }
-    agent->delivering = false;
-}
-
-void host_forget_submits(struct agent *agent)
-{
-    struct pending_submit **const lists[] = {&agent->submits, &agent->replied};
-    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
-        while (*lists[i] != NULL) {
-            struct pending_submit *next = (*lists[i])->next;
-            free_submit(*lists[i]);
-            *lists[i] = next;
-        }
-    }
-}
-
-void host_disk_failed(struct agent *agent)
-{
-    char message[ERROR_MESSAGE_BYTES_MAX];
-    (void)snprintf(message, sizeof(message),
-                   "this node could not store the write, but other nodes may have it: %.900s",
-                   agent->disk_error.message);
-    for (struct pending_submit **link = &agent->submits; *link != NULL;) {
-        if ((*link)->waits_for_disk)
-            queue_reply(agent, link, agent->disk_error.code, message, (struct bytes){.data = NULL});
-        else
-            link = &(*link)->next;
-    }
-    host_deliver(agent);
-}
-
-void host_reply(struct agent *agent, const struct effect *effect)
-{
-    struct pending_submit **link = &agent->submits;
-    while (*link != NULL && (*link)->id != effect->request)
-        link = &(*link)->next;
-    if (*link != NULL)
-        queue_reply(agent, link, effect->code, (const char *)effect->text.data, effect->payload);
-}
-
 /* ---- image loading; the slow final phase runs in a worker */
 
 struct upload {
@@ -227,7 +125,7 @@ static int host_image_begin(void *context, void **ret_load, struct error *error)
     struct agent *agent = context;
     struct upload *upload = MEM_NEW(struct upload);
     upload->agent = agent;
-    if (image_load_begin(agent->images, NULL, &upload->load, error) < 0) {
+    if (image_load_begin(agent->image_store, NULL, &upload->load, error) < 0) {
         mem_free(upload);
         return -1;
     }
@@ -304,7 +202,7 @@ static void host_image_each(void *context, void (*each)(void *user, const struct
 {
     struct agent *agent = context;
     struct image_list list = {.items = NULL};
-    image_store_list(agent->images, &list);
+    image_store_list(agent->image_store, &list);
     for (size_t i = 0; i < list.count; i++) {
         struct buf references = BUF_INIT;
         for (size_t j = 0; j < list.items[i].references.count; j++)

@@ -2,14 +2,25 @@
 
 #include <sys/statvfs.h>
 
+#include "agent_internal.h"
+#include "base/memory.h"
 #include "cluster/peer_file.h"
+#include "disk/disk.h"
 #include "ingress_proxy/ingress_proxy.h"
+#include "metrics.h"
 #include "network/policies.h"
 #include "problems.h"
+#include "transport/net.h"
 
 #define CHECK_MS 2000
 /* Counting open files reads a directory of up to 16,384 entries, so the result is cached. */
 #define FILES_COUNT_MS 30000
+
+struct health {
+    uv_timer_t timer;
+    struct limit_usage open_files; /* Most recent count. */
+    boot_ms_t files_due_boot_ms;
+};
 
 /* Counts like df(1): blocks reserved for root are neither used nor available. */
 static struct limit_usage disk_space(const char *path)
@@ -24,13 +35,13 @@ static struct limit_usage disk_space(const char *path)
 static struct limit_usage open_files(struct agent *agent)
 {
     boot_ms_t now_boot_ms = agent_now().boot_ms;
-    if (now_boot_ms >= agent->files_due_boot_ms) {
+    if (now_boot_ms >= agent->health->files_due_boot_ms) {
         struct api_process process;
         metrics_process(agent, &process);
-        agent->open_files = (struct limit_usage){process.files_count, process.files_max};
-        agent->files_due_boot_ms = now_boot_ms + FILES_COUNT_MS;
+        agent->health->open_files = (struct limit_usage){process.files_count, process.files_max};
+        agent->health->files_due_boot_ms = now_boot_ms + FILES_COUNT_MS;
     }
-    return agent->open_files;
+    return agent->health->open_files;
 }
 
 void health_measure_limits(void *context, struct limits *ret_limits)
@@ -85,5 +96,16 @@ static void on_timer(uv_timer_t *timer)
 
 void health_open(struct agent *agent)
 {
-    (void)uv_timer_start(&agent->health_timer, on_timer, 0, CHECK_MS);
+    (void)uv_timer_start(&agent->health->timer, on_timer, 0, CHECK_MS);
+}
+
+void health_init(struct agent *agent)
+{
+    agent->health = MEM_NEW(struct health);
+    agent_timer_init(agent, &agent->health->timer);
+}
+
+void health_free(struct agent *agent)
+{
+    mem_free(agent->health);
 }

@@ -3,10 +3,13 @@
 #ifndef SHOAL_AGENT_HEALTH_H
 #define SHOAL_AGENT_HEALTH_H
 
-#include "agent_internal.h"
 #include "base/limit.h"
 
-/* Starts the checks; the API must be open. They stop when `agent->health_timer` is closed. */
+struct agent;
+
+void health_init(struct agent *agent);
+void health_free(struct agent *agent);
+/* Starts the checks; the API must be open. */
 void health_open(struct agent *agent);
 /* Measures every limit. Implements `struct api_host`; `context` is the agent. */
 void health_measure_limits(void *context, struct limits *ret_limits);

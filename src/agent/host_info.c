@@ -1,4 +1,5 @@
-/* Detects the host's capacity and the address to advertise. */
+#include "host_info.h"
+
 #include <arpa/inet.h>
 #include <errno.h>
 #include <net/if.h>
@@ -13,9 +14,12 @@
 
 #include "agent_internal.h"
 #include "base/memory.h"
+#include "cluster/seeds.h"
 #include "model/admission/pod_security.h"
 #include "model/units/quantity.h"
+#include "network/podnet.h"
 #include "pods/devices.h"
+#include "transport/net.h"
 
 #define PODS_DEFAULT 250
 /* Memory reserved for the system and the agent: 5% of the total, within these bounds. */
@@ -285,8 +289,10 @@ int host_advertise(struct agent *agent, const struct address *bound, struct erro
                    : 0;
     if (!is_wildcard(bound))
         return 0;
-    for (size_t i = 0; i < agent->seeds_count; i++)
-        if (address_towards(&agent->seeds[i], &agent->advertise))
+    size_t seeds_count = 0;
+    const struct address *seeds = seeds_list(agent, &seeds_count);
+    for (size_t i = 0; i < seeds_count; i++)
+        if (address_towards(&seeds[i], &agent->advertise))
             return 0;
     if (address_towards(&default_route_probe, &agent->advertise) ||
         first_of_host(&agent->advertise))

@@ -1,10 +1,13 @@
-/* The agent's own counters, for `gossip status` and /metrics. */
+#include "metrics.h"
+
 #include <dirent.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include "agent_internal.h"
+#include "cluster/keys.h"
+#include "transport/net.h"
 
 typedef void (*counter_each)(void *user, const struct api_counter *counter);
 
@@ -88,9 +91,9 @@ void metrics_rejected_each(void *context,
 void metrics_key_each(void *context, void (*each)(void *user, uint8_t key_id, bool primary),
                       void *user)
 {
-    const struct agent *agent = context;
-    for (uint8_t i = 0; i < agent->cluster.keys_count; i++)
-        each(user, agent->cluster.keys[i].id, i == agent->cluster.primary);
+    const struct seal_cluster *cluster = keys_current(context);
+    for (uint8_t i = 0; i < cluster->keys_count; i++)
+        each(user, cluster->keys[i].id, i == cluster->primary);
 }
 
 static uint64_t open_files_count(void)

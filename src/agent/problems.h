@@ -2,8 +2,9 @@
 #ifndef SHOAL_AGENT_PROBLEMS_H
 #define SHOAL_AGENT_PROBLEMS_H
 
-#include "agent_internal.h"
 #include "shoal/problems.h"
+
+struct agent;
 
 /* Calls `core_set_problem`, logs any change, and publishes it in the next loop iteration. Never
  * steps the core, so it may be called from anywhere on the event loop's thread once the core

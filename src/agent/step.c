@@ -1,3 +1,5 @@
+#include "step.h"
+
 #include <malloc.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -9,15 +11,38 @@
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "cluster/identity_check.h"
+#include "cluster/keys.h"
 #include "images/loaded_images.h"
 #include "ingress_proxy/ingress_proxy.h"
+#include "listeners/connections.h"
+#include "network/network_watch.h"
 #include "network/services.h"
 #include "pipelines/mlflow.h"
 #include "pods/configs.h"
+#include "pods/pods.h"
 #include "problems.h"
 #include "shoal/identity.h"
-#include "state/crash_quarantine.h"
+#include "shoal/quarantine.h"
+#include "state/persistence.h"
+#include "submit.h"
 #include "volumes/volume_clone.h"
+
+/* Trimming the heap takes milliseconds, so it requires this much traffic since the last trim. The
+ * minimum interval lets bulk transfers keep their buffers. */
+#define HEAP_TRIM_BYTES ((size_t)1 << 20)
+#define HEAP_TRIM_MS    10000
+
+struct stepper {
+    struct effects effects;
+    uv_timer_t timer;
+    struct deferred *deferred;
+    size_t deferred_count, deferred_capacity;
+    /* When controllers began waiting for an idle iteration, or 0. */
+    boot_ms_t control_paused_boot_ms;
+    size_t passed_bytes; /* Bytes of events and responses since the heap was trimmed. */
+    boot_ms_t heap_trimmed_boot_ms;
+};
 
 static uint64_t clock_us(clockid_t clock)
 {
@@ -74,8 +99,9 @@ void agent_stop(struct agent *agent)
 
 struct deferred *agent_defer(struct agent *agent, enum event_kind kind)
 {
-    MEM_GROW(agent->deferred, agent->deferred_count, agent->deferred_capacity);
-    struct deferred *deferred = &agent->deferred[agent->deferred_count++];
+    MEM_GROW(agent->stepper->deferred, agent->stepper->deferred_count,
+             agent->stepper->deferred_capacity);
+    struct deferred *deferred = &agent->stepper->deferred[agent->stepper->deferred_count++];
     *deferred = (struct deferred){.kind = kind};
     return deferred;
 }
@@ -221,11 +247,11 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
 static void trim_heap(struct agent *agent)
 {
     boot_ms_t now_boot_ms = agent_now().boot_ms;
-    if (agent->passed_bytes < HEAP_TRIM_BYTES ||
-        now_boot_ms < agent->heap_trimmed_boot_ms + HEAP_TRIM_MS)
+    if (agent->stepper->passed_bytes < HEAP_TRIM_BYTES ||
+        now_boot_ms < agent->stepper->heap_trimmed_boot_ms + HEAP_TRIM_MS)
         return;
-    agent->passed_bytes = 0;
-    agent->heap_trimmed_boot_ms = now_boot_ms;
+    agent->stepper->passed_bytes = 0;
+    agent->stepper->heap_trimmed_boot_ms = now_boot_ms;
     (void)malloc_trim(0);
 }
 
@@ -248,25 +274,26 @@ static void on_core_timer(uv_timer_t *timer)
 static void pace_control(struct agent *agent, boot_ms_t now_boot_ms)
 {
     bool is_busy = iterations_current_cpu_us(&agent->iterations) > BUSY_ITERATION_US;
-    if (is_busy && agent->control_paused_boot_ms == 0)
-        agent->control_paused_boot_ms = now_boot_ms;
-    else if (!is_busy || now_boot_ms > agent->control_paused_boot_ms + CONTROL_PAUSE_MS_MAX)
-        agent->control_paused_boot_ms = 0;
-    core_pause_control(agent->core, agent->control_paused_boot_ms != 0);
+    if (is_busy && agent->stepper->control_paused_boot_ms == 0)
+        agent->stepper->control_paused_boot_ms = now_boot_ms;
+    else if (!is_busy ||
+             now_boot_ms > agent->stepper->control_paused_boot_ms + CONTROL_PAUSE_MS_MAX)
+        agent->stepper->control_paused_boot_ms = 0;
+    core_pause_control(agent->core, agent->stepper->control_paused_boot_ms != 0);
 }
 
 static void arm(struct agent *agent)
 {
     boot_ms_t deadline_boot_ms = core_deadline(agent->core);
     boot_ms_t now_boot_ms = agent_now().boot_ms;
-    if (agent->control_paused_boot_ms != 0)
+    if (agent->stepper->control_paused_boot_ms != 0)
         deadline_boot_ms = now_boot_ms;
     if (deadline_boot_ms == BOOT_MS_NEVER) {
-        (void)uv_timer_stop(&agent->core_timer);
+        (void)uv_timer_stop(&agent->stepper->timer);
         return;
     }
     uv_update_time(agent->loop);
-    (void)uv_timer_start(&agent->core_timer, on_core_timer,
+    (void)uv_timer_start(&agent->stepper->timer, on_core_timer,
                          deadline_boot_ms > now_boot_ms ? deadline_boot_ms - now_boot_ms : 0, 0);
 }
 
@@ -297,14 +324,14 @@ static void step_once(struct agent *agent, const struct event *event)
     struct core_clocks clocks;
     const struct instant now = system_now();
     pace_control(agent, now.boot_ms);
-    core_step(agent->core, now, event, &agent->effects);
+    core_step(agent->core, now, event, &agent->stepper->effects);
     core_clocks(agent->core, &clocks);
     checked_base_ms = clocks.is_checked ? clocks.base_ms : 0;
     /* Executing an effect never steps the core, so the list does not change meanwhile. */
-    effects = agent->effects;
+    effects = agent->stepper->effects;
     for (size_t i = 0; i < effects.count; i++)
         execute_effect(agent, &effects.items[i]);
-    effects_clear(&agent->effects);
+    effects_clear(&agent->stepper->effects);
 }
 
 static void step_deferred(struct agent *agent, const struct deferred *deferred)
@@ -326,17 +353,42 @@ void agent_step(struct agent *agent, const struct event *event)
     if (agent->shut_down)
         return;
     agent->stepping = true;
-    agent->passed_bytes += event->payload.size_bytes + event->request.body.size_bytes;
+    agent->stepper->passed_bytes += event->payload.size_bytes + event->request.body.size_bytes;
     step_once(agent, event);
-    for (size_t i = 0; i < agent->deferred_count; i++) {
+    for (size_t i = 0; i < agent->stepper->deferred_count; i++) {
         /* Copy it, because a step may move the array. */
-        struct deferred deferred = agent->deferred[i];
+        struct deferred deferred = agent->stepper->deferred[i];
         step_deferred(agent, &deferred);
     }
-    agent->deferred_count = 0;
+    agent->stepper->deferred_count = 0;
     agent->stepping = false;
     state_commit(agent);
     arm(agent);
     host_deliver(agent);
     listeners_arm(agent);
+}
+
+void agent_flush(struct agent *agent)
+{
+    if (agent->stepper->deferred_count > 0 && !agent->stepping)
+        agent_step(agent, &(struct event){.kind = EVENT_TIMER});
+}
+
+void agent_count_traffic(struct agent *agent, size_t size_bytes)
+{
+    agent->stepper->passed_bytes += size_bytes;
+}
+
+void stepper_init(struct agent *agent)
+{
+    agent->stepper = MEM_NEW(struct stepper);
+    effects_init(&agent->stepper->effects);
+    agent_timer_init(agent, &agent->stepper->timer);
+}
+
+void stepper_free(struct agent *agent)
+{
+    effects_fini(&agent->stepper->effects);
+    mem_free(agent->stepper->deferred);
+    mem_free(agent->stepper);
 }

@@ -16,14 +16,23 @@
 #include "runtime/pod.h"
 
 #include "../../src/agent/agent_internal.h"
+#include "../../src/agent/cluster/cluster_internal.h"
+#include "../../src/agent/host_info.h"
 #include "../../src/agent/images/pulls.h"
 #include "../../src/agent/ingress_proxy/ingress_entries.h"
 #include "../../src/agent/ingress_proxy/service_entries.h"
 #include "../../src/agent/ingress_proxy/table_cache.h"
+#include "../../src/agent/listeners/api_port.h"
+#include "../../src/agent/listeners/listeners_internal.h"
+#include "../../src/agent/network/network_internal.h"
 #include "../../src/agent/network/policies.h"
 #include "../../src/agent/network/services.h"
 #include "../../src/agent/pods/configs.h"
 #include "../../src/agent/pods/devices.h"
+#include "../../src/agent/pods/pod_images.h"
+#include "../../src/agent/pods/pod_status.h"
+#include "../../src/agent/pods/pod_table.h"
+#include "../../src/agent/pods/pods_internal.h"
 #include "../../src/agent/volumes/nfs_servers.h"
 #include "../../src/agent/volumes/pvc.h"
 #include "../../src/ingress/http/http.h"
@@ -38,6 +47,10 @@
 static struct {
     struct rig *rig;
     struct agent agent;
+    struct cluster cluster;
+    struct listeners listeners;
+    struct network network;
+    struct pods pods;
     struct table_cache *mirror;
     struct dns_zone *zone;
     json_t *running; /* "namespace/name" of each running pod, by pod ID */
@@ -399,7 +412,7 @@ static struct podnet *new_podnet(void)
 /* The agent must have the keys that the rig's API seals Secrets with. */
 static void copy_key(enum wire_key_purpose purpose)
 {
-    struct agent_secrets *secrets = &node.agent.secrets[purpose - WIRE_KEY_PURPOSE_AUTHORITY];
+    struct agent_secrets *secrets = &node.cluster.secrets[purpose - WIRE_KEY_PURPOSE_AUTHORITY];
     secrets->count = rig_key_secret(node.rig, purpose, 0, &secrets->keys[0]);
 }
 
@@ -419,10 +432,14 @@ void node_open(struct rig *rig)
                                 .name = "n1",
                                 .identity.id = RIG_NODE,
                                 .podnet = new_podnet(),
-                                .devices = &no_devices,
+                                .cluster = &node.cluster,
+                                .listeners = &node.listeners,
+                                .network = &node.network,
+                                .pods = &node.pods,
                                 .core = rig->core,
-                                .api = rig->api,
-                                .listening = true};
+                                .api = rig->api};
+    node.listeners.listening = true;
+    node.pods.devices = &no_devices;
     podnet_address_of(0x0a000001, &node.agent.advertise);
     copy_key(WIRE_KEY_PURPOSE_AUTHORITY);
     copy_key(WIRE_KEY_PURPOSE_DATA);

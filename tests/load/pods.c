@@ -15,11 +15,14 @@
 #include <string.h>
 
 #include "agent/agent_internal.h"
+#include "agent/pods/pods.h"
+#include "agent/step.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "core/controllers/control_internal.h"
 #include "model/decode/workload.h"
+#include "network/podnet.h"
 
 #define LOOK_MS    50
 #define KEY_FORMAT "deployments.apps/default/web-%u"
@@ -38,6 +41,7 @@ static const struct wire_container_status container = {
 static struct {
     unsigned first, count;
     unsigned adopted_count;
+    uv_timer_t timer;
     bool *adopted; /* of each Deployment */
 } load;
 
@@ -201,24 +205,6 @@ void __wrap_usage_open(struct agent *agent)
 
 /* ---- what the loop asks of pods */
 
-void pod_id_format(const uint8_t uid[static 16], char id[static RUNTIME_POD_ID_CHARS + 1])
-{
-    for (int i = 0; i < 16; i++)
-        (void)snprintf(id + 2 * i, 3, "%02x", uid[i]);
-}
-
-void pin_name(const uint8_t uid[static 16], size_t index, char name[static PIN_NAME_BYTES])
-{
-    char id[RUNTIME_POD_ID_CHARS + 1];
-    pod_id_format(uid, id);
-    (void)snprintf(name, PIN_NAME_BYTES, "%s-%zu", id, index);
-}
-
-void pin_volume_name(const uint8_t uid[static 16], size_t index, char name[static PIN_NAME_BYTES])
-{
-    pin_name(uid, index, name);
-}
-
 void pods_start(struct agent *agent, const struct effect *effect)
 {
     agent_log(agent, "load: asked to start %.*s, which nothing here should",
@@ -249,21 +235,6 @@ void pods_try_waiting(struct agent *agent)
     (void)agent;
 }
 
-/* None has files or metering. */
-struct agent_pod *pods_next(struct agent *agent, struct agent_pod *pod)
-{
-    (void)agent;
-    (void)pod;
-    return NULL;
-}
-
-struct agent_pod *agent_pod_find(struct agent *agent, const uint8_t uid[static 16])
-{
-    (void)agent;
-    (void)uid;
-    return NULL;
-}
-
 void pods_report_again(struct agent *agent, const uint8_t uid[static 16])
 {
     (void)agent;
@@ -275,12 +246,12 @@ void pods_report_progress(struct agent *agent)
     (void)agent;
 }
 
-/* Closed with the agent: the image timer of the real one, which has no images to wait for. */
 int pods_open(struct agent *agent, struct error *error)
 {
     (void)error;
     parse_environment();
-    (void)uv_timer_start(&agent->image_timer, look, LOOK_MS, LOOK_MS);
+    agent_timer_init(agent, &load.timer);
+    (void)uv_timer_start(&load.timer, look, LOOK_MS, LOOK_MS);
     return 0;
 }
 

@@ -8,6 +8,7 @@
 #include "model/decode/network_policy.h"
 #include "model/decode/workload.h"
 #include "pods/podspec.h"
+#include "pods/usage.h"
 
 #define WRAP(name) __typeof__(name) __real_##name, __wrap_##name
 WRAP(route);

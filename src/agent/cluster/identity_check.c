@@ -1,4 +1,5 @@
-/* Runs the identity check (shoal/identity.h) before the agent uses its node key. */
+#include "identity_check.h"
+
 #include "shoal/identity.h"
 
 #include <inttypes.h>
@@ -8,7 +9,12 @@
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "cluster_internal.h"
+#include "disk/disk.h"
+#include "host_info.h"
+#include "pods/pod_vault.h"
 #include "seal/random.h"
+#include "transport/net.h"
 
 /* A copy that was rejected once stays rejected. Otherwise it would take over as soon as the
  * original reboots. The value is the node's ID, so it does not apply to a new identity. */
@@ -64,10 +70,10 @@ static void on_timer_closed(uv_handle_t *handle)
 
 void identity_close(struct agent *agent)
 {
-    struct identity_run *run = agent->identity_run;
+    struct identity_run *run = agent->cluster->identity_run;
     if (run == NULL)
         return;
-    agent->identity_run = NULL;
+    agent->cluster->identity_run = NULL;
     net_close(run->net, NULL, NULL);
     effects_fini(&run->effects);
     identity_check_free(run->check);
@@ -98,7 +104,7 @@ static int reject(const struct agent *agent, const struct identity_result *resul
 static void conclude(struct agent *agent)
 {
     struct identity_result result =
-        identity_check_result(agent->identity_run->check, agent_now().boot_ms);
+        identity_check_result(agent->cluster->identity_run->check, agent_now().boot_ms);
     if (result.verdict == IDENTITY_UNDECIDED || result.is_unconfirmed)
         return;
     if (result.verdict == IDENTITY_FREE) {
@@ -143,22 +149,22 @@ static int begin(struct agent *agent, struct error *error)
                                            .signer = seal_signer(&agent->identity)};
     seal_random_identity(&temporary);
     run->temporary_id = temporary.id;
-    int result =
-        net_open_joiner(agent->loop, &agent->cluster, &temporary, &callbacks, &run->net, error);
+    int result = net_open_joiner(agent->loop, &agent->cluster->keys, &temporary, &callbacks,
+                                 &run->net, error);
     seal_identity_fini(&temporary);
     if (result < 0) {
         mem_free(run);
         return -1;
     }
-    agent->identity_run = run;
+    agent->cluster->identity_run = run;
     run->agent = agent;
     run->check = identity_check_new(&config, agent_now().boot_ms);
     effects_init(&run->effects);
     ASSERT(uv_timer_init(agent->loop, &run->timer) == 0);
     run->timer.data = run;
     (void)uv_timer_start(&run->timer, on_tick, 0, IDENTITY_TICK_MS);
-    for (size_t i = 0; i < agent->seeds_count; i++)
-        identity_check_add_peer(run->check, &agent->seeds[i]);
+    for (size_t i = 0; i < agent->cluster->seeds_count; i++)
+        identity_check_add_peer(run->check, &agent->cluster->seeds[i]);
     return disk_each(agent->disk, DISK_MEMBERS, restore_member, run->check, error);
 }
 
@@ -167,7 +173,7 @@ static struct identity_result await_result(struct agent *agent)
 {
     for (;;) {
         struct identity_result result =
-            identity_check_result(agent->identity_run->check, agent_now().boot_ms);
+            identity_check_result(agent->cluster->identity_run->check, agent_now().boot_ms);
         if (result.verdict != IDENTITY_UNDECIDED || agent->closing)
             return result;
         (void)uv_run(agent->loop, UV_RUN_ONCE);
@@ -176,7 +182,7 @@ static struct identity_result await_result(struct agent *agent)
 
 bool identity_holds_back(struct agent *agent, const struct effect *effect)
 {
-    struct identity_run *run = agent->identity_run;
+    struct identity_run *run = agent->cluster->identity_run;
     if (run == NULL || (run->caller != 0 && effect->node == run->caller))
         return false;
     identity_check_add_peer(run->check, &effect->address);
@@ -185,7 +191,7 @@ bool identity_holds_back(struct agent *agent, const struct effect *effect)
 
 bool identity_admits_stream(struct agent *agent, uint64_t from_id)
 {
-    struct identity_run *run = agent->identity_run;
+    struct identity_run *run = agent->cluster->identity_run;
     if (run != NULL && from_id == run->temporary_id)
         return false;
     if (run != NULL)
@@ -259,7 +265,7 @@ int identity_open(struct agent *agent, const struct address *listen, struct erro
         return !is_marked && mark_rejected(agent, error) < 0 ? -1 : reject(agent, &result, error);
     }
     if (result.is_unconfirmed && !agent->options->take_over)
-        (void)uv_timer_start(&agent->identity_run->timer, on_tick, UNCONFIRMED_TICK_MS,
+        (void)uv_timer_start(&agent->cluster->identity_run->timer, on_tick, UNCONFIRMED_TICK_MS,
                              UNCONFIRMED_TICK_MS);
     else
         identity_close(agent);

@@ -1,12 +1,15 @@
-/* Exchanges a join token for the cluster's keys, before the core and the sockets exist. The node
- * opens a stream to a seed, which the token permits until it expires, and retries until a peer
- * responds. A node whose keys do not include the token's key may have missed a rotation. It also
- * sends the request, but continues with its own keys if that fails. */
+#include "join.h"
+
+#include <stdio.h>
 #include <string.h>
 
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "cluster_internal.h"
+#include "keys.h"
+#include "seeds.h"
+#include "transport/net.h"
 
 #define REQUEST_INTERVAL_MS 500
 /* Rejections needed to conclude that the token is bad. A peer that is starting or overloaded also
@@ -61,7 +64,7 @@ static void on_failed(void *context, uint64_t to_id, const struct address *addre
         agent_log(join->agent, "joining: %s", error->message);
         (void)snprintf(join->last_logged, sizeof(join->last_logged), "%s", error->message);
     }
-    unsigned rejections_max = join->agent->has_keys ? 1 : REJECTIONS_MAX;
+    unsigned rejections_max = join->agent->cluster->has_keys ? 1 : REJECTIONS_MAX;
     if (error->code == ERROR_DENIED && ++join->rejections_count >= rejections_max) {
         join->rejection = *error;
         uv_stop(join->agent->loop);
@@ -74,16 +77,16 @@ static void send_request(uv_timer_t *timer)
     struct agent *agent = join->agent;
     struct wire_key_request request = {.node = agent->identity.id};
     struct buf payload = BUF_INIT;
-    if (agent->seeds_count == 0)
+    if (agent->cluster->seeds_count == 0)
         seeds_resolve(agent);
-    if (agent->has_keys && join->requests_count++ * REQUEST_INTERVAL_MS >= KNOWN_MS_MAX) {
+    if (agent->cluster->has_keys && join->requests_count++ * REQUEST_INTERVAL_MS >= KNOWN_MS_MAX) {
         (void)error_set(&join->rejection, ERROR_TIMEOUT, "no seed responded");
         uv_stop(agent->loop);
     }
     wire_put_key_request(&payload, &request);
-    for (size_t i = 0; i < agent->seeds_count; i++) {
+    for (size_t i = 0; i < agent->cluster->seeds_count; i++) {
         struct error error = ERROR_INIT;
-        (void)net_send_stream_message(join->net, 0, &agent->seeds[i],
+        (void)net_send_stream_message(join->net, 0, &agent->cluster->seeds[i],
                                       (struct bytes){payload.data, payload.size_bytes}, &error);
     }
     buf_fini(&payload);
@@ -96,12 +99,14 @@ static void on_timer_closed(uv_handle_t *handle)
 
 int join_run(struct agent *agent, struct error *error)
 {
+    if (!agent->cluster->has_token)
+        return 0;
     struct join *join = MEM_NEW(struct join);
     const struct net_callbacks callbacks = {
         .context = join, .on_stream_message = on_message, .on_stream_failed = on_failed};
     join->agent = agent;
-    if (net_open_joiner(agent->loop, &agent->token, &agent->identity, &callbacks, &join->net,
-                        error) < 0) {
+    if (net_open_joiner(agent->loop, &agent->cluster->token, &agent->identity, &callbacks,
+                        &join->net, error) < 0) {
         mem_free(join);
         return -1;
     }
@@ -112,7 +117,7 @@ int join_run(struct agent *agent, struct error *error)
     while (!join->joined && join->rejection.code == ERROR_NONE && !agent->closing)
         (void)uv_run(agent->loop, UV_RUN_DEFAULT);
     int result = 0;
-    if (join->rejection.code != ERROR_NONE && agent->has_keys) {
+    if (join->rejection.code != ERROR_NONE && agent->cluster->has_keys) {
         agent_log(agent,
                   "cannot get newer keys with the token (%s); continuing with the keys on disk",
                   join->rejection.message);

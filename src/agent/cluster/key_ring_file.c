@@ -1,13 +1,11 @@
-/* Stores the key ring in DIR/ring: the cluster ID, then the encoded ring. The file is separate so
- * that the state file holds no key that decrypts its Secrets. */
+#include "key_ring_file.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-#include "agent_internal.h"
 
 /* Larger than any ring, including its tombstones. */
 #define FILE_BYTES_MAX ((size_t)64 << 10)

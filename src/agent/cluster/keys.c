@@ -1,5 +1,5 @@
-/* Loads the cluster's keys from disk, fetches them with a token or generates them, and passes them
- * to the transport, the core and the key file. */
+#include "keys.h"
+
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -7,8 +7,14 @@
 
 #include "agent_internal.h"
 #include "base/assert.h"
+#include "cluster_internal.h"
+#include "key_ring_file.h"
+#include "listeners/api_port.h"
 #include "pods/configs.h"
+#include "purpose_keys.h"
 #include "seal/random.h"
+#include "transport/net.h"
+#include "transport/token_file.h"
 
 /* Minimum interval between log messages about unknown keys. Many such packets can arrive per
  * second. */
@@ -21,7 +27,7 @@ static struct bytes text_bytes(const char *text)
 
 static void set_cluster_id(struct agent *agent, const uint8_t id[static SEAL_CLUSTER_ID_BYTES])
 {
-    memcpy(agent->cluster.id, id, SEAL_CLUSTER_ID_BYTES);
+    memcpy(agent->cluster->keys.id, id, SEAL_CLUSTER_ID_BYTES);
     for (size_t i = 0; i < SEAL_CLUSTER_ID_BYTES; i++)
         (void)snprintf(agent->cluster_id + 2 * i, 3, "%02x", id[i]);
 }
@@ -35,21 +41,21 @@ static int take_ring(struct agent *agent, struct bytes ring, struct error *error
     size_t count = 0;
     if (core_keys_decode(ring, keys, &count, error) != 0)
         return -1;
-    memcpy(id, agent->cluster.id, sizeof(id));
+    memcpy(id, agent->cluster->keys.id, sizeof(id));
     for (size_t i = 0; i < count; i++) {
         struct seal_key key = {.id = keys[i].id};
         memcpy(key.bytes, keys[i].secret, sizeof(key.bytes));
         if (i == 0)
-            seal_cluster_init(&agent->cluster, id, &key);
-        else if (seal_cluster_install_key(&agent->cluster, &key, error) != 0)
+            seal_cluster_init(&agent->cluster->keys, id, &key);
+        else if (seal_cluster_install_key(&agent->cluster->keys, &key, error) != 0)
             return -1;
     }
-    if (ring.data != agent->ring.data) {
-        buf_clear(&agent->ring);
-        buf_append(&agent->ring, ring.data, ring.size_bytes);
+    if (ring.data != agent->cluster->ring.data) {
+        buf_clear(&agent->cluster->ring);
+        buf_append(&agent->cluster->ring, ring.data, ring.size_bytes);
     }
     secrets_reload(agent);
-    agent->has_keys = true;
+    agent->cluster->has_keys = true;
     return 0;
 }
 
@@ -59,7 +65,7 @@ static void write_key_file(const struct agent *agent)
     char path[4096];
     struct error error = ERROR_INIT;
     (void)snprintf(path, sizeof(path), "%s/key", agent->options->data_dir);
-    if (net_key_file_write(path, &agent->cluster, &error) < 0)
+    if (net_key_file_write(path, &agent->cluster->keys, &error) < 0)
         agent_log(agent, "%s; until this is fixed, `shoal token` uses an older key", error.message);
 }
 
@@ -68,7 +74,7 @@ void keys_generate(struct agent *agent, struct wire_ring_key *ret_key)
     struct seal_key key;
     do {
         seal_random_bytes(&key.id, sizeof(key.id));
-    } while (key.id == 0 || seal_cluster_find_key(&agent->cluster, key.id) != NULL ||
+    } while (key.id == 0 || seal_cluster_find_key(&agent->cluster->keys, key.id) != NULL ||
              (agent->core != NULL && core_key_was_removed(agent->core, key.id)));
     seal_random_bytes(key.bytes, sizeof(key.bytes));
     *ret_key = (struct wire_ring_key){.fingerprint = seal_key_fingerprint(&key),
@@ -83,7 +89,7 @@ void keys_generate(struct agent *agent, struct wire_ring_key *ret_key)
 static void put_cluster_id(const struct agent *agent, struct disk_batch *batch)
 {
     disk_batch_put(batch, DISK_META, text_bytes("cluster-id"),
-                   (struct bytes){agent->cluster.id, sizeof(agent->cluster.id)});
+                   (struct bytes){agent->cluster->keys.id, sizeof(agent->cluster->keys.id)});
 }
 
 /* Writes the ring to its file immediately, and adds the cluster ID to the batch. */
@@ -91,8 +97,9 @@ static int put(struct agent *agent, struct disk_batch *batch, struct error *erro
 {
     put_cluster_id(agent, batch);
     disk_batch_delete(batch, DISK_META, text_bytes("ring"));
-    return ring_file_write(agent->options->data_dir, agent->cluster.id,
-                           (struct bytes){agent->ring.data, agent->ring.size_bytes}, error);
+    return ring_file_write(
+        agent->options->data_dir, agent->cluster->keys.id,
+        (struct bytes){agent->cluster->ring.data, agent->cluster->ring.size_bytes}, error);
 }
 
 /* Loads the ID of the cluster that the state belongs to. A restored state may have an ID but no
@@ -119,7 +126,7 @@ static int load_ring_file(struct agent *agent, struct buf *ring, struct error *e
     uint8_t id[SEAL_CLUSTER_ID_BYTES];
     if (ring_file_read(data_dir, id, ring, error) < 0)
         return -1;
-    if (agent->cluster_id[0] != '\0' && memcmp(id, agent->cluster.id, sizeof(id)) != 0)
+    if (agent->cluster_id[0] != '\0' && memcmp(id, agent->cluster->keys.id, sizeof(id)) != 0)
         return error_set(error, ERROR_CONFLICT,
                          "%s/ring holds the keys of another cluster; move it away to continue with "
                          "the state in that directory",
@@ -164,7 +171,7 @@ static bool was_removed(const struct agent *agent, uint8_t key_id)
     struct wire_key_ring ring;
     struct wire_arena arena;
     bool found = false;
-    struct bytes encoded = {agent->ring.data, agent->ring.size_bytes};
+    struct bytes encoded = {agent->cluster->ring.data, agent->cluster->ring.size_bytes};
     wire_arena_init(&arena, encoded.size_bytes * WIRE_EXPANSION_MAX);
     if (wire_key_ring_decode(encoded, &arena, &ring) == WIRE_OK)
         for (size_t i = 0; i < ring.keys_count; i++)
@@ -187,22 +194,24 @@ static int consider_token(struct agent *agent, bool stored, struct error *error)
         *error = ERROR_INIT; /* The node has already joined, and the token file was deleted. */
         return 0;
     }
-    if (agent->cluster_id[0] != '\0' && memcmp(given.id, agent->cluster.id, sizeof(given.id)) != 0)
+    if (agent->cluster_id[0] != '\0' &&
+        memcmp(given.id, agent->cluster->keys.id, sizeof(given.id)) != 0)
         return error_set(error, ERROR_CONFLICT,
                          "%s and the token in %s belong to different clusters; use another "
                          "--data-dir, or move its files state.mdb and ring away. Keep the volumes "
                          "directory, which holds the data of PVCs",
                          options->data_dir, options->token_file);
     uint8_t key_id = given.keys[0].id;
-    if (stored &&
-        (seal_cluster_find_key(&agent->cluster, key_id) != NULL || was_removed(agent, key_id)))
+    if (stored && (seal_cluster_find_key(&agent->cluster->keys, key_id) != NULL ||
+                   was_removed(agent, key_id)))
         return 0;
     if (stored && given.token_expires_wall_s <= now_wall_s)
         return 0; /* The node has already joined, and the token file is left over. */
     /* The clock of a new node may be years off, so its peers decide whether the token has expired.
      */
-    agent->token = given;
-    agent->has_token = true; /* The seeds decide whether the token is newer than our keys. */
+    agent->cluster->token = given;
+    agent->cluster->has_token =
+        true; /* The seeds decide whether the token is newer than our keys. */
     set_cluster_id(agent, given.id);
     return 0;
 }
@@ -267,10 +276,16 @@ int keys_publish(struct agent *agent, struct error *error)
 {
     struct bytes name = text_bytes("ring");
     if (core_restore(agent->core, EFFECT_TABLE_KEYS, name,
-                     (struct bytes){agent->ring.data, agent->ring.size_bytes}, error) < 0)
+                     (struct bytes){agent->cluster->ring.data, agent->cluster->ring.size_bytes},
+                     error) < 0)
         return -1;
     write_key_file(agent);
     return 0;
+}
+
+const struct seal_cluster *keys_current(const struct agent *agent)
+{
+    return &agent->cluster->keys;
 }
 
 /* ---- key rotation */
@@ -278,19 +293,18 @@ int keys_publish(struct agent *agent, struct error *error)
 void keys_changed(struct agent *agent, const struct effect *effect)
 {
     struct error error = ERROR_INIT;
-    uint8_t sealing = seal_cluster_primary(&agent->cluster)->id;
+    uint8_t sealing = seal_cluster_primary(&agent->cluster->keys)->id;
     if (take_ring(agent, effect->payload, &error) < 0) {
         agent->fatal = error;
         agent_stop(agent);
         return;
     }
-    net_set_cluster(agent->net, &agent->cluster);
+    net_set_cluster(agent->net, &agent->cluster->keys);
     write_key_file(agent);
-    if (agent->api_port != NULL)
-        api_port_reconcile(agent);
+    api_port_reconcile(agent);
     configs_refresh(agent);
-    uint8_t now_sealing = seal_cluster_primary(&agent->cluster)->id;
-    agent_log(agent, "cluster keys: %u held, %s with key %u", agent->cluster.keys_count,
+    uint8_t now_sealing = seal_cluster_primary(&agent->cluster->keys)->id;
+    agent_log(agent, "cluster keys: %u held, %s with key %u", agent->cluster->keys.keys_count,
               now_sealing != sealing ? "now sealing" : "sealing", now_sealing);
 }
 
@@ -299,9 +313,9 @@ void keys_unknown(struct agent *agent, const struct address *from, uint64_t send
 {
     char address[ADDRESS_TEXT_BYTES_MAX], who[64] = "a stream";
     boot_ms_t now_boot_ms = agent_now().boot_ms;
-    if (agent->core == NULL || now_boot_ms < agent->unknown_key_log_boot_ms)
+    if (agent->core == NULL || now_boot_ms < agent->cluster->unknown_key_log_boot_ms)
         return;
-    agent->unknown_key_log_boot_ms = now_boot_ms + UNKNOWN_LOG_MS;
+    agent->cluster->unknown_key_log_boot_ms = now_boot_ms + UNKNOWN_LOG_MS;
     (void)address_format(from, address);
     if (sender_id != 0)
         (void)snprintf(who, sizeof(who), "a packet claiming to be from node %016" PRIx64,

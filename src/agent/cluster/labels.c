@@ -1,6 +1,5 @@
-/* The node's labels, taints and cordon. They start from the agent's flags. Changes by users
- * (`kubectl label node`, `taint`, `cordon`) are stored as a difference, so that flags added later
- * still take effect. */
+#include "labels.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,8 +7,12 @@
 #include "base/architecture.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "cluster_internal.h"
+#include "disk/disk.h"
 #include "model/encoding/json_field.h"
 #include "pods/devices.h"
+#include "state/persistence.h"
+#include "step.h"
 
 #define LABELS_KEY "marks" /* JSON in DISK_META. */
 
@@ -86,7 +89,7 @@ void labels_fill(const struct agent *agent, struct labels *labels, struct wire_m
     json_t *value = NULL;
     const char *name = NULL;
     size_t count = initial_labels(agent, labels->labels);
-    json_object_foreach(json_object_get(agent->labels, "labels"), name, value)
+    json_object_foreach(json_object_get(agent->cluster->labels, "labels"), name, value)
     {
         size_t at = find_label(labels->labels, count, name);
         if (json_is_null(value) && at < count)
@@ -97,7 +100,7 @@ void labels_fill(const struct agent *agent, struct labels *labels, struct wire_m
             count += at == count;
         }
     }
-    const json_t *taints = json_object_get(agent->labels, "taints");
+    const json_t *taints = json_object_get(agent->cluster->labels, "taints");
     size_t taints_count = json_array_size(taints);
     if (taints_count > WIRE_MEMBER_TAINTS_COUNT_MAX)
         taints_count = WIRE_MEMBER_TAINTS_COUNT_MAX;
@@ -111,7 +114,7 @@ void labels_fill(const struct agent *agent, struct labels *labels, struct wire_m
     ret_record->labels_count = count;
     ret_record->taints = labels->taints;
     ret_record->taints_count = taints_count;
-    ret_record->unschedulable = field_true(agent->labels, "unschedulable");
+    ret_record->unschedulable = field_true(agent->cluster->labels, "unschedulable");
 }
 
 /* ---- persistence */
@@ -121,7 +124,7 @@ int labels_load(struct agent *agent, struct error *error)
     struct buf text = BUF_INIT;
     int result = disk_get(agent->disk, DISK_META, text_bytes(LABELS_KEY), &text, error);
     if (result == 0)
-        agent->labels = json_loadb((const char *)text.data, text.size_bytes, 0, NULL);
+        agent->cluster->labels = json_loadb((const char *)text.data, text.size_bytes, 0, NULL);
     buf_fini(&text);
     return result < 0 && error->code != ERROR_NOT_FOUND ? -1 : 0;
 }
@@ -130,12 +133,12 @@ void labels_set(void *context, const json_t *node)
 {
     struct agent *agent = context;
     json_t *taints = field_at(node, "spec.taints");
-    json_decref(agent->labels);
-    agent->labels = json_pack("{s:o, s:O?, s:b}", "labels", changed_labels(agent, node), "taints",
-                              taints, "unschedulable", (int)field_true(node, "spec.unschedulable"));
-    char *text = json_dumps(agent->labels, JSON_COMPACT);
-    disk_batch_put(agent->filling, DISK_META, text_bytes(LABELS_KEY), text_bytes(text));
-    agent->filling_urgent = true;
+    json_decref(agent->cluster->labels);
+    agent->cluster->labels =
+        json_pack("{s:o, s:O?, s:b}", "labels", changed_labels(agent, node), "taints", taints,
+                  "unschedulable", (int)field_true(node, "spec.unschedulable"));
+    char *text = json_dumps(agent->cluster->labels, JSON_COMPACT);
+    state_put_meta(agent, LABELS_KEY, text);
     free(text);
     labels_report(agent);
 }

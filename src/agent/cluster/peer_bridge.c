@@ -3,8 +3,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "transport/tunnel.h"
 
 #define READ_BYTES 4096 /* Requests are short. */
 /* The tunnel is paused while this much is queued for the thread. */

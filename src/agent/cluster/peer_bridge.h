@@ -2,7 +2,9 @@
 #ifndef SHOAL_AGENT_CLUSTER_PEER_BRIDGE_H
 #define SHOAL_AGENT_CLUSTER_PEER_BRIDGE_H
 
-#include "agent_internal.h"
+#include <stdint.h>
+
+struct agent;
 
 /* Takes ownership of `fd` and relays bytes between it and the API of `node` until either side
  * closes. Closes `fd` immediately if the node is unreachable. */

@@ -5,6 +5,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent_internal.h"
+#include "cluster_internal.h"
+#include "disk/disk.h"
+#include "transport/net.h"
+
 #define PEERS_MAX      8
 #define PATH_BYTES_MAX 4096
 #define FILE_BYTES_MAX 1024
@@ -61,10 +66,11 @@ void peer_file_load(struct agent *agent)
     const char *line = strtok_r(text, "\n", &rest);
     if (line == NULL || strcmp(line, agent->cluster_id) != 0)
         return;
-    while (agent->seeds_count < PEERS_MAX && (line = strtok_r(NULL, "\n", &rest)) != NULL)
-        if (address_parse(line, NET_PORT_DEFAULT, &agent->seeds[agent->seeds_count], &ignored) == 0)
-            agent->seeds_count++;
-    if (agent->seeds_count > 0)
+    while (agent->cluster->seeds_count < PEERS_MAX && (line = strtok_r(NULL, "\n", &rest)) != NULL)
+        if (address_parse(line, NET_PORT_DEFAULT,
+                          &agent->cluster->seeds[agent->cluster->seeds_count], &ignored) == 0)
+            agent->cluster->seeds_count++;
+    if (agent->cluster->seeds_count > 0)
         agent_log(agent,
                   "the state lists no other node, but %s/peers does; joining them. If they are all "
                   "lost, run `shoal restore`, or move state.mdb and peers away to start alone",

@@ -4,7 +4,7 @@
 #ifndef SHOAL_AGENT_CLUSTER_PEER_FILE_H
 #define SHOAL_AGENT_CLUSTER_PEER_FILE_H
 
-#include "agent_internal.h"
+struct agent;
 
 /* Uses the stored addresses as seeds if the agent has no --join and its state lists no other node.
  * Call it after opening the state. Ignores a missing file or one from another cluster. */

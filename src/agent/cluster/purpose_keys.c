@@ -1,8 +1,12 @@
-/* The cluster's authority and data keys, which do not seal packets (proto/keys.md 8). */
+#include "purpose_keys.h"
+
 #include <string.h>
 
 #include "agent_internal.h"
 #include "base/assert.h"
+#include "cluster_internal.h"
+#include "keys.h"
+#include "submit.h"
 
 /* How long a node that lacks a key waits for a peer's ring before it generates one. */
 #define CREATE_MS 10000
@@ -14,16 +18,18 @@ static enum wire_key_purpose purpose_at(size_t index)
 
 void secrets_reload(struct agent *agent)
 {
-    struct bytes ring = {agent->ring.data, agent->ring.size_bytes};
+    struct bytes ring = {agent->cluster->ring.data, agent->cluster->ring.size_bytes};
     for (size_t i = 0; i < AGENT_PURPOSES; i++)
-        agent->secrets[i].count = core_keys_of_purpose(ring, purpose_at(i), agent->secrets[i].keys);
+        agent->cluster->secrets[i].count =
+            core_keys_of_purpose(ring, purpose_at(i), agent->cluster->secrets[i].keys);
 }
 
 bool keys_secret(const struct agent *agent, enum wire_key_purpose purpose, uint64_t fingerprint,
                  struct wire_ring_key *ret_key)
 {
     ASSERT(purpose >= WIRE_KEY_PURPOSE_AUTHORITY && purpose <= WIRE_KEY_PURPOSE_DATA);
-    const struct agent_secrets *secrets = &agent->secrets[purpose - WIRE_KEY_PURPOSE_AUTHORITY];
+    const struct agent_secrets *secrets =
+        &agent->cluster->secrets[purpose - WIRE_KEY_PURPOSE_AUTHORITY];
     for (size_t i = 0; i < secrets->count; i++)
         if (fingerprint == 0 || secrets->keys[i].fingerprint == fingerprint) {
             *ret_key = secrets->keys[i];
@@ -35,7 +41,8 @@ bool keys_secret(const struct agent *agent, enum wire_key_purpose purpose, uint6
 bool keys_old(const struct agent *agent, enum wire_key_purpose purpose,
               struct wire_ring_key *ret_key)
 {
-    const struct agent_secrets *secrets = &agent->secrets[purpose - WIRE_KEY_PURPOSE_AUTHORITY];
+    const struct agent_secrets *secrets =
+        &agent->cluster->secrets[purpose - WIRE_KEY_PURPOSE_AUTHORITY];
     if (secrets->count < 2)
         return false;
     *ret_key = secrets->keys[secrets->count - 1];
@@ -79,5 +86,5 @@ static void create_missing(uv_timer_t *timer)
 
 void secrets_open(struct agent *agent)
 {
-    (void)uv_timer_start(&agent->secrets_timer, create_missing, CREATE_MS, CREATE_MS);
+    (void)uv_timer_start(&agent->cluster->secrets_timer, create_missing, CREATE_MS, CREATE_MS);
 }

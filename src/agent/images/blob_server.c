@@ -2,6 +2,7 @@
  * this node was chosen to fetch them. */
 #include "blob_server.h"
 
+#include <bsd/sys/queue.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -9,13 +10,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "image/source.h"
+#include "images_internal.h"
 #include "jobs.h"
 #include "pull_secrets.h"
 #include "pulls.h"
 #include "registry/registry.h"
+#include "step.h"
 
 /* Concurrent registry fetches for peers. Beyond this limit, peers try the next node. */
 #define FETCHES_MAX 8
@@ -82,7 +86,7 @@ static void run(void *context)
     };
     struct registry *registry = NULL;
     if (registry_new(&options, fetch->image, &registry, &fetch->error) == 0)
-        (void)image_store_fetch(agent->images, fetch->image, fetch->digest, fetch->size_bytes,
+        (void)image_store_fetch(agent->image_store, fetch->image, fetch->digest, fetch->size_bytes,
                                 registry_source(registry), &fetch->progress, &fetch->error);
     registry_free(registry);
     json_decref(options.logins);
@@ -164,7 +168,7 @@ static int find_digest(struct agent *agent, const char *text,
     }
     if (image_reference_parse(text, &reference, error) < 0)
         return -1;
-    if (!image_store_has(agent->images, &reference, &known))
+    if (!image_store_has(agent->image_store, &reference, &known))
         return error_set(error, ERROR_NOT_FOUND, "image \"%s\" is not on node %s", text,
                          agent->name);
     memcpy(ret_digest, known.manifest_digest, sizeof(known.manifest_digest));
@@ -183,9 +187,9 @@ int blobs_open_one(void *context, const struct api_blob_request *given, void (*o
     if (find_digest(agent, given->digest, digest, error) < 0)
         return -1;
     wanted.digest = digest;
-    if (agent->blobs == NULL || agent->closing)
+    if (agent->images->blobs == NULL || agent->closing)
         return error_set(error, ERROR_UNAVAILABLE, "the agent is starting or stopping");
-    enum image_blob_state state = image_store_blob(agent->images, request->digest, &fd);
+    enum image_blob_state state = image_store_blob(agent->image_store, request->digest, &fd);
     if (state == IMAGE_BLOB_DOWNLOADING && request->complete) {
         (void)close(fd);
         return error_set(error, ERROR_NOT_FOUND, "%s is not on this node yet", request->digest);
@@ -193,7 +197,7 @@ int blobs_open_one(void *context, const struct api_blob_request *given, void (*o
     if (state == IMAGE_BLOB_NONE) {
         if (request->image == NULL)
             return error_set(error, ERROR_NOT_FOUND, "%s is not on this node", request->digest);
-        if (begin_fetch(agent->blobs, request, &fetch, error) < 0)
+        if (begin_fetch(agent->images->blobs, request, &fetch, error) < 0)
             return -1;
     }
     struct reader *reader = MEM_NEW(struct reader);
@@ -204,7 +208,7 @@ int blobs_open_one(void *context, const struct api_blob_request *given, void (*o
                               .on_more = on_more,
                               .user = user};
     memcpy(reader->digest, request->digest, strlen(request->digest) + 1);
-    TAILQ_INSERT_TAIL(&agent->blobs->readers, reader, entry);
+    TAILQ_INSERT_TAIL(&agent->images->blobs->readers, reader, entry);
     *ret_blob = reader;
     return 0;
 }
@@ -237,7 +241,7 @@ static int at_end(struct reader *reader, enum image_blob_state state, enum api_l
         *ret_state = reader->offset_bytes < (uint64_t)status.st_size ? API_LOG_MORE : API_LOG_END;
         return 0;
     }
-    struct blobs *blobs = reader->agent->blobs;
+    struct blobs *blobs = reader->agent->images->blobs;
     reader->waits = true;
     *ret_state = API_LOG_WAIT;
     if (uv_is_active((uv_handle_t *)&blobs->timer) == 0)
@@ -254,7 +258,7 @@ int blobs_read_one(void *context, void *blob, struct buf *out, size_t size_bytes
     reader->waits = false;
     /* Check the state before reading, so that a complete blob is known to have all of its bytes. */
     enum image_blob_state state =
-        image_store_blob(agent->images, reader->digest, reader->fd < 0 ? &reader->fd : NULL);
+        image_store_blob(agent->image_store, reader->digest, reader->fd < 0 ? &reader->fd : NULL);
     if (reader->fd < 0)
         return at_end(reader, state, ret_state, error);
     ssize_t size =
@@ -269,7 +273,7 @@ int blobs_read_one(void *context, void *blob, struct buf *out, size_t size_bytes
                             POSIX_FADV_WILLNEED);
     buf_append(out, data, (size_t)size);
     reader->offset_bytes += (uint64_t)size;
-    agent->passed_bytes += (size_t)size;
+    agent_count_traffic(agent, (size_t)size);
     *ret_state = API_LOG_MORE;
     return 0;
 }
@@ -278,7 +282,7 @@ void blobs_close_one(void *context, void *blob)
 {
     struct agent *agent = context;
     struct reader *reader = blob;
-    TAILQ_REMOVE(&agent->blobs->readers, reader, entry);
+    TAILQ_REMOVE(&agent->images->blobs->readers, reader, entry);
     if (reader->fd >= 0)
         (void)close(reader->fd);
     if (reader->fetch != NULL) {
@@ -302,7 +306,7 @@ void blobs_open(struct agent *agent)
     ASSERT(uv_timer_init(agent->loop, &blobs->cleanup) == 0);
     blobs->timer.data = blobs->cleanup.data = blobs;
     blobs->handles_count = 2;
-    agent->blobs = blobs;
+    agent->images->blobs = blobs;
 }
 
 static void on_closed(uv_handle_t *handle)
@@ -314,7 +318,7 @@ static void on_closed(uv_handle_t *handle)
 
 void blobs_close(struct agent *agent)
 {
-    struct blobs *blobs = agent->blobs;
+    struct blobs *blobs = agent->images->blobs;
     struct fetch *fetch = NULL;
     if (blobs == NULL)
         return;
@@ -322,7 +326,7 @@ void blobs_close(struct agent *agent)
         atomic_store(&fetch->progress.cancelled, true);
     while (blobs->running_count > 0 || !TAILQ_EMPTY(&blobs->readers))
         (void)uv_run(agent->loop, UV_RUN_ONCE);
-    agent->blobs = NULL;
+    agent->images->blobs = NULL;
     uv_close((uv_handle_t *)&blobs->timer, on_closed);
     uv_close((uv_handle_t *)&blobs->cleanup, on_closed);
 }

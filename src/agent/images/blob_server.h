@@ -2,7 +2,9 @@
 #ifndef SHOAL_AGENT_IMAGES_BLOB_SERVER_H
 #define SHOAL_AGENT_IMAGES_BLOB_SERVER_H
 
-#include "agent_internal.h"
+#include "api/api.h"
+
+struct agent;
 
 void blobs_open(struct agent *agent);
 /* Waits for the fetch threads, which exit within a second. Close the API first, so that there are

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent_internal.h"
 #include "image_scope.h"
 #include "pull_secrets.h"
 #include "registry/registry.h"
@@ -20,8 +21,8 @@ static int pull(struct agent *agent, const char *reference, const char *name,
     char digest[IMAGE_DIGEST_BYTES_MAX];
     const struct image_load_options options = {.name = name};
     struct peers *peers = peers_new(from);
-    int result = image_store_pull(agent->images, reference, peers_source(peers), &options, progress,
-                                  digest, error);
+    int result = image_store_pull(agent->image_store, reference, peers_source(peers), &options,
+                                  progress, digest, error);
     peers_free(peers);
     return result;
 }
@@ -46,7 +47,7 @@ static int pull_and_grant(struct agent *agent, const char *text, struct peers_op
     struct image_known before, known;
     if (image_reference_parse(text, &reference, error) < 0)
         return -1;
-    bool has = image_store_has(agent->images, &reference, &before);
+    bool has = image_store_has(agent->image_store, &reference, &before);
     bool was_public = has && image_scope_is_granted(data_dir, &before, "");
     /* A replica of a running version may get the manifest from a peer. That proves that its
      * namespace has access, but not that the image is public. */
@@ -56,10 +57,10 @@ static int pull_and_grant(struct agent *agent, const char *text, struct peers_op
     if (pull(agent, text, NULL, from, progress, error) < 0)
         return -1;
     if ((!from->authorizes && from->secrets[0] == '\0') ||
-        !image_store_has(agent->images, &reference, &known) ||
+        !image_store_has(agent->image_store, &reference, &known) ||
         (was_public && strcmp(before.id, known.id) == 0))
         return 0;
-    return image_scope_grant(data_dir, agent->images, &known, from->secrets, error);
+    return image_scope_grant(data_dir, agent->image_store, &known, from->secrets, error);
 }
 
 /* Fetches from peers and the image's registry. An image with a pinned digest is stored without its

@@ -7,14 +7,17 @@
 #include <string.h>
 #include <time.h>
 
+#include "agent_internal.h"
 #include "base/architecture.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "images_internal.h"
 #include "jobs.h"
 #include "model/pipeline/pipeline.h"
 #include "peer_source.h"
 #include "pulls.h"
 #include "ranking.h"
+#include "submit.h"
 
 /* There is one object per image name. */
 #define KEY_PREFIX "images.shoal.dev//"
@@ -186,7 +189,7 @@ void loaded_announce(struct agent *agent, struct image_strings *references,
         struct loaded_image before;
         struct error ignored = ERROR_INIT;
         if (image_reference_parse(references->items[i], &reference, &ignored) < 0 ||
-            reference.digest[0] != '\0' || !image_store_has(agent->images, &reference, &known))
+            reference.digest[0] != '\0' || !image_store_has(agent->image_store, &reference, &known))
             continue; /* An unnamed image needs no object. */
         image_strings_add(&announcement->digests, known.manifest_digest);
         if (!loaded_find(agent, &reference, &before) ||
@@ -224,7 +227,7 @@ static bool keep(void *context, const struct core_object *object)
                                .count_max = LOADED_REPLICAS_MAX,
                                .architecture = image.architecture};
     uint64_t self = ranking_add_members(&replicas, agent->core);
-    if (ranking_has(&replicas, self) && !image_store_has(agent->images, &reference, &known))
+    if (ranking_has(&replicas, self) && !image_store_has(agent->image_store, &reference, &known))
         pulls_keep(agent, &image);
     return true;
 }
@@ -240,6 +243,6 @@ void loaded_changed(struct agent *agent, struct bytes key)
 {
     size_t prefix_bytes = strlen(KEY_PREFIX);
     if (key.size_bytes > prefix_bytes && memcmp(key.data, KEY_PREFIX, prefix_bytes) == 0 &&
-        agent->pulls != NULL)
+        agent->images->pulls != NULL)
         pulls_reconcile_soon(agent);
 }

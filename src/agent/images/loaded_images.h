@@ -4,7 +4,11 @@
 #ifndef SHOAL_AGENT_IMAGES_LOADED_IMAGES_H
 #define SHOAL_AGENT_IMAGES_LOADED_IMAGES_H
 
-#include "agent_internal.h"
+#include "base/buf.h"
+#include "image/image.h"
+#include "image/reference.h"
+
+struct agent;
 
 #define LOADED_REPLICAS_MAX 3
 

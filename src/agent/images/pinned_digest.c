@@ -3,10 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent_internal.h"
 #include "base/memory.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/object/revision.h"
+#include "pods/pod_table.h"
 
 struct search {
     const struct wire_assignment *own;

@@ -3,7 +3,10 @@
 #ifndef SHOAL_AGENT_IMAGES_PINNED_DIGEST_H
 #define SHOAL_AGENT_IMAGES_PINNED_DIGEST_H
 
-#include "agent_internal.h"
+#include "image/reference.h"
+
+struct agent_pod;
+struct agent;
 
 /* Gets the manifest digest that this container runs in the oldest other pod of the same version, or
  * else from the workload's history. The result is "" for a new version. */

@@ -3,7 +3,10 @@
 #include <string.h>
 #include <sys/statvfs.h>
 
+#include "agent_internal.h"
 #include "base/memory.h"
+#include "image/store.h"
+#include "images_internal.h"
 #include "jobs.h"
 #include "loaded_images.h"
 #include "shoal/quarantine.h"
@@ -98,7 +101,7 @@ static bool add_object(void *context, const struct core_object *object)
 static void run(void *context)
 {
     struct prune *prune = context;
-    struct image_store *store = prune->agent->images;
+    struct image_store *store = prune->agent->image_store;
     image_strings_sort(&prune->wanted);
     if (prune->name == NULL) {
         (void)image_store_prune(store, &prune->wanted, prune->before_wall_s, &prune->removed,
@@ -175,7 +178,7 @@ static int check_removal(struct agent *agent, const char *name, struct image_ref
     struct loaded_image loaded;
     if (image_reference_parse(name, reference, error) < 0)
         return -1;
-    bool has = image_store_has(agent->images, reference, &known);
+    bool has = image_store_has(agent->image_store, reference, &known);
     if (has && known.pins_count > 0)
         return error_set(error, ERROR_CONFLICT,
                          "image \"%s\" is in use on node %s (containers: %u)", name, agent->name,
@@ -226,9 +229,10 @@ void prune_if_full(struct agent *agent)
 {
     struct statvfs disk;
     boot_ms_t now_boot_ms = agent_now().boot_ms;
-    if (now_boot_ms < agent->prune_boot_ms || statvfs(agent->options->data_dir, &disk) != 0 ||
+    if (now_boot_ms < agent->images->prune_boot_ms ||
+        statvfs(agent->options->data_dir, &disk) != 0 ||
         disk.f_bavail * 100 >= disk.f_blocks * PRUNE_FREE_PERCENT)
         return;
-    agent->prune_boot_ms = now_boot_ms + PAUSE_MS;
+    agent->images->prune_boot_ms = now_boot_ms + PAUSE_MS;
     prune_all(prune_new(agent, on_pruned, agent), agent_now().wall_ms / 1000 - NEW_S);
 }

@@ -3,7 +3,11 @@
 #ifndef SHOAL_AGENT_IMAGES_PRUNE_H
 #define SHOAL_AGENT_IMAGES_PRUNE_H
 
-#include "agent_internal.h"
+#include <stdint.h>
+
+#include "base/error.h"
+
+struct agent;
 
 /* Removes the image `name`, or all unused images if it is NULL. Implements `struct api_host`. */
 void prune_or_remove(void *context, const char *name,

@@ -1,6 +1,8 @@
 /* Lets an API client such as `shoal image pull` wait for an image as a pod does. */
+#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "images_internal.h"
 #include "pulls.h"
 
 #define CHECK_MS 200
@@ -43,7 +45,7 @@ int pull_client_join(void *context, const char *image,
     struct fetch_request request = {.image = image, .secrets = ""};
     if (image_reference_parse(image, &reference, error) < 0)
         return -1;
-    if (agent->pulls == NULL || agent->closing)
+    if (agent->images->pulls == NULL || agent->closing)
         return error_set(error, ERROR_UNAVAILABLE, "the agent is starting or stopping");
     (void)loaded_find(agent, &reference, &request.loaded);
     struct waiting *waiting = MEM_NEW(struct waiting);

@@ -1,7 +1,9 @@
 #include "pull_secrets.h"
 
+#include <stdio.h>
 #include <string.h>
 
+#include "agent_internal.h"
 #include "base/base64.h"
 #include "base/pod_rules.h"
 #include "jobs.h"

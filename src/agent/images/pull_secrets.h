@@ -4,8 +4,9 @@
 
 #include <jansson.h>
 
-#include "agent_internal.h"
 #include "model/decode/pod.h"
+
+struct agent;
 
 /* Appends the pod's pull secrets as "NAMESPACE/NAME,...". As in Kubernetes, a pod without any uses
  * those of its service account. */

@@ -10,7 +10,10 @@
 #include "base/memory.h"
 #include "fetch.h"
 #include "image/source.h"
+#include "images_internal.h"
 #include "jobs.h"
+#include "pods/pod_table.h"
+#include "pods/pods.h"
 #include "pulls.h"
 
 /* Maximum concurrent pulls; the rest are queued. Each uses three connections. */
@@ -95,7 +98,7 @@ static void clean_in_worker(uv_work_t *work)
 {
     const struct pulls *pulls = work->data;
     struct error ignored = ERROR_INIT;
-    (void)image_store_clean(pulls->agent->images, &ignored); /* The next cleanup retries. */
+    (void)image_store_clean(pulls->agent->image_store, &ignored); /* The next cleanup retries. */
 }
 
 static void clean(struct pulls *pulls);
@@ -111,7 +114,7 @@ static void on_cleaned(uv_work_t *work, int status)
 
 void pulls_clean(struct agent *agent)
 {
-    clean(agent->pulls);
+    clean(agent->images->pulls);
 }
 
 static void clean(struct pulls *pulls)
@@ -161,9 +164,9 @@ static struct pull *find_or_create(struct pulls *pulls, const struct fetch_reque
 
 struct pull *pulls_hold(struct agent *agent, const struct fetch_request *request)
 {
-    struct pull *pull = find_or_create(agent->pulls, request);
+    struct pull *pull = find_or_create(agent->images->pulls, request);
     pull->pods_count++;
-    start_queued(agent->pulls);
+    start_queued(agent->images->pulls);
     return pull;
 }
 
@@ -200,9 +203,9 @@ void pulls_leave(struct agent_pod *pod)
 void pulls_secret_changed(struct agent *agent, const char *secret)
 {
     struct pull *pull = NULL;
-    if (agent->pulls == NULL)
+    if (agent->images->pulls == NULL)
         return;
-    TAILQ_FOREACH (pull, &agent->pulls->list, entry)
+    TAILQ_FOREACH (pull, &agent->images->pulls->list, entry)
         if (pull->state == PULL_FAILED && strstr(pull->secrets, secret) != NULL)
             pull->next_boot_ms = 0; /* The next tick queues the pull. */
 }
@@ -212,7 +215,7 @@ void pulls_secret_changed(struct agent *agent, const char *secret)
 void pulls_keep_begin(struct agent *agent)
 {
     struct pull *pull = NULL;
-    TAILQ_FOREACH (pull, &agent->pulls->list, entry)
+    TAILQ_FOREACH (pull, &agent->images->pulls->list, entry)
         pull->still_kept = false;
 }
 
@@ -220,16 +223,16 @@ void pulls_keep(struct agent *agent, const struct loaded_image *image)
 {
     struct fetch_request request = {.loaded = *image, .secrets = ""};
     request.image = request.loaded.name;
-    struct pull *pull = find_or_create(agent->pulls, &request);
+    struct pull *pull = find_or_create(agent->images->pulls, &request);
     pull->still_kept = true;
     pull->pods_count += !pull->kept;
     pull->kept = true;
-    start_queued(agent->pulls);
+    start_queued(agent->images->pulls);
 }
 
 void pulls_keep_end(struct agent *agent)
 {
-    struct pull *pull = TAILQ_FIRST(&agent->pulls->list);
+    struct pull *pull = TAILQ_FIRST(&agent->images->pulls->list);
     while (pull != NULL) {
         struct pull *next = TAILQ_NEXT(pull, entry);
         if (pull->kept && !pull->still_kept) {
@@ -249,7 +252,7 @@ static void on_review(uv_timer_t *timer)
 
 void pulls_reconcile_soon(struct agent *agent)
 {
-    (void)uv_timer_start(&agent->pulls->review, on_review, 0, 0);
+    (void)uv_timer_start(&agent->images->pulls->review, on_review, 0, 0);
 }
 
 /* ---- progress messages */
@@ -384,7 +387,7 @@ void pulls_open(struct agent *agent)
     ASSERT(uv_timer_init(agent->loop, &pulls->review) == 0);
     pulls->tick.data = pulls->review.data = pulls;
     pulls->handles_count = 2;
-    agent->pulls = pulls;
+    agent->images->pulls = pulls;
 }
 
 static void on_closed(uv_handle_t *handle)
@@ -396,7 +399,7 @@ static void on_closed(uv_handle_t *handle)
 
 void pulls_close(struct agent *agent)
 {
-    struct pulls *pulls = agent->pulls;
+    struct pulls *pulls = agent->images->pulls;
     struct pull *pull = NULL;
     if (pulls == NULL)
         return;
@@ -407,7 +410,7 @@ void pulls_close(struct agent *agent)
     while (pulls->running_count > 0 || pulls->cleaning)
         (void)uv_run(agent->loop, UV_RUN_ONCE);
     ASSERT(TAILQ_EMPTY(&pulls->list));
-    agent->pulls = NULL;
+    agent->images->pulls = NULL;
     uv_close((uv_handle_t *)&pulls->tick, on_closed);
     uv_close((uv_handle_t *)&pulls->review, on_closed);
 }

@@ -2,9 +2,12 @@
 #ifndef SHOAL_AGENT_IMAGES_PULLS_H
 #define SHOAL_AGENT_IMAGES_PULLS_H
 
-#include "agent_internal.h"
+#include "api/api.h"
 #include "fetch.h"
 #include "loaded_images.h"
+#include "runtime/pod.h"
+
+struct agent_pod;
 
 /* Why a pod is waiting, as a Kubernetes reason and message. */
 struct pulls_wait {

@@ -3,6 +3,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "ingress_proxy.h"

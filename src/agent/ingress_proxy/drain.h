@@ -4,7 +4,9 @@
 #ifndef SHOAL_AGENT_INGRESS_PROXY_DRAIN_H
 #define SHOAL_AGENT_INGRESS_PROXY_DRAIN_H
 
-#include "agent_internal.h"
+#include <stdbool.h>
+
+struct agent;
 
 /* Starts draining. Calls `done` exactly once: when the last request has finished, after 30 s, or
  * when the agent stops. Returns false without calling it if the node is already leaving. `context`

@@ -3,7 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent_internal.h"
 #include "api/ingress.h"
+#include "api_host.h"
 #include "ingress/feed.h"
 #include "routing/routes.h"
 #include "service/ingress.h"

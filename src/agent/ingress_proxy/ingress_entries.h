@@ -2,7 +2,10 @@
 #ifndef SHOAL_AGENT_INGRESS_PROXY_INGRESS_ENTRIES_H
 #define SHOAL_AGENT_INGRESS_PROXY_INGRESS_ENTRIES_H
 
-#include "agent_internal.h"
+#include "base/buf.h"
+#include "base/error.h"
+
+struct agent;
 
 /* Appends nothing if the Ingress does not exist, belongs to another controller, or exceeds its
  * namespace's budget. */

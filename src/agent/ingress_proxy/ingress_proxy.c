@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent_internal.h"
 #include "api/ingress.h"
 #include "base/assert.h"
 #include "base/hash.h"
@@ -13,12 +14,14 @@
 #include "ingress_entries.h"
 #include "model/kind.h"
 #include "network/api_service.h"
+#include "network/podnet.h"
 #include "network/services.h"
 #include "problems.h"
 #include "request_counts.h"
+#include "runtime/runtime.h"
 #include "service/ingress.h"
 #include "service_entries.h"
-#include "state/crash_quarantine.h"
+#include "shoal/quarantine.h"
 #include "table_cache.h"
 
 /* Limits on the time spent, and the part of a full table sent, in one loop iteration. */

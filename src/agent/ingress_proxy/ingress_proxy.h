@@ -3,8 +3,9 @@
 #ifndef SHOAL_AGENT_INGRESS_PROXY_INGRESS_PROXY_H
 #define SHOAL_AGENT_INGRESS_PROXY_INGRESS_PROXY_H
 
-#include "agent_internal.h"
 #include "request_counts.h"
+
+struct agent;
 
 /* Requires the runtime. */
 void ingress_proxy_open(struct agent *agent);

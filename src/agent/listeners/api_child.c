@@ -13,8 +13,10 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 
+#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "connections.h"
 #include "ingress/api_proxy.h"
 
 /* Minimum time between starts, so that a crashing proxy costs little. */

@@ -6,8 +6,9 @@
 #ifndef SHOAL_AGENT_LISTENERS_API_CHILD_H
 #define SHOAL_AGENT_LISTENERS_API_CHILD_H
 
-#include "agent_internal.h"
+#include <stddef.h>
 
+struct agent;
 struct api_child;
 
 struct api_child *api_child_new(struct agent *agent);

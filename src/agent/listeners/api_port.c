@@ -1,13 +1,18 @@
-/* Manages the TCP listeners and the serving certificate of the Kubernetes API. */
+#include "api_port.h"
+
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "agent_internal.h"
+#include "api/api.h"
 #include "api_child.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "cluster/purpose_keys.h"
 #include "ingress/api_proxy.h"
+#include "listeners_internal.h"
 #include "problems.h"
 #include "tls/authority.h"
 
@@ -135,7 +140,7 @@ static bool reconcile_certificate(struct api_port *api_port)
 
 bool api_port_authority(void *context, struct buf *text)
 {
-    struct api_port *api_port = ((struct agent *)context)->api_port;
+    struct api_port *api_port = ((struct agent *)context)->listeners->api_port;
     if (api_port == NULL || !update_authority(api_port))
         return false;
     tls_authority_text(api_port->authority, text);
@@ -212,7 +217,7 @@ static void reconcile_port(struct api_port *api_port)
 static void reconcile(uv_timer_t *timer)
 {
     struct api_port *api_port = timer->data;
-    if (api_port->agent->options->api_port != 0 && api_port->agent->listening &&
+    if (api_port->agent->options->api_port != 0 && api_port->agent->listeners->listening &&
         reconcile_certificate(api_port))
         reconcile_port(api_port);
 }
@@ -224,27 +229,28 @@ void api_port_open(struct agent *agent)
     api_port->proxy = api_child_new(agent);
     ASSERT(uv_timer_init(agent->loop, &api_port->timer) == 0);
     api_port->timer.data = api_port;
-    agent->api_port = api_port;
+    agent->listeners->api_port = api_port;
 }
 
 void api_port_reconcile(struct agent *agent)
 {
-    (void)uv_timer_start(&agent->api_port->timer, reconcile, 0, RECONCILE_MS);
+    if (agent->listeners->api_port != NULL)
+        (void)uv_timer_start(&agent->listeners->api_port->timer, reconcile, 0, RECONCILE_MS);
 }
 
 void api_port_close(struct agent *agent)
 {
-    if (agent->api_port == NULL)
+    if (agent->listeners->api_port == NULL)
         return;
-    api_child_close(agent->api_port->proxy);
-    uv_close((uv_handle_t *)&agent->api_port->timer, NULL);
+    api_child_close(agent->listeners->api_port->proxy);
+    uv_close((uv_handle_t *)&agent->listeners->api_port->timer, NULL);
 }
 
 void api_port_free(struct agent *agent)
 {
-    if (agent->api_port == NULL)
+    if (agent->listeners->api_port == NULL)
         return;
-    api_child_free(agent->api_port->proxy);
-    tls_authority_free(agent->api_port->authority);
-    mem_free(agent->api_port);
+    api_child_free(agent->listeners->api_port->proxy);
+    tls_authority_free(agent->listeners->api_port->authority);
+    mem_free(agent->listeners->api_port);
 }

@@ -1,5 +1,5 @@
-/* Accepts API connections from the local socket, channels of the API proxy, and tunnels in sealed
- * streams. */
+#include "connections.h"
+
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -7,16 +7,25 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
+#include "api_host.h"
+#include "api_port.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "listeners_internal.h"
 #include "network/services.h"
+#include "step.h"
+#include "transport/tunnel.h"
 
-#define READ_BYTES ((size_t)64 << 10)
+/* Interval between checks of whether the API may start accepting clients. */
+#define LISTEN_RETRY_MS 20
+/* How long clients wait for an agent that cannot catch up with its peers. */
+#define SYNC_WAIT_MS 3000
+#define READ_BYTES   ((size_t)64 << 10)
 
 /* ---- the local socket, and channels of the API proxy */
 
 struct local {
-    struct local *next, **link; /* In `agent->locals`. */
+    struct local *next, **link; /* In `agent->listeners->locals`. */
     struct agent *agent;
     uv_pipe_t pipe;
     struct api_connection *connection;
@@ -66,7 +75,7 @@ static void local_write(void *context, struct bytes data)
     struct local *local = context;
     if (uv_is_closing((uv_handle_t *)&local->pipe) || data.size_bytes == 0)
         return;
-    local->agent->passed_bytes += data.size_bytes;
+    agent_count_traffic(local->agent, data.size_bytes);
     struct local_write *request = mem_alloc(1, sizeof(*request) + data.size_bytes);
     memcpy(request->data, data.data, data.size_bytes);
     request->local = local;
@@ -136,11 +145,11 @@ static struct local *local_new(struct agent *agent, bool guarded)
     local->agent = agent;
     local->guarded = guarded;
     local->pipe.data = local;
-    local->next = agent->locals;
-    local->link = &agent->locals;
+    local->next = agent->listeners->locals;
+    local->link = &agent->listeners->locals;
     if (local->next != NULL)
         local->next->link = &local->next;
-    agent->locals = local;
+    agent->listeners->locals = local;
     return local;
 }
 
@@ -188,10 +197,10 @@ bool listeners_adopt(struct agent *agent, int fd)
 static void listen_when_synced(struct agent *agent)
 {
     bool waited = agent_now().boot_ms >= agent->opened_boot_ms + SYNC_WAIT_MS;
-    if (agent->listening || (!waited && !core_synced(agent->core)))
+    if (agent->listeners->listening || (!waited && !core_synced(agent->core)))
         return;
-    int status = uv_listen((uv_stream_t *)&agent->socket, 128, on_local);
-    agent->listening = true;
+    int status = uv_listen((uv_stream_t *)&agent->listeners->socket, 128, on_local);
+    agent->listeners->listening = true;
     api_port_reconcile(agent);
     services_changed(agent);
     if (status < 0) {
@@ -216,19 +225,19 @@ void listeners_arm(struct agent *agent)
         return;
     boot_ms_t now_boot_ms = agent_now().boot_ms;
     boot_ms_t due_boot_ms = api_deadline(agent->api);
-    if (!agent->listening && due_boot_ms > now_boot_ms + LISTEN_RETRY_MS)
+    if (!agent->listeners->listening && due_boot_ms > now_boot_ms + LISTEN_RETRY_MS)
         due_boot_ms = now_boot_ms + LISTEN_RETRY_MS;
     if (due_boot_ms == BOOT_MS_NEVER) {
-        (void)uv_timer_stop(&agent->api_timer);
+        (void)uv_timer_stop(&agent->listeners->api_timer);
         return;
     }
     /* Wait at least 1 ms. libuv runs a 0 ms timer started by a timer in the same iteration, so a
      * long list would be written completely before any datagram is read. Keep a timer that is due
      * as soon, or rapid steps would postpone it forever. */
     uint64_t delay_ms = due_boot_ms > now_boot_ms ? due_boot_ms - now_boot_ms : 1;
-    if (delay_ms > 1 || !uv_is_active((const uv_handle_t *)&agent->api_timer) ||
-        uv_timer_get_due_in(&agent->api_timer) > 1)
-        (void)uv_timer_start(&agent->api_timer, on_api_timer, delay_ms, 0);
+    if (delay_ms > 1 || !uv_is_active((const uv_handle_t *)&agent->listeners->api_timer) ||
+        uv_timer_get_due_in(&agent->listeners->api_timer) > 1)
+        (void)uv_timer_start(&agent->listeners->api_timer, on_api_timer, delay_ms, 0);
 }
 
 int listeners_open(struct agent *agent, struct error *error)
@@ -244,7 +253,7 @@ int listeners_open(struct agent *agent, struct error *error)
     api_port_open(agent);
     (void)unlink(path); /* The data directory lock proves that the socket is stale. */
     mode_t old_mask = umask(0177);
-    int status = uv_pipe_bind(&agent->socket, path);
+    int status = uv_pipe_bind(&agent->listeners->socket, path);
     (void)umask(old_mask);
     if (status < 0)
         return error_set(error, ERROR_IO, "cannot listen on %s: %s", path, uv_strerror(status));
@@ -257,7 +266,7 @@ int listeners_open(struct agent *agent, struct error *error)
 /* ---- tunnels */
 
 struct remote {
-    struct remote *next, **link; /* In `agent->remotes`. */
+    struct remote *next, **link; /* In `agent->listeners->remotes`. */
     struct agent *agent;
     struct net_tunnel *tunnel;
     struct api_connection *connection;
@@ -267,7 +276,7 @@ static void remote_write(void *context, struct bytes data)
 {
     struct remote *remote = context;
     struct error error = ERROR_INIT;
-    remote->agent->passed_bytes += data.size_bytes;
+    agent_count_traffic(remote->agent, data.size_bytes);
     /* Dropping data would corrupt the stream. */
     if (net_tunnel_write(remote->tunnel, data, &error) < 0 && error.code == ERROR_LIMIT)
         net_tunnel_fail(remote->tunnel);
@@ -364,11 +373,11 @@ void listeners_on_tunnel(void *context, struct net_tunnel *tunnel, const struct 
         mem_free(remote);
         return; /* The transport closes a tunnel that is not accepted. */
     }
-    remote->next = agent->remotes;
-    remote->link = &agent->remotes;
+    remote->next = agent->listeners->remotes;
+    remote->link = &agent->listeners->remotes;
     if (remote->next != NULL)
         remote->next->link = &remote->next;
-    agent->remotes = remote;
+    agent->listeners->remotes = remote;
     const struct net_tunnel_callbacks callbacks = {
         .context = remote,
         .on_data = remote_on_data,
@@ -383,13 +392,37 @@ void listeners_on_tunnel(void *context, struct net_tunnel *tunnel, const struct 
 void listeners_close(struct agent *agent)
 {
     char path[4096];
+    if (agent->api == NULL)
+        return;
     (void)snprintf(path, sizeof(path), "%s/shoal.sock", agent->options->run_dir);
     (void)unlink(path);
-    for (struct local *local = agent->locals; local != NULL; local = local->next)
+    for (struct local *local = agent->listeners->locals; local != NULL; local = local->next)
         local_drop(local);
-    while (agent->remotes != NULL) { /* The transport closes its tunnels without callbacks. */
-        struct remote *remote = agent->remotes;
+    while (agent->listeners->remotes !=
+           NULL) { /* The transport closes its tunnels without callbacks. */
+        struct remote *remote = agent->listeners->remotes;
         net_tunnel_close(remote->tunnel);
         remote_free(remote);
     }
+    api_port_close(agent);
+}
+
+bool listeners_are_ready(const struct agent *agent)
+{
+    return agent->listeners->listening;
+}
+
+void listeners_init(struct agent *agent)
+{
+    agent->listeners = MEM_NEW(struct listeners);
+    agent_timer_init(agent, &agent->listeners->api_timer);
+    ASSERT(uv_pipe_init(agent->loop, &agent->listeners->socket, 0) == 0);
+    agent->listeners->socket.data = agent;
+}
+
+void listeners_free(struct agent *agent)
+{
+    api_port_free(agent);
+    api_free(agent->api);
+    mem_free(agent->listeners);
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "agent_internal.h"
 #include "base/hash.h"
 
 /* Number of nodes that serve as endpoints. More are not needed. */

@@ -4,9 +4,10 @@
 #ifndef SHOAL_AGENT_NETWORK_API_SERVICE_H
 #define SHOAL_AGENT_NETWORK_API_SERVICE_H
 
-#include "agent_internal.h"
 #include "base/arena.h"
 #include "service/service.h"
+
+struct agent;
 
 #define API_SERVICE_PORT 443
 

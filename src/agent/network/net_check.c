@@ -16,7 +16,10 @@
 #include "base/memory.h"
 #include "dns/message.h"
 #include "ingress_proxy/service_entries.h"
+#include "network/podnet.h"
+#include "runtime/runtime.h"
 #include "service/service.h"
+#include "subnet.h"
 
 /* A client that checks all nodes waits no longer than this for each. */
 #define RESPONSE_MS_MAX 1000

@@ -1,13 +1,19 @@
-/* Repairs the pod network and detects changes of the host's address. It is idle until the kernel
- * reports a change. Blocking operations run in a worker, one at a time. */
+#include "network_watch.h"
+
 #include <stdio.h>
 #include <string.h>
 
+#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "host_info.h"
 #include "ingress_proxy/ingress_proxy.h"
+#include "network_internal.h"
 #include "policies.h"
 #include "problems.h"
+#include "runtime/runtime.h"
+#include "step.h"
+#include "transport/net.h"
 
 /* Related notifications arrive within this time. */
 #define GATHER_MS 20
@@ -24,7 +30,7 @@
 #define CHECK_MS_MAX 320000
 
 /* The descriptor is polled if and only if neither `timer` nor `work` is active. */
-struct network {
+struct network_watch {
     struct agent *agent;
     uv_poll_t poll;
     uv_timer_t timer, moved_timer, check_timer;
@@ -50,41 +56,40 @@ struct network {
 
 /* Sets the nodes first. Otherwise, new connections through a port of this node to a pod on another
  * node would never get a response. */
-static int settle(struct network *network)
+static int settle(struct network_watch *watch)
 {
-    struct podnet *podnet = network->agent->podnet;
+    struct podnet *podnet = watch->agent->podnet;
     struct error ignored = ERROR_INIT; /* `work` sets the nodes again. */
-    (void)podnet_set_nodes(podnet, network->nodes, network->nodes_count, &ignored);
-    if (podnet_sync(podnet, &network->error) == 0)
+    (void)podnet_set_nodes(podnet, watch->nodes, watch->nodes_count, &ignored);
+    if (podnet_sync(podnet, &watch->error) == 0)
         return 0;
-    if (network->error.code != ERROR_UNSUPPORTED)
+    if (watch->error.code != ERROR_UNSUPPORTED)
         return -1;
-    network->error = ERROR_INIT; /* The connectivity check reports it. */
+    watch->error = ERROR_INIT; /* The connectivity check reports it. */
     return 0;
 }
 
 static void work(uv_work_t *request)
 {
-    struct network *network = request->data;
-    struct podnet *podnet = network->agent->podnet;
-    struct error *error = &network->error;
-    if (network->unsettled && settle(network) < 0)
+    struct network_watch *watch = request->data;
+    struct podnet *podnet = watch->agent->podnet;
+    struct error *error = &watch->error;
+    if (watch->unsettled && settle(watch) < 0)
         return;
-    if (network->move &&
-        podnet_move(podnet, &network->move_to.network, network->move_to.prefix_bits, error) < 0)
+    if (watch->move &&
+        podnet_move(podnet, &watch->move_to.network, watch->move_to.prefix_bits, error) < 0)
         return;
-    if (network->set_nodes &&
-        podnet_set_nodes(podnet, network->nodes, network->nodes_count, error) < 0)
+    if (watch->set_nodes && podnet_set_nodes(podnet, watch->nodes, watch->nodes_count, error) < 0)
         return;
-    if (podnet_reconcile(podnet, &network->changes, error) == 0 && network->check)
-        network->found_problem = podnet_problem(podnet);
+    if (podnet_reconcile(podnet, &watch->changes, error) == 0 && watch->check)
+        watch->found_problem = podnet_problem(podnet);
 }
 
 /* ---- address changes */
 
 static void on_moved(uv_timer_t *timer)
 {
-    struct agent *agent = ((struct network *)timer->data)->agent;
+    struct agent *agent = ((struct network_watch *)timer->data)->agent;
     struct address old = agent->advertise;
     struct address new;
     char text[ADDRESS_TEXT_BYTES_MAX];
@@ -100,7 +105,7 @@ static void on_moved(uv_timer_t *timer)
 
 /* ---- on the event loop */
 
-static void wake(struct network *network);
+static void wake(struct network_watch *watch);
 
 static void on_notification(uv_poll_t *poll, int status, int events)
 {
@@ -111,9 +116,9 @@ static void on_notification(uv_poll_t *poll, int status, int events)
 
 static void on_check(uv_timer_t *timer)
 {
-    struct network *network = timer->data;
-    network->check_due = true;
-    wake(network);
+    struct network_watch *watch = timer->data;
+    watch->check_due = true;
+    wake(watch);
 }
 
 static void report_problem(struct agent *agent, const char *problem)
@@ -134,38 +139,38 @@ static void report_overlap(struct agent *agent, const char *overlap)
                                       .payload = {(const uint8_t *)overlap, strlen(overlap)}});
 }
 
-static void finish_check(struct network *network)
+static void finish_check(struct network_watch *watch)
 {
-    struct agent *agent = network->agent;
-    if (!network->check) { /* Something changed, so restart the backoff. */
-        network->check_pause_ms = CHECK_MS;
+    struct agent *agent = watch->agent;
+    if (!watch->check) { /* Something changed, so restart the backoff. */
+        watch->check_pause_ms = CHECK_MS;
     } else {
-        if (network->found_problem != network->problem)
-            report_problem(agent, network->found_problem);
-        network->problem = network->found_problem;
-        if (network->check_pause_ms < CHECK_MS_MAX)
-            network->check_pause_ms *= 2;
+        if (watch->found_problem != watch->problem)
+            report_problem(agent, watch->found_problem);
+        watch->problem = watch->found_problem;
+        if (watch->check_pause_ms < CHECK_MS_MAX)
+            watch->check_pause_ms *= 2;
     }
     if (runtime_pods_count(agent->runtime) > 0)
-        (void)uv_timer_start(&network->check_timer, on_check, network->check_pause_ms, 0);
+        (void)uv_timer_start(&watch->check_timer, on_check, watch->check_pause_ms, 0);
 }
 
-static void wait_for_change(struct network *network)
+static void wait_for_change(struct network_watch *watch)
 {
-    if (network->nodes_changed || network->check_due || network->unsettled)
-        wake(network);
+    if (watch->nodes_changed || watch->check_due || watch->unsettled)
+        wake(watch);
     else
-        ASSERT(uv_poll_start(&network->poll, UV_READABLE, on_notification) == 0);
+        ASSERT(uv_poll_start(&watch->poll, UV_READABLE, on_notification) == 0);
 }
 
-static void back_off(struct network *network)
+static void back_off(struct network_watch *watch)
 {
     boot_ms_t now_boot_ms = agent_now().boot_ms;
-    bool again = now_boot_ms - network->repaired_boot_ms < BACKOFF_RESET_MS;
-    network->pause_ms = again ? 2 * network->pause_ms : GATHER_MS;
-    if (network->pause_ms > PAUSE_MS_MAX)
-        network->pause_ms = PAUSE_MS_MAX;
-    network->repaired_boot_ms = now_boot_ms;
+    bool again = now_boot_ms - watch->repaired_boot_ms < BACKOFF_RESET_MS;
+    watch->pause_ms = again ? 2 * watch->pause_ms : GATHER_MS;
+    if (watch->pause_ms > PAUSE_MS_MAX)
+        watch->pause_ms = PAUSE_MS_MAX;
+    watch->repaired_boot_ms = now_boot_ms;
 }
 
 /* ---- peers */
@@ -180,13 +185,13 @@ static bool may_tunnel(const struct agent *agent, const struct core_member *memb
 
 static bool visit_node(void *context, const struct core_member *member)
 {
-    struct network *network = context;
-    const struct agent *agent = network->agent;
+    struct network_watch *watch = context;
+    const struct agent *agent = watch->agent;
     struct subnet subnet;
     if (member->self || member->banned || member->status == CORE_MEMBER_LEFT)
         return true;
-    MEM_GROW(network->nodes, network->nodes_count, network->nodes_capacity);
-    struct podnet_node *node = &network->nodes[network->nodes_count++];
+    MEM_GROW(watch->nodes, watch->nodes_count, watch->nodes_capacity);
+    struct podnet_node *node = &watch->nodes[watch->nodes_count++];
     *node = (struct podnet_node){.may_tunnel = may_tunnel(agent, member)};
     node->encrypts = member->record->wireguard_only;
     if (member->record->tunnel_key.size_bytes == sizeof(node->key))
@@ -198,134 +203,134 @@ static bool visit_node(void *context, const struct core_member *member)
     node->subnet = subnet.network;
     node->prefix_bits = subnet.prefix_bits;
     /* The node with the larger ID changes its subnet. */
-    if (subnet_overlaps(&subnet, &agent->pod_subnet) && member->node < agent->identity.id)
-        network->move = agent->options->pod_cidr == NULL;
+    if (subnet_overlaps(&subnet, &agent->network->pod_subnet) && member->node < agent->identity.id)
+        watch->move = agent->options->pod_cidr == NULL;
     return true;
 }
 
-static void gather_nodes(struct network *network)
+static void gather_nodes(struct network_watch *watch)
 {
-    network->nodes_count = 0;
-    network->move = false;
-    core_each_member(network->agent->core, visit_node, network);
-    if (network->move)
-        subnet_choose(network->agent, &network->move_to);
+    watch->nodes_count = 0;
+    watch->move = false;
+    core_each_member(watch->agent->core, visit_node, watch);
+    if (watch->move)
+        subnet_choose(watch->agent, &watch->move_to);
 }
 
-static void finish_subnet_change(struct network *network)
+static void finish_subnet_change(struct network_watch *watch)
 {
-    struct agent *agent = network->agent;
+    struct agent *agent = watch->agent;
     uint8_t encoded[5];
     struct error error = ERROR_INIT;
-    network->move = false;
-    agent->pod_subnet = network->move_to;
-    subnet_save(agent, &agent->pod_subnet);
+    watch->move = false;
+    agent->network->pod_subnet = watch->move_to;
+    subnet_save(agent, &agent->network->pod_subnet);
     agent_log(agent, "another node uses this node's pod subnet; switching to a new subnet");
     ingress_proxy_update_listeners(agent);
-    if (net_block_subnet(agent->net, &agent->pod_subnet.network, agent->pod_subnet.prefix_bits,
-                         &error) < 0)
+    if (net_block_subnet(agent->net, &agent->network->pod_subnet.network,
+                         agent->network->pod_subnet.prefix_bits, &error) < 0)
         agent_log(agent, "%s", error.message);
-    agent_step(agent, &(struct event){.kind = EVENT_POD_SUBNET,
-                                      .payload = subnet_encode(&agent->pod_subnet, encoded)});
+    agent_step(agent,
+               &(struct event){.kind = EVENT_POD_SUBNET,
+                               .payload = subnet_encode(&agent->network->pod_subnet, encoded)});
 }
 
 /* ---- scheduling the worker */
 
 static void on_worked(uv_work_t *request, int status)
 {
-    struct network *network = request->data;
-    const struct error *error = &network->error;
+    struct network_watch *watch = request->data;
+    const struct error *error = &watch->error;
     (void)status;
-    network->working = false;
-    if (network->stopped)
+    watch->working = false;
+    if (watch->stopped)
         return;
     bool failed = error->code != ERROR_NONE;
-    if (!failed && network->changes.repaired && !network->unsettled)
-        agent_log(network->agent, "repaired the pod network after an external change");
-    agent_failure(network->agent, "PodNetworkFailure", "cannot configure the pod network", error);
-    if (failed || network->changes.repaired)
-        back_off(network);
-    network->unsettled = network->unsettled && failed;
-    if (network->changes.overlap_changed)
-        report_overlap(network->agent, network->changes.overlap);
-    if (network->changes.policies_lost)
-        policies_reinstall(network->agent);
-    if (network->changes.host_changed)
-        (void)uv_timer_start(&network->moved_timer, on_moved, MOVED_MS, 0);
-    if (!failed && network->move)
-        finish_subnet_change(network);
+    if (!failed && watch->changes.repaired && !watch->unsettled)
+        agent_log(watch->agent, "repaired the pod network after an external change");
+    agent_failure(watch->agent, "PodNetworkFailure", "cannot configure the pod network", error);
+    if (failed || watch->changes.repaired)
+        back_off(watch);
+    watch->unsettled = watch->unsettled && failed;
+    if (watch->changes.overlap_changed)
+        report_overlap(watch->agent, watch->changes.overlap);
+    if (watch->changes.policies_lost)
+        policies_reinstall(watch->agent);
+    if (watch->changes.host_changed)
+        (void)uv_timer_start(&watch->moved_timer, on_moved, MOVED_MS, 0);
+    if (!failed && watch->move)
+        finish_subnet_change(watch);
     if (!failed)
-        finish_check(network);
-    wait_for_change(network);
+        finish_check(watch);
+    wait_for_change(watch);
 }
 
 static void on_timer(uv_timer_t *timer)
 {
-    struct network *network = timer->data;
-    network->set_nodes = network->nodes_changed;
-    network->check = network->check_due;
-    network->nodes_changed = network->check_due = false;
-    if (network->set_nodes)
-        gather_nodes(network);
-    network->changes = (struct podnet_changes){.repaired = false};
-    network->error = ERROR_INIT;
-    network->working = true;
-    ASSERT(uv_queue_work(network->agent->loop, &network->work, work, on_worked) == 0);
+    struct network_watch *watch = timer->data;
+    watch->set_nodes = watch->nodes_changed;
+    watch->check = watch->check_due;
+    watch->nodes_changed = watch->check_due = false;
+    if (watch->set_nodes)
+        gather_nodes(watch);
+    watch->changes = (struct podnet_changes){.repaired = false};
+    watch->error = ERROR_INIT;
+    watch->working = true;
+    ASSERT(uv_queue_work(watch->agent->loop, &watch->work, work, on_worked) == 0);
 }
 
-static void wake(struct network *network)
+static void wake(struct network_watch *watch)
 {
-    if (network->working || network->stopped || uv_is_active((uv_handle_t *)&network->timer))
+    if (watch->working || watch->stopped || uv_is_active((uv_handle_t *)&watch->timer))
         return;
-    (void)uv_poll_stop(&network->poll);
-    (void)uv_timer_start(&network->timer, on_timer, network->pause_ms, 0);
+    (void)uv_poll_stop(&watch->poll);
+    (void)uv_timer_start(&watch->timer, on_timer, watch->pause_ms, 0);
 }
 
 void network_start_reconciling(struct agent *agent)
 {
-    struct network *network = MEM_NEW(struct network);
-    uv_timer_t *const timers[] = {&network->timer, &network->moved_timer, &network->check_timer};
-    *network = (struct network){.agent = agent,
-                                .unsettled = true,
-                                .nodes_changed = true,
-                                .check_due = true,
-                                .pause_ms = GATHER_MS,
-                                .check_pause_ms = CHECK_MS};
+    struct network_watch *watch = MEM_NEW(struct network_watch);
+    uv_timer_t *const timers[] = {&watch->timer, &watch->moved_timer, &watch->check_timer};
+    *watch = (struct network_watch){.agent = agent,
+                                    .unsettled = true,
+                                    .nodes_changed = true,
+                                    .check_due = true,
+                                    .pause_ms = GATHER_MS,
+                                    .check_pause_ms = CHECK_MS};
     for (size_t i = 0; i < sizeof(timers) / sizeof(timers[0]); i++) {
         ASSERT(uv_timer_init(agent->loop, timers[i]) == 0);
-        timers[i]->data = network;
+        timers[i]->data = watch;
     }
-    ASSERT(uv_poll_init(agent->loop, &network->poll, podnet_watch_fd(agent->podnet)) == 0);
-    network->poll.data = network;
-    network->work.data = network;
-    agent->network = network;
-    on_timer(&network->timer);
+    ASSERT(uv_poll_init(agent->loop, &watch->poll, podnet_watch_fd(agent->podnet)) == 0);
+    watch->poll.data = watch;
+    watch->work.data = watch;
+    agent->network->watch = watch;
+    on_timer(&watch->timer);
 }
 
 void network_member_changed(struct agent *agent)
 {
-    if (agent->network == NULL)
+    if (agent->network->watch == NULL)
         return;
-    agent->network->nodes_changed = true;
-    wake(agent->network);
+    agent->network->watch->nodes_changed = true;
+    wake(agent->network->watch);
 }
 
-void network_stop(struct agent *agent)
+void network_watch_close(struct agent *agent)
 {
-    struct network *network = agent->network;
-    if (network == NULL)
+    struct network_watch *watch = agent->network->watch;
+    if (watch == NULL)
         return;
-    network->stopped = true;
-    uv_close((uv_handle_t *)&network->poll, NULL);
-    uv_close((uv_handle_t *)&network->timer, NULL);
-    uv_close((uv_handle_t *)&network->moved_timer, NULL);
-    uv_close((uv_handle_t *)&network->check_timer, NULL);
+    watch->stopped = true;
+    uv_close((uv_handle_t *)&watch->poll, NULL);
+    uv_close((uv_handle_t *)&watch->timer, NULL);
+    uv_close((uv_handle_t *)&watch->moved_timer, NULL);
+    uv_close((uv_handle_t *)&watch->check_timer, NULL);
 }
 
-void network_free(struct agent *agent)
+void network_watch_free(struct agent *agent)
 {
-    if (agent->network != NULL)
-        mem_free(agent->network->nodes);
-    mem_free(agent->network);
-    podnet_close(agent->podnet);
+    if (agent->network->watch != NULL)
+        mem_free(agent->network->watch->nodes);
+    mem_free(agent->network->watch);
 }

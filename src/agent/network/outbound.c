@@ -8,7 +8,10 @@
 
 #include "agent_internal.h"
 #include "model/decode/workload.h"
+#include "network/podnet.h"
 #include "service/tenant_request.h"
+#include "subnet.h"
+#include "transport/net.h"
 
 struct search {
     const struct address *address;

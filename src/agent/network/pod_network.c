@@ -1,4 +1,5 @@
-/* Sets up the node's pod network and connects it to the runtime. */
+#include "pod_network.h"
+
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,8 +9,18 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "model/decode/service.h"
+#include "network_internal.h"
+#include "network_watch.h"
+#include "policies.h"
+#include "services.h"
+#include "transport/net.h"
 
-/* ---- startup */
+/* ---- lifecycle */
+
+void network_init(struct agent *agent)
+{
+    agent->network = MEM_NEW(struct network);
+}
 
 /* Derives the name of the device and the table from the data directory, so that several agents can
  * share a host. */
@@ -38,10 +49,10 @@ int network_open(struct agent *agent, struct error *error)
     char name[PODNET_NAME_BYTES_MAX];
     struct podnet_config config = {.name = name, .agents_port = net_address(agent->net).port};
     choose_name(agent, name);
-    if (subnet_open(agent, &agent->pod_subnet, error) < 0)
+    if (subnet_open(agent, &agent->network->pod_subnet, error) < 0)
         return -1;
-    config.subnet = agent->pod_subnet.network;
-    config.prefix_bits = agent->pod_subnet.prefix_bits;
+    config.subnet = agent->network->pod_subnet.network;
+    config.prefix_bits = agent->network->pod_subnet.prefix_bits;
     config.encrypts = agent->options->encrypts;
     config.virtual_network = virtual_network();
     config.virtual_bits = MODEL_SERVICE_PREFIX_BITS;
@@ -49,6 +60,27 @@ int network_open(struct agent *agent, struct error *error)
         return -1;
     /* Pods must not reach the gossip port. */
     return net_block_subnet(agent->net, &config.subnet, config.prefix_bits, error);
+}
+
+const struct subnet *network_pod_subnet(const struct agent *agent)
+{
+    return &agent->network->pod_subnet;
+}
+
+void network_close(struct agent *agent)
+{
+    network_watch_close(agent);
+    services_close(agent);
+    policies_close(agent);
+}
+
+void network_free(struct agent *agent)
+{
+    network_watch_free(agent);
+    podnet_close(agent->podnet);
+    services_release(agent);
+    policies_release(agent);
+    mem_free(agent->network);
 }
 
 /* ---- runtime callbacks */

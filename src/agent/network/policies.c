@@ -4,13 +4,17 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "api/api.h"
 #include "base/arena.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "listeners/connections.h"
 #include "model/object/owner.h"
+#include "network_internal.h"
 #include "problems.h"
-#include "state/crash_quarantine.h"
+#include "shoal/quarantine.h"
+#include "state/crashes.h"
 
 /* Batches changes that arrive together, such as the pods of a rollout. */
 #define GATHER_MS 5
@@ -191,7 +195,7 @@ static void on_timer(uv_timer_t *timer)
     struct core *core = feed->agent->core;
     /* Keep the previous agent's rules until this agent knows about all pods. */
     uint64_t revision = 1 + services_policies_revision(core_services(core));
-    if (revision == feed->revision || !feed->agent->listening)
+    if (revision == feed->revision || !listeners_are_ready(feed->agent))
         return;
     arena_clear(&feed->arena);
     static const char *const sources[] = {"networkpolicies.networking.k8s.io/", NULL};
@@ -209,21 +213,22 @@ static void on_timer(uv_timer_t *timer)
 void policies_update(struct agent *agent)
 {
     /* Further changes do not postpone a pending update, but they do bring a retry forward. */
-    if (agent->policies != NULL && (!uv_is_active((uv_handle_t *)&agent->policies->timer) ||
-                                    uv_timer_get_due_in(&agent->policies->timer) > GATHER_MS))
-        schedule(agent->policies, GATHER_MS);
+    if (agent->network->policies != NULL &&
+        (!uv_is_active((uv_handle_t *)&agent->network->policies->timer) ||
+         uv_timer_get_due_in(&agent->network->policies->timer) > GATHER_MS))
+        schedule(agent->network->policies, GATHER_MS);
 }
 
 uint32_t policies_budget_percent(const struct agent *agent)
 {
-    return agent->policies != NULL ? agent->policies->result.budget_percent : 0;
+    return agent->network->policies != NULL ? agent->network->policies->result.budget_percent : 0;
 }
 
 void policies_reinstall(struct agent *agent)
 {
-    if (agent->policies == NULL)
+    if (agent->network->policies == NULL)
         return;
-    agent->policies->revision = 0;
+    agent->network->policies->revision = 0;
     policies_update(agent);
 }
 
@@ -234,22 +239,22 @@ void policies_open(struct agent *agent)
     arena_init(&feed->arena, SIZE_MAX);
     ASSERT(uv_timer_init(agent->loop, &feed->timer) == 0);
     feed->timer.data = feed->work.data = feed;
-    agent->policies = feed;
+    agent->network->policies = feed;
 }
 
 void policies_close(struct agent *agent)
 {
-    if (agent->policies == NULL)
+    if (agent->network->policies == NULL)
         return;
-    agent->policies->stopped = true;
-    uv_close((uv_handle_t *)&agent->policies->timer, NULL);
+    agent->network->policies->stopped = true;
+    uv_close((uv_handle_t *)&agent->network->policies->timer, NULL);
 }
 
 void policies_release(struct agent *agent)
 {
-    if (agent->policies == NULL)
+    if (agent->network->policies == NULL)
         return;
-    arena_fini(&agent->policies->arena);
-    mem_free(agent->policies);
-    agent->policies = NULL;
+    arena_fini(&agent->network->policies->arena);
+    mem_free(agent->network->policies);
+    agent->network->policies = NULL;
 }

@@ -3,15 +3,20 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent_internal.h"
+#include "api/api.h"
 #include "api_service.h"
 #include "base/arena.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "listeners/connections.h"
+#include "network_internal.h"
 #include "policies.h"
 #include "problems.h"
 #include "service/service.h"
-#include "state/crash_quarantine.h"
+#include "shoal/quarantine.h"
+#include "state/crashes.h"
 
 /* Objects and workloads processed per loop iteration; about a millisecond. */
 #define STEPS_PER_ITERATION 500
@@ -256,7 +261,7 @@ static void on_timer(uv_timer_t *timer)
     feed->revision = services_revision(services);
     feed->api_revision = api->revision;
     /* Keep the previous agent's frontends until this agent has synchronized. */
-    feed->settle = feed->agent->listening;
+    feed->settle = listeners_are_ready(feed->agent);
     core_leave(core);
     feed->working = true;
     ASSERT(uv_queue_work(feed->agent->loop, &feed->work, work, on_worked) == 0);
@@ -270,21 +275,21 @@ static void wake(struct service_feed *feed)
 
 void services_changed(struct agent *agent)
 {
-    if (agent->services == NULL)
+    if (agent->network->services == NULL)
         return;
-    agent->services->changed = true;
-    wake(agent->services);
+    agent->network->services->changed = true;
+    wake(agent->network->services);
 }
 
 void services_member_changed(struct agent *agent)
 {
-    if (agent->services != NULL)
-        wake(agent->services);
+    if (agent->network->services != NULL)
+        wake(agent->network->services);
 }
 
 void services_try_again(struct agent *agent)
 {
-    struct service_feed *feed = agent->services;
+    struct service_feed *feed = agent->network->services;
     if (feed == NULL || feed->stopped)
         return;
     feed->retry_ms = RETRY_SOON_MS;
@@ -301,27 +306,27 @@ void services_open(struct agent *agent)
     ASSERT(uv_timer_init(agent->loop, &feed->timer) == 0 &&
            uv_timer_init(agent->loop, &feed->retry_timer) == 0);
     feed->timer.data = feed->retry_timer.data = feed->work.data = feed;
-    agent->services = feed;
+    agent->network->services = feed;
     services_changed(agent);
 }
 
 void services_close(struct agent *agent)
 {
-    if (agent->services == NULL)
+    if (agent->network->services == NULL)
         return;
-    agent->services->stopped = true;
-    uv_close((uv_handle_t *)&agent->services->timer, NULL);
-    uv_close((uv_handle_t *)&agent->services->retry_timer, NULL);
+    agent->network->services->stopped = true;
+    uv_close((uv_handle_t *)&agent->network->services->timer, NULL);
+    uv_close((uv_handle_t *)&agent->network->services->retry_timer, NULL);
 }
 
 void services_release(struct agent *agent)
 {
-    struct service_feed *feed = agent->services;
+    struct service_feed *feed = agent->network->services;
     if (feed == NULL)
         return;
     arena_fini(&feed->arena);
     mem_free(feed->owners);
     mem_free(feed->names);
     mem_free(feed);
-    agent->services = NULL;
+    agent->network->services = NULL;
 }

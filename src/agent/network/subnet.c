@@ -9,6 +9,8 @@
 #include "agent_internal.h"
 #include "base/hash.h"
 #include "model/decode/service.h"
+#include "network/podnet.h"
+#include "subnet.h"
 
 /* 10.128.0.0/9 contains 32,768 /24 subnets. */
 #define POD_NETWORKS_FIRST 128u

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent_internal.h"
 #include "base/base64.h"
 #include "base/memory.h"
 #include "http/client.h"
@@ -14,6 +15,7 @@
 #include "model/pipeline/mlflow.h"
 #include "network/outbound.h"
 #include "pods/configs.h"
+#include "submit.h"
 #include "volumes/nfs_servers.h"
 
 /* Maximum concurrent exports. The controller requests the others again. */

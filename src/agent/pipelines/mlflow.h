@@ -2,7 +2,7 @@
 #ifndef SHOAL_AGENT_PIPELINES_MLFLOW_H
 #define SHOAL_AGENT_PIPELINES_MLFLOW_H
 
-#include "agent_internal.h"
+struct agent;
 
 /* Handles EFFECT_TRACK in a job. Writes the outcome to the run's status; the run's controller
  * decides whether to retry. */

@@ -7,10 +7,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent_internal.h"
 #include "base/json_text.h"
 #include "images/pulls.h"
 #include "model/encoding/json_field.h"
 #include "model/pipeline/pipeline.h"
+#include "pods/pod_table.h"
 
 int step_files_open(struct agent *agent, struct error *error)
 {
@@ -66,7 +68,7 @@ static bool is_available(struct agent *agent, struct agent_pod *pod, const char 
         (void)snprintf(wait->message, sizeof(wait->message), "%s", error.message);
         return false;
     }
-    if (image_store_has(agent->images, &reference, &known))
+    if (image_store_has(agent->image_store, &reference, &known))
         return true;
     if (loaded_find(agent, &reference, &request.loaded))
         return pulls_join(agent, pod, &request);
@@ -159,11 +161,11 @@ static int add_from(struct agent *agent, const struct agent_pod *pod, struct pod
     if (place >= RUNTIME_CONTAINERS_MAX)
         return error_set(error, ERROR_LIMIT, "more than %d containers and steps with files",
                          RUNTIME_CONTAINERS_MAX);
-    if (image_store_find(agent->images, name, &image, error) < 0)
+    if (image_store_find(agent->image_store, name, &image, error) < 0)
         return -1;
     pin_name(pod->uid, place, pin);
     (void)snprintf(volume, sizeof(volume), STEP_FILES_VOLUME "-%zu", place);
-    int result = image_store_pin(agent->images, pin, image->id, error);
+    int result = image_store_pin(agent->image_store, pin, image->id, error);
     if (result == 0)
         add_volume(
             podspec,

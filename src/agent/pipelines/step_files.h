@@ -11,10 +11,12 @@
 #ifndef SHOAL_AGENT_PIPELINES_STEP_FILES_H
 #define SHOAL_AGENT_PIPELINES_STEP_FILES_H
 
-#include "agent_internal.h"
-#include "images/loaded_images.h"
 #include "pods/podspec.h"
+#include "shoal/core.h"
 
+struct pod_status;
+struct agent_pod;
+struct agent;
 struct pulls_wait;
 
 /* Creates the directory. */

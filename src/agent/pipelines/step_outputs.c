@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "dirtree/dirtree.h"
@@ -14,6 +15,9 @@
 #include "images/prune.h"
 #include "jobs.h"
 #include "model/pipeline/pipeline.h"
+#include "pods/pod_status.h"
+#include "pods/pod_table.h"
+#include "pods/pods.h"
 #include "step_files.h"
 
 /* A new image may not have its LoadedImage object yet. */
@@ -118,7 +122,8 @@ static int create_image(struct save_job *save_job, struct error *error)
     if (result == 0)
         result = image_archive_finish(&archive, error);
     if (result == 0)
-        result = image_store_load_fd(save_job->agent->images, archive.fd, NULL, &loaded, error);
+        result =
+            image_store_load_fd(save_job->agent->image_store, archive.fd, NULL, &loaded, error);
     image_archive_close(&archive);
     if (result < 0)
         return -1;
@@ -284,7 +289,7 @@ static void on_pruned(void *user, const char *names, uint64_t freed_bytes,
 void step_files_prune(struct agent *agent)
 {
     struct image_list images;
-    image_store_list(agent->images, &images);
+    image_store_list(agent->image_store, &images);
     for (size_t i = 0; i < images.count; i++) {
         const struct image_summary *image = &images.items[i];
         const char *name = image->references.count > 0 ? image->references.items[0] : "";

@@ -6,7 +6,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent_internal.h"
 #include "api/vault.h"
+#include "api_host.h"
 #include "base/memory.h"
 #include "config_files.h"
 #include "dirtree/dirtree.h"
@@ -15,7 +17,12 @@
 #include "model/encoding/json_parser.h"
 #include "model/kind.h"
 #include "model/pod/config_refs.h"
+#include "pod_images.h"
+#include "pod_table.h"
+#include "pods.h"
+#include "pods_internal.h"
 #include "reloader.h"
+#include "runtime/runtime.h"
 #include "secret_dir.h"
 #include "service_account.h"
 #include "state/crash_quarantine.h"
@@ -180,7 +187,7 @@ static void on_written(void *context)
     struct writing *writing = context;
     struct agent *agent = writing->agent;
     struct agent_pod *pod = agent_pod_find(agent, writing->pod_uid);
-    agent->configs_job = NULL;
+    agent->pods->configs_job = NULL;
     if (writing->error.code != ERROR_NONE)
         agent_log(agent, "pod %s: %s", writing->podspec->id, writing->error.message);
     if (pod == NULL && !agent->closing) {
@@ -199,21 +206,22 @@ static void on_written(void *context)
 
 static bool is_being_written(const struct agent *agent, const uint8_t pod_uid[static 16])
 {
-    return agent->configs_job != NULL && memcmp(agent->configs_job->pod_uid, pod_uid, 16) == 0;
+    return agent->pods->configs_job != NULL &&
+           memcmp(agent->pods->configs_job->pod_uid, pod_uid, 16) == 0;
 }
 
 /* Starts the job unless one is running. The job takes `*podspec` and sets it to NULL. */
 static void begin_writing(struct agent *agent, const uint8_t pod_uid[static 16], int pod_fd,
                           struct podspec **podspec)
 {
-    int fd = agent->configs_job == NULL ? fcntl(pod_fd, F_DUPFD_CLOEXEC, 0) : -1;
+    int fd = agent->pods->configs_job == NULL ? fcntl(pod_fd, F_DUPFD_CLOEXEC, 0) : -1;
     if (fd < 0)
         return;
     struct writing *writing = MEM_NEW(struct writing);
     *writing = (struct writing){.agent = agent, .pod_fd = fd, .podspec = *podspec};
     memcpy(writing->pod_uid, pod_uid, sizeof(writing->pod_uid));
     if (jobs_start(agent->jobs, run_writing, on_written, writing)) {
-        agent->configs_job = writing;
+        agent->pods->configs_job = writing;
         *podspec = NULL;
         return;
     }
@@ -371,7 +379,7 @@ static bool refresh_some(struct agent *agent)
     while ((pod = pods_next(agent, pod)) != NULL) {
         if (!pod->configs_stale)
             continue;
-        if (fd < 0 || agent->configs_job != NULL ||
+        if (fd < 0 || agent->pods->configs_job != NULL ||
             agent_now().boot_ms - began_boot_ms >= REFRESH_MS_MAX)
             break;
         pod->configs_stale = false;
@@ -403,10 +411,10 @@ static void on_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
     struct agent_pod *pod = NULL;
-    if (agent->configs_changed) {
-        char namespace_name[sizeof(agent->configs_namespace)];
-        memcpy(namespace_name, agent->configs_namespace, sizeof(namespace_name));
-        agent->configs_changed = false;
+    if (agent->pods->configs_changed) {
+        char namespace_name[sizeof(agent->pods->configs_namespace)];
+        memcpy(namespace_name, agent->pods->configs_namespace, sizeof(namespace_name));
+        agent->pods->configs_changed = false;
         while ((pod = pods_next(agent, pod)) != NULL)
             pod->configs_stale = true;
         pods_try_waiting(agent);
@@ -418,7 +426,7 @@ static void on_timer(uv_timer_t *timer)
     /* After an expensive pod or workload, leave at least half of the time to everything else. */
     uint64_t pause_ms = REFRESH_PAUSE_MS + (iterations_cpu_us() - began_us) / 1000;
     uv_update_time(agent->loop);
-    if (has_more || agent->configs_changed)
+    if (has_more || agent->pods->configs_changed)
         (void)uv_timer_start(timer, on_timer, pause_ms, 0);
     else
         (void)uv_timer_start(timer, on_renewal, SERVICE_ACCOUNT_RENEW_MS, 0);
@@ -426,14 +434,14 @@ static void on_timer(uv_timer_t *timer)
 
 static void schedule_update(struct agent *agent, const char *namespace_name)
 {
-    if (!agent->configs_changed) {
-        (void)snprintf(agent->configs_namespace, sizeof(agent->configs_namespace), "%s",
+    if (!agent->pods->configs_changed) {
+        (void)snprintf(agent->pods->configs_namespace, sizeof(agent->pods->configs_namespace), "%s",
                        namespace_name);
-        (void)uv_timer_start(&agent->configs_timer, on_timer, REFRESH_DELAY_MS, 0);
-    } else if (strcmp(agent->configs_namespace, namespace_name) != 0) {
-        agent->configs_namespace[0] = '\0';
+        (void)uv_timer_start(&agent->pods->configs_timer, on_timer, REFRESH_DELAY_MS, 0);
+    } else if (strcmp(agent->pods->configs_namespace, namespace_name) != 0) {
+        agent->pods->configs_namespace[0] = '\0';
     }
-    agent->configs_changed = true;
+    agent->pods->configs_changed = true;
 }
 
 void configs_refresh(struct agent *agent)

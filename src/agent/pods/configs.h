@@ -6,9 +6,11 @@
 
 #include <jansson.h>
 
-#include "agent_internal.h"
 #include "model/decode/pod.h"
 #include "podspec.h"
+
+struct agent_pod;
+struct agent;
 
 /* Returns a new reference to an object, decrypted if it is a Secret. Returns NULL if it does not
  * exist (ERROR_NOT_FOUND) or cannot be decrypted. */

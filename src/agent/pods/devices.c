@@ -7,6 +7,8 @@
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "cluster/labels.h"
+#include "pods_internal.h"
 
 #define HELD_NAME_BYTES 512 /* "nvidia.com/gpu=GPU-8f6e..." */
 #define HELD_MAX        4096
@@ -28,7 +30,7 @@ static bool same_devices(const struct device_table *a, const struct device_table
 
 static void log_devices(struct agent *agent)
 {
-    const struct device_table *table = &agent->devices->table;
+    const struct device_table *table = &agent->pods->devices->table;
     for (size_t i = 0; i < table->kinds_count; i++)
         agent_log(agent, "this node has %s: %zu", table->kinds[i].name, table->kinds[i].count);
     char *problems = mem_strdup(buf_text(&table->problems));
@@ -47,7 +49,7 @@ static void install_table(struct agent *agent, struct devices *devices)
             (struct wire_device_count){.name = {(const uint8_t *)kind->name, strlen(kind->name)},
                                        .count = (uint32_t)kind->count};
     }
-    agent->devices = devices;
+    agent->pods->devices = devices;
     log_devices(agent);
 }
 
@@ -60,17 +62,17 @@ void devices_open(struct agent *agent)
 
 void devices_close(struct agent *agent)
 {
-    if (agent->devices != NULL)
-        device_table_fini(&agent->devices->table);
-    mem_free(agent->devices);
-    agent->devices = NULL;
+    if (agent->pods->devices != NULL)
+        device_table_fini(&agent->pods->devices->table);
+    mem_free(agent->pods->devices);
+    agent->pods->devices = NULL;
 }
 
 void devices_rescan(struct agent *agent)
 {
     struct devices *now = MEM_NEW(struct devices);
     device_table_find("", &now->table);
-    if (same_devices(&agent->devices->table, &now->table)) {
+    if (same_devices(&agent->pods->devices->table, &now->table)) {
         device_table_fini(&now->table);
         mem_free(now);
         return;
@@ -82,8 +84,8 @@ void devices_rescan(struct agent *agent)
 
 void devices_advertise(const struct agent *agent, struct wire_resources *capacity)
 {
-    capacity->devices = agent->devices->counts;
-    capacity->devices_count = agent->devices->table.kinds_count;
+    capacity->devices = agent->pods->devices->counts;
+    capacity->devices_count = agent->pods->devices->table.kinds_count;
 }
 
 /* ---- allocation */

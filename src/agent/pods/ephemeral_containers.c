@@ -5,12 +5,16 @@
 #include "agent_internal.h"
 #include "base/memory.h"
 #include "configs.h"
+#include "host_info.h"
 #include "images/image_scope.h"
 #include "images/pull_secrets.h"
 #include "images/pulls.h"
 #include "model/admission/pod_security.h"
 #include "model/pod/config_refs.h"
+#include "pod_images.h"
+#include "pod_table.h"
 #include "podspec.h"
+#include "runtime/runtime.h"
 #include "service_account.h"
 #include "volumes/pvc.h"
 
@@ -45,7 +49,7 @@ static bool is_granted(const struct addition *addition)
     struct error ignored = ERROR_INIT;
     struct buf secrets = BUF_INIT;
     if (image_reference_parse(spec->containers[0].image, &reference, &ignored) < 0 ||
-        !image_store_has(agent->images, &reference, &known))
+        !image_store_has(agent->image_store, &reference, &known))
         return true;
     pull_secrets_list(agent, spec, &secrets);
     bool granted = image_scope_is_granted(agent->options->data_dir, &known, buf_text(&secrets));
@@ -63,7 +67,7 @@ static int hold_image(const struct addition *addition, struct error *error)
     pod_id_format(addition->pod_uid, id);
     if (runtime_pod_status(agent->runtime, id, &status, error) < 0)
         return -1;
-    if (image_store_find(agent->images, podspec->spec.containers[0].image, &podspec->images[0],
+    if (image_store_find(agent->image_store, podspec->spec.containers[0].image, &podspec->images[0],
                          error) < 0)
         return -1;
     podspec->images_count = 1;
@@ -74,7 +78,7 @@ static int hold_image(const struct addition *addition, struct error *error)
                          "image \"%s\" requires imagePullSecrets in this namespace",
                          podspec->spec.containers[0].image);
     pin_name(addition->pod_uid, status.containers_count, pin);
-    return image_store_pin(agent->images, pin, podspec->images[0]->id, error);
+    return image_store_pin(agent->image_store, pin, podspec->images[0]->id, error);
 }
 
 static int start(const struct addition *addition, struct error *error)
@@ -124,7 +128,7 @@ static bool has_image(const struct addition *addition)
     struct error ignored = ERROR_INIT;
     struct image *image = NULL;
     if (container->pull_policy == MODEL_PULL_ALWAYS || !is_granted(addition) ||
-        image_store_find(addition->agent->images, container->image, &image, &ignored) < 0)
+        image_store_find(addition->agent->image_store, container->image, &image, &ignored) < 0)
         /* Starting then reports the missing image. */
         return container->pull_policy == MODEL_PULL_NEVER;
     image_free(image);

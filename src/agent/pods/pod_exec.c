@@ -1,6 +1,7 @@
 #include "pod_exec.h"
 
 #include "agent_internal.h"
+#include "pod_table.h"
 #include "runtime/dial.h"
 #include "runtime/exec.h"
 

@@ -1,5 +1,5 @@
-/* Fetches the images of a pod's containers and volumes before it starts, and pins them while it
- * runs. */
+#include "pod_images.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -7,12 +7,16 @@
 #include "base/memory.h"
 #include "configs.h"
 #include "devices.h"
+#include "host_info.h"
 #include "images/image_scope.h"
 #include "images/pinned_digest.h"
 #include "images/pull_secrets.h"
 #include "images/pulls.h"
 #include "model/pod/config_refs.h"
+#include "network/podnet.h"
 #include "pipelines/step_files.h"
+#include "pod_table.h"
+#include "pods_internal.h"
 #include "service_account.h"
 #include "service_links.h"
 #include "volumes/nfs_servers.h"
@@ -37,10 +41,10 @@ static bool has_image(struct agent *agent, const struct wanted_image *wanted,
 {
     struct image_known known;
     struct image_reference pinned = {.name = ""};
-    bool has = image_store_has(agent->images, reference, &known);
+    bool has = image_store_has(agent->image_store, reference, &known);
     if (request->pinned_digest[0] != '\0') {
         memcpy(pinned.digest, request->pinned_digest, sizeof(pinned.digest));
-        return image_store_has(agent->images, &pinned, &known);
+        return image_store_has(agent->image_store, &pinned, &known);
     }
     if (request->loaded.digest[0] != '\0')
         return has && strcmp(known.manifest_digest, request->loaded.digest) == 0;
@@ -123,13 +127,13 @@ static int pin_image(struct agent *agent, struct podspec *podspec, const struct 
     char pinned_digest[IMAGE_DIGEST_BYTES_MAX];
     pinned_image_digest(agent, pod, container->name, pinned_digest);
     if ((pinned_digest[0] == '\0' ||
-         image_store_find(agent->images, pinned_digest, image, error) < 0) &&
-        image_store_find(agent->images, container->image, image, error) < 0)
+         image_store_find(agent->image_store, pinned_digest, image, error) < 0) &&
+        image_store_find(agent->image_store, container->image, image, error) < 0)
         return -1;
     pin_name(pod->uid, podspec->images_count++, name);
     if (image_scope_check(*image, podspec->spec.namespace_name, error) < 0)
         return -1;
-    return image_store_pin(agent->images, name, (*image)->id, error);
+    return image_store_pin(agent->image_store, name, (*image)->id, error);
 }
 
 static int pin_volume(struct agent *agent, struct podspec *podspec, const struct agent_pod *pod,
@@ -140,11 +144,11 @@ static int pin_volume(struct agent *agent, struct podspec *podspec, const struct
     struct image **image = &podspec->volume_images[index];
     if (volume->kind != MODEL_VOLUME_IMAGE)
         return 0;
-    if (image_store_find(agent->images, volume->image, image, error) < 0 ||
+    if (image_store_find(agent->image_store, volume->image, image, error) < 0 ||
         image_scope_check(*image, podspec->spec.namespace_name, error) < 0)
         return -1;
     pin_volume_name(pod->uid, index, name);
-    return image_store_pin(agent->images, name, (*image)->id, error);
+    return image_store_pin(agent->image_store, name, (*image)->id, error);
 }
 
 /* Adds the size of the image's configuration to `*size_bytes`. `image` may be NULL. */
@@ -239,7 +243,7 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
     }
     if (result == 0 && pin_images(agent, podspec, pod, error) == 0 &&
         step_files_add(agent, pod, podspec, error) == 0 &&
-        devices_grant(agent->devices, agent->runtime, podspec, error) == 0 &&
+        devices_grant(agent->pods->devices, agent->runtime, podspec, error) == 0 &&
         podspec_choose_users(agent, podspec, &place, error) == 0 &&
         podspec_translate(podspec, &place, error) == 0) {
         if (configs_write(agent, pod, &podspec, error) == 0) {

@@ -1,6 +1,7 @@
 #include "pod_logs.h"
 
 #include "agent_internal.h"
+#include "pod_table.h"
 #include "runtime/log.h"
 
 static struct runtime_log_options convert(const struct api_log_options *options)

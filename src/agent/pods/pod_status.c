@@ -1,10 +1,12 @@
-/* Converts the runtime's pod status into the core's. */
+#include "pod_status.h"
+
 #include <stdio.h>
 #include <string.h>
 
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/utf8.h"
+#include "pod_table.h"
 
 static int digit_of(char character)
 {
@@ -142,8 +144,8 @@ static bool find_manifest(const struct agent *agent, const char *pin,
 {
     struct image_reference reference = {.name = ""};
     struct image_known known;
-    if (!image_store_pinned(agent->images, pin, reference.digest) ||
-        !image_store_has(agent->images, &reference, &known))
+    if (!image_store_pinned(agent->image_store, pin, reference.digest) ||
+        !image_store_has(agent->image_store, &reference, &known))
         return false;
     /* A manually loaded image has one architecture and is identified by its manifest
      * (images/loaded_images.h). */

@@ -1,4 +1,5 @@
-/* Encrypts the pod descriptions on this node's disk, because they contain values from Secrets. */
+#include "pod_vault.h"
+
 #include <string.h>
 
 #include "agent_internal.h"

@@ -1,5 +1,5 @@
-/* Starts and stops pods in the runtime as the core requests, and reports their status back to the
- * core. */
+#include "pods.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -9,95 +9,42 @@
 #include "base/memory.h"
 #include "configs.h"
 #include "devices.h"
-#include "images/blob_server.h"
+#include "host_info.h"
+#include "images/images.h"
 #include "images/prune.h"
 #include "images/pulls.h"
 #include "ingress_proxy/ingress_proxy.h"
 #include "jobs.h"
+#include "network/network_watch.h"
+#include "network/pod_network.h"
+#include "network/podnet.h"
 #include "pipelines/step_files.h"
+#include "pod_images.h"
+#include "pod_status.h"
+#include "pod_table.h"
+#include "pod_vault.h"
+#include "pods_internal.h"
 #include "podspec.h"
 #include "secret_dir.h"
 #include "service/service.h"
 #include "state/crash_quarantine.h"
-#include "volumes/pvc.h"
+#include "step.h"
 #include "volumes/volume_clone.h"
 #include "volumes/volume_review.h"
 #include "volumes/write_conflicts.h"
 
-static int compare_pods(const struct agent_pod *a, const struct agent_pod *b)
-{
-    return memcmp(a->uid, b->uid, sizeof(a->uid));
-}
-
-TREE_GENERATE(agent_pods, agent_pod, by_uid, compare_pods)
-
-void pod_id_format(const uint8_t uid[static 16], char id[static RUNTIME_POD_ID_CHARS + 1])
-{
-    for (int i = 0; i < 16; i++)
-        (void)snprintf(id + 2 * i, 3, "%02x", uid[i]);
-}
-
-struct agent_pod *agent_pod_find(struct agent *agent, const uint8_t uid[static 16])
-{
-    struct agent_pod key;
-    memcpy(key.uid, uid, sizeof(key.uid));
-    return RB_FIND(agent_pods, &agent->pods, &key);
-}
-
-struct agent_pod *pods_next(struct agent *agent, struct agent_pod *pod)
-{
-    return pod == NULL ? RB_MIN(agent_pods, &agent->pods) : RB_NEXT(agent_pods, &agent->pods, pod);
-}
-
-static struct agent_pod *add(struct agent *agent, const uint8_t uid[static 16])
-{
-    struct agent_pod *pod = MEM_NEW(struct agent_pod);
-    memcpy(pod->uid, uid, sizeof(pod->uid));
-    RB_INSERT(agent_pods, &agent->pods, pod);
-    return pod;
-}
-
-static void enqueue(struct agent *agent, struct agent_pod *pod)
-{
-    if (!pod->is_queued)
-        TAILQ_INSERT_TAIL(&agent->start_queue, pod, in_queue);
-    pod->is_queued = true;
-}
-
-static void dequeue(struct agent *agent, struct agent_pod *pod)
-{
-    if (pod->is_queued)
-        TAILQ_REMOVE(&agent->start_queue, pod, in_queue);
-    pod->is_queued = false;
-}
-
-static void drop(struct agent *agent, struct agent_pod *pod)
-{
-    dequeue(agent, pod);
-    RB_REMOVE(agent_pods, &agent->pods, pod);
-    pulls_leave(pod);
-    buf_fini(&pod->tag);
-    buf_fini(&pod->body);
-    mem_free(pod->key);
-    mem_free(pod->files_result);
-    mem_free(pod);
-}
+/* Retry interval for a pod whose image is missing. Loading an image retries immediately. */
+#define IMAGE_RETRY_MS 10000
+/* Backoff for pods that the runtime rejects. It matches Kubernetes' CrashLoopBackOff. */
+#define REJECTED_RETRY_MS     10000
+#define REJECTED_RETRY_MS_MAX 300000
+#define TEARDOWN_MS_MAX       3000 /* Wait for the shim and cgroup to go away; usually milliseconds. */
+/* CPU time after which a loop iteration starts no more pods. A typical pod takes 1 ms. */
+#define STARTS_CPU_US_MAX 20000
+/* A pod whose failed start took this much CPU time is retried with backoff. */
+#define START_COSTLY_US 100000
 
 /* ---- reporting to the core */
-
-void pin_name(const uint8_t uid[static 16], size_t index, char name[static PIN_NAME_BYTES])
-{
-    char id[RUNTIME_POD_ID_CHARS + 1];
-    pod_id_format(uid, id);
-    (void)snprintf(name, PIN_NAME_BYTES, "%s-%zu", id, index);
-}
-
-void pin_volume_name(const uint8_t uid[static 16], size_t index, char name[static PIN_NAME_BYTES])
-{
-    char id[RUNTIME_POD_ID_CHARS + 1];
-    pod_id_format(uid, id);
-    (void)snprintf(name, PIN_NAME_BYTES, "%s-volume-%zu", id, index);
-}
 
 static struct deferred *defer_status(struct agent *agent, const struct agent_pod *pod,
                                      enum wire_assignment_state state, const char *reason,
@@ -123,41 +70,16 @@ static void report_waiting(struct agent *agent, struct agent_pod *pod, const cha
         pod_status_is_rejection(reason);
 }
 
-/* Delivers deferred events to the core, unless a step is in progress. */
-static void flush(struct agent *agent)
-{
-    if (agent->deferred_count > 0 && !agent->stepping)
-        agent_step(agent, &(struct event){.kind = EVENT_TIMER});
-}
-
 void pods_report_progress(struct agent *agent)
 {
     struct agent_pod *pod = NULL;
-    RB_FOREACH (pod, agent_pods, &agent->pods) {
+    while ((pod = pods_next(agent, pod)) != NULL) {
         struct pulls_wait wait = {.reason = ""};
         pulls_describe(pod, &wait);
         if (wait.reason[0] != '\0')
             report_waiting(agent, pod, wait.reason, wait.message);
     }
-    flush(agent);
-}
-
-/* ---- images */
-
-/* Releases the pod's image pins, config files and step files. */
-static void unpin(struct agent *agent, const uint8_t uid[static 16])
-{
-    struct error error = ERROR_INIT;
-    struct image_strings names = {.items = NULL};
-    char id[RUNTIME_POD_ID_CHARS + 1];
-    configs_remove(agent, uid);
-    step_files_forget(agent, uid);
-    pod_id_format(uid, id);
-    image_store_pins(agent->images, &names);
-    for (size_t i = 0; i < names.count; i++)
-        if (strncmp(names.items[i], id, RUNTIME_POD_ID_CHARS) == 0)
-            (void)image_store_unpin(agent->images, names.items[i], &error);
-    image_strings_fini(&names);
+    agent_flush(agent);
 }
 
 /* ---- starting */
@@ -219,18 +141,18 @@ static void on_start_timer(uv_timer_t *timer)
     struct agent *agent = timer->data;
     if (agent->closing)
         return;
-    agent->starts_cpu_us = 0;
+    agent->pods->starts_cpu_us = 0;
     start_queued(agent);
-    flush(agent);
+    agent_flush(agent);
 }
 
 static void start_soon(struct agent *agent)
 {
-    if (agent->closing || uv_is_active((uv_handle_t *)&agent->start_timer))
+    if (agent->closing || uv_is_active((uv_handle_t *)&agent->pods->start_timer))
         return;
     /* Not 0 ms: libuv would run the timer again before it polls for I/O. */
     uv_update_time(agent->loop);
-    (void)uv_timer_start(&agent->start_timer, on_start_timer, 1, 0);
+    (void)uv_timer_start(&agent->pods->start_timer, on_start_timer, 1, 0);
 }
 
 /* Tries the queued pods in order until this loop iteration has used its CPU budget. A pod that is
@@ -238,19 +160,19 @@ static void start_soon(struct agent *agent)
 static void start_queued(struct agent *agent)
 {
     struct agent_pod *pod = NULL;
-    while (agent->starts_cpu_us < STARTS_CPU_US_MAX &&
-           (pod = TAILQ_FIRST(&agent->start_queue)) != NULL) {
+    while (agent->pods->starts_cpu_us < STARTS_CPU_US_MAX &&
+           (pod = TAILQ_FIRST(&agent->pods->start_queue)) != NULL) {
         uint64_t began_us = iterations_cpu_us();
-        dequeue(agent, pod);
+        pods_dequeue(agent, pod);
         if (!pod->in_runtime)
             try_start(agent, pod);
         uint64_t spent_us = iterations_cpu_us() - began_us;
-        agent->starts_cpu_us += spent_us;
+        agent->pods->starts_cpu_us += spent_us;
         if (!pod->in_runtime && spent_us >= START_COSTLY_US &&
             pod->retry_boot_ms <= agent_now().boot_ms)
             try_later(pod);
     }
-    if (agent->starts_cpu_us > 0)
+    if (agent->pods->starts_cpu_us > 0)
         start_soon(agent);
 }
 
@@ -258,7 +180,7 @@ void pods_start(struct agent *agent, const struct effect *effect)
 {
     struct agent_pod *pod = agent_pod_find(agent, effect->pod_uid);
     if (pod == NULL)
-        pod = add(agent, effect->pod_uid);
+        pod = pods_add(agent, effect->pod_uid);
     buf_clear(&pod->tag);
     buf_clear(&pod->body);
     mem_free(pod->key);
@@ -269,7 +191,7 @@ void pods_start(struct agent *agent, const struct effect *effect)
     if (pod->is_leftover)
         pod->start_when_gone = true;
     else
-        enqueue(agent, pod);
+        pods_enqueue(agent, pod);
     start_queued(agent);
 }
 
@@ -282,7 +204,7 @@ void pods_stop(struct agent *agent, const struct effect *effect)
         effect->duration_ms > UINT32_MAX ? UINT32_MAX : (uint32_t)effect->duration_ms;
     pod_id_format(effect->pod_uid, id);
     if (pod == NULL)
-        pod = add(agent, effect->pod_uid);
+        pod = pods_add(agent, effect->pod_uid);
     if (pod->is_leftover) { /* The pod was never restarted. */
         pod->start_when_gone = false;
         (void)defer_status(agent, pod, WIRE_ASSIGNMENT_STATE_RELEASED, "", "");
@@ -296,8 +218,8 @@ void pods_stop(struct agent *agent, const struct effect *effect)
         return;
     }
     (void)defer_status(agent, pod, WIRE_ASSIGNMENT_STATE_RELEASED, "", "");
-    unpin(agent, pod->uid);
-    drop(agent, pod);
+    pods_unpin(agent, pod->uid);
+    pods_drop(agent, pod);
 }
 
 void pods_limit(struct agent *agent, const struct effect *effect)
@@ -314,11 +236,11 @@ void pods_try_waiting(struct agent *agent)
 {
     struct agent_pod *pod = NULL;
     boot_ms_t now_boot_ms = agent_now().boot_ms;
-    RB_FOREACH (pod, agent_pods, &agent->pods)
+    while ((pod = pods_next(agent, pod)) != NULL)
         if (!pod->in_runtime && pod->body.size_bytes > 0 && pod->retry_boot_ms <= now_boot_ms)
-            enqueue(agent, pod);
+            pods_enqueue(agent, pod);
     start_queued(agent);
-    flush(agent);
+    agent_flush(agent);
 }
 
 /* ---- runtime callbacks */
@@ -330,30 +252,30 @@ static void on_leftover_gone(struct agent *agent, struct agent_pod *pod)
     bool start = pod->start_when_gone;
     pod->is_leftover = pod->start_when_gone = pod->stop_requested = pod->in_runtime = false;
     if (!start) {
-        unpin(agent, pod->uid);
-        drop(agent, pod);
+        pods_unpin(agent, pod->uid);
+        pods_drop(agent, pod);
         return;
     }
-    enqueue(agent, pod);
+    pods_enqueue(agent, pod);
 }
 
 static void on_gone(struct agent *agent, struct agent_pod *pod, struct event *event)
 {
     event->pod.refused = pod != NULL && !pod->stop_requested;
-    unpin(agent, event->pod.pod_uid);
+    pods_unpin(agent, event->pod.pod_uid);
     if (pod != NULL)
-        drop(agent, pod);
+        pods_drop(agent, pod);
 }
 
 /* Retries pods that wait for a volume, which a terminated pod may have released. */
 static void retry_writers(struct agent *agent)
 {
     struct agent_pod *pod = NULL;
-    RB_FOREACH (pod, agent_pods, &agent->pods)
+    while ((pod = pods_next(agent, pod)) != NULL)
         if (!pod->in_runtime && strcmp(pod->reason, WRITERS_REASON) == 0)
-            enqueue(agent, pod);
+            pods_enqueue(agent, pod);
     /* Defer the start: the runtime holds a removed pod's ID until its callback returns. */
-    if (!TAILQ_EMPTY(&agent->start_queue))
+    if (!TAILQ_EMPTY(&agent->pods->start_queue))
         start_soon(agent);
 }
 
@@ -408,7 +330,7 @@ static void on_adopted(void *user, const struct runtime_status *status, bool los
     pod_status_from_runtime(agent, status, &report, &event.pod);
     struct agent_pod *pod = agent_pod_find(agent, event.pod.pod_uid);
     if (pod == NULL)
-        pod = add(agent, event.pod.pod_uid);
+        pod = pods_add(agent, event.pod.pod_uid);
     pod->in_runtime = true;
     bool finished = event.pod.state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
                     event.pod.state == WIRE_ASSIGNMENT_STATE_FAILED;
@@ -425,30 +347,10 @@ static void on_adopted(void *user, const struct runtime_status *status, bool los
     agent_step(agent, &event);
 }
 
-static void unpin_unknown_pods(struct agent *agent)
-{
-    struct error error = ERROR_INIT;
-    struct image_strings names = {.items = NULL};
-    image_store_pins(agent->images, &names);
-    for (size_t i = 0; i < names.count; i++) {
-        char id[RUNTIME_POD_ID_CHARS + 1];
-        uint8_t uid[16];
-        if (strlen(names.items[i]) <= RUNTIME_POD_ID_CHARS)
-            continue;
-        (void)snprintf(id, sizeof(id), "%.*s", RUNTIME_POD_ID_CHARS, names.items[i]);
-        pod_id_parse(id, uid);
-        if (agent_pod_find(agent, uid) != NULL)
-            continue;
-        configs_remove(agent, uid);
-        (void)image_store_unpin(agent->images, names.items[i], &error);
-    }
-    image_strings_fini(&names);
-}
-
 static void on_adoption_done(void *user)
 {
     struct agent *agent = user;
-    unpin_unknown_pods(agent);
+    pods_unpin_unknown(agent);
     step_files_remove_orphans(agent);
     network_start_reconciling(agent);
     configs_refresh(agent); /* Tokens may have expired meanwhile. */
@@ -526,15 +428,14 @@ int pods_open(struct agent *agent, struct error *error)
         .keep_volumes = step_files_save,
         .keep_volumes_user = agent,
     };
-    TAILQ_INIT(&agent->start_queue);
     if (step_files_open(agent, error) < 0)
         return -1;
     agent->jobs = jobs_new(agent->loop, agent);
-    pulls_open(agent);
-    blobs_open(agent);
+    images_open(agent);
     if (runtime_open(&config, &callbacks, &agent->runtime, error) < 0)
         return -1;
-    (void)uv_timer_start(&agent->image_timer, on_image_timer, IMAGE_RETRY_MS, IMAGE_RETRY_MS);
+    (void)uv_timer_start(&agent->pods->periodic_timer, on_image_timer, IMAGE_RETRY_MS,
+                         IMAGE_RETRY_MS);
     return 0;
 }
 
@@ -606,6 +507,6 @@ void pods_close(struct agent *agent)
     if (runtime_pods_count(agent->runtime) == 0 && !forwards(agent))
         tear_down(agent);
     runtime_close(agent->runtime);
-    while ((pod = RB_ROOT(&agent->pods)) != NULL)
-        drop(agent, pod);
+    while ((pod = pods_next(agent, NULL)) != NULL)
+        pods_drop(agent, pod);
 }

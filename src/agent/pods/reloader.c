@@ -1,14 +1,18 @@
 #include "reloader.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent_internal.h"
 #include "base/memory.h"
 #include "configs.h"
 #include "model/encoding/json_parser.h"
 #include "model/kind.h"
 #include "model/pod/config_refs.h"
+#include "pods_internal.h"
+#include "submit.h"
 
 #define RESTART_ANNOTATION "shoal.dev/restart-on-change"
 /* Template annotation with the revision of the newest object that the pods have read. */
@@ -108,11 +112,11 @@ bool reloader_check_next(struct agent *agent)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct core_object object;
-    void *first = json_object_iter(agent->reloader);
+    void *first = json_object_iter(agent->pods->reloader);
     if (first == NULL)
         return false;
     (void)snprintf(key, sizeof(key), "%s", json_object_iter_key(first));
-    (void)json_object_del(agent->reloader, key);
+    (void)json_object_del(agent->pods->reloader, key);
     if (!core_object(agent->core, key, &object))
         return true;
     json_t *root = model_stored_parse(object.body.data, object.body.size_bytes);
@@ -137,8 +141,8 @@ static bool enqueue(void *context, const struct core_object *object)
 
 void reloader_enqueue(struct agent *agent, const char *namespace_name)
 {
-    if (agent->reloader == NULL)
-        agent->reloader = json_object();
+    if (agent->pods->reloader == NULL)
+        agent->pods->reloader = json_object();
     for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         char prefix[MODEL_KEY_TEXT_BYTES_MAX];
@@ -146,6 +150,6 @@ void reloader_enqueue(struct agent *agent, const char *namespace_name)
         if (!kind->has_rollouts)
             continue;
         (void)model_key_prefix(kind, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);
-        core_each_object(agent->core, prefix, enqueue, agent->reloader);
+        core_each_object(agent->core, prefix, enqueue, agent->pods->reloader);
     }
 }

@@ -8,7 +8,9 @@
 #ifndef SHOAL_AGENT_PODS_RELOADER_H
 #define SHOAL_AGENT_PODS_RELOADER_H
 
-#include "agent_internal.h"
+#include <stdbool.h>
+
+struct agent;
 
 /* Queues the workloads to check after ConfigMaps or Secrets have changed in a namespace, or in any
  * if it is "". Does not parse them. */

@@ -3,13 +3,15 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent_internal.h"
 #include "api/token.h"
 #include "base/base64.h"
+#include "cluster/purpose_keys.h"
+#include "listeners/api_port.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/kind.h"
 #include "model/pod/config_refs.h"
-#include "network/api_service.h"
 
 #define VOLUME_NAME "kube-api-access"
 #define CA_OBJECT   "configmaps/kube-root-ca.crt" /* Exists implicitly in every namespace. */

@@ -4,8 +4,9 @@
 #ifndef SHOAL_AGENT_PODS_SERVICE_ACCOUNT_H
 #define SHOAL_AGENT_PODS_SERVICE_ACCOUNT_H
 
-#include "agent_internal.h"
 #include "podspec.h"
+
+struct agent;
 
 #define SERVICE_ACCOUNT_PATH "/var/run/secrets/kubernetes.io/serviceaccount"
 /* Tokens are renewed within the first fifth of their lifetime, which is at least 600 s. */

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent_internal.h"
+
 struct links {
     struct podspec *podspec;
     struct model_env env[RUNTIME_SERVICE_LINKS_MAX];

@@ -3,8 +3,9 @@
 #ifndef SHOAL_AGENT_PODS_SERVICE_LINKS_H
 #define SHOAL_AGENT_PODS_SERVICE_LINKS_H
 
-#include "agent_internal.h"
 #include "podspec.h"
+
+struct agent;
 
 /* Adds the variables before the containers' own, which take precedence. Adds at most
  * RUNTIME_SERVICE_LINKS_MAX, taking Services in name order. */

@@ -1,10 +1,15 @@
-/* Reports pod resource usage and ingress request rates to the core every 15 s, for autoscalers. */
+#include "usage.h"
+
 #include <stdlib.h>
 #include <string.h>
 
 #include "agent_internal.h"
 #include "base/memory.h"
 #include "ingress_proxy/ingress_proxy.h"
+#include "pod_status.h"
+#include "pods_internal.h"
+#include "runtime/runtime.h"
+#include "step.h"
 
 #define USAGE_MS 15000
 
@@ -100,10 +105,10 @@ static void on_timer(uv_timer_t *timer)
     struct agent *agent = timer->data;
     struct pod_usages pod_usages = {.items = NULL};
     boot_ms_t now_boot_ms = agent_now().boot_ms;
-    struct rates rates = {.agent = agent, .elapsed_ms = now_boot_ms - agent->usage_boot_ms};
+    struct rates rates = {.agent = agent, .elapsed_ms = now_boot_ms - agent->pods->usage_boot_ms};
     if (agent->closing || agent->shut_down || rates.elapsed_ms == 0)
         return;
-    agent->usage_boot_ms = now_boot_ms;
+    agent->pods->usage_boot_ms = now_boot_ms;
     runtime_each_usage(agent->runtime, false, add_pod, &pod_usages);
     ingress_proxy_each_request_delta(agent, add_route, &rates);
     add_up(&rates);
@@ -119,6 +124,6 @@ static void on_timer(uv_timer_t *timer)
 
 void usage_open(struct agent *agent)
 {
-    agent->usage_boot_ms = agent_now().boot_ms;
-    (void)uv_timer_start(&agent->usage_timer, on_timer, USAGE_MS, USAGE_MS);
+    agent->pods->usage_boot_ms = agent_now().boot_ms;
+    (void)uv_timer_start(&agent->pods->usage_timer, on_timer, USAGE_MS, USAGE_MS);
 }

@@ -2,11 +2,15 @@
 
 #include <stdio.h>
 
+#include "agent_internal.h"
+#include "crashes.h"
+#include "state_internal.h"
+
 static void restore_culprit(void *context, const struct trail_subject *culprit)
 {
     struct agent *agent = context;
     core_restore_culprit(agent->core, culprit);
-    agent->has_culprits = true;
+    agent->state->has_culprits = true;
 }
 
 void quarantine_open(struct agent *agent)
@@ -20,10 +24,10 @@ void quarantine_open(struct agent *agent)
 
 void quarantine_committed(struct agent *agent)
 {
-    if (!agent->has_culprits || !core_has_recorded_culprits(agent->core))
+    if (!agent->state->has_culprits || !core_has_recorded_culprits(agent->core))
         return;
     crashes_forget_culprits();
-    agent->has_culprits = false;
+    agent->state->has_culprits = false;
 }
 
 bool quarantine_enter_pod(struct agent *agent, const uint8_t pod_uid[static 16])

@@ -2,9 +2,9 @@
 #ifndef SHOAL_AGENT_STATE_CRASH_QUARANTINE_H
 #define SHOAL_AGENT_STATE_CRASH_QUARANTINE_H
 
-#include "agent_internal.h"
-#include "crashes.h"
 #include "shoal/quarantine.h"
+
+struct agent;
 
 /* Starts recording crashes, and passes the culprits of earlier ones to the core. Call it before
  * EVENT_START. On failure, logs the error and continues without this protection. */

@@ -3,10 +3,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/agent.h"
 #include "agent/backup.h"
-#include "agent_internal.h"
 #include "api/vault.h"
+#include "cluster/key_ring_file.h"
 #include "model/encoding/json_parser.h"
+#include "offline_backup.h"
+#include "seal/identity.h"
 #include "volume/manifest.h"
 #include "volume/volume.h"
 

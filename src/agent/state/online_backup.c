@@ -1,5 +1,5 @@
-/* Online backup. A worker thread copies the state to a file in the data directory, which is
- * unlinked and then streamed to the client. */
+#include "online_backup.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -9,6 +9,8 @@
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "offline_backup.h"
+#include "state_internal.h"
 
 struct backup {
     uv_work_t work;
@@ -57,7 +59,7 @@ void backup_begin(void *context, bool with_keys,
     backup->user = user;
     backup->work.data = backup;
     (void)snprintf(backup->path, sizeof(backup->path), "%s/backup.%llu", agent->options->data_dir,
-                   (unsigned long long)++agent->backups_created_count);
+                   (unsigned long long)++agent->state->backups_created_count);
     (void)unlink(backup->path); /* May be left over from a killed agent. */
     ASSERT(uv_queue_work(agent->loop, &backup->work, copy_in_worker, copy_done) == 0);
 }

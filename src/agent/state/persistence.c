@@ -1,4 +1,5 @@
-/* Persists the node's identity, its generation and the core's tables in LMDB. */
+#include "persistence.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,11 +9,21 @@
 
 #include "agent_internal.h"
 #include "base/assert.h"
+#include "base/memory.h"
+#include "cluster/key_ring_file.h"
+#include "cluster/keys.h"
 #include "crash_quarantine.h"
 #include "problems.h"
 #include "seal/random.h"
+#include "state_internal.h"
+#include "step.h"
+#include "submit.h"
 #include "volume/volume.h"
 
+/* Delay before a batch is retried after a failed commit, such as on a full disk. */
+#define COMMIT_RETRY_MS 1000
+/* How long peers' member records, which nothing waits for, are batched before a commit. */
+#define COMMIT_GATHER_MS 100
 /* A commit takes time proportional to the batch, so the retry delay grows with each multiple of
  * this size. */
 #define RETRY_BYTES ((size_t)64 << 20)
@@ -50,7 +61,8 @@ static int load_identity(struct agent *agent, struct disk_batch *batch, struct e
         (void)volume_records_exist(agent->options->data_dir, true);
         result = 0;
     }
-    agent->volumes_unrecorded = !volume_records_exist(agent->options->data_dir, false);
+    agent->state->origin.volumes_unrecorded =
+        !volume_records_exist(agent->options->data_dir, false);
     buf_fini(&value);
     return result;
 }
@@ -74,6 +86,13 @@ static int load_generation(struct agent *agent, struct disk_batch *batch, struct
     return 0;
 }
 
+void state_init(struct agent *agent)
+{
+    agent->state = MEM_NEW(struct state);
+    agent_timer_init(agent, &agent->state->commit_retry);
+    agent_timer_init(agent, &agent->state->commit_gather);
+}
+
 int state_open(struct agent *agent, struct error *error)
 {
     const struct disk_config config = {.path = agent->options->data_dir};
@@ -89,8 +108,8 @@ int state_open(struct agent *agent, struct error *error)
     if (result == 0)
         result = disk_commit(agent->disk, batch, error);
     disk_batch_free(batch);
-    agent->filling = disk_batch_new();
-    agent->writing = disk_batch_new();
+    agent->state->filling = disk_batch_new();
+    agent->state->writing = disk_batch_new();
     return result;
 }
 
@@ -131,23 +150,41 @@ int state_restore(struct agent *agent, struct error *error)
                                 "directory, which holds the volumes)",
                                 agent->options->data_dir);
     }
-    agent->restored_at = agent_now();
-    agent->restored_hlc = core_hlc(agent->core);
+    agent->state->origin.restored_at = agent_now();
+    agent->state->origin.restored_hlc = core_hlc(agent->core);
     return 0;
 }
 
 void state_persist(struct agent *agent, const struct effect *effect)
 {
     if (effect->table == EFFECT_TABLE_KEYS) {
-        buf_clear(&agent->filling_ring);
-        buf_append(&agent->filling_ring, effect->payload.data, effect->payload.size_bytes);
+        buf_clear(&agent->state->filling_ring);
+        buf_append(&agent->state->filling_ring, effect->payload.data, effect->payload.size_bytes);
     } else if (effect->payload.size_bytes > 0) {
-        disk_batch_put(agent->filling, disk_tables[effect->table], effect->key, effect->payload);
+        disk_batch_put(agent->state->filling, disk_tables[effect->table], effect->key,
+                       effect->payload);
     } else {
-        disk_batch_delete(agent->filling, disk_tables[effect->table], effect->key);
+        disk_batch_delete(agent->state->filling, disk_tables[effect->table], effect->key);
     }
-    agent->filling_sequence = effect->sequence;
-    agent->filling_urgent = agent->filling_urgent || effect->table != EFFECT_TABLE_MEMBER;
+    agent->state->filling_sequence = effect->sequence;
+    agent->state->filling_urgent =
+        agent->state->filling_urgent || effect->table != EFFECT_TABLE_MEMBER;
+}
+
+void state_put_meta(struct agent *agent, const char *key, const char *value)
+{
+    disk_batch_put(agent->state->filling, DISK_META, text_bytes(key), text_bytes(value));
+    agent->state->filling_urgent = true;
+}
+
+const struct state_origin *state_origin(const struct agent *agent)
+{
+    return &agent->state->origin;
+}
+
+const struct error *state_error(const struct agent *agent)
+{
+    return &agent->state->disk_error;
 }
 
 static int write_changes(struct agent *agent, const struct disk_batch *batch,
@@ -157,17 +194,18 @@ static int write_changes(struct agent *agent, const struct disk_batch *batch,
         return -1;
     return ring->size_bytes == 0
                ? 0
-               : ring_file_write(agent->options->data_dir, agent->cluster.id,
+               : ring_file_write(agent->options->data_dir, keys_current(agent)->id,
                                  (struct bytes){ring->data, ring->size_bytes}, error);
 }
 
 static void commit_in_worker(uv_work_t *work)
 {
     struct agent *agent = work->data;
-    if (agent->commit_error.code != ERROR_NONE)
-        disk_batch_compact(agent->writing, agent->disk);
-    agent->commit_error = ERROR_INIT;
-    (void)write_changes(agent, agent->writing, &agent->writing_ring, &agent->commit_error);
+    if (agent->state->commit_error.code != ERROR_NONE)
+        disk_batch_compact(agent->state->writing, agent->disk);
+    agent->state->commit_error = ERROR_INIT;
+    (void)write_changes(agent, agent->state->writing, &agent->state->writing_ring,
+                        &agent->state->commit_error);
 }
 
 static void start_commit(struct agent *agent);
@@ -176,29 +214,30 @@ static void start_commit(struct agent *agent);
 static void on_commit_retry(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
-    disk_batch_absorb(agent->writing, agent->filling);
-    if (agent->filling_ring.size_bytes > 0) {
-        buf_fini(&agent->writing_ring);
-        agent->writing_ring = agent->filling_ring;
-        agent->filling_ring = (struct buf)BUF_INIT;
+    disk_batch_absorb(agent->state->writing, agent->state->filling);
+    if (agent->state->filling_ring.size_bytes > 0) {
+        buf_fini(&agent->state->writing_ring);
+        agent->state->writing_ring = agent->state->filling_ring;
+        agent->state->filling_ring = (struct buf)BUF_INIT;
     }
-    agent->writing_sequence = agent->filling_sequence;
+    agent->state->writing_sequence = agent->state->filling_sequence;
     start_commit(agent);
 }
 
 static void commit_failed(struct agent *agent)
 {
-    agent->disk_error = agent->commit_error;
-    host_disk_failed(agent);
+    agent->state->disk_error = agent->state->commit_error;
+    host_disk_failed(agent, &agent->state->disk_error);
     /* The batch has dropped changes, so only a restart can bring the disk up to date. */
-    if (agent->disk_error.code == ERROR_LIMIT) {
-        agent->fatal = agent->disk_error;
+    if (agent->state->disk_error.code == ERROR_LIMIT) {
+        agent->fatal = agent->state->disk_error;
         agent_stop(agent);
     }
     if (agent->closing)
         return;
-    uint64_t delay_ms = COMMIT_RETRY_MS * (1 + disk_batch_bytes(agent->writing) / RETRY_BYTES);
-    (void)uv_timer_start(&agent->commit_retry, on_commit_retry, delay_ms, 0);
+    uint64_t delay_ms =
+        COMMIT_RETRY_MS * (1 + disk_batch_bytes(agent->state->writing) / RETRY_BYTES);
+    (void)uv_timer_start(&agent->state->commit_retry, on_commit_retry, delay_ms, 0);
 }
 
 static void commit_done(uv_work_t *work, int status)
@@ -207,74 +246,75 @@ static void commit_done(uv_work_t *work, int status)
     (void)status;
     agent_failure(agent, "StateNotWritable",
                   "the state cannot be written, so the node rejects writes and starts no pods",
-                  &agent->commit_error);
-    if (agent->commit_error.code != ERROR_NONE) {
+                  &agent->state->commit_error);
+    if (agent->state->commit_error.code != ERROR_NONE) {
         commit_failed(agent);
         return;
     }
-    if (agent->disk_error.code != ERROR_NONE)
+    if (agent->state->disk_error.code != ERROR_NONE)
         agent_log(agent, "state can be written again");
-    agent->disk_error = ERROR_INIT;
-    agent->committing = false;
-    disk_batch_clear(agent->writing);
-    buf_clear(&agent->writing_ring);
+    agent->state->disk_error = ERROR_INIT;
+    agent->state->committing = false;
+    disk_batch_clear(agent->state->writing);
+    buf_clear(&agent->state->writing_ring);
     if (agent->closing)
         return;
-    agent_step(agent,
-               &(struct event){.kind = EVENT_PERSISTED, .sequence = agent->writing_sequence});
+    agent_step(agent, &(struct event){.kind = EVENT_PERSISTED,
+                                      .sequence = agent->state->writing_sequence});
     quarantine_committed(agent);
 }
 
 static void start_commit(struct agent *agent)
 {
-    agent->commit_work.data = agent;
-    ASSERT(uv_queue_work(agent->loop, &agent->commit_work, commit_in_worker, commit_done) == 0);
+    agent->state->commit_work.data = agent;
+    ASSERT(uv_queue_work(agent->loop, &agent->state->commit_work, commit_in_worker, commit_done) ==
+           0);
 }
 
 static void on_gathered(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
-    agent->filling_urgent = true;
+    agent->state->filling_urgent = true;
     state_commit(agent);
 }
 
-/* Starts a commit if one is due. Member records arrive in bursts and need not be durable, so they
- * are batched. */
+/* Member records arrive in bursts and need not be durable, so they are batched. */
 void state_commit(struct agent *agent)
 {
-    if (agent->committing ||
-        (disk_batch_count(agent->filling) == 0 && agent->filling_ring.size_bytes == 0))
+    if (agent->state->committing || (disk_batch_count(agent->state->filling) == 0 &&
+                                     agent->state->filling_ring.size_bytes == 0))
         return;
-    if (!agent->filling_urgent && !agent->closing) {
-        if (!uv_is_active((uv_handle_t *)&agent->commit_gather))
-            (void)uv_timer_start(&agent->commit_gather, on_gathered, COMMIT_GATHER_MS, 0);
+    if (!agent->state->filling_urgent && !agent->closing) {
+        if (!uv_is_active((uv_handle_t *)&agent->state->commit_gather))
+            (void)uv_timer_start(&agent->state->commit_gather, on_gathered, COMMIT_GATHER_MS, 0);
         return;
     }
-    agent->filling_urgent = false;
-    (void)uv_timer_stop(&agent->commit_gather);
-    struct disk_batch *batch = agent->filling;
-    struct buf ring = agent->filling_ring;
-    agent->filling = agent->writing;
-    agent->filling_ring = agent->writing_ring;
-    agent->writing = batch;
-    agent->writing_ring = ring;
-    agent->writing_sequence = agent->filling_sequence;
-    agent->committing = true;
+    agent->state->filling_urgent = false;
+    (void)uv_timer_stop(&agent->state->commit_gather);
+    struct disk_batch *batch = agent->state->filling;
+    struct buf ring = agent->state->filling_ring;
+    agent->state->filling = agent->state->writing;
+    agent->state->filling_ring = agent->state->writing_ring;
+    agent->state->writing = batch;
+    agent->state->writing_ring = ring;
+    agent->state->writing_sequence = agent->state->filling_sequence;
+    agent->state->committing = true;
     start_commit(agent);
 }
 
-/* Writes any remaining changes. The event loop has stopped, so no commit is in progress. */
-void state_close(struct agent *agent)
+/* The event loop has stopped, so no commit is in progress. */
+void state_free(struct agent *agent)
 {
     struct error error = ERROR_INIT;
-    if (agent->disk != NULL && agent->writing != NULL) {
-        if (write_changes(agent, agent->writing, &agent->writing_ring, &error) < 0 ||
-            write_changes(agent, agent->filling, &agent->filling_ring, &error) < 0)
+    if (agent->disk != NULL && agent->state->writing != NULL) {
+        if (write_changes(agent, agent->state->writing, &agent->state->writing_ring, &error) < 0 ||
+            write_changes(agent, agent->state->filling, &agent->state->filling_ring, &error) < 0)
             agent_log(agent, "cannot write the last changes: %s", error.message);
     }
-    buf_fini(&agent->filling_ring);
-    buf_fini(&agent->writing_ring);
-    disk_batch_free(agent->filling);
-    disk_batch_free(agent->writing);
+    buf_fini(&agent->state->filling_ring);
+    buf_fini(&agent->state->writing_ring);
+    disk_batch_free(agent->state->filling);
+    disk_batch_free(agent->state->writing);
     disk_close(agent->disk);
+    mem_free(agent->state);
 }

@@ -1,11 +1,16 @@
 #include "nfs_servers.h"
 
+#include <stdio.h>
 #include <string.h>
 
+#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "ingress_proxy/service_entries.h"
 #include "model/encoding/json_field.h"
+#include "pods/pods.h"
+#include "transport/resolve.h"
+#include "volumes_internal.h"
 
 #define SERVERS_MAX 64
 /* How long successful and failed lookups are cached. */
@@ -90,9 +95,9 @@ static int find(struct agent *agent, const char *name, json_t *found, struct err
         return json_object_set_new(found, name, json_string(name));
     if (nfs_servers_find_service(agent, name, text))
         return json_object_set_new(found, name, json_string(text));
-    if (agent->nfs_servers == NULL)
-        agent->nfs_servers = MEM_NEW(struct nfs_servers);
-    struct server *server = entry_of(agent->nfs_servers, name);
+    if (agent->volumes->nfs_servers == NULL)
+        agent->volumes->nfs_servers = MEM_NEW(struct nfs_servers);
+    struct server *server = entry_of(agent->volumes->nfs_servers, name);
     if (server == NULL)
         return error_set(error, ERROR_UNAVAILABLE, "node %s is resolving too many NFS servers",
                          agent->name);
@@ -133,9 +138,9 @@ int nfs_servers_find(struct agent *agent, struct podspec *podspec, struct error 
 
 void nfs_servers_close(struct agent *agent)
 {
-    for (size_t i = 0; agent->nfs_servers != NULL && i < SERVERS_MAX; i++)
-        if (agent->nfs_servers->servers[i].resolve != NULL)
-            net_resolve_cancel(agent->nfs_servers->servers[i].resolve);
-    mem_free(agent->nfs_servers);
-    agent->nfs_servers = NULL;
+    for (size_t i = 0; agent->volumes->nfs_servers != NULL && i < SERVERS_MAX; i++)
+        if (agent->volumes->nfs_servers->servers[i].resolve != NULL)
+            net_resolve_cancel(agent->volumes->nfs_servers->servers[i].resolve);
+    mem_free(agent->volumes->nfs_servers);
+    agent->volumes->nfs_servers = NULL;
 }

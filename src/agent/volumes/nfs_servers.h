@@ -3,9 +3,9 @@
 #ifndef SHOAL_AGENT_VOLUMES_NFS_SERVERS_H
 #define SHOAL_AGENT_VOLUMES_NFS_SERVERS_H
 
-#include "agent_internal.h"
 #include "pods/podspec.h"
 
+struct agent;
 struct nfs_servers;
 
 /* Fills in `podspec->servers`; requires `podspec->claims`. Fails with ERROR_UNAVAILABLE while a

@@ -1,9 +1,12 @@
 #include "pvc.h"
 
+#include <stdio.h>
 #include <string.h>
 
+#include "agent_internal.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "host_info.h"
 #include "jobs.h"
 #include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
@@ -11,10 +14,13 @@
 #include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "model/validation/canonical.h"
+#include "pods/pods.h"
+#include "state/persistence.h"
 #include "volume/manifest.h"
 #include "volume/receipt.h"
 #include "volume/volume.h"
 #include "volume_review.h"
+#include "volumes_internal.h"
 
 /* ---- cluster state */
 
@@ -55,18 +61,20 @@ bool pvc_binding_names_this_node(const struct agent *agent, const struct model_b
 
 bool pvc_is_inherited(const struct agent *agent, const struct bound_pvc *bound)
 {
+    const struct state_origin *origin = state_origin(agent);
     char own[MODEL_NAME_CHARS_MAX + 1];
     const struct instant now = agent_now();
     model_binding_volume_name(bound->binding.claim_uid, own);
     if (bound->binding.node != agent->identity.id || strcmp(bound->binding.volume, own) != 0)
         return false;
     /* Both comparisons must hold, because the clock may have been set in either direction. */
-    bool is_older = bound->bound_wall_ms < agent->restored_at.wall_ms &&
-                    bound->bound_wall_ms + (now.boot_ms - agent->restored_at.boot_ms) < now.wall_ms;
+    bool is_older =
+        bound->bound_wall_ms < origin->restored_at.wall_ms &&
+        bound->bound_wall_ms + (now.boot_ms - origin->restored_at.boot_ms) < now.wall_ms;
     bool was_forgotten =
-        bound->version.node == agent->identity.id && bound->version.hlc > agent->restored_hlc;
+        bound->version.node == agent->identity.id && bound->version.hlc > origin->restored_hlc;
     return bound->binding.moved_from != 0 ||
-           (is_older && (agent->volumes_unrecorded || was_forgotten));
+           (is_older && (origin->volumes_unrecorded || was_forgotten));
 }
 
 /* Returns {"server", "path", "options"}, with the options formatted for mount(2). */
@@ -180,9 +188,10 @@ static void on_created(void *context)
     struct agent *agent = creation->agent;
     if (creation->error.code != ERROR_NONE)
         agent_log(agent, "%s", creation->error.message);
-    memcpy(agent->volume_failed, creation->name, sizeof(creation->name));
-    (void)snprintf(agent->volume_error, sizeof(agent->volume_error), "%s", creation->error.message);
-    agent->volume_creating = false;
+    memcpy(agent->volumes->failed_name, creation->name, sizeof(creation->name));
+    (void)snprintf(agent->volumes->failed_message, sizeof(agent->volumes->failed_message), "%s",
+                   creation->error.message);
+    agent->volumes->creating = false;
     bool created = creation->error.code == ERROR_NONE;
     mem_free(creation->metadata);
     mem_free(creation);
@@ -197,7 +206,7 @@ static int start_creation(struct agent *agent, const char *claim_key,
                           const struct model_binding *binding, struct error *error)
 {
     char uid[MODEL_UID_TEXT_BYTES];
-    if (!agent->volume_creating) {
+    if (!agent->volumes->creating) {
         struct creation *creation = MEM_NEW(struct creation);
         json_t *metadata = json_pack("{s:s, s:s}", "claim", claim_key, "uid",
                                      model_uid_format(binding->claim_uid, uid));
@@ -205,16 +214,16 @@ static int start_creation(struct agent *agent, const char *claim_key,
         (void)snprintf(creation->name, sizeof(creation->name), "%s", binding->volume);
         creation->metadata = model_dump_generated(metadata, &creation->metadata_bytes);
         json_decref(metadata);
-        agent->volume_creating = jobs_start(agent->jobs, create, on_created, creation);
-        if (!agent->volume_creating) {
+        agent->volumes->creating = jobs_start(agent->jobs, create, on_created, creation);
+        if (!agent->volumes->creating) {
             mem_free(creation->metadata);
             mem_free(creation);
         }
     }
-    bool failed =
-        agent->volume_error[0] != '\0' && strcmp(agent->volume_failed, binding->volume) == 0;
+    bool failed = agent->volumes->failed_message[0] != '\0' &&
+                  strcmp(agent->volumes->failed_name, binding->volume) == 0;
     return error_set(error, ERROR_UNAVAILABLE, "%s",
-                     failed ? agent->volume_error : "the volume is being created");
+                     failed ? agent->volumes->failed_message : "the volume is being created");
 }
 
 /* ---- a pod's PVCs */

@@ -3,9 +3,11 @@
 #ifndef SHOAL_AGENT_VOLUMES_PVC_H
 #define SHOAL_AGENT_VOLUMES_PVC_H
 
-#include "agent_internal.h"
 #include "model/object/volume.h"
 #include "pods/podspec.h"
+#include "shoal/core.h"
+
+struct agent;
 
 /* Valid until the next step. */
 struct bound_pvc {

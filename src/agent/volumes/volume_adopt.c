@@ -1,10 +1,14 @@
 #include "volume_adopt.h"
 
+#include <stdio.h>
 #include <string.h>
 
+#include "agent_internal.h"
 #include "base/memory.h"
 #include "jobs.h"
 #include "model/object/owner.h"
+#include "pods/pods.h"
+#include "submit.h"
 #include "volume/volume.h"
 #include "volume_facts.h"
 #include "volume_review.h"

@@ -1,7 +1,10 @@
 #include "volume_clone.h"
 
+#include <stdio.h>
 #include <string.h>
 
+#include "agent_internal.h"
+#include "api/api.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "jobs.h"
@@ -9,8 +12,10 @@
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
 #include "pvc.h"
+#include "submit.h"
 #include "volume/volume.h"
 #include "volume_review.h"
+#include "volumes_internal.h"
 
 #define ARENA_BYTES_MAX ((size_t)64 << 10)
 /* PVCs from one manifest arrive together with their sources. */
@@ -39,8 +44,8 @@ static void on_timer(uv_timer_t *timer)
 
 static void schedule_check(struct agent *agent)
 {
-    if (!agent->closing && !uv_is_active((uv_handle_t *)&agent->clones_timer))
-        (void)uv_timer_start(&agent->clones_timer, on_timer, GATHER_MS, 0);
+    if (!agent->closing && !uv_is_active((uv_handle_t *)&agent->volumes->clones_timer))
+        (void)uv_timer_start(&agent->volumes->clones_timer, on_timer, GATHER_MS, 0);
 }
 
 static void report_failure(const struct clone *clone)
@@ -62,9 +67,9 @@ static void report_failure(const struct clone *clone)
 static void finish(struct clone *clone)
 {
     struct agent *agent = clone->agent;
-    agent->volume_copying = false;
+    agent->volumes->copying = false;
     if (clone->error.code != ERROR_NONE && !agent->closing) {
-        agent->clones_boot_ms = agent_now().boot_ms + RETRY_MS;
+        agent->volumes->clones_boot_ms = agent_now().boot_ms + RETRY_MS;
         report_failure(clone);
     }
     schedule_check(agent);
@@ -309,19 +314,19 @@ void volume_clone_reconcile(struct agent *agent)
 {
     struct search search = {.agent = agent};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    bool is_cleaning = agent->volumes_reviewing && !agent->volumes_cleaned;
-    if (agent->volume_copying || is_cleaning || agent->closing || agent->api == NULL ||
-        agent_now().boot_ms < agent->clones_boot_ms)
+    bool is_cleaning = agent->volumes->reviewing && !agent->volumes->cleaned;
+    if (agent->volumes->copying || is_cleaning || agent->closing || agent->api == NULL ||
+        agent_now().boot_ms < agent->volumes->clones_boot_ms)
         return;
     (void)model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix);
-    core_each_object_after(agent->core, prefix, agent->clone_last, consider, &search);
+    core_each_object_after(agent->core, prefix, agent->volumes->clone_last, consider, &search);
     if (search.found == NULL) /* Wrap around. */
         core_each_object(agent->core, prefix, consider, &search);
     struct clone *clone = search.found;
     if (clone == NULL)
         return;
-    memcpy(agent->clone_last, clone->claim, sizeof(agent->clone_last));
-    agent->volume_copying = agent->volumes_cleaned = true;
+    memcpy(agent->volumes->clone_last, clone->claim, sizeof(agent->volumes->clone_last));
+    agent->volumes->copying = agent->volumes->cleaned = true;
     if (clone->from == NULL) {
         begin_binding(clone);
     } else if (!jobs_start(agent->jobs, copy, on_copied, clone)) {

@@ -3,7 +3,9 @@
 #ifndef SHOAL_AGENT_VOLUMES_VOLUME_CLONE_H
 #define SHOAL_AGENT_VOLUMES_VOLUME_CLONE_H
 
-#include "agent_internal.h"
+#include "base/buf.h"
+
+struct agent;
 
 /* Handles a write to an object, and schedules a check if it may affect a clone. */
 void volume_clone_changed(struct agent *agent, struct bytes key);

@@ -1,20 +1,26 @@
 #include "volume_facts.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 
+#include "agent_internal.h"
 #include "base/memory.h"
 #include "jobs.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
+#include "pods/pod_status.h"
+#include "pods/pod_table.h"
 #include "pvc.h"
 #include "runtime/mount_users.h"
 #include "shoal/deleted_version.h"
 #include "shoal/quarantine.h"
+#include "submit.h"
 #include "volume/volume.h"
 #include "volume_send.h"
+#include "volumes_internal.h"
 
 /* After synchronizing, a node needs this long to hear from peers that others consider dead. */
 #define GONE_AFTER_MS 3000
@@ -26,7 +32,7 @@ _Static_assert(VOLUME_PVC_BYTES_MAX >= MODEL_KEY_TEXT_BYTES_MAX, "any key must f
 enum volume_presence volume_facts_presence(const struct agent *agent, uint64_t node)
 {
     struct core_member member;
-    uint64_t synced_ms = agent_now().boot_ms - agent->volumes_synced_boot_ms;
+    uint64_t synced_ms = agent_now().boot_ms - agent->volumes->synced_boot_ms;
     bool known = core_member(agent->core, node, &member);
     if (known && (member.last_heard_boot_ms != 0 ||
                   (member.status == CORE_MEMBER_ALIVE && synced_ms > UP_AFTER_MS)))

@@ -2,8 +2,9 @@
 #ifndef SHOAL_AGENT_VOLUMES_VOLUME_FACTS_H
 #define SHOAL_AGENT_VOLUMES_VOLUME_FACTS_H
 
-#include "agent_internal.h"
 #include "volume/state.h"
+
+struct agent;
 
 struct volume_inquiry {
     const char *name;

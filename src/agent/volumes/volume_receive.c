@@ -2,9 +2,11 @@
 
 #include <inttypes.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "agent_internal.h"
 #include "base/memory.h"
 #include "cluster/peer_request.h"
 #include "jobs.h"
@@ -13,6 +15,7 @@
 #include "pvc.h"
 #include "volume/import.h"
 #include "volume/volume.h"
+#include "volumes_internal.h"
 
 /* The source node may still be stopping a pod, or may not know about the move yet. */
 #define ATTEMPTS_MAX 50
@@ -101,7 +104,7 @@ static void free_copy(struct volume_receiver *copy)
 static void on_ended(void *context)
 {
     struct volume_receiver *copy = context;
-    copy->agent->volume_copying = false;
+    copy->agent->volumes->copying = false;
     if (copy->done != NULL)
         copy->done(copy->user, copy->digest, copy->error.code != ERROR_NONE ? &copy->error : NULL);
     free_copy(copy);
@@ -113,11 +116,11 @@ int volume_receive_begin(void *context, const struct api_volume_copy *wanted,
 {
     struct agent *agent = context;
     char uid[MODEL_UID_TEXT_BYTES];
-    bool is_cleaning = agent->volumes_reviewing && !agent->volumes_cleaned;
-    if (agent->volume_copying || is_cleaning || agent->closing)
+    bool is_cleaning = agent->volumes->reviewing && !agent->volumes->cleaned;
+    if (agent->volumes->copying || is_cleaning || agent->closing)
         return error_set(error, ERROR_LIMIT, "node %s %s: try again", agent->name,
-                         agent->volume_copying ? "is receiving another volume"
-                                               : "has just started");
+                         agent->volumes->copying ? "is receiving another volume"
+                                                 : "has just started");
     if (pvc_check_owner(agent, wanted->pvc, wanted->pvc_uid, wanted->volume, error) < 0)
         return error_prefix(error, "node %s", agent->name);
     struct volume_receiver *copy = MEM_NEW(struct volume_receiver);
@@ -134,12 +137,12 @@ int volume_receive_begin(void *context, const struct api_volume_copy *wanted,
                                  model_uid_format(wanted->pvc_uid, uid));
     copy->metadata = model_dump_generated(metadata, &copy->metadata_bytes);
     json_decref(metadata);
-    agent->volume_copying = jobs_start(agent->jobs, run, on_ended, copy);
-    if (!agent->volume_copying) {
+    agent->volumes->copying = jobs_start(agent->jobs, run, on_ended, copy);
+    if (!agent->volumes->copying) {
         free_copy(copy);
         return error_set(error, ERROR_UNAVAILABLE, "node %s cannot start a thread", agent->name);
     }
-    agent->volumes_cleaned = true;
+    agent->volumes->cleaned = true;
     *ret_copy = copy;
     return 0;
 }

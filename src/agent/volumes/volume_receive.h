@@ -2,7 +2,7 @@
 #ifndef SHOAL_AGENT_VOLUMES_VOLUME_RECEIVE_H
 #define SHOAL_AGENT_VOLUMES_VOLUME_RECEIVE_H
 
-#include "agent_internal.h"
+#include "api/api.h"
 
 /* These implement `struct api_host`. `context` is the agent. */
 int volume_receive_begin(void *context, const struct api_volume_copy *wanted,

@@ -1,8 +1,10 @@
 #include "volume_review.h"
 
 #include <dirent.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "agent_internal.h"
 #include "api/adopt.h"
 #include "base/assert.h"
 #include "base/json_text.h"
@@ -13,6 +15,7 @@
 #include "pvc.h"
 #include "volume/trash.h"
 #include "volume_facts.h"
+#include "volumes_internal.h"
 
 #define REVIEW_MS 30000
 /* Objects that are written together arrive within this time. */
@@ -55,7 +58,7 @@ static void on_timer(uv_timer_t *timer);
 
 static void schedule(struct agent *agent, uint64_t delay_ms)
 {
-    uv_timer_t *timer = &agent->volumes_timer;
+    uv_timer_t *timer = &agent->volumes->review_timer;
     if (!agent->closing &&
         (!uv_is_active((uv_handle_t *)timer) || uv_timer_get_due_in(timer) > delay_ms))
         (void)uv_timer_start(timer, on_timer, delay_ms, 0);
@@ -63,7 +66,7 @@ static void schedule(struct agent *agent, uint64_t delay_ms)
 
 void volume_review_soon(struct agent *agent)
 {
-    if (agent->volume_review != NULL)
+    if (agent->volumes->review != NULL)
         schedule(agent, SOON_MS);
 }
 
@@ -120,7 +123,7 @@ static bool review_volume(void *context, const char *name, struct bytes about)
     struct review *review = context;
     struct volume_inquiry inquiry;
     (void)about; /* The manifest is read again under the lock. */
-    uv_mutex_lock(&review->agent->volume_review->lock);
+    uv_mutex_lock(&review->agent->volumes->review->lock);
     if (volume_facts_assess(review->agent, name, &inquiry)) {
         const char *policy = inquiry.manifest.retain                ? "Retain"
                              : inquiry.manifest.policy_version != 0 ? "Delete"
@@ -133,7 +136,7 @@ static bool review_volume(void *context, const char *name, struct bytes about)
                                             volume_state_name(inquiry.verdict.state), "reason",
                                             inquiry.verdict.reason, "reclaimPolicy", policy));
     }
-    uv_mutex_unlock(&review->agent->volume_review->lock);
+    uv_mutex_unlock(&review->agent->volumes->review->lock);
     return !atomic_load(jobs_closing(review->agent->jobs));
 }
 
@@ -231,7 +234,7 @@ static void on_recovered(void *user, const char *claim, const struct error *erro
 {
     struct agent *agent = user;
     char message[ERROR_MESSAGE_BYTES_MAX] = "";
-    agent->volume_review->recoveries_count--;
+    agent->volumes->review->recoveries_count--;
     if (error == NULL)
         agent_log(agent, "found the volume of PVC %s on this disk and rebound it",
                   short_name(claim));
@@ -271,7 +274,7 @@ static void report(struct agent *agent, const struct review *review)
 
 static void conclude(struct agent *agent, const struct review *review)
 {
-    struct volume_review *state = agent->volume_review;
+    struct volume_review *state = agent->volumes->review;
     if (review->error.code != ERROR_NONE)
         agent_log(agent, "%s", review->error.message);
     json_decref(state->results);
@@ -289,8 +292,8 @@ static void conclude(struct agent *agent, const struct review *review)
 static void on_reviewed(void *context)
 {
     struct review *review = context;
-    review->agent->volumes_reviewing = false;
-    review->agent->volumes_cleaned = true;
+    review->agent->volumes->reviewing = false;
+    review->agent->volumes->cleaned = true;
     if (!review->agent->closing)
         conclude(review->agent, review);
     json_decref(review->results);
@@ -303,7 +306,7 @@ static void on_reviewed(void *context)
 static void age_trash(void *context)
 {
     const struct agent *agent = context;
-    struct volume_review *state = agent->volume_review;
+    struct volume_review *state = agent->volumes->review;
     state->trash_error = ERROR_INIT;
     (void)volume_age_trash(agent->options->data_dir, state->trash_seconds, &state->trash_error);
 }
@@ -311,14 +314,14 @@ static void age_trash(void *context)
 static void on_trash_aged(void *context)
 {
     struct agent *agent = context;
-    agent->volume_review->trash_is_aging = false;
-    if (agent->volume_review->trash_error.code != ERROR_NONE)
-        agent_log(agent, "%s", agent->volume_review->trash_error.message);
+    agent->volumes->review->trash_is_aging = false;
+    if (agent->volumes->review->trash_error.code != ERROR_NONE)
+        agent_log(agent, "%s", agent->volumes->review->trash_error.message);
 }
 
 static void start_trash_job(struct agent *agent)
 {
-    struct volume_review *state = agent->volume_review;
+    struct volume_review *state = agent->volumes->review;
     boot_ms_t now_boot_ms = agent_now().boot_ms;
     if (state->trash_is_aging || now_boot_ms < state->trash_boot_ms + TRASH_MS)
         return;
@@ -333,24 +336,24 @@ static void start_trash_job(struct agent *agent)
 static void on_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
-    agent->volume_review->again = agent->volumes_reviewing;
-    if (agent->volumes_reviewing || agent->closing)
+    agent->volumes->review->again = agent->volumes->reviewing;
+    if (agent->volumes->reviewing || agent->closing)
         return;
     if (!core_synced(agent->core) || agent->api == NULL) {
         schedule(agent, SOON_MS);
         return;
     }
-    if (agent->volumes_synced_boot_ms == 0)
-        agent->volumes_synced_boot_ms = agent_now().boot_ms;
+    if (agent->volumes->synced_boot_ms == 0)
+        agent->volumes->synced_boot_ms = agent_now().boot_ms;
     start_trash_job(agent);
     struct review *review = MEM_NEW(struct review);
     *review = (struct review){.agent = agent,
-                              .first = !agent->volumes_cleaned,
+                              .first = !agent->volumes->cleaned,
                               .results = json_object(),
                               .expected = json_array(),
                               .error = ERROR_INIT};
-    agent->volumes_reviewing = jobs_start(agent->jobs, run_review, on_reviewed, review);
-    if (agent->volumes_reviewing)
+    agent->volumes->reviewing = jobs_start(agent->jobs, run_review, on_reviewed, review);
+    if (agent->volumes->reviewing)
         return;
     json_decref(review->results);
     json_decref(review->expected);
@@ -360,31 +363,31 @@ static void on_timer(uv_timer_t *timer)
 
 void volume_review_describe(const struct agent *agent, const char *name, json_t *item)
 {
-    if (agent->volume_review != NULL)
-        (void)json_object_update(item, json_object_get(agent->volume_review->results, name));
+    if (agent->volumes->review != NULL)
+        (void)json_object_update(item, json_object_get(agent->volumes->review->results, name));
 }
 
 uv_mutex_t *volume_review_lock(const struct agent *agent)
 {
-    return agent->volume_review != NULL && agent->volumes_synced_boot_ms != 0
-               ? &agent->volume_review->lock
+    return agent->volumes->review != NULL && agent->volumes->synced_boot_ms != 0
+               ? &agent->volumes->review->lock
                : NULL;
 }
 
 void volume_review_open(struct agent *agent)
 {
-    agent->volume_review = MEM_NEW(struct volume_review);
-    *agent->volume_review = (struct volume_review){.trash_boot_ms = agent_now().boot_ms};
-    ASSERT(uv_mutex_init(&agent->volume_review->lock) == 0);
+    agent->volumes->review = MEM_NEW(struct volume_review);
+    *agent->volumes->review = (struct volume_review){.trash_boot_ms = agent_now().boot_ms};
+    ASSERT(uv_mutex_init(&agent->volumes->review->lock) == 0);
     schedule(agent, 0);
 }
 
 void volume_review_close(struct agent *agent)
 {
-    if (agent->volume_review == NULL)
+    if (agent->volumes->review == NULL)
         return;
-    uv_mutex_destroy(&agent->volume_review->lock);
-    json_decref(agent->volume_review->results);
-    mem_free(agent->volume_review);
-    agent->volume_review = NULL;
+    uv_mutex_destroy(&agent->volumes->review->lock);
+    json_decref(agent->volumes->review->results);
+    mem_free(agent->volumes->review);
+    agent->volumes->review = NULL;
 }

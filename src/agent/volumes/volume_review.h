@@ -4,7 +4,10 @@
 #ifndef SHOAL_AGENT_VOLUMES_VOLUME_REVIEW_H
 #define SHOAL_AGENT_VOLUMES_VOLUME_REVIEW_H
 
-#include "agent_internal.h"
+#include <jansson.h>
+#include <uv.h>
+
+struct agent;
 
 /* Call once the pods of the previous agent are adopted. */
 void volume_review_open(struct agent *agent);

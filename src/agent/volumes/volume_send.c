@@ -5,12 +5,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "dirtree/stream.h"
 #include "jobs.h"
 #include "model/object/volume.h"
 #include "pvc.h"
+#include "runtime/runtime.h"
 #include "volume/receipt.h"
 #include "volume/volume.h"
 

@@ -2,7 +2,9 @@
 #ifndef SHOAL_AGENT_VOLUMES_VOLUME_SEND_H
 #define SHOAL_AGENT_VOLUMES_VOLUME_SEND_H
 
-#include "agent_internal.h"
+#include "api/api.h"
+
+struct agent;
 
 /* These implement `struct api_host`. `context` is the agent. */
 int volume_send_open(void *context, const char *claim, uint64_t to, void (*on_more)(void *user),

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent_internal.h"
 #include "model/object/volume.h"
 #include "runtime/active_pods.h"
 #include "shoal/quarantine.h"

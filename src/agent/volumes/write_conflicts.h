@@ -4,8 +4,9 @@
 #ifndef SHOAL_AGENT_VOLUMES_WRITE_CONFLICTS_H
 #define SHOAL_AGENT_VOLUMES_WRITE_CONFLICTS_H
 
-#include "agent_internal.h"
 #include "pods/podspec.h"
+
+struct agent;
 
 /* The reason shown for a waiting pod. */
 #define WRITERS_REASON "VolumeInUse"

@@ -1,0 +1,27 @@
+/* Loads the cluster's keys from disk, fetches them with a token or generates them, and passes them
+ * to the transport, the core and the key file. */
+#ifndef SHOAL_AGENT_CLUSTER_KEYS_H
+#define SHOAL_AGENT_CLUSTER_KEYS_H
+
+#include "disk/disk.h"
+#include "effect/effects.h"
+#include "seal/cluster.h"
+#include "wire/wire.h"
+
+struct agent;
+
+/* Loads the keys from disk, or a token to fetch them with, or creates a new cluster in `batch`. */
+int keys_load(struct agent *agent, struct disk_batch *batch, struct error *error);
+/* Stores the key ring that a peer sent. The ring is durable on return. */
+int keys_joined(struct agent *agent, struct bytes ring, struct error *error);
+/* Passes the keys to the core and writes the key file. */
+int keys_publish(struct agent *agent, struct error *error);
+/* Returns the cluster's ID and packet keys. */
+const struct seal_cluster *keys_current(const struct agent *agent);
+void keys_changed(struct agent *agent, const struct effect *effect);
+void keys_unknown(struct agent *agent, const struct address *from, uint64_t sender_id,
+                  uint8_t key_id);
+/* Generates a key without publishing it. The core sets its phase. */
+void keys_generate(struct agent *agent, struct wire_ring_key *ret_key);
+
+#endif

@@ -1,0 +1,29 @@
+/* The node's labels, taints and cordon. They start from the agent's flags. Changes by users
+ * (`kubectl label node`, `taint`, `cordon`) are stored as a difference, so that flags added later
+ * still take effect. */
+#ifndef SHOAL_AGENT_CLUSTER_LABELS_H
+#define SHOAL_AGENT_CLUSTER_LABELS_H
+
+#include <jansson.h>
+
+#include "base/error.h"
+#include "wire/wire.h"
+
+struct agent;
+
+/* Loads the labels and taints that users have set. */
+int labels_load(struct agent *agent, struct error *error);
+/* Storage for the record that `labels_fill` fills in. */
+struct labels {
+    struct wire_label labels[WIRE_MEMBER_LABELS_COUNT_MAX];
+    struct wire_taint taints[WIRE_MEMBER_TAINTS_COUNT_MAX];
+};
+/* Puts labels, taints and the cordon into the record. They are valid while `labels` exists, until
+ * the next `labels_set`. */
+void labels_fill(const struct agent *agent, struct labels *labels, struct wire_member *ret_record);
+/* Implements `struct api_host`. `context` is the agent. */
+void labels_set(void *context, const json_t *node);
+/* Reports the current labels, taints and devices to the core. */
+void labels_report(struct agent *agent);
+
+#endif

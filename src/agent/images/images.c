@@ -1,0 +1,39 @@
+#include "images.h"
+
+#include <stdio.h>
+
+#include "agent_internal.h"
+#include "base/memory.h"
+#include "blob_server.h"
+#include "images_internal.h"
+#include "pulls.h"
+
+void images_init(struct agent *agent)
+{
+    agent->images = MEM_NEW(struct images);
+}
+
+int images_open_store(struct agent *agent, struct error *error)
+{
+    char path[4096];
+    (void)snprintf(path, sizeof(path), "%s/images", agent->options->data_dir);
+    return image_store_open(path, &agent->image_store, error);
+}
+
+void images_open(struct agent *agent)
+{
+    pulls_open(agent);
+    blobs_open(agent);
+}
+
+void images_close(struct agent *agent)
+{
+    pulls_close(agent);
+    blobs_close(agent);
+}
+
+void images_free(struct agent *agent)
+{
+    image_store_close(agent->image_store);
+    mem_free(agent->images);
+}

@@ -1,0 +1,13 @@
+/* State that only the files of this directory access. */
+#ifndef SHOAL_AGENT_IMAGES_INTERNAL_H
+#define SHOAL_AGENT_IMAGES_INTERNAL_H
+
+#include "base/time.h"
+
+struct images {
+    struct pulls *pulls;
+    struct blobs *blobs;
+    boot_ms_t prune_boot_ms; /* Earliest time to prune images to free space. */
+};
+
+#endif

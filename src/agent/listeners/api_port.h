@@ -1,0 +1,18 @@
+/* Manages the TCP listeners and the serving certificate of the Kubernetes API. */
+#ifndef SHOAL_AGENT_LISTENERS_API_PORT_H
+#define SHOAL_AGENT_LISTENERS_API_PORT_H
+
+#include "base/buf.h"
+
+struct agent;
+
+void api_port_open(struct agent *agent);
+/* Reconciles the API listeners and certificate now, and periodically afterward. */
+void api_port_reconcile(struct agent *agent);
+/* Implements `struct api_host`. `context` is the agent. */
+bool api_port_authority(void *context, struct buf *text);
+/* Call `api_port_free` after the event loop has stopped. */
+void api_port_close(struct agent *agent);
+void api_port_free(struct agent *agent);
+
+#endif

@@ -1,0 +1,25 @@
+/* Accepts API connections from the local socket, channels of the API proxy, and tunnels in sealed
+ * streams. */
+#ifndef SHOAL_AGENT_LISTENERS_CONNECTIONS_H
+#define SHOAL_AGENT_LISTENERS_CONNECTIONS_H
+
+#include "transport/net.h"
+
+struct agent;
+
+void listeners_init(struct agent *agent);
+/* Creates the API server and binds the local socket. */
+int listeners_open(struct agent *agent, struct error *error);
+/* Serves the API on the socket `fd`, which it takes. Each request must carry a token. Returns false
+ * if there are too many connections. */
+bool listeners_adopt(struct agent *agent, int fd);
+/* Schedules the API's timer. Call it after each step. */
+void listeners_arm(struct agent *agent);
+void listeners_on_tunnel(void *context, struct net_tunnel *tunnel, const struct seal_peer *peer,
+                         const struct address *from);
+/* Returns true once the agent has synchronized with its peers and accepts clients. */
+bool listeners_are_ready(const struct agent *agent);
+void listeners_close(struct agent *agent);
+void listeners_free(struct agent *agent);
+
+#endif

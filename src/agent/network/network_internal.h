@@ -1,0 +1,15 @@
+/* State that only the files of this directory access. */
+#ifndef SHOAL_AGENT_NETWORK_INTERNAL_H
+#define SHOAL_AGENT_NETWORK_INTERNAL_H
+
+#include "subnet.h"
+
+struct network {
+    struct subnet pod_subnet;
+    /* These are NULL until opened, and always in safe mode. */
+    struct network_watch *watch;
+    struct service_feed *services;
+    struct policy_feed *policies;
+};
+
+#endif

@@ -1,0 +1,17 @@
+/* Sets up the node's pod network and connects it to the runtime. */
+#ifndef SHOAL_AGENT_NETWORK_POD_NETWORK_H
+#define SHOAL_AGENT_NETWORK_POD_NETWORK_H
+
+#include "runtime/runtime.h"
+#include "subnet.h"
+
+void network_init(struct agent *agent);
+int network_open(struct agent *agent, struct error *error);
+/* Returns the network callbacks for the runtime. */
+struct runtime_network network_of_runtime(struct agent *agent);
+const struct subnet *network_pod_subnet(const struct agent *agent);
+/* Call it before closing the pods. */
+void network_close(struct agent *agent);
+void network_free(struct agent *agent);
+
+#endif

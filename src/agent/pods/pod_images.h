@@ -1,0 +1,25 @@
+/* Fetches the images of a pod's containers and volumes before it starts, and pins them while it
+ * runs. */
+#ifndef SHOAL_AGENT_PODS_POD_IMAGES_H
+#define SHOAL_AGENT_PODS_POD_IMAGES_H
+
+#include "podspec.h"
+
+struct agent_pod;
+struct agent;
+struct pulls_wait;
+
+/* Fills in everything but the tag for a pod on this node. The strings are borrowed from the
+ * arguments. */
+void podspec_place_here(const struct agent *agent, const uint8_t uid[static 16], const char *key,
+                        char host_ip[static ADDRESS_TEXT_BYTES_MAX],
+                        struct podspec_place *ret_place);
+/* Sets `place->users_base` for a pod with a user namespace. */
+int podspec_choose_users(struct agent *agent, const struct podspec *podspec,
+                         struct podspec_place *place, struct error *error);
+/* `podspec_build` builds a self-contained argument for `runtime_start_pod`. It fails with
+ * ERROR_UNAVAILABLE while the pod waits for the image that `wait` names. */
+int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **ret_podspec,
+                  struct pulls_wait *wait, struct error *error);
+
+#endif

@@ -1,0 +1,34 @@
+/* Converts the runtime's pod status into the core's. */
+#ifndef SHOAL_AGENT_PODS_POD_STATUS_H
+#define SHOAL_AGENT_PODS_POD_STATUS_H
+
+#include "image/reference.h"
+#include "runtime/pod.h"
+#include "shoal/core.h"
+
+struct agent;
+
+void pod_id_parse(const char *id, uint8_t ret_uid[static 16]);
+struct pod_status {
+    struct wire_container_status containers[WIRE_ASSIGNMENT_CONTAINERS_COUNT_MAX];
+    char image_ids[WIRE_ASSIGNMENT_CONTAINERS_COUNT_MAX][IMAGE_DIGEST_BYTES_MAX];
+    /* Each container's waiting message and last termination message. */
+    char messages[WIRE_ASSIGNMENT_CONTAINERS_COUNT_MAX][2 * RUNTIME_MESSAGE_BYTES_MAX];
+    char devices[WIRE_CONTAINER_STATUS_DEVICES_BYTES_MAX]; /* For all containers. */
+    size_t devices_bytes;
+    /* For a step with output files: a container's message with the files' digest, and why they were
+     * lost. */
+    char message[WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX +
+                 WIRE_CONTAINER_STATUS_MESSAGE_REST_BYTES_MAX + 1];
+    char problem[ERROR_MESSAGE_BYTES_MAX];
+};
+/* Prepends a line to the message of the first container of a pod that has succeeded. */
+void pod_status_prepend_message(struct pod_status *report, const struct core_pod *pod,
+                                const char *line);
+/* Returns true if this waiting reason means that the pod cannot start on this node. */
+bool pod_status_is_rejection(const char *reason);
+/* Converts a runtime status for the core. `ret_pod` points into `status` and `report`. */
+void pod_status_from_runtime(struct agent *agent, const struct runtime_status *status,
+                             struct pod_status *report, struct core_pod *ret_pod);
+
+#endif

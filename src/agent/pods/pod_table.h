@@ -1,0 +1,52 @@
+/* This node's pods, and the names that pin their images. */
+#ifndef SHOAL_AGENT_PODS_POD_TABLE_H
+#define SHOAL_AGENT_PODS_POD_TABLE_H
+
+#include <bsd/sys/queue.h>
+
+#include "base/tree.h"
+#include "images/pulls.h"
+
+/* A pod that the core has asked this node to run and that has not been removed yet. */
+struct agent_pod {
+    RB_ENTRY(agent_pod) by_uid;
+    TAILQ_ENTRY(agent_pod) in_queue; /* In the start queue if `is_queued`. */
+    bool is_queued;
+    uint8_t uid[16];
+    bool in_runtime; /* The runtime has the pod. Otherwise it is waiting for an image. */
+    bool stop_requested;
+    bool is_leftover; /* The pod died in a reboot and is being removed. The core is not notified. */
+    bool start_when_gone; /* Start once the leftovers of a previous run are removed. */
+    char *key;            /* "namespace/name" */
+    struct buf tag;
+    struct buf body;                       /* The workload's canonical JSON. */
+    char reason[RUNTIME_REASON_BYTES_MAX]; /* The waiting reason last reported to the core. */
+    char message[RUNTIME_MESSAGE_BYTES_MAX];
+    struct pull **pulls; /* Pulls that the pod is waiting for. */
+    size_t pulls_count;
+    boot_ms_t retry_boot_ms; /* Earliest retry after the runtime rejected the pod, or 0. */
+    uint64_t retry_pause_ms;
+    /* Result of the job that wrote the pod's files. Owned; may be NULL. */
+    struct error *files_result;
+    bool configs_stale;      /* The pod's config files may be out of date. */
+    boot_ms_t until_boot_ms; /* Deadline for running the pod, or 0 for none. */
+    bool is_saving_files;    /* The pod's output files are being saved as an image
+                                (pipelines/step_files.h). */
+};
+
+void pod_table_init(struct agent *agent);
+void pod_table_free(struct agent *agent);
+
+/* Returns the pod after `pod`, or the first if `pod` is NULL. Returns NULL at the end. */
+struct agent_pod *pods_next(struct agent *agent, struct agent_pod *pod);
+/* Returns NULL if there is no such pod. */
+struct agent_pod *agent_pod_find(struct agent *agent, const uint8_t uid[static 16]);
+void pod_id_format(const uint8_t uid[static 16], char id[static RUNTIME_POD_ID_CHARS + 1]);
+
+#define PIN_NAME_BYTES 64
+/* Formats the name that pins a container's image. `index` counts init containers first. */
+void pin_name(const uint8_t uid[static 16], size_t index, char name[static PIN_NAME_BYTES]);
+/* Formats the name that pins a volume's image. */
+void pin_volume_name(const uint8_t uid[static 16], size_t index, char name[static PIN_NAME_BYTES]);
+
+#endif

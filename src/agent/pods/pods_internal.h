@@ -1,0 +1,46 @@
+/* State and functions that only the files of this directory use. */
+#ifndef SHOAL_AGENT_PODS_INTERNAL_H
+#define SHOAL_AGENT_PODS_INTERNAL_H
+
+#include <bsd/sys/queue.h>
+#include <uv.h>
+
+#include "base/time.h"
+#include "base/tree.h"
+#include "model/kind.h"
+
+struct agent_pod;
+struct agent;
+
+RB_HEAD(agent_pods, agent_pod);
+
+struct pods {
+    struct agent_pods by_uid;
+    TAILQ_HEAD(, agent_pod) start_queue; /* Pods to start, oldest first. */
+    uint64_t starts_cpu_us;              /* Spent starting pods since `start_timer` last ran. */
+    uv_timer_t start_timer;
+    struct devices *devices;
+    uv_timer_t periodic_timer;
+
+    uv_timer_t configs_timer;
+    struct writing *configs_job; /* The job that is writing a pod's files, or NULL. */
+    bool configs_changed;        /* Set if anything changed since `configs_timer` ran. */
+    /* Namespace of the changes, or "" for several. */
+    char configs_namespace[MODEL_NAMESPACE_CHARS_MAX + 1];
+    json_t *reloader; /* Keys of workloads that pods/reloader.c has yet to check, or NULL. */
+    uv_timer_t usage_timer;
+    boot_ms_t usage_boot_ms; /* When pod usage was last reported. */
+};
+
+/* Defined in pod_table.c. */
+struct agent_pod *pods_add(struct agent *agent, const uint8_t uid[static 16]);
+void pods_drop(struct agent *agent, struct agent_pod *pod);
+/* Add the pod to the start queue and remove it. Both are idempotent. */
+void pods_enqueue(struct agent *agent, struct agent_pod *pod);
+void pods_dequeue(struct agent *agent, struct agent_pod *pod);
+/* Releases the pod's image pins, config files and step files. */
+void pods_unpin(struct agent *agent, const uint8_t uid[static 16]);
+/* Releases the image pins and config files of pods that are not in the table. */
+void pods_unpin_unknown(struct agent *agent);
+
+#endif

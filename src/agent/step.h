@@ -1,0 +1,33 @@
+/* Steps the core and executes its effects. */
+#ifndef SHOAL_AGENT_STEP_H
+#define SHOAL_AGENT_STEP_H
+
+#include "runtime/pod.h"
+#include "shoal/core.h"
+
+struct agent;
+
+/* An event to deliver to the core after the current step. */
+struct deferred {
+    /* EVENT_UNREACHABLE, EVENT_STREAM_FAILED, EVENT_WATCH_LOST or EVENT_POD_STATUS. */
+    enum event_kind kind;
+    uint64_t node;
+    struct address address;
+    struct core_pod pod;
+    char reason[RUNTIME_REASON_BYTES_MAX];
+    char message[RUNTIME_MESSAGE_BYTES_MAX];
+};
+
+void stepper_init(struct agent *agent);
+void stepper_free(struct agent *agent);
+
+/* Must not be called during a step. Use `agent_defer` there. */
+void agent_step(struct agent *agent, const struct event *event);
+/* Queues an event for the caller to fill in. The result is valid until the next call. */
+struct deferred *agent_defer(struct agent *agent, enum event_kind kind);
+/* Delivers deferred events to the core, unless a step is in progress. */
+void agent_flush(struct agent *agent);
+/* Counts bytes sent to clients or peers. The heap is trimmed after heavy traffic. */
+void agent_count_traffic(struct agent *agent, size_t size_bytes);
+
+#endif

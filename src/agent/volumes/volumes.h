@@ -1,0 +1,11 @@
+/* The data of PersistentVolumeClaims on this node. */
+#ifndef SHOAL_AGENT_VOLUMES_VOLUMES_H
+#define SHOAL_AGENT_VOLUMES_VOLUMES_H
+
+struct agent;
+
+void volumes_init(struct agent *agent);
+void volumes_close(struct agent *agent);
+void volumes_free(struct agent *agent);
+
+#endif
