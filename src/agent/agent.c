@@ -228,8 +228,8 @@ static int create_dir(const char *path, mode_t mode, struct error *error)
 static int open_workloads(struct agent *agent, struct error *error)
 {
     if (agent->options->safe_mode) {
-        agent_log(agent, "safe mode: only gossip and the API run; pods are not started, stopped or "
-                         "probed, and Services are not updated on this node");
+        agent_log("safe mode: only gossip and the API run; pods are not started, stopped or "
+                  "probed, and Services are not updated on this node");
         return 0;
     }
     if (pods_open(agent, error) < 0)
@@ -330,8 +330,7 @@ static void free_all(struct agent *agent)
 static void on_signal(uv_signal_t *signal, int number)
 {
     struct agent *agent = signal->data;
-    agent_log(agent,
-              "%s: stopping the agent; its pods keep running and the next agent will adopt them",
+    agent_log("%s: stopping the agent; its pods keep running and the next agent will adopt them",
               number == SIGTERM ? "SIGTERM" : "SIGINT");
     agent_stop(agent);
 }
@@ -371,8 +370,8 @@ static void log_startup(const struct agent *agent)
 {
     char address[ADDRESS_TEXT_BYTES_MAX];
     (void)address_format(&agent->advertise, address);
-    agent_log(agent, "shoal %s: node %s (%016llx) of cluster %.8s at %s", SHOAL_VERSION,
-              agent->name, (unsigned long long)agent->identity.id, agent->cluster_id, address);
+    agent_log("shoal %s: node %s (%016llx) of cluster %.8s at %s", SHOAL_VERSION, agent->name,
+              (unsigned long long)agent->identity.id, agent->cluster_id, address);
     if (agent->options->join_count > 0)
         return;
     (void)fprintf(

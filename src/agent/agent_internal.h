@@ -63,8 +63,7 @@ struct agent {
 };
 
 struct instant agent_now(void);
-void agent_log(const struct agent *agent, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
+void agent_log(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Stops the event loop, which shuts the agent down. */
 void agent_stop(struct agent *agent);
 /* Initializes a timer with the agent as its `data`. Shutdown closes every handle with that `data`

@@ -52,7 +52,8 @@ static struct instant host_now(void *context)
 
 static void host_log(void *context, const char *text)
 {
-    agent_log(context, "%s", text);
+    (void)context;
+    agent_log("%s", text);
 }
 
 static void on_left(uv_timer_t *timer)
@@ -64,7 +65,7 @@ static void on_left(uv_timer_t *timer)
 static void host_left(void *context)
 {
     struct agent *agent = context;
-    agent_log(agent, "this node has left the cluster");
+    agent_log("this node has left the cluster");
     agent->has_left = true;
     (void)uv_timer_start(&agent->left_timer, on_left, LEFT_PAUSE_MS, 0);
 }

@@ -74,12 +74,11 @@ struct instant agent_now(void)
     return now;
 }
 
-void agent_log(const struct agent *agent, const char *format, ...)
+void agent_log(const char *format, ...)
 {
     char text[1400];
     struct timespec now;
     struct tm utc;
-    (void)agent;
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof(text), format, arguments);
@@ -228,7 +227,7 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
         return;
     case EFFECT_TRACE:
         if (!effect->fine)
-            agent_log(agent, "%s", (const char *)effect->text.data);
+            agent_log("%s", (const char *)effect->text.data);
         if (agent->api != NULL)
             api_traced(agent->api, &(struct api_event){effect->node, effect->direction,
                                                        effect->key.size_bytes > 0
@@ -302,8 +301,7 @@ void agent_problem(struct agent *agent, const char *reason, enum problem_level l
 {
     if (!core_set_problem(agent->core, reason, level, message))
         return;
-    agent_log(agent, "%s: %s", reason,
-              message != NULL && message[0] != '\0' ? message : "resolved");
+    agent_log("%s: %s", reason, message != NULL && message[0] != '\0' ? message : "resolved");
     if (!agent->closing && !agent->stepping)
         arm(agent);
 }

@@ -207,8 +207,8 @@ void __wrap_usage_open(struct agent *agent)
 
 void pods_start(struct agent *agent, const struct effect *effect)
 {
-    agent_log(agent, "load: asked to start %.*s, which nothing here should",
-              (int)effect->key.size_bytes, (const char *)effect->key.data);
+    agent_log("load: asked to start %.*s, which nothing here should", (int)effect->key.size_bytes,
+              (const char *)effect->key.data);
     struct core_pod *pod = &agent_defer(agent, EVENT_POD_STATUS)->pod;
     memcpy(pod->pod_uid, effect->pod_uid, sizeof(pod->pod_uid));
     pod->state = WIRE_ASSIGNMENT_STATE_RUNNING;
@@ -218,7 +218,7 @@ void pods_start(struct agent *agent, const struct effect *effect)
 void pods_stop(struct agent *agent, const struct effect *effect)
 {
     struct core_pod *pod = &agent_defer(agent, EVENT_POD_STATUS)->pod;
-    agent_log(agent, "load: asked to stop a pod: %s", (const char *)effect->text.data);
+    agent_log("load: asked to stop a pod: %s", (const char *)effect->text.data);
     memcpy(pod->pod_uid, effect->pod_uid, sizeof(pod->pod_uid));
     pod->state = WIRE_ASSIGNMENT_STATE_RELEASED;
 }

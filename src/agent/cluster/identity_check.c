@@ -316,11 +316,11 @@ void identity_stop_pods(struct agent *agent)
                                           .cgroup_parent = agent->options->cgroup_parent,
                                           .node_name = agent->name,
                                           .cipher = pod_vault_of(agent)};
-    agent_log(agent, "another host is running as this node: stopping local pods; volumes are kept");
+    agent_log("another host is running as this node: stopping local pods; volumes are kept");
     if (mark_rejected(agent, &error) < 0)
-        agent_log(agent, "%s", error.message);
+        agent_log("%s", error.message);
     if (runtime_open(&config, &callbacks, &stopping.runtime, &error) < 0) {
-        agent_log(agent, "cannot stop the pods: %s; reboot this host", error.message);
+        agent_log("cannot stop the pods: %s; reboot this host", error.message);
         return;
     }
     uv_timer_t *timer = MEM_NEW(uv_timer_t);

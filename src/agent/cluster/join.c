@@ -61,7 +61,7 @@ static void on_failed(void *context, uint64_t to_id, const struct address *addre
     (void)to_id;
     (void)address;
     if (strcmp(join->last_logged, error->message) != 0) {
-        agent_log(join->agent, "joining: %s", error->message);
+        agent_log("joining: %s", error->message);
         (void)snprintf(join->last_logged, sizeof(join->last_logged), "%s", error->message);
     }
     unsigned rejections_max = join->agent->cluster->has_keys ? 1 : REJECTIONS_MAX;
@@ -110,7 +110,7 @@ int join_run(struct agent *agent, struct error *error)
         mem_free(join);
         return -1;
     }
-    agent_log(agent, "requesting admission from the nodes given with --join");
+    agent_log("requesting admission from the nodes given with --join");
     ASSERT(uv_timer_init(agent->loop, &join->timer) == 0);
     join->timer.data = join;
     (void)uv_timer_start(&join->timer, send_request, 0, REQUEST_INTERVAL_MS);
@@ -118,8 +118,7 @@ int join_run(struct agent *agent, struct error *error)
         (void)uv_run(agent->loop, UV_RUN_DEFAULT);
     int result = 0;
     if (join->rejection.code != ERROR_NONE && agent->cluster->has_keys) {
-        agent_log(agent,
-                  "cannot get newer keys with the token (%s); continuing with the keys on disk",
+        agent_log("cannot get newer keys with the token (%s); continuing with the keys on disk",
                   join->rejection.message);
     } else if (join->rejection.code != ERROR_NONE) {
         *error = join->rejection;

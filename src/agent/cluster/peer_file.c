@@ -71,8 +71,7 @@ void peer_file_load(struct agent *agent)
                           &agent->cluster->seeds[agent->cluster->seeds_count], &ignored) == 0)
             agent->cluster->seeds_count++;
     if (agent->cluster->seeds_count > 0)
-        agent_log(agent,
-                  "the state lists no other node, but %s/peers does; joining them. If they are all "
+        agent_log("the state lists no other node, but %s/peers does; joining them. If they are all "
                   "lost, run `shoal restore`, or move state.mdb and peers away to start alone",
                   agent->options->data_dir);
 }

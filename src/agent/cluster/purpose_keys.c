@@ -61,9 +61,9 @@ void secrets_generate(struct agent *agent, enum wire_key_purpose purpose,
 
 static void on_created(void *user, enum error_code code, const char *message, struct bytes object)
 {
-    (void)object;
+    (void)user, (void)object;
     if (code != ERROR_NONE && code != ERROR_EXISTS)
-        agent_log(user, "cannot create a cluster key: %s", message);
+        agent_log("cannot create a cluster key: %s", message);
 }
 
 static void create_missing(uv_timer_t *timer)

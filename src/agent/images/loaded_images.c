@@ -142,7 +142,7 @@ static void on_written(void *user, enum error_code code, const char *message, st
     struct announcement *announcement = user;
     (void)object;
     if (code != ERROR_NONE)
-        agent_log(announcement->agent, "cannot announce a loaded image: %s", message);
+        agent_log("cannot announce a loaded image: %s", message);
     release(announcement);
 }
 

@@ -213,15 +213,14 @@ void prune_or_remove(void *context, const char *name,
 static void on_pruned(void *user, const char *names, uint64_t freed_bytes,
                       const struct error *error)
 {
-    struct agent *agent = user;
     size_t count = 0;
+    (void)user;
     for (; *names != '\0'; names++)
         count += *names == '\n';
     if (error != NULL)
-        agent_log(agent, "disk space is low and unused images cannot be removed: %s",
-                  error->message);
+        agent_log("disk space is low and unused images cannot be removed: %s", error->message);
     else if (count > 0)
-        agent_log(agent, "disk space is low: removed %zu unused images, %llu MB", count,
+        agent_log("disk space is low: removed %zu unused images, %llu MB", count,
                   (unsigned long long)(freed_bytes / 1000000));
 }
 

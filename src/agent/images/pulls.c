@@ -332,7 +332,7 @@ static void fail(struct pull *pull)
     pull->state = PULL_FAILED;
     pull->failed_boot_ms = agent_now().boot_ms;
     pull->next_boot_ms = pull->failed_boot_ms + (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS);
-    agent_log(pull->pulls->agent, "image \"%s\": %s", pull->image, pull->error.message);
+    agent_log("image \"%s\": %s", pull->image, pull->error.message);
 }
 
 static void finish(struct pull *pull)
@@ -347,7 +347,7 @@ static void finish(struct pull *pull)
         forget(pull);
     } else if (pull->succeeded) {
         pull->state = PULL_DONE;
-        agent_log(pull->pulls->agent, "pulled image \"%s\"", pull->image);
+        agent_log("pulled image \"%s\"", pull->image);
     } else if (atomic_load(&pull->progress.cancelled)) {
         pull->state = PULL_QUEUED; /* The image was requested again after the cancellation. */
     } else {

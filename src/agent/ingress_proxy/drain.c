@@ -42,7 +42,7 @@ static void on_check(uv_timer_t *timer)
     struct pollfd hangup = {.fd = agent->ingress_drain->fd};
     bool late = uv_now(agent->loop) >= agent->ingress_drain->until_ms;
     if (late)
-        agent_log(agent, "leaving: Ingress connections are still open and will be dropped");
+        agent_log("leaving: Ingress connections are still open and will be dropped");
     if (late || poll(&hangup, 1, 0) > 0)
         ingress_drain_close(agent);
 }

@@ -328,8 +328,7 @@ static bool rebuild_marked(struct ingress_proxy *ingress_proxy, uint64_t end_us,
         put_entries(ingress_proxy, object, &frames);
         if (strncmp(object, SERVICE_PREFIX, strlen(SERVICE_PREFIX)) == 0 &&
             !table_cache_admit(ingress_proxy->mirror, object, &frames))
-            agent_log(ingress_proxy->agent,
-                      "Service %s has no DNS records and gets no Ingress requests: its namespace "
+            agent_log("Service %s has no DNS records and gets no Ingress requests: its namespace "
                       "exceeds the limit of %zu MiB",
                       object + strlen(SERVICE_PREFIX), TABLE_CACHE_GROUP_BYTES_MAX >> 20);
         table_cache_set(ingress_proxy->mirror, object, &frames, changes);

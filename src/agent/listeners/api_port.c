@@ -190,7 +190,7 @@ static void open_listener(struct api_port *api_port, size_t index, const struct 
                         "%s: %s; free the port, or choose another with --api-port",
                         address_format(address, text), strerror(-fd));
     else if (index == 0)
-        agent_log(api_port->agent, "serving the Kubernetes API at https://%s (shoal kubeconfig)",
+        agent_log("serving the Kubernetes API at https://%s (shoal kubeconfig)",
                   address_format(address, text));
 }
 

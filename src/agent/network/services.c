@@ -199,7 +199,6 @@ static void report_port_conflicts(struct service_feed *feed)
             any = true;
             if (feed->retry_ms == RETRY_MS)
                 agent_log(
-                    feed->agent,
                     "Service %s: port %u is in use by a process on this node and is not forwarded",
                     feed->names[i], (unsigned)frontend->port);
         }

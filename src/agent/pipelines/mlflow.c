@@ -214,7 +214,7 @@ static void record_outcome(const struct mlflow_export *task)
         free(text);
     }
     if (!sent)
-        agent_log(agent, "cannot export %s to MLflow: %s", field_text(task->run, "metadata.name"),
+        agent_log("cannot export %s to MLflow: %s", field_text(task->run, "metadata.name"),
                   error->message);
     json_decref(progress);
 }

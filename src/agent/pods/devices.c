@@ -32,12 +32,12 @@ static void log_devices(struct agent *agent)
 {
     const struct device_table *table = &agent->pods->devices->table;
     for (size_t i = 0; i < table->kinds_count; i++)
-        agent_log(agent, "this node has %s: %zu", table->kinds[i].name, table->kinds[i].count);
+        agent_log("this node has %s: %zu", table->kinds[i].name, table->kinds[i].count);
     char *problems = mem_strdup(buf_text(&table->problems));
     char *rest = NULL;
     for (char *line = strtok_r(problems, "\n", &rest); line != NULL;
          line = strtok_r(NULL, "\n", &rest))
-        agent_log(agent, "devices: %s", line);
+        agent_log("devices: %s", line);
     mem_free(problems);
 }
 

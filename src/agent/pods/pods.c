@@ -339,11 +339,11 @@ static void on_adopted(void *user, const struct runtime_status *status, bool los
          * slot. */
         pod->is_leftover = true;
         (void)runtime_stop_pod(agent->runtime, status->id, 0, "the node restarted", &error);
-        agent_log(agent, "pod %s is no longer running", status->id);
+        agent_log("pod %s is no longer running", status->id);
         return;
     }
     step_files_adjust_status(agent, pod, &report, &event.pod);
-    agent_log(agent, "adopted pod %s", status->id);
+    agent_log("adopted pod %s", status->id);
     agent_step(agent, &event);
 }
 
@@ -360,10 +360,11 @@ static void on_adoption_done(void *user)
 
 static void on_problem(void *user, const char *pod_id, const struct error *error)
 {
+    (void)user;
     if (pod_id != NULL)
-        agent_log(user, "pod %s: %s", pod_id, error->message);
+        agent_log("pod %s: %s", pod_id, error->message);
     else
-        agent_log(user, "containers: %s", error->message);
+        agent_log("containers: %s", error->message);
 }
 
 static void on_disk_low(void *user, const char *reason)
@@ -372,7 +373,7 @@ static void on_disk_low(void *user, const char *reason)
     struct event event = {.kind = EVENT_PRESSURE};
     if (reason != NULL)
         event.payload = (struct bytes){(const uint8_t *)reason, strlen(reason)};
-    agent_log(agent, "this node accepts %s%s", reason != NULL ? "no new pods: " : "pods again",
+    agent_log("this node accepts %s%s", reason != NULL ? "no new pods: " : "pods again",
               reason != NULL ? reason : "");
     agent_step(agent, &event);
 }
@@ -479,7 +480,7 @@ static void tear_down(struct agent *agent)
     if (teardown->complete)
         secret_dir_remove(agent->options->run_dir);
     if (teardown->complete && podnet_destroy(agent->podnet, &error) < 0)
-        agent_log(agent, "%s", error.message);
+        agent_log("%s", error.message);
 }
 
 static bool find_address(void *context, const struct service *service)

@@ -77,8 +77,7 @@ static void on_written(void *user, enum error_code code, const char *message, st
     if (code == ERROR_CONFLICT) /* The workload changed concurrently, so check it again. */
         configs_refresh(agent);
     else if (code != ERROR_NONE && code != ERROR_NOT_FOUND)
-        agent_log(agent, "cannot restart a workload after a ConfigMap or Secret change: %s",
-                  message);
+        agent_log("cannot restart a workload after a ConfigMap or Secret change: %s", message);
 }
 
 /* Modifies and submits `root`, which is version `hlc` of the workload. */
@@ -103,7 +102,7 @@ static void restart(struct agent *agent, const char *key, json_t *root, uint64_t
                                          .key = key,
                                          .body = {(const uint8_t *)text, strlen(text)},
                                          .precondition_hlc = hlc};
-    agent_log(agent, "restarting %s: one of its ConfigMaps or Secrets has changed", key);
+    agent_log("restarting %s: one of its ConfigMaps or Secrets has changed", key);
     host_submit(agent, &request, on_written, agent);
     free(text);
 }

@@ -252,7 +252,7 @@ static void commit_done(uv_work_t *work, int status)
         return;
     }
     if (agent->state->disk_error.code != ERROR_NONE)
-        agent_log(agent, "state can be written again");
+        agent_log("state can be written again");
     agent->state->disk_error = ERROR_INIT;
     agent->state->committing = false;
     disk_batch_clear(agent->state->writing);
@@ -309,7 +309,7 @@ void state_free(struct agent *agent)
     if (agent->disk != NULL && agent->state->writing != NULL) {
         if (write_changes(agent, agent->state->writing, &agent->state->writing_ring, &error) < 0 ||
             write_changes(agent, agent->state->filling, &agent->state->filling_ring, &error) < 0)
-            agent_log(agent, "cannot write the last changes: %s", error.message);
+            agent_log("cannot write the last changes: %s", error.message);
     }
     buf_fini(&agent->state->filling_ring);
     buf_fini(&agent->state->writing_ring);

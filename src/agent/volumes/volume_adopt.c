@@ -79,9 +79,9 @@ static void run(void *context)
 static void on_volume_deleted(void *user, enum error_code code, const char *message,
                               struct bytes object)
 {
-    (void)object;
+    (void)user, (void)object;
     if (code != ERROR_NONE && code != ERROR_NOT_FOUND && code != ERROR_TIMEOUT)
-        agent_log(user, "cannot delete the PersistentVolume of an adopted volume: %s", message);
+        agent_log("cannot delete the PersistentVolume of an adopted volume: %s", message);
 }
 
 /* Deletes the PersistentVolume with the old name, which no longer has data. */

@@ -51,8 +51,8 @@ static void schedule_check(struct agent *agent)
 static void report_failure(const struct clone *clone)
 {
     char uid[MODEL_UID_TEXT_BYTES];
-    agent_log(clone->agent, "cannot create %s as a clone of %s yet: %s", clone->claim,
-              clone->source, clone->error.message);
+    agent_log("cannot create %s as a clone of %s yet: %s", clone->claim, clone->source,
+              clone->error.message);
     api_object_event(clone->agent->api, &(struct api_object_event){
                                             .kind = &model_kind_persistentvolumeclaim,
                                             .namespace_name = clone->key.namespace_name,

@@ -236,8 +236,7 @@ static void on_recovered(void *user, const char *claim, const struct error *erro
     char message[ERROR_MESSAGE_BYTES_MAX] = "";
     agent->volumes->review->recoveries_count--;
     if (error == NULL)
-        agent_log(agent, "found the volume of PVC %s on this disk and rebound it",
-                  short_name(claim));
+        agent_log("found the volume of PVC %s on this disk and rebound it", short_name(claim));
     else if (error->code == ERROR_UNAVAILABLE || error->code == ERROR_TIMEOUT)
         (void)snprintf(message, sizeof(message),
                        "this node lost its state and needs a majority of the voters to bind its "
@@ -276,7 +275,7 @@ static void conclude(struct agent *agent, const struct review *review)
 {
     struct volume_review *state = agent->volumes->review;
     if (review->error.code != ERROR_NONE)
-        agent_log(agent, "%s", review->error.message);
+        agent_log("%s", review->error.message);
     json_decref(state->results);
     state->results = json_incref(review->results);
     report(agent, review);
@@ -316,7 +315,7 @@ static void on_trash_aged(void *context)
     struct agent *agent = context;
     agent->volumes->review->trash_is_aging = false;
     if (agent->volumes->review->trash_error.code != ERROR_NONE)
-        agent_log(agent, "%s", agent->volumes->review->trash_error.message);
+        agent_log("%s", agent->volumes->review->trash_error.message);
 }
 
 static void start_trash_job(struct agent *agent)
