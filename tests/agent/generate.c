@@ -10,9 +10,9 @@
 #include "base/pod_rules.h"
 #include "model/schema/schema.h"
 
-/* How often a field that may be left out is there, of 100. */
+/* Probability that an optional field is present. */
 #define PRESENT_PERCENT 45
-/* How often a text or list is as long as it may be, or one longer, of 1000. */
+/* Probability that a string or list has its maximum length, or exceeds it by one. */
 #define EXTREME_PERMILLE 8
 
 static bool chance(struct prng *prng, uint32_t percent)
@@ -20,7 +20,7 @@ static bool chance(struct prng *prng, uint32_t percent)
     return prng_below(prng, 100) < percent;
 }
 
-/* --- texts --- */
+/* ---- strings */
 
 static json_t *pick(struct prng *prng, const char *const *texts, size_t count)
 {
@@ -113,7 +113,7 @@ static json_t *formatted_text(struct prng *prng, enum model_format format)
     return free_text(prng);
 }
 
-/* --- what the tables do not say: texts that mean something elsewhere in the pod --- */
+/* ---- strings that refer to other parts of the pod, which the schema does not express */
 
 static json_t *special_text(struct prng *prng, const char *type, const char *field)
 {
@@ -152,7 +152,7 @@ static json_t *special_text(struct prng *prng, const char *type, const char *fie
     return NULL;
 }
 
-/* --- values --- */
+/* ---- values */
 
 static json_t *integer(struct prng *prng, const struct model_schema_field *field)
 {
@@ -166,7 +166,7 @@ static json_t *integer(struct prng *prng, const struct model_schema_field *field
         return json_integer(min);
     case 2:
         return json_integer(max < INT64_MAX ? max + 1 : max);
-    default: /* a small one */
+    default: /* A small value. */
         min = min < 1 ? 1 : min;
         max = max < min + 100 ? max : min + 100;
         return json_integer((int64_t)prng_between(prng, (uint64_t)min, (uint64_t)max));
@@ -218,7 +218,7 @@ static json_t *list(struct prng *prng, const struct model_schema_object *owner,
                     const struct model_schema_field *field)
 {
     size_t count = strcmp(field->name, "sources") == 0 ? 4 : prng_below(prng, 4);
-    /* Lists of thousands have a test of their own. */
+    /* Lists with thousands of items are tested separately. */
     if (prng_below(prng, 1000) < EXTREME_PERMILLE && field->items_max > 0 &&
         field->items_max <= 100 && strcmp(owner->name, "PodSpec") != 0)
         count = field->items_max + prng_below(prng, 2);
@@ -245,7 +245,7 @@ static json_t *map(struct prng *prng, const struct model_schema_object *owner,
     return values;
 }
 
-/* Of several of which there may be one only. */
+/* Keeps only one of the mutually exclusive fields in `names`. */
 static void keep_one(struct prng *prng, json_t *object, const char *const *names)
 {
     size_t count = 0;
@@ -257,7 +257,7 @@ static void keep_one(struct prng *prng, json_t *object, const char *const *names
             (void)json_object_del(object, *name);
 }
 
-/* Types that have one of these fields. */
+/* Types with mutually exclusive fields. */
 static const struct {
     const char *type;
     const char *fields[6];
@@ -292,9 +292,9 @@ static json_t *object(struct prng *prng, const struct model_schema_object *schem
     return made;
 }
 
-/* --- documents --- */
+/* ---- documents */
 
-/* Names are unique, and mounts name volumes. */
+/* Gives the container a unique name and points its mounts at existing volumes. */
 static void settle_container(struct prng *prng, json_t *container, const json_t *volumes, int index)
 {
     if (prng_below(prng, 10) > 0)
@@ -313,7 +313,7 @@ static const char *const volume_sources[] = {
     "downwardAPI", "projected", "ephemeral", "persistentVolumeClaim",
     "nfs",         "image",     NULL};
 
-/* What every claim must say. */
+/* Adds the fields that every volume claim requires. */
 static void settle_ephemeral(json_t *volume)
 {
     json_t *template = json_object_get(json_object_get(volume, "ephemeral"), "volumeClaimTemplate");
@@ -366,7 +366,7 @@ static void put_missing(json_t *object, const char *key, json_t *value)
     json_decref(value);
 }
 
-/* The least without which nothing is accepted, where it is not there (any more). */
+/* Adds any required fields that are missing. */
 static void complete(json_t *document)
 {
     json_t *pod = pod_of(document);
@@ -399,9 +399,10 @@ json_t *generate_document(struct prng *prng, enum model_kind kind)
     return document;
 }
 
-/* --- mending --- */
+/* ---- repair */
 
-/* One step of "spec.containers[0].ports" or "metadata.labels[app]"; returns what follows. */
+/* Parses one segment of a path such as "spec.containers[0].ports" or "metadata.labels[app]".
+ * Returns the rest of the path. */
 static const char *next_part(const char *path, char *part, size_t part_bytes, bool *ret_index)
 {
     bool bracket = *path == '[';
@@ -430,7 +431,7 @@ static void remove_numbers(json_t *object)
 
 static void remove_at(json_t *document, const char *path)
 {
-    /* What is missing cannot be removed: the nearest item of a list that holds it is. */
+    /* If the field is missing, remove the closest enclosing list item instead. */
     json_t *parent = NULL, *at = document;
     json_t *list = NULL;
     size_t index = 0;
@@ -452,12 +453,12 @@ static void remove_at(json_t *document, const char *path)
     else if (list != NULL)
         json_array_remove(list, index);
     else
-        remove_numbers(parent); /* one of them does not go with a default */
+        remove_numbers(parent); /* One of the numbers conflicts with a default. */
 }
 
 void generate_repair(json_t *document, const struct model_issues *issues)
 {
-    /* From the last to the first, so that indexes stay right. */
+    /* Iterate backward so that the remaining indexes stay valid. */
     for (size_t i = issues->count; i > 0; i--)
         if (!issues->items[i - 1].warning)
             remove_at(document, issues->items[i - 1].path);

@@ -1,9 +1,7 @@
-/*
- * Manifests that the tables of src/model allow: every field that a schema offers, values at their
- * limits and just beyond, odd texts, empty lists. Most are wrong somewhere at first;
- * generate_repair takes out what is complained about, until the document is accepted. The same seed
- * makes the same documents.
- */
+/* Generates manifests from the schema tables in src/model, with every supported field, values at
+ * and just past their limits, unusual strings and empty lists. Most documents start out invalid.
+ * generate_repair() removes the rejected fields until the document is accepted. The same seed
+ * produces the same documents. */
 #ifndef TESTS_LOOP_GENERATE_H
 #define TESTS_LOOP_GENERATE_H
 
@@ -12,9 +10,9 @@
 #include "base/prng.h"
 #include "model/load.h"
 
-/* Owned by the caller. */
+/* Returns a random document, which the caller owns. */
 json_t *generate_document(struct prng *prng, enum model_kind kind);
-/* Removes what the issues name. */
+/* Removes the fields that `issues` reports. */
 void generate_repair(json_t *document, const struct model_issues *issues);
 
 #endif

@@ -1,8 +1,5 @@
-/*
- * Accepted means it runs: whatever the check of manifests lets through goes the agent's own way to
- * the runtime's check, which refuses none of it, also after a restart of the agent has read it back
- * from disk.
- */
+/* Tests that every manifest that passes validation also passes the runtime's check after the agent
+ * has translated it, including after a restarted agent reads it back from disk. */
 #include <check.h>
 #include <string.h>
 
@@ -15,7 +12,7 @@
 #define DOCUMENTS_COUNT 800
 #define MENDS_MAX       30
 
-/* As the store has it; freed with the podspec. */
+/* Returns an image as the image store would. It is freed with the podspec. */
 static struct image *make_image(void)
 {
     struct image *image = MEM_NEW(struct image);
@@ -90,7 +87,7 @@ static void check_runs(const struct model_object *object)
     podspec_free(podspec);
 }
 
-/* ---- which fields were in an accepted document */
+/* ---- field coverage of accepted documents */
 
 static void note_fields(const struct model_schema_object *schema, const json_t *json, json_t *seen)
 {
@@ -111,7 +108,7 @@ static void note_fields(const struct model_schema_object *schema, const json_t *
     }
 }
 
-/* An object of which every field is ignored or refused stays empty, and so is left out. */
+/* Returns true if no field of the object is supported. Such an object is empty and gets omitted. */
 static bool stays_empty(const struct model_schema_object *schema)
 {
     for (size_t i = 0; schema != NULL && i < schema->fields_count; i++)
@@ -129,14 +126,14 @@ static void check_all_seen(const struct model_schema_object *schema, const json_
         if (field->support != MODEL_SUPPORTED || stays_empty(field->object))
             continue;
         if (strncmp(field->name, "dataSource", strlen("dataSource")) == 0)
-            continue; /* of claims alone, not of volumes that end with a pod */
+            continue; /* Applies only to standalone claims, not to ephemeral volumes. */
         ck_assert_msg(json_object_get(seen, name) != NULL, "no accepted document had %s", name);
         if (field->object != NULL)
             check_all_seen(field->object, seen);
     }
 }
 
-/* True: accepted, and then it runs. */
+/* Returns true if the document is accepted, after checking that the runtime accepts it too. */
 static bool try_document(json_t *document, json_t *seen)
 {
     for (int mends = 0; mends < MENDS_MAX; mends++) {
@@ -171,7 +168,7 @@ START_TEST(what_is_accepted_is_not_rejected_by_the_runtime)
         accepted_count += try_document(document, seen);
         json_decref(document);
     }
-    /* A generator whose documents are all refused would prove nothing. */
+    /* The test would prove nothing if most documents were rejected. */
     ck_assert_int_gt(accepted_count, DOCUMENTS_COUNT * 3 / 4);
     check_all_seen(model_kind_pod.schema, seen);
     check_all_seen(model_kind_deployment.schema, seen);
@@ -187,7 +184,8 @@ static json_t *many(size_t count, const char *text)
     return list;
 }
 
-/* The longest lists of the schema. One object has room for only one of env, command and args. */
+/* Uses the longest lists that the schema allows. The object size limit permits only one of env,
+ * command and args at a time. */
 START_TEST(the_longest_lists_run)
 {
     json_t *env = json_array(), *mounts = json_array(), *volumes = json_array();

@@ -1,4 +1,4 @@
-/* Which failures of a process count against the object that it was processing. */
+/* Tests which process failures are attributed to the object that was being processed. */
 #include <check.h>
 #include <pthread.h>
 #include <signal.h>
@@ -39,7 +39,7 @@ static void teardown(void)
     ck_assert_int_eq(rmdir(directory), 0);
 }
 
-/* Runs an "agent" that fails while it processes version `hlc` of INNER within OUTER. */
+/* Runs a fake agent that fails while it processes version `hlc` of INNER, nested in OUTER. */
 static void run_agent(void (*failure)(void), uint64_t hlc)
 {
     int status = 0;
@@ -47,7 +47,7 @@ static void run_agent(void (*failure)(void), uint64_t hlc)
     if (pid == 0) {
         struct error error = ERROR_INIT;
         (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
-        (void)signal(SIGSEGV, SIG_DFL); /* a sanitizer's report takes seconds */
+        (void)signal(SIGSEGV, SIG_DFL); /* A sanitizer report would take seconds. */
         (void)!freopen("/dev/null", "w", stderr);
         ASSERT(crashes_open(directory, &trail, limits, &error) == 0);
         trail_enter(&trail, OUTER, 1, 1);
@@ -94,7 +94,7 @@ static void overflows_the_stack(void)
 
 static void spins(void)
 {
-    for (;;) { /* inner subjects come and go */
+    for (;;) { /* The inner object keeps changing. */
         trail_leave(&trail);
         trail_enter(&trail, INNER, 2, 1);
     }

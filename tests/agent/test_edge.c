@@ -1,4 +1,5 @@
-/* What pods and the edge process are told of names: pure, so no process is needed. */
+/* Tests the DNS data that the agent generates for pods and for the ingress proxy. The code is pure,
+ * so the tests need no process. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -46,9 +47,9 @@ START_TEST(writes_resolv_conf)
 }
 END_TEST
 
-/* ---- names of a Service */
+/* ---- DNS names of a Service */
 
-/* "A 10.1.2.3", one a line, for each frame. */
+/* Appends one line of text for each frame. */
 static void describe(const struct buf *frames, struct buf *text)
 {
     struct ingress_frame frame;
@@ -126,20 +127,21 @@ START_TEST(names_the_address_of_a_service)
                               .cluster_ip = IP(10, 96, 0, 1),
                               .endpoints = &endpoints[2],
                               .endpoints_count = 1};
-    /* One that is about to stop is better than none. */
+    /* If no other endpoint exists, a terminating one is used. */
     expect_entries(&service, true,
                    "web.shop.svc.cluster.local 1/4 33/34\n"
                    "1.0.96.10.in-addr.arpa 12/28\n"
                    "_http._tcp.web.shop.svc.cluster.local 33/34\n"
                    "shop/web:80 1\n"
                    "shop/web:http 1\n");
-    service.cluster_ip = 0; /* another Service has it */
+    service.cluster_ip = 0; /* Another Service holds the address. */
     service.endpoints_count = 0;
     expect_entries(&service, false, "");
 }
 END_TEST
 
-/* TCP and UDP of one number are one server. A port that the pod lacks is none. */
+/* TCP and UDP ports with the same number count as one server. A port that the pod lacks is
+ * skipped. */
 START_TEST(names_each_server_once)
 {
     static const struct model_service_port unnamed[] = {
@@ -182,7 +184,7 @@ START_TEST(pods_with_one_hostname_share_its_entry)
 }
 END_TEST
 
-/* ---- what has changed */
+/* ---- change tracking */
 
 static void put(struct buf *frames, const char *key, const char *value)
 {
@@ -319,7 +321,7 @@ START_TEST(services_share_the_reverse_name_of_a_pod)
 }
 END_TEST
 
-/* ---- counts of requests */
+/* ---- request counts */
 
 static void tell_counts(struct request_counts *counts, uint64_t good_count, uint64_t failed_count)
 {
@@ -353,11 +355,11 @@ static bool judge(void *user, const char *ingress, uint64_t requests_count, uint
 START_TEST(judges_the_last_requests)
 {
     static const struct {
-        uint64_t good_count, failed_count; /* since the process began */
+        uint64_t good_count, failed_count; /* Totals since the process started. */
         bool too_many;
-        uint64_t asked_count, asked_failed_count; /* 0: nobody is asked */
+        uint64_t asked_count, asked_failed_count; /* 0 if no check is expected. */
     } steps[] = {
-        {1000, 900, false, 0, 0}, /* nobody knows since when */
+        {1000, 900, false, 0, 0}, /* The first sample covers an unknown interval. */
         {1050, 900, false, 0, 0}, {1060, 902, false, 62, 2}, {1100, 903, false, 103, 3},
         {1110, 904, true, 11, 1}, {1120, 905, false, 11, 1},
     };

@@ -12,8 +12,8 @@
 #define HEX64 HEX16 HEX16 HEX16 HEX16
 
 static const struct {
-    const char *names[2]; /* of the image */
-    bool allowed;         /* for the namespace "shop" */
+    const char *names[2]; /* Names of the image. */
+    bool allowed;         /* Whether the namespace "shop" may use it. */
 } images[] = {
     {{"docker.io/library/nginx:1"}, true},
     {{"files.shoal.dev/shop:" HEX64}, true},
@@ -57,10 +57,10 @@ START_TEST(a_private_image_is_for_the_namespaces_that_pulled_it)
     ck_assert(!image_scope_is_granted(dir, &image, ""));
     /* An administrator has loaded the same image. */
     ck_assert(image_scope_is_granted(dir, &(struct image_known){.id = "sha256:" HEX64}, ""));
-    /* The registry gives it to a pod without secrets. */
+    /* The registry serves the image to a pod that has no pull secrets. */
     ck_assert_int_eq(image_scope_grant(dir, store, &image, "", &error), 0);
     ck_assert(image_scope_is_granted(dir, &image, "shop2/a"));
-    /* The record of an image that is not in the store goes with the next grant. */
+    /* The next grant removes the record of an image that is no longer in the store. */
     const struct image_known next = {.id = "sha256:" HEX16 HEX16 HEX16 "ffffffffffffffff"};
     ck_assert_int_eq(image_scope_grant(dir, store, &image, "shop/a", &error), 0);
     ck_assert_int_eq(image_scope_grant(dir, store, &next, "shop/a", &error), 0);

@@ -1,7 +1,5 @@
-/*
- * Pods that are small as objects and hostile once the node expands them. They skip validation, as
- * objects from an older build do. Each must end in an error, never in an assertion.
- */
+/* Tests pods that are small as objects but huge once the node expands them. They skip validation,
+ * as objects from an older build do. Each must cause an error, never an assertion failure. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +12,7 @@
 
 static struct error error;
 
-/* Returns a list of `count` times `item`. */
+/* Returns a list that repeats `item` `count` times. */
 static json_t *repeat(json_t *item, size_t count)
 {
     json_t *list = json_array();
@@ -24,7 +22,7 @@ static json_t *repeat(json_t *item, size_t count)
     return list;
 }
 
-/* Returns a pod with `count` containers that have the members of `container`. Takes the JSON. */
+/* Returns a pod with `count` copies of `container`. Takes ownership of the JSON arguments. */
 static struct podspec *make_pod(json_t *container, size_t count, json_t *volumes, const char *files)
 {
     json_object_update_new(

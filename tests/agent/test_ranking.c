@@ -1,5 +1,5 @@
-/* Whose turn it is does not depend on the order in which members are known, and moves only for what
- * concerns those who come or go. */
+/* Tests that the ranking of nodes is independent of the order in which they were added, and that it
+ * changes only for the nodes that join or leave. */
 #include "images/ranking.h"
 
 #include <check.h>
@@ -16,7 +16,8 @@ static struct ranking rank(const char *digest, size_t first, size_t without)
         uint64_t node = 1 + (first + i) % NODES_COUNT;
         if (node != without)
             ranking_add(&ranking, node);
-        ranking_add(&ranking, node == without ? 1 + node % NODES_COUNT : node); /* again */
+        /* Duplicates must be ignored. */
+        ranking_add(&ranking, node == without ? 1 + node % NODES_COUNT : node);
     }
     return ranking;
 }
@@ -33,13 +34,13 @@ START_TEST(turns_are_stable)
         ck_assert_mem_eq(all.nodes, turned.nodes, sizeof(all.nodes));
         for (size_t j = 0; j < all.count; j++)
             turns_of[all.nodes[j]]++;
-        /* The second in turn dies: the first stays, the third moves up. */
+        /* When the second node fails, the first keeps its rank and the third moves up. */
         struct ranking less = rank(digest, 5, all.nodes[1]);
         ck_assert_uint_eq(less.nodes[0], all.nodes[0]);
         ck_assert_uint_eq(less.nodes[1], all.nodes[2]);
         ck_assert(!ranking_has(&less, all.nodes[1]));
     }
-    for (size_t node = 1; node <= NODES_COUNT; node++) /* 30 on average */
+    for (size_t node = 1; node <= NODES_COUNT; node++) /* The average is 30. */
         ck_assert_msg(turns_of[node] > 8 && turns_of[node] < 70, "%zu", turns_of[node]);
 }
 END_TEST

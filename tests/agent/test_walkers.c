@@ -1,7 +1,6 @@
-/*
- * Every walker of directory trees, over every kind of tree that a container can leave, on a small
- * stack. A walker may fail, but it must return, close its descriptors and touch nothing outside.
- */
+/* Runs every directory tree walker on a small stack over every kind of tree that a container can
+ * create. A walker may fail, but it must return, close its descriptors and touch nothing outside
+ * the tree. */
 #include <check.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -22,11 +21,12 @@
 #include "tar/tarball.h"
 
 #define STACK_BYTES ((size_t)384 << 10)
-/* With 40 bytes for each level, a recursive walker overflows that stack. */
+/* A recursive walker overflows that stack even at only 40 bytes per level. */
 #define DEPTH     10000
 #define FILES_MAX 1024
 
-/* The working directory has "tree", "outside", and the empty directories "to" and "links". */
+/* The working directory. It contains "tree", "outside", and the empty directories "to" and
+ * "links". */
 static char place[] = "/dev/shm/shoal-walkers-XXXXXX";
 static struct error error;
 
@@ -276,7 +276,7 @@ enum { TAR = 1, STEP = 2, BUILD = 4 };
 static const struct {
     const char *name;
     int (*walk)(int tree_fd);
-    unsigned limits; /* whose limits apply to it */
+    unsigned limits; /* The limits that apply to this walker. */
 } walkers[] = {
     {"remove", walk_remove, 0},
     {"measure", walk_measure, 0},
@@ -291,7 +291,7 @@ static const struct {
 static const struct {
     const char *name;
     void (*make)(int fd);
-    unsigned exceeds; /* whose limits it is beyond */
+    unsigned exceeds; /* The limits that this tree exceeds. */
 } trees[] = {
     {"deep", make_deep, TAR | STEP | BUILD},
     {"as deep as a layer", make_deepest_layer, TAR},

@@ -23,7 +23,8 @@ static size_t length_of(const char *head, bool *ret_chunked)
     return length == NULL ? 0 : strtoul(length + strlen("\r\nContent-Length: "), NULL, 10);
 }
 
-/* Joins the chunks; returns how many bytes they took, or 0 when the last one has not come. */
+/* Decodes a chunked body. Returns the number of bytes consumed, or 0 if the last chunk is
+ * missing. */
 static size_t join_chunks(const char *text, size_t size_bytes, struct buf *body)
 {
     const char *at = text;

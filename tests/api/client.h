@@ -1,4 +1,4 @@
-/* What a client of the rig says and hears: one request, one whole response. */
+/* An HTTP client for the test rig, which sends one request and reads one complete response. */
 #ifndef SHOAL_TESTS_API_CLIENT_H
 #define SHOAL_TESTS_API_CLIENT_H
 
@@ -8,28 +8,28 @@
 
 struct response {
     int status;
-    char *head;   /* status line and headers */
-    char *text;   /* body, chunks joined */
-    json_t *json; /* of it; NULL when it is none */
+    char *head;   /* Status line and headers. */
+    char *text;   /* Body, with chunked encoding removed. */
+    json_t *json; /* Parsed body; NULL if it is not JSON. */
 };
 
 void response_free(struct response *response);
-/* Takes the first response off what the connection has been sent; aborts the test when it is not
- * whole. */
+/* Consumes the first response from the connection's output. Fails the test if it is incomplete. */
 void take_response(struct rig_connection *connection, struct response *ret_response);
-/* On a connection of its own. `body` NULL: none. `content_type` NULL: application/json. */
+/* Sends a request on a new connection. `body` may be NULL. A NULL `content_type` means
+ * application/json. */
 void ask(struct rig *rig, const char *method, const char *url, const char *content_type,
          const char *body, struct response *ret_response);
-/* At the door of Kubernetes clients, with a token (NULL: none) and further header lines, each with
- * its end. Returns the status. */
+/* Sends a request to the Kubernetes API listener and returns the status. `token` may be NULL.
+ * `headers` holds additional CRLF-terminated header lines. */
 int ask_as(struct rig *rig, const char *token, const char *headers, const char *method,
            const char *url, const char *body, struct response *response);
-/* Sends a request with its body; `headers` as above. */
+/* Sends a request with its body. `headers` holds additional CRLF-terminated header lines. */
 void put_request(struct rig_connection *connection, const char *method, const char *url,
                  const char *headers, const char *body);
-/* The string at a path of object members ("metadata.name"); "" when there is none. */
+/* Returns the string at a dotted path such as "metadata.name", or "" if there is none. */
 const char *at(const struct response *response, const char *path);
-/* ask, then this status. The answer must be freed. */
+/* Sends a request and asserts its status. The caller must free the response. */
 #define EXPECT(rig, method, url, body, expected, response)                                         \
     do {                                                                                           \
         ask(rig, method, url, NULL, body, response);                                               \
@@ -37,7 +37,7 @@ const char *at(const struct response *response, const char *path);
                       (response)->status, (response)->text);                                       \
     } while (0)
 
-/* A Deployment "name" that asks for 100m. */
+/* A Deployment that requests 100m of CPU per pod. */
 #define DEPLOYMENT(name, replicas)                                                                 \
     "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"" name           \
     "\"},\"spec\":{\"replicas\":" #replicas ",\"selector\":{\"matchLabels\":{\"app\":\"" name      \

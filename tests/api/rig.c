@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "shoal/problems.h"
 
-/* ---- the host */
+/* ---- host callbacks */
 
 static struct core *host_core(void *context)
 {
@@ -31,7 +31,7 @@ static uint64_t host_turn(void *context)
 
 static void host_wake(void *context)
 {
-    (void)context; /* rig_turn asks for the deadline */
+    (void)context; /* rig_turn() polls the deadline instead. */
 }
 
 static void step(struct rig *rig, const struct event *event);
@@ -100,7 +100,7 @@ static void step(struct rig *rig, const struct event *event)
         const struct effect *effect = &effects.items[i];
         switch (effect->kind) {
         case EFFECT_PERSIST:
-            if (effect->sequence > rig->sequence) /* steps nest */
+            if (effect->sequence > rig->sequence) /* Steps can nest. */
                 rig->sequence = effect->sequence;
             break;
         case EFFECT_REPLY:
@@ -316,7 +316,7 @@ static void rejected_each(void *context,
     each(user, &(struct api_rejections){"streams", "forged", 1});
 }
 
-/* Secrets of which every byte is the id. */
+/* Keeps the most recent log message. */
 static void host_log(void *context, const char *text)
 {
     struct rig *rig = context;
@@ -366,8 +366,8 @@ static void key_make(void *context, struct wire_ring_key *ret_key)
     memset(ret_key->secret, id, sizeof(ret_key->secret));
 }
 
-/* One authority, as old as the rig. The keys for data are numbered from data_key_first to data_key;
- * the last one seals. */
+/* The rig has one authority, created when the rig starts. Data keys are numbered from
+ * `data_key_first` to `data_key`, and the last one is used for sealing. */
 bool rig_key_secret(void *context, enum wire_key_purpose purpose, uint64_t fingerprint,
                     struct wire_ring_key *ret_key)
 {
@@ -444,7 +444,7 @@ static void peer_close(void *context, void *peer)
     (void)peer;
 }
 
-/* ---- usage: every pod has one container that takes a quarter of a core and 3 MiB */
+/* ---- usage: every pod has one container that uses 250m of CPU and 3 MiB */
 
 static void usage_each(void *context, void (*each)(void *user, const struct pod_usage *usage),
                        void *user)
@@ -471,7 +471,7 @@ static void usage_each(void *context, void (*each)(void *user, const struct pod_
     }
 }
 
-/* A point a second since the rig's clock began, which tell who was asked for. */
+/* Returns one point per second since the rig started. The values identify the queried object. */
 static size_t usage_hour(void *context, const char *namespace_name, const char *name,
                          uint32_t since_s, struct usage_point *ret_points)
 {
@@ -497,7 +497,7 @@ static struct usage usage_node(void *context)
                           .memory_bytes = 1 << 30};
 }
 
-/* ---- life */
+/* ---- lifecycle */
 
 static struct core *new_core(const struct rig *rig, bool safe_mode, bool joining)
 {
@@ -550,7 +550,7 @@ static void init(struct rig *rig, bool safe_mode, bool joining)
         .turn = host_turn,
         .wake = host_wake,
         .node_name = "n1",
-        .version = "1.2\"3\\", /* what a label must escape */
+        .version = "1.2\"3\\", /* Contains characters that a metric label must escape. */
         .cluster_id = "0123456789abcdef0123456789abcdef",
         .data_dir = "/nowhere",
         .submit = host_submit,

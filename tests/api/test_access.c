@@ -1,5 +1,4 @@
-/* Who may do what over HTTP, with which words it is refused, and what becomes of a revoked access.
- */
+/* Tests authorization over HTTP, the wording of rejections, and token revocation. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -71,7 +70,7 @@ END_TEST
 START_TEST(tenants_cannot_hold_all_connections)
 {
     static const char *const namespaces[] = {"default", "default", "shop", "blog"};
-    static const int statuses[] = {200, 429, 200, 429}; /* of the first request of each user */
+    static const int statuses[] = {200, 429, 200, 429}; /* Status of each user's first request. */
     static struct rig_connection held[4][384];
     char tokens[4][65], name[] = "user0", request[256];
     for (size_t i = 0; i < 4; i++, name[4]++) {
@@ -101,7 +100,7 @@ START_TEST(roles_hold_at_every_path)
 {
     static const struct {
         const char *method, *url, *body;
-        int view, edit, shop; /* shop: edits the namespace of that name */
+        int view, edit, shop; /* `shop` is an editor of the namespace "shop". */
     } table[] = {
         {"GET", DEPLOYMENTS, NULL, 200, 200, 403},
         {"GET", "/apis/apps/v1/deployments", NULL, 200, 200, 403},
@@ -167,7 +166,7 @@ START_TEST(rejections_are_worded_as_in_kubernetes)
 }
 END_TEST
 
-/* ---- pods that would be root on a machine */
+/* ---- pods that would have root on a node */
 
 #define POD(spec)                                                                                  \
     "{\"metadata\":{\"name\":\"p\"},\"spec\":{" spec                                               \
@@ -221,7 +220,8 @@ START_TEST(edit_gets_no_pod_that_is_root_on_a_node)
 }
 END_TEST
 
-/* Every other way to such a pod: other kinds, changes of what is harmless, and what is no pod. */
+/* Indirect ways to get such a pod: other kinds, updates of harmless objects, and objects that are
+ * not pods. */
 static const struct {
     const char *method, *url, *type, *body;
 } detours[] = {
@@ -322,7 +322,7 @@ START_TEST(edit_may_publish_a_port)
 }
 END_TEST
 
-/* ---- the life of an access */
+/* ---- credential lifecycle */
 
 START_TEST(a_revoked_or_ended_access_is_rejected_and_its_watches_end)
 {
@@ -364,7 +364,7 @@ START_TEST(accesses_are_listed_without_their_secrets)
     ck_assert_ptr_null(strstr(response.text, "hash"));
     ck_assert_ptr_nonnull(strstr(response.text, "eve"));
     rig_turn(&rig, 61000);
-    give("eve", "view", "", token); /* in place of the one that has ended */
+    give("eve", "view", "", token); /* Replaces the expired credential. */
     ck_assert_int_eq(as(token, "GET", PODS, NULL), 200);
 }
 END_TEST
@@ -446,7 +446,7 @@ START_TEST(a_role_does_not_reach_beyond_its_namespace)
 }
 END_TEST
 
-/* ---- on behalf of others, and about oneself */
+/* ---- impersonation and self reviews */
 
 START_TEST(a_member_that_passes_a_request_on_says_whose_it_is)
 {
@@ -469,7 +469,7 @@ START_TEST(a_member_that_passes_a_request_on_says_whose_it_is)
                       response.status);
         rig_hang_up(&connection);
     }
-    ck_assert_int_eq(as(NULL, "GET", PODS, NULL), 401); /* the header counts from members only */
+    ck_assert_int_eq(as(NULL, "GET", PODS, NULL), 401); /* The header is trusted only from peers. */
 }
 END_TEST
 

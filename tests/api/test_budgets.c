@@ -1,4 +1,4 @@
-/* PodDisruptionBudgets, by what clients of one agent see. */
+/* Tests PodDisruptionBudgets through the API of a single agent. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -49,7 +49,7 @@ static bool is_ready(const json_t *pod)
         json_object_get(json_array_get(field_at(pod, "status.containerStatuses"), 0), "ready"));
 }
 
-/* The first pod that is Ready, or that is not. */
+/* Evicts the first pod whose readiness equals `ready`. */
 static void evict(bool ready, const char *query, int status)
 {
     char url[256] = "";
@@ -93,7 +93,7 @@ START_TEST(an_eviction_waits_for_the_budget)
     rig_turn(&rig, 1000);
     evict(true, "", 429);
     rig_report(&rig, &running);
-    evict(true, "", 200); /* another has taken the place of the first */
+    evict(true, "", 200); /* The first pod has been replaced. */
 }
 END_TEST
 
@@ -107,7 +107,7 @@ START_TEST(a_pod_has_one_budget)
 }
 END_TEST
 
-/* It does not know yet what the member before it allowed. */
+/* The new coordinator does not know yet which evictions its predecessor allowed. */
 START_TEST(a_member_that_has_just_started_waits)
 {
     again("POST", DEPLOYMENTS, DEPLOYMENT("web", 3), 201);

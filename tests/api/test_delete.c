@@ -1,4 +1,4 @@
-/* Deleting: with a grace period, preconditions and a policy; whole collections; evictions. */
+/* Tests deletion: grace periods, preconditions, propagation policies, collections and evictions. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,7 +38,7 @@ static size_t count(const char *url)
 START_TEST(a_collection_goes_as_its_selectors_say)
 {
     char body[200];
-    for (int i = 0; i < 40; i++) { /* more than go at once */
+    for (int i = 0; i < 40; i++) { /* More than one batch. */
         (void)snprintf(body, sizeof(body), CONFIGMAP("c%d", "%s"), i, i % 4 == 0 ? "a" : "b");
         again("POST", CONFIGMAPS, body, 201);
     }
@@ -121,8 +121,8 @@ START_TEST(an_eviction_ends_a_pod)
 }
 END_TEST
 
-/* An older version may have stored what is rejected today, so the rest of this write is not
- * validated. */
+/* An older version may have stored an object that is invalid today, so the rest of this write is
+ * not validated. */
 START_TEST(the_last_finalizer_comes_off_whatever_else_is_wrong)
 {
     static const char wrong[] =

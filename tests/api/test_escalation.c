@@ -1,4 +1,5 @@
-/* Indirect ways from one namespace to rights outside of it, and tokens that expire with pods. */
+/* Tests indirect privilege escalation out of a namespace, and tokens that expire with their
+ * pods. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,7 +30,7 @@
 
 static struct rig rig;
 static struct response response;
-static char tenant[65]; /* administrator of the namespace default */
+static char tenant[65]; /* Token of an administrator of the default namespace. */
 static char token[4096];
 
 static void again(const char *method, const char *url, const char *body, int status)
@@ -190,7 +191,7 @@ START_TEST(an_equal_hash_does_not_make_templates_equal)
 }
 END_TEST
 
-/* ---- rules that seem narrower than they were */
+/* ---- rules that must not grant more than they appear to */
 
 static void become(const char *rules)
 {
@@ -235,9 +236,9 @@ START_TEST(patch_does_not_create_and_status_shows_no_secret)
 }
 END_TEST
 
-/* ---- tokens of pods */
+/* ---- pod tokens */
 
-/* As the node of the pod that was started last writes it into the pod. */
+/* Creates the token that the node would mount into the most recently started pod. */
 static void take_pod_token(const char *name)
 {
     struct wire_ring_key authority;
@@ -282,7 +283,7 @@ START_TEST(a_token_and_its_watches_expire_with_the_pod)
     rig_turn(&rig, 2000);
     ck_assert(watch.aborted);
     ck_assert_int_eq(as(token, "GET", PODS, NULL), 401);
-    again("POST", PODS, POD("web", ""), 201); /* another pod of that name */
+    again("POST", PODS, POD("web", ""), 201); /* A different pod with the same name. */
     rig_turn(&rig, 2000);
     ck_assert_int_eq(as(token, "GET", PODS, NULL), 401);
     buf_fini(&header);

@@ -1,4 +1,4 @@
-/* Events: what a node tells of its pods and of what is written at it, and how they are read. */
+/* Tests the Events that a node records for its pods and for writes, and how clients read them. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,7 +38,7 @@ static struct bytes text_of(const char *text)
     return (struct bytes){(const uint8_t *)text, strlen(text)};
 }
 
-/* "Scheduled Started*3": reasons, with counts above one. */
+/* Returns the event reasons with any count above one, such as "Scheduled Started*3". */
 static const char *reasons(const char *url)
 {
     static char text[1024];
@@ -64,7 +64,7 @@ static const char *last_message(void)
         json_object_get(json_array_get(items, json_array_size(items) - 1), "message"));
 }
 
-/* The runtime's next word on the pod "p". */
+/* Reports a new runtime status for the pod "p". */
 static void report_pod(const struct wire_container_status *status)
 {
     container = *status;
@@ -206,7 +206,7 @@ START_TEST(a_watch_tells_what_is_new)
 }
 END_TEST
 
-/* More than a watch asks each member for at a time. */
+/* Creates more events than a watch fetches from a node in one request. */
 START_TEST(a_watch_misses_nothing_of_a_burst)
 {
     struct rig_connection connection;

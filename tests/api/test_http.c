@@ -1,4 +1,5 @@
-/* Connections: what is a request, in whatever pieces, and what is not. */
+/* Tests connection handling: parsing of requests in arbitrary fragments, and rejection of invalid
+ * input. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -171,7 +172,7 @@ static const char *const noise[] = {
     "POST / HTTP/1.1\r\nContent-Length: 5\r\nContent-Length: 6\r\n\r\n",
     "POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n",
     "CONNECT x:1 HTTP/1.1\r\n\r\n",
-    /* Spellings that can hide one request in another. */
+    /* Request smuggling attempts. */
     "GET /healthz HTTP/1.1\nX: y\n\n",
     "GET /healthz HTTP/1.1\r\nX: y\r\n z\r\n\r\n",
     "POST / HTTP/1.1\r\nTransfer-Encoding : chunked\r\n\r\n0\r\n\r\n",
@@ -186,7 +187,7 @@ START_TEST(noise_is_rejected_and_the_connection_ends)
     ck_assert_int_eq(response.status, 400);
     ck_assert_str_eq(at(&response, "kind"), "Status");
     ck_assert(connection.close_asked);
-    put("GET /healthz HTTP/1.1\r\n\r\n"); /* nobody listens any more */
+    put("GET /healthz HTTP/1.1\r\n\r\n"); /* Further input is ignored. */
     ck_assert_uint_eq(connection.output.size_bytes, 0);
 }
 END_TEST
@@ -257,7 +258,7 @@ START_TEST(connections_have_a_limit)
 }
 END_TEST
 
-/* ---- images come in the body of one request */
+/* ---- image uploads */
 
 START_TEST(an_image_is_taken_as_it_comes)
 {
@@ -280,24 +281,24 @@ START_TEST(a_rejected_image_is_told_at_its_end)
 }
 END_TEST
 
-/* However the upload ends, nothing of it stays open (looked at by teardown). */
+/* No upload may stay open, however it stops. The teardown checks this. */
 START_TEST(an_upload_that_breaks_is_given_up)
 {
     switch (_i) {
-    case 0: /* the client goes in the middle */
+    case 0: /* The client disconnects during the upload. */
         put("POST /shoal/v1/images HTTP/1.1\r\nContent-Length: 10\r\n\r\nabc");
         break;
-    case 1: /* it goes while the store works */
+    case 1: /* The client disconnects while the store is importing. */
         put("POST /shoal/v1/images HTTP/1.1\r\nContent-Length: 3\r\n\r\nabc");
         break;
-    case 2: /* what comes is no chunk */
+    case 2: /* The body has an invalid chunk. */
         put("POST /shoal/v1/images HTTP/1.1\r\nTransfer-Encoding: "
             "chunked\r\n\r\n3\r\nabc\r\nzz\r\n");
         take_response(&connection, &response);
         ck_assert_int_eq(response.status, 400);
         ck_assert(connection.close_asked);
         break;
-    default: /* a second one meanwhile is refused, and the first goes on */
+    default: /* A concurrent upload is rejected, and the first one continues. */
         put("POST /shoal/v1/images HTTP/1.1\r\nContent-Length: 10\r\n\r\nabc");
         EXPECT(&rig, "POST", "/shoal/v1/images", "abc", 503, &response);
         put("defghij");
@@ -309,9 +310,9 @@ START_TEST(an_upload_that_breaks_is_given_up)
 }
 END_TEST
 
-/* ---- what a client may hold */
+/* ---- per-client resource limits */
 
-/* Nothing happens in between. */
+/* Jumps the clock forward without intermediate turns. */
 static void later(uint64_t ms)
 {
     rig.now.boot_ms += ms - 1;
@@ -331,7 +332,7 @@ START_TEST(a_half_sent_request_times_out)
     take_response(&connection, &response);
     ck_assert_int_eq(response.status, 408);
     ck_assert(connection.close_asked && silent.aborted);
-    /* Nor may it stay on when it is asked to go. */
+    /* A client that ignores the close request is aborted. */
     later(10100);
     ck_assert(connection.aborted);
 }
@@ -354,7 +355,7 @@ START_TEST(a_body_that_trickles_times_out)
 }
 END_TEST
 
-/* Of a stream that goes on a reader may take its time, but not for ever. */
+/* A client may read an open-ended stream slowly, but it may not stall forever. */
 START_TEST(an_response_that_is_never_read_ends)
 {
     put("GET /api/v1/namespaces?watch=true HTTP/1.1\r\n\r\n");
@@ -392,7 +393,8 @@ START_TEST(root_on_this_node_always_gets_in)
     struct rig_connection local;
     for (size_t i = 0; i < API_CONNECTIONS_REMOTE_MAX; i++)
         rig_connect(&rig, &crowd[i]);
-    ck_assert_ptr_null(crowd[API_CONNECTIONS_REMOTE_MAX - 1].connection); /* one is the fixture's */
+    /* The fixture holds one connection. */
+    ck_assert_ptr_null(crowd[API_CONNECTIONS_REMOTE_MAX - 1].connection);
     rig_connect_as(&rig, &local, RIG_LOCAL);
     ck_assert_ptr_nonnull(local.connection);
     rig_put(&local, "GET /healthz HTTP/1.1\r\n", 23);

@@ -1,4 +1,4 @@
-/* What an agent tells about itself: /metrics, /shoal/v1/gossip and its trace. */
+/* Tests the agent's introspection endpoints: /metrics, /shoal/v1/gossip and the gossip trace. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 
 #define LINES_MAX 1024
 
-/* ---- /metrics: the grammar of Prometheus' text format 0.0.4 */
+/* ---- /metrics: grammar of the Prometheus text format 0.0.4 */
 
 static size_t name_length(const char *text)
 {
@@ -17,7 +17,7 @@ static size_t name_length(const char *text)
 }
 
 struct metrics {
-    char current[128]; /* the metric whose HELP and TYPE came last */
+    char current[128]; /* The metric of the most recent HELP and TYPE lines. */
     bool counter, histogram;
     char seen[LINES_MAX][128];
     size_t seen_count, samples_count;
@@ -28,7 +28,8 @@ static void take_comment(struct metrics *metrics, const char *line)
     char name[128], word[32];
     if (sscanf(line, "# HELP %127s %31s", name, word) == 2) {
         for (size_t i = 0; i < metrics->seen_count; i++)
-            ck_assert_str_ne(metrics->seen[i], name); /* once, and all samples in one group */
+            /* Each metric appears once, with its samples grouped. */
+            ck_assert_str_ne(metrics->seen[i], name);
         memcpy(metrics->seen[metrics->seen_count++], name, sizeof(name));
         memcpy(metrics->current, name, sizeof(name));
         ck_assert_uint_eq(name_length(name), strlen(name));
@@ -43,7 +44,7 @@ static void take_comment(struct metrics *metrics, const char *line)
     ck_assert_msg(total == metrics->counter, "%s", line);
 }
 
-/* What may follow the metric's name in that of a sample. */
+/* Returns true if `suffix` may follow the metric name in a sample name. */
 static bool is_part(const struct metrics *metrics, const char *suffix, size_t length)
 {
     static const char *const parts[] = {"_bucket", "_sum", "_count"};
@@ -53,7 +54,7 @@ static bool is_part(const struct metrics *metrics, const char *suffix, size_t le
     return length == 0;
 }
 
-/* name value, or name{label="value",...} value */
+/* Parses `name value` or `name{label="value",...} value`. */
 static void take_sample(struct metrics *metrics, const char *line)
 {
     const char *at = line + name_length(line);
@@ -106,7 +107,7 @@ static void teardown(void)
     rig_fini(&rig);
 }
 
-/* All that is written meanwhile, as text. */
+/* Sends a GET request and returns all output as a string. */
 static const char *get(const char *path)
 {
     struct buf request = BUF_INIT;
@@ -153,7 +154,7 @@ START_TEST(test_gossip_status)
         "\"messages_bad_type\":0",
         "{\"id\":2,\"primary\":true}",
         "\"probesSent\":0",
-        "\"newestRecordMsAgo\":", /* of its own status */
+        "\"newestRecordMsAgo\":", /* The node's own status record. */
     };
     const char *response = get("/shoal/v1/gossip");
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
@@ -195,7 +196,7 @@ START_TEST(test_trace_tells_messages_while_followed)
     expect_out("\"event\":\"ping\",\"direction\":\"in\",\"detail\":\"seq=77 ", true);
     expect_out("\"event\":\"ack\",\"direction\":\"out\"", true);
     expect_out("\"id\":\"0000000000000022\"", true);
-    /* It ends when it was to end, and costs nothing afterwards. */
+    /* The trace stops at its deadline and produces no output afterward. */
     ck_assert_uint_le(api_deadline(rig.api), rig.now.boot_ms + 1000);
     rig_turn(&rig, 1000);
     expect_out("\r\n0\r\n\r\n", true);
@@ -230,7 +231,7 @@ END_TEST
 static const struct {
     const char *url;
     int status;
-    const char *has; /* NULL: anything */
+    const char *has; /* Expected substring; NULL matches any body. */
 } metered[] = {
     {METERED "/pods", 200, "\"kind\":\"PodMetricsList\""},
     {METERED "/pods", 200, "{\"cpu\":\"250000000n\",\"memory\":\"3072Ki\"}"},
@@ -272,7 +273,7 @@ START_TEST(requests_are_told_by_node)
 }
 END_TEST
 
-/* As `kubectl top` and Prometheus ask. */
+/* Sends the requests that `kubectl top` and Prometheus send. */
 START_TEST(use_is_told)
 {
     static const char *const pods[] = {"a", "b"};

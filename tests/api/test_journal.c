@@ -1,5 +1,5 @@
-/* The journal: whoever follows it has in the end what there is, whenever it looked and whatever it
- * missed, or is told to list again. */
+/* Tests that a client of the journal either converges on the current state or is told to list
+ * again, regardless of when it reads and which changes it misses. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,7 +23,7 @@ static const char *key_of(size_t i, char text[static 24])
     return text;
 }
 
-/* ---- a client that applies what it is told */
+/* ---- a client that applies journal entries */
 
 struct client {
     bool has[KEYS_COUNT];
@@ -36,7 +36,7 @@ struct world {
     struct instant now;
     struct prng prng;
     bool there[KEYS_COUNT];
-    unsigned version[KEYS_COUNT]; /* rises with every change, also over deletions */
+    unsigned version[KEYS_COUNT]; /* Increases with every change, even across deletions. */
     struct client clients[CLIENTS_COUNT];
 };
 
@@ -60,7 +60,7 @@ static void apply(const struct world *world, struct client *client, size_t i,
     if (news->modified)
         ck_assert_msg(client->has[i], "p%zu is modified, but was never added", i);
     if (news->added || news->modified) {
-        ck_assert_uint_ge(world->version[i], client->version[i]); /* nothing older after newer */
+        ck_assert_uint_ge(world->version[i], client->version[i]); /* Versions never go backward. */
         client->has[i] = true;
         client->version[i] = world->version[i];
     }
@@ -96,7 +96,7 @@ static void change_one(struct world *world)
                        (struct bytes){(const uint8_t *)key, goes ? 3 : 0});
 }
 
-/* Mutation, seen to fail: journal_note() that leaves an entry in its old place. */
+/* Fails if journal_note() leaves an updated entry at its old position. */
 START_TEST(who_follows_has_what_there_is)
 {
     struct world world = {.now = at_ms(0)};
@@ -137,7 +137,7 @@ START_TEST(a_revision_of_this_peer_resumes_where_it_was)
 }
 END_TEST
 
-/* Of a revision that another peer gave out it is not known what its client had seen. */
+/* For a revision from another peer, the journal cannot know which changes the client has seen. */
 START_TEST(a_revision_of_another_peer_resumes_a_minute_before)
 {
     struct journal *journal = journal_new(at_ms(0));
@@ -148,12 +148,12 @@ START_TEST(a_revision_of_another_peer_resumes_a_minute_before)
                        (struct bytes){NULL});
     ck_assert(journal_resume(journal, at_ms(100500), elsewhere, PEER, &position));
     ck_assert_str_eq(journal_first(journal, position)->key, "pods/default/b");
-    /* A member that had been cut off is back, with what that client may not know. */
+    /* A partitioned node rejoins, bringing changes that the client may have missed. */
     journal_rejoined(journal, at_ms(90000));
     ck_assert(!journal_resume(journal, at_ms(100500), elsewhere, PEER, &position));
     elsewhere = at_ms(161000).wall_ms << 16;
     ck_assert(journal_resume(journal, at_ms(161000), elsewhere, PEER, &position));
-    /* Its own revisions it knows all the same. */
+    /* Revisions from this node still resume. */
     uint64_t own = journal_revision(journal, at_ms(80000), PEER);
     ck_assert(journal_resume(journal, at_ms(100500), own, PEER, &position));
     journal_free(journal);

@@ -1,4 +1,5 @@
-/* The key ring and banned nodes over HTTP: steps in order, reasons when not, never a key. */
+/* Tests the key ring and node ban endpoints: the order of rotation steps, error reasons, and that
+ * no response contains a key. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -40,7 +41,7 @@ static const char *state_of(long long id)
     return "";
 }
 
-/* Nothing in it looks like a secret of the rig (32 times the id). */
+/* Asserts that the response contains no rig secret (the key ID repeated 32 times). */
 static void assert_no_secret(void)
 {
     static const char *const traces[] = {"secret", "0101010101", "0202020202", "AQEBAQ", "AgICAg"};
@@ -58,7 +59,8 @@ START_TEST(a_rotation_goes_step_by_step)
     ck_assert_str_eq(state_of(2), "installed");
     assert_no_secret();
     again("POST", KEYS, "{\"action\":\"install\"}", 409);
-    again("POST", KEYS, "{\"action\":\"remove\",\"id\":1}", 409); /* it seals */
+    /* Key 1 is still the sealing key. */
+    again("POST", KEYS, "{\"action\":\"remove\",\"id\":1}", 409);
     again("POST", KEYS, "{\"action\":\"use\",\"id\":2}", 200);
     ck_assert_str_eq(state_of(2), "sealing");
     ck_assert_str_eq(state_of(1), "opening");
@@ -70,7 +72,7 @@ START_TEST(a_rotation_goes_step_by_step)
 }
 END_TEST
 
-/* All kubeconfig files would be void. */
+/* A renewal would invalidate all kubeconfig files. */
 START_TEST(the_authority_is_not_renewed_without_a_reason)
 {
     again("POST", KEYS, "{\"action\":\"renew\"}", 200);
@@ -105,7 +107,8 @@ START_TEST(bans_name_nodes_that_are_known)
     ck_assert_uint_eq(json_array_size(json_object_get(response.json, "items")), 0);
     again("PUT", "/shoal/v1/nodes/nobody/ban", NULL, 404);
     again("PUT", "/shoal/v1/nodes/0123456789abcdef/ban", NULL, 404);
-    again("PUT", "/shoal/v1/nodes/000000000000005a/ban?reason=x", NULL, 409); /* itself */
+    /* A node cannot ban itself. */
+    again("PUT", "/shoal/v1/nodes/000000000000005a/ban?reason=x", NULL, 409);
     again("DELETE", "/shoal/v1/nodes/000000000000005a/ban", NULL, 404);
     again("GET", "/shoal/v1/nodes/000000000000005a/ban", NULL, 405);
 }

@@ -1,5 +1,5 @@
-/* What kubectl and the client libraries send besides plain objects: patches, scale, selectors,
- * Tables, names to be made, options of a deletion. */
+/* Tests the API features that kubectl and the client libraries use beyond plain objects: patches,
+ * scale, selectors, Tables, generateName and delete options. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -52,7 +52,7 @@ START_TEST(an_object_is_patched)
     patch(DEPLOYMENTS "/a", JSON, "[{\"op\":\"replace\",\"path\":\"/spec/replicas\",\"value\":3}]",
           200);
     ck_assert_int_eq(field_number(response.json, "spec.replicas", 0), 3);
-    /* `kubectl set image`: the container keeps what the patch does not name. */
+    /* As with `kubectl set image`, the container keeps the fields that the patch omits. */
     patch(
         DEPLOYMENTS "/a", STRATEGIC,
         "{\"spec\":{\"template\":{\"spec\":{\"containers\":[{\"name\":\"main\",\"image\":\"web:2\"}"
@@ -63,7 +63,8 @@ START_TEST(an_object_is_patched)
     ck_assert_str_eq(field_text(container, "image"), "web:2");
     ck_assert_str_eq(field_text(container, "resources.requests.cpu"), "100m");
 
-    /* Nothing changes, so the version stays. Pods of the last change would change the status. */
+    /* A no-op patch keeps the version. Scale to zero first, so that pods do not change the
+     * status. */
     patch(DEPLOYMENTS "/a", MERGE, "{\"spec\":{\"replicas\":0}}", 200);
     rig_turn(&rig, 3000);
     again("GET", DEPLOYMENTS "/a", NULL, 200);
@@ -101,7 +102,8 @@ START_TEST(managers_apply_side_by_side)
     ck_assert_str_eq(field_text(cause, "field"), ".data.x");
     patch(MAPS "/c?fieldManager=b&force=true", APPLY, MAP("\"x\":\"2\""), 200);
     ck_assert_str_eq(at(&response, "data.x"), "2");
-    ck_assert_str_eq(at(&response, "data.y"), ""); /* b wants it no more, and nobody else does */
+    /* Manager b dropped the field, and no other manager owns it. */
+    ck_assert_str_eq(at(&response, "data.y"), "");
     patch(MAPS "/c", APPLY, MAP("\"x\":\"2\""), 400);
     patch(MAPS "/c?fieldManager=b", APPLY, MAP("\"x\":2"), 422);
 }
@@ -217,7 +219,7 @@ START_TEST(lists_are_tables_for_kubectl)
 }
 END_TEST
 
-/* client-go sends neither kind nor apiVersion, and may ask for a name. */
+/* client-go sends neither kind nor apiVersion, and may use generateName. */
 START_TEST(what_the_url_says_need_not_be_in_the_body)
 {
     again("POST", "/api/v1/namespaces", "{\"metadata\":{\"name\":\"lab\"}}", 201);
@@ -279,7 +281,7 @@ START_TEST(nodes_are_marked_and_not_written)
 }
 END_TEST
 
-/* kubectl autoscale and older manifests speak autoscaling/v1. */
+/* `kubectl autoscale` and older manifests use autoscaling/v1. */
 START_TEST(an_older_version_is_translated)
 {
     static const char v1[] = "/apis/autoscaling/v1/namespaces/default/horizontalpodautoscalers";
@@ -304,7 +306,7 @@ START_TEST(an_older_version_is_translated)
     ask(&rig, "PATCH", v2, "application/merge-patch+json", behavior, &told);
     ck_assert_int_eq(told.status, 200);
     response_free(&told);
-    /* What v1 does not know comes back with a replace. */
+    /* Fields that v1 lacks survive a replace through v1. */
     EXPECT(&rig, "GET", url, NULL, 200, &told);
     ck_assert_ptr_null(strstr(told.text, "\"behavior\":{"));
     struct response replaced;

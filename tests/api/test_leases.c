@@ -1,4 +1,5 @@
-/* coordination.k8s.io/v1 as leader election uses it: create, get, replace; and what Shoal adds. */
+/* Tests coordination.k8s.io/v1 as leader election uses it (create, get, replace), and Shoal's
+ * extensions. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -57,7 +58,7 @@ START_TEST(a_lease_is_made_read_renewed_and_released)
     ck_assert_str_eq(at(&response, "metadata.resourceVersion"), "1");
     again("PUT", LEASES "/a", LEASE("a", "me", 15, "1"), 200);
     ck_assert_str_eq(at(&response, "metadata.resourceVersion"), "2");
-    again("PUT", LEASES "/a", LEASE("a", "me", 15, "1"), 409); /* what it saw is no more */
+    again("PUT", LEASES "/a", LEASE("a", "me", 15, "1"), 409); /* The version is stale. */
     again("PUT", LEASES "/a", LEASE("a", "", 15, "2"), 200);
     ck_assert_str_eq(at(&response, "spec.holderIdentity"), "");
     ck_assert_ptr_null(strstr(response.head, "Shoal-Lease-Holds-Ms"));
@@ -113,7 +114,8 @@ START_TEST(a_deleted_lease_is_gone_and_its_name_gets_higher_tokens)
     ck_assert_uint_eq(json_array_size(json_object_get(response.json, "items")), 0);
     again("POST", LEASES, LEASE("a", "you", 15, ""), 201);
     ck_assert_uint_gt(strtoull(token(), NULL, 10), first);
-    again("PUT", LEASES "/a", LEASE("a", "", 15, "1"), 409); /* a version of the deleted one */
+    /* The version belongs to the deleted lease. */
+    again("PUT", LEASES "/a", LEASE("a", "", 15, "1"), 409);
 }
 END_TEST
 
@@ -145,13 +147,13 @@ static const struct {
     {"POST", LEASES, LEASE("a/b", "me", 15, ""), 422},
     {"PUT", LEASES "/a", LEASE("b", "me", 15, ""), 422},
     {"PUT", LEASES "/a", LEASE("a", "me", 15, "x"), 422},
-    {"PUT", LEASES "/a", LEASE("a", "", 15, ""), 422}, /* letting go of what one has not seen */
+    {"PUT", LEASES "/a", LEASE("a", "", 15, ""), 422}, /* A release requires a version. */
     {"PUT", LEASES "/a", LEASE("a", "me", 15, ""), 404},
     {"DELETE", LEASES "/a", NULL, 404},
     {"DELETE", LEASES, NULL, 405},
     {"GET", LEASES "?watch=true", NULL, 405},
     {"GET", "/apis/coordination.k8s.io/v1/leases/a", NULL, 404},
-    {"GET", LEASES "/%ec", NULL, 400}, /* found by fuzzing: it ended the agent */
+    {"GET", LEASES "/%ec", NULL, 400}, /* This input, found by fuzzing, crashed the agent. */
     {"GET", LEASES "/a%00", NULL, 400},
     {"GET", "/apis/coordination.k8s.io/v1/namespaces/default/others", NULL, 404},
     {"POST", "/shoal/v1/roster/reset", NULL, 400},

@@ -1,8 +1,8 @@
 /*
  * The authorization matrix: every route, kind and subresource of the tables, for every role, at
  * port 6443 and through a peer tunnel, also with hostile paths and headers. The requests are
- * generated from the tables. The expectations are written here from docs/reference/roles.md, and never read
- * a rule from the code.
+ * generated from the tables. The expectations are written here from docs/reference/roles.md, and
+ * never read a rule from the code.
  */
 #include <check.h>
 #include <stdio.h>
@@ -18,14 +18,14 @@
 /* The value of the Secret "vault" in the namespace "other". */
 #define CANARY "Y2FuYXJ5"
 
-/* ---- who */
+/* ---- users */
 
 enum level { NOBODY, NONE, VIEW, EDIT, ADMIN };
 
 static const struct role {
     char letter;
-    const char *name, *role, *namespace_name; /* of the access; NULL: no token */
-    enum level level;                         /* for resources, in `namespace_name` */
+    const char *name, *role, *namespace_name; /* The credential; NULL means no token. */
+    enum level level;                         /* Level for resources in `namespace_name`. */
 } roles[] = {
     {'0', NULL, NULL, "", NOBODY},
     {'n', "nothing", "none", "", NONE},
@@ -41,7 +41,7 @@ static const struct role {
     {'O', "owner", "admin", "", ADMIN},
 };
 
-/* ---- what is expected of paths: the letters of `roles`, and 'p' for an anonymous peer tunnel */
+/* ---- expected access to paths: the letters of `roles`, and 'p' for an anonymous peer tunnel */
 
 #define PUBLIC        "0pnveasVERO"
 #define AUTHENTICATED "nveasVERO"
@@ -84,7 +84,7 @@ static const struct {
     {"POST /shoal/v1/access", "aO"},
     {"DELETE /shoal/v1/access/{name}", "aO"},
     {"POST /shoal/v1/access/{name}/token", "aO"},
-    {"GET /shoal/v1/backup", ""}, /* root on the node */
+    {"GET /shoal/v1/backup", ""}, /* Local root only. */
     {"GET /shoal/v1/bans", CLUSTER},
     {"GET /shoal/v1/blobs/{name}", OWNER "p"},
     {"GET /shoal/v1/ended", CLUSTER "p"},
@@ -135,12 +135,12 @@ static const char *who_may(const struct route *route)
     return "";
 }
 
-/* ---- what is expected of resources */
+/* ---- expected access to resources */
 
 struct resource {
     const char *prefix; /* "/apis/apps/v1" */
     const char *plural;
-    const char *subresource; /* "": none */
+    const char *subresource; /* Empty if there is none. */
     bool namespaced;
 };
 
@@ -151,7 +151,8 @@ static bool is_among(const char *word, const char *words)
     return strstr(words, text) != NULL;
 }
 
-/* `in`: the namespace of the request, or of which it is the Namespace; "": the cluster. */
+/* `in` is the namespace of the request, or the name of the Namespace object. It is empty for the
+ * cluster scope. */
 static bool may_use(const struct role *role, const char *method, const struct resource *resource,
                     const char *in)
 {
@@ -174,7 +175,7 @@ static bool may_use(const struct role *role, const char *method, const struct re
 static struct rig rig;
 static const struct role *role;
 static enum rig_door door;
-static struct buf identity; /* header lines */
+static struct buf identity; /* Header lines. */
 
 static int no_blob(void *context, const struct api_blob_request *request,
                    void (*on_more)(void *user), void *user, void **ret_blob, struct error *error)
@@ -326,7 +327,8 @@ static void judge(bool good, const char *method, const char *path, const char *h
                      headers);
 }
 
-/* Other spellings of a path: before, the path without its first slash, after. */
+/* Alternative spellings of a path, as a prefix and a suffix around the path without its leading
+ * slash. */
 static const char *const spellings[][2] = {
     {"//", ""},
     {"/./", ""},
@@ -386,7 +388,7 @@ static void expect(const char *method, const char *path, bool allowed, bool atta
         attack(method, path);
 }
 
-/* In the user's namespace, in another one, and at the cluster scope. */
+/* Checks the user's namespace, another namespace, and the cluster scope. */
 static void expect_resource(const char *method, const struct resource *resource, bool named,
                             bool attacks)
 {
@@ -455,7 +457,7 @@ START_TEST(every_resource_admits_exactly_its_roles)
         (void)snprintf(prefix, sizeof(prefix), "/api%s/%s", kind->group[0] != '\0' ? "s" : "",
                        kind->api_version);
         struct resource resource = {prefix, kind->plural, "", kind->namespaced};
-        /* All kinds share one parser, so three of them are attacked: those that matter most. */
+        /* All kinds share one parser, so attack only the three most sensitive kinds. */
         bool attacks = is_among(kind->plural, " pods secrets namespaces ");
         for (size_t i = 0; i < 2 * COUNT(methods); i++)
             expect_resource(methods[i / 2], &resource, i % 2, attacks && i < 6);

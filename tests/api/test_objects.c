@@ -1,5 +1,5 @@
-/* Objects over HTTP as Kubernetes' clients expect it: status codes, reasons, versions, watches,
- * logs. */
+/* Tests objects over HTTP as Kubernetes clients expect them: status codes, reasons, versions,
+ * watches and logs. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,7 +34,7 @@ static size_t items(void)
     return json_array_size(json_object_get(response.json, "items"));
 }
 
-/* The Deployment with a version as precondition. */
+/* Returns the Deployment with `version` as a precondition. */
 static char *versioned(const char *version)
 {
     struct buf text = BUF_INIT;
@@ -58,14 +58,14 @@ START_TEST(create_read_replace_delete)
     again("GET", DEPLOYMENTS "/a", NULL, 200);
     ck_assert_str_eq(at(&response, "metadata.resourceVersion"), version);
 
-    /* The same again is no new version; something else is. */
+    /* An identical write keeps the version, and a different one changes it. */
     again("PUT", DEPLOYMENTS "/a", DEPLOYMENT("a", 1), 200);
     ck_assert_str_eq(at(&response, "metadata.resourceVersion"), version);
     again("PUT", DEPLOYMENTS "/a", DEPLOYMENT("a", 2), 200);
     ck_assert_str_ne(at(&response, "metadata.resourceVersion"), version);
     ck_assert_str_eq(at(&response, "metadata.uid"), uid);
 
-    /* A version as precondition. */
+    /* A stale version fails the precondition. */
     char *stale = versioned(version);
     again("PUT", DEPLOYMENTS "/a", stale, 409);
     ck_assert_str_eq(at(&response, "reason"), "Conflict");
@@ -237,7 +237,7 @@ static void begin_watch(struct rig_connection *watch, const char *path)
     rig_put(watch, request, strlen(request));
 }
 
-/* Those that every cluster has. */
+/* Number of built-in namespaces. */
 #define GIVEN_COUNT 4
 
 static void make_namespace(int number, const char *note)
@@ -250,7 +250,7 @@ static void make_namespace(int number, const char *note)
     again("POST", "/api/v1/namespaces", body, 201);
 }
 
-/* A list that is longer than what is written ahead comes in chunks, and is whole. */
+/* A list that exceeds the write-ahead buffer arrives complete, in chunks. */
 START_TEST(a_long_list_comes_in_chunks)
 {
     enum { COUNT = 500, NOTE_BYTES = 700 };
@@ -295,8 +295,8 @@ static bool name_pod(void *context, const struct wire_assignment *claim)
     return false;
 }
 
-/* Nobody writes a Deployment whose pod is deleted, but its status says so. Mutation, seen to fail:
- * look() does not heed the others. */
+/* Deleting a pod does not write its Deployment, but changes its status. Fails if the watch checks
+ * only objects that were written. */
 START_TEST(a_watch_tells_what_pods_change)
 {
     struct rig_connection watch;
@@ -315,8 +315,8 @@ START_TEST(a_watch_tells_what_pods_change)
 }
 END_TEST
 
-/* As Kubernetes': a namespace is there again at once when it is the default one; of a watch of one
- * namespace, what happens in another is none of its business. */
+/* As in Kubernetes, a deleted default namespace is recreated immediately, and a namespaced watch
+ * does not report changes in other namespaces. */
 START_TEST(a_watch_tells_of_what_is_under_its_path)
 {
     struct rig_connection lab, all, namespaces;
@@ -351,8 +351,8 @@ static double cpu_ms(void)
     return (double)now.tv_sec * 1e3 + (double)now.tv_nsec / 1e6;
 }
 
-/* Of many objects one is written, again and again: that costs a watch nothing that grows with how
- * many there are. Mutation, seen to fail (199 of 440 ms, not 3): look() always compares all. */
+/* Repeated writes to one object must not cost a watch time proportional to the number of objects.
+ * Fails if the watch always compares all objects. */
 START_TEST(a_watch_looks_only_at_what_was_written)
 {
     enum { COUNT = 1000, CHANGES = 30 };
@@ -377,8 +377,8 @@ START_TEST(a_watch_looks_only_at_what_was_written)
 }
 END_TEST
 
-/* Whoever made it should know. Mutation, seen to fail: record_changed() of the brain notifies of
- * what is visible only. */
+/* The author of a write that lost a conflict needs to find out. Fails if the core sends
+ * notifications only for the visible version. */
 START_TEST(a_watch_tells_of_a_write_that_lost)
 {
     static const char key[] = "namespaces//n1", body[] = "{\"metadata\":{\"name\":\"n1\"}}";
@@ -413,7 +413,8 @@ START_TEST(a_watch_tells_of_a_write_that_lost)
 }
 END_TEST
 
-/* More at once than is kept by name. Mutation, seen to fail: look() does not heed too_many. */
+/* Changes more objects at once than a watch tracks by name. Fails if the watch ignores that
+ * overflow. */
 START_TEST(a_watch_misses_nothing_of_very_much)
 {
     enum { COUNT = 300 };
@@ -433,8 +434,8 @@ START_TEST(a_watch_misses_nothing_of_very_much)
 }
 END_TEST
 
-/* A slow reader is not fed more; it gets the difference when it has caught up. Mutation, seen to
- * fail: look() does not heed that it is behind. */
+/* A slow reader receives nothing until it catches up, and then gets the net difference. Fails if
+ * the watch ignores backpressure. */
 START_TEST(a_slow_watch_gets_the_difference_later)
 {
     struct rig_connection watch;
@@ -493,7 +494,7 @@ START_TEST(logs_are_followed)
     rig.log_stop_at = 2;
     rig.on_more(rig.on_more_user);
     ck_assert_ptr_nonnull(strstr(buf_text(&follower.output), "line 1"));
-    /* Nothing is read ahead for a client that does not read. */
+    /* The log is not read ahead for a stalled client. */
     rig.log_stop_at = 3;
     follower.queued_bytes = (size_t)1 << 20;
     rig.on_more(rig.on_more_user);

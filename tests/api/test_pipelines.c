@@ -1,4 +1,4 @@
-/* What a run takes from its Pipeline, by what clients of one agent see. */
+/* Tests what a PipelineRun inherits from its Pipeline, through the API of a single agent. */
 #include <check.h>
 #include <string.h>
 
@@ -47,7 +47,7 @@ START_TEST(a_run_keeps_what_it_began_with)
     expect_text("\"steps\":[{\"name\":\"a\"");
     expect_text("\"kind\":\"Pipeline\",\"name\":\"p\"");
     again("PUT", PIPELINES "/p", PIPELINE("4"), 200);
-    again("PUT", RUNS "/r", RUN("r", DATA), 200); /* applied again: nothing changes */
+    again("PUT", RUNS "/r", RUN("r", DATA), 200); /* Applying it again changes nothing. */
     expect_text("{\"name\":\"epochs\",\"value\":\"3\"}");
     again("PUT", RUNS "/r", RUN("r", "{\"name\":\"data\",\"value\":\"y\"}"), 422);
     expect_text("field is immutable; start a new run");

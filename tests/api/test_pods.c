@@ -1,5 +1,5 @@
-/* What the API says of pods: the version that each runs, how its containers are, why there is no
- * log. */
+/* Tests how the API reports pods: the version that each one runs, container statuses, and why logs
+ * are unavailable. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -65,7 +65,7 @@ static struct wire_container_status containers[] = {
 };
 static struct core_pod report;
 
-/* The Pod "p" with its init container done and `main` as told. */
+/* Creates the Pod "p" with a completed init container and the given status for `main`. */
 static void given(enum wire_assignment_state state, const struct wire_container_status *main)
 {
     containers[1] = *main;
@@ -79,7 +79,7 @@ static void given(enum wire_assignment_state state, const struct wire_container_
 
 /* ---- versions */
 
-/* A rollout that is stuck: pods of both versions are there. */
+/* During a stuck rollout, pods of both versions exist. */
 START_TEST(each_pod_is_shown_with_the_version_that_it_runs)
 {
     static const char *const edited =
@@ -166,7 +166,7 @@ START_TEST(a_pod_whose_init_container_fails_is_pending)
 }
 END_TEST
 
-/* ---- logs that there are not */
+/* ---- unavailable logs */
 
 static void expect_no_log(const char *expected)
 {
@@ -203,7 +203,7 @@ START_TEST(a_container_that_never_ran_has_no_log_for_its_reason)
 }
 END_TEST
 
-/* One that ran and wrote nothing has an empty log. */
+/* A container that ran without output has an empty log. */
 START_TEST(a_silent_container_has_an_empty_log)
 {
     rig.log_is_empty = true;

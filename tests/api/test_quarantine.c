@@ -1,4 +1,4 @@
-/* Quarantined objects, as clients of one agent see them. */
+/* Tests quarantined objects through the API of a single agent. */
 #include <check.h>
 #include <inttypes.h>
 #include <stdio.h>

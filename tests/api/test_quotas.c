@@ -1,4 +1,4 @@
-/* LimitRanges and ResourceQuotas, by what clients of one agent see. */
+/* Tests LimitRanges and ResourceQuotas through the API of a single agent. */
 #include <check.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,7 +9,7 @@
 #define QUOTAS  "/api/v1/namespaces/default/resourcequotas"
 #define SCALERS "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers"
 
-/* `resources`: what stands between the braces. */
+/* `resources` is the content of the JSON object, without braces. */
 #define POD(name, resources)                                                                       \
     "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"name\":\"" name                       \
     "\"},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"web:1\",\"resources\":{" resources  \
@@ -55,7 +55,7 @@ START_TEST(containers_get_the_defaults_of_the_namespace)
     expect_text("\"limits\":{\"cpu\":\"500m\",\"memory\":\"512Mi\"}");
     expect_text("\"requests\":{\"cpu\":\"500m\",\"memory\":\"256Mi\"}");
     expect_text("LimitRanger plugin set: cpu limit for container c");
-    /* A limit that the user gave is the request, too. */
+    /* An explicit limit also becomes the request. */
     again("POST", PODS, POD("limited", "\"limits\":{\"memory\":\"1Gi\"}"), 201);
     expect_text("\"requests\":{\"cpu\":\"500m\",\"memory\":\"1Gi\"}");
     again("POST", DEPLOYMENTS, DEPLOYMENT("web", 2), 201);
@@ -63,7 +63,7 @@ START_TEST(containers_get_the_defaults_of_the_namespace)
 }
 END_TEST
 
-/* The pods that are there keep what they got, and their manifests can be applied again. */
+/* Existing pods keep their defaults, and their manifests can be applied again. */
 START_TEST(pods_outlive_a_change_of_the_defaults)
 {
     again("POST", RANGES, RANGE("{\"type\":\"Container\",\"default\":{\"cpu\":\"500m\"}}"), 201);
@@ -111,7 +111,7 @@ START_TEST(a_quota_counts_what_workloads_want)
           403);
     again("PUT", DEPLOYMENTS "/web", DEPLOYMENT("web", 5), 403);
     again("PUT", DEPLOYMENTS "/web", DEPLOYMENT("web", 4), 200);
-    /* A quota that is lowered ends nothing; what asks for less is allowed. */
+    /* Lowering a quota stops no pods, and writes that reduce usage are allowed. */
     again("PUT", QUOTAS "/q", QUOTA("\"hard\":{\"pods\":\"2\"}"), 200);
     again("PUT", DEPLOYMENTS "/web", DEPLOYMENT("web", 3), 200);
     again("POST", PODS, POD("one", ""), 403);
@@ -140,14 +140,14 @@ START_TEST(a_quota_counts_claims_that_are_still_to_be_made)
     again("POST", QUOTAS, QUOTA("\"hard\":{\"requests.storage\":\"2Mi\"}"), 201);
     again("POST", SETS, SET(3), 403);
     expect_text("requested: requests.storage=3Mi, used: 0, limited: 2Mi");
-    /* A claim that is there counts once. */
+    /* An existing claim counts only once. */
     again("POST", "/api/v1/namespaces/default/persistentvolumeclaims", CLAIM("data-db-0"), 201);
     again("POST", SETS, SET(2), 201);
     again("PUT", SETS "/db", SET(3), 403);
 }
 END_TEST
 
-/* What an autoscaler may want is counted from the start: nobody could be told later. */
+/* An autoscaler's maximum counts up front, because a later scale-up has no client to reject. */
 START_TEST(a_quota_counts_what_an_autoscaler_may_want)
 {
 #define SCALER(most)                                                                               \
@@ -169,7 +169,7 @@ START_TEST(quotas_count_objects_and_heed_scopes)
           QUOTA("\"hard\":{\"configmaps\":\"1\",\"count/deployments.apps\":\"1\",\"pods\":\"0\"},"
                 "\"scopes\":[\"BestEffort\"]"),
           201);
-    again("POST", DEPLOYMENTS, DEPLOYMENT("web", 2), 201); /* asks for cpu */
+    again("POST", DEPLOYMENTS, DEPLOYMENT("web", 2), 201); /* Requests CPU. */
     again("POST", DEPLOYMENTS, DEPLOYMENT("api", 1), 403);
     expect_text("count/deployments.apps=1");
     again("POST", PODS, POD("silent", ""), 403);

@@ -1,4 +1,4 @@
-/* What a node writes into tunnels to other nodes, whatever its clients send. */
+/* Tests what a node writes to peer tunnels for arbitrary client input. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,8 +13,8 @@
 
 static struct rig rig;
 static struct rig_connection client;
-static struct api_peer_callbacks peer; /* of the tunnel that was opened last */
-static struct buf sent;                /* into it */
+static struct api_peer_callbacks peer; /* Callbacks of the most recently opened tunnel. */
+static struct buf sent;                /* Bytes written to that tunnel. */
 static char authorization[100];
 
 static int peer_open(void *context, uint64_t node, const struct api_peer_callbacks *callbacks,
@@ -91,7 +91,7 @@ static void get(const char *url, const char *headers, const char *body)
     put_request(&client, "GET", url, all, body);
 }
 
-/* The other node has the logs of a pod that is gone, so the request is forwarded to it. */
+/* Requests the logs of a deleted pod. Another node has them, so the request is forwarded. */
 static void get_logs(const char *query, const char *headers, const char *body)
 {
     char url[200];
@@ -114,7 +114,7 @@ START_TEST(a_forwarded_request_is_rebuilt_and_names_its_user)
 END_TEST
 
 static const struct {
-    const char *first, *rest; /* two pieces of the response */
+    const char *first, *rest; /* The response, in two fragments. */
     const char *forwarded;
 } responses[] = {
     {"HTTP/1.1 10", "1 Switching Protocols\r\n\r\n", SECOND "later"},

@@ -1,4 +1,4 @@
-/* Roles and bindings, service accounts and their tokens, impersonation. */
+/* Tests roles and bindings, service accounts and their tokens, and impersonation. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -48,7 +48,7 @@ static int as_user(const char *user, const char *method, const char *url, const 
     return status;
 }
 
-/* Of the account in the namespace default; freed by the test's end. */
+/* Returns a token for a service account in the default namespace. Valid until the next call. */
 static const char *token_of(const char *account)
 {
     static char token[4096];
@@ -67,7 +67,7 @@ static const char *token_of(const char *account)
 #define ACCOUNT(name)                                                                              \
     "{\"kind\":\"ServiceAccount\",\"name\":\"" name "\",\"namespace\":\"default\"}"
 
-/* ---- what rules say */
+/* ---- role rules */
 
 #define GRANT BINDING("g", USER("joe"), ROLE_REF("ClusterRole", "admin"))
 
@@ -119,7 +119,7 @@ START_TEST(a_role_permits_what_its_rules_say)
 }
 END_TEST
 
-/* ---- whom and where a binding names */
+/* ---- subjects and scopes of bindings */
 
 static const struct {
     const char *bindings, *body, *user, *method, *url;
@@ -230,7 +230,8 @@ START_TEST(a_token_is_its_account_until_it_ends_or_the_account_is_gone)
     token = token_of("ci");
     again("DELETE", ACCOUNTS "/ci", NULL, 200);
     ck_assert_int_eq(as(token, "GET", PODS, NULL), 401);
-    again("POST", ACCOUNTS, "{\"metadata\":{\"name\":\"ci\"}}", 201); /* another one */
+    /* A different account with the same name. */
+    again("POST", ACCOUNTS, "{\"metadata\":{\"name\":\"ci\"}}", 201);
     ck_assert_int_eq(as(token, "GET", PODS, NULL), 401);
 }
 END_TEST
@@ -243,7 +244,7 @@ START_TEST(a_changed_token_is_nobody)
     for (size_t i = 0; token[i] != '\0'; i += 7) {
         char before = token[i];
         token[i] = before == 'A' ? 'B' : 'A';
-        if (token[i + 1] != '\0') /* the last letter has bits that do not count */
+        if (token[i + 1] != '\0') /* The last character contains unused bits. */
             ck_assert_msg(as(token, "GET", "/api", NULL) == 401, "letter %zu of %s", i, token);
         token[i] = before;
     }

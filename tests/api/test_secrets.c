@@ -1,4 +1,4 @@
-/* Secrets are stored sealed, and clients do not notice. */
+/* Tests that Secrets are stored sealed, transparently to clients. */
 #include <check.h>
 #include <string.h>
 
@@ -8,7 +8,7 @@
 
 #define SECRETS "/api/v1/namespaces/default/secrets"
 #define APPLIED "kubectl.kubernetes.io/last-applied-configuration"
-/* "open-sesame" */
+/* Base64 of "open-sesame". */
 #define VALUE "b3Blbi1zZXNhbWU="
 #define SECRET(more)                                                                               \
     "{\"apiVersion\":\"v1\",\"kind\":\"Secret\",\"metadata\":{\"name\":\"db\",\"annotations\":{"   \
@@ -90,7 +90,7 @@ START_TEST(apply_on_the_server_compares_plain_values)
     response_free(&response);
     ask(&rig, "PATCH", SECRETS "/db?fieldManager=me", "application/apply-patch+yaml", config,
         &response);
-    ck_assert_int_eq(response.status, 200); /* else "conflict with unknown using v1" */
+    ck_assert_int_eq(response.status, 200); /* Comparing sealed values would report a conflict. */
     expect_sealed();
     char *version = mem_strdup(at(&response, "metadata.resourceVersion"));
     response_free(&response);
@@ -111,7 +111,8 @@ START_TEST(patches_see_the_plain_object)
     ck_assert_str_eq(value_of("user"), "YQ==");
     ck_assert_str_eq(value_of("password"), VALUE);
     expect_sealed();
-    /* Immutable: the same again is fine, also when another key has sealed it; a change is not. */
+    /* An immutable Secret accepts an identical write, even with a new sealing key, but rejects a
+     * change. */
     rig.data_key++;
     again("PUT", SECRETS "/db",
           "{\"apiVersion\":\"v1\",\"kind\":\"Secret\",\"metadata\":{\"name\":\"db\"},"
@@ -128,13 +129,13 @@ START_TEST(without_a_key_nothing_is_written_or_shown)
     again("GET", SECRETS "/db", NULL, 404);
     rig.data_key = 1;
     again("POST", SECRETS, SECRET(""), 201);
-    rig.data_key = rig.data_key_first = 2; /* the key is gone: no client takes this for a value */
+    rig.data_key = rig.data_key_first = 2; /* Without the key, the value must be invalid base64. */
     again("GET", SECRETS "/db", NULL, 200);
     ck_assert_int_eq(value_of("password")[0], '!');
 }
 END_TEST
 
-/* The token is the account's, and ends with its Secret. */
+/* The token authenticates as the service account, and is revoked when its Secret is deleted. */
 START_TEST(a_secret_may_hold_a_token_of_an_account)
 {
     static const char secret[] = "{\"apiVersion\":\"v1\",\"kind\":\"Secret\",\"metadata\":{"

@@ -1,4 +1,4 @@
-/* Objects that a node set aside, as an administrator sees them. */
+/* Tests the administrator's view of objects that a node has set aside. */
 #include <check.h>
 #include <string.h>
 
@@ -26,7 +26,7 @@ static size_t problems_count(void)
     return self.problems_count;
 }
 
-/* A peer reports that everything this node has created so far was deleted. */
+/* Delivers a peer's report that everything this node has created so far was deleted. */
 static void learn_of_deletions(void)
 {
     struct core_member self;

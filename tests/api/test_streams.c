@@ -1,4 +1,4 @@
-/* Exec and port forwarding with clients that do not follow the protocol. */
+/* Tests exec and port forwarding with clients that violate the protocol. */
 #include <check.h>
 #include <string.h>
 
@@ -7,7 +7,7 @@
 
 static struct rig rig;
 static struct rig_connection client;
-static size_t dials_count; /* that are open */
+static size_t dials_count; /* Number of open connections to the pod. */
 
 static int exec_open(void *context, const uint8_t pod_uid[static 16],
                      const struct api_exec_options *options,
@@ -66,7 +66,7 @@ START_TEST(an_error_that_ends_within_a_character_reaches_the_client)
 }
 END_TEST
 
-/* Sends SYN_STREAM. Its headers are a stored block of the zlib stream that stream 1 begins. */
+/* Sends SYN_STREAM. Its headers are a stored block in the zlib stream that starts with stream 1. */
 static void open_stream(uint8_t stream, const char *type)
 {
     const char *const texts[] = {"streamtype", type, "port", "80", "requestid", "0"};

@@ -1,4 +1,4 @@
-/* Where the data of a claim is, and where it may go. */
+/* Tests the placement and movement of PersistentVolumeClaim data. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -43,7 +43,7 @@ START_TEST(a_claim_moves_once_it_has_data)
 {
     again("POST", MOVE "n1", "", 404);
     again("POST", CLAIMS, CLAIM, 201);
-    again("POST", MOVE "n1", "", 409); /* nobody has used it */
+    again("POST", MOVE "n1", "", 409); /* No pod has used the claim yet. */
     again("POST", "/api/v1/namespaces/default/pods", POD, 201);
     for (int i = 0; i < 50; i++)
         rig_turn(&rig, 100);
@@ -137,7 +137,8 @@ static void publish(uint64_t node, uint32_t revision)
 
 #define OTHER_NODE UINT64_C(0x77)
 
-/* This node is the source of a move whose target is gone, or a target that nobody talks to. */
+/* This node is either the source of a move whose target is gone, or a target that no source
+ * contacts. */
 START_TEST(an_interrupted_move_is_canceled)
 {
     uint64_t source = _i == 0 ? RIG_NODE : OTHER_NODE;
@@ -168,13 +169,13 @@ END_TEST
 START_TEST(a_stale_register_does_not_undo_a_move)
 {
     bind_claim();
-    publish(OTHER_NODE, _i == 0 ? 2 : 0); /* earlier versions do not count revisions */
+    publish(OTHER_NODE, _i == 0 ? 2 : 0); /* Earlier versions do not count revisions. */
     again("DELETE", "/shoal/v1/volumes/move?claim=data", NULL, 200);
     ck_assert_uint_eq(look()->node, OTHER_NODE);
 }
 END_TEST
 
-/* Fails without: the comparison of revisions in model_binding_is_current. */
+/* Fails without the revision comparison in model_binding_is_current(). */
 START_TEST(registers_are_restored_after_a_reset)
 {
     bind_claim();
@@ -184,7 +185,7 @@ START_TEST(registers_are_restored_after_a_reset)
     uint64_t submits_count = rig.submits_made_count;
     binding_read(&known, on_changed);
     await_change();
-    ck_assert_uint_eq(rig.submits_made_count, submits_count + 1); /* it had nothing to write */
+    ck_assert_uint_eq(rig.submits_made_count, submits_count + 1); /* The change needed no write. */
     ck_assert_uint_eq(known.binding.node, OTHER_NODE);
 }
 END_TEST

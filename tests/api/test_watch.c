@@ -1,5 +1,5 @@
-/* Watches and lists as clients chain them: list, watch from its revision, go on after a break,
- * elsewhere too. */
+/* Tests list and watch sequences: a client lists, watches from that revision, and resumes after a
+ * disconnect, possibly on another node. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -44,7 +44,7 @@ static void write_config(const char *method, const char *name, const char *tier)
     again(method, url, body, method[1] == 'U' ? 200 : 201);
 }
 
-/* ---- events, with the chunks that they came in taken off */
+/* ---- watch events, with chunked encoding removed */
 
 struct events {
     json_t *items[EVENTS_MAX];
@@ -59,7 +59,7 @@ static void events_free(struct events *events)
     *events = (struct events){.count = 0};
 }
 
-/* What the watch has said since it was asked last. */
+/* Collects the events that the watch has sent since the last call. */
 static void take_events(struct rig_connection *watch, struct events *events)
 {
     events_free(events);
@@ -111,7 +111,7 @@ static char *revision_of_list(const char *url)
     return mem_strdup(field_text(response.json, "metadata.resourceVersion"));
 }
 
-/* ---- going on */
+/* ---- resuming */
 
 START_TEST(a_watch_goes_on_where_the_list_was)
 {
@@ -132,14 +132,15 @@ START_TEST(a_watch_goes_on_where_the_list_was)
     take_events(&watch, &events);
     ck_assert_uint_eq(events.count, 1);
     expect_event(&events, 0, "DELETED", "b");
-    ck_assert_str_eq(field_text(events.items[0], "object.data.a"), "b"); /* as it was */
+    /* The last state before the deletion. */
+    ck_assert_str_eq(field_text(events.items[0], "object.data.a"), "b");
     events_free(&events);
     mem_free(revision);
     rig_hang_up(&watch);
 }
 END_TEST
 
-/* What it saw at another peer came in another order there: the last minute is said again. */
+/* Another peer delivers changes in a different order, so the watch replays the last minute. */
 START_TEST(a_watch_from_elsewhere_is_told_the_last_minute)
 {
     struct rig_connection watch;
@@ -155,7 +156,7 @@ START_TEST(a_watch_from_elsewhere_is_told_the_last_minute)
     begin_from(&watch, CONFIGS, revision);
     take_events(&watch, &events);
     ck_assert_uint_eq(events.count, 2);
-    expect_event(&events, 0, "DELETED", "gone"); /* it may have had that */
+    expect_event(&events, 0, "DELETED", "gone"); /* The client may have seen this object. */
     expect_event(&events, 1, "ADDED", "new");
     events_free(&events);
     mem_free(revision);
@@ -180,7 +181,7 @@ START_TEST(a_revision_that_is_too_old_has_expired)
 }
 END_TEST
 
-/* ---- selectors, bookmarks, ends */
+/* ---- selectors, bookmarks and timeouts */
 
 START_TEST(what_a_change_brings_into_a_selection_is_added)
 {
@@ -196,7 +197,7 @@ START_TEST(what_a_change_brings_into_a_selection_is_added)
     rig_turn(&rig, 50);
     write_config("PUT", "a", "y");
     rig_turn(&rig, 50);
-    write_config("PUT", "a", "z"); /* nobody's business */
+    write_config("PUT", "a", "z"); /* Outside the selection before and after. */
     rig_turn(&rig, 50);
     take_events(&watch, &events);
     ck_assert_uint_eq(events.count, 2);
@@ -265,7 +266,7 @@ START_TEST(bookmarks_say_how_far_a_quiet_watch_is)
 }
 END_TEST
 
-/* Both a later turn of the loop and a client that has read go on with a long beginning. */
+/* Both a later loop iteration and a writable connection resume a long run of initial events. */
 START_TEST(the_beginning_ends_once)
 {
     static const char request[] = "GET " CONFIGS "?watch=1&sendInitialEvents=true HTTP/1.1\r\n\r\n";
@@ -277,7 +278,7 @@ START_TEST(the_beginning_ends_once)
         (void)snprintf(name, sizeof(name), "c%03d", i);
         write_config("POST", name, "x");
     }
-    rig.look_us = 500; /* four items a turn */
+    rig.look_us = 500; /* Four items per turn. */
     rig_connect(&rig, &watch);
     rig_put(&watch, request, strlen(request));
     rig.look_us = 0;
@@ -294,7 +295,7 @@ START_TEST(the_beginning_ends_once)
 }
 END_TEST
 
-/* ---- pods: found by their key, and shown once more when they are gone */
+/* ---- pods, which are found by key and reported once more after deletion */
 
 START_TEST(a_watch_of_pods_tells_of_each)
 {
@@ -326,7 +327,7 @@ START_TEST(a_watch_of_pods_tells_of_each)
 }
 END_TEST
 
-/* ---- lists in pieces */
+/* ---- pagination */
 
 START_TEST(a_list_is_read_page_by_page)
 {
@@ -377,7 +378,7 @@ static json_t *items_by_name(const json_t *list)
     return items;
 }
 
-/* Mutation, seen to fail: the revision of a list is taken at its end. */
+/* Fails if the revision of a list is taken when the list completes. */
 START_TEST(what_changes_during_a_list_is_in_it_or_in_the_watch)
 {
     static const char request[] = "GET " CONFIGS " HTTP/1.1\r\n\r\n";
@@ -388,7 +389,7 @@ START_TEST(what_changes_during_a_list_is_in_it_or_in_the_watch)
         (void)snprintf(name, sizeof(name), "c%03d", i);
         write_config("POST", name, "x");
     }
-    rig.look_us = 500; /* four items a turn */
+    rig.look_us = 500; /* Four items per turn. */
     rig_connect(&rig, &reader);
     rig_put(&reader, request, strlen(request));
     for (; reader.output.size_bytes == 0; turns++) {

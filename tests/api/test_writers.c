@@ -1,5 +1,5 @@
-/* The warning about two pods on one writable volume, and the API of a node that has no state yet.
- */
+/* Tests the warning about two pods on one writable volume, and the API of a node that has no state
+ * yet. */
 #include <check.h>
 #include <stdio.h>
 #include <string.h>
@@ -33,7 +33,7 @@ static void create_claim(const char *name, const char *mode)
 static const struct {
     const char *spec, *volume;
     bool read_only;
-    const char *warning; /* a part of it; NULL: none */
+    const char *warning; /* Expected substring; NULL for no warning. */
 } updates[] = {
     {"", CLAIM("once"), false, "old and the new pod at once"},
     {"", CLAIM("absent"), false, "Recreate"},

@@ -1,4 +1,4 @@
-/* Blocks that are kept once (base/intern.h), against a count of holders kept beside. */
+/* Tests interned blocks (base/intern.h) against separately tracked reference counts. */
 #include "base/intern.h"
 
 #include <check.h>
@@ -57,7 +57,7 @@ END_TEST
 
 #define KEYS 300
 
-/* Enough keys that the table grows several times while blocks are held. */
+/* Uses enough keys that the table grows several times while blocks are held. */
 START_TEST(as_many_blocks_as_held_keys)
 {
     struct intern *intern = intern_new();

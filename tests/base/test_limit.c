@@ -1,4 +1,4 @@
-/* The table of limits. The argument is the path of docs/reference/limits.md. */
+/* Tests the table of limits. The argument is the path of docs/reference/limits.md. */
 #include <check.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,7 +12,7 @@ START_TEST(every_limit_is_complete_and_documented)
     const struct limit_info *info = limit_info((enum limit)_i);
     struct buf text = BUF_INIT;
     ck_assert(info->name != NULL && info->reason != NULL && info->what != NULL);
-    ck_assert_uint_le(strlen(info->reason), 40); /* struct problem in proto/gossip.toml */
+    ck_assert_uint_le(strlen(info->reason), 40); /* See struct problem in proto/gossip.toml. */
     buf_printf(&text, "\n| `%s` |", info->name);
     ck_assert_msg(strstr(documentation, buf_text(&text)) != NULL,
                   "%s is not in docs/reference/limits.md", info->name);

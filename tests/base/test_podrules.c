@@ -1,4 +1,4 @@
-/* The forms that both checks of a pod share, one row a text. */
+/* Tests the string format rules that manifest validation and the runtime's pod check share. */
 #include <check.h>
 #include <string.h>
 
@@ -61,7 +61,7 @@ START_TEST(texts_have_the_length_that_a_node_can_use)
     static const struct {
         bool (*rule)(const char *text);
         const char *before;
-        size_t count; /* the most that fits */
+        size_t count; /* Maximum number of characters allowed. */
     } rows[] = {{podrules_is_label, "", 63}, {podrules_is_path, "/", 255}};
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         char *fits = repeated('a', rows[i].count, rows[i].before);

@@ -1,4 +1,4 @@
-/* Ranges of numbers, compared with a bitmap at both ends of the 32-bit space. */
+/* Tests number ranges against a bitmap, at both ends of the 32-bit space. */
 #include <check.h>
 
 #include "base/prng.h"

@@ -1,4 +1,4 @@
-/* Cutting and repairing text that a container wrote. */
+/* Tests truncation and repair of UTF-8 output from containers. */
 #include <check.h>
 #include <stdio.h>
 
@@ -12,11 +12,11 @@ static const struct {
     {"", 4, 0, ""},
     {"abcdef", 4, 4, "abcdef"},
     {"a\xe2\x82\xac", 4, 4, "a\xe2\x82\xac"},
-    {"a\xe2\x82\xac", 3, 1, "a\xe2\x82\xac"}, /* never in the middle of a character */
+    {"a\xe2\x82\xac", 3, 1, "a\xe2\x82\xac"}, /* Never truncates inside a character. */
     {"\x80\x80\x80", 2, 0, "???"},
     {"caf\xe9 \xc3\xa9", 9, 3, "caf? \xc3\xa9"}, /* Latin-1 */
     {"a\xe2\x82", 9, 1, "a??"},
-    {"\xc0\xafx\xed\xa0\x80", 9, 0, "??x???"}, /* an overlong form and a surrogate */
+    {"\xc0\xafx\xed\xa0\x80", 9, 0, "??x???"}, /* An overlong encoding and a surrogate. */
 };
 
 START_TEST(text_is_cut_or_repaired)

@@ -1,5 +1,6 @@
-/* How many slots one peer places in a second of processor time, among 1,000 nodes: from the write
- * of a Deployment until all its offers are made. Prints one figure a trial, for scripts/bench. */
+/* Measures how many slots one node places per second of CPU time in a 1,000-node cluster, from the
+ * write of a Deployment until all offers are sent. Prints one result per trial for
+ * scripts/bench. */
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -96,7 +97,7 @@ static double placements_per_s(uint8_t trial)
 int main(void)
 {
     for (uint64_t i = 0; i < NODES_COUNT; i++) {
-        /* The peer itself is cordoned: it only proposes. */
+        /* The measured node is cordoned, so it only sends offers. */
         records[i] = (struct wire_member){
             .node = i + 1,
             .generation = 1,

@@ -1,5 +1,5 @@
-/* What the runtime needs for a pod's whole life and for an exec, without an agent around it. Prints
- * one line a measurement, "NAME VALUE", for scripts/bench runtime. */
+/* Measures the runtime's time for a full pod lifecycle and for an exec, without an agent. Prints
+ * one "NAME VALUE" line per measurement for `scripts/bench runtime`. */
 #include <stdio.h>
 
 #include "network/podnet.h"
@@ -19,7 +19,7 @@ static double since_ms(uint64_t begin_ns)
     return (double)(uv_hrtime() - begin_ns) / 1e6;
 }
 
-/* Starts so many pods at once, and removes each when it has ended. Returns milliseconds. */
+/* Starts `count` pods at once and removes each when it exits. Returns the elapsed milliseconds. */
 static double cycle_ms(unsigned count)
 {
     uint64_t begin_ns = uv_hrtime();
@@ -82,7 +82,7 @@ START_TEST(with_loopback_only)
     struct rig_spec spec;
     rig_init(&rig);
     rig_open(&rig);
-    (void)cycle_ms(1); /* starts the keeper */
+    (void)cycle_ms(1); /* Starts the shim. */
     for (int i = 0; i < TRIALS; i++)
         printf("cycle %.3f\n", cycle_ms(1));
     rig_script(&rig, &spec, ++pods_made_count, "exec sleep 600");

@@ -1,12 +1,11 @@
-/*
- * What a fresh member needs to take in a large state from another: processor time a record, heap a
- * claim and an object. One process, two brains (tests/core/step/cluster), real encodings, a real
- * disk: all but the sealing and the wire. The member is what it would be in a cluster of 64: it
- * knows all members, and evaluates all workloads. Figures are of this machine, and say nothing
- * under a sanitizer.
+/* Measures what it costs a new node to receive a large state from a peer: CPU time per record, and
+ * heap per assignment and per object. Two cores (tests/core/step/cluster.h) run in one process with
+ * real encodings and a real disk, but without sealing or a network. The new node behaves as in a
+ * 64-node cluster: it knows all nodes and evaluates all workloads. Results depend on the host and
+ * are meaningless under a sanitizer.
  *
- *     meson test --benchmark state --verbose          or    state [CLAIMS [OBJECTS]]
- */
+ *     meson test --benchmark state --verbose
+ *     state [ASSIGNMENTS [OBJECTS]] */
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,9 +22,9 @@
 
 #define MEMBERS_COUNT 64
 #define REPLICAS      50
-/* A fresh agent has 100,000 claims and 10,000 objects in 3 s, of which little may be sealing. */
+/* A new agent must load 100,000 assignments and 10,000 objects in 3 s, including sealing. */
 #define RECORD_US_MAX 25.0
-/* 25 MiB for them, claims and objects and all that is derived from them. */
+/* Assignments, objects and all derived data must fit in 25 MiB. */
 #define CLAIM_BYTES_MAX  160
 #define OBJECT_BYTES_MAX 1200
 #define ALL_MIB_MAX      25
@@ -34,7 +33,7 @@ static struct cluster c;
 static unsigned claims_total = 100000, objects_total = 10000;
 static struct wire_member members[MEMBERS_COUNT];
 
-/* What the newcomer's steps cost. */
+/* Cost of the new node's steps. */
 static struct {
     struct timespec begin;
     double step_us, persist_us, longest_us;
@@ -86,7 +85,7 @@ static void step_ended(const struct effects *effects)
     watch.persist_us += cpu_us_since(&watch.begin);
 }
 
-/* ---- what there is */
+/* ---- test data */
 
 static struct bytes text(const char *text)
 {
@@ -111,8 +110,8 @@ static void flush(struct buf *payload, size_t at_least)
     buf_clear(payload);
 }
 
-/* A Deployment as people write it, in canonical JSON; no member is eligible for it, so that what is
- * claimed is all that there is. */
+/* Appends a typical Deployment in canonical JSON. No node is eligible for it, so the cores add no
+ * assignments of their own. */
 static void put_deployment(struct buf *payload, unsigned i, uint64_t hlc)
 {
     char key[64], body[700];
@@ -152,7 +151,7 @@ static void put_filler(struct buf *payload, unsigned i, uint64_t hlc)
     wire_put_object(payload, &object);
 }
 
-/* One running pod with one container, as an agent publishes it. */
+/* Appends the assignment of a running single-container pod, as an agent would publish it. */
 static void put_claim(struct buf *payload, unsigned i, uint64_t hlc)
 {
     char key[64], name[64], image[80];
@@ -222,7 +221,7 @@ static void fill_claims(void)
     buf_fini(&payload);
 }
 
-/* ---- members that need not run: the first peer knows them, and tells the newcomer */
+/* ---- nodes that do not run; the first peer has their records and passes them to the new node */
 
 static void introduce(void)
 {
@@ -263,7 +262,7 @@ static bool agree(void)
     return here.digest_root == there.digest_root;
 }
 
-/* Virtual time only moves where nobody waits for a processor. */
+/* Virtual time does not advance during computation. */
 static void run_until_agreed(void)
 {
     for (unsigned i = 0; i < 3000 && !agree(); i++)
@@ -277,7 +276,7 @@ static size_t heap_bytes(void)
 }
 
 struct result {
-    size_t heap_bytes; /* more than before */
+    size_t heap_bytes; /* Growth of the heap. */
     double us;
 };
 
@@ -291,14 +290,14 @@ static void open_disk(const char *directory)
     watch.batch = disk_batch_new();
 }
 
-/* LMDB keeps the pages of its largest commit; they are not the brain's. */
+/* Closes the disk, so that the pages that LMDB caches do not count as memory of the core. */
 static void close_disk(void)
 {
     disk_batch_free(watch.batch);
     disk_close(watch.disk);
 }
 
-/* Runs until both agree; the newcomer's share. */
+/* Runs until both nodes agree, and returns the new node's share of the cost. */
 static struct result measure(const char *directory, const char *what, unsigned records_count)
 {
     effects_fini(&c.effects);
@@ -324,7 +323,7 @@ static bool over(const char *what, double value, double max)
     return value > max;
 }
 
-/* First the parts, so that each is known; then all at once, as it comes to a fresh member. */
+/* Measures each record type separately, and then all together as a new node receives them. */
 static bool run(const char *directory)
 {
     unsigned records = claims_total + objects_total;

@@ -19,7 +19,7 @@ bool fake_terminal;
 const char *fake_server_variable;
 const char *fake_editor;
 
-/* The agent: one script, whatever connections are made. */
+/* The fake agent. All connections share one script. */
 static struct {
     const struct fake_exchange *script;
     size_t script_count, next;
@@ -32,18 +32,18 @@ static struct {
 struct connection {
     uv_timer_t timer;
     struct cli_stream_callbacks callbacks;
-    struct buf input;   /* not parsed yet */
-    struct buf request; /* "GET /path"; empty until the head is complete */
+    struct buf input;   /* Unparsed input. */
+    struct buf request; /* For example "GET /path"; empty until the head is complete. */
     struct http1_framing framing;
     struct buf body;
-    struct buf response; /* not yet delivered */
+    struct buf response; /* Bytes not yet delivered. */
     bool hang_up;
-    bool answered; /* early */
+    bool answered; /* An early response was sent. */
     bool closed;
-    size_t unread_bytes; /* written and "not out yet" */
+    size_t unread_bytes; /* Written bytes that still count as queued. */
 };
 
-/* ---- the answers */
+/* ---- responses */
 
 static void put_response(struct connection *connection, const struct fake_exchange *exchange)
 {
@@ -145,7 +145,7 @@ static void fake_close(void *stream)
     uv_close((uv_handle_t *)&connection->timer, on_timer_closed);
 }
 
-/* Each turn of the loop delivers one thing. */
+/* Delivers one event per loop iteration. */
 static void on_timer(uv_timer_t *timer)
 {
     struct connection *connection = timer->data;
@@ -266,7 +266,7 @@ struct fake_run fake_run_list(const struct fake_exchange *script, size_t script_
     struct fake_run run = {.code = -1};
     size_t out_bytes = 0;
     size_t err_bytes = 0;
-    char *copies[64] = {mem_strdup("shoal")}, *argv[64]; /* the parser moves those of argv */
+    char *copies[64] = {mem_strdup("shoal")}, *argv[64]; /* The parser reorders `argv`. */
     int argc = 1;
     for (; *arguments != NULL; arguments++)
         copies[argc++] = mem_strdup(*arguments);
@@ -312,7 +312,7 @@ static char directory[64];
 static char paths[16][256];
 static size_t paths_count;
 
-/* Also what commands have written there. */
+/* Removes the temporary directory, including files that commands created. */
 static void remove_files(void)
 {
     DIR *files = opendir(directory);

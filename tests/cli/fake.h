@@ -1,7 +1,5 @@
-/*
- * A scripted agent behind a transport that lives in memory, and command lines run against it. An
- * exchange that is asked for in another order, or too many or too few of them, fails the test.
- */
+/* Runs command lines against a scripted agent over an in-memory transport. The test fails if
+ * requests arrive in the wrong order, or if there are too many or too few. */
 #ifndef SHOAL_TESTS_CLI_FAKE_H
 #define SHOAL_TESTS_CLI_FAKE_H
 
@@ -16,36 +14,37 @@
 #define FAKE_NOW_WALL_MS ((wall_ms_t)1769860800000)
 
 struct fake_exchange {
-    const char *request;  /* "GET /api/v1/pods": method and URL, exact; NULL: anything */
-    const char *contains; /* in the request's body; NULL: not looked at */
-    int status;           /* 0: `body` is everything that the agent says, head included */
-    const char *headers;  /* more of them, each with its CRLF; NULL: none */
-    const char *body;     /* NULL: empty */
-    bool chunked;         /* each byte of the body in a chunk of its own */
-    bool hang_up;         /* after the answer */
-    uint32_t takes_ms;    /* to answer */
-    bool early;           /* answers as soon as the head of the request is there */
+    /* Exact method and URL, such as "GET /api/v1/pods"; NULL matches any request. */
+    const char *request;
+    const char *contains; /* Required substring of the request body; NULL for none. */
+    int status;           /* If 0, `body` is the raw response, including its head. */
+    const char *headers;  /* Additional CRLF-terminated header lines; may be NULL. */
+    const char *body;     /* NULL means empty. */
+    bool chunked;         /* Sends each body byte in a separate chunk. */
+    bool hang_up;         /* Closes the connection after the response. */
+    uint32_t takes_ms;    /* Response delay. */
+    bool early;           /* Responds as soon as the request head has arrived. */
 };
 
 struct fake_run {
     int code;
-    char *out, *err;     /* freed by fake_run_fini */
-    size_t opened_count; /* connections */
-    size_t body_bytes;   /* of all requests */
+    char *out, *err;     /* Freed by fake_run_fini(). */
+    size_t opened_count; /* Number of connections. */
+    size_t body_bytes;   /* Total size of all request bodies. */
     bool body_was_chunked;
 };
 
-/* `pieces` bytes of an answer arrive at once (0: all). */
+/* Number of response bytes delivered at a time; 0 means all. */
 extern size_t fake_pieces;
-extern const char *fake_input;           /* stdin; NULL: empty */
-extern bool fake_terminal;               /* stdout, stderr */
+extern const char *fake_input;           /* Contents of stdin; NULL means empty. */
+extern bool fake_terminal;               /* Whether stdout and stderr are terminals. */
 extern const char *fake_server_variable; /* $SHOAL_SERVER */
 extern const char *fake_editor;          /* $EDITOR */
 
-/* Tests may set its hooks. */
+/* The program under test. Tests may set its hooks. */
 extern struct cli_program fake_program;
 
-/* The arguments end with NULL; the first is the command. */
+/* Runs a command line. `arguments` starts with the command and is NULL-terminated. */
 struct fake_run fake_run_list(const struct fake_exchange *script, size_t script_count,
                               const char *const *arguments);
 void fake_run_fini(struct fake_run *run);
@@ -53,18 +52,18 @@ void fake_run_fini(struct fake_run *run);
 #define FAKE_RUN(script, ...)                                                                      \
     fake_run_list((script), sizeof(script) / sizeof((script)[0]),                                  \
                   (const char *const[]){__VA_ARGS__, NULL})
-/* Without an agent: asking one fails the test. */
+/* Runs a command without an agent. Any request fails the test. */
 #define FAKE_RUN_ALONE(...) fake_run_list(NULL, 0, (const char *const[]){__VA_ARGS__, NULL})
 
-/* cli_transport_factory on a script of its own, for tests of the client itself. */
+/* Installs a script for fake_transport_make(), for tests of the client itself. */
 void fake_script(const struct fake_exchange *script, size_t script_count);
 int fake_transport_make(uv_loop_t *loop, const struct cli_server *server,
                         struct cli_transport *ret_transport, struct error *error);
 size_t fake_opened_count(void);
-/* Fails the test unless all of the script was played. */
+/* Fails the test unless the whole script was consumed. */
 void fake_script_end(void);
 
-/* A file with this text, in a folder made for the test; its path. */
+/* Creates a file in the test's temporary directory and returns its path. */
 const char *fake_file(const char *name, const char *text);
 const char *fake_directory(void);
 

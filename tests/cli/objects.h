@@ -1,4 +1,4 @@
-/* What agents answer in these tests. */
+/* Canned agent responses for the CLI tests. */
 #ifndef SHOAL_TESTS_CLI_OBJECTS_H
 #define SHOAL_TESTS_CLI_OBJECTS_H
 

@@ -1,4 +1,4 @@
-/* Command lines: what is understood, what is refused, and with which words. */
+/* Tests command-line parsing: accepted forms, rejected forms and error messages. */
 #include "fake.h"
 
 #include <string.h>
@@ -63,7 +63,7 @@ START_TEST(test_misuse)
     EXPECT_HAS(run.err, misuse->says);
     ck_assert_int_eq(run.code, misuse->code);
     ck_assert_str_eq(run.out, "");
-    /* One line, which says who speaks. */
+    /* The error is a single line with the program name as prefix. */
     ck_assert_ptr_eq(strchr(run.err, '\n'), run.err + strlen(run.err) - 1);
     ck_assert_int_eq(strncmp(run.err, "shoal: ", 7), 0);
     fake_run_fini(&run);
@@ -75,7 +75,7 @@ struct use {
     const char *request;
 };
 
-/* The same in other orders and spellings. */
+/* Equivalent command lines with different orders and spellings. */
 static const struct use uses[] = {
     {{"get", "pods"}, "GET /api/v1/namespaces/default/pods"},
     {{"get", "po", "-n", "prod"}, "GET /api/v1/namespaces/prod/pods"},
@@ -165,7 +165,8 @@ START_TEST(test_server_from_the_environment)
     ck_assert_str_eq(run.err, "shoal: no agent answers at nowhere\n");
     fake_run_fini(&run);
     static const struct fake_exchange script[] = {{.status = 200, .body = "{\"items\":[]}"}};
-    run = FAKE_RUN(script, "get", "pods", "--server", "unix:/x"); /* the option wins */
+    /* The option overrides the variable. */
+    run = FAKE_RUN(script, "get", "pods", "--server", "unix:/x");
     ck_assert_int_eq(run.code, 0);
     fake_run_fini(&run);
 }

@@ -1,4 +1,4 @@
-/* apply and delete: what is sent, in which order, and what is said. */
+/* Tests the requests, request order and output of `apply` and `delete`. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -69,7 +69,7 @@ START_TEST(test_apply_dry_run)
 }
 END_TEST
 
-/* Everything that is wrong is said, with its place; nothing is sent. */
+/* Every error is reported with its position, and no request is sent. */
 static const struct {
     const char *text;
     const char *says;
@@ -94,7 +94,8 @@ START_TEST(test_apply_rejects_what_is_wrong)
     ck_assert_str_eq(run.out, "");
     fake_run_fini(&run);
     if (bad[_i].text[0] != '\0') {
-        run = FAKE_RUN_ALONE("apply", "-f", good, "-f", path); /* the good one is not sent either */
+        /* The valid file is not sent either. */
+        run = FAKE_RUN_ALONE("apply", "-f", good, "-f", path);
         ck_assert_int_eq(run.code, 1);
         fake_run_fini(&run);
     }
@@ -211,7 +212,7 @@ START_TEST(test_delete_does_not_wait_for_a_pod_that_it_could_not_delete)
 }
 END_TEST
 
-/* Answers take time, too. */
+/* Response latency counts toward the timeout. */
 START_TEST(test_delete_waits_no_longer_than_it_was_told)
 {
     static const struct fake_exchange script[] = {
@@ -247,7 +248,8 @@ START_TEST(test_delete_what_is_not_there)
 }
 END_TEST
 
-/* A pod that comes again under its name is another one; what a file names goes namespaces last. */
+/* A recreated pod with the same name counts as a different pod. Namespaces in a file are deleted
+ * last. */
 START_TEST(test_delete_files)
 {
     static const struct fake_exchange script[] = {

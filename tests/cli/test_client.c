@@ -1,4 +1,4 @@
-/* One request after the other over a connection that may end at any time. */
+/* Tests sequential requests over a connection that may close at any time. */
 #include "client/client.h"
 
 #include <string.h>
@@ -52,7 +52,7 @@ START_TEST(test_the_connection_stays_open)
 }
 END_TEST
 
-/* The agent was restarted between two commands of one client: a GET is asked again. */
+/* If the agent restarts between two requests, the client retries a GET. */
 START_TEST(test_a_get_is_repeated_once_on_a_stale_connection)
 {
     static const struct fake_exchange script[] = {

@@ -1,4 +1,4 @@
-/* Who may talk to `shoal dashboard`. */
+/* Tests authentication for `shoal dashboard`. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,7 +28,7 @@ static const struct {
 } cases[] = {
     {KEY, "/?key=" KEY, "localhost:8600", "", AUTH_LOGIN},
     {KEY, "/?key=" KEY, "127.0.0.1:8600", "", AUTH_LOGIN},
-    {"", "/?key=" KEY, "localhost:8600", "", AUTH_REJECTED}, /* used */
+    {"", "/?key=" KEY, "localhost:8600", "", AUTH_REJECTED}, /* The key was already used. */
     {"", "/?key=", "localhost:8600", "", AUTH_REJECTED},
     {KEY, "/?key=" COOKIE, "localhost:8600", "", AUTH_REJECTED},
     {KEY, "/", "localhost:8600", "", AUTH_REJECTED},
@@ -36,7 +36,7 @@ static const struct {
     {"", "/", "localhost:8600", "Cookie: a=b; shoal-8600=" COOKIE "; c=d\r\n", AUTH_ACCEPTED},
     {"", "/", "localhost:8600", "Cookie: shoal-8600=" KEY "\r\n", AUTH_REJECTED},
     {"", "/", "localhost:8600", "Cookie: shoal-8601=" COOKIE "\r\n", AUTH_REJECTED},
-    /* A name that leads here by trick, and another page in the same browser. */
+    /* DNS rebinding, and requests from other pages in the same browser. */
     {"", "/", "evil.example:8600", "Cookie: shoal-8600=" COOKIE "\r\n", AUTH_REJECTED},
     {"", "/", "localhost:8600",
      "Cookie: shoal-8600=" COOKIE "\r\nOrigin: http://localhost:8600\r\n", AUTH_ACCEPTED},

@@ -1,4 +1,4 @@
-/* `get`: what is asked of the agent, what is printed, how it ends. */
+/* Tests the requests, output and exit codes of `get`. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,4 +1,5 @@
-/* JSONPath templates and paths: the examples of Kubernetes' page on them, and what is refused. */
+/* Tests JSONPath templates with the examples from the Kubernetes documentation, and with invalid
+ * input. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>

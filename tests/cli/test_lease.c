@@ -1,4 +1,4 @@
-/* lease list, lease show, lease reset. */
+/* Tests `lease list`, `lease show` and `lease reset`. */
 #include <stdlib.h>
 #include <string.h>
 

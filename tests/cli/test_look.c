@@ -1,4 +1,4 @@
-/* describe, status, gossip status, logs, images, version. */
+/* Tests `describe`, `status`, `gossip status`, `logs`, `images` and `version`. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -86,7 +86,7 @@ END_TEST
         .body = "done\n"                                                                           \
     }
 
-/* Nothing that the program writes is lost, also if it ends while the command is about to attach. */
+/* No output is lost, even if the program exits just before the command attaches. */
 START_TEST(test_debug_of_what_ends_at_once)
 {
     static const struct fake_exchange alone[] = {
@@ -131,7 +131,7 @@ START_TEST(test_describe_deployment_and_node)
     EXPECT_HAS(run.out, "3 desired, 2 total, 2 up to date, 2 ready, 1 available");
     EXPECT_HAS(run.out, "2      no node has enough cpu\n");
     EXPECT_HAS(run.out, "  web-0   m1     1/1     Running");
-    EXPECT_HAS_NOT(run.out, "  eater"); /* in the table of pods */
+    EXPECT_HAS_NOT(run.out, "  eater"); /* Not listed in the pod table. */
     EXPECT_HAS(run.out, "Events:");
     fake_run_fini(&run);
     static const struct fake_exchange node[] = {
@@ -229,8 +229,7 @@ END_TEST
     "\"containerStatuses\":[{\"name\":\"c\",\"state\":{\"waiting\":{\"reason\":"                   \
     "\"ImagePullBackOff\",\"message\":\"back-off " pause " s: no such image\"}}}]}}"
 
-/* What fails for one cause is one line, however many there are; a slot whose pod is named is not
- * named again. */
+/* Failures with the same cause share one line. A slot is not listed again if its pod is listed. */
 START_TEST(test_status_groups_by_cause)
 {
     static const struct fake_exchange script[] = {
@@ -292,7 +291,7 @@ START_TEST(test_status_of_an_empty_cluster)
         {.status = 200, .body = LIST("")},
         {.status = 200, .body = LIST("")},
         {.status = 200, .body = LIST("")},
-        {.status = 404, .body = "{}"}, /* an older agent has no quarantines */
+        {.status = 404, .body = "{}"}, /* An older agent has no quarantine endpoint. */
     };
     struct fake_run run = FAKE_RUN(script, "status");
     EXPECT_HAS(run.out, "1 node, 1 alive");
@@ -597,7 +596,7 @@ START_TEST(test_image_save)
     struct fake_run run = FAKE_RUN(script, "image", "save", "web", "-o", path);
     ck_assert_int_eq(run.code, _i);
     FILE *file = fopen(path, "rbe");
-    ck_assert_int_eq(file == NULL, _i); /* one that is wrong does not stay */
+    ck_assert_int_eq(file == NULL, _i); /* A corrupt archive is deleted. */
     if (file != NULL) {
         ck_assert_uint_eq(fread(archive, 1, sizeof(archive), file), 8 * 512);
         (void)fclose(file);

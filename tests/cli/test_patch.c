@@ -1,4 +1,4 @@
-/* scale, label, annotate, set image, rollout: what is sent, and what is said. */
+/* Tests the requests and output of `scale`, `label`, `annotate`, `set image` and `rollout`. */
 #include <stdlib.h>
 #include <string.h>
 

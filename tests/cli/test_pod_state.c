@@ -1,4 +1,4 @@
-/* The words for a pod: kubectl's table, row by row. */
+/* Tests that pod status columns match those of kubectl. */
 #include "model/pod/status.h"
 
 #include <check.h>
@@ -9,7 +9,7 @@
 #define NOW_WALL_MS ((wall_ms_t)1769860800000) /* 2026-01-31T12:00:00Z */
 
 static const struct {
-    const char *pod; /* with ' for " */
+    const char *pod; /* JSON, with single quotes in place of double quotes. */
     const char *status;
     size_t ready, containers;
     int64_t restarts;
@@ -30,7 +30,7 @@ static const struct {
     {"{'status':{'phase':'Running','containerStatuses':[{'ready':true,'restartCount':0,'state':"
      "{'running':{}}}]},'spec':{'containers':[{}]}}",
      "Running", 1, 1, 0, "", true, false, ""},
-    /* runs, but one of two is not ready */
+    /* Running, but one of two containers is not ready. */
     {"{'status':{'phase':'Running','containerStatuses':[{'ready':true,'restartCount':1,'state':"
      "{'running':{}}},{'ready':false,'restartCount':2,'state':{'running':{}}}]},'spec':"
      "{'containers':[{},{}]}}",
@@ -52,7 +52,7 @@ static const struct {
     {"{'status':{'phase':'Succeeded','containerStatuses':[{'state':{'terminated':{'exitCode':0,"
      "'reason':'Completed'}}}]},'spec':{'containers':[{}]}}",
      "Completed", 0, 1, 0, "", true, true, ""},
-    /* one has finished, the other runs: the first container speaks */
+    /* One container has completed and one is running. The first container determines the status. */
     {"{'status':{'phase':'Running','conditions':[{'type':'Ready','status':'True'}],"
      "'containerStatuses':[{'state':{'terminated':{'exitCode':0,'reason':'Completed'}}},"
      "{'ready':true,'state':{'running':{}}}]},'spec':{'containers':[{},{}]}}",
@@ -66,7 +66,7 @@ static const struct {
      "'containerStatuses':[{'state':{'terminated':{'exitCode':0,'reason':'Completed'}}},"
      "{'ready':false,'state':{'running':{}}}]},'spec':{'containers':[{},{}]}}",
      "NotReady", 0, 2, 0, "", false, false, "503"},
-    /* of two with something to say, the first */
+    /* If two containers have a reason, the first one wins. */
     {"{'status':{'phase':'Running','containerStatuses':[{'state':{'waiting':{'reason':'First'}}},"
      "{'state':{'waiting':{'reason':'Second'}}}]},'spec':{'containers':[{},{}]}}",
      "First", 0, 2, 0, "", false, false, ""},
@@ -80,10 +80,10 @@ static const struct {
     {"{'metadata':{'deletionTimestamp':'2026-01-31T11:59:59Z'},'status':{'phase':'Running',"
      "'reason':'NodeLost'},'spec':{'containers':[{}]}}",
      "Unknown", 0, 1, 0, "", false, false, ""},
-    /* the workload is gone, and the spec with it */
+    /* The workload was deleted, so the pod has no spec. */
     {"{'status':{'phase':'Running','containerStatuses':[{'ready':true,'state':{'running':{}}}]}}",
      "Running", 1, 1, 0, "", true, false, ""},
-    /* init containers */
+    /* Init containers. */
     {"{'spec':{'initContainers':[{},{}],'containers':[{}]},'status':{'phase':'Pending',"
      "'initContainerStatuses':[{'state':{'terminated':{'exitCode':0}}},{'state':{'running':{}}}],"
      "'containerStatuses':[{'state':{'waiting':{'reason':'PodInitializing'}}}]}}",
@@ -95,7 +95,7 @@ static const struct {
     {"{'spec':{'initContainers':[{}],'containers':[{}]},'status':{'phase':'Failed',"
      "'initContainerStatuses':[{'state':{'terminated':{'exitCode':1,'reason':'Error'}}}]}}",
      "Init:Error", 0, 1, 0, "", false, true, ""},
-    /* nonsense is not a crash */
+    /* Malformed input must not crash. */
     {"{'status':{'phase':7,'containerStatuses':{'a':1},'conditions':'x'},'spec':[]}", "Unknown", 0,
      0, 0, "", false, false, ""},
     {"{'status':{'phase':'Running','containerStatuses':[7,null,'x',{'state':[]}]}}", "Running", 0,

@@ -1,4 +1,4 @@
-/* shoal restore, of selected objects. */
+/* Tests `shoal restore` for selected objects. */
 #include <string.h>
 
 #include "fake.h"

@@ -1,4 +1,4 @@
-/* Durations, ages, amounts, JSON fields, tables. */
+/* Tests durations, ages, quantities, JSON fields and tables. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -51,7 +51,7 @@ END_TEST
 
 static const struct {
     const char *text;
-    uint64_t ms; /* UINT64_MAX: refused */
+    uint64_t ms; /* UINT64_MAX if the string is invalid. */
 } typed[] = {
     {"30s", 30 * S},
     {"5m", 5 * M},
@@ -84,7 +84,7 @@ END_TEST
 
 static const struct {
     const char *text;
-    wall_ms_t wall_ms; /* 0: refused */
+    wall_ms_t wall_ms; /* 0 if the string is invalid. */
 } times[] = {
     {"2026-01-31T12:00:00Z", 1769860800000},
     {"1970-01-01T00:00:01Z", 1000},
@@ -110,7 +110,7 @@ START_TEST(test_ages)
     char text[TIMESTAMP_TEXT_BYTES_MAX];
     ck_assert_str_eq(timestamp_format_age("1970-01-01T00:00:10Z", 15000, text), "5s");
     ck_assert_str_eq(timestamp_format_age("1970-01-01T00:00:10Z", 9000, text),
-                     "0s"); /* clocks differ */
+                     "0s"); /* Clock skew. */
     ck_assert_str_eq(timestamp_format_age("", 9000, text), "<unknown>");
 }
 END_TEST
@@ -210,7 +210,7 @@ START_TEST(test_tables)
     table_cell(&table, TONE_NONE, "%s", "web-0");
     table_cell(&table, TONE_GOOD, "%s", "Running");
     table_cell(&table, TONE_NONE, "%s", "5m");
-    table_cell(&table, TONE_NONE, "%s", "gr\xc3\xbc\xc3\x9f"); /* four columns, six bytes */
+    table_cell(&table, TONE_NONE, "%s", "gr\xc3\xbc\xc3\x9f"); /* Four columns, six bytes. */
     table_cell(&table, TONE_NONE, "%s", "");
     table_cell(&table, TONE_NONE, "%s",
                "a\033[2J\nb\x7f\xc2\x9b"
@@ -220,7 +220,7 @@ START_TEST(test_tables)
                            "web-0   Running   5m\n"
                            "gr\xc3\xbc\xc3\x9f              a?[2J b??c\n");
     free(text);
-    table_clear(&table); /* the widths stay */
+    table_clear(&table); /* Column widths are preserved. */
     table_cell(&table, TONE_NONE, "%s", "x");
     table_cell(&table, TONE_NONE, "%s", "y");
     table_cell(&table, TONE_BAD, "%s", "z");
@@ -235,7 +235,7 @@ START_TEST(test_tables)
 END_TEST
 
 static const struct {
-    uint16_t port, found; /* found 0: refused */
+    uint16_t port, found; /* `found` is 0 if the port is rejected. */
     const char *says;
 } service_ports[] = {
     {80, 8080, NULL},

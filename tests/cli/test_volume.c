@@ -1,4 +1,4 @@
-/* volume list, volume move */
+/* Tests the `volume` commands. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -46,7 +46,7 @@ START_TEST(claims_are_joined_with_nodes_and_pods)
 }
 END_TEST
 
-/* A user of one namespace sees the claims, but no machine's disk. */
+/* A user who is limited to one namespace can see the claims, but not the nodes' disks. */
 START_TEST(nodes_may_be_forbidden)
 {
     static const struct fake_exchange script[] = {
@@ -85,7 +85,7 @@ END_TEST
     "\"kind\":\"Deployment\"}]},\"spec\":{\"nodeName\":\"m2\",\"volumes\":[{"                      \
     "\"persistentVolumeClaim\":{\"claimName\":\"db\"}}]},\"status\":{\"phase\":\"Running\"}}"
 
-/* The pods are stopped after the claim was marked, so that none starts again before the copy. */
+/* The claim is marked before the pods are stopped, so that no pod restarts before the copy. */
 START_TEST(move_stops_the_pods_and_copies)
 {
     static const struct fake_exchange script[] = {
@@ -177,7 +177,7 @@ END_TEST
 
 #define NAMED(name) "{\"metadata\":{\"name\":\"" name "\"}}"
 
-/* m4 has the most space, but the pod cannot run there. */
+/* m4 has the most free space, but the pod cannot run there. */
 START_TEST(leave_moves_volumes_to_where_their_pods_can_run)
 {
     static const struct fake_exchange script[] = {
@@ -202,7 +202,7 @@ START_TEST(leave_moves_volumes_to_where_their_pods_can_run)
 }
 END_TEST
 
-/* Nobody would start it again. */
+/* No controller would restart the pod. */
 START_TEST(move_rejects_to_end_a_pod_for_good)
 {
     static const struct fake_exchange script[] = {
@@ -221,7 +221,7 @@ END_TEST
 
 #define EVENT(uid) "{\"involvedObject\":{\"uid\":\"" uid "\"},\"message\":\"the disk is full\"}"
 
-/* A copy that comes later would not be of the time that its name says. */
+/* A copy completed later would not match the time in its name. */
 START_TEST(a_copy_that_fails_is_taken_back)
 {
     static const struct fake_exchange script[] = {

@@ -1,4 +1,5 @@
-/* diff, edit, wait, explain, apply --prune, delete -l: what is asked, and what is said. */
+/* Tests the requests and output of `diff`, `edit`, `wait`, `explain`, `apply --prune` and `delete
+ * -l`. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -163,7 +164,7 @@ END_TEST
 START_TEST(test_create_secret)
 {
     static const char *const wrong[][6] = {
-        {"create", "secret", "tls", "t", "--cert", "c"}, /* without a key */
+        {"create", "secret", "tls", "t", "--cert", "c"}, /* The key is missing. */
         {"create", "secret", "tls", "t"},
         {"create", "secret", "docker-registry", "r"},
         {"create", "secret", "opaque", "o"},

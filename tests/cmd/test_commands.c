@@ -1,4 +1,4 @@
-/* The commands that the program adds: token, and the command line of agent. */
+/* Tests the `token` command and the command line of `agent`. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -101,7 +101,7 @@ START_TEST(test_token)
 }
 END_TEST
 
-/* Nothing is started: what is wrong is found before. */
+/* Invalid command lines are rejected before anything starts. */
 static const struct {
     const char *arguments[6];
     int code;

@@ -1,4 +1,5 @@
-/* Both ways to an agent: a stream to somebody who echoes, and what is said when nobody is there. */
+/* Tests both transports to an agent against an echo server, and the errors when nothing is
+ * listening. */
 #include <check.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -19,12 +20,12 @@
 static uv_loop_t loop;
 static char directory[64];
 
-/* ---- the other end: echoes what it hears, then ends */
+/* ---- echo server */
 
 struct echo {
     uv_pipe_t listener, peer;
     bool peer_open;
-    bool reject; /* answers once and hangs up without reading on */
+    bool reject; /* Responds once and closes the connection without reading further. */
 };
 
 struct echo_write {
@@ -93,13 +94,13 @@ static void on_connection(uv_stream_t *listener, int status)
     echo->peer_open = true;
 }
 
-/* ---- our end */
+/* ---- client */
 
 struct mine {
     struct cli_transport transport;
     void *stream;
     size_t to_write_bytes, heard_bytes, wanted_bytes;
-    bool right; /* what was heard is what was said */
+    bool right; /* The echoed bytes match the sent bytes. */
     bool closed;
     struct error error;
 };
@@ -123,7 +124,7 @@ static void on_data(void *context, struct bytes data)
         mine->right = mine->right && data.data[i] == 'x';
     mine->heard_bytes += data.size_bytes;
     if (mine->wanted_bytes > 0 && mine->heard_bytes >= mine->wanted_bytes) {
-        mine->transport.close(mine->stream); /* from inside a callback */
+        mine->transport.close(mine->stream); /* Close from inside a callback. */
         mine->stream = NULL;
         mine->closed = true;
     }
@@ -206,7 +207,7 @@ START_TEST(test_unix_carries_much_both_ways)
 }
 END_TEST
 
-/* The agent refuses in the middle of an upload: its answer still arrives. */
+/* If the agent rejects a request in the middle of an upload, its response still arrives. */
 START_TEST(test_unix_response_before_the_end_of_the_question)
 {
     struct echo echo = {.reject = true};
@@ -228,7 +229,7 @@ START_TEST(test_unix_nobody_there)
     ck_assert_ptr_nonnull(
         strstr(mine.error.message, "no agent is listening at unix:/tmp/shoal-cmd-"));
     ck_assert_ptr_nonnull(strstr(mine.error.message, "is `shoal agent` running?"));
-    /* a file that is no socket */
+    /* A file that is not a socket. */
     (void)close(open(path_of("f", ""), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
     struct mine file = {.to_write_bytes = 10};
     talk(&file, path_of("f", "unix:"), NULL);
@@ -289,7 +290,7 @@ static void on_tunnel(void *context, struct net_tunnel *tunnel, const struct sea
     net_tunnel_accept(tunnel, &callbacks);
 }
 
-/* Listens on loopback; the address for --server. */
+/* Listens on loopback and writes the value for --server to `address`. */
 static struct net *agent_net(const struct seal_cluster *cluster, char address[static 64])
 {
     struct error error = ERROR_INIT;
@@ -326,7 +327,7 @@ START_TEST(test_tunnel)
     talk(&mine, address, path_of("token", ""));
     ck_assert_uint_eq(mine.heard_bytes, LARGE_BYTES);
     ck_assert(mine.right);
-    /* another cluster's token */
+    /* A token from another cluster. */
     ASSERT(unlink(path_of("token", "")) == 0);
     write_token(path_of("token", ""), &other);
     struct mine stranger = {.to_write_bytes = 10};
@@ -337,7 +338,7 @@ START_TEST(test_tunnel)
         strstr(stranger.error.message, "no response from the agent at 127.0.0.1:"));
     net_close(net, NULL, NULL);
     (void)uv_run(&loop, UV_RUN_DEFAULT);
-    /* nobody listens any more */
+    /* The listener is closed. */
     struct mine late = {.to_write_bytes = 10};
     talk(&late, address, path_of("token", ""));
     ck_assert_ptr_nonnull(strstr(late.error.message, "Connection refused"));

@@ -1,5 +1,6 @@
-/* What Compose files become. `shop.yaml` has what people use most; COMPOSEFILE_GOLDEN_UPDATE=1
- * writes its result anew. Everything that comes out must be a manifest that `shoal apply` takes. */
+/* Tests the conversion of Compose files. `shop.yaml` covers the most common features; set
+ * COMPOSEFILE_GOLDEN_UPDATE=1 to regenerate its expected output. Every generated manifest must be
+ * valid for `shoal apply`. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +14,7 @@
 
 #define SERVICE(fields) "services:\n  web:\n    image: i\n" fields
 
-/* ---- a world with few files and variables */
+/* ---- fake files and environment variables */
 
 static struct buf said;
 
@@ -65,7 +66,7 @@ static void say(void *context, bool note, struct model_position position, const 
                path, message);
 }
 
-/* NULL: it was refused. */
+/* Returns NULL if the file is rejected. */
 static json_t *convert(const char *text)
 {
     static const char *const profiles[] = {"debug"};
@@ -143,7 +144,7 @@ END_TEST
 
 static const struct {
     const char *text;
-    const char *said; /* a part of it; "" when nothing may be said */
+    const char *said; /* Expected substring of the diagnostics; "" for none. */
     bool rejected;
 } cases[] = {
     {"services: [a]", "a `services:` map", true},
@@ -230,11 +231,11 @@ START_TEST(a_port_bound_to_one_address_is_not_published)
 }
 END_TEST
 
-/* ---- every way to mount data at /data keeps it, and has one writer at a time */
+/* ---- every way to mount /data must persist the data and allow only one writer at a time */
 
 static const struct {
     const char *text;
-    const char *field, *value; /* of the volume that the service "web" mounts there */
+    const char *field, *value; /* Expected field of the volume that "web" mounts at /data. */
     bool recreates;
 } data_mounts[] = {
 #define CLAIM "persistentVolumeClaim.claimName"
@@ -292,7 +293,7 @@ START_TEST(data_is_kept_and_has_one_writer)
 }
 END_TEST
 
-/* Kubernetes would put a value for $(NAME); Compose passes it on as it is. */
+/* Kubernetes would expand $(NAME), but Compose passes it through unchanged. */
 START_TEST(references_stay)
 {
     json_t *objects = convert(SERVICE("    command: [sh, -c, 'echo $$(A) $$(date)']\n"

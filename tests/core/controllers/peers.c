@@ -19,7 +19,7 @@ struct instant peers_now(void)
     return (struct instant){.boot_ms = 1000 + now_ms, .wall_ms = PEERS_WALL_0 + now_ms};
 }
 
-/* ---- what they tell each other */
+/* ---- replication */
 
 static void hear(struct peer *peer, struct bytes payload)
 {
@@ -111,7 +111,7 @@ void peers_teardown(void)
 
 static void run(struct peer *peer)
 {
-    /* Cut off, each is alone. */
+    /* During a partition, each peer sees only itself. */
     const struct control_view view = {.now = peers_now(),
                                       .store = peer->store,
                                       .members = peers_cut ? &members[peer->id - 1] : members,
@@ -130,7 +130,7 @@ void peers_pass(uint64_t ms)
     uint64_t end_ms = now_ms + ms;
     for (int i = 0; now_ms < end_ms; i++) {
         boot_ms_t next = peers_now().boot_ms + (end_ms - now_ms);
-        ck_assert_int_lt(i, 10000); /* it does not spin */
+        ck_assert_int_lt(i, 10000); /* Guards against a busy loop. */
         for (size_t j = 0; j < PEERS; j++) {
             run(&peers[j]);
             boot_ms_t due = control_deadline(peers[j].control);
@@ -140,7 +140,7 @@ void peers_pass(uint64_t ms)
     }
 }
 
-/* ---- what users do, and Jobs */
+/* ---- actions of users and Jobs */
 
 void peers_apply(const char *key, const char *text)
 {
@@ -164,7 +164,7 @@ void peers_delete(const char *key)
     (void)peers_write(&peers[1], &(struct control_write){.key = key});
 }
 
-/* Takes `more`. */
+/* Takes ownership of `more`. */
 static void write_progress(const char *job_key, json_t *more)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];

@@ -1,8 +1,5 @@
-/*
- * Two peers that have a store and a controller each, for controllers that write objects. Their
- * clocks leap from one moment at which something is due to the next; a network between them can be
- * cut.
- */
+/* A fixture for controllers that write objects: two peers, each with a store and a controller. The
+ * clock jumps from one deadline to the next, and the network can be partitioned. */
 #ifndef SHOAL_TESTS_CONTROL_PEERS_H
 #define SHOAL_TESTS_CONTROL_PEERS_H
 
@@ -20,27 +17,28 @@ struct peer {
     struct store *store;
     struct control *control;
     struct effects effects;
-    struct buf sent; /* while the network is cut */
+    struct buf sent; /* Messages held back during a partition. */
 };
 
 extern struct peer peers[PEERS];
-extern bool peers_cut;  /* they do not hear each other */
-extern bool peers_full; /* their stores take no new objects */
+extern bool peers_cut;  /* The peers are partitioned. */
+extern bool peers_full; /* The stores reject new objects. */
 
 void peers_setup(void);
 void peers_teardown(void);
 struct instant peers_now(void);
 void peers_pass(uint64_t ms);
-/* The network is whole again. */
+/* Heals the partition. */
 void peers_join(void);
-/* Writes or deletes an object at a peer (`context`), and tells the other. */
+/* Writes or deletes an object at the peer `context`, and replicates the change to the other
+ * peer. */
 bool peers_write(void *context, const struct control_write *write);
-/* Writes a document at the first peer as a user would. */
+/* Applies a manifest at the first peer, as a user would. */
 void peers_apply(const char *key, const char *text);
 void peers_delete(const char *key);
-/* The Job ends as its own controller would say it. */
+/* Finishes a Job, as the Job controller would. */
 void peers_end_job(const char *key, const char *result, const char *message);
-/* The same of one with several pods: `messages` by index, taken. */
+/* Finishes an indexed Job. Takes ownership of `messages`, which is keyed by index. */
 void peers_end_indexes(const char *key, json_t *messages);
 
 #endif

@@ -1,4 +1,4 @@
-/* proto/placement.md 12: machines that come back get work; workloads that fill machines. */
+/* Tests rebalancing onto returning nodes, and bin packing (proto/placement.md 12). */
 #include <stdlib.h>
 
 #include "world.h"
@@ -28,7 +28,7 @@ static void apply_twenty(const char *annotation, const char *pod)
                                                .pod = pod});
 }
 
-/* Twenty pods on four machines, and then on five. */
+/* Places twenty pods on four nodes, then brings back a fifth, empty node. */
 static void given_an_empty_node(const char *annotation, const char *pod, uint32_t away_ms)
 {
     world_run(&world, 10000);
@@ -49,7 +49,7 @@ START_TEST(who_comes_back_gets_its_share_and_nobody_stops_first)
     ck_assert_uint_eq(world_count(&world, -1, 4).ready, 4);
     ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).pods, 20);
     ck_assert_uint_eq(world.ready_min, 20);
-    ck_assert_uint_le(world.pods_started, 25); /* 1.3 times the four that it takes */
+    ck_assert_uint_le(world.pods_started, 25); /* At most 1.3 times the four moves needed. */
     for (int image = 1; image <= 10; image++)
         for (size_t i = 0; i < 5; i++)
             ck_assert_uint_le(world_count(&world, image, i).pods, 1);
@@ -84,7 +84,7 @@ START_TEST(what_shall_stay_or_has_data_stays)
 }
 END_TEST
 
-/* All offers are lost; counts those that a node makes to get rid of a pod, wherever it goes. */
+/* Drops all offers, and counts those that a node sends to move one of its pods. */
 static bool offers_are_lost(const struct world *seen, size_t to, const struct wire_message *message)
 {
     (void)seen;
@@ -105,7 +105,7 @@ START_TEST(what_the_new_node_does_not_take_stays)
 }
 END_TEST
 
-/* Four fit a machine. */
+/* Four pods fit on a node. */
 START_TEST(what_packs_fills_one_node_after_another)
 {
     uint32_t used = 0, full = 0;

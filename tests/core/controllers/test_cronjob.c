@@ -1,4 +1,4 @@
-/* CronJobs at two peers. */
+/* Tests CronJobs on two peers. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +9,7 @@
 #define MINUTE UINT64_C(60000)
 #define KEY    "cronjobs.batch/default/c"
 
-/* ---- what users do and see */
+/* ---- user actions and observations */
 
 static void apply(const char *schedule, const char *more)
 {
@@ -31,7 +31,7 @@ static bool append_name(void *context, const struct store_object *object)
     return true;
 }
 
-/* The minutes of the schedule, from PEERS_WALL_0 on, whose Jobs are there at the peer: "1 2". */
+/* Returns the scheduled minutes since PEERS_WALL_0 that have a Job at the peer, such as "1 2". */
 static const char *jobs_at(const struct peer *peer)
 {
     static char text[256];
@@ -73,7 +73,7 @@ static void delete_job(uint64_t minute)
     peers_delete(text);
 }
 
-/* ---- the tests */
+/* ---- tests */
 
 START_TEST(each_time_has_one_job)
 {
@@ -162,7 +162,7 @@ START_TEST(jobs_may_forbid_or_replace_each_other)
     peers_pass(11 * MINUTE);
     expect_jobs("5");
     end_job(5, "Complete");
-    peers_pass(1500); /* at once, not at the next time */
+    peers_pass(1500); /* Starts immediately, not at the next scheduled time. */
     expect_jobs("5 10");
     apply("*/5 * * * *", "\"concurrencyPolicy\":\"Replace\",");
     peers_pass(5 * MINUTE);

@@ -1,4 +1,4 @@
-/* DaemonSets: a pod on each node that they fit, and few of them missing at a time. */
+/* Tests that a DaemonSet runs a pod on each eligible node and limits disruption during updates. */
 #include <stdlib.h>
 
 #include "control_internal.h"
@@ -52,10 +52,11 @@ START_TEST(each_node_has_one_also_one_that_comes_back)
     ck_assert_int_eq(status("desiredNumberScheduled"), 5);
     ck_assert_int_eq(status("numberAvailable"), 5);
     ck_assert_int_eq(status("updatedNumberScheduled"), 5);
-    world_kill(&world, 1); /* nobody takes its place */
+    world_kill(&world, 1); /* No other node takes over its pod. */
     world_run(&world, 5000);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).pods, 4);
-    world_restart(&world, 1, false, NULL); /* its own claim waits a moment for news */
+    /* The node waits briefly for updates before it resumes its assignment. */
+    world_restart(&world, 1, false, NULL);
     world_run(&world, 3000);
     expect_on_each(1, 0, 4);
     world_delete_daemonset(&world, 2);
@@ -71,7 +72,7 @@ static const struct {
                   {"{\"rollingUpdate\":{\"maxUnavailable\":2}}", 3},
                   {"{\"rollingUpdate\":{\"maxUnavailable\":\"21%\"}}", 3}};
 
-/* Mutation: `missing` does not grow with the old pods before a slot; all five stop at once. */
+/* If `missing` did not count the old pods of earlier slots, all five would stop at once. */
 START_TEST(an_update_stops_no_more_than_it_may)
 {
     world_apply_daemonset(&world, 0, 1, "", NULL);
@@ -87,7 +88,7 @@ END_TEST
 
 #define SURGE "{\"rollingUpdate\":{\"maxSurge\":2,\"maxUnavailable\":0}}"
 
-/* Mutation: `place` does not grow; all five start a second pod at once. */
+/* If earlier slots did not count toward the surge, all five would start a second pod at once. */
 START_TEST(with_a_surge_no_node_is_without_a_pod)
 {
     world_apply_daemonset(&world, 0, 1, "", SURGE);

@@ -1,5 +1,5 @@
-/* docs/adr/0023: a pod starts when its claim is on the disk; one that takes nothing stops new pods,
- * not those that run. */
+/* Tests that a pod starts only once its assignment is on disk, and that a stuck disk blocks new
+ * pods but not running ones (docs/adr/0023). */
 #include <stdlib.h>
 
 #include "world.h"
@@ -30,8 +30,7 @@ static void all_disks(bool stuck)
         world.disk_stuck[i] = stuck;
 }
 
-/* The claim tells the others that the slot is taken; the pod waits for the commit, and no longer.
- */
+/* The assignment is published immediately. The pod starts as soon as the commit completes. */
 START_TEST(a_pod_starts_when_its_claim_is_on_the_disk)
 {
     size_t holder = 0;
@@ -63,7 +62,7 @@ START_TEST(slots_do_not_wait_for_a_stuck_disk)
 }
 END_TEST
 
-/* What holds a pod may stop it, so those behind it wait, as for a holder that is not heard. */
+/* A node may still stop its pod, so later slots wait, as they do for an unresponsive node. */
 START_TEST(a_rollout_waits_for_a_stuck_disk_without_loss)
 {
     apply(8, 1);
@@ -82,7 +81,7 @@ START_TEST(a_rollout_waits_for_a_stuck_disk_without_loss)
 }
 END_TEST
 
-/* With every disk stuck nothing new starts and nothing ends; it goes on at once when they work. */
+/* With all disks stuck, no pod starts or stops. Scheduling resumes as soon as they recover. */
 START_TEST(what_was_declined_for_the_disk_is_taken_at_once_when_it_works)
 {
     apply(4, 1);
@@ -99,8 +98,9 @@ START_TEST(what_was_declined_for_the_disk_is_taken_at_once_when_it_works)
 }
 END_TEST
 
-/* Others took what it declined, and die before its declines are over: they were for the disk, which
- * works again. Found by the simulator. Mutation: is_outdated() in chains.c is false. */
+/* A node declines slots because of its disk. The disk recovers, and the nodes that took the slots
+ * fail before the declines expire. The node must take the slots immediately. Fails if such declines
+ * are never treated as outdated. */
 START_TEST(what_was_declined_for_the_disk_is_healed_at_once_when_it_works)
 {
     for (size_t i = 1; i < 4; i++)
@@ -108,7 +108,7 @@ START_TEST(what_was_declined_for_the_disk_is_healed_at_once_when_it_works)
     world_restart(&world, 1, false, NULL);
     world_run(&world, 100);
     world.disk_stuck[0] = true;
-    apply(1, 1); /* so that the disk has something to take, and is seen to be stuck */
+    apply(1, 1); /* Issue a write, so that the disk is detected as stuck. */
     world_run(&world, 2 * WORLD_DISK_LATE_MS);
     apply(8, 1);
     world_run(&world, 3000);

@@ -1,4 +1,4 @@
-/* What a Job wishes of its slots, and what users see of it, without a cluster. */
+/* Tests the Job controller's desired actions and status, without a cluster. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,7 +38,7 @@ static boot_ms_t decide(void)
     return controller_job.decide(&view, wishes);
 }
 
-/* One letter a slot: f(ill) or w(ait). */
+/* `expected` has one letter per slot: f for fill, w for wait. */
 static void expect_fill(const char *expected)
 {
     char fill[SLOTS + 1] = "";
@@ -48,7 +48,7 @@ static void expect_fill(const char *expected)
     ck_assert_str_eq(fill, expected);
 }
 
-/* The reason of the condition of that type; "": there is none. */
+/* Returns the reason of the condition `type`, or "" if there is no such condition. */
 static const char *reason(const char *type)
 {
     static char text[64];
@@ -108,10 +108,10 @@ START_TEST(too_many_failures_end_it)
     slots[0].outcome.failures = 4;
     slots[1].outcome.failures = 2;
     expect_fill("ffww");
-    slots[1].outcome.failures = 3; /* seven, with a limit of six */
+    slots[1].outcome.failures = 3; /* Seven failures, with a limit of six. */
     slots[1].own.present = true;
     expect_fill("wwww");
-    ck_assert_ptr_null(wishes[1].stop); /* before all members know how it ended */
+    ck_assert_ptr_null(wishes[1].stop); /* Pods keep running until the result is published. */
     strcpy(view.progress.result, "BackoffLimitExceeded");
     (void)decide();
     ck_assert_str_eq(wishes[1].stop, "the Job has finished");
@@ -126,7 +126,7 @@ START_TEST(an_index_may_fail_without_the_others)
     spec.run.retries_per_index = 1;
     slots[0].outcome.failures = 2;
     expect_fill("wffw");
-    slots[1].outcome.given_up = true; /* by a rule */
+    slots[1].outcome.given_up = true; /* Caused by a pod failure policy rule. */
     expect_fill("wwff");
     json_t *status = json_object();
     controller_job.status(&view, status);
@@ -154,7 +154,7 @@ START_TEST(pods_that_share_their_work_end_with_the_first_success)
     expect_fill("ffff");
     slots[1].outcome.succeeded = true;
     expect_fill("wwww");
-    ck_assert_ptr_null(wishes[0].stop); /* the others finish their part */
+    ck_assert_ptr_null(wishes[0].stop); /* The other pods run to completion. */
 }
 END_TEST
 

@@ -1,4 +1,4 @@
-/* proto/placement.md 9: rules about other pods. */
+/* Tests pod affinity, anti-affinity and topology spread (proto/placement.md 9). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,7 +7,8 @@
 
 #define HOST "\"topologyKey\":\"kubernetes.io/hostname\""
 #define ZONE "\"topologyKey\":\"topology.kubernetes.io/zone\""
-#define ALL  "\"labelSelector\":{\"matchLabels\":{\"app\":\"w\"}}" /* of all workloads here */
+#define ALL  "\"labelSelector\":{\"matchLabels\":{\"app\":\"w\"}}" /* Matches every workload here. \
+                                                                    */
 #define REQUIRE(kind, term)                                                                        \
     "\"affinity\":{\"" kind "\":{\"requiredDuringSchedulingIgnoredDuringExecution\":[{" term "}]}" \
     "},"
@@ -43,7 +44,7 @@ static uint32_t most_in_a_zone(int image)
     return most;
 }
 
-/* What has no place waits with the reason, and gets one when another pod goes. */
+/* An unschedulable pod waits with a reason, and is placed when another pod goes away. */
 START_TEST(pods_that_must_be_apart_are)
 {
     char why[512];
@@ -53,7 +54,7 @@ START_TEST(pods_that_must_be_apart_are)
     world_run(&world, 20000);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 3);
     ck_assert_uint_eq(most_in_a_zone(1), 1);
-    ck_assert_uint_eq(world.pods_started, 3); /* nothing came and went */
+    ck_assert_uint_eq(world.pods_started, 3); /* No pod was started and then stopped. */
     struct control_view view = {.now = {.boot_ms = 1000 + world.now_ms},
                                 .store = world.nodes[5].store,
                                 .members = world.nodes[5].members,
@@ -66,7 +67,7 @@ START_TEST(pods_that_must_be_apart_are)
                                       sizeof(why)),
                           "podAntiAffinity") != NULL;
     ck_assert_uint_eq(waiting, 2);
-    /* A node of each zone is left: the dead one's pod finds its place there. */
+    /* Each zone still has a node, so the failed node's pod is rescheduled in its zone. */
     for (size_t i = 0; i < 6; i++)
         if (world_count(&world, 1, i).ready > 0) {
             world_kill(&world, i);
@@ -78,7 +79,7 @@ START_TEST(pods_that_must_be_apart_are)
 }
 END_TEST
 
-/* The rule of one holds for the other, too, whoever comes first. */
+/* Anti-affinity is symmetric, regardless of which workload is created first. */
 START_TEST(one_rule_keeps_both_apart)
 {
     const struct world_spec with = {
@@ -135,7 +136,7 @@ START_TEST(what_prefers_is_heeded_and_rejects_nothing)
 }
 END_TEST
 
-/* A zone comes back empty: pods go there, one after the other, and new ones start first. */
+/* When a zone returns empty, pods move there one at a time, and each replacement starts first. */
 START_TEST(a_spread_that_is_broken_mends)
 {
     world_kill(&world, 4);
@@ -159,7 +160,7 @@ START_TEST(a_spread_that_is_broken_mends)
 }
 END_TEST
 
-/* Two peers place pods at the same moment that must not meet; both start. The younger one goes. */
+/* Two peers concurrently place pods that conflict. Both start, and the newer one then moves. */
 START_TEST(pods_that_met_by_accident_part)
 {
     static const char pod[] = REQUIRE("podAntiAffinity", ALL "," ZONE);
@@ -175,7 +176,7 @@ START_TEST(pods_that_met_by_accident_part)
     world_run(&world, 1500);
     ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).ready, 2);
     world.lost_news[0] = world.lost_news[1] = false;
-    if (_i == 1) { /* the labels came later: what runs goes on */
+    if (_i == 1) { /* Labels added later do not affect running pods. */
         world_label(&world, 2);
         world_run(&world, 10000);
         ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).ready, 2);
@@ -194,8 +195,8 @@ static bool offers_are_lost(const struct world *seen, size_t to, const struct wi
     return message->type == WIRE_MESSAGE_OFFER;
 }
 
-/* The only node that could take it dies, and then the pod gets a new template: it is replaced where
- * it is, and does not wait for ever for another node. */
+/* The only possible target node fails, and then the template changes. The pod must be replaced in
+ * place instead of waiting forever for another node. */
 START_TEST(a_rollout_replaces_a_pod_that_was_to_move)
 {
     static const char pod[] = REQUIRE("podAntiAffinity", ALL "," ZONE);

@@ -1,4 +1,4 @@
-/* Runs of pipelines at two peers. */
+/* Tests PipelineRuns on two peers. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,7 +15,7 @@
 #define JOBS   "jobs.batch/default/"
 #define SECOND 1000
 
-/* A step with what stands before its template, and the command of its container. */
+/* A step. `more` holds the fields before its template, and `text` is the container's command. */
 #define STEP(name, more, text)                                                                     \
     "{name: " name ", " more                                                                       \
     " template: {spec: {containers: [{name: c, image: i, command: ['" text "']}]}}}"
@@ -46,7 +46,7 @@ static bool append_name(void *context, const struct store_object *object)
     return true;
 }
 
-/* At both peers. */
+/* Asserts the list of Jobs at both peers. */
 static void expect_jobs(const char *expected)
 {
     for (size_t i = 0; i < PEERS; i++) {
@@ -82,7 +82,7 @@ static json_t *status_at(const struct peer *peer)
     return status;
 }
 
-/* "Failed: why; a Succeeded, b Skipped (why)", at both peers. */
+/* Asserts a status summary such as "Failed: why; a Succeeded, b Skipped (why)" at both peers. */
 static void expect_status(const char *expected)
 {
     for (size_t i = 0; i < PEERS; i++) {
@@ -119,7 +119,8 @@ START_TEST(a_step_begins_when_those_before_it_have_succeeded)
 }
 END_TEST
 
-/* Else the end of a step would have to reach another node before the next one begins. */
+/* Otherwise a step's completion would have to reach another node before the next step could
+ * start. */
 START_TEST(one_node_looks_after_a_run_and_its_jobs)
 {
     struct control_member members[7];
@@ -141,7 +142,7 @@ START_TEST(values_are_handed_on)
         "test", "after: [train],", "$(steps.train.outputs.model) $HOME $$(params.least)"));
     end_step("train", "Complete", "epoch 3\nmodel=a$b=c\n");
     expect_in("r-train", "\"--least=0.9\"");
-    /* The pod expands it again. */
+    /* Dollar signs are escaped, because the pod expands the string again. */
     expect_in("r-test", "\"a$$b=c $HOME $$(params.least)\"");
 }
 END_TEST
@@ -270,7 +271,7 @@ START_TEST(the_best_of_a_grid_is_handed_on)
                "$(params.rate) $(params.least)") "," STEP("use", "after: [train],",
                                                           "$(steps.train.outputs.rate) "
                                                           "$(steps.train.outputs.depth)"));
-    expect_in("r-train", "\"$(params.rate) 0.9\""); /* each pod has its own */
+    expect_in("r-train", "\"$(params.rate) 0.9\""); /* Expanded per pod. */
     expect_in("r-train", "\"completions\":4,");
     expect_in("r-train", "\"parallelism\":3,");
     peers_end_indexes(JOBS "r-train",
@@ -307,7 +308,7 @@ START_TEST(an_unchanged_step_is_reused)
     expect_in("s-use", "\"m\"");
     peers_delete(OTHER);
     peers_pass(SECOND);
-    apply_reusing(OTHER, "", "b"); /* another value */
+    apply_reusing(OTHER, "", "b"); /* A different input. */
     expect_jobs("r-train r-use s-train ");
     peers_delete(OTHER);
     peers_pass(SECOND);
@@ -326,7 +327,7 @@ START_TEST(what_has_failed_or_is_gone_is_not_reused)
     peers_pass(SECOND);
     peers_delete(KEY);
     peers_pass(SECOND);
-    apply_reusing(KEY, "", "a"); /* nobody has the files any more */
+    apply_reusing(KEY, "", "a"); /* No node has the files anymore. */
     expect_jobs("r-train s-train s-use ");
 }
 END_TEST
@@ -365,7 +366,7 @@ START_TEST(files_go_with_the_last_run_that_has_them)
                           .key = key, .body = {(const uint8_t *)body, strlen(body)}, .uid = {9}});
     apply_reusing(KEY, "", "a");
     end_step("train", "Complete", "model=m\nfiles=" DIGEST "\n");
-    apply_reusing(OTHER, "", "a"); /* reuses the step */
+    apply_reusing(OTHER, "", "a"); /* Reuses the step. */
     json_t *owners = owners_of(key);
     ck_assert_uint_eq(json_array_size(owners), 2);
     json_decref(owners);
@@ -378,7 +379,7 @@ START_TEST(files_go_with_the_last_run_that_has_them)
 }
 END_TEST
 
-/* By one of the peers. */
+/* Returns the number of tracking requests that the peers have issued. */
 static size_t count_sendings(void)
 {
     size_t count = 0;
@@ -398,13 +399,14 @@ START_TEST(a_run_that_has_ended_is_sent_to_its_server)
     end_step("a", "Complete", "");
     peers_pass(60 * SECOND);
     ck_assert_uint_eq(count_sendings(), 1);
-    ck_assert_ptr_nonnull(store_object(peers[1].store, KEY)); /* as long as it is sent */
-    peers_pass(60 * SECOND);                                  /* no word from who sent it */
+    /* The run is kept while it is being sent. */
+    ck_assert_ptr_nonnull(store_object(peers[1].store, KEY));
+    peers_pass(60 * SECOND); /* The sender reports no result. */
     ck_assert_uint_eq(count_sendings(), 2);
 }
 END_TEST
 
-/* Which minutes from the first on have a run. */
+/* Appends the scheduled minute of a run, relative to PEERS_WALL_0. */
 static bool append_minute(void *context, const struct store_object *object)
 {
     unsigned long long minute = strtoull(strrchr(object->key, '-') + 1, NULL, 10);
@@ -437,7 +439,7 @@ START_TEST(a_schedule_starts_runs)
     }
     expect_runs("10 15 ");
     peers_pass(10 * 60 * SECOND);
-    expect_runs("10 15 "); /* that one still runs */
+    expect_runs("10 15 "); /* The last run is still active. */
 }
 END_TEST
 

@@ -1,4 +1,5 @@
-/* proto/placement.md 3, 4, 6: first placement, healing, which claim stays. */
+/* Tests initial placement, rescheduling, and the choice between duplicate assignments
+ * (proto/placement.md 3, 4, 6). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -38,7 +39,8 @@ START_TEST(a_second_look_starts_nothing)
 }
 END_TEST
 
-/* The most pods of one workload on one node; workloads 1 to `count` have images of that number. */
+/* Returns the most replicas of one workload on one node. Workload N, from 1 to `count`, uses image
+ * N. */
 static uint32_t most_together(int count)
 {
     uint32_t most = 0;
@@ -50,8 +52,8 @@ static uint32_t most_together(int count)
     return most;
 }
 
-/* One machine is larger and emptier than the others. Mutation: place_sort_preference_list() ignores
- * `replicas`; it then gets nearly all. */
+/* One node is larger and emptier than the others. It would get nearly all pods if
+ * place_sort_preference_list() ignored `replicas`. */
 START_TEST(replicas_go_to_different_nodes_when_placed_and_when_healed)
 {
     const struct wire_resources large = {
@@ -73,7 +75,7 @@ START_TEST(replicas_go_to_different_nodes_when_placed_and_when_healed)
 }
 END_TEST
 
-/* Heirs on different nodes fill several slots of one workload at the same moment. */
+/* Different successors fill several slots of one workload concurrently. */
 START_TEST(two_deaths_at_once_leave_no_two_replicas_together)
 {
     world_fini(&world);
@@ -111,14 +113,14 @@ START_TEST(the_allocator_is_the_limit_and_the_rest_waits)
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 4);
     for (size_t i = 0; i < 4; i++)
         ck_assert_uint_eq(world_allocated(&world, i).cpu_milli, 3000);
-    /* Every peer can say why. */
+    /* Every peer can explain why the slots are pending. */
     uint32_t waiting = 0;
     for (uint32_t i = 0; i < 6; i++) {
         ask_why(3, i, why, sizeof(why));
         waiting += strstr(why, "not enough cpu") != NULL;
     }
     ck_assert_uint_eq(waiting, 2);
-    /* Room for one comes free: it is taken within the time that a decline stands. */
+    /* Capacity for one pod is freed, and is used by the time the declines expire. */
     world_apply(&world, 0, &(struct world_spec){.replicas = 5, .image = 1, .cpu = "3"});
     world_kill(&world, 3);
     world_run(&world, 20000);
@@ -129,14 +131,14 @@ START_TEST(the_allocator_is_the_limit_and_the_rest_waits)
 }
 END_TEST
 
-/* Nodes that declined are asked again when their declines are over, however often something else
- * makes one look before. Seen to fail when each look puts that off by the span of a decline. */
+/* Nodes that declined get a new offer when their declines expire, however often the workload is
+ * reconciled before then. Fails if each reconciliation postpones the retry. */
 START_TEST(who_declined_is_asked_again_however_often_one_looks)
 {
     char why[256];
     uint32_t waiting = 0, unanswered = 0;
     world_apply(&world, 0, &(struct world_spec){.replicas = 5, .image = 1, .cpu = "3"});
-    world_run(&world, 12000); /* the write proposes no more */
+    world_run(&world, 12000); /* Wait until the writer stops sending offers. */
     for (uint32_t look = 0; look < 12; look++) {
         world_run(&world, 5000);
         for (size_t i = 0; i < 4; i++)
@@ -166,18 +168,19 @@ START_TEST(a_death_moves_only_its_own_slots)
 }
 END_TEST
 
-/* Members come and go, are suspected and refute: with thousands of workloads it must not cost a
- * look at each. */
+/* Membership changes are frequent, so they must not trigger a reconciliation of thousands of
+ * healthy workloads. */
 START_TEST(what_has_all_its_pods_is_not_looked_at_for_each_member)
 {
     struct control *control = world.nodes[0].control;
     world_apply(&world, 0, &(struct world_spec){.replicas = 6, .image = 1});
-    world_run(&world, 12000); /* longer than the write proposes */
+    world_run(&world, 12000); /* Wait until the writer stops sending offers. */
     const boot_ms_t now_boot_ms = 1;
     ck_assert_uint_eq(control_deadline(control), BOOT_MS_NEVER);
     control_members_changed(control, now_boot_ms);
-    ck_assert_uint_ge(control_deadline(control), now_boot_ms + 3000); /* is a new one there? */
-    /* One that waits for a place is. */
+    /* Only a delayed check for a new node. */
+    ck_assert_uint_ge(control_deadline(control), now_boot_ms + 3000);
+    /* A workload with pending slots is reconciled immediately. */
     world_apply(&world, 0, &(struct world_spec){.replicas = 6, .image = 2, .cpu = "100"});
     world_run(&world, 1000);
     control_members_changed(control, now_boot_ms);
@@ -192,14 +195,14 @@ static bool spec_is_there(size_t node)
     return workload->spec != NULL;
 }
 
-/* Thousands of workloads rest at a time; their decoded specs would be a megabyte. Seen to fail when
- * specs are never let go, and when version_current() or workload_refresh() does not decode again.
- */
+/* Thousands of workloads may be idle, and their decoded specs would use too much memory. Fails if
+ * specs are never evicted, or if version_current() or workload_refresh() does not decode them
+ * again. */
 START_TEST(few_specs_are_in_memory_and_what_has_none_goes_on_as_if_it_had)
 {
     const uint32_t crowd = SPECS_IDLE_MAX;
     world_apply(&world, 0, &(struct world_spec){.replicas = 12, .image = 1});
-    world_run(&world, 12000); /* longer than the write proposes */
+    world_run(&world, 12000); /* Wait until the writer stops sending offers. */
     world_crowd(&world, 0, crowd - 1, 0);
     world_run(&world, 1000);
     ck_assert(spec_is_there(1));
@@ -209,11 +212,11 @@ START_TEST(few_specs_are_in_memory_and_what_has_none_goes_on_as_if_it_had)
         ck_assert(!spec_is_there(i));
         ck_assert_uint_eq(world.nodes[i].control->idle_count, SPECS_IDLE_MAX);
     }
-    /* Why a slot waits takes a spec. */
+    /* Explaining a pending slot requires the spec. */
     char why[256];
     ask_why(1, 12, why, sizeof(why));
     ck_assert_msg(strstr(why, "has not responded yet") != NULL, "%s", why);
-    /* Its pods heal and change as before. */
+    /* Rescheduling and updates still work. */
     world_kill(&world, 2);
     world_run(&world, 3000);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 12);
@@ -227,8 +230,8 @@ START_TEST(few_specs_are_in_memory_and_what_has_none_goes_on_as_if_it_had)
 }
 END_TEST
 
-/* When machines without processor to spare are taken for dead, thousands of workloads wait, and are
- * looked at at each death. Seen to fail when specs of all but SPECS_IDLE_MAX go. */
+/* When CPU-starved nodes are declared dead, thousands of workloads are pending and are reconciled
+ * on each failure. Fails if their specs are evicted down to SPECS_IDLE_MAX. */
 START_TEST(what_waits_keeps_its_spec_however_many_wait)
 {
     const uint32_t crowd = SPECS_IDLE_MAX + 50;
@@ -239,7 +242,7 @@ START_TEST(what_waits_keeps_its_spec_however_many_wait)
         with_spec += world_crowd_workload(&world, 1, i)->spec != NULL;
     ck_assert_uint_eq(with_spec, crowd);
     ck_assert_uint_eq(world.nodes[1].control->idle_count, 0);
-    /* Nothing is left to do: all rest. */
+    /* With nothing left to do, all workloads become idle. */
     world_crowd(&world, 0, crowd, 0);
     world_run(&world, 1000);
     ck_assert_uint_eq(world.nodes[1].control->idle_count, SPECS_IDLE_MAX);
@@ -259,7 +262,7 @@ START_TEST(scaling_down_stops_the_last_ordinals)
 }
 END_TEST
 
-/* Who sends requests to it hears of its end first. */
+/* The pod's clients must learn of its termination before it stops. */
 START_TEST(a_pod_with_clients_goes_on_until_they_know)
 {
     size_t holder = 0;
@@ -281,7 +284,7 @@ START_TEST(a_pod_with_clients_goes_on_until_they_know)
 }
 END_TEST
 
-/* Its grace period, and how long it serves on. */
+/* Grace periods, and how long the pod keeps serving with each. */
 static const struct {
     const char *pod;
     uint64_t drain_ms;
@@ -336,8 +339,8 @@ START_TEST(a_pod_that_ended_is_replaced)
 }
 END_TEST
 
-/* An evicted pod of a deployment stays for a while, and another node runs the slot; a Pod is not
- * replaced. Mutation: slot_is_released() is always false. */
+/* An evicted pod of a Deployment remains visible for a while, and another node runs its slot. A
+ * bare Pod is not replaced. Fails if slot_is_released() always returns false. */
 START_TEST(an_evicted_pod_is_replaced_elsewhere_and_stays_to_be_seen)
 {
     size_t first = 0;
@@ -363,7 +366,7 @@ START_TEST(an_evicted_pod_is_replaced_elsewhere_and_stays_to_be_seen)
 }
 END_TEST
 
-/* Mutation: book() does not look at the pressure. */
+/* Fails if admission ignores node pressure. */
 START_TEST(a_node_under_pressure_takes_no_new_pods)
 {
     char why[256];
@@ -382,8 +385,8 @@ START_TEST(a_node_under_pressure_takes_no_new_pods)
 }
 END_TEST
 
-/* No node can start it: the pods stay, and the slots move ever more seldom. Mutation: in
- * rejection_move(), the pause is a thousandth. */
+/* No node can start the pod, so its slots move with exponential backoff. Fails if the backoff in
+ * rejection_move() is too short. */
 START_TEST(what_no_node_can_start_costs_next_to_nothing)
 {
     char why[256];
@@ -396,14 +399,14 @@ START_TEST(what_no_node_can_start_costs_next_to_nothing)
     world_run(&world, 100000);
     ck_assert_uint_le(world.pods_started, 2 * 3);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).pods, 2);
-    /* The next version is tried at once, everywhere. */
+    /* A new version is tried immediately on all nodes. */
     world_apply(&world, 0, &(struct world_spec){.replicas = 2, .image = 2});
     world_run(&world, 2000);
     ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, 2);
 }
 END_TEST
 
-/* Mutation: rejection_move() does nothing. */
+/* Fails if rejection_move() does nothing. */
 START_TEST(what_one_node_can_start_gets_there)
 {
     world.rejected_at[1] = 0xff & ~(1U << _i);
@@ -414,8 +417,8 @@ START_TEST(what_one_node_can_start_gets_there)
 }
 END_TEST
 
-/* Kills the node that runs the only pod, 50 ms after its start, and returns after how long another
- * runs one. */
+/* Kills the node that runs the only pod, 50 ms after the pod starts. Returns the time until another
+ * node runs a replacement. */
 static uint64_t kill_holder(void)
 {
     size_t holder = 0;
@@ -429,7 +432,7 @@ static uint64_t kill_holder(void)
     return world.now_ms - from_ms;
 }
 
-/* Mutation: pause_ms() of deaths.c is always 0. */
+/* Fails if the backoff after a node death is always 0. */
 START_TEST(a_pod_that_kills_its_nodes_backs_off_everywhere)
 {
     char why[256];
@@ -442,10 +445,10 @@ START_TEST(a_pod_that_kills_its_nodes_backs_off_everywhere)
     ck_assert(second_ms >= 10000 && second_ms < 12000);
     uint64_t third_ms = kill_holder();
     ck_assert(third_ms >= 20000 && third_ms < 22000);
-    /* It has proved itself: its node dies for another reason. */
+    /* The pod has run long enough that the next node failure is not attributed to it. */
     world_run(&world, 70000);
     ck_assert_uint_lt(kill_holder(), 1000);
-    /* What is mended is tried at once. */
+    /* A new version is tried immediately. */
     ck_assert_uint_lt(kill_holder(), 50000);
     size_t last = 0;
     while (!world.nodes[last].on || world_count(&world, 1, last).pods == 0)
@@ -464,7 +467,7 @@ START_TEST(a_pod_that_kills_its_nodes_backs_off_everywhere)
 }
 END_TEST
 
-/* A power cut: the second death did not follow from the first. */
+/* In a power outage, the second failure is not caused by pods from the first. */
 START_TEST(nodes_that_die_together_delay_no_healing)
 {
     world_fini(&world);
@@ -478,14 +481,14 @@ START_TEST(nodes_that_die_together_delay_no_healing)
 }
 END_TEST
 
-/* The user deletes the Pod and makes it again while the first one takes its time to end. Mutation:
- * workload_awaits_predecessor() is always false. */
+/* The Pod is deleted and recreated while the first one is still terminating. Fails if
+ * workload_awaits_predecessor() always returns false. */
 START_TEST(a_pod_that_is_made_again_waits_until_nothing_is_left_of_the_first)
 {
     world_apply_pod(&world, 0, 1);
     world_run(&world, 500);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 1);
-    world.grace_ms = 20000; /* longer than a write proposes its slots */
+    world.grace_ms = 20000; /* Longer than the writer sends offers. */
     world_delete_pod(&world, 1);
     world_run(&world, 100);
     ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).pods, 0);
@@ -499,7 +502,7 @@ START_TEST(a_pod_that_is_made_again_waits_until_nothing_is_left_of_the_first)
 }
 END_TEST
 
-/* Its node died while it ended: nobody waits for what is gone. */
+/* The node failed while the first pod was terminating, so there is nothing to wait for. */
 START_TEST(a_pod_that_is_made_again_does_not_wait_for_a_dead_node)
 {
     size_t holder = 0;
@@ -519,13 +522,13 @@ START_TEST(a_pod_that_is_made_again_does_not_wait_for_a_dead_node)
 }
 END_TEST
 
-/* Two sides of a partition healed the same slots: after the merge one pod a slot is left, and no
- * slot was without a Ready pod meanwhile. */
+/* Both sides of a partition run the same slots. After the merge, each slot has one pod, and no slot
+ * was ever without a Ready pod. */
 START_TEST(surplus_yields_to_a_ready_winner)
 {
     world_apply(&world, 0, &(struct world_spec){.replicas = 8, .image = 1});
     world_run(&world, 500);
-    world.lost_news[3] = true; /* node 4 hears nothing and is thought dead */
+    world.lost_news[3] = true; /* Node 4 receives nothing and is declared dead. */
     for (size_t i = 0; i < 3; i++) {
         store_set_node_stale(world.nodes[i].store, 4, 1);
         control_node_changed(world.nodes[i].control, world.nodes[i].store, 4, 1000 + world.now_ms);
@@ -548,7 +551,7 @@ START_TEST(surplus_yields_to_a_ready_winner)
 }
 END_TEST
 
-/* What the holder's heirs hold, once it is dead: the index of the first that has a pod. */
+/* Runs until a live node has a pod, and returns the index of that node. */
 static size_t first_successor(void)
 {
     size_t successor = SIZE_MAX;
@@ -561,13 +564,13 @@ static size_t first_successor(void)
     return successor;
 }
 
-/* The second heir's disk takes its time, it has not heard of the first, and its clock is behind, so
- * that its claim seems to be the older one. It hears before it starts. Mutation: a claim that has
- * started is no better (pod_info_is_better); then a second pod starts and the first is stopped. */
+/* The second successor has a slow disk, has not heard from the first, and has a slow clock, so its
+ * assignment appears older. It learns of the first before its pod starts. If pod_info_is_better()
+ * did not prefer a started pod, a second pod would start and the first would be stopped. */
 START_TEST(what_runs_does_not_give_way_to_what_does_not)
 {
     size_t holder = 0;
-    world.broken[1] = true; /* none is Ready, which would decide it */
+    world.broken[1] = true; /* Readiness would break the tie. */
     world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1});
     world_run(&world, 500);
     ck_assert_ptr_nonnull(world_claim_of_slot(&world, 0, 0, &holder));
@@ -579,7 +582,7 @@ START_TEST(what_runs_does_not_give_way_to_what_does_not)
         world.disk_stuck[i] = i != first;
         world.nodes[i].behind_ms = i != first ? 10000 : 0;
     }
-    world_run(&world, 700); /* all heirs have had their turn */
+    world_run(&world, 700); /* All successors have had their turn. */
     for (size_t i = 0; i < world.nodes_count; i++)
         world.lost_news[i] = false;
     world_run(&world, 50);

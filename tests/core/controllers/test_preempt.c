@@ -1,4 +1,4 @@
-/* proto/placement.md 10: pods of a high priority take the place of lower ones. */
+/* Tests that high-priority pods preempt lower-priority pods (proto/placement.md 10). */
 #include <stdlib.h>
 
 #include "world.h"
@@ -16,7 +16,7 @@ static void teardown(void)
     world_fini(&world);
 }
 
-/* Each node has room for one. */
+/* Each node has capacity for one pod. */
 START_TEST(as_many_go_as_needed_and_come_back)
 {
     world_apply_other(&world, 0, 1, &(struct world_spec){.replicas = 4, .image = 1, .cpu = "3"});
@@ -27,7 +27,7 @@ START_TEST(as_many_go_as_needed_and_come_back)
     world_run(&world, 10000);
     ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, 2);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 2);
-    ck_assert_uint_eq(world.pods_started, 6); /* nobody lost a place for nothing */
+    ck_assert_uint_eq(world.pods_started, 6); /* No pod was preempted needlessly. */
     world_delete(&world, 3);
     world_run(&world, 20000);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 4);

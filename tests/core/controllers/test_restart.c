@@ -1,4 +1,4 @@
-/* proto/placement.md 7: a node that comes back, in the middle of anything. */
+/* Tests node restarts at arbitrary points (proto/placement.md 7). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -40,7 +40,7 @@ START_TEST(own_slots_are_resumed_after_a_power_cut)
 }
 END_TEST
 
-/* The books say what the pod takes that runs, not what the new template would take. */
+/* The allocator reserves the running pod's resources, not those of the new template. */
 START_TEST(adoption_books_by_the_version_that_runs)
 {
     size_t holder = 0;
@@ -59,10 +59,9 @@ START_TEST(adoption_books_by_the_version_that_runs)
 }
 END_TEST
 
-/* Its pod had ended just before: the vacant slot of a paused workload gets again what it had, and
- * only the disk knows that (docs/adr/0027). A deleted workload leaves nothing there. The simulator
- * found a slot that went back. Mutations: history_persist(), or control_restore_history(), does
- * nothing; history_delete() does nothing. */
+/* The pod exits just before the restart. The vacant slot of a paused workload must get its previous
+ * version, which only the disk records (docs/adr/0027). Deleting the workload removes that record.
+ * Fails if history_persist(), control_restore_history() or history_delete() does nothing. */
 START_TEST(what_a_slot_ran_last_is_known_after_a_restart)
 {
     const struct wire_resources small = {.cpu_milli = 100, .memory_bytes = 1 << 20, .pods = 50};
@@ -83,7 +82,7 @@ START_TEST(what_a_slot_ran_last_is_known_after_a_restart)
     memcpy(pod_uid, claim->pod_uid, sizeof(pod_uid));
     world_run(&world, 100);
     world_pod_lost(&world, 0, pod_uid);
-    world_run(&world, 5); /* the world's disks have what others know of */
+    world_run(&world, 5); /* A simulated disk holds only what peers have received. */
     ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).pods, 0);
     ck_assert_uint_gt(world.nodes[0].pasts[0].size_bytes, 0);
     world_restart(&world, 0, false, NULL);
@@ -98,8 +97,8 @@ START_TEST(what_a_slot_ran_last_is_known_after_a_restart)
 }
 END_TEST
 
-/* What is resumed is what was claimed: the old body under the old booking, also when the template
- * has changed meanwhile. */
+/* A resumed assignment runs its original version with its original reservation, even if the
+ * template has changed. */
 START_TEST(a_resumed_claim_starts_the_version_that_it_names)
 {
     size_t holder = 0;
@@ -119,7 +118,7 @@ START_TEST(a_resumed_claim_starts_the_version_that_it_names)
 }
 END_TEST
 
-/* A node that went down with the old pod and the new one beside it resumes only the new one. */
+/* A node that failed with both the old and the new pod of a slot resumes only the new one. */
 START_TEST(of_two_resumed_claims_of_a_slot_the_current_starts)
 {
     size_t holder = 0;
@@ -140,9 +139,8 @@ START_TEST(of_two_resumed_claims_of_a_slot_the_current_starts)
 }
 END_TEST
 
-/* Both were on the disk, and the template is a third one by now: when the newer of the two ends,
- * the older one does not start in its place (found by the simulator: the end of the older one had
- * not reached the disk). */
+/* Both assignments are on disk, because the older one's release was not persisted, and the template
+ * has changed again. When the newer pod exits, the older one must not start. */
 START_TEST(of_two_resumed_claims_of_a_slot_the_older_never_starts)
 {
     size_t holder = 0;
@@ -170,7 +168,7 @@ START_TEST(of_two_resumed_claims_of_a_slot_the_older_never_starts)
 }
 END_TEST
 
-/* A slot does not go back: while a node was away its slot went on to the new template elsewhere. */
+/* A slot never regresses. While the node was down, its slot moved to the new template elsewhere. */
 START_TEST(a_resumed_claim_yields_to_the_current_template_elsewhere)
 {
     size_t holder = 0;
@@ -192,7 +190,7 @@ START_TEST(a_resumed_claim_yields_to_the_current_template_elsewhere)
 }
 END_TEST
 
-/* With its version out of every history, the slot gets the current one, and is booked for it. */
+/* If no history has its version anymore, the slot gets the current version and its reservation. */
 START_TEST(a_version_that_is_forgotten_is_replaced_by_the_current)
 {
     size_t holder = 0;
@@ -212,7 +210,8 @@ START_TEST(a_version_that_is_forgotten_is_replaced_by_the_current)
 }
 END_TEST
 
-/* A machine that came back with less gives up what no longer fits, so that others may take it. */
+/* A node that restarts with less capacity releases what no longer fits, so that other nodes can
+ * take it. */
 START_TEST(a_claim_that_no_longer_fits_is_released)
 {
     const struct wire_resources less = {
@@ -233,7 +232,8 @@ START_TEST(a_claim_that_no_longer_fits_is_released)
 }
 END_TEST
 
-/* Devices are in the claim, so that they are booked where no version is known any more. */
+/* Assignments record their devices, so that the devices are reserved even if the version is
+ * unknown. */
 START_TEST(claims_carry_devices)
 {
     static struct wire_device_count device = {.name = {(const uint8_t *)"example.com/gpu", 15},

@@ -1,4 +1,5 @@
-/* proto/placement.md 5: rolling updates of holders that only look at the same list. */
+/* Tests rolling updates, in which nodes coordinate only through a shared list of assignments
+ * (proto/placement.md 5). */
 #include <stdlib.h>
 
 #include "world.h"
@@ -39,7 +40,7 @@ static const struct {
     uint32_t ready_min, pods_max;
 } limits[] = {
     {SURGE_1, 10, 11}, {UNAVAILABLE_1, 9, 10}, {UNAVAILABLE_2, 8, 10},
-    {BOTH_2, 8, 12},   {NULL, 8, 13}, /* 25% of each, the surge rounded up */
+    {BOTH_2, 8, 12},   {NULL, 8, 13}, /* The default is 25% each, with the surge rounded up. */
 };
 
 START_TEST(stays_within_surge_and_unavailable)
@@ -54,8 +55,9 @@ START_TEST(stays_within_surge_and_unavailable)
 }
 END_TEST
 
-/* Two of them never fit on one node. Without offer_elsewhere() the rollout stands still; without
- * declines_retract() each slot waits DECLINE_HOLD_MS for the node that the one before it left. */
+/* Two pods never fit on one node. Without offer_elsewhere() the rollout stalls. Without
+ * declines_retract() each slot waits DECLINE_HOLD_MS for the node that the previous slot
+ * vacated. */
 START_TEST(without_room_beside_the_new_pod_starts_elsewhere)
 {
     world.grace_ms = 200;
@@ -72,15 +74,15 @@ START_TEST(without_room_beside_the_new_pod_starts_elsewhere)
 }
 END_TEST
 
-/* The new pod is on another node than the old one, whose holder has not heard that it is Ready: a
- * slot with two pods takes a place of the surge, done or not. Found by the simulator. Mutation: in
- * rollout_advance(), a slot that is done takes none. */
+/* The new pod runs on a different node, and the old pod's node has not heard that it is Ready. A
+ * slot with two pods counts toward the surge even if it is updated. Fails if rollout_advance() does
+ * not count such a slot. */
 START_TEST(the_next_slot_waits_for_the_old_pod_elsewhere)
 {
     struct world_spec spec = {.replicas = 3, .image = 1, .cpu = "2500m", .strategy = SURGE_1};
     size_t holder = 0;
     world_fini(&world);
-    world_init(&world, 6); /* room for the new pods of two slots */
+    world_init(&world, 6); /* Enough capacity for the new pods of two slots. */
     world_apply(&world, 0, &spec);
     world_run(&world, 1000);
     ck_assert_ptr_nonnull(world_claim_of_slot(&world, 0, 0, &holder));
@@ -103,9 +105,8 @@ START_TEST(the_next_slot_waits_for_the_old_pod_elsewhere)
 }
 END_TEST
 
-/* Its other pods go, so that there is room beside the old pod after all, before news comes of the
- * one that was made elsewhere. Found by the simulator. Mutation: rollout_advance() does not ask
- * offer_is_outstanding(). */
+/* Capacity frees up next to the old pod before its node learns of the replacement that started
+ * elsewhere. Fails if rollout_advance() does not call offer_is_outstanding(). */
 START_TEST(room_that_comes_while_an_offer_is_out_makes_no_second_pod)
 {
     struct world_spec spec = {.replicas = 11, .image = 1, .cpu = "1300m", .strategy = SURGE_1};
@@ -137,8 +138,8 @@ static bool is_end(const struct world *unused, size_t to, const struct wire_mess
             message->as.assignment.state == WIRE_ASSIGNMENT_STATE_RELEASED);
 }
 
-/* Each claim is a record of its own, and the one of the old pod's end may be the one that is lost.
- * Found by reading. Mutation: forget_stopped() does nothing. */
+/* Each assignment is a separate record, so the update that reports the old pod's termination may be
+ * the only one lost. Fails if forget_stopped() does nothing. */
 START_TEST(a_pod_that_was_stopped_for_the_new_one_is_missing_without_news_of_its_end)
 {
     given_ten_ready(UNAVAILABLE_2);
@@ -158,7 +159,7 @@ static bool is_of_later_slots_elsewhere(const struct world *unused, size_t to,
            message->as.assignment.slot.ordinal >= 1;
 }
 
-/* A pod of image 2 on a node that had none of image 1. */
+/* Returns a pod of image 2 on a node that has no pod of image 1. */
 static struct world_pod *pod_beside_none(void)
 {
     for (size_t i = 0; i < world.nodes_count; i++)
@@ -169,11 +170,10 @@ static struct world_pod *pod_beside_none(void)
     return NULL;
 }
 
-/* The first slot's pod is replaced in its place, the second one's elsewhere; the second holder does
- * not hear of that, so its old pod stops once the first slot is done. The third holder, of whom it
- * does not hear either, may not do so at the same moment, though it knows of the new pod. Found by
- * the simulator (8 nodes, seed 60106). Mutations: in rollout_advance(), serving_before does not
- * count a slot with a current pod; offer_is_outstanding() is not asked. */
+/* The first slot is updated in place and the second on another node. The second slot's old node
+ * misses that update, so it stops its pod once the first slot is done. The third slot's node knows
+ * of the new pod, but must not stop its own pod at the same time. Fails if `serving_before` in
+ * rollout_advance() omits a slot with a current pod, or if offer_is_outstanding() is not called. */
 START_TEST(an_old_pod_whose_holder_may_not_know_of_the_new_one_may_stop_just_now)
 {
     struct world_spec spec = {.replicas = 3, .image = 1, .cpu = "2500m", .strategy = SURGE_2};
@@ -192,13 +192,14 @@ START_TEST(an_old_pod_whose_holder_may_not_know_of_the_new_one_may_stop_just_now
         elsewhere = pod_beside_none();
     }
     ck_assert_ptr_nonnull(elsewhere);
-    elsewhere->due_ms += 2000; /* slow to be Ready, as are those that come after the first */
+    elsewhere->due_ms += 2000; /* This pod and the later ones are slow to become Ready. */
     for (int i = 0; i < 200 && world_count(&world, 2, SIZE_MAX).ready == 0; i++)
         world_run(&world, 1);
     ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, 1);
     world.broken[2] = true;
     world_run(&world, 50);
-    ck_assert_uint_eq(world_count(&world, 1, world.judged).ready, 1); /* its offer is out still */
+    /* Its offer is still outstanding. */
+    ck_assert_uint_eq(world_count(&world, 1, world.judged).ready, 1);
     world_run(&world, 950);
     ck_assert_uint_eq(world_count(&world, 1, world.judged).pods, 0);
     ck_assert_uint_eq(world.ready_min, 2);
@@ -209,9 +210,8 @@ START_TEST(an_old_pod_whose_holder_may_not_know_of_the_new_one_may_stop_just_now
 }
 END_TEST
 
-/* No node has room for two pods, and the first template that does not work takes the only free one.
- * Mutation: slot_has_failed() is always false; with SURGE_1 the rollout then stands still for ever.
- */
+/* No node fits two pods, and a broken template occupies the only free node. If slot_has_failed()
+ * always returned false, a SURGE_1 rollout would stall forever. */
 START_TEST(a_rollout_that_does_not_work_is_repaired_by_the_next)
 {
     static const struct {
@@ -258,14 +258,14 @@ START_TEST(without_room_anywhere_the_old_pods_serve_on)
 }
 END_TEST
 
-/* Stop-first counts a pod that is missing for another reason, wherever it stands: the slot that is
- * down is the last, and with one unavailable already none of the others may stop. */
+/* A stop-first update counts pods that are unavailable for other reasons, in any slot. Here the
+ * last slot is down, so no other pod may stop. */
 START_TEST(counts_what_is_missing_already)
 {
     size_t holder = 0;
     given_ten_ready(UNAVAILABLE_1);
     const struct wire_assignment *claim = world_claim_of_slot(&world, 0, 9, &holder);
-    world.broken[2] = true; /* what replaces it never becomes Ready */
+    world.broken[2] = true; /* The replacement never becomes Ready. */
     world_pod_lost(&world, holder, claim->pod_uid);
     world_watch(&world);
     apply(2, UNAVAILABLE_1);
@@ -283,7 +283,7 @@ START_TEST(a_template_that_does_not_work_stops_the_rollout)
     world_run(&world, 20000);
     ck_assert_uint_eq(world.ready_min, 8);
     ck_assert_uint_le(world_count(&world, 2, SIZE_MAX).pods, 4);
-    /* Its undoing is a new version with the old template. */
+    /* A rollback is a new version with the old template. */
     apply(1, BOTH_2);
     world_run(&world, 8000);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 10);
@@ -292,8 +292,8 @@ START_TEST(a_template_that_does_not_work_stops_the_rollout)
 }
 END_TEST
 
-/* A stuck rollout does not spread by attrition: what a dead machine ran is healed with the template
- * that it ran. */
+/* A stuck rollout does not spread through failures. Pods from a failed node are rescheduled with
+ * the template that they ran. */
 START_TEST(healing_in_a_stuck_rollout_keeps_the_template)
 {
     given_ten_ready(SURGE_1);
@@ -308,7 +308,7 @@ START_TEST(healing_in_a_stuck_rollout_keeps_the_template)
     world_run(&world, 20000);
     ck_assert_uint_ge(world_count(&world, 1, SIZE_MAX).ready, 9);
     ck_assert_uint_le(world_count(&world, 2, SIZE_MAX).pods, 2);
-    /* And when the template works in the end, it goes everywhere. */
+    /* Once the template works, the rollout completes. */
     world.broken[2] = false;
     world_run(&world, 20000);
     ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, 10);
@@ -316,9 +316,9 @@ START_TEST(healing_in_a_stuck_rollout_keeps_the_template)
 }
 END_TEST
 
-/* Of the versions with the old template the newest is meant: a pod of it may have run on this node
- * before, and the generation of a slot never falls. Found by the simulator (8 nodes, seed 81212).
- * Mutation: assign_vacant_slot() asks version_of(). */
+/* Rescheduling uses the newest version that has the old template, because that version may have run
+ * on this node before and a slot's generation never decreases. Fails if assign_vacant_slot() uses
+ * version_of(). */
 START_TEST(what_is_healed_with_the_old_template_is_of_its_newest_version)
 {
     size_t holders[10], holder = 0;
@@ -347,7 +347,7 @@ START_TEST(what_is_healed_with_the_old_template_is_of_its_newest_version)
 }
 END_TEST
 
-/* Old pods that serve nobody are replaced first: nothing is lost by it. */
+/* Old pods that are not Ready are replaced first, because that costs no availability. */
 START_TEST(what_is_broken_is_renewed_first)
 {
     world.broken[1] = true;
@@ -389,7 +389,7 @@ START_TEST(recreate_never_mixes_templates)
 }
 END_TEST
 
-/* News that reach a holder late make it wait. */
+/* A node that receives updates late waits instead of exceeding the limits. */
 START_TEST(late_news_overshoot_nothing)
 {
     given_ten_ready(limits[_i].strategy);
@@ -405,8 +405,8 @@ START_TEST(late_news_overshoot_nothing)
 }
 END_TEST
 
-/* Two clocks can show the same; the writer's id decides then, and who had the loser sees the winner
- * (found by the simulator: a holder went on with the loser's replicas for ever). */
+/* Two writes can have the same timestamp. The writer's ID breaks the tie, and nodes that saw the
+ * loser first must switch to the winner. */
 START_TEST(of_two_writes_with_one_clock_all_follow_the_same)
 {
     given_ten_ready(NULL);

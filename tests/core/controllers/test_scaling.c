@@ -1,4 +1,5 @@
-/* The autoscaler's arithmetic: proposals, windows and rates, and a load that rises and falls. */
+/* Tests the autoscaling algorithm: recommendations, stabilization windows, rate limits and changing
+ * load. */
 #include <check.h>
 #include <stdlib.h>
 
@@ -75,7 +76,7 @@ START_TEST(the_least_policy_and_none)
     struct scaling_history history = {.proposals_count = 0};
     spec.up.least = true;
     ck_assert_uint_eq(scaling_decide(&history, &spec, MINUTE_MS, 1, 9), 2);
-    /* A second time in the same period it is no further. */
+    /* A second decision in the same period scales no further. */
     ck_assert_uint_eq(scaling_decide(&history, &spec, MINUTE_MS + 1000, 2, 9), 2);
     spec.up.disabled = true;
     ck_assert_uint_eq(scaling_decide(&history, &spec, 2 * MINUTE_MS, 2, 9), 2);
@@ -85,7 +86,7 @@ START_TEST(the_least_policy_and_none)
 }
 END_TEST
 
-/* A load that swings every half minute: as many pods as its peaks need, without a change. */
+/* A load that oscillates every 30 seconds keeps a constant replica count, sized for its peaks. */
 START_TEST(it_does_not_flap)
 {
     const struct scaling_spec spec = usual();
@@ -99,8 +100,7 @@ START_TEST(it_does_not_flap)
 }
 END_TEST
 
-/* A load of 1 core an hour long that rises to 10 and falls again; each pod should use half a core.
- */
+/* Over an hour, the load rises from 1 to 10 CPUs and falls again. The target is 500m per pod. */
 START_TEST(it_follows_a_load)
 {
     const struct scaling_spec spec = usual();
@@ -116,7 +116,7 @@ START_TEST(it_follows_a_load)
         replicas = wanted;
         if (step == 59 || step == 240)
             ck_assert_uint_eq(replicas, 2);
-        if (step == 65 || step == 160 || step == 175) /* up in a minute, down after five */
+        if (step == 65 || step == 160 || step == 175) /* Up in one minute, down after five. */
             ck_assert_uint_eq(replicas, 20);
     }
     ck_assert_uint_le(changes, 6);

@@ -1,4 +1,5 @@
-/* StatefulSets: in which order their pods start, change and stop, and that each name runs once. */
+/* Tests the order in which StatefulSet pods start, update and stop, and that each name runs at most
+ * once. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,7 +17,7 @@ static void teardown(void)
     world_fini(&world);
 }
 
-/* Bit i: member i has a pod, or one that is Ready, of that image (-1: any). */
+/* Bit i of `there` is set if ordinal i has a pod, and bit i of `ready` if that pod is Ready. */
 struct members {
     const struct wire_assignment *claims[WORLD_PODS_MAX];
     uint32_t there, ready;
@@ -89,13 +90,14 @@ START_TEST(names_begin_where_users_say)
     await(0xf, 5000);
     uint8_t uid[16];
     memcpy(uid, members().claims[2]->pod_uid, sizeof(uid));
-    world_apply_statefulset(&world, 0, 1, 4, "\"ordinals\":{\"start\":2},"); /* 2 and 3 stay */
+    /* Ordinals 2 and 3 keep running. */
+    world_apply_statefulset(&world, 0, 1, 4, "\"ordinals\":{\"start\":2},");
     await(0x3c, 9000);
     ck_assert_mem_eq(uid, members().claims[2]->pod_uid, sizeof(uid));
 }
 END_TEST
 
-/* Mutation: `stopping` does not grow in advance(); all four stop at once. */
+/* If advance() did not increment `stopping`, all four pods would stop at once. */
 START_TEST(an_update_goes_from_the_last_to_the_first)
 {
     world_apply_statefulset(&world, 0, 1, 4, "");
@@ -104,7 +106,7 @@ START_TEST(an_update_goes_from_the_last_to_the_first)
     world.broken[2] = true;
     world_apply_statefulset(&world, 1, 2, 4, "");
     world_run(&world, 3000);
-    ck_assert_uint_eq(members().ready, 7); /* the new version does not work: it goes no further */
+    ck_assert_uint_eq(members().ready, 7); /* The new version is broken, so the update stalls. */
     world_apply_statefulset(&world, 1, 3, 4, "");
     world_run(&world, 5000);
     ck_assert_uint_eq(world_count(&world, 3, SIZE_MAX).ready, 4);
@@ -131,7 +133,7 @@ START_TEST(an_update_goes_as_far_as_users_say)
     world_run(&world, 5000);
     ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, updates[_i].updated);
     ck_assert_uint_eq(world.ready_min, updates[_i].ready_min);
-    /* A member that is made anew has the template that it should have. */
+    /* A recreated pod gets the template that the update strategy prescribes. */
     size_t holder = 0;
     const struct wire_assignment *claim = world_claim_of_slot(&world, 0, 0, &holder);
     world_pod_lost(&world, holder, claim->pod_uid);
@@ -142,7 +144,7 @@ START_TEST(an_update_goes_as_far_as_users_say)
 }
 END_TEST
 
-/* Mutation: lease_allows says yes. */
+/* Fails if lease_allows() always returns true. */
 START_TEST(the_successor_waits_until_the_name_is_free)
 {
     char why[512];
@@ -168,7 +170,7 @@ START_TEST(the_successor_waits_until_the_name_is_free)
 }
 END_TEST
 
-/* Else its keeper would end it, and nothing would start it again. */
+/* Otherwise the shim would stop the pod, and nothing would restart it. */
 START_TEST(a_member_of_an_earlier_version_keeps_its_lease_when_the_agent_restarts)
 {
     static const char with_data[] =
@@ -193,7 +195,7 @@ START_TEST(without_a_majority_a_member_ends_in_time)
     world_apply_statefulset(&world, 0, 1, 1, "");
     await(1, 3000);
     world.no_majority = true;
-    world_run(&world, 5000); /* a short cut does no harm */
+    world_run(&world, 5000); /* A short partition is harmless. */
     ck_assert_uint_eq(members().ready, 1);
     world_run(&world, 9000);
     ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).pods, 0);

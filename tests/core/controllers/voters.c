@@ -1,4 +1,5 @@
-/* The world's voters: one list of leases, which they grant as long as they have a majority. */
+/* Fake lease voters: a single list of leases, which are granted as long as a majority is
+ * available. */
 #include <string.h>
 
 #include "world.h"

@@ -28,7 +28,7 @@ static struct bytes bytes_of(const char *text)
     return (struct bytes){(const uint8_t *)text, strlen(text)};
 }
 
-/* ---- its disk: a commit is there WORLD_DISK_MS later, unless the disk is stuck */
+/* ---- disk: a commit completes after WORLD_DISK_MS, unless the disk is stuck */
 
 static uint64_t write_to_disk(const struct world *world, struct world_node *node)
 {
@@ -56,7 +56,7 @@ static boot_ms_t disk_late_boot_ms(const struct world_node *node)
     return BOOT_0 + node->disk_moved_ms + WORLD_DISK_LATE_MS;
 }
 
-/* ---- what a controller asks of its brain */
+/* ---- callbacks that the core would provide to the controller */
 
 struct port {
     struct world *world;
@@ -82,7 +82,7 @@ static void spread(struct port *port, const struct store_change *change)
     buf_fini(&payload);
 }
 
-/* What object controllers write down matters to no test that uses this world. */
+/* Discards object writes, which no test on this fixture inspects. */
 static bool drop_object(void *context, const struct control_write *write)
 {
     (void)context;
@@ -213,7 +213,7 @@ static struct control_view view_of(const struct world *world, struct world_node 
                                  .context = (void *)(uintptr_t)world};
 }
 
-/* ---- life */
+/* ---- lifecycle */
 
 static void node_start(struct world_node *node, const struct wire_resources *capacity)
 {
@@ -359,8 +359,8 @@ static void copy_statuses(const struct world *world, const struct world_node *pe
     }
 }
 
-/* The disk of a node is what another knows of objects, plus its own claims as they were; it has
- * synchronised with that peer before it acts. */
+/* A restarted node gets its objects from a peer and keeps its own assignments. It is synchronized
+ * with that peer before it acts. */
 void world_restart(struct world *world, size_t index, bool adopt,
                    const struct wire_resources *capacity)
 {
@@ -429,7 +429,7 @@ static void write_body(const char *name, const struct world_spec *spec, struct b
     buf_append_text(text, "}}}]}}}}");
 }
 
-/* `new_uid` if there is none of the name; returns the one that it has. */
+/* Writes an object, using `new_uid` if it does not exist yet. Stores its UID in `ret_uid`. */
 static void write_object(struct world *world, size_t at, const char *key, uint32_t new_uid,
                          const struct buf *text, uint8_t ret_uid[static 16])
 {
@@ -609,7 +609,7 @@ void world_cordon(struct world *world, size_t index, bool cordoned)
         control_members_changed(world->nodes[i].control, instant_of(world).boot_ms);
 }
 
-/* ---- the pretended runtime */
+/* ---- fake runtime */
 
 static struct world_pod *pod_of(struct world_node *node, const uint8_t uid[static 16])
 {
@@ -692,7 +692,7 @@ void world_pod_failed(struct world *world, size_t index, const uint8_t pod_uid[s
     take_effects(world, &world->nodes[index]);
 }
 
-/* The node cannot start the pod: it says so once. */
+/* Returns true if the node cannot start the pod, and reports that failure once. */
 static bool is_rejected(struct world *world, struct world_node *node, struct world_pod *pod)
 {
     bool rejected = (world->rejected_at[pod->image] >> (node - world->nodes) & 1) != 0;
@@ -786,7 +786,7 @@ static void deliver_due(struct world *world)
                     (struct bytes){packet.payload.data, packet.payload.size_bytes});
         buf_fini(&packet.payload);
     }
-    /* What was sent meanwhile stands behind. */
+    /* Keep the packets that were queued during delivery. */
     for (size_t i = count; i < world->packets_count; i++)
         world->packets[kept_count++] = world->packets[i];
     world->packets_count = kept_count;
@@ -831,7 +831,7 @@ void world_run(struct world *world, uint64_t ms)
     }
 }
 
-/* ---- looking */
+/* ---- queries */
 
 struct world_count world_count(const struct world *world, int image, size_t index)
 {
@@ -849,7 +849,7 @@ struct world_count world_count(const struct world *world, int image, size_t inde
 }
 
 struct slot_search {
-    uint64_t node; /* 0: not found */
+    uint64_t node; /* 0 if not found. */
     uint8_t pod_uid[16];
 };
 

@@ -1,8 +1,6 @@
-/*
- * A small world for the controller: nodes that have a store and a controller each, a network that
- * delivers every record a millisecond later (unless a test holds it back), and a pretended runtime
- * whose pods become Ready after 100 ms, unless their image is one that never does.
- */
+/* A simulated cluster for controller tests. Each node has a store and a controller. The network
+ * delivers every record after 1 ms, unless a test holds it back. Pods of the fake runtime become
+ * Ready after 100 ms, unless their image is marked as broken. */
 #ifndef SHOAL_TESTS_CONTROL_WORLD_H
 #define SHOAL_TESTS_CONTROL_WORLD_H
 
@@ -25,14 +23,14 @@
 struct world_pod {
     bool there, ready, stopping, finished, rejected;
     uint8_t uid[16];
-    int image; /* the number in "image": "i:NUMBER" of the body that it was started with */
+    int image; /* N in the image name "i:N". */
     struct buf tag;
-    uint64_t due_ms; /* Ready, or gone when stopping */
+    uint64_t due_ms; /* When the pod becomes Ready or, if it is stopping, disappears. */
 };
 
 struct world_node {
     bool on;
-    uint64_t behind_ms; /* its wall clock */
+    uint64_t behind_ms; /* How far the wall clock lags. */
     uint64_t id, generation;
     struct wire_member record;
     struct store *store;
@@ -41,19 +39,19 @@ struct world_node {
     struct world_pod pods[WORLD_PODS_MAX];
     struct control_member members[WORLD_NODES_MAX];
     size_t members_count;
-    struct buf pasts[WORLD_PASTS_MAX]; /* on its disk, by slot; empty: none */
-    uint64_t written, persisted;       /* sequences */
+    struct buf pasts[WORLD_PASTS_MAX]; /* Persisted history per slot; empty if there is none. */
+    uint64_t written, persisted;       /* Disk sequence numbers. */
     uint64_t disk_moved_ms, disk_due_ms;
 };
 
 struct world_packet {
     uint64_t due_ms;
-    size_t to; /* index of the node */
+    size_t to; /* Node index. */
     struct buf payload;
 };
 
 struct world_lease {
-    char name[64], holder[64]; /* no holder: it is free */
+    char name[64], holder[64]; /* `holder` is empty if the lease is free. */
     uint64_t until_ms;
 };
 
@@ -61,79 +59,80 @@ struct world {
     struct world_node nodes[WORLD_NODES_MAX];
     size_t nodes_count;
     uint64_t now_ms;
-    uint64_t grace_ms; /* from a stop until nothing of the pod is left */
+    uint64_t grace_ms; /* Time that a pod takes to terminate. */
     struct world_packet *packets;
     size_t packets_count, packets_capacity;
-    bool broken[WORLD_BROKEN_MAX]; /* pods of i:NUMBER never become Ready */
-    /* Pods of i:NUMBER cannot be started on these nodes: bit i is node i. */
+    bool broken[WORLD_BROKEN_MAX]; /* Pods of image i:N never become Ready. */
+    /* Per image, a bit mask of the nodes on which its pods cannot start. */
     uint32_t rejected_at[WORLD_BROKEN_MAX];
     bool disk_stuck[WORLD_NODES_MAX];
     struct world_lease leases[WORLD_LEASES_MAX];
-    bool no_majority;                      /* the voters for leases do not answer */
-    bool repelled;                         /* world_repel */
-    bool has_clients;                      /* all pods have */
-    bool nobody_confirms;                  /* that a pod has left its endpoints */
-    const char *pressure[WORLD_NODES_MAX]; /* why it takes no new pods; NULL: it does */
-    bool lost_news[WORLD_NODES_MAX];       /* what is sent to it waits until this is false */
-    /* What it says true of is lost for good; NULL: nothing is. */
+    bool no_majority;                      /* The lease voters do not respond. */
+    bool repelled;                         /* Set by world_repel(). */
+    bool has_clients;                      /* All pods have clients. */
+    bool nobody_confirms;                  /* No node confirms that a pod has left its endpoints. */
+    const char *pressure[WORLD_NODES_MAX]; /* Why the node rejects new pods, or NULL. */
+    bool lost_news[WORLD_NODES_MAX];       /* While true, messages to the node are held back. */
+    /* Returns true if the message should be dropped. May be NULL. */
     bool (*is_lost)(const struct world *world, size_t to, const struct wire_message *message);
-    size_t judged;            /* for its use */
-    const char *workload_key; /* of what was applied last: a Deployment or a DaemonSet */
+    size_t judged;            /* Scratch value for `is_lost`. */
+    const char *workload_key; /* Key of the most recently applied workload. */
     uint8_t workload_uid[16];
     uint32_t pods_started;
-    uint32_t claims_erased; /* from a disk: the pod is released */
-    /* What was seen at any moment since world_watch. */
+    uint32_t claims_erased; /* Assignments erased from a disk after release. */
+    /* Extremes observed since world_watch(). */
     uint32_t ready_min, pods_max;
 };
 
-/* Node ids are 1 to `count`; each has 4 cpus. Freed with world_fini. */
+/* Creates nodes with IDs 1 to `count` and 4 CPUs each. Release with world_fini(). */
 void world_init(struct world *world, size_t count);
 void world_fini(struct world *world);
 
 struct world_spec {
     uint32_t replicas;
     int image;
-    const char *cpu;      /* NULL: 100m */
-    const char *strategy; /* JSON of spec.strategy; NULL: the default */
+    const char *cpu;      /* NULL means 100m. */
+    const char *strategy; /* JSON of spec.strategy; NULL for the default. */
     bool paused;
-    const char *devices;    /* a device name of which one is asked for; NULL: none */
-    const char *annotation; /* JSON of one, "name":"value"; NULL: none */
-    const char *pod; /* more members of its pods' spec, each followed by a comma; NULL: none */
+    const char *devices;    /* Name of a device to request one of; may be NULL. */
+    const char *annotation; /* One annotation as "name":"value"; may be NULL. */
+    const char *pod;        /* Additional pod spec fields, each followed by a comma; may be NULL. */
 };
-/* Writes deployment "w" at node `at` (an index), which then offers its slots. */
+/* Writes the Deployment "w" at the node with index `at`, which then offers its slots. */
 void world_apply(struct world *world, size_t at, const struct world_spec *spec);
-/* Writes deployment "w-NUMBER" (1 to 65535); its pods are told from others by their image. */
+/* Writes the Deployment "w-NUMBER" (1 to 65535). Tests identify its pods by their image. */
 void world_apply_other(struct world *world, size_t at, uint32_t number,
                        const struct world_spec *spec);
-/* Writes `count` others with `replicas` that fit nowhere, or other versions of them. */
+/* Creates or updates `count` additional Deployments whose `replicas` pods fit on no node. */
 void world_crowd(struct world *world, size_t at, uint32_t count, uint32_t replicas);
-/* Of the others, 1 to `count`; NULL: not known at node `at`. */
+/* Returns one of those Deployments (1 to `count`), or NULL if node `at` does not have it. */
 const struct control_workload *world_crowd_workload(const struct world *world, size_t at,
                                                     uint32_t number);
 void world_delete(struct world *world, size_t at);
-/* The same for a Pod "p". */
+/* Writes the Pod "p". */
 void world_apply_pod(struct world *world, size_t at, int image);
 void world_delete_pod(struct world *world, size_t at);
-/* The same for a DaemonSet "d"; `pod_spec`: members of its pods' spec, each followed by a comma;
- * `strategy`: JSON of spec.updateStrategy, NULL: the default. */
+/* Writes the DaemonSet "d". `pod_spec` holds pod spec fields, each followed by a comma. `strategy`
+ * is the JSON of spec.updateStrategy, or NULL for the default. */
 void world_apply_daemonset(struct world *world, size_t at, int image, const char *pod_spec,
                            const char *strategy);
 void world_delete_daemonset(struct world *world, size_t at);
-/* Node i is called n<i>, in the zone z<i / per_zone>; 0: in none. */
+/* Names node i "n<i>" and puts it in the zone "z<i / per_zone>", or in no zone if `per_zone` is
+ * 0. */
 void world_label(struct world *world, size_t per_zone);
-/* The same for a StatefulSet "s"; `members`: of its spec, each followed by a comma. */
+/* Writes the StatefulSet "s". `members` holds spec fields, each followed by a comma. */
 void world_apply_statefulset(struct world *world, size_t at, int image, uint32_t replicas,
                              const char *members);
-/* The node says that it wants its pods to go, and everybody hears it. */
+/* Makes the node announce to all peers that its pods should move away. */
 void world_repel(struct world *world, size_t index);
-/* It takes no new pods, or takes them again. */
+/* Cordons or uncordons the node. */
 void world_cordon(struct world *world, size_t index, bool cordoned);
-/* Lets `ms` pass. Every millisecond every invariant is checked. */
+/* Advances the clock by `ms`, checking all invariants every millisecond. */
 void world_run(struct world *world, uint64_t ms);
 void world_watch(struct world *world);
 
-/* Its processes are gone and everybody knows; it comes back with its disk, and its pods if `adopt`.
- */
+/* Stops the node and notifies all peers. world_restart() restores its disk and, if `adopt` is set,
+ * its pods. */
 void world_kill(struct world *world, size_t index);
 void world_restart(struct world *world, size_t index, bool adopt,
                    const struct wire_resources *capacity);
@@ -141,18 +140,20 @@ void world_restart(struct world *world, size_t index, bool adopt,
 struct world_count {
     uint32_t pods, ready;
 };
-/* Pods that run image `image` (-1: any), on the node `index` (SIZE_MAX: all). */
+/* Counts the pods of `image` (-1 for any) on node `index` (SIZE_MAX for all). */
 struct world_count world_count(const struct world *world, int image, size_t index);
-/* Ready pods of the slot; its holder's index in *ret_index. */
+/* Returns the slot's assignment as node `at` sees it, and stores the assigned node's index in
+ * `*ret_index`. */
 const struct wire_assignment *world_claim_of_slot(const struct world *world, size_t at,
                                                   uint32_t ordinal, size_t *ret_index);
-/* Like the runtime: the pod of this claim ended (for good, or it could not start). */
+/* Reports, as the runtime would, that the pod terminated permanently or could not start. */
 void world_pod_lost(struct world *world, size_t index, const uint8_t pod_uid[static 16]);
-/* It was evicted: all its containers ended for good, and it is still there. */
+/* Reports that the pod was evicted. All its containers have terminated, but the pod still
+ * exists. */
 void world_pod_failed(struct world *world, size_t index, const uint8_t pod_uid[static 16]);
 struct wire_resources world_allocated(const struct world *world, size_t index);
 
-/* voters.c: control asks for a lease. */
+/* Handles a lease request from the controller. Defined in voters.c. */
 void voters_ask(struct world *world, struct control *control, boot_ms_t now_boot_ms,
                 const struct control_lease_request *request);
 

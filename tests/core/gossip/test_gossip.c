@@ -1,4 +1,4 @@
-/* The rumour queue by itself, and how rumours spread among many queues. proto/gossip.md 8. */
+/* Tests the gossip queue in isolation, and dissemination across many queues (proto/gossip.md 8). */
 #include "gossip/gossip.h"
 
 #include "base/memory.h"
@@ -17,7 +17,7 @@ static struct gossip *queue_of(size_t updates_max, size_t bytes_max)
     return gossip_new(&(struct gossip_config){.updates_max = updates_max, .bytes_max = bytes_max});
 }
 
-/* A rumour whose text is its key, padded with dots to `size_bytes`. */
+/* Queues an update whose content is its key, padded with dots to `size_bytes`. */
 static enum gossip_verdict say(struct gossip *gossip, enum gossip_class class, uint64_t key,
                                uint64_t variant, uint64_t origin, size_t size_bytes)
 {
@@ -95,7 +95,7 @@ struct telling {
     uint32_t full, hints;
 };
 
-/* Of 100 news `pause_ms` apart, how often each is told and hinted at. */
+/* Queues 100 updates `pause_ms` apart, and returns how often each is sent in full and as a hint. */
 static struct telling telling_of(enum gossip_class class, uint64_t pause_ms, bool may_hint,
                                  bool comes_again, bool *ret_storm)
 {
@@ -124,7 +124,7 @@ static struct telling telling_of(enum gossip_class class, uint64_t pause_ms, boo
         buf_clear(&packet);
         size_t full = gossip_fill(gossip, &packet, 1 << 20, 64, false);
         gossip_validate(gossip);
-        ck_assert_uint_eq(hinted + full, 100); /* each once, one way or the other */
+        ck_assert_uint_eq(hinted + full, 100); /* Each update is sent once, in full or as a hint. */
         telling.full += full > 0;
         telling.hints += hinted > 0;
     }
@@ -135,8 +135,9 @@ static struct telling telling_of(enum gossip_class class, uint64_t pause_ms, boo
     return telling;
 }
 
-/* 200 a second are a storm, 50 are not; membership is told of as ever, and so is what cannot be
- * asked for. Mutations: becomes_hint without a storm, or of what may not be hinted at. */
+/* 200 updates per second are a storm and 50 are not. Membership updates, and updates that peers
+ * cannot request, are always sent in full. Fails if becomes_hint() ignores either the storm or
+ * `may_hint`. */
 START_TEST(test_in_a_storm_state_is_hinted_at)
 {
     static const struct {
@@ -163,7 +164,7 @@ START_TEST(test_in_a_storm_state_is_hinted_at)
 }
 END_TEST
 
-/* Mutation: becomes_hint of any class. */
+/* Fails if becomes_hint() ignores the class. */
 START_TEST(test_in_a_storm_membership_is_told_in_full)
 {
     struct gossip *gossip = queue_of(0, 0);
@@ -196,14 +197,14 @@ START_TEST(test_newer_takes_the_place_of_older)
 {
     struct gossip *gossip = queue_of(0, 0);
     say(gossip, GOSSIP_SYSTEM, 1, 10, 10, 50);
-    say(gossip, GOSSIP_SYSTEM, 1, 11, 11, 50); /* another accuser: both stay */
+    say(gossip, GOSSIP_SYSTEM, 1, 11, 11, 50); /* A different accuser, so both are kept. */
     say(gossip, GOSSIP_SYSTEM, 2, 10, 10, 50);
     ck_assert_uint_eq(queued(gossip), 3);
     say(gossip, GOSSIP_SYSTEM, 1, 11, 11, 60);
     ck_assert_uint_eq(queued(gossip), 3);
-    say(gossip, GOSSIP_STATE, 1, 0, 12, 50); /* another class: another key */
+    say(gossip, GOSSIP_STATE, 1, 0, 12, 50); /* Keys are separate per class. */
     ck_assert_uint_eq(queued(gossip), 4);
-    say(gossip, GOSSIP_SYSTEM, 1, 0, 1, 50); /* the refutation replaces all accusers */
+    say(gossip, GOSSIP_SYSTEM, 1, 0, 1, 50); /* The refutation replaces all accusations. */
     ck_assert_uint_eq(queued(gossip), 3);
     gossip_forget(gossip, GOSSIP_SYSTEM, 1);
     ck_assert_uint_eq(queued(gossip), 2);
@@ -219,7 +220,7 @@ START_TEST(test_least_told_first)
     struct buf packet = BUF_INIT;
     for (uint64_t key = 1; key <= 6; key++)
         say(gossip, GOSSIP_STATE, key, 0, 7, 500);
-    for (int round = 0; round < 3; round++) { /* two fit a packet */
+    for (int round = 0; round < 3; round++) { /* Two updates fit in a packet. */
         buf_clear(&packet);
         ck_assert_uint_eq(gossip_fill(gossip, &packet, 1185, 64, true), 2);
         for (uint64_t key = 1; key <= 6; key++)
@@ -231,7 +232,7 @@ START_TEST(test_least_told_first)
 }
 END_TEST
 
-/* Continuing packets for one target repeat nothing; a fresh target gets all of it again. */
+/* Consecutive packets to one target contain no duplicates. A new target gets every update again. */
 START_TEST(test_packets_for_one_target_repeat_nothing)
 {
     struct gossip *gossip = queue_of(0, 0);
@@ -256,7 +257,7 @@ START_TEST(test_packets_for_one_target_repeat_nothing)
 }
 END_TEST
 
-/* The packet has something in it already: only the rest is used. */
+/* Only the remaining space of a partly filled packet is used. */
 START_TEST(test_piggyback_fills_what_is_left)
 {
     struct gossip *gossip = queue_of(0, 0);
@@ -275,8 +276,8 @@ START_TEST(test_piggyback_fills_what_is_left)
 }
 END_TEST
 
-/* Edge case "system rumours starving others", and the reverse. Fails without: `half` in
- * gossip_fill. */
+/* Neither system updates nor state updates may starve the other class. Fails without `half` in
+ * gossip_fill(). */
 START_TEST(test_neither_class_starves_the_other)
 {
     for (int busy = 0; busy < 2; busy++) {
@@ -290,7 +291,7 @@ START_TEST(test_neither_class_starves_the_other)
         say(gossip, few, 1, 0, 8, 100);
         for (uint32_t i = 0; i < gossip_transmissions(few, 64); i++) {
             for (int j = 0; j < 20; j++)
-                say(gossip, many, key++, 0, 7, 100); /* never ending */
+                say(gossip, many, key++, 0, 7, 100); /* A continuous stream. */
             buf_clear(&packet);
             ck_assert_uint_ge(gossip_fill(gossip, &packet, 1185, 64, true), 10);
             ck_assert_uint_eq(count_in(&packet, 1), 1);
@@ -301,8 +302,8 @@ START_TEST(test_neither_class_starves_the_other)
 }
 END_TEST
 
-/* chitchat's lesson: a chatty origin delays itself only. Fails without: the tags in lane_next_tag.
- */
+/* A busy origin delays only its own updates, as in chitchat. Fails without the tags in
+ * lane_next_tag(). */
 START_TEST(test_a_chatty_origin_does_not_delay_the_others)
 {
     struct gossip *gossip = queue_of(0, 0);
@@ -319,7 +320,8 @@ START_TEST(test_a_chatty_origin_does_not_delay_the_others)
 }
 END_TEST
 
-/* Edge case "unbounded queue without peers". Fails without: the emptying in gossip_flushed. */
+/* A node without peers must not accumulate updates. Fails if gossip_flushed() does not empty the
+ * queue. */
 START_TEST(test_alone_nothing_is_kept_and_limits_hold)
 {
     struct gossip *gossip = queue_of(100, 20000);
@@ -341,8 +343,8 @@ START_TEST(test_alone_nothing_is_kept_and_limits_hold)
 }
 END_TEST
 
-/* At the limit the most told goes, not the newest; one class cannot push out the other. Fails
- * without: the choice in make_room. */
+/* A full queue drops the most transmitted update, not the newest, and one class cannot displace the
+ * other. Fails without the victim selection in make_room(). */
 START_TEST(test_at_the_limit_the_most_told_is_dropped)
 {
     struct gossip *gossip = queue_of(20, 1 << 20);
@@ -350,7 +352,8 @@ START_TEST(test_at_the_limit_the_most_told_is_dropped)
     for (uint64_t key = 1; key <= 10; key++)
         say(gossip, GOSSIP_STATE, key, 0, key, 200);
     say(gossip, GOSSIP_SYSTEM, 500, 0, 1, 50);
-    ck_assert_uint_eq(gossip_fill(gossip, &packet, 800, 64, true), 4); /* three of the state */
+    /* Three of them are state updates. */
+    ck_assert_uint_eq(gossip_fill(gossip, &packet, 800, 64, true), 4);
     for (uint64_t key = 11; key <= 13; key++)
         ck_assert_int_eq(say(gossip, GOSSIP_STATE, key, 0, key, 200), GOSSIP_QUEUED);
     struct buf all = BUF_INIT;
@@ -383,7 +386,7 @@ START_TEST(test_large_updates_go_by_stream_once)
     ck_assert_uint_eq(taken, 2);
     ck_assert_uint_eq(count_in(&large, 1), 1);
     ck_assert_uint_eq(count_in(&large, 2), 1);
-    /* One too large for its class is refused, not an error. */
+    /* An update that is too large for its class is dropped without an error. */
     struct gossip *small = queue_of(0, 4000);
     ck_assert_int_eq(say(small, GOSSIP_STATE, 1, 0, 7, 3000), GOSSIP_DROPPED);
     ck_assert_uint_eq(queued(small), 0);
@@ -400,14 +403,14 @@ START_TEST(test_flush_times)
     struct buf packet = BUF_INIT;
     ck_assert_uint_eq(gossip_deadline(gossip), BOOT_MS_NEVER);
     say(gossip, GOSSIP_STATE, 1, 0, 7, 50);
-    ck_assert_uint_eq(gossip_deadline(gossip), 1002); /* after a pause */
+    ck_assert_uint_eq(gossip_deadline(gossip), 1002); /* The first update after an idle period. */
     ck_assert(!gossip_flush_due(gossip, (struct instant){.boot_ms = 1001}));
     ck_assert(gossip_flush_due(gossip, (struct instant){.boot_ms = 1002}));
     gossip_flushed(gossip, (struct instant){.boot_ms = 998}, 64);
     say(gossip, GOSSIP_STATE, 2, 0, 7, 50);
-    ck_assert_uint_eq(gossip_deadline(gossip), 1008); /* in a row */
+    ck_assert_uint_eq(gossip_deadline(gossip), 1008); /* A consecutive update. */
     gossip_flushed(gossip, (struct instant){.boot_ms = 1010}, 64);
-    ck_assert_uint_eq(gossip_deadline(gossip), 1060); /* the next round of the same rumour */
+    ck_assert_uint_eq(gossip_deadline(gossip), 1060); /* Retransmission of the same update. */
     while (gossip_fill(gossip, &packet, 100000, 64, true) > 0)
         ;
     gossip_flushed(gossip, (struct instant){.boot_ms = 1060}, 64);
@@ -417,7 +420,7 @@ START_TEST(test_flush_times)
 }
 END_TEST
 
-/* ---- many queues: how fast, and does it reach all */
+/* ---- dissemination latency and coverage across many queues */
 
 #define NODES_MAX   64
 #define UPDATES_MAX 2000
@@ -430,7 +433,7 @@ struct spreading {
     struct prng prng;
     uint64_t now_ms;
     uint64_t heard_ms[NODES_MAX][UPDATES_MAX + 1];
-    struct buf inbox[NODES_MAX]; /* arrives in the next millisecond */
+    struct buf inbox[NODES_MAX]; /* Delivered in the next millisecond. */
     size_t packets, bytes;
 };
 
@@ -438,7 +441,7 @@ static void hear(struct spreading *spreading, size_t node, uint64_t update, size
 {
     if (spreading->heard_ms[node][update] != 0) {
         gossip_heard_again(spreading->queues[node], GOSSIP_STATE, update);
-        return; /* told once, forwarded once */
+        return; /* Each update is forwarded only the first time. */
     }
     spreading->heard_ms[node][update] = spreading->now_ms;
     struct buf message = BUF_INIT;
@@ -465,7 +468,7 @@ static void receive_all(struct spreading *spreading, size_t node, size_t size_by
             hear(spreading, node, update, size_bytes);
         else if (inbox.data[i] == '?' && spreading->heard_ms[node][update] == 0)
             buf_printf(&spreading->inbox[node], "<%llu>",
-                       (unsigned long long)update); /* asked for */
+                       (unsigned long long)update); /* Fetched in response to the hint. */
     }
     buf_fini(&inbox);
 }
@@ -541,7 +544,7 @@ static int compare_ms(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-/* anchors.md: update to all at 64: p50 <= 30 ms, p99 <= 150 ms at 1% loss. */
+/* With 64 nodes and 1% loss, an update must arrive within 30 ms at p50 and 150 ms at p99. */
 START_TEST(test_one_update_reaches_all_of_sixty_four)
 {
     static uint64_t delays[100 * 64];
@@ -569,9 +572,9 @@ START_TEST(test_one_update_reaches_all_of_sixty_four)
 }
 END_TEST
 
-/* 200 updates a second of 250 B (memberlist: 346 of 900 arrive). Told and hinted at seven times, an
- * update misses a member with a probability of one in a thousand; anti-entropy brings it (the
- * simulator's storm.sim). */
+/* Sends 200 updates of 250 bytes per second, a load at which memberlist delivers 346 of 900. After
+ * seven transmissions or hints, an update misses a node with probability 1 in 1,000. Anti-entropy
+ * delivers the rest (see storm.sim). */
 START_TEST(test_a_storm_of_updates_reaches_nearly_all)
 {
     struct spreading *spreading = spreading_new(32, 10000, 7);
@@ -604,7 +607,7 @@ START_TEST(test_a_storm_of_updates_reaches_nearly_all)
 }
 END_TEST
 
-/* ---- what was heard lately */
+/* ---- duplicate cache */
 
 START_TEST(test_the_same_bytes_are_passed_over_while_fresh)
 {
@@ -629,10 +632,10 @@ END_TEST
 START_TEST(test_other_bytes_are_not_passed_over)
 {
     static const char *const others[] = {
-        "a record of thirty-eight bytes, v. 002", /* the same beginning, another end */
-        "a record of thirty-eight bytes, v. 00",  /* cut off */
-        "A record of thirty-eight bytes, v. 001", /* another beginning */
-        "a record of thirty-ei",                  /* shorter than what is looked up by */
+        "a record of thirty-eight bytes, v. 002", /* Same prefix, different suffix. */
+        "a record of thirty-eight bytes, v. 00",  /* Truncated. */
+        "A record of thirty-eight bytes, v. 001", /* Different prefix. */
+        "a record of thirty-ei",                  /* Shorter than the lookup key. */
         "",
     };
     struct gossip_heard *heard = gossip_heard_new(7);

@@ -104,7 +104,7 @@ static void disk_write(struct host *host, uint64_t node, struct bytes encoded)
     buf_append(&host->disk[i].encoded, encoded.data, encoded.size_bytes);
 }
 
-/* ---- what a process does with its outputs: as the brain composes it */
+/* ---- processing of outputs, as in the core */
 
 static void note_change(struct cluster *cluster, struct host *host,
                         const struct member_output_item *item)
@@ -227,7 +227,7 @@ static void flush_updates(struct cluster *cluster, size_t from)
     gossip_flushed(host->gossip, cluster_instant(cluster), members);
 }
 
-/* Carries everything out; every call of a table ends here. */
+/* Executes all pending outputs. Runs after every call into a table. */
 static void settle(struct cluster *cluster, size_t at)
 {
     struct host *host = &cluster->hosts[at];
@@ -303,7 +303,7 @@ static void deliver_payload(struct cluster *cluster, struct event *event, enum m
     struct instant now = cluster_instant(cluster);
     struct wire_arena arena;
     if (event->to_id != 0 && event->to_id != host->id)
-        return; /* sealed for somebody else */
+        return; /* Sealed for a different node. */
     wire_arena_init(&arena, ARENA_BYTES_MAX);
     member_heard(host->table, now, event->from_id, &event->address, via, &host->output);
     while (payload.size_bytes > 0) {
@@ -344,7 +344,7 @@ static void take_event(struct cluster *cluster, struct event *event)
     run_timers(cluster, event->to);
 }
 
-#define INBOX_MAX 2000 /* a socket buffer is finite */
+#define INBOX_MAX 2000 /* Models a finite socket buffer. */
 
 static void dispatch(struct cluster *cluster, struct event event)
 {

@@ -1,4 +1,4 @@
-/* Inside of the pretended cluster. */
+/* Internals of the simulated cluster. */
 #ifndef TESTS_MEMBER_CLUSTER_INTERNAL_H
 #define TESTS_MEMBER_CLUSTER_INTERNAL_H
 
@@ -11,14 +11,14 @@ enum event_kind {
     EVENT_STREAM,
     EVENT_UNREACHABLE,
     EVENT_STREAM_FAILED,
-    EVENT_WATCH_LOST, /* of to_id */
+    EVENT_WATCH_LOST, /* The watch on `to_id` was lost. */
 };
 
 struct event {
     uint64_t at_ms;
     uint64_t sequence;
     enum event_kind kind;
-    size_t from, to; /* hosts; an unreachable comes to `to` about `from` */
+    size_t from, to; /* Host indexes. EVENT_UNREACHABLE notifies `to` that `from` is unreachable. */
     uint64_t from_id, to_id;
     struct address address;
     bool rejected;
@@ -31,7 +31,7 @@ struct pending {
 };
 
 size_t host_of_address(const struct cluster *cluster,
-                       const struct address *address); /* SIZE_MAX: none */
+                       const struct address *address); /* Returns SIZE_MAX if no host matches. */
 size_t host_of_id(const struct cluster *cluster, uint64_t id);
 
 void network_push(struct cluster *cluster, struct event event);
@@ -43,10 +43,10 @@ void network_stream(struct cluster *cluster, size_t from, uint64_t to_id,
 
 void network_watch(struct cluster *cluster, size_t from, uint64_t id,
                    const struct address *address);
-/* The process of `at` has ended: its host tells those who watch it. */
+/* Closes the connections of host `at`, whose process has exited, and notifies its watchers. */
 void network_hang_up(struct cluster *cluster, size_t at);
 
-/* One thing happens, not later than `until_ms`; false: nothing does. */
+/* Processes one event that is due by `until_ms`. Returns false if there is none. */
 bool cluster_step(struct cluster *cluster, uint64_t until_ms);
 
 #endif

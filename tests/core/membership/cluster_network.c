@@ -1,4 +1,4 @@
-/* The pretended network: what is on its way, what gets lost, what is refused. */
+/* The simulated network: packets in flight, packet loss and refused connections. */
 #include "cluster_internal.h"
 
 #include "base/assert.h"
@@ -7,7 +7,7 @@
 
 #define CONNECT_TIMEOUT_MS 3000u
 
-/* ---- the heap of events */
+/* ---- event heap */
 
 static bool is_before(const struct event *a, const struct event *b)
 {
@@ -143,8 +143,7 @@ void network_stream(struct cluster *cluster, size_t from, uint64_t to_id,
                           .address = sender->address,
                           .at_ms = cluster->now_ms + 2 * delay_ms(cluster)};
     sender->streams_sent++;
-    if (to == SIZE_MAX &&
-        to_id != 0) /* answers go back on the connection that brought the question */
+    if (to == SIZE_MAX && to_id != 0) /* A response returns on the request's connection. */
         to = event.to = host_of_id(cluster, to_id);
     bool open = to != SIZE_MAX && !cluster->blocked[from][to] && !cluster->blocked[to][from] &&
                 cluster->hosts[to].up;
@@ -161,9 +160,9 @@ void network_stream(struct cluster *cluster, size_t from, uint64_t to_id,
         return;
     }
     if (prng_chance_ppm(&cluster->prng, cluster->loss_ppm))
-        event.at_ms += 200; /* a retransmission */
+        event.at_ms += 200; /* A retransmission. */
     event.kind = EVENT_STREAM;
-    event.address.port = (uint16_t)(40000 + from); /* of the moment */
+    event.address.port = (uint16_t)(40000 + from); /* An ephemeral port. */
     buf_append(&event.payload, payload.data, payload.size_bytes);
     network_push(cluster, event);
 }

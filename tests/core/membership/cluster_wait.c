@@ -1,4 +1,4 @@
-/* Waiting for a pretended cluster, and looking at it. */
+/* Wait conditions and queries for the simulated cluster. */
 #include "cluster_internal.h"
 
 #include "base/assert.h"

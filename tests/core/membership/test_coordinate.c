@@ -1,4 +1,4 @@
-/* Network coordinates (proto/gossip.md 4.10): on maps whose distances are known. */
+/* Tests network coordinates (proto/gossip.md 4.10) on topologies with known distances. */
 #include "vivaldi.h"
 
 #include <check.h>
@@ -7,7 +7,7 @@
 
 #define NODES_MAX 48
 
-/* A map: points in microseconds, and an access link each. */
+/* A topology. Each node has a position and an access link latency, in microseconds. */
 struct map {
     size_t count;
     int64_t position[NODES_MAX][3];
@@ -45,8 +45,8 @@ static struct map *map_new(size_t count, uint32_t spread_us, uint32_t height_us,
     return map;
 }
 
-/* Each probes one at random, `rounds` times; jitter in percent on top of the round trip. What
- * passes the wire is rounded there. */
+/* Lets each node probe a random peer `rounds` times, adding up to `jitter_percent` to each round
+ * trip. Coordinates are rounded as on the wire. */
 static void map_probe(struct map *map, size_t rounds, uint32_t jitter_percent)
 {
     for (size_t round = 0; round < rounds; round++) {
@@ -71,7 +71,8 @@ static int compare_errors(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-/* Of all pairs from `first` on, in percent of the true round trip: the median. */
+/* Returns the median error, in percent of the true round trip, over all pairs of nodes from `first`
+ * up. */
 static uint64_t median_error(const struct map *map, size_t first)
 {
     static uint64_t errors[NODES_MAX * NODES_MAX];
@@ -111,7 +112,7 @@ START_TEST(test_a_map_is_learned)
 }
 END_TEST
 
-/* The network changes: an ocean between two halves that were one. */
+/* Half of the nodes move an ocean away. */
 START_TEST(test_a_changed_map_is_learned_anew)
 {
     struct map *map = map_new(24, 20000, 500, 7);
@@ -124,13 +125,14 @@ START_TEST(test_a_changed_map_is_learned_anew)
 }
 END_TEST
 
-/* Fails without: gravitate (the whole drifts away over days). */
+/* Fails without gravitate(), because all coordinates would drift over days. */
 START_TEST(test_the_whole_stays_near_the_origin)
 {
     struct map *map = map_new(16, 60000, 500, 8);
     for (size_t i = 0; i < 16; i++) {
         coordinate_state_init(&map->states[i]);
-        map->states[i].own.position[0] = 9000000 * COORDINATE_UNITS_US; /* drifted long ago */
+        /* Already far from the origin. */
+        map->states[i].own.position[0] = 9000000 * COORDINATE_UNITS_US;
     }
     map_probe(map, 20000, 5);
     int64_t sum_us = 0;
@@ -142,8 +144,8 @@ START_TEST(test_the_whole_stays_near_the_origin)
 }
 END_TEST
 
-/* One of twelve says with full confidence that it is somewhere else each time, as far away as the
- * wire allows. Fails without: the bound of `missing` in move(). */
+/* One of twelve nodes reports a different position each time, with full confidence and as far away
+ * as the wire format allows. Fails without the bound on `missing` in move(). */
 START_TEST(test_a_liar_spoils_little)
 {
     struct map *map = map_new(12, 80000, 1000, 9);
@@ -163,7 +165,7 @@ START_TEST(test_a_liar_spoils_little)
 }
 END_TEST
 
-/* Any values that the wire lets through: nothing overflows, every bound holds. */
+/* No value that the wire format allows causes an overflow or violates a bound. */
 START_TEST(test_extremes_stay_in_bounds)
 {
     static const int64_t lengths[] = {-10000000, -1, 0, 1, 10000000};

@@ -1,4 +1,4 @@
-/* How long it takes to notice: the figures of anchors.md and proto/gossip.md 9, in virtual time. */
+/* Tests failure detection latency in virtual time, against the targets in proto/gossip.md 9. */
 #include "cluster.h"
 
 #include <check.h>
@@ -108,8 +108,8 @@ START_TEST(test_silent_death_of_one_of_sixty_four)
 }
 END_TEST
 
-/* The process is gone and its host says so: no window is waited for (4.6). Nobody watches it by a
- * connection here (test_watch). */
+/* The process exits and its host refuses connections, so peers skip the suspicion window (4.6).
+ * Watch connections are disabled here; test_watch.c covers them. */
 static uint64_t rejected_death_ms(size_t members, uint64_t seed, uint64_t *ret_first_ms)
 {
     struct cluster *cluster = cluster_of_joined(members, seed);
@@ -134,8 +134,8 @@ static uint64_t rejected_death_ms(size_t members, uint64_t seed, uint64_t *ret_f
     return all_ms;
 }
 
-/* Anybody's probe finds it: two a second reach each member, whatever the size, so now and then it
- * takes a second until the first. From there it is some 200 ms. */
+/* Any probe detects the failure. Each member receives two probes per second at any cluster size, so
+ * the first probe occasionally takes a second. Detection then takes about 200 ms. */
 START_TEST(test_death_that_the_host_responses_for)
 {
     static const size_t sizes[] = {3, 5, 32, 64};
@@ -155,7 +155,8 @@ START_TEST(test_death_that_the_host_responses_for)
 }
 END_TEST
 
-/* From the first probe of one that was suspected a moment ago until somebody suspects it again. */
+/* Returns the time from the first probe of a recently suspected member until it is suspected
+ * again. */
 static uint64_t second_suspicion_ms(uint64_t seed)
 {
     enum { MEMBERS = 12, VICTIM = 3 };
@@ -179,15 +180,16 @@ static uint64_t second_suspicion_ms(uint64_t seed)
     return took_ms;
 }
 
-/* 4.7: its first failure counts for nothing, and it is probed again in the next round, be that one
- * that would be left out. Mutation (seen to fail, 1900 ms): verdict() does not bring it forward. */
+/* The first failed probe of such a member is ignored, and it is probed again in the next round,
+ * even if that round would be skipped (4.7). Takes 1900 ms if verdict() does not advance the
+ * round. */
 START_TEST(test_a_round_is_not_left_out_when_a_probe_has_failed)
 {
     uint64_t took[40];
     for (size_t i = 0; i < 40; i++)
         took[i] = second_suspicion_ms(i + 1);
     struct spread spread = print_spread("flapped: first probe -> suspected", took, 40);
-    ck_assert_uint_le(spread.max, 1000); /* two periods */
+    ck_assert_uint_le(spread.max, 1000); /* Two protocol periods. */
 }
 END_TEST
 

@@ -1,6 +1,6 @@
-/* Edge cases of who is who and which statement is newer. docs/development/edge-cases.md lists all
- * edge cases, with their tests. "Fails without" names the code whose removal makes the test fail;
- * scripts/edge-mutations removes it and sees that. */
+/* Tests edge cases of node identity and record ordering. docs/development/edge-cases.md lists all
+ * edge cases with their tests. "Fails without" names the code that a test depends on;
+ * scripts/edge-mutations removes that code and checks that the test fails. */
 #include "cluster.h"
 
 #include <check.h>
@@ -36,8 +36,8 @@ static size_t count_change(struct cluster *cluster, size_t observer, size_t subj
     return count;
 }
 
-/* Fails without: the comparison of generations in take_newer (records.c), which tells a restart
- * from a refutation. */
+/* Fails without the generation comparison in take_newer(), which distinguishes a restart from a
+ * refutation. */
 START_TEST(test_restart_before_detection_is_seen_by_all_within_a_second)
 {
     struct cluster *cluster = cluster_of_joined(5, 1);
@@ -55,7 +55,7 @@ START_TEST(test_restart_before_detection_is_seen_by_all_within_a_second)
 }
 END_TEST
 
-/* Fails without: the comparison of ages in accuse_receive (accuse.c). */
+/* Fails without the age comparison in accuse_receive(). */
 START_TEST(test_stale_accusation_changes_nothing_and_its_author_is_corrected)
 {
     struct cluster *cluster = cluster_of_joined(4, 2);
@@ -74,14 +74,15 @@ START_TEST(test_stale_accusation_changes_nothing_and_its_author_is_corrected)
     ck_assert_int_eq(cluster_deliver(cluster, 2, 1, MEMBER_VIA_DATAGRAM, &older), MEMBER_STALE);
     cluster_run(cluster, 3000);
     ck_assert_uint_eq(cluster_count_changes(cluster, 3, MEMBER_SUSPECT), 0);
-    ck_assert_uint_eq(cluster_view(cluster, 0, 3).record->incarnation, 1); /* nobody refuted */
+    /* No refutation was needed. */
+    ck_assert_uint_eq(cluster_view(cluster, 0, 3).record->incarnation, 1);
     cluster_free(cluster);
 }
 END_TEST
 
-/* Fails without: unknown_node_note in accuse_receive (the accusation that cites a newer incarnation
- * than we know is kept until that record comes), or without the contact in take_newer (what others
- * say does not resurrect). */
+/* Fails without unknown_node_note() in accuse_receive(), which keeps an accusation of a newer
+ * incarnation until that record arrives. Also fails without the contact check in take_newer(),
+ * which keeps secondhand reports from reviving a member. */
 START_TEST(test_dead_at_10_over_dead_at_1_then_late_alive_at_2)
 {
     struct cluster *cluster = cluster_of_joined(3, 3);
@@ -111,7 +112,7 @@ START_TEST(test_dead_at_10_over_dead_at_1_then_late_alive_at_2)
 }
 END_TEST
 
-/* Fails without: unknown_node_note in accuse_receive. */
+/* Fails without unknown_node_note() in accuse_receive(). */
 START_TEST(test_accusation_of_an_unknown_node_is_kept_and_the_node_asked_for)
 {
     struct cluster *cluster = cluster_new(3, 4);
@@ -119,8 +120,7 @@ START_TEST(test_accusation_of_an_unknown_node_is_kept_and_the_node_asked_for)
     cluster_start(cluster, 0);
     cluster_start(cluster, 1);
     cluster_run(cluster, 100);
-    /* Host 1 knows of host 2, which never runs, and that it is dead; host 0 hears only the
-     * accusation. */
+    /* Host 1 knows that host 2, which never runs, is dead. Host 0 receives only the accusation. */
     struct wire_member gone = cluster_record(cluster, 2);
     struct wire_member one = cluster_record(cluster, 1);
     struct wire_message about_gone = record_message(&gone);
@@ -128,7 +128,7 @@ START_TEST(test_accusation_of_an_unknown_node_is_kept_and_the_node_asked_for)
     cluster_kill_host(cluster, 2);
     (void)cluster_deliver(cluster, 1, 0, MEMBER_VIA_DATAGRAM, &about_one);
     cluster_run(cluster, 500);
-    cluster->blocked[1][0] = true; /* what host 1 learns now must not reach host 0 by itself */
+    cluster->blocked[1][0] = true; /* Keep host 1 from gossiping the record to host 0. */
     (void)cluster_deliver(cluster, 0, 1, MEMBER_VIA_DATAGRAM, &about_gone);
     struct wire_message dead =
         accusation(cluster, 2, 1, gone.generation, 0, WIRE_MEMBER_STATUS_DEAD);
@@ -143,8 +143,8 @@ START_TEST(test_accusation_of_an_unknown_node_is_kept_and_the_node_asked_for)
 }
 END_TEST
 
-/* Fails without: `never_published` in self_accused (the liar would drive the incarnation up), or
- * without the step to a new generation in advance() (self.c). */
+/* Fails without `never_published` in self_accused(), because a malicious peer could drive the
+ * incarnation up. Also fails without the switch to a new generation in advance(). */
 START_TEST(test_incarnation_can_be_neither_poisoned_nor_wrapped)
 {
     struct cluster *cluster = cluster_of_joined(4, 5);
@@ -154,7 +154,7 @@ START_TEST(test_incarnation_can_be_neither_poisoned_nor_wrapped)
     uint32_t before = cluster_view(cluster, 0, 0).record->incarnation;
     ck_assert_int_eq(cluster_deliver(cluster, 1, 0, MEMBER_VIA_DATAGRAM, &poison), MEMBER_REJECTED);
     ck_assert_uint_eq(cluster_view(cluster, 0, 0).record->incarnation, before);
-    /* A forged record with the largest incarnation has reached everybody. */
+    /* A forged record with a huge incarnation reaches all members. */
     record.incarnation = 4000000000u;
     struct wire_message forged = record_message(&record);
     for (size_t i = 0; i < 4; i++)
@@ -168,8 +168,8 @@ START_TEST(test_incarnation_can_be_neither_poisoned_nor_wrapped)
 }
 END_TEST
 
-/* A forged record with the largest generation of all: we stop and say why; we do not wrap, and do
- * not abort. Fails without: stop_exhausted in advance() (self.c). */
+/* After a forged record with the maximum generation, the node stops with a reason instead of
+ * wrapping or aborting. Fails without stop_exhausted() in advance(). */
 START_TEST(test_generations_end_with_a_reason)
 {
     struct cluster *cluster = cluster_of_joined(3, 50);
@@ -191,10 +191,9 @@ START_TEST(test_generations_end_with_a_reason)
 }
 END_TEST
 
-/* anchors.md: stale dead(inc 100) against a restarted inc 1 must be echoed back, so that it can
- * refute. Here the disk was lost and the clock set back, so that the generation is smaller too.
- * Fails without: adopt_generation (self.c), or without both take_older's answer (records.c) and
- * receive_ping's. */
+/* A stale death record must be sent back to a restarted node, so that the node can refute it. Here
+ * the disk was lost and the clock set back, so the new generation is lower too. Fails without
+ * adopt_generation(), or if neither take_older() nor receive_ping() responds. */
 START_TEST(test_smaller_generation_after_a_lost_disk_rises_above_its_past)
 {
     struct cluster *cluster = cluster_of_joined(4, 6);
@@ -211,7 +210,7 @@ START_TEST(test_smaller_generation_after_a_lost_disk_rises_above_its_past)
 }
 END_TEST
 
-/* Fails without: the comparison with our own id in receive_ping (receive.c). */
+/* Fails without the comparison with the local ID in receive_ping(). */
 START_TEST(test_ping_for_an_old_identity_is_not_answered)
 {
     struct cluster *cluster = cluster_of_joined(3, 7);
@@ -219,8 +218,8 @@ START_TEST(test_ping_for_an_old_identity_is_not_answered)
     struct wire_message ping = {.type = WIRE_MESSAGE_PING};
     ping.as.ping = (struct wire_ping){.seq = 1, .target = old_id ^ 1};
     ck_assert_int_eq(cluster_deliver(cluster, 0, 2, MEMBER_VIA_DATAGRAM, &ping), MEMBER_NOT_FOR_US);
-    /* A relay asked to ping the old id of a host that has a new one gives no false life to the old.
-     */
+    /* An indirect ping for the old ID of a host that has a new one must not keep the old ID
+     * alive. */
     cluster_kill_process(cluster, 2);
     cluster_wipe_disk(cluster, 2);
     cluster->hosts[2].id = old_id ^ 0x5555;
@@ -233,7 +232,7 @@ START_TEST(test_ping_for_an_old_identity_is_not_answered)
 }
 END_TEST
 
-/* Fails without: verify_displaced (change.c): the old id would wait for its turn in the round. */
+/* Fails without verify_displaced(), because the old ID would wait for its turn to be probed. */
 START_TEST(test_same_address_new_id_replaces_the_old_quickly)
 {
     for (uint64_t seed = 0; seed < 10; seed++) {
@@ -253,7 +252,7 @@ START_TEST(test_same_address_new_id_replaces_the_old_quickly)
 }
 END_TEST
 
-/* Fails without: is_superseded (contact.c): the old id would stay unknown for 30 s. */
+/* Fails without is_superseded(), because the old ID would stay unknown for 30 s. */
 START_TEST(test_a_restarted_member_does_not_wait_for_a_replaced_id)
 {
     struct cluster *cluster = cluster_of_joined(3, 7);
@@ -263,7 +262,7 @@ START_TEST(test_a_restarted_member_does_not_wait_for_a_replaced_id)
     cluster->hosts[2].id = old_id ^ 0x5555;
     cluster_start(cluster, 2);
     cluster_run(cluster, 10000);
-    /* No peer is left that remembers the death. */
+    /* Restart all peers, so that none remembers the death. */
     for (size_t i = 0; i < 3; i++)
         cluster_kill_process(cluster, i);
     for (size_t i = 0; i < 3; i++)
@@ -275,8 +274,8 @@ START_TEST(test_a_restarted_member_does_not_wait_for_a_replaced_id)
 }
 END_TEST
 
-/* The machine moved: its disk and key come up at another address. Fails without: roster_replace's
- * new address. */
+/* The node's disk and key come up at a new address. Fails if roster_replace() keeps the old
+ * address. */
 START_TEST(test_same_id_new_address_is_followed)
 {
     struct cluster *cluster = cluster_of_joined(5, 9);
@@ -293,8 +292,8 @@ START_TEST(test_same_id_new_address_is_followed)
 }
 END_TEST
 
-/* A cloned disk: the older process stops and says why, the younger stays. Fails without:
- * probe_duplicate and self_duplicate (self.c). */
+/* With a cloned disk, the older process stops with a reason and the newer one stays. Fails without
+ * probe_duplicate() and self_duplicate(). */
 START_TEST(test_one_key_on_two_hosts_stops_the_older)
 {
     struct cluster *cluster = cluster_of_joined(5, 10);
@@ -316,9 +315,8 @@ START_TEST(test_one_key_on_two_hosts_stops_the_older)
 }
 END_TEST
 
-/* Every copy of the good-bye is lost, and the process goes on for a while: whoever missed it finds
- * silence, and it ends as a failure. Fails without: the silence of who left (member_receive,
- * receive.c). */
+/* All copies of the leave message are lost while the process keeps running. Peers get no response
+ * and declare it dead. Fails if member_receive() still responds after leaving. */
 START_TEST(test_lost_leave_ends_as_a_death)
 {
     struct cluster *cluster = cluster_of_joined(4, 11);
@@ -329,7 +327,7 @@ START_TEST(test_lost_leave_ends_as_a_death)
     ck_assert(cluster->hosts[3].leave_done);
     cluster_heal(cluster);
     ck_assert_uint_ne(cluster_wait_status_everywhere(cluster, 3, MEMBER_DEAD, 5000), NEVER_MS);
-    /* It thinks better of it. */
+    /* The node rejoins. */
     member_start(cluster->hosts[3].table, cluster_instant(cluster), &cluster->hosts[3].output);
     cluster_run(cluster, 1);
     ck_assert_uint_ne(cluster_wait_agreed(cluster, 5000), NEVER_MS);
@@ -337,8 +335,8 @@ START_TEST(test_lost_leave_ends_as_a_death)
 }
 END_TEST
 
-/* Fails without: return_from_leave raising the incarnation (table.c), and `marked_left` (self.c),
- * which does it too when somebody tells us that we left. */
+/* Fails unless return_from_leave() raises the incarnation, and `marked_left` does the same when a
+ * peer reports that this node left. */
 START_TEST(test_leave_is_not_a_failure_and_rejoin_in_the_same_process_works)
 {
     struct cluster *cluster = cluster_of_joined(4, 12);
@@ -357,8 +355,9 @@ START_TEST(test_leave_is_not_a_failure_and_rejoin_in_the_same_process_works)
 }
 END_TEST
 
-/* One member forgot a dead one, another has it still: it does not come back, neither as alive nor
- * for another day. Fails without: the age in push_pull (set_age, accuse.c). */
+/* One member has forgotten a dead member that another still remembers. The record must not return,
+ * either as alive or with a fresh retention period. Fails if push-pull omits the age
+ * (set_age()). */
 START_TEST(test_reaped_members_do_not_return_by_late_infection)
 {
     struct cluster *cluster = cluster_new(45, 13);
@@ -367,7 +366,7 @@ START_TEST(test_reaped_members_do_not_return_by_late_infection)
         cluster_start(cluster, i);
     cluster_run(cluster, 3000);
     cluster->blocked[0][2] = cluster->blocked[2][0] = false;
-    /* More dead than are remembered for ever, told by host 1 to host 0. */
+    /* Host 1 sends host 0 more dead members than are retained indefinitely. */
     for (size_t i = 4; i < 45; i++) {
         struct wire_member gone = cluster_record(cluster, i);
         struct wire_message record = record_message(&gone);
@@ -379,7 +378,7 @@ START_TEST(test_reaped_members_do_not_return_by_late_infection)
     }
     ck_assert_uint_eq(member_count(cluster->hosts[0].table), 44);
     cluster_run(cluster, 110000);
-    cluster_start(cluster, 3); /* hears of the dead 110 s after their death */
+    cluster_start(cluster, 3); /* Learns of the deaths 110 s late. */
     cluster_run(cluster, 5000);
     ck_assert_uint_gt(member_count(cluster->hosts[3].table), 30);
     cluster_run(cluster, 80000);
@@ -391,8 +390,8 @@ START_TEST(test_reaped_members_do_not_return_by_late_infection)
 }
 END_TEST
 
-/* Two that hold each other dead must not answer each other for ever. Fails without: the rate limit
- * in echo_death. */
+/* Two members that consider each other dead must not reply to each other forever. Fails without the
+ * rate limit in echo_death(). */
 START_TEST(test_no_reply_loop_between_members_that_hold_each_other_dead)
 {
     struct cluster *cluster = cluster_of_joined(2, 14);
@@ -402,7 +401,7 @@ START_TEST(test_no_reply_loop_between_members_that_hold_each_other_dead)
     ck_assert(cluster_sees(cluster, 1, 0, MEMBER_DEAD));
     size_t before = cluster->hosts[0].datagrams_sent;
     struct host *host = &cluster->hosts[0];
-    for (int i = 0; i < 50; i++) { /* whatever it sends, it is told once a period that it is dead */
+    for (int i = 0; i < 50; i++) { /* Its death is echoed at most once per period. */
         member_heard(host->table, cluster_instant(cluster), cluster->hosts[1].id,
                      &cluster->hosts[1].address, MEMBER_VIA_DATAGRAM, &host->output);
         cluster_run(cluster, 1);
@@ -417,11 +416,11 @@ START_TEST(test_no_reply_loop_between_members_that_hold_each_other_dead)
 }
 END_TEST
 
-/* A newer peer's record has fields we do not know: they reach the others and the disk unharmed.
- * Fails without: wire_read_unknown (reader.c). */
+/* Unknown fields in a newer peer's record reach other members and the disk intact. Fails without
+ * wire_read_unknown(). */
 START_TEST(test_unknown_fields_of_a_newer_version_survive)
 {
-    static const uint8_t field[] = {0xcd, 0x01, 0x00, 0x2a}; /* key 256: 42 */
+    static const uint8_t field[] = {0xcd, 0x01, 0x00, 0x2a}; /* Key 256 with value 42. */
     struct cluster *cluster = cluster_new(3, 15);
     cluster->hosts[2].config.unknown = (struct bytes){field, sizeof(field)};
     for (size_t i = 0; i < 3; i++)
@@ -434,8 +433,8 @@ START_TEST(test_unknown_fields_of_a_newer_version_survive)
 }
 END_TEST
 
-/* Labels that do not fit a datagram travel by stream, and pings still work. Fails without: the size
- * of a datagram in send_message (send.c). */
+/* Labels that do not fit in a datagram are sent by stream, and pings still work. Fails without the
+ * datagram size check in send_message(). */
 START_TEST(test_record_larger_than_a_datagram)
 {
     static uint8_t text[300];
@@ -465,7 +464,7 @@ static size_t captured_from[CAPTURED_MAX], captured_to[CAPTURED_MAX], captured_c
 static struct buf captured_bytes[CAPTURED_MAX];
 static struct wire_arena captured_arena;
 
-/* Every message of every datagram, rumours included. */
+/* Captures every message of every datagram, including piggybacked updates. */
 static bool capture(struct cluster *cluster, size_t from, size_t to, struct bytes payload)
 {
     (void)cluster;
@@ -485,15 +484,15 @@ static bool capture(struct cluster *cluster, size_t from, size_t to, struct byte
     return true;
 }
 
-/* The envelope refuses replays (tests/format/seal); should one get through, it changes nothing that
- * is true. Fails without: the ages in record_receive (records.c). */
+/* The envelope rejects replays (see tests/format/seal). If one got through, it must not change any
+ * state. Fails without the age checks in record_receive(). */
 START_TEST(test_replay_of_every_captured_message_changes_nothing)
 {
     struct cluster *cluster = cluster_of_joined(4, 17);
     wire_arena_init(&captured_arena, 1 << 20);
     cluster->on_datagram = capture;
     struct wire_member record = cluster_record(cluster, 3);
-    for (int round = 0; round < 2; round++) { /* the second makes the first old */
+    for (int round = 0; round < 2; round++) { /* The second round makes the first stale. */
         cluster_kill_process(cluster, 2);
         cluster_start(cluster, 2);
         member_update_self(cluster->hosts[3].table, cluster_instant(cluster), &record,
@@ -527,9 +526,8 @@ static bool shares_name(const struct cluster *cluster, size_t observer, size_t s
     return member_name_is_shared(cluster->hosts[observer].table, cluster->hosts[subject].id);
 }
 
-/* Two hosts of one name are reported by all that meet them, themselves included, and not fought; so
- * is one that takes the name of another at a restart. Fails without: report_same_name (change.c).
- */
+/* Every member, including the two involved, reports a duplicate name, and both nodes stay. The same
+ * applies when a node takes another's name at a restart. Fails without report_same_name(). */
 START_TEST(test_name_conflict_is_reported_and_both_stay)
 {
     struct cluster *cluster = cluster_new(3, 18);
