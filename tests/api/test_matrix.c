@@ -463,7 +463,8 @@ START_TEST(every_resource_admits_exactly_its_roles)
             expect_resource(methods[i / 2], &resource, i % 2, attacks && i < 6);
         for (size_t i = 0; (subresource = subresource_at(i)) != NULL; i++) {
             resource.subresource = subresource->name;
-            for (size_t j = 0; j < subresource->methods_count && subresource->supported(kind); j++)
+            for (size_t j = 0;
+                 j < subresource->methods_count && subresource_applies(subresource, kind); j++)
                 expect_resource(http1_method_str(subresource->methods[j]), &resource, true,
                                 attacks);
         }

@@ -54,8 +54,13 @@ bool escalation_allows_pods(struct api_connection *connection, const struct mode
  * service account is checked only if `sees_files` is set. */
 bool escalation_allows_entering(struct api_connection *connection,
                                 const struct wire_assignment *assignment, bool sees_files);
-/* Checks "escalate" for a role, "bind" for a binding, and the pinned images of a ReplicaSet. */
-bool escalation_allows_object(struct api_connection *connection, const struct model_object *object);
+/* Check the "escalate" verb for a role, the "bind" verb for a binding, and the pinned images of a
+ * ReplicaSet. */
+bool escalation_allows_role(struct api_connection *connection, const struct model_object *object);
+bool escalation_allows_binding(struct api_connection *connection,
+                               const struct model_object *object);
+bool escalation_allows_pinned_images(struct api_connection *connection,
+                                     const struct model_object *object);
 
 /* ---- credentials.c, reviews.c */
 void credentials_list(struct api_connection *connection);

@@ -158,8 +158,8 @@ static const json_t *pinned_images(const json_t *object)
 
 /* Nodes trust pinned digests without asking a registry, so setting them would expose any private
  * image. */
-static bool allows_pinned_images(struct api_connection *connection,
-                                 const struct model_object *object)
+bool escalation_allows_pinned_images(struct api_connection *connection,
+                                     const struct model_object *object)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     json_t *after = model_stored_parse(object->canonical, object->size_bytes);
@@ -210,7 +210,7 @@ static void warn_of_tenants(struct api_connection *connection, const json_t *bin
     buf_fini(&text);
 }
 
-static bool allows_binding(struct api_connection *connection, const struct model_object *object)
+bool escalation_allows_binding(struct api_connection *connection, const struct model_object *object)
 {
     const char *namespace_name = object->key.namespace_name;
     json_t *binding = model_stored_parse(object->canonical, object->size_bytes);
@@ -232,15 +232,9 @@ static bool allows_binding(struct api_connection *connection, const struct model
 }
 
 /* Kubernetes also lets users grant permissions that they hold themselves. Shoal does not. */
-bool escalation_allows_object(struct api_connection *connection, const struct model_object *object)
+bool escalation_allows_role(struct api_connection *connection, const struct model_object *object)
 {
     const struct model_key *key = &object->key;
-    if (key->kind == MODEL_KIND_REPLICASET)
-        return allows_pinned_images(connection, object);
-    if (key->kind == MODEL_KIND_ROLEBINDING || key->kind == MODEL_KIND_CLUSTERROLEBINDING)
-        return allows_binding(connection, object);
-    if (key->kind != MODEL_KIND_ROLE && key->kind != MODEL_KIND_CLUSTERROLE)
-        return true;
     const struct access_attrs escalate =
         rbac_attrs("escalate", model_kind_info(key->kind), key->namespace_name, key->name);
     return access_requires(connection, &escalate);

@@ -52,7 +52,7 @@ static bool is_allowed(struct api *api, const struct access_user *user, const js
         attrs.rule = route_rule_of(attrs.verb, attrs.path);
         /* kubectl sends its namespace even for these. */
     } else if (kind != NULL && !kind->namespaced) {
-        attrs.namespace_name = kind->kind == MODEL_KIND_NAMESPACE ? attrs.name : "";
+        attrs.namespace_name = kind->defines_namespace ? attrs.name : "";
     }
     return access_may(api, user, &attrs);
 }

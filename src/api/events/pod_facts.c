@@ -166,7 +166,7 @@ void facts_of_assignment(struct facts *facts, const struct wire_assignment *assi
         .namespace_name = key.namespace_name,
         .name = copy(assignment->pod_name, name, sizeof(name)),
         .uid = uid,
-        .owner_kind = key.kind != MODEL_KIND_POD ? model_kind_info(key.kind) : NULL,
+        .owner_kind = model_kind_info(key.kind)->standalone ? NULL : model_kind_info(key.kind),
         .owner_name = key.name,
         .container = "",
     };

@@ -306,15 +306,8 @@ static void emit_port_taken(struct api *api, const struct model_kind_info *kind,
                             const struct core_object *object)
 {
     const struct services *services = core_services(api->host.core(api->host.context));
-    const struct service *service = NULL;
-    struct model_key key;
     struct buf text = BUF_INIT;
-    if (kind == &model_kind_ingress)
-        services_ingress_ports_taken(services, &text);
-    else if (model_key_parse(object->key, &key))
-        service = services_find(services, key.namespace_name, key.name);
-    if (service != NULL)
-        service_ports_taken(services, service, &text);
+    api_kind(kind)->ports_taken(services, object->key, &text);
     if (text.size_bytes > 0)
         emit_workload(api, object, true, "PortTaken", buf_text(&text));
     buf_fini(&text);
@@ -347,8 +340,7 @@ void record_stopped(struct api *api, const char *key)
 {
     struct core_object ingress;
     char reason[512];
-    if (model_key_kind(key) == &model_kind_ingress &&
-        core_object(api->host.core(api->host.context), key, &ingress) &&
+    if (core_object(api->host.core(api->host.context), key, &ingress) &&
         ingress.version.node == relay_self(api) &&
         slice_text(slice_annotation(ingress.body, MODEL_ANNOTATION_CANARY_STOPPED), reason,
                    sizeof(reason)))
@@ -358,7 +350,7 @@ void record_stopped(struct api *api, const char *key)
 void record_user_write(struct api *api, const struct model_kind_info *kind,
                        const struct core_object *object, int64_t before)
 {
-    if (kind == &model_kind_ingress || kind == &model_kind_service)
+    if (api_kind(kind)->ports_taken != NULL)
         emit_port_taken(api, kind, object);
     int64_t after = recorder_replicas(kind, object->body);
     if (after >= 0 && after != before)

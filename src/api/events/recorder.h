@@ -26,7 +26,7 @@ void record_user_write(struct api *api, const struct model_kind_info *kind,
 void record_created(struct api *api, const struct core_object *owner,
                     const struct core_object *object);
 
-/* Records an Event if this node wrote the changed object and it is a stopped canary. */
+/* Records an Event if this node wrote the changed Ingress and it is a stopped canary. */
 void record_stopped(struct api *api, const char *key);
 
 #endif

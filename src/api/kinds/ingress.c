@@ -324,3 +324,10 @@ json_t *ingress_status(struct api *api, const struct core_object *object)
                      "problems", problems, "canary", canary, "localRequests",
                      count_requests(api, object->key));
 }
+
+void ingress_describe_ports_taken(const struct services *services, const char *key,
+                                  struct buf *text)
+{
+    (void)key; /* All Ingresses share the same ports. */
+    services_ingress_ports_taken(services, text);
+}

@@ -1,7 +1,9 @@
 /* The table of per-kind API hooks. A kind without an entry is a plain stored object. */
 #include <stdio.h>
 
+#include "auth/authorize.h"
 #include "auth/rbac.h"
+#include "events/recorder.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/object/revision.h"
@@ -39,17 +41,21 @@ static const struct api_kind kinds[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_NODE] = {.each = nodes_each, .find = nodes_find, .write = nodes_write},
     [MODEL_KIND_DEPLOYMENT] = {.status = workload_status,
                                .enrich = scaled_enrich,
-                               .complete = complete_deployment},
+                               .complete = complete_deployment,
+                               .no_surge_setting = "spec.strategy.type to Recreate"},
     [MODEL_KIND_STATEFULSET] = {.status = workload_status, .enrich = scaled_enrich},
-    [MODEL_KIND_DAEMONSET] = {.status = workload_status},
+    [MODEL_KIND_DAEMONSET] = {.status = workload_status, .no_surge_setting = "maxSurge to 0"},
     [MODEL_KIND_HORIZONTALPODAUTOSCALER] = {.status = autoscaler_status},
     [MODEL_KIND_REPLICASET] = {.status = workload_status,
                                .enrich = scaled_enrich,
-                               .complete = complete_replicaset},
+                               .complete = complete_replicaset,
+                               .admit = escalation_allows_pinned_images},
     [MODEL_KIND_REPLICATIONCONTROLLER] = {.status = workload_status, .enrich = scaled_enrich},
     [MODEL_KIND_CONTROLLERREVISION] = {.status = workload_status},
     [MODEL_KIND_EVENT] = {.read = events_read},
-    [MODEL_KIND_INGRESS] = {.status = ingress_status},
+    [MODEL_KIND_INGRESS] = {.status = ingress_status,
+                            .ports_taken = ingress_describe_ports_taken,
+                            .record_change = record_stopped},
     [MODEL_KIND_JOB] = {.status = workload_status},
     [MODEL_KIND_CRONJOB] = {.status = cronjob_status},
     [MODEL_KIND_PIPELINE] = {.status = cronjob_status, .choose = pipeline_choose},
@@ -57,6 +63,8 @@ static const struct api_kind kinds[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_NAMESPACE] = {.each = namespaces_each,
                               .find = namespaces_find,
                               .status = namespace_status,
+                              .admit = namespace_admit,
+                              .is_permanent = namespace_is_builtin,
                               .restricts_namespace = true,
                               .implicit = true},
     [MODEL_KIND_SERVICEACCOUNT] = {.each = serviceaccounts_each,
@@ -64,7 +72,11 @@ static const struct api_kind kinds[MODEL_KINDS_COUNT] = {
                                    .implicit = true},
     [MODEL_KIND_CLUSTERROLE] = {.each = clusterroles_each,
                                 .find = clusterroles_find,
-                                .is_builtin = clusterroles_is_builtin},
+                                .is_builtin = clusterroles_is_builtin,
+                                .admit = escalation_allows_role},
+    [MODEL_KIND_ROLE] = {.admit = escalation_allows_role},
+    [MODEL_KIND_ROLEBINDING] = {.admit = escalation_allows_binding},
+    [MODEL_KIND_CLUSTERROLEBINDING] = {.admit = escalation_allows_binding},
     [MODEL_KIND_PRIORITYCLASS] = {.each = priorityclasses_each,
                                   .find = priorityclasses_find,
                                   .is_builtin = priorityclasses_is_builtin},
@@ -74,7 +86,8 @@ static const struct api_kind kinds[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_SECRET] = {.choose = secret_choose},
     [MODEL_KIND_SERVICE] = {.status = service_status,
                             .enrich = service_enrich,
-                            .choose = service_choose},
+                            .choose = service_choose,
+                            .ports_taken = service_describe_ports_taken},
     [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.status = pvc_status,
                                           .enrich = pvc_enrich,
                                           .choose = pvc_choose},

@@ -52,6 +52,8 @@ bool namespaces_each(struct api *api, const char *namespace_name, struct list_cu
 json_t *namespaces_find(struct api *api, const char *namespace_name, const char *name);
 json_t *namespace_status(struct api *api, const struct core_object *object);
 json_t *ingress_status(struct api *api, const struct core_object *object);
+void ingress_describe_ports_taken(const struct services *services, const char *key,
+                                  struct buf *text);
 bool namespace_exists(struct api *api, const char *name);
 /* Returns true for a built-in namespace, which always exists and cannot be deleted. */
 bool namespace_is_builtin(const char *name);
@@ -90,8 +92,22 @@ struct api_kind {
      * error response and returns false on failure. */
     bool (*choose)(struct api_connection *connection, const struct resource_path *path,
                    json_t *json);
+    /* Optional. Runs first in admission. Sends an error response and returns false on denial. */
+    bool (*admit)(struct api_connection *connection, const struct model_object *object);
+    bool (*is_permanent)(const char *name); /* Optional. Permanent objects cannot be deleted. */
+    /* Optional. Describes the ports on the nodes that the object needs and another one holds. */
+    void (*ports_taken)(const struct services *services, const char *key, struct buf *text);
+    /* Optional. Records Events when an object changes, on any node. */
+    void (*record_change)(struct api *api, const char *key);
+    /* The setting that keeps a rolling update from running old and new pods at once. NULL if they
+     * never overlap. */
+    const char *no_surge_setting;
 };
 const struct api_kind *api_kind(const struct model_kind_info *info);
+
+/* ---- write/admission.c */
+/* Warns about existing workloads that violate a stricter Pod Security level. Returns true. */
+bool namespace_admit(struct api_connection *connection, const struct model_object *namespace);
 
 /* ---- unscheduled.c */
 #define UNSCHEDULED_REASON_BYTES 512
@@ -110,6 +126,8 @@ void priorityclasses_check(struct api_connection *connection, const char *name);
 const char *nodes_name(struct api *api, uint64_t node, char text[static 256]);
 
 /* ---- services.c: hooks for `struct api_kind` */
+void service_describe_ports_taken(const struct services *services, const char *key,
+                                  struct buf *text);
 json_t *service_status(struct api *api, const struct core_object *object);
 void service_enrich(struct api *api, const struct core_object *object, json_t *json);
 bool service_choose(struct api_connection *connection, const struct resource_path *path,

@@ -123,7 +123,7 @@ static json_t *revision_of(struct api *api, const struct wire_assignment *assign
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct core_object object;
-    if (key->kind == MODEL_KIND_POD &&
+    if (model_kind_info(key->kind)->standalone &&
         core_object(api->host.core(api->host.context), model_key_format(key, text), &object))
         return revision_of_object(api, &object);
     return revision_json(assignment->seq);
@@ -140,7 +140,7 @@ static json_t *labels_of(const struct wire_assignment *assignment,
         return json_incref(labels);
     labels = labels != NULL ? json_copy(labels) : json_object();
     (void)json_object_set_new(
-        labels, model_revision_label(kind),
+        labels, kind->revisions->revision_label,
         json_string(model_revision_hash(kind, assignment->template_hash, hash)));
     return labels;
 }
@@ -148,8 +148,9 @@ static json_t *labels_of(const struct wire_assignment *assignment,
 const char *pods_uid(const struct wire_assignment *assignment, enum model_kind kind,
                      char text[static MODEL_UID_TEXT_BYTES])
 {
-    return model_uid_format(
-        kind == MODEL_KIND_POD ? assignment->slot.workload_uid : assignment->pod_uid, text);
+    return model_uid_format(model_kind_info(kind)->standalone ? assignment->slot.workload_uid
+                                                              : assignment->pod_uid,
+                            text);
 }
 
 static json_t *metadata_of(struct api *api, const struct wire_assignment *assignment,
@@ -201,7 +202,7 @@ static void complete_status(struct api *api, const struct wire_assignment *assig
         core_why_pending(core, slot.workload_uid, slot.ordinal, why, sizeof(why))[0] != '\0')
         (void)json_object_set_new(status, "message", json_string(why));
     json_t *recorded =
-        kind == MODEL_KIND_POD ? core_workload_status(core, slot.workload_uid) : NULL;
+        model_kind_info(kind)->standalone ? core_workload_status(core, slot.workload_uid) : NULL;
     if (strcmp(field_text(recorded, "phase"), "Failed") == 0 &&
         strcmp(field_text(status, "phase"), "Failed") != 0) {
         (void)json_object_del(recorded, "nodeName");

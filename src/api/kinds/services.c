@@ -455,3 +455,14 @@ bool service_choose(struct api_connection *connection, const struct resource_pat
     json_decref(stored);
     return free;
 }
+
+void service_describe_ports_taken(const struct services *services, const char *key,
+                                  struct buf *text)
+{
+    struct model_key parsed;
+    const struct service *service =
+        model_key_parse(key, &parsed) ? services_find(services, parsed.namespace_name, parsed.name)
+                                      : NULL;
+    if (service != NULL)
+        service_ports_taken(services, service, text);
+}

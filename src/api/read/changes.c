@@ -89,7 +89,8 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
     struct core_object workload;
     bool exists =
         core_object(api->host.core(api->host.context), model_key_format(&key, text), &workload);
-    if (key.kind != MODEL_KIND_POD && exists)
+    bool standalone = model_kind_info(key.kind)->standalone;
+    if (!standalone && exists)
         (void)change_note(api, text, EFFECT_CHANGED, (struct bytes){.data = NULL});
     if (!model_key_set(&pod, MODEL_KIND_POD, key.namespace_name, name))
         return;
@@ -98,7 +99,7 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
     /* A Pod object exists even without an assignment, and a pod with this name may now run
      * elsewhere. */
     struct wire_assignment other;
-    if ((key.kind == MODEL_KIND_POD && exists) ||
+    if ((standalone && exists) ||
         (change == EFFECT_VANISHED && pods_in_slot(api, &assignment.slot, name, &other)))
         change = EFFECT_CHANGED;
     struct journal_entry *entry = change_note(
@@ -115,7 +116,7 @@ static bool is_still_shown(struct api *api, const char *text, const struct effec
     struct model_key key;
     wire_arena_reset(&api->arena);
     if (effect->change != EFFECT_VANISHED || effect->payload.size_bytes == 0 ||
-        !model_key_parse(text, &key) || key.kind != MODEL_KIND_POD ||
+        !model_key_parse(text, &key) || !model_kind_info(key.kind)->standalone ||
         wire_object_decode(effect->payload, &api->arena, &object) != WIRE_OK)
         return false;
     struct wire_slot slot = {.ordinal = 0};
@@ -161,7 +162,9 @@ void api_changed(struct api *api, const struct effect *effect)
                           effect->payload);
         if (model_decision_target(key, target))
             (void)change_note(api, target, EFFECT_CHANGED, (struct bytes){.data = NULL});
-        record_stopped(api, key);
+        const struct model_kind_info *kind = model_key_kind(key);
+        if (kind != NULL && api_kind(kind)->record_change != NULL)
+            api_kind(kind)->record_change(api, key);
         note_owners(api, key, effect->change == EFFECT_APPEARED);
     }
 }
@@ -192,7 +195,7 @@ json_t *change_last_state(struct api *api, const struct resource_path *path,
     struct bytes encoded = {entry->last.data, entry->last.size_bytes};
     json_t *json = NULL;
     wire_arena_reset(&api->arena);
-    if (path->kind->kind == MODEL_KIND_POD && encoded.size_bytes > 0 &&
+    if (path->kind->standalone && encoded.size_bytes > 0 &&
         wire_assignment_decode(encoded, &api->arena, &assignment) == WIRE_OK)
         json = pods_present(api, &assignment);
     if (json == NULL)

@@ -81,7 +81,7 @@ static void add_subresources(json_t *list, const struct model_kind_info *info)
 {
     const struct subresource *part = NULL;
     for (size_t i = 0; (part = subresource_at(i)) != NULL; i++) {
-        if (part->kind == NULL || !part->supported(info))
+        if (part->kind == NULL || !subresource_applies(part, info))
             continue;
         struct buf path = BUF_INIT;
         json_t *verbs = json_array();

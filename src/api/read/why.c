@@ -20,7 +20,7 @@ void why_handle(struct api_connection *connection, const struct resource_path *p
     struct model_key key;
     struct core_object object;
     struct wire_assignment assignment;
-    if (path->kind->kind == MODEL_KIND_POD &&
+    if (path->kind->standalone &&
         pods_assignment(api, path->namespace_name, path->name, &assignment))
         respond_placement(connection, assignment.slot.workload_uid, &assignment);
     else if (model_key_set(&key, path->kind->kind, path->namespace_name, path->name) &&

@@ -102,11 +102,6 @@ const struct route *route_at(size_t index)
 
 /* ---- Subresources */
 
-static bool is_pod(const struct model_kind_info *kind)
-{
-    return kind->kind == MODEL_KIND_POD;
-}
-
 static bool is_scalable(const struct model_kind_info *kind)
 {
     return kind->scalable;
@@ -115,11 +110,6 @@ static bool is_scalable(const struct model_kind_info *kind)
 static bool is_writable(const struct model_kind_info *kind)
 {
     return kind->writable;
-}
-
-static bool is_account(const struct model_kind_info *kind)
-{
-    return kind->kind == MODEL_KIND_SERVICEACCOUNT;
 }
 
 /* Returns the whole object, as Kubernetes does. Status is computed, so it is read-only. */
@@ -133,13 +123,14 @@ static void status_handle(struct api_connection *connection, const struct resour
 /* A rule for the status of all resources must not reveal Secrets. */
 static bool has_status(const struct model_kind_info *kind)
 {
-    return (kind->writable && !kind->sealed) || is_pod(kind) || kind->kind == MODEL_KIND_NODE;
+    return (kind->writable && !kind->sealed) || api_kind(kind)->write != NULL;
 }
 
 static const struct subresource subresources[] = {
-    {"log", is_pod, logs_handle, {HTTP1_GET}, 1, "", "", "Pod", RULE_RESOURCE},
+    {"log", &model_kind_pod, NULL, logs_handle, {HTTP1_GET}, 1, "", "", "Pod", RULE_RESOURCE},
     {"exec",
-     is_pod,
+     &model_kind_pod,
+     NULL,
      exec_handle,
      {HTTP1_POST, HTTP1_GET},
      2,
@@ -148,7 +139,8 @@ static const struct subresource subresources[] = {
      "PodExecOptions",
      RULE_RESOURCE_CREATE},
     {"ephemeralcontainers",
-     is_pod,
+     &model_kind_pod,
+     NULL,
      ephemeral_handle,
      {HTTP1_GET, HTTP1_PATCH, HTTP1_PUT},
      3,
@@ -157,7 +149,8 @@ static const struct subresource subresources[] = {
      "Pod",
      RULE_RESOURCE},
     {"attach",
-     is_pod,
+     &model_kind_pod,
+     NULL,
      attach_handle,
      {HTTP1_POST, HTTP1_GET},
      2,
@@ -166,7 +159,8 @@ static const struct subresource subresources[] = {
      "PodAttachOptions",
      RULE_RESOURCE_CREATE},
     {"portforward",
-     is_pod,
+     &model_kind_pod,
+     NULL,
      portforward_handle,
      {HTTP1_POST, HTTP1_GET},
      2,
@@ -175,6 +169,7 @@ static const struct subresource subresources[] = {
      "PodPortForwardOptions",
      RULE_RESOURCE_CREATE},
     {"scale",
+     NULL,
      is_scalable,
      scale_handle,
      {HTTP1_GET, HTTP1_PATCH, HTTP1_PUT},
@@ -184,7 +179,8 @@ static const struct subresource subresources[] = {
      "Scale",
      RULE_RESOURCE},
     {"token",
-     is_account,
+     &model_kind_serviceaccount,
+     NULL,
      serviceaccounts_token_handle,
      {HTTP1_POST},
      1,
@@ -192,11 +188,29 @@ static const struct subresource subresources[] = {
      "v1",
      "TokenRequest",
      RULE_RESOURCE},
-    {"eviction", is_pod, evict_handle, {HTTP1_POST}, 1, "policy", "v1", "Eviction", RULE_RESOURCE},
-    {"status", has_status, status_handle, {HTTP1_GET}, 1, "", "", NULL, RULE_RESOURCE},
-    {"plan", model_kind_is_workload, plan_handle, {HTTP1_POST}, 1, "", "", NULL, RULE_RESOURCE},
-    {"why", model_kind_is_workload, why_handle, {HTTP1_GET}, 1, "", "", NULL, RULE_RESOURCE},
-    {"history", is_writable, history_handle, {HTTP1_GET}, 1, "", "", NULL, RULE_RESOURCE},
+    {"eviction",
+     &model_kind_pod,
+     NULL,
+     evict_handle,
+     {HTTP1_POST},
+     1,
+     "policy",
+     "v1",
+     "Eviction",
+     RULE_RESOURCE},
+    {"status", NULL, has_status, status_handle, {HTTP1_GET}, 1, "", "", NULL, RULE_RESOURCE},
+    {"plan",
+     NULL,
+     model_kind_is_workload,
+     plan_handle,
+     {HTTP1_POST},
+     1,
+     "",
+     "",
+     NULL,
+     RULE_RESOURCE},
+    {"why", NULL, model_kind_is_workload, why_handle, {HTTP1_GET}, 1, "", "", NULL, RULE_RESOURCE},
+    {"history", NULL, is_writable, history_handle, {HTTP1_GET}, 1, "", "", NULL, RULE_RESOURCE},
 };
 #define SUBRESOURCES_COUNT (sizeof(subresources) / sizeof(subresources[0]))
 
@@ -205,10 +219,15 @@ const struct subresource *subresource_at(size_t index)
     return index < SUBRESOURCES_COUNT ? &subresources[index] : NULL;
 }
 
+bool subresource_applies(const struct subresource *subresource, const struct model_kind_info *kind)
+{
+    return subresource->parent != NULL ? kind == subresource->parent : subresource->supported(kind);
+}
+
 const struct subresource *subresource_find(const struct model_kind_info *kind, const char *name)
 {
     for (size_t i = 0; i < SUBRESOURCES_COUNT; i++)
-        if (strcmp(subresources[i].name, name) == 0 && subresources[i].supported(kind))
+        if (strcmp(subresources[i].name, name) == 0 && subresource_applies(&subresources[i], kind))
             return &subresources[i];
     return NULL;
 }

@@ -28,6 +28,8 @@ enum access_rule route_rule_of(const char *verb, const char *path);
 
 struct subresource {
     const char *name; /* "scale" */
+    /* The only kind that has this subresource. If it is NULL, `supported` selects the kinds. */
+    const struct model_kind_info *parent;
     bool (*supported)(const struct model_kind_info *kind);
     void (*handle)(struct api_connection *connection, const struct resource_path *path);
     enum http1_method methods[ROUTE_METHODS_MAX];
@@ -38,6 +40,7 @@ struct subresource {
     enum access_rule rule;              /* RULE_RESOURCE or RULE_RESOURCE_CREATE. */
 };
 
+bool subresource_applies(const struct subresource *subresource, const struct model_kind_info *kind);
 /* Returns NULL if `kind` has no such subresource. */
 const struct subresource *subresource_find(const struct model_kind_info *kind, const char *name);
 /* Returns the row at `index`, or NULL past the end. */

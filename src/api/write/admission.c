@@ -141,16 +141,16 @@ static bool check_existing(void *context, const struct core_object *object)
            existing->named_count < EXISTING_NAMED_MAX;
 }
 
-static void warn_of_existing(struct api_connection *connection,
-                             const struct model_object *namespace, struct bytes after)
+bool namespace_admit(struct api_connection *connection, const struct model_object *namespace)
 {
+    const struct bytes after = {(const uint8_t *)namespace->canonical, namespace->size_bytes};
     struct api *api = connection->api;
     struct existing existing = {.connection = connection,
                                 .security = model_pod_security_of(after, "enforce")};
     struct model_pod_security before =
         model_pod_security_of(namespace_body(api, namespace->key.name), "enforce");
     if (existing.security.level <= before.level)
-        return;
+        return true;
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         char prefix[MODEL_KEY_TEXT_BYTES_MAX];
@@ -159,6 +159,7 @@ static void warn_of_existing(struct api_connection *connection,
                              model_key_prefix(info, namespace->key.name, prefix), check_existing,
                              &existing);
     }
+    return true;
 }
 
 /* ---- Objects with a pod template */
@@ -203,9 +204,7 @@ bool admission_allows(struct api_connection *connection, const char *key,
     struct api *api = connection->api;
     const struct model_kind_info *info = model_kind_info(object->key.kind);
     const struct bytes after = {(const uint8_t *)object->canonical, object->size_bytes};
-    if (info->kind == MODEL_KIND_NAMESPACE)
-        warn_of_existing(connection, object, after);
-    if (!escalation_allows_object(connection, object))
+    if (api_kind(info)->admit != NULL && !api_kind(info)->admit(connection, object))
         return false;
     if (info->pod_keys != NULL && creates_no_pods(info, object_body(api, key), after))
         return true;

@@ -102,9 +102,10 @@ void delete_submit(struct api_connection *connection, const struct resource_path
         respond_failure(connection, 400, "BadRequest", NULL, "invalid object name");
         return;
     }
-    if (path->kind->kind == MODEL_KIND_NAMESPACE && namespace_is_builtin(path->name)) {
-        respond_failure(connection, 403, "Forbidden", NULL, "the namespace %s cannot be deleted",
-                        path->name);
+    const struct api_kind *hooks = api_kind(path->kind);
+    if (hooks->is_permanent != NULL && hooks->is_permanent(path->name)) {
+        respond_failure(connection, 403, "Forbidden", NULL, "the %s %s cannot be deleted",
+                        path->kind->singular, path->name);
         return;
     }
     request.key = model_key_format(&key, text);

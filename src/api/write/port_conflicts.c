@@ -9,7 +9,7 @@
 struct write_check {
     struct api_connection *connection;
     struct core *core;
-    const char *key, *namespace_name;
+    const char *key, *namespace_name, *name;
     struct bytes body;
     struct buf reason; /* Empty if the write is allowed. */
 };
@@ -70,14 +70,14 @@ static void check_balancer_port(struct write_check *check, const struct service 
                    port->port);
 }
 
-static void check_service(struct write_check *check, const char *name)
+static void check_service(struct write_check *check)
 {
     struct model_service spec;
     struct error ignored = ERROR_INIT;
     if (model_service_decode(check->body, &spec, &ignored) < 0)
         return;
     const struct service *stored =
-        services_find(core_services(check->core), check->namespace_name, name);
+        services_find(core_services(check->core), check->namespace_name, check->name);
     for (size_t i = 0; i < spec.ports_count && check->reason.size_bytes == 0; i++)
         if (spec.type == MODEL_SERVICE_LOAD_BALANCER)
             check_balancer_port(check, stored, &spec.ports[i]);
@@ -136,6 +136,11 @@ static void check_host_ports(struct write_check *check)
     model_workload_fini(&workload);
 }
 
+static void (*const checks[MODEL_KINDS_COUNT])(struct write_check *check) = {
+    [MODEL_KIND_INGRESS] = check_ingress,
+    [MODEL_KIND_SERVICE] = check_service,
+};
+
 bool exposure_allows(struct api_connection *connection, const char *key,
                      const struct model_object *object)
 {
@@ -145,11 +150,10 @@ bool exposure_allows(struct api_connection *connection, const char *key,
                                 .core = host->core(host->context),
                                 .key = key,
                                 .namespace_name = object->key.namespace_name,
+                                .name = object->key.name,
                                 .body = {(const uint8_t *)object->canonical, object->size_bytes}};
-    if (info == &model_kind_ingress)
-        check_ingress(&check);
-    else if (info == &model_kind_service)
-        check_service(&check, object->key.name);
+    if (checks[info->kind] != NULL)
+        checks[info->kind](&check);
     else if (info->pod_keys != NULL)
         check_host_ports(&check);
     bool allowed = check.reason.size_bytes == 0;

@@ -192,7 +192,7 @@ static json_t *used_of(struct api *api, const char *namespace_name, const json_t
     core_each_object(core,
                      model_key_prefix(&model_kind_horizontalpodautoscaler, namespace_name, prefix),
                      add_autoscaler, &tally);
-    if (json != NULL && info->kind == MODEL_KIND_HORIZONTALPODAUTOSCALER)
+    if (json != NULL && info->autoscales)
         note_autoscaler(&tally, json);
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         tally.info = model_kind_info((enum model_kind)kind);
@@ -233,7 +233,7 @@ static bool is_too_large(struct api *api, const char *namespace_name)
                      count_quota, &quotas_count);
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
-        if (model_quota_reads(info) || kind == MODEL_KIND_HORIZONTALPODAUTOSCALER)
+        if (model_quota_reads(info) || info->autoscales)
             core_each_object(api->host.core(api->host.context),
                              model_key_prefix(info, namespace_name, prefix), add_size, &size_bytes);
     }

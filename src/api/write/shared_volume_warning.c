@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "kinds/kinds.h"
 #include "model/decode/pod.h"
 #include "model/decode/workload.h"
 #include "model/object/volume.h"
@@ -72,7 +73,7 @@ static const char *danger_of(struct api *api, const struct model_workload *workl
 static bool surges(const struct model_workload *workload)
 {
     uint32_t surge = 0, unavailable = 0;
-    if (workload->kind == MODEL_KIND_DEPLOYMENT || workload->kind == MODEL_KIND_DAEMONSET)
+    if (api_kind(model_kind_info(workload->kind))->no_surge_setting != NULL)
         model_strategy_resolve(&workload->strategy, workload->replicas > 0 ? workload->replicas : 1,
                                &surge, &unavailable);
     return surge > 0;
@@ -89,8 +90,7 @@ static void warn_of_first(struct api_connection *connection, const struct model_
         struct buf text = BUF_INIT;
         buf_printf(&text, "a rolling update of %s %s \"%s\"; set %s, or mount it read-only",
                    workload->name, danger, pod->volumes[i].name,
-                   workload->kind == MODEL_KIND_DEPLOYMENT ? "spec.strategy.type to Recreate"
-                                                           : "maxSurge to 0");
+                   api_kind(model_kind_info(workload->kind))->no_surge_setting);
         respond_warning(connection, buf_text(&text));
         buf_fini(&text);
         return;

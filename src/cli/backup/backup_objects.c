@@ -23,8 +23,8 @@ static bool is_in_scope(const struct selection *selection, const struct model_ke
         return true;
     if (model_kind_info(key->kind)->namespaced)
         return strcmp(key->namespace_name, selection->namespace_name) == 0;
-    return selection->resources.count > 0 ||
-           (key->kind == MODEL_KIND_NAMESPACE && strcmp(key->name, selection->namespace_name) == 0);
+    return selection->resources.count > 0 || (model_kind_info(key->kind)->defines_namespace &&
+                                              strcmp(key->name, selection->namespace_name) == 0);
 }
 
 static bool matches(struct selection *selection, struct backup_object *object)
@@ -55,7 +55,7 @@ static void visit(void *context, const char *key, const uint8_t uid[static 16],
     if (!model_key_parse(key, &object.key) || !model_kind_info(object.key.kind)->writable)
         return;
     object.is_implied = !matches(selection, &object);
-    if (object.is_implied && object.key.kind != MODEL_KIND_NAMESPACE)
+    if (object.is_implied && !model_kind_info(object.key.kind)->defines_namespace)
         return;
     json_incref(json);
     MEM_GROW(objects->items, objects->count, objects->capacity);

@@ -20,7 +20,7 @@ struct restore {
 static enum stage stage_of(const struct backup_object *object)
 {
     const struct model_kind_info *kind = model_kind_info(object->key.kind);
-    if (kind == &model_kind_namespace)
+    if (kind->defines_namespace)
         return STAGE_NAMESPACES;
     if (field_at(object->json, "metadata.ownerReferences") != NULL)
         return STAGE_DEPENDENTS;
@@ -58,20 +58,38 @@ static bool lacks_claim(const struct restore *restore, const struct backup_objec
     return lacks;
 }
 
+static bool lacks_volume(const struct restore *restore, const struct backup_object *pvc)
+{
+    (void)restore;
+    return field_text(pvc->json, "spec.volumeName")[0] == '\0';
+}
+
+/* The kinds whose objects can come back without their volume data. */
+static const struct data_rule {
+    bool (*lacks_data)(const struct restore *restore, const struct backup_object *object);
+    const char *reason;
+    /* Report the object even if a controller created it, because the data is not recreated. */
+    bool reports_generated;
+} data_rules[MODEL_KINDS_COUNT] = {
+    [MODEL_KIND_STATEFULSET] = {.lacks_data = lacks_claim,
+                                .reason = "it would create its PVCs empty; adopt their volumes and "
+                                          "run this again, or name it to start empty"},
+    [MODEL_KIND_PERSISTENTVOLUMECLAIM] =
+        {.lacks_data = lacks_volume,
+         .reason = "a backup has no volume data; if `shoal volume list` still shows it, run `shoal "
+                   "volume adopt`, or name the PVC to restore it empty",
+         .reports_generated = true},
+};
+
 /* Returns the reason a missing object is restored only when named explicitly, or NULL. */
 static const char *needs_name(const struct restore *restore, const struct backup_object *object)
 {
-    enum model_kind kind = object->key.kind;
-    if (kind == MODEL_KIND_STATEFULSET && lacks_claim(restore, object))
-        return "it would create its PVCs empty; adopt their volumes and run this again, or name "
-               "it to start empty";
-    if (kind == MODEL_KIND_PERSISTENTVOLUMECLAIM &&
-        field_text(object->json, "spec.volumeName")[0] == '\0')
-        return "a backup has no volume data; if `shoal volume list` still shows it, run `shoal "
-               "volume adopt`, or name the PVC to restore it empty";
-    if (kind == MODEL_KIND_JOB || kind == MODEL_KIND_PIPELINERUN ||
-        (kind == MODEL_KIND_POD &&
-         strcmp(field_text(object->json, "spec.restartPolicy"), "Always") != 0))
+    const struct model_kind_info *kind = model_kind_info(object->key.kind);
+    const struct data_rule *rule = &data_rules[kind->kind];
+    if (rule->lacks_data != NULL && rule->lacks_data(restore, object))
+        return rule->reason;
+    if (kind->runs_to_completion ||
+        (kind->standalone && strcmp(field_text(object->json, "spec.restartPolicy"), "Always") != 0))
         return "it would run again; name it to restore it";
     if (field_at(object->json, "metadata.deletionTimestamp") != NULL)
         return "it was being deleted; name it to restore it";
@@ -223,12 +241,11 @@ static int restore_one(const struct restore *restore, const struct backup_object
 
 /* ---- all objects */
 
-/* Controllers recreate their own objects. A generated PVC is still reported, because its data is
- * not recreated. */
+/* Controllers recreate their own objects. */
 static bool is_left_to_controller(const struct backup_object *object)
 {
     return object->is_generated && !object->is_named &&
-           object->key.kind != MODEL_KIND_PERSISTENTVOLUMECLAIM;
+           !data_rules[object->key.kind].reports_generated;
 }
 
 static int restore_stage(const struct restore *restore, const struct backup_objects *objects,

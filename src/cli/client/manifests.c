@@ -246,22 +246,14 @@ static bool load_file(struct cli *cli, struct manifests *manifests, const char *
     return good;
 }
 
-/* Namespaces must exist before their contents, and a ServiceAccount before its token Secret. */
-static int rank_of(const struct manifest_object *item)
-{
-    return item->object.key.kind == MODEL_KIND_NAMESPACE        ? 0
-           : item->object.key.kind == MODEL_KIND_SERVICEACCOUNT ? 1
-                                                                : 2;
-}
-
-/* Sorts by rank, otherwise keeping the file order. */
+/* Sorts by apply priority, otherwise keeping the file order. */
 static void put_in_order(struct manifests *manifests)
 {
     struct manifest_object *order = MEM_NEW_ARRAY(struct manifest_object, manifests->count + 1);
     size_t count = 0;
-    for (int rank = 0; rank <= 2; rank++)
+    for (int priority = MODEL_APPLY_PRIORITY_MAX; priority >= 0; priority--)
         for (size_t i = 0; i < manifests->count; i++)
-            if (rank_of(&manifests->items[i]) == rank)
+            if (model_kind_info(manifests->items[i].object.key.kind)->apply_priority == priority)
                 order[count++] = manifests->items[i];
     mem_free(manifests->items);
     manifests->items = order;

@@ -52,7 +52,8 @@ static bool waits_for_namespace(const struct apply *apply, const struct model_ke
 {
     for (size_t i = 0; i < apply->manifests->count; i++) {
         const struct model_key *other = &apply->manifests->items[i].object.key;
-        if (other->kind == MODEL_KIND_NAMESPACE && strcmp(other->name, key->namespace_name) == 0)
+        if (model_kind_info(other->kind)->defines_namespace &&
+            strcmp(other->name, key->namespace_name) == 0)
             return apply->dry_run;
     }
     return false;

@@ -190,31 +190,53 @@ static void put_copy(json_t *object, const json_t *cronjob)
     (void)json_object_set(object, "spec", json_object_get(template, "spec"));
 }
 
-static int put_job(struct cli *cli, const struct cli_arguments *arguments, json_t *object,
-                   struct client **client, struct error *error)
+static int put_job(const struct cli_arguments *arguments, json_t *object, struct error *error)
+{
+    json_t *spec = job_spec(arguments, field_text(object, "metadata.name"), "Never", error);
+    return spec != NULL ? json_object_set_new(object, "spec", spec) : -1;
+}
+
+/* Copies the Job template of the `source` object that --from names. */
+static int put_from(struct cli *cli, const struct cli_arguments *arguments,
+                    const struct model_kind_info *source, json_t *object, struct client **client,
+                    struct error *error)
 {
     const char *from = cli_value(arguments, "from");
-    const char *slash = from != NULL ? strchr(from, '/') : NULL;
-    json_t *cronjob = NULL;
-    if (from == NULL) {
-        json_t *spec = job_spec(arguments, field_text(object, "metadata.name"), "Never", error);
-        return spec != NULL ? json_object_set_new(object, "spec", spec) : -1;
-    }
+    const char *slash = strchr(from, '/');
+    json_t *original = NULL;
     char *kind = mem_strndup(from, slash != NULL ? (size_t)(slash - from) : 0);
-    bool known = model_kind_find(kind) == &model_kind_cronjob;
+    bool known = model_kind_find(kind) == source;
     mem_free(kind);
     if (!known)
-        return error_set(error, ERROR_INVALID, "--from must be cronjob/NAME, not '%.100s'", from);
+        return error_set(error, ERROR_INVALID, "--from must be %s/NAME, not '%.100s'",
+                         source->singular, from);
     if (cli_connect(cli, arguments, client, error) < 0 ||
-        resource_get(*client, &model_kind_cronjob, resource_namespace(arguments), slash + 1,
-                     &cronjob, error) < 0)
+        resource_get(*client, source, resource_namespace(arguments), slash + 1, &original, error) <
+            0)
         return -1;
-    put_copy(object, cronjob);
-    json_decref(cronjob);
+    put_copy(object, original);
+    json_decref(original);
     return 0;
 }
 
 /* ---- commands */
+
+/* The kinds that can be created without a manifest. */
+static const struct creator {
+    int (*put)(const struct cli_arguments *arguments, json_t *object, struct error *error);
+    bool name_only;                       /* The name is sufficient, and `put` is NULL. */
+    bool takes_type;                      /* A type may precede the name: "secret tls NAME". */
+    bool takes_command;                   /* A command may follow the name. */
+    const struct model_kind_info *source; /* The kind that --from names, or NULL. */
+} creators[MODEL_KINDS_COUNT] = {
+    [MODEL_KIND_DEPLOYMENT] = {.put = put_deployment},
+    [MODEL_KIND_JOB] = {.put = put_job, .takes_command = true, .source = &model_kind_cronjob},
+    [MODEL_KIND_CRONJOB] = {.put = put_cronjob, .takes_command = true},
+    [MODEL_KIND_CONFIGMAP] = {.put = create_configmap_entries},
+    [MODEL_KIND_SECRET] = {.put = create_secret_entries, .takes_type = true},
+    [MODEL_KIND_NAMESPACE] = {.name_only = true},
+    [MODEL_KIND_SERVICEACCOUNT] = {.name_only = true},
+};
 
 static int run_create(struct cli *cli, const struct cli_arguments *arguments)
 {
@@ -225,26 +247,18 @@ static int run_create(struct cli *cli, const struct cli_arguments *arguments)
         return cli_usage_error(cli, arguments, "specify what to create: KIND NAME");
     if (resource_find_kind(cli_operand(arguments, 0), &kind, &error) < 0)
         return cli_fail(cli, &error);
-    bool runs = kind == &model_kind_job || kind == &model_kind_cronjob;
-    /* "secret tls NAME" or "secret NAME" */
-    size_t name_at = kind == &model_kind_secret && cli_operands_count(arguments) > 2 ? 2 : 1;
-    if (cli_operands_count(arguments) > name_at + 1 && !runs)
+    const struct creator *creator = &creators[kind->kind];
+    size_t name_at = creator->takes_type && cli_operands_count(arguments) > 2 ? 2 : 1;
+    if (cli_operands_count(arguments) > name_at + 1 && !creator->takes_command)
         return cli_usage_error(cli, arguments,
                                "only jobs and cronjobs take a command after the name");
     json_t *object = object_of(kind, cli_operand(arguments, name_at));
     int result = 0;
-    if (kind == &model_kind_deployment)
-        result = put_deployment(arguments, object, &error);
-    else if (kind == &model_kind_job)
-        result = put_job(cli, arguments, object, &client, &error);
-    else if (kind == &model_kind_cronjob)
-        result = put_cronjob(arguments, object, &error);
-    else if (kind == &model_kind_configmap)
-        result = create_configmap_entries(arguments, object, &error);
-    else if (kind == &model_kind_secret)
-        result = create_secret_entries(arguments, name_at == 2 ? cli_operand(arguments, 1) : NULL,
-                                       object, &error);
-    else if (kind != &model_kind_namespace && kind != &model_kind_serviceaccount)
+    if (creator->source != NULL && cli_value(arguments, "from") != NULL)
+        result = put_from(cli, arguments, creator->source, object, &client, &error);
+    else if (creator->put != NULL)
+        result = creator->put(arguments, object, &error);
+    else if (!creator->name_only)
         result =
             error_set(&error, ERROR_INVALID,
                       "%s require a manifest; see `shoal explain %s` and `shoal apply -f FILE`",

@@ -140,10 +140,11 @@ static int put_login(const struct cli_arguments *arguments, json_t *object, stru
     return 0;
 }
 
-int create_secret_entries(const struct cli_arguments *arguments, const char *type, json_t *object,
+int create_secret_entries(const struct cli_arguments *arguments, json_t *object,
                           struct error *error)
 {
-    if (type == NULL || strcmp(type, "generic") == 0)
+    const char *type = cli_operands_count(arguments) > 2 ? cli_operand(arguments, 1) : "generic";
+    if (strcmp(type, "generic") == 0)
         return put_given(arguments, object, true, error);
     if (strcmp(type, "tls") == 0)
         return put_tls(arguments, object, error);

@@ -10,8 +10,9 @@
  * be read, or with ERROR_INVALID if an option is missing or invalid. */
 int create_configmap_entries(const struct cli_arguments *arguments, json_t *object,
                              struct error *error);
-/* Does the same for a Secret. `type` is generic, tls or docker-registry; NULL means generic. */
-int create_secret_entries(const struct cli_arguments *arguments, const char *type, json_t *object,
+/* Does the same for a Secret. The operand before the name, if any, is its type: generic, tls or
+ * docker-registry. */
+int create_secret_entries(const struct cli_arguments *arguments, json_t *object,
                           struct error *error);
 
 #endif

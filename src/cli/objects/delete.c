@@ -44,7 +44,7 @@ static const struct cli_option options[] = {
 
 /* A deleted object whose pods may still be running. */
 struct deleted {
-    enum model_kind kind;
+    const struct model_kind_info *kind;
     char *namespace_name; /* The namespace of its pods. */
     char *uid;
 };
@@ -59,7 +59,7 @@ struct deletion {
     int code;
 };
 
-static void note_deleted(struct deletion *deletion, enum model_kind kind,
+static void note_deleted(struct deletion *deletion, const struct model_kind_info *kind,
                          const char *namespace_name, const char *uid)
 {
     MEM_GROW(deletion->deleted, deletion->deleted_count, deletion->deleted_capacity);
@@ -67,14 +67,14 @@ static void note_deleted(struct deletion *deletion, enum model_kind kind,
         .kind = kind, .namespace_name = mem_strdup(namespace_name), .uid = mem_strdup(uid)};
 }
 
-static void note_response(struct deletion *deletion, enum model_kind kind,
+static void note_response(struct deletion *deletion, const struct model_kind_info *kind,
                           const char *namespace_name, const char *name,
                           const struct client_response *response)
 {
     json_t *json = json_loadb(buf_text(&response->body), response->body.size_bytes, 0, NULL);
-    if (kind == MODEL_KIND_NAMESPACE)
+    if (kind->defines_namespace)
         note_deleted(deletion, kind, name, "");
-    else if (model_kind_info(kind)->has_rollouts)
+    else if (kind->has_rollouts)
         note_deleted(deletion, kind, namespace_name, field_text(json, "metadata.uid"));
     json_decref(json);
 }
@@ -95,7 +95,7 @@ static void delete_one(struct deletion *deletion, const struct model_kind_info *
     struct error error = ERROR_INIT;
     struct client_response response;
     struct buf path = BUF_INIT;
-    json_t *pod = kind->kind == MODEL_KIND_POD ? get_pod(deletion, namespace_name, name) : NULL;
+    json_t *pod = kind->standalone ? get_pod(deletion, namespace_name, name) : NULL;
     resource_path(kind, namespace_name, name, &path);
     buf_append_text(&path, buf_text(&deletion->query));
     const struct client_request request = {.method = "DELETE", .path = buf_text(&path)};
@@ -104,11 +104,11 @@ static void delete_one(struct deletion *deletion, const struct model_kind_info *
     if (result == 0) {
         result = client_response_check(&response, &error);
         if (result == 0)
-            note_response(deletion, kind->kind, namespace_name, name, &response);
+            note_response(deletion, kind, namespace_name, name, &response);
         client_response_fini(&response);
     }
     if (result == 0 && pod != NULL)
-        note_deleted(deletion, MODEL_KIND_POD, namespace_name, field_text(pod, "metadata.uid"));
+        note_deleted(deletion, kind, namespace_name, field_text(pod, "metadata.uid"));
     json_decref(pod);
     if (result == 0)
         (void)fprintf(deletion->cli->io.out, "%s%s%s \"%s\" deleted\n", kind->singular,
@@ -123,9 +123,9 @@ static bool belongs(const struct deleted *deleted, const json_t *pod)
 {
     if (strcmp(field_text(pod, "metadata.namespace"), deleted->namespace_name) != 0)
         return false;
-    if (deleted->kind == MODEL_KIND_NAMESPACE)
+    if (deleted->kind->defines_namespace)
         return true;
-    if (deleted->kind == MODEL_KIND_POD)
+    if (deleted->kind->standalone)
         return strcmp(field_text(pod, "metadata.uid"), deleted->uid) == 0;
     return field_find(field_at(pod, "metadata.ownerReferences"), "uid", deleted->uid) != NULL;
 }

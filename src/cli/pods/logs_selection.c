@@ -18,7 +18,7 @@ int logs_selection_parse(struct logs_selection *selection, const char *typed, st
     mem_free(word);
     if (result < 0)
         return -1;
-    selection->pod = selection->kind->kind == MODEL_KIND_POD ? slash + 1 : NULL;
+    selection->pod = selection->kind->standalone ? slash + 1 : NULL;
     selection->name = slash + 1;
     if (selection->pod == NULL && !pod_select_supports(selection->kind))
         return error_set(error, ERROR_INVALID,
@@ -116,7 +116,7 @@ int logs_select(struct client *client, struct logs_selection *selection, struct 
     clear(selection);
     /* A Job or a single pod finishes, whereas other workloads keep creating pods. */
     selection->is_finished = result < 0 || selection->pod != NULL ||
-                             (selection->kind != NULL && selection->kind->kind == MODEL_KIND_JOB);
+                             (selection->kind != NULL && selection->kind->runs_to_completion);
     if (pod != NULL)
         take_pod(selection, pod);
     for (size_t i = 0; i < json_array_size(pods); i++) {

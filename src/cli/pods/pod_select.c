@@ -11,14 +11,14 @@
 
 bool pod_select_supports(const struct model_kind_info *kind)
 {
-    return kind->pod_keys != NULL || kind == &model_kind_service;
+    return kind->pod_keys != NULL || kind->routes_to_pods;
 }
 
 bool pod_select_belongs(const struct model_kind_info *kind, const json_t *object, const json_t *pod)
 {
     json_t *selector = field_at(object, "spec.selector"), *value = NULL;
     const char *key = NULL;
-    if (kind != &model_kind_service)
+    if (!kind->routes_to_pods)
         return field_find(field_at(pod, "metadata.ownerReferences"), "uid",
                           field_text(object, "metadata.uid")) != NULL;
     json_object_foreach(
@@ -89,7 +89,7 @@ int pod_select(struct cli *cli, struct client *client, const char *namespace_nam
     mem_free(word);
     if (result < 0)
         return -1;
-    if (kind->kind == MODEL_KIND_POD) {
+    if (kind->standalone) {
         buf_append_text(name, slash + 1);
         return 0;
     }

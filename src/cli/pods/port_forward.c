@@ -312,7 +312,7 @@ static int translate_ports(struct forward *forward, const char *typed, struct er
     char *word = mem_strndup(typed, slash != NULL ? (size_t)(slash - typed) : 0);
     int result = slash != NULL ? resource_find_kind(word, &kind, error) : 0;
     mem_free(word);
-    if (result < 0 || kind != &model_kind_service)
+    if (result < 0 || kind == NULL || !kind->routes_to_pods)
         return result;
     if (resource_get(forward->client, kind, forward->namespace_name, slash + 1, &service, error) <
             0 ||

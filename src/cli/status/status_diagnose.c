@@ -87,20 +87,18 @@ bool status_pod_serves(const json_t *pod, const char *workload_uid)
 
 bool status_is_revision(const struct model_kind_info *kind, const json_t *workload)
 {
-    return kind == &model_kind_replicaset && field_at(workload, "metadata.ownerReferences") != NULL;
+    return kind->revision_label != NULL && field_at(workload, "metadata.ownerReferences") != NULL;
 }
 
 long long status_desired_count(const struct model_kind_info *kind, const json_t *workload)
 {
-    const char *path =
-        kind == &model_kind_daemonset ? "status.desiredNumberScheduled" : "spec.replicas";
+    const char *path = kind->runs_per_node ? "status.desiredNumberScheduled" : "spec.replicas";
     return (long long)field_number(workload, path, 1);
 }
 
 long long status_ready_count(const struct model_kind_info *kind, const json_t *workload)
 {
-    const char *path =
-        kind == &model_kind_daemonset ? "status.numberReady" : "status.readyReplicas";
+    const char *path = kind->runs_per_node ? "status.numberReady" : "status.readyReplicas";
     return (long long)field_number(workload, path, 0);
 }
 
@@ -169,7 +167,7 @@ static void diagnose_workload(struct status *status, const struct model_kind_inf
 {
     struct buf title = BUF_INIT;
     resource_title(kind, field_text(workload, "metadata.name"), &title);
-    if (kind == &model_kind_daemonset)
+    if (kind->runs_per_node)
         node_problems(status, workload, buf_text(&title));
     else
         slot_problems(status, workload, buf_text(&title));

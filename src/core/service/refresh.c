@@ -16,11 +16,31 @@ static const enum model_kind kinds[] = {MODEL_KIND_SERVICE, MODEL_KIND_ENDPOINTS
                                         MODEL_KIND_ENDPOINTSLICE, MODEL_KIND_NETWORKPOLICY};
 #define KINDS_COUNT (sizeof(kinds) / sizeof(kinds[0]))
 
-static bool concerns(const struct services *services, const struct model_kind_info *info)
+/* What the objects of a kind contribute. */
+enum input {
+    INPUT_NONE,
+    INPUT_SERVICE,
+    INPUT_MANUAL_ENDPOINTS,
+    INPUT_POLICY,
+    INPUT_ROUTES,
+    INPUT_NAMESPACE_LABELS,
+};
+
+static const enum input inputs[MODEL_KINDS_COUNT] = {
+    [MODEL_KIND_SERVICE] = INPUT_SERVICE,
+    [MODEL_KIND_ENDPOINTS] = INPUT_MANUAL_ENDPOINTS,
+    [MODEL_KIND_ENDPOINTSLICE] = INPUT_MANUAL_ENDPOINTS,
+    [MODEL_KIND_NETWORKPOLICY] = INPUT_POLICY,
+    [MODEL_KIND_INGRESS] = INPUT_ROUTES,
+    [MODEL_KIND_INGRESSCLASS] = INPUT_ROUTES,
+    [MODEL_KIND_NAMESPACE] = INPUT_NAMESPACE_LABELS,
+};
+
+/* Returns true if changes to this input are processed one object at a time. */
+static bool is_tracked(const struct services *services, enum input input)
 {
-    return info == &model_kind_service || info == &model_kind_networkpolicy ||
-           (services->entries_count > 0 &&
-            (info == &model_kind_endpoints || info == &model_kind_endpointslice));
+    return input == INPUT_SERVICE || input == INPUT_POLICY ||
+           (input == INPUT_MANUAL_ENDPOINTS && services->entries_count > 0);
 }
 
 /* Returns true if no Service or policy needs to know about pods. */
@@ -54,13 +74,14 @@ static void mark_key(struct services *services, const char *key)
 void services_object_changed(struct services *services, const char *key)
 {
     const struct model_kind_info *info = model_key_kind(key);
-    services->ingresses_stale |= info == &model_kind_ingress || info == &model_kind_ingressclass;
-    services->policies_stale |= info == &model_kind_namespace && services->policies_count > 0;
-    if (services->all || !concerns(services, info))
+    enum input input = info != NULL ? inputs[info->kind] : INPUT_NONE;
+    services->ingresses_stale |= input == INPUT_ROUTES;
+    services->policies_stale |= input == INPUT_NAMESPACE_LABELS && services->policies_count > 0;
+    if (services->all || !is_tracked(services, input))
         return;
     /* Pods are not tracked before the first Service or policy, nor manual endpoints before the
      * first Service. The first one therefore triggers a full scan. */
-    if (is_idle(services) || (info == &model_kind_service && services->entries_count == 0) ||
+    if (is_idle(services) || (input == INPUT_SERVICE && services->entries_count == 0) ||
         services->keys_count >= SERVICES_DIRTY_MAX)
         mark_all(services);
     else
@@ -219,11 +240,11 @@ static void read_object(struct services *services, const struct store *store, co
     struct model_key parsed;
     if (!model_key_parse(key, &parsed))
         return;
-    if (parsed.kind == MODEL_KIND_NETWORKPOLICY) {
+    if (inputs[parsed.kind] == INPUT_POLICY) {
         services_read_policy(services, key, policy_body(store, key));
         return;
     }
-    if (parsed.kind != MODEL_KIND_SERVICE) {
+    if (inputs[parsed.kind] == INPUT_MANUAL_ENDPOINTS) {
         services_read_manual(services, &parsed, key,
                              object != NULL ? object->body : (struct bytes){.data = NULL});
         return;

@@ -109,12 +109,6 @@ static bool in_scope(const json_t *quota, const json_t *pod_spec)
 
 /* ---- usage */
 
-bool model_quota_reads(const struct model_kind_info *info)
-{
-    return info->pod_keys != NULL || strcmp(info->plural, "services") == 0 ||
-           strcmp(info->plural, "persistentvolumeclaims") == 0;
-}
-
 uint32_t model_quota_pods(const struct model_kind_info *info, const json_t *object,
                           uint32_t nodes_count)
 {
@@ -137,6 +131,8 @@ uint32_t model_quota_pods(const struct model_kind_info *info, const json_t *obje
 
 static uint64_t service_usage(const json_t *service, const char *resource)
 {
+    if (strncmp(resource, "services.", 9) != 0)
+        return 0;
     const char *type = field_text(service, "spec.type");
     bool balanced = strcmp(type, "LoadBalancer") == 0;
     if (strcmp(resource, "services.loadbalancers") == 0)
@@ -150,6 +146,8 @@ static uint64_t pvc_usage(const json_t *claim, const char *resource)
 {
     const char *class = strstr(resource, CLASS_INFIX);
     const char *name = field_text(claim, "spec.storageClassName");
+    if (class == NULL && strcmp(resource, "requests.storage") != 0)
+        return 0;
     if (class != NULL &&
         (strlen(name) != (size_t)(class - resource) || strncmp(name, resource, strlen(name)) != 0))
         return 0;
@@ -157,6 +155,17 @@ static uint64_t pvc_usage(const json_t *claim, const char *resource)
     return strcmp(what, "requests.storage") == 0
                ? model_amount_milli(field_at(claim, "spec.resources.requests.storage"))
                : 1000;
+}
+
+/* For kinds that use more than an object count: returns the usage of `resource` in milli-units. */
+static uint64_t (*const usages[MODEL_KINDS_COUNT])(const json_t *object, const char *resource) = {
+    [MODEL_KIND_SERVICE] = service_usage,
+    [MODEL_KIND_PERSISTENTVOLUMECLAIM] = pvc_usage,
+};
+
+bool model_quota_reads(const struct model_kind_info *info)
+{
+    return info->pod_keys != NULL || usages[info->kind] != NULL;
 }
 
 /* Returns true if `resource` counts objects of this kind, as "count/jobs.batch" or its plural
@@ -180,15 +189,11 @@ uint64_t model_quota_amount(const json_t *quota, const char *resource,
     const char *amount = container_resource(resource, &list);
     bool pods = strcmp(resource, "pods") == 0 || strcmp(resource, "count/pods") == 0;
     if (amount == NULL && !pods) {
-        if (strncmp(resource, "services.", 9) == 0)
-            return strcmp(object->info->plural, "services") == 0
-                       ? service_usage(object->json, resource)
-                       : 0;
-        if (strstr(resource, CLASS_INFIX) != NULL || strcmp(resource, "requests.storage") == 0)
-            return strcmp(object->info->plural, "persistentvolumeclaims") == 0
-                       ? pvc_usage(object->json, resource)
-                       : 0;
-        return names_kind(resource, object->info) ? 1000 : 0;
+        if (names_kind(resource, object->info))
+            return 1000;
+        return usages[object->info->kind] != NULL
+                   ? usages[object->info->kind](object->json, resource)
+                   : 0;
     }
     const json_t *pod_spec =
         json_object_get(model_pod_template(object->info, object->json), "spec");

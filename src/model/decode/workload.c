@@ -369,7 +369,7 @@ int model_workload_decode(struct bytes canonical, struct model_workload *ret_wor
         .template_hash = template_hash(template == root, template),
     };
     const struct model_deletion deletion = model_deletion_of_metadata(meta);
-    workload.terminating = deletion.marked && (deletion.foreground || kind == MODEL_KIND_POD);
+    workload.terminating = deletion.marked && (deletion.foreground || info->standalone);
     decode_pod(&decoder, template, model_claim_templates(root), &workload);
     if (info->decode != NULL)
         info->decode(&decoder, json_object_get(root, "spec"), &workload);

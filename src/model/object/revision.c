@@ -12,16 +12,7 @@
 /* A pod's name is also its hostname, which has at most 63 characters (RFC 1123). */
 #define HOST_NAME_CHARS_MAX 63
 
-#define LABEL_REPLICASET "pod-template-hash"
-#define LABEL_REVISION   "controller-revision-hash"
-
 /* ---- names */
-
-const char *model_revision_label(const struct model_kind_info *workload)
-{
-    return workload->revisions == &model_kind_controllerrevision ? LABEL_REVISION
-                                                                 : LABEL_REPLICASET;
-}
 
 const char *model_revision_hash(const struct model_kind_info *workload, uint64_t template_hash,
                                 char text[static MODEL_REVISION_HASH_BYTES])
@@ -30,7 +21,7 @@ const char *model_revision_hash(const struct model_kind_info *workload, uint64_t
     static const char alphabet[] = "bcdfghjklmnpqrstvwxz2456789";
     /* Mix in the kind, because a DaemonSet and a StatefulSet may have the same name and
      * template. */
-    if (workload->revisions == &model_kind_controllerrevision)
+    if (workload->revisions != NULL && workload->revisions->shares_revisions)
         template_hash = hash64(workload->name, strlen(workload->name), template_hash);
     for (int i = 0; i < MODEL_REVISION_HASH_BYTES - 1; i++, template_hash /= sizeof(alphabet) - 1)
         text[i] = alphabet[template_hash % (sizeof(alphabet) - 1)];
@@ -121,7 +112,7 @@ json_t *model_revision_template(const json_t *object)
     json_t *labels = field_at(template, "metadata.labels");
     (void)json_object_del(template, "$patch");
     if (!is_patch && labels != NULL)
-        (void)json_object_del(labels, LABEL_REPLICASET);
+        (void)json_object_del(labels, model_kind_replicaset.revision_label);
     return template;
 }
 

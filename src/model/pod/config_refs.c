@@ -81,7 +81,7 @@ void model_config_put(json_t *configs, const char *name, const json_t *object)
 {
     json_t *strings = model_json_require(json_object()),
            *binaries = model_json_require(json_object());
-    if (kind_of(name) == &model_kind_secret) {
+    if (kind_of(name)->sealed) {
         put_decoded(strings, json_object_get(object, "data"));
     } else {
         (void)json_object_update(strings, json_object_get(object, "data"));

@@ -292,11 +292,6 @@ static void decide(const struct object_view *view, const struct object_writer *w
     json_decref(decision.metrics);
 }
 
-static bool concerns(const struct object_view *view)
-{
-    return model_key_kind(view->object->key) == &model_kind_horizontalpodautoscaler;
-}
-
 /* A target that was scaled to 0 is not autoscaled. */
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
 {
@@ -314,5 +309,5 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     return view->now.boot_ms + SCALING_STEP_MS;
 }
 
-const struct object_controller object_controller_autoscaler = {.concerns = concerns,
-                                                               .reconcile = reconcile};
+const struct object_controller object_controller_autoscaler = {
+    .kind = &model_kind_horizontalpodautoscaler, .reconcile = reconcile};

@@ -261,10 +261,5 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     return runs ? view->now.boot_ms + POLL_MS : BOOT_MS_NEVER;
 }
 
-static bool concerns(const struct object_view *view)
-{
-    return model_key_kind(view->object->key) == &model_kind_ingress;
-}
-
-const struct object_controller object_controller_canary = {.concerns = concerns,
+const struct object_controller object_controller_canary = {.kind = &model_kind_ingress,
                                                            .reconcile = reconcile};

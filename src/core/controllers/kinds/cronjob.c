@@ -48,17 +48,12 @@ static const struct schedule_kind schedule = {
     .read_end = read_end,
 };
 
-static bool concerns(const struct object_view *view)
-{
-    return model_key_kind(view->object->key) == &model_kind_cronjob;
-}
-
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
 {
     return schedule_reconcile(&schedule, view, writer);
 }
 
-const struct object_controller object_controller_cronjob = {.concerns = concerns,
+const struct object_controller object_controller_cronjob = {.kind = &model_kind_cronjob,
                                                             .reconcile = reconcile};
 
 struct leased_search {

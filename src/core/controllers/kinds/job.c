@@ -328,11 +328,6 @@ const struct controller controller_job = {
 
 /* ---- the progress object */
 
-static bool concerns(const struct object_view *view)
-{
-    return model_key_kind(view->object->key) == &model_kind_job;
-}
-
 static json_t *failures_of(const struct workload_view *workload)
 {
     json_t *list = json_object();
@@ -428,5 +423,5 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     return BOOT_MS_NEVER;
 }
 
-const struct object_controller object_controller_job = {.concerns = concerns,
+const struct object_controller object_controller_job = {.kind = &model_kind_job,
                                                         .reconcile = reconcile};

@@ -41,15 +41,10 @@ static const struct schedule_kind schedule = {
     .read_end = read_end,
 };
 
-static bool concerns(const struct object_view *view)
-{
-    return model_key_kind(view->object->key) == &model_kind_pipeline;
-}
-
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
 {
     return schedule_reconcile(&schedule, view, writer);
 }
 
-const struct object_controller object_controller_pipeline = {.concerns = concerns,
+const struct object_controller object_controller_pipeline = {.kind = &model_kind_pipeline,
                                                              .reconcile = reconcile};

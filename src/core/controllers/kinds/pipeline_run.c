@@ -315,11 +315,6 @@ static json_t *status_of(const struct run *run)
 
 /* ---- the controller */
 
-static bool concerns(const struct object_view *view)
-{
-    return model_key_kind(view->object->key) == &model_kind_pipelinerun;
-}
-
 /* Takes ownership of `status`. */
 static void write_status(const struct run *run, json_t *status)
 {
@@ -426,5 +421,5 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     return next_boot_ms;
 }
 
-const struct object_controller object_controller_pipelinerun = {.concerns = concerns,
+const struct object_controller object_controller_pipelinerun = {.kind = &model_kind_pipelinerun,
                                                                 .reconcile = reconcile};

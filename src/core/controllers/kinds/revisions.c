@@ -40,7 +40,7 @@ static void copy_hash(const struct model_kind_info *workload, struct bytes revis
                       char hash[static MODEL_REVISION_HASH_BYTES])
 {
     struct bytes labels = slice_member(slice_member(revision, "metadata"), "labels");
-    (void)slice_text(slice_member(labels, model_revision_label(workload)), hash,
+    (void)slice_text(slice_member(labels, workload->revisions->revision_label), hash,
                      MODEL_REVISION_HASH_BYTES);
 }
 
@@ -140,7 +140,7 @@ struct subject {
 static json_t *with_hash(const struct subject *subject, const json_t *labels)
 {
     json_t *copy = labels != NULL ? json_deep_copy(labels) : json_object();
-    (void)json_object_set_new(copy, model_revision_label(subject->kind),
+    (void)json_object_set_new(copy, subject->kind->revisions->revision_label,
                               json_string(subject->hash));
     return copy;
 }
@@ -207,7 +207,7 @@ static json_t *document_of(const struct subject *subject, const char *name, json
                   kind->name, "metadata", "name", name, "labels", with_hash(subject, labels),
                   "annotations", annotations_of(subject, images, rollout), "namespace",
                   field_at(subject->workload, "metadata.namespace"));
-    if (kind == &model_kind_replicaset)
+    if (model_kind_is_workload(kind))
         fill_replica_set(subject, document);
     else
         fill_controller_revision(subject, document);

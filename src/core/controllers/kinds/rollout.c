@@ -19,12 +19,6 @@
 #define COMPLETE "complete"
 #define FAILED   "failed"
 
-static bool concerns(const struct object_view *view)
-{
-    const struct model_kind_info *kind = model_key_kind(view->object->key);
-    return kind != NULL && kind->revisions == &model_kind_replicaset;
-}
-
 static json_t *parse(const struct store_object *object)
 {
     return model_stored_parse(object->body.data, object->body.size_bytes);
@@ -118,9 +112,8 @@ static json_t *undo(const struct object_view *view, const struct object_writer *
         return NULL;
     }
     char mark[160];
-    const char *hash =
-        json_string_value(json_object_get(field_at(search.revision, "metadata.labels"),
-                                          model_revision_label(&model_kind_deployment)));
+    const char *hash = json_string_value(json_object_get(
+        field_at(search.revision, "metadata.labels"), model_kind_replicaset.revision_label));
     (void)snprintf(mark, sizeof(mark),
                    "%s revision %ld made no progress for %u s; rolled back to %ld",
                    hash != NULL ? hash : "", failed,
@@ -176,7 +169,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     return next_boot_ms;
 }
 
-const struct object_controller object_controller_rollout = {.concerns = concerns,
+const struct object_controller object_controller_rollout = {.kind = &model_kind_deployment,
                                                             .reconcile = reconcile};
 
 /* ---- status */

@@ -15,13 +15,6 @@
 #define UNKNOWN_OWNER_MS 60000
 #define REPORT_AGAIN_MS  3600000
 
-/* Returns true if deleting an object of this kind can delete volume data. */
-static bool may_hold_data(enum model_kind kind)
-{
-    return kind == MODEL_KIND_PERSISTENTVOLUMECLAIM || kind == MODEL_KIND_VOLUMEBINDING ||
-           kind == MODEL_KIND_STATEFULSET;
-}
-
 /* Returns true if the object's namespace was deleted. Clocks differ, so an object created in the
  * same millisecond belongs to the new namespace. An object created after the deletion may have
  * arrived before its new namespace, so it is deleted only if no data depends on it. */
@@ -40,7 +33,7 @@ static bool has_lost_namespace(const struct object_view *view)
     bool is_older = view->object->version.hlc < deleted_hlc;
     if (store_object(view->store, text) != NULL)
         return is_older && view->object->created_wall_ms < hlc_wall_ms(deleted_hlc);
-    return !may_hold_data(key.kind) ||
+    return !model_kind_info(key.kind)->owns_volume_data ||
            (view->object->created_wall_ms <= hlc_wall_ms(deleted_hlc) &&
             (is_older || !hlc_is_future(hlc_wall_ms(deleted_hlc), view->now.wall_ms)));
 }

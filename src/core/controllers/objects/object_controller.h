@@ -60,6 +60,9 @@ void object_each_owned(const struct object_writer *writer,
                        void (*visit)(void *context, const char *key), void *context);
 
 struct object_controller {
+    /* The controller reconciles all objects of `kind`. If that is NULL, it reconciles the objects
+     * that `concerns` selects. */
+    const struct model_kind_info *kind;
     bool (*concerns)(const struct object_view *view);
     /* Returns when to reconcile again if nothing changes, or BOOT_MS_NEVER. */
     boot_ms_t (*reconcile)(const struct object_view *view, const struct object_writer *writer);

@@ -121,12 +121,18 @@ struct marking {
     bool here;
 };
 
+static bool concerns(const struct object_controller *controller, const struct object_view *view)
+{
+    return controller->kind != NULL ? model_key_kind(view->object->key) == controller->kind
+                                    : controller->concerns(view);
+}
+
 static void mark(const struct marking *marking, const struct store_object *object)
 {
     const struct object_view view = {
         .object = object, .store = marking->store, .now = marking->now};
     for (size_t i = 0; i < CONTROLLERS_COUNT; i++)
-        if (controllers[i]->concerns(&view)) {
+        if (concerns(controllers[i], &view)) {
             task_due(&marking->control->tasks, object->key, marking->now.boot_ms, marking->here);
             return;
         }
@@ -203,7 +209,8 @@ void control_object_written(struct control *control, const struct store *store, 
         workloads_rescaled(control, target, now.boot_ms);
         mark_key(&marking, target);
     }
-    priorities_changed(control, key, now.boot_ms);
+    if (kind != NULL && kind->affects_priority)
+        priorities_changed(control, now.boot_ms);
     if (model_binding_volume_key(key, target))
         mark_key(&marking, target);
     if (kind != NULL && kind->affects_placement)
@@ -579,7 +586,7 @@ static boot_ms_t reconcile(const struct reconcile_context *ctx, const char *key)
         if (view.object == NULL || !model_key_parse(key, &writer.key))
             return BOOT_MS_NEVER;
         bool runs_to_completion = model_deletion_of(view.object->body).marked;
-        if (!controllers[i]->concerns(&view) ||
+        if (!concerns(controllers[i], &view) ||
             (runs_to_completion && controllers[i] != &object_controller_garbage))
             continue;
         ctx->control->run_bytes += view.object->body.size_bytes;

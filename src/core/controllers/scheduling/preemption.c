@@ -73,11 +73,9 @@ void priority_take(struct control *control, const struct store *store,
     control->has_priorities = control->has_priorities || priority.value != 0;
 }
 
-void priorities_changed(struct control *control, const char *key, boot_ms_t boot_ms)
+void priorities_changed(struct control *control, boot_ms_t boot_ms)
 {
     struct control_workload *workload = NULL;
-    if (model_key_kind(key) != &model_kind_priorityclass)
-        return;
     for (workload = workloads_first(control); workload != NULL;
          workload = workloads_after(workload)) {
         workload->rescaled = true;

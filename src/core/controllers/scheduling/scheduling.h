@@ -100,8 +100,8 @@ bool balance_timed_out(const struct reconcile_context *ctx, struct control_workl
 /* Sets the workload's priority from its spec. */
 void priority_take(struct control *control, const struct store *store,
                    struct control_workload *workload);
-/* If `key` is a PriorityClass, makes all workloads reload their priority. O(workloads). */
-void priorities_changed(struct control *control, const char *key, boot_ms_t boot_ms);
+/* Makes all workloads reload their priority. O(workloads). */
+void priorities_changed(struct control *control, boot_ms_t boot_ms);
 /* Assigns a slot that has been vacant since `since_boot_ms` to this node, if it needs preemption
  * and this node would lose the least. */
 void preempt_for(const struct reconcile_context *ctx, struct control_workload *workload,

@@ -173,11 +173,6 @@ static void delete_unneeded(struct claim_sync *claim_sync)
 
 /* ---- the controller */
 
-static bool concerns(const struct object_view *view)
-{
-    return model_key_kind(view->object->key) == &model_kind_statefulset;
-}
-
 /* A PVC created after its namespace was deleted would never be collected
  * (objects/garbage_collector.c). */
 static bool is_namespace_deleted(const struct claim_sync *claim_sync)
@@ -250,5 +245,5 @@ void claim_templates_each_set(const char *pvc_key, void (*visit)(void *context, 
             visit(context, model_key_format(&set, text));
 }
 
-const struct object_controller object_controller_claim_templates = {.concerns = concerns,
+const struct object_controller object_controller_claim_templates = {.kind = &model_kind_statefulset,
                                                                     .reconcile = reconcile};

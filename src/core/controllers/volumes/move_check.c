@@ -41,7 +41,7 @@ static bool needs_data(const struct control_view *view, const struct mounter *mo
 {
     struct activity activity = {.ordinal = mounter->ordinal};
     const struct controller *controller = mounter->workload->controller;
-    if (!controller->runs_to_completion && mounter->spec->kind != MODEL_KIND_POD)
+    if (!controller->runs_to_completion && !model_kind_info(mounter->spec->kind)->standalone)
         return controller_wants(controller, mounter->spec, mounter->ordinal);
     store_each_assignment_brief_of(view->store, mounter->workload->uid, find_unfinished, &activity);
     return activity.found;

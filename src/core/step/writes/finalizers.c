@@ -13,7 +13,7 @@ int deletion_apply_finalizers(const struct core *core, const struct store_object
      * disappears anyway. */
     foreground =
         foreground && (control_owns(core->control, current->key) ||
-                       (is_workload(current) && model_key_kind(current->key) != &model_kind_pod));
+                       (is_workload(current) && !model_key_kind(current->key)->standalone));
     if (write->verb == STORE_DELETE ? !deletion.has_finalizers && !foreground : !deletion.marked)
         return 0;
     if (write->verb == STORE_DELETE) {

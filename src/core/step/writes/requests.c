@@ -102,7 +102,7 @@ static bool find_pod(const struct core *core, const struct core_request *request
                      struct pod_search *ret_search)
 {
     struct model_key key;
-    if (!model_key_parse(request->key, &key) || key.kind != MODEL_KIND_POD)
+    if (!model_key_parse(request->key, &key) || !model_kind_info(key.kind)->standalone)
         return false;
     *ret_search = (struct pod_search){.name = {(const uint8_t *)key.name, strlen(key.name)}};
     store_each_assignment_by_name(core->store, key.namespace_name, key.name, match_pod, ret_search);

@@ -70,6 +70,8 @@ enum model_kind {
 #define MODEL_NAMESPACE_DEFAULT   "default"
 #define MODEL_POD_KEYS_MAX        4 /* Deepest in a CronJob: spec.jobTemplate.spec.template. */
 
+#define MODEL_APPLY_PRIORITY_MAX 2
+
 /* Identifies one pod of a workload. */
 struct model_pod_identity {
     const char *name;
@@ -112,6 +114,17 @@ struct model_kind_info {
      * ReplicaSet for a Deployment. NULL if no history is kept. If set, `decode` must read
      * revisionHistoryLimit. */
     const struct model_kind_info *revisions;
+    /* For a kind that stores revisions: the label that holds the template hash, and whether
+     * workloads of several kinds store their revisions in it. */
+    const char *revision_label;
+    bool shares_revisions;
+    /* Objects are applied in order of decreasing priority, up to MODEL_APPLY_PRIORITY_MAX. */
+    uint8_t apply_priority;
+    bool defines_namespace; /* An object's name is the namespace of other objects. */
+    bool owns_volume_data;  /* Deleting an object can delete the data of a volume. */
+    bool routes_to_pods;    /* Forwards spec.ports to the pods that match spec.selector. */
+    bool autoscales;        /* Changes the replica count of another object. */
+    bool affects_priority;  /* Its objects affect the priority of pods. */
     bool affects_placement; /* Its objects affect pod placement. */
     bool sealed;            /* Its values are sealed before they are stored (api/vault.h). */
     bool holds_data;        /* Holds up to MODEL_DATA_BYTES_MAX, more than other objects. */
@@ -120,8 +133,11 @@ struct model_kind_info {
     /* NULL-terminated path to the pod template, with at most MODEL_POD_KEYS_MAX keys. Empty for a
      * Pod. NULL if the kind has no pods. */
     const char *const *pod_keys;
-    bool has_indirect_pods; /* The pods belong to objects that it creates, such as a CronJob's Jobs.
-                             */
+    /* The pods belong to objects that it creates, such as a CronJob's Jobs. */
+    bool has_indirect_pods;
+    bool standalone;         /* The object is its own pod, which has the same name and UID. */
+    bool runs_per_node;      /* Runs one pod on each eligible node, and has no replica count. */
+    bool runs_to_completion; /* Runs once, and then creates no more pods. */
     /* Returns a new array of the Jobs that the controller will create for `object`, as manifests,
      * so that they can be checked against the writer's permissions. NULL if there are none or
      * `pod_keys` covers them. */

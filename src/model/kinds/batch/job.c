@@ -475,6 +475,7 @@ const struct model_kind_info model_kind_job = {
     .category = "all",
     .namespaced = true,
     .writable = true,
+    .runs_to_completion = true,
     .pod_keys = pod_keys,
     .decode = decode,
     .individualize = individualize,

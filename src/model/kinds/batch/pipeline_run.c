@@ -93,6 +93,7 @@ const struct model_kind_info model_kind_pipelinerun = {
     .namespaced = true,
     .writable = true,
     .name_is_label = true,
+    .runs_to_completion = true,
     .jobs = model_step_jobs,
     .schema = &schema,
     .check_update = check_update,

@@ -52,6 +52,8 @@ const struct model_kind_info model_kind_namespace = {
     .short_name = "ns",
     .name_is_label = true,
     .writable = true,
+    .defines_namespace = true,
+    .apply_priority = 2, /* Before its contents. */
     .schema = &schema,
     MODEL_LIST(columns),
 };

@@ -336,6 +336,7 @@ const struct model_kind_info model_kind_service = {
     .namespaced = true,
     .writable = true,
     .name_is_label = true,
+    .routes_to_pods = true,
     .schema = &schema,
     .check_update = check_update,
     MODEL_LIST(columns),

@@ -57,6 +57,7 @@ const struct model_kind_info model_kind_priorityclass = {
     .singular = "priorityclass",
     .short_name = "pc",
     .writable = true,
+    .affects_priority = true,
     .schema = &schema,
     .check_update = check_update,
     MODEL_LIST(columns),

@@ -68,6 +68,7 @@ const struct model_kind_info model_kind_persistentvolumeclaim = {
     .namespaced = true,
     .writable = true,
     .affects_placement = true,
+    .owns_volume_data = true,
     .schema = &schema,
     .check_update = check_update,
     MODEL_LIST(columns),

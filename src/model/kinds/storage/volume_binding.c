@@ -18,5 +18,6 @@ const struct model_kind_info model_kind_volumebinding = {
     .singular = "volumebinding",
     .namespaced = true,
     .affects_placement = true,
+    .owns_volume_data = true,
     MODEL_LIST(columns),
 };

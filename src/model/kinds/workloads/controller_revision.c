@@ -28,5 +28,7 @@ const struct model_kind_info model_kind_controllerrevision = {
     .plural = "controllerrevisions",
     .singular = "controllerrevision",
     .namespaced = true,
+    .revision_label = "controller-revision-hash",
+    .shares_revisions = true,
     MODEL_LIST(columns),
 };

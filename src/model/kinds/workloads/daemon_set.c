@@ -270,6 +270,7 @@ const struct model_kind_info model_kind_daemonset = {
     .writable = true,
     .has_rollouts = true,
     .revisions = &model_kind_controllerrevision,
+    .runs_per_node = true,
     .pod_keys = pod_keys,
     .decode = decode,
     .individualize = individualize,

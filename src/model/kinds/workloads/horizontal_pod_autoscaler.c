@@ -436,6 +436,7 @@ const struct model_kind_info model_kind_horizontalpodautoscaler = {
     .namespaced = true,
     .writable = true,
     .legacy_version = &legacy_version,
+    .autoscales = true,
     .schema = &schema,
     MODEL_LIST(columns),
 };

@@ -158,6 +158,7 @@ const struct model_kind_info model_kind_pod = {
     .category = "all",
     .namespaced = true,
     .writable = true,
+    .standalone = true,
     .pod_keys = pod_keys,
     .schema = &schema,
     .check_update = check_update,

@@ -170,6 +170,7 @@ const struct model_kind_info model_kind_replicaset = {
     .namespaced = true,
     .writable = true,
     .scalable = true,
+    .revision_label = "pod-template-hash",
     .pod_keys = pod_keys,
     .decode = decode_set,
     .schema = &schema_set,

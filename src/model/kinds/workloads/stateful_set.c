@@ -322,6 +322,7 @@ const struct model_kind_info model_kind_statefulset = {
     .scalable = true,
     .has_rollouts = true,
     .revisions = &model_kind_controllerrevision,
+    .owns_volume_data = true,
     .pod_keys = pod_keys,
     .decode = decode,
     .individualize = individualize,

@@ -23,8 +23,6 @@
  * reason. */
 #define MODEL_ANNOTATION_UNDONE "shoal.dev/undone"
 
-/* Returns the key of the label that holds the template hash on a revision and its pods. */
-const char *model_revision_label(const struct model_kind_info *workload);
 /* Buffer size for a template hash as it appears in names and labels, such as "7d4b9c6f5". */
 #define MODEL_REVISION_HASH_BYTES 10
 const char *model_revision_hash(const struct model_kind_info *workload, uint64_t template_hash,
