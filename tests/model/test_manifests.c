@@ -308,12 +308,16 @@ static int update(const char *before, const char *after, struct model_issues *is
     ", selector: {matchLabels: {" key ": b}}, template: {metadata: {labels: {a: b, c: b}}, "       \
     "spec: {containers: [{name: a, image: a}]}}}}"
 
+#define PRIORITY_CLASS(value)                                                                      \
+    "{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: a}, value: " value "}"
+
 START_TEST(some_fields_never_change)
 {
     static const struct {
         const char *before, *after;
         const char *path; /* NULL: allowed */
     } cases[] = {
+        {PRIORITY_CLASS("1"), PRIORITY_CLASS("2"), "value"},
         {POD("containers: [{name: a, image: \"a:1\"}]"),
          POD("containers: [{name: a, image: \"a:2\"}]"), NULL},
         {POD("containers: [{name: a, image: \"a:1\"}]"),

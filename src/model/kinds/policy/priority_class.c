@@ -27,7 +27,8 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
     static const char *const fixed[] = {"value", "preemptionPolicy"};
     for (size_t i = 0; i < MODEL_COUNT(fixed); i++)
         if (!json_equal(json_object_get(before, fixed[i]), json_object_get(after, fixed[i])))
-            model_check_report(checker, MODEL_PATH_KEY(NULL, fixed[i]), MODEL_REASON_INVALID,
+            model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, fixed[i]),
+                               MODEL_REASON_INVALID,
                                "field is immutable; delete the class and create it again");
 }
 
