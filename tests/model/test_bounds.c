@@ -164,6 +164,7 @@ static const struct {
     {"shoal.dev/slot", "-1", false, "an integer"},
     {"shoal.dev/placment", "pack", true, "did you mean shoal.dev/placement?"},
     {"Shoal.dev/placement", "pack", true, "unknown annotation"},
+    {"shoal.dev/adopting", "true", true, NULL},
     {"example.com/files", "[]", true, NULL},
 };
 

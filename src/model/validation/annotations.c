@@ -163,6 +163,7 @@ static const struct known table[] = {
     {PREFIX "fencing-token", NUMBER},
     {PREFIX "slot", NUMBER},
     {PREFIX "adopted", FLAG},
+    {MODEL_ANNOTATION_ADOPTING, FLAG},
     /* Labels. Their values have passed the check for label values. */
     {MODEL_LABEL_RUN, .is_label = true},
     {MODEL_LABEL_STEP, .fits = is_step_name, .expected = "the name of a step", .is_label = true},
