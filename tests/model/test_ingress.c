@@ -125,6 +125,34 @@ START_TEST(recognizes_the_protection_of_other_controllers)
 }
 END_TEST
 
+START_TEST(a_path_pattern_may_contain_a_question_mark)
+{
+    struct model_object object =
+        load_one("apiVersion: networking.k8s.io/v1\n"
+                 "kind: Ingress\n"
+                 "metadata: {name: a, annotations: {" NGINX "rewrite-target: /$1}}\n"
+                 "spec: {rules: [{http: {paths: [{path: '/x/?(.*)', pathType: Prefix, "
+                 "backend: {service: {name: x, port: {number: 1}}}}]}}]}\n");
+    struct model_ingress ingress;
+    struct error error = ERROR_INIT;
+    ck_assert_int_eq(model_ingress_decode(canonical_bytes(&object), &ingress, &error), 0);
+    ck_assert_str_eq(ingress.routes[0].path, "/x");
+    model_ingress_fini(&ingress);
+    model_object_fini(&object);
+}
+END_TEST
+
+START_TEST(a_controller_name_may_have_several_segments)
+{
+    struct model_object object = load_one("apiVersion: networking.k8s.io/v1\n"
+                                          "kind: IngressClass\n"
+                                          "metadata: {name: a}\n"
+                                          "spec: {controller: example.com/ingress/internal}\n");
+    ck_assert(!model_ingress_class_served(canonical_bytes(&object)));
+    model_object_fini(&object);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("spec: ingress");
@@ -136,6 +164,8 @@ int main(void)
                         sizeof(redirects) / sizeof(redirects[0]));
     tcase_add_loop_test(tcase, recognizes_the_protection_of_other_controllers, 0,
                         sizeof(foreign) / sizeof(foreign[0]));
+    tcase_add_test(tcase, a_path_pattern_may_contain_a_question_mark);
+    tcase_add_test(tcase, a_controller_name_may_have_several_segments);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

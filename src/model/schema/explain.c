@@ -26,6 +26,7 @@ static const char *const format_strings[MODEL_FORMATS_COUNT] = {
     [MODEL_FORMAT_CONFIG_KEY] = "a file name",
     [MODEL_FORMAT_BASE64] = "base64",
     [MODEL_FORMAT_FILE_PATH] = "a relative path without \"..\"",
+    [MODEL_FORMAT_PATH_SEGMENT] = "a URL path segment",
 };
 
 static void sentence(struct buf *text, const char *format, ...)

@@ -213,13 +213,13 @@ static void check_path(struct model_checker *checker, json_t *object, const stru
                            "is required when pathType is Exact");
     if (text == NULL)
         return;
+    bool is_supported = model_ingress_pattern(text, &path_bytes, &rest);
     if (text[0] != '/' || strstr(text, "//") != NULL || strstr(text, "/./") != NULL ||
-        strstr(text, "/../") != NULL || strpbrk(text, "?#") != NULL || !is_path_text(text))
+        strstr(text, "/../") != NULL || strcspn(text, "?#") < path_bytes || !is_path_text(text))
         model_check_report(checker, at, MODEL_REASON_INVALID,
                            "'%.*s' must be a plain path that starts with '/'",
                            MODEL_SHOWN_CHARS_MAX, text);
-    else if (!model_ingress_pattern(text, &path_bytes, &rest) ||
-             (exact && text[path_bytes] != '\0'))
+    else if (!is_supported || (exact && text[path_bytes] != '\0'))
         model_check_report(
             checker, at, MODEL_REASON_NOT_SUPPORTED,
             "'%.*s' is an unsupported pattern; use a plain path, optionally followed by (/|$)(.*)",

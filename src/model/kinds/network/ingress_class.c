@@ -5,7 +5,7 @@
 static const struct model_schema_field class_spec[] = {
     {.name = "controller",
      .type = MODEL_TYPE_STRING,
-     .format = MODEL_FORMAT_ANNOTATION,
+     .format = MODEL_FORMAT_FILE_PATH,
      .default_value = MODEL_INGRESS_CONTROLLER},
     {.name = "parameters",
      .support = MODEL_IGNORED,
