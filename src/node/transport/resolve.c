@@ -34,7 +34,6 @@ struct net_resolve {
     uint16_t port;
     ares_channel channel;
     bool has_channel;
-    uint64_t deadline_ms;
     bool finished; /* The result below is set, and the timer will deliver it. */
     struct address addresses[NET_RESOLVE_ADDRESSES_MAX];
     size_t addresses_count;
@@ -207,7 +206,6 @@ static void start_query(struct net_resolve *resolve)
     }
     resolve->has_channel = true;
     struct ares_addrinfo_hints hints = {.ai_family = AF_UNSPEC, .ai_flags = ARES_AI_NOSORT};
-    resolve->deadline_ms = uv_now(resolve->loop) + NET_RESOLVE_TIMEOUT_MS;
     (void)uv_timer_start(&resolve->timer, on_tick, TICK_MS, TICK_MS);
     ares_getaddrinfo(resolve->channel, resolve->host, NULL, &hints, on_answer, resolve);
 }

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
@@ -95,6 +96,16 @@ static int write_text(int fd, const char *text, size_t size_bytes)
     return fsync(fd) == 0 ? 0 : errno;
 }
 
+/* Makes a rename to `path` survive a power loss. Returns an errno value, and modifies `path`. */
+static int sync_parent(char *path)
+{
+    int fd = open(dirname(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int errnum = fd < 0 || fsync(fd) != 0 ? errno : 0;
+    if (fd >= 0)
+        (void)close(fd);
+    return errnum;
+}
+
 /* Returns true if the file is already up to date. Skipping the write avoids failing on a full
  * disk. */
 static bool is_written(const char *path, const char *wanted)
@@ -136,8 +147,11 @@ int net_key_file_write(const char *path, const struct seal_cluster *cluster, str
     sodium_memzero(text, sizeof(text));
     if (errnum == 0 && rename(temporary, path) != 0)
         errnum = errno;
+    if (errnum != 0)
+        (void)unlink(temporary);
+    else
+        errnum = sync_parent(temporary);
     if (errnum == 0)
         return 0;
-    (void)unlink(temporary);
     return error_set_errno(error, errnum, "cannot write the key file %s", path);
 }

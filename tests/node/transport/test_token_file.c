@@ -5,6 +5,17 @@
 
 static char directory[64];
 
+static bool directory_synced; /* After the key file got its name. */
+
+int __real_fsync(int fd);
+int __wrap_fsync(int fd);
+
+int __wrap_fsync(int fd)
+{
+    directory_synced = faccessat(fd, "token", F_OK, 0) == 0;
+    return __real_fsync(fd);
+}
+
 static const char *path_of(const char *name)
 {
     static char path[128];
@@ -61,6 +72,7 @@ START_TEST(a_written_key_file_is_read_again_and_replaced)
     for (uint8_t fill = 3; fill < 6; fill++) {
         struct seal_cluster cluster = fixture_cluster(fill);
         ck_assert_int_eq(net_key_file_write(path_of("token"), &cluster, &fixture_error), 0);
+        ck_assert(directory_synced);
         ck_assert_int_eq(stat(path_of("token"), &info), 0);
         ck_assert_uint_eq(info.st_mode & 07777, 0600);
         ck_assert_int_eq(net_key_file_read(path_of("token"), &again, &fixture_error), 0);

@@ -10,7 +10,7 @@
 int net_token_file_read(const char *path, struct seal_cluster *ret_cluster, struct error *error);
 /* Reads the agent's key file, with the same checks. */
 int net_key_file_read(const char *path, struct seal_cluster *ret_cluster, struct error *error);
-/* Atomically replaces the key file at `path`, with mode 0600. The contents are synced first. */
+/* Atomically and durably replaces the key file at `path`, with mode 0600. */
 int net_key_file_write(const char *path, const struct seal_cluster *cluster, struct error *error);
 
 #endif
