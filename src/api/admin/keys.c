@@ -169,7 +169,7 @@ static void renew_authority(struct api_connection *connection)
             .verb = CORE_KEY_INSTALL, .ring_key = &key, .force = true};
         submit(connection, &request, 0, true);
     }
-    memset(&key, 0, sizeof(key));
+    explicit_bzero(&key, sizeof(key));
 }
 
 /* ---- The data key */
@@ -182,7 +182,7 @@ static void reseal(struct api_connection *connection)
     if (step == RESEAL_INSTALL || step == RESEAL_REMOVE) {
         request.verb = step == RESEAL_INSTALL ? CORE_KEY_INSTALL : CORE_KEY_REMOVE;
         submit(connection, &request, 0, true);
-        memset(&key, 0, sizeof(key));
+        explicit_bzero(&key, sizeof(key));
     } else {
         json_t *ring = present_ring(connection->api);
         (void)json_object_set_new(ring, "renewed", json_boolean(step == RESEAL_WAIT));
@@ -230,5 +230,5 @@ void keys_step(struct api_connection *connection)
     request.key_id = (uint8_t)id;
     request.force = force != 0;
     submit(connection, &request, request.key_id, false);
-    memset(&fresh, 0, sizeof(fresh));
+    explicit_bzero(&fresh, sizeof(fresh));
 }

@@ -159,6 +159,6 @@ enum reseal_step reseal_next(struct api *api, struct wire_ring_key *ret_key)
                api->host.key_old(api->host.context, WIRE_KEY_PURPOSE_DATA, ret_key)) {
         step = RESEAL_REMOVE; /* Requires all nodes, since an absent one may still use the key. */
     }
-    memset(&key, 0, sizeof(key));
+    explicit_bzero(&key, sizeof(key));
     return step;
 }

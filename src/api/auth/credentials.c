@@ -188,7 +188,7 @@ static void add_token(struct api *api, json_t *credential,
     (void)json_array_append_new(
         tokens,
         json_pack("{s:I, s:s}", "ends", (json_int_t)now_wall_ms + ttl_s * 1000, "hash", hash_text));
-    memset(secret, 0, sizeof(secret));
+    explicit_bzero(secret, sizeof(secret));
 }
 
 /* Adds a token to the credential, stores the credential and responds with the token. */
@@ -200,7 +200,7 @@ static void issue_token(struct api_connection *connection, enum core_verb verb, 
     json_t *response = present(connection->api, name, credential);
     (void)json_object_set_new(response, "token", json_string(token));
     submit(connection, verb, name, credential, response);
-    memset(token, 0, sizeof(token));
+    explicit_bzero(token, sizeof(token));
 }
 
 /* ---- Removing expired credentials */
