@@ -103,6 +103,19 @@ START_TEST(a_request_id_has_one_connection_to_the_pod)
 }
 END_TEST
 
+START_TEST(a_ping_is_answered_when_spdy_is_tunneled_in_a_websocket)
+{
+    static const uint8_t ping[] = {0x89, 0x82, 0, 0, 0, 0, 'h', 'i'}, pong[] = {0x8a, 2, 'h', 'i'};
+    put_request(&client, "GET", PODS "/p/portforward",
+                "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Key: a2V5\r\n"
+                "Sec-WebSocket-Protocol: SPDY/3.1+portforward.k8s.io\r\n",
+                "");
+    ck_assert_ptr_nonnull(strstr(buf_text(&client.output), "HTTP/1.1 101"));
+    rig_put(&client, ping, sizeof(ping));
+    ck_assert_ptr_nonnull(memmem(client.output.data, client.output.size_bytes, pong, sizeof(pong)));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api streams");
@@ -110,6 +123,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, an_error_that_ends_within_a_character_reaches_the_client);
     tcase_add_test(tcase, a_request_id_has_one_connection_to_the_pod);
+    tcase_add_test(tcase, a_ping_is_answered_when_spdy_is_tunneled_in_a_websocket);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -29,6 +29,14 @@ static void send_bytes(struct spdy_link *link, struct buf *bytes)
     buf_fini(bytes);
 }
 
+static void send_pong(struct spdy_link *link, struct bytes data)
+{
+    struct buf frame = BUF_INIT;
+    websocket_write(&frame, WEBSOCKET_PONG, data, (struct bytes){.data = NULL}, NULL);
+    connection_send(link->connection, (struct bytes){frame.data, frame.size_bytes});
+    buf_fini(&frame);
+}
+
 void spdy_link_accept(struct spdy_link *link, uint32_t stream)
 {
     struct buf out = BUF_INIT;
@@ -80,7 +88,9 @@ bool spdy_link_receive(struct spdy_link *link, struct bytes data, spdy_link_even
     while (result > 0 && (read = websocket_read(link->websocket, &data, &part)) > 0) {
         if (part.opcode == WEBSOCKET_CLOSE)
             return false;
-        if (part.opcode == WEBSOCKET_BINARY)
+        if (part.opcode == WEBSOCKET_PING)
+            send_pong(link, part.data);
+        else if (part.opcode == WEBSOCKET_BINARY)
             result = take_frames(link, part.data, take, context);
     }
     return result >= 0 && read >= 0;
