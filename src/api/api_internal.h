@@ -232,6 +232,7 @@ void respond_json(struct api_connection *connection, int status, json_t *json);
  * which may be NULL. */
 void respond_failure(struct api_connection *connection, int status, const char *reason,
                      json_t *causes, const char *format, ...) __attribute__((format(printf, 5, 6)));
+void respond_success(struct api_connection *connection); /* A Status with no details. */
 void respond_error(struct api_connection *connection, enum error_code code, const char *message);
 /* Responds with 404 in Kubernetes' wording: `deployments.apps "web" not found`. */
 void respond_not_found(struct api_connection *connection, const struct model_kind_info *kind,

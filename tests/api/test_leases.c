@@ -191,6 +191,13 @@ START_TEST(without_the_disk_there_is_no_response_but_in_time_a_rejection)
 }
 END_TEST
 
+START_TEST(a_roster_reset_reports_success)
+{
+    again("POST", "/shoal/v1/roster/reset?voters-are-lost=true", "", 200);
+    ck_assert_str_eq(at(&response, "status"), "Success");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api leases");
@@ -205,6 +212,7 @@ int main(void)
     tcase_add_loop_test(tcase, what_makes_no_sense_is_rejected, 0,
                         (int)(sizeof(rejected) / sizeof(rejected[0])));
     tcase_add_test(tcase, without_the_disk_there_is_no_response_but_in_time_a_rejection);
+    tcase_add_test(tcase, a_roster_reset_reports_success);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -53,8 +53,7 @@ static void on_done(void *user, enum error_code code, const char *message, struc
         return;
     connection->pending = (struct pending){.state = NULL};
     if (code == ERROR_NONE)
-        respond_json(connection, 200,
-                     json_pack("{s:s, s:s}", "kind", "Status", "status", "Success"));
+        respond_success(connection);
     else
         respond_error(connection, code, message);
 }

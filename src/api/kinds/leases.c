@@ -365,8 +365,7 @@ static void on_reset(void *user, enum error_code code, const char *message, stru
         if (code != ERROR_NONE)
             respond_error(lease_op->connection, code, message);
         else
-            respond_failure(lease_op->connection, 200, "Success", NULL,
-                            "this node is the only voter now");
+            respond_success(lease_op->connection);
     }
     mem_free(lease_op);
 }

@@ -141,6 +141,13 @@ void respond_failure(struct api_connection *connection, int status, const char *
     respond_json(connection, status, json);
 }
 
+void respond_success(struct api_connection *connection)
+{
+    respond_json(connection, 200,
+                 json_pack("{s:s, s:s, s:{}, s:s}", "kind", "Status", "apiVersion", "v1",
+                           "metadata", "status", "Success"));
+}
+
 void respond_error(struct api_connection *connection, enum error_code code, const char *message)
 {
     static const struct {

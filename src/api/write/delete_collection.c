@@ -63,9 +63,7 @@ static void finish(struct collection *collection)
         if (collection->error.code != ERROR_NONE)
             respond_error(connection, collection->error.code, collection->error.message);
         else
-            respond_json(connection, 200,
-                         json_pack("{s:s, s:s, s:{}, s:s}", "kind", "Status", "apiVersion", "v1",
-                                   "metadata", "status", "Success"));
+            respond_success(connection);
     }
     work_cancel(collection->api, &collection->work);
     view_fini(&collection->view);

@@ -84,7 +84,7 @@ static void respond_object(struct write *write, struct bytes encoded)
     struct wire_object object;
     wire_arena_init(&arena, (size_t)1 << 20);
     if (wire_object_decode(encoded, &arena, &object) != WIRE_OK) {
-        respond_failure(write->connection, 200, "Success", NULL, "done");
+        respond_success(write->connection);
     } else {
         struct core_object view = {
             .key = write->key,
@@ -156,9 +156,7 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
         else if (object.size_bytes > 0)
             respond_object(write, object);
         else
-            respond_json(write->connection, 200,
-                         json_pack("{s:s, s:s, s:{}, s:s}", "kind", "Status", "apiVersion", "v1",
-                                   "metadata", "status", "Success"));
+            respond_success(write->connection);
     }
     buf_fini(&write->body);
     mem_free(write);
