@@ -14,6 +14,7 @@
 #include "cluster/identity_check.h"
 #include "cluster/keys.h"
 #include "images/loaded_images.h"
+#include "images/pulls.h"
 #include "ingress_proxy/ingress_proxy.h"
 #include "listeners/connections.h"
 #include "network/network_watch.h"
@@ -27,6 +28,7 @@
 #include "state/persistence.h"
 #include "submit.h"
 #include "volumes/volume_clone.h"
+#include "volumes/volume_review.h"
 
 /* Trimming the heap takes milliseconds, so it requires this much traffic since the last trim. The
  * minimum interval lets bulk transfers keep their buffers. */
@@ -124,10 +126,44 @@ static void send_stream(struct agent *agent, const struct effect *effect)
     deferred->address = effect->address;
 }
 
-/* Closes the open streams of a peer that has been banned. */
-static void drop_banned(struct agent *agent, struct bytes key)
+/* What a change to an object of each kind affects on this node. */
+static const struct dependents {
+    bool pod_files, pull_credentials, clones, volumes;
+    enum ingress_scope ingresses;
+} dependents_by_kind[MODEL_KINDS_COUNT] = {
+    [MODEL_KIND_CONFIGMAP] = {.pod_files = true},
+    [MODEL_KIND_SECRET] = {.pod_files = true,
+                           .pull_credentials = true,
+                           .ingresses = INGRESS_SCOPE_NAMESPACE},
+    [MODEL_KIND_SERVICEACCOUNT] = {.pod_files = true},
+    [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.clones = true, .volumes = true},
+    [MODEL_KIND_VOLUMEBINDING] = {.clones = true, .volumes = true},
+    [MODEL_KIND_PERSISTENTVOLUME] = {.volumes = true},
+    [MODEL_KIND_INGRESS] = {.ingresses = INGRESS_SCOPE_OBJECT},
+    [MODEL_KIND_CANARYPROGRESS] = {.ingresses = INGRESS_SCOPE_NAMESPACE},
+    [MODEL_KIND_INGRESSCLASS] = {.ingresses = INGRESS_SCOPE_ALL},
+};
+
+static void update_dependents(struct agent *agent, const char *text)
 {
-    char text[64];
+    struct model_key key;
+    if (!model_key_parse(text, &key))
+        return;
+    const struct dependents *dependents = &dependents_by_kind[key.kind];
+    if (dependents->pull_credentials)
+        pulls_secret_changed(agent, strchr(text, '/') + 1);
+    if (dependents->pod_files)
+        configs_changed(agent, key.namespace_name);
+    if (dependents->clones)
+        volume_clone_check_soon(agent);
+    if (dependents->volumes)
+        volume_review_soon(agent);
+    ingress_proxy_object_changed(agent, &key, dependents->ingresses);
+}
+
+static void on_object(struct agent *agent, struct bytes key)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (key.size_bytes >= sizeof(text))
         return;
     memcpy(text, key.data, key.size_bytes);
@@ -135,17 +171,10 @@ static void drop_banned(struct agent *agent, struct bytes key)
     uint64_t node = core_ban_node(text);
     if (node != 0 && core_is_banned(agent->core, node))
         net_forget_peer(agent->net, node);
-}
-
-static void on_object(struct agent *agent, struct bytes key)
-{
-    drop_banned(agent, key);
     if (agent->options->safe_mode)
         return;
     loaded_changed(agent, key);
-    configs_changed(agent, key);
-    volume_clone_changed(agent, key);
-    ingress_proxy_object_changed(agent, key);
+    update_dependents(agent, text);
 }
 
 static void notify(struct agent *agent, const struct effect *effect)

@@ -461,24 +461,17 @@ static void mark_namespace(struct ingress_proxy *ingress_proxy, const char *name
                    namespace_name);
 }
 
-void ingress_proxy_object_changed(struct agent *agent, struct bytes key)
+void ingress_proxy_object_changed(struct agent *agent, const struct model_key *key,
+                                  enum ingress_scope scope)
 {
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key parsed;
-    if (agent->ingress_proxy == NULL || key.size_bytes >= sizeof(text))
+    if (agent->ingress_proxy == NULL || scope == INGRESS_SCOPE_NONE)
         return;
-    memcpy(text, key.data, key.size_bytes);
-    text[key.size_bytes] = '\0';
-    const struct model_kind_info *kind = model_key_kind(text);
-    if (kind == &model_kind_ingress && model_key_parse(text, &parsed))
-        mark_ingress(agent->ingress_proxy, &parsed);
-    else if ((kind == &model_kind_secret || kind == &model_kind_canaryprogress) &&
-             model_key_parse(text, &parsed))
-        mark_namespace(agent->ingress_proxy, parsed.namespace_name);
-    else if (kind == &model_kind_ingressclass)
-        agent->ingress_proxy->ingresses_stale = true;
+    if (scope == INGRESS_SCOPE_OBJECT)
+        mark_ingress(agent->ingress_proxy, key);
+    else if (scope == INGRESS_SCOPE_NAMESPACE)
+        mark_namespace(agent->ingress_proxy, key->namespace_name);
     else
-        return;
+        agent->ingress_proxy->ingresses_stale = true;
     schedule(agent->ingress_proxy, 0);
 }
 

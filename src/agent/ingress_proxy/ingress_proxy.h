@@ -3,6 +3,7 @@
 #ifndef SHOAL_AGENT_INGRESS_PROXY_INGRESS_PROXY_H
 #define SHOAL_AGENT_INGRESS_PROXY_INGRESS_PROXY_H
 
+#include "model/kind.h"
 #include "request_counts.h"
 
 struct agent;
@@ -18,8 +19,16 @@ void ingress_proxy_serving(struct agent *agent, const char *problem);
 struct limit_usage ingress_proxy_largest_namespace(const struct agent *agent);
 /* Handles a change to Services or their endpoints. */
 void ingress_proxy_services_changed(struct agent *agent);
-/* Handles a change to an object. */
-void ingress_proxy_object_changed(struct agent *agent, struct bytes key);
+/* The Ingresses whose table entries depend on an object. */
+enum ingress_scope {
+    INGRESS_SCOPE_NONE,
+    INGRESS_SCOPE_OBJECT,
+    INGRESS_SCOPE_NAMESPACE,
+    INGRESS_SCOPE_ALL
+};
+/* Schedules an update of the entries that depend on a changed object. */
+void ingress_proxy_object_changed(struct agent *agent, const struct model_key *key,
+                                  enum ingress_scope scope);
 /* Handles a change to the keys that decrypt Secrets. */
 void ingress_proxy_keys_changed(struct agent *agent);
 /* Closes the Ingress ports once `agent->leaves` is set. The old process finishes its requests.

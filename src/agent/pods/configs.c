@@ -12,7 +12,6 @@
 #include "base/memory.h"
 #include "config_files.h"
 #include "dirtree/dirtree.h"
-#include "images/pulls.h"
 #include "jobs.h"
 #include "model/encoding/json_parser.h"
 #include "model/kind.h"
@@ -432,7 +431,7 @@ static void on_timer(uv_timer_t *timer)
         (void)uv_timer_start(timer, on_renewal, SERVICE_ACCOUNT_RENEW_MS, 0);
 }
 
-static void schedule_update(struct agent *agent, const char *namespace_name)
+void configs_changed(struct agent *agent, const char *namespace_name)
 {
     if (!agent->pods->configs_changed) {
         (void)snprintf(agent->pods->configs_namespace, sizeof(agent->pods->configs_namespace), "%s",
@@ -446,23 +445,5 @@ static void schedule_update(struct agent *agent, const char *namespace_name)
 
 void configs_refresh(struct agent *agent)
 {
-    schedule_update(agent, "");
-}
-
-void configs_changed(struct agent *agent, struct bytes key)
-{
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key parsed;
-    if (key.size_bytes >= sizeof(text))
-        return;
-    memcpy(text, key.data, key.size_bytes);
-    text[key.size_bytes] = '\0';
-    const struct model_kind_info *kind = model_key_kind(text);
-    if ((kind != &model_kind_configmap && kind != &model_kind_secret &&
-         kind != &model_kind_serviceaccount) ||
-        !model_key_parse(text, &parsed))
-        return;
-    if (kind == &model_kind_secret)
-        pulls_secret_changed(agent, strchr(text, '/') + 1);
-    schedule_update(agent, parsed.namespace_name);
+    configs_changed(agent, "");
 }

@@ -14,7 +14,6 @@
 #include "pvc.h"
 #include "submit.h"
 #include "volume/volume.h"
-#include "volume_review.h"
 #include "volumes_internal.h"
 
 #define ARENA_BYTES_MAX ((size_t)64 << 10)
@@ -42,7 +41,7 @@ static void on_timer(uv_timer_t *timer)
     volume_clone_reconcile(timer->data);
 }
 
-static void schedule_check(struct agent *agent)
+void volume_clone_check_soon(struct agent *agent)
 {
     if (!agent->closing && !uv_is_active((uv_handle_t *)&agent->volumes->clones_timer))
         (void)uv_timer_start(&agent->volumes->clones_timer, on_timer, GATHER_MS, 0);
@@ -72,7 +71,7 @@ static void finish(struct clone *clone)
         agent->volumes->clones_boot_ms = agent_now().boot_ms + RETRY_MS;
         report_failure(clone);
     }
-    schedule_check(agent);
+    volume_clone_check_soon(agent);
     mem_free(clone->from);
     mem_free(clone->metadata);
     mem_free(clone);
@@ -334,19 +333,4 @@ void volume_clone_reconcile(struct agent *agent)
                         agent->name);
         finish(clone);
     }
-}
-
-void volume_clone_changed(struct agent *agent, struct bytes key)
-{
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    if (key.size_bytes >= sizeof(text))
-        return;
-    memcpy(text, key.data, key.size_bytes);
-    text[key.size_bytes] = '\0';
-    const struct model_kind_info *kind = model_key_kind(text);
-    if (kind == &model_kind_persistentvolumeclaim || kind == &model_kind_volumebinding)
-        schedule_check(agent);
-    if (kind == &model_kind_persistentvolumeclaim || kind == &model_kind_volumebinding ||
-        kind == &model_kind_persistentvolume)
-        volume_review_soon(agent);
 }

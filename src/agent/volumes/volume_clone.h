@@ -7,8 +7,8 @@
 
 struct agent;
 
-/* Handles a write to an object, and schedules a check if it may affect a clone. */
-void volume_clone_changed(struct agent *agent, struct bytes key);
+/* Schedules a check for clones that are due. */
+void volume_clone_check_soon(struct agent *agent);
 /* Starts a clone that is due; any others follow it. Call it periodically. */
 void volume_clone_reconcile(struct agent *agent);
 
