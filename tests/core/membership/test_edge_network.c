@@ -1,5 +1,5 @@
-/* Edge cases of the network and of starting: see docs/development/edge-cases.md and the head of
- * test_edge_identity.c. */
+/* Tests edge cases of the network and of startup. See docs/development/edge-cases.md and the
+ * comment at the top of test_edge_identity.c. */
 #include "cluster.h"
 
 #include "base/memory.h"
@@ -7,7 +7,7 @@
 #include <check.h>
 #include <string.h>
 
-/* No running process is dead, or was evictable, for any other. */
+/* Asserts that no running process ever considered another one evictable. */
 static void assert_nobody_evicted(struct cluster *cluster)
 {
     for (size_t i = 0; i < cluster->hosts_count; i++)
@@ -17,7 +17,7 @@ static void assert_nobody_evicted(struct cluster *cluster)
                               "host %zu evicted host %zu", i, j);
 }
 
-/* Fails without: the case of nobody to probe (probe_round, probe.c). */
+/* Fails if probe_round() does not handle having no target. */
 START_TEST(test_one_member_alone)
 {
     struct cluster *cluster = cluster_new(1, 1);
@@ -33,8 +33,8 @@ START_TEST(test_one_member_alone)
 }
 END_TEST
 
-/* The survivor of two may declare the other dead, after the full window. Fails without: the rule
- * for two in window_confirmations_wanted (window.c). */
+/* The survivor of two may declare the other dead after the full suspicion window. Fails without the
+ * two-member rule in window_confirmations_wanted(). */
 START_TEST(test_two_members)
 {
     struct cluster *cluster = cluster_of_joined(2, 2);
@@ -49,8 +49,7 @@ START_TEST(test_two_members)
 }
 END_TEST
 
-/* One of three survives: healing is held, then goes on (design 1, 6). Fails without: guard_death.
- */
+/* When one of three survives, rescheduling pauses and then resumes. Fails without guard_death(). */
 START_TEST(test_three_members_lose_two)
 {
     struct cluster *cluster = cluster_of_joined(3, 3);
@@ -70,9 +69,9 @@ START_TEST(test_three_members_lose_two)
 }
 END_TEST
 
-/* Three of five die at once: nobody is evicted before the guard has had its time. Fails without:
- * the suspects in guard_blocks_until (the first death would be acted on before the others are
- * declared). */
+/* When three of five fail at once, no member is evicted until the isolation guard expires. Fails if
+ * guard_blocks_until() ignores suspects, because the first death would be acted on before the
+ * others are declared. */
 START_TEST(test_mass_loss_is_held_from_the_first_death_on)
 {
     for (uint64_t seed = 0; seed < 10; seed++) {
@@ -90,32 +89,32 @@ START_TEST(test_mass_loss_is_held_from_the_first_death_on)
 }
 END_TEST
 
-/* A packet filter that makes sendto fail with EPERM: memberlist 0.2.2 saw a whole partition and
- * detected nothing. Both sides must notice. Fails without: timers that do not depend on a send
- * having worked. */
+/* A packet filter makes sendto() fail with EPERM, a partition that memberlist 0.2.2 did not detect.
+ * Both sides must notice it. Fails if timers start only after a successful send. */
 START_TEST(test_sendto_that_fails_is_a_failed_probe)
 {
     struct cluster *cluster = cluster_of_joined(5, 4);
     cluster->send_fails[4] = true;
     for (size_t i = 0; i < 4; i++)
-        cluster->blocked[i][4] = true; /* and nothing comes in */
+        cluster->blocked[i][4] = true; /* Block incoming traffic too. */
     cluster_run(cluster, 25000);
     for (size_t i = 0; i < 4; i++) {
         ck_assert(cluster_sees(cluster, i, 4, MEMBER_DEAD));
         ck_assert(cluster_sees(cluster, 4, i, MEMBER_DEAD));
     }
-    ck_assert_uint_ge(cluster->hosts[4].holdings_count, 1); /* it was the one cut off */
+    /* The isolated member pauses rescheduling. */
+    ck_assert_uint_ge(cluster->hosts[4].holdings_count, 1);
     cluster_heal(cluster);
     ck_assert_uint_ne(cluster_wait_agreed(cluster, 10000), NEVER_MS);
     cluster_free(cluster);
 }
 END_TEST
 
-/* ---- sends that fail at once */
+/* ---- sends that fail immediately */
 
 static size_t pings_lost, requests_sent;
 
-/* Nothing reaches host 1 but what others send. */
+/* Drops all datagrams from host 0 to host 1, and counts pings and ping requests. */
 static bool lose_pings_to_1(struct cluster *cluster, size_t from, size_t to, struct bytes payload)
 {
     struct wire_arena arena;
@@ -130,8 +129,8 @@ static bool lose_pings_to_1(struct cluster *cluster, size_t from, size_t to, str
     return !(from == 0 && to == 1);
 }
 
-/* Our own kernel says that the ping was not sent (EPERM, ENETUNREACH, ENOBUFS): there is nothing to
- * wait for. Fails without: the next step at once in member_unreachable (receive.c). */
+/* If the kernel reports that a ping was not sent (EPERM, ENETUNREACH, ENOBUFS), there is no reason
+ * to wait for an ack. Fails if member_unreachable() does not advance the probe immediately. */
 START_TEST(test_sendto_that_fails_goes_other_ways_at_once)
 {
     struct cluster *cluster = cluster_of_joined(4, 19);
@@ -146,14 +145,14 @@ START_TEST(test_sendto_that_fails_goes_other_ways_at_once)
                            &host->output);
         cluster_run(cluster, 1);
     }
-    ck_assert_uint_eq(requests_sent, 2); /* to both others */
+    ck_assert_uint_eq(requests_sent, 2); /* One to each other member. */
     cluster_run(cluster, 20000);
     ck_assert_uint_eq(cluster_count_changes(cluster, 1, MEMBER_SUSPECT), 0);
     cluster_free(cluster);
 }
 END_TEST
 
-/* ENOBUFS for a moment is not a death. */
+/* A brief ENOBUFS does not count as a failure. */
 START_TEST(test_sendto_that_fails_for_a_moment_kills_nobody)
 {
     struct cluster *cluster = cluster_of_joined(5, 5);
@@ -168,7 +167,7 @@ START_TEST(test_sendto_that_fails_for_a_moment_kills_nobody)
 }
 END_TEST
 
-/* A does not reach B, B reaches A; both live for everybody, and nobody even suspects them. */
+/* A cannot reach B, but B can reach A. Neither is ever suspected. */
 START_TEST(test_one_way_loss_between_two_members)
 {
     struct cluster *cluster = cluster_of_joined(5, 6);
@@ -181,8 +180,8 @@ START_TEST(test_one_way_loss_between_two_members)
 }
 END_TEST
 
-/* Nothing passes between A and B; the others reach both. Fails without: the ping requests in
- * probe_step. */
+/* A and B cannot reach each other, but the others reach both. Fails without the ping requests in
+ * probe_step(). */
 START_TEST(test_link_between_two_members_is_cut)
 {
     struct cluster *cluster = cluster_of_joined(5, 6);
@@ -196,9 +195,9 @@ START_TEST(test_link_between_two_members_is_cut)
 }
 END_TEST
 
-/* It sends and nobody reaches it: its work cannot be reached either. It is dead for all, and does
- * not oscillate (Rapid's lesson). Fails without: the exception for the dead in note_alive
- * (receive.c). */
+/* A member that can send but not receive has unreachable pods too. All peers declare it dead, and
+ * its status does not flap (see the Rapid paper). Fails without the exception for dead members in
+ * note_alive(). */
 START_TEST(test_deaf_member_is_found_and_does_not_oscillate)
 {
     struct cluster *cluster = cluster_of_joined(5, 7);
@@ -215,7 +214,7 @@ START_TEST(test_deaf_member_is_found_and_does_not_oscillate)
 }
 END_TEST
 
-/* Fails without: the ping over a stream in probe_step and verify_step. */
+/* Fails without the stream ping in probe_step() and verify_step(). */
 START_TEST(test_tcp_works_but_udp_does_not)
 {
     struct cluster *cluster = cluster_of_joined(4, 8);
@@ -229,8 +228,8 @@ START_TEST(test_tcp_works_but_udp_does_not)
 }
 END_TEST
 
-/* It hears nobody and accuses everybody. Fails without: verification before belief (verify_open in
- * accuse.c). */
+/* A member receives nothing and accuses all peers. Fails unless accusations are verified first
+ * (verify_open()). */
 START_TEST(test_half_isolated_accuser_evicts_nobody)
 {
     struct cluster *cluster = cluster_of_joined(6, 9);
@@ -245,14 +244,14 @@ START_TEST(test_half_isolated_accuser_evicts_nobody)
         for (size_t j = 0; j < cluster->hosts[i].changes_count; j++)
             suspicions += cluster->hosts[i].changes[j].status_new == MEMBER_SUSPECT &&
                           cluster->hosts[i].changes[j].subject != cluster->hosts[0].id;
-    ck_assert_uint_eq(suspicions, 0); /* no storm either */
+    ck_assert_uint_eq(suspicions, 0); /* There is no storm of suspicions either. */
     cluster_free(cluster);
 }
 END_TEST
 
-/* One member says of everybody, all the time, that they are dead, and names accusers: nobody is
- * evicted, and hardly anybody even suspected, although a tenth of all packets is lost. Fails
- * without: verification before belief (verify_open in accuse.c). */
+/* One member constantly reports all peers as dead and names other accusers. No member is evicted
+ * and few are suspected, even with 10% packet loss. Fails unless accusations are verified first
+ * (verify_open()). */
 START_TEST(test_lying_observer_evicts_nobody)
 {
     struct cluster *cluster = cluster_of_joined(6, 10);
@@ -282,13 +281,13 @@ START_TEST(test_lying_observer_evicts_nobody)
         for (size_t j = 0; j < 5; j++)
             ck_assert_uint_eq(cluster->hosts[i].evictable_ms[j], NEVER_MS);
     }
-    ck_assert_uint_le(suspicions, 20); /* of a thousand accusations */
+    ck_assert_uint_le(suspicions, 20); /* Out of 1,000 accusations. */
     cluster_free(cluster);
 }
 END_TEST
 
-/* serf heals in 9.8 s, memberlist not in 90 s. Fails without: try_dead (contact.c), when there are
- * no seeds across. */
+/* For comparison, Serf heals in 9.8 s and memberlist does not heal within 90 s. Fails without
+ * try_dead() when no seed is on the other side. */
 START_TEST(test_partition_heals_by_itself)
 {
     for (uint64_t seed = 0; seed < 10; seed++) {
@@ -307,8 +306,8 @@ START_TEST(test_partition_heals_by_itself)
 }
 END_TEST
 
-/* Longer than the dead are remembered: the last 32 of them are remembered all the same. Fails
- * without: DEAD_KEPT_COUNT. */
+/* The partition outlasts the retention of dead members, but the last 32 are always kept. Fails
+ * without DEAD_KEPT_COUNT. */
 START_TEST(test_partition_longer_than_dead_memory_heals)
 {
     struct cluster *cluster = cluster_new(5, 11);
@@ -327,8 +326,9 @@ START_TEST(test_partition_longer_than_dead_memory_heals)
 }
 END_TEST
 
-/* Everything went down; no seeds are configured; the network comes up last, when every first try
- * has failed. serf: isolated after 100 s. Fails without: the retries in contact_failed. */
+/* All nodes restart without seeds, and the network comes up only after every first contact has
+ * failed. Serf is still isolated after 100 s in this case. Fails without the retries in
+ * contact_failed(). */
 START_TEST(test_full_restart_with_every_peer_down_at_the_first_try)
 {
     struct cluster *cluster = cluster_of_joined(16, 12);
@@ -348,13 +348,13 @@ START_TEST(test_full_restart_with_every_peer_down_at_the_first_try)
     ck_assert_uint_le(cluster_wait_agreed(cluster, 20000), 5000);
     for (size_t i = 0; i < 16; i++)
         ck_assert_uint_eq(cluster_count_changes(cluster, i, MEMBER_DEAD),
-                          0); /* unknown, not dead */
+                          0); /* Members are unknown, not dead. */
     cluster_free(cluster);
 }
 END_TEST
 
-/* The disk knows only one of the others, as it was long ago: enough. Fails without: the contacts of
- * member_start (table.c). */
+/* One outdated peer record on disk is enough to rejoin. Fails if member_start() does not contact
+ * the stored peers. */
 START_TEST(test_unflushed_snapshot)
 {
     struct cluster *cluster = cluster_of_joined(5, 13);
@@ -364,14 +364,14 @@ START_TEST(test_unflushed_snapshot)
     while (cluster->hosts[4].disk_count > 1)
         buf_fini(&cluster->hosts[4].disk[--cluster->hosts[4].disk_count].encoded);
     if (cluster->hosts[4].disk[0].node ==
-        cluster->hosts[4].id) { /* its own record: take another's */
+        cluster->hosts[4].id) { /* Replace its own record with a peer's. */
         struct disk_record *other = &cluster->hosts[0].disk[0];
         buf_clear(&cluster->hosts[4].disk[0].encoded);
         cluster->hosts[4].disk[0].node = other->node;
         buf_append(&cluster->hosts[4].disk[0].encoded, other->encoded.data,
                    other->encoded.size_bytes);
     }
-    for (size_t i = 0; i < 2; i++) { /* and that one restarts meanwhile */
+    for (size_t i = 0; i < 2; i++) { /* That peer restarts in the meantime. */
         cluster_kill_process(cluster, i);
         cluster_start(cluster, i);
     }
@@ -382,12 +382,12 @@ START_TEST(test_unflushed_snapshot)
 }
 END_TEST
 
-/* ---- lost rumours */
+/* ---- lost updates */
 
 static size_t lost_subject;
 static size_t lost_target;
 
-/* Loses every datagram that would tell the target about the subject. */
+/* Drops every datagram that carries the subject's record to the target. */
 static bool lose_update(struct cluster *cluster, size_t from, size_t to, struct bytes payload)
 {
     struct wire_arena arena;
@@ -409,8 +409,8 @@ static bool lose_update(struct cluster *cluster, size_t from, size_t to, struct 
     return !found;
 }
 
-/* The last of many that start together is not heard of by one of them. memberlist: 63-85 s in 3 of
- * 6 runs, waiting for a push-pull. Fails without: exchange_compare. */
+/* Many members start together, and one misses another's record. memberlist needed 63-85 s in 3 of 6
+ * runs, waiting for a push-pull. Fails without exchange_compare(). */
 START_TEST(test_mass_join_losing_one_update)
 {
     struct cluster *cluster = cluster_new(32, 14);
@@ -427,14 +427,14 @@ START_TEST(test_mass_join_losing_one_update)
 }
 END_TEST
 
-/* Fails without: exchange_compare. */
+/* Fails without exchange_compare(). */
 START_TEST(test_last_copy_lost_at_five)
 {
     struct cluster *cluster = cluster_of_joined(5, 15);
     lost_subject = 4;
     lost_target = 1;
     cluster->on_datagram = lose_update;
-    cluster_block(cluster, 4, 1, true); /* nor by itself */
+    cluster_block(cluster, 4, 1, true); /* Block direct contact too. */
     struct wire_member record = cluster_record(cluster, 4);
     record.unschedulable = true;
     member_update_self(cluster->hosts[4].table, cluster_instant(cluster), &record,
@@ -458,8 +458,8 @@ START_TEST(test_mass_start_of_sixty_four)
 }
 END_TEST
 
-/* <= 1 s when the host answers for the agent that is gone. Fails without: is_refused_by_enough
- * (suspect.c). */
+/* Detection takes at most 1 s on average if the host refuses connections to the stopped agent.
+ * Fails without is_refused_by_enough(). */
 START_TEST(test_rejected_by_the_host_skips_the_window)
 {
     static const size_t sizes[] = {2, 3, 5, 48};
@@ -469,10 +469,11 @@ START_TEST(test_rejected_by_the_host_skips_the_window)
             struct cluster *cluster = cluster_of_joined(sizes[i], 80 + seed);
             cluster_kill_process(cluster, 1);
             uint64_t took_ms = cluster_wait_status_everywhere(cluster, 1, MEMBER_DEAD, 10000);
-            ck_assert_uint_le(took_ms, sizes[i] <= 5 ? 1800 : 3500); /* until the first probe */
+            /* Includes the wait for the first probe. */
+            ck_assert_uint_le(took_ms, sizes[i] <= 5 ? 1800 : 3500);
             sum_ms += took_ms;
             uint64_t held_ms = cluster_wait_evictable_everywhere(cluster, 1, 10000);
-            ck_assert_uint_ge(held_ms, 1000); /* time for an agent to come back */
+            ck_assert_uint_ge(held_ms, 1000); /* Leaves time for an agent restart. */
             cluster_free(cluster);
         }
         ck_assert_uint_le(sum_ms / 10, 1000);
@@ -480,8 +481,8 @@ START_TEST(test_rejected_by_the_host_skips_the_window)
 }
 END_TEST
 
-/* A member that never answers is not alive because others say so. Fails without: contact_open in
- * take_new. */
+/* Secondhand reports do not make an unresponsive member alive. Fails without contact_open() in
+ * take_new(). */
 START_TEST(test_no_tombstones)
 {
     struct cluster *cluster = cluster_new(5, 16);
@@ -495,13 +496,13 @@ START_TEST(test_no_tombstones)
         (void)cluster_deliver(cluster, (i + 1) % 4, i, MEMBER_VIA_DATAGRAM, &tombstone);
     cluster_run(cluster, 60000);
     ck_assert_uint_eq(cluster_count_changes(cluster, 4, MEMBER_ALIVE), 0);
-    ck_assert(cluster_sees(cluster, 0, 4, MEMBER_DEAD)); /* in the end */
+    ck_assert(cluster_sees(cluster, 0, 4, MEMBER_DEAD)); /* Eventually it is declared dead. */
     cluster_free(cluster);
 }
 END_TEST
 
-/* Twenty milliseconds each way: everybody knows how far any two are from each other. Fails without:
- * wants_coordinate (send.c). */
+/* With 20 ms of one-way latency, every member can estimate the distance between any two. Fails
+ * without wants_coordinate(). */
 START_TEST(test_the_distance_of_any_two_is_estimated)
 {
     struct cluster *cluster = cluster_of_joined(5, 21);
@@ -523,8 +524,8 @@ START_TEST(test_the_distance_of_any_two_is_estimated)
 }
 END_TEST
 
-/* The table is full: the newcomer is refused, and has its place when one of the dead can go. Fails
- * without: the limit in make_room (records.c). */
+/* A full table rejects a new member until a dead one can be dropped. Fails without the limit in
+ * make_room(). */
 START_TEST(test_limit_of_members)
 {
     struct cluster *cluster = cluster_new(5, 17);

@@ -1,4 +1,5 @@
-/* Edge cases of time: see docs/development/edge-cases.md and the head of test_edge_identity.c. */
+/* Tests edge cases of time. See docs/development/edge-cases.md and the comment at the top of
+ * test_edge_identity.c. */
 #include "cluster.h"
 
 #include <check.h>
@@ -10,8 +11,8 @@ static uint64_t gaps_of(struct cluster *cluster, size_t host)
     return stats.gaps;
 }
 
-/* The stopped process accuses nobody when it wakes, though its timers are overdue and the answers
- * still unread. Fails without: clock_enter's resumption (clock.c). */
+/* A stopped process accuses no peer when it resumes, although its timers are overdue and the acks
+ * are still unread. Fails without the gap handling in clock_enter(). */
 START_TEST(test_own_scheduling_gap_accuses_nobody)
 {
     static const uint64_t stops_ms[] = {100, 300, 700, 1500, 4000};
@@ -34,9 +35,9 @@ START_TEST(test_own_scheduling_gap_accuses_nobody)
 }
 END_TEST
 
-/* A laptop sleeps for a night: CLOCK_BOOTTIME jumps by hours, the others have buried it. It accuses
- * nobody, refutes, and is back at once. Fails without: clock_enter (it would declare everybody
- * dead), or without refutation. */
+/* A laptop is suspended overnight, so CLOCK_BOOTTIME jumps by hours and its peers declare it dead.
+ * It accuses no peer, refutes its death and rejoins immediately. Fails without clock_enter() or
+ * without refutation. */
 START_TEST(test_suspend_of_hours)
 {
     struct cluster *cluster = cluster_of_joined(5, 30);
@@ -54,8 +55,8 @@ START_TEST(test_suspend_of_hours)
 }
 END_TEST
 
-/* The body hands in an older time than before (it may not, but a clock may be broken): nothing
- * underflows. Fails without: the maximum in clock_enter. */
+/* A broken clock that goes backward causes no underflow. Fails without the clamp in
+ * clock_enter(). */
 START_TEST(test_clock_backwards)
 {
     struct cluster *cluster = cluster_of_joined(2, 31);
@@ -74,8 +75,8 @@ START_TEST(test_clock_backwards)
 }
 END_TEST
 
-/* The wall clock decides nothing: only the generation is made from it, and never compared with a
- * clock (Scylla rejects generations after a year or a clock step). */
+/* The wall clock only seeds the generation, which is never compared with a clock. (Scylla rejects
+ * generations after a year or a clock step.) */
 START_TEST(test_generations_years_ahead_or_behind_live_together)
 {
     struct cluster *cluster = cluster_new(4, 32);
@@ -89,8 +90,8 @@ START_TEST(test_generations_years_ahead_or_behind_live_together)
 }
 END_TEST
 
-/* A year of uptime is 3e10 ms, and the seventh time that 32 bits of them are over: nothing notices.
- * Fails without: the upper half of protocol time (clock.c). */
+/* A year of uptime is 3e10 ms, the seventh wraparound of a 32-bit millisecond counter. Fails
+ * without the upper 32 bits of protocol time. */
 START_TEST(test_a_year_of_uptime)
 {
     struct cluster *cluster = cluster_new(3, 33);
@@ -105,8 +106,8 @@ START_TEST(test_a_year_of_uptime)
 }
 END_TEST
 
-/* At boot, time is near zero, and one of them stalls at once: subtractions saturate. Fails without:
- * the saturation in clock_enter (clock.c). */
+/* Just after boot the time is near zero, and one member stalls immediately. Fails unless
+ * subtractions in clock_enter() saturate. */
 START_TEST(test_time_underflow_just_after_boot)
 {
     struct cluster *cluster = cluster_new(5, 34);
@@ -131,14 +132,13 @@ START_TEST(test_time_underflow_just_after_boot)
 }
 END_TEST
 
-/* A member that was switched off for a week remembers the others as if it were yesterday: time off
- * ages nobody. Fails without: settled_ms in member_restore (everybody would be reaped at the first
- * occasion). */
+/* Downtime does not age peer records, so a member that was off for a week still knows its peers.
+ * Fails without `settled_ms` in member_restore(), because all peers would be reaped. */
 START_TEST(test_time_off_does_not_age_peers)
 {
     struct cluster *cluster = cluster_of_joined(3, 35);
     cluster->seeds_count = 0;
-    cluster_leave(cluster, 1); /* those who left are kept for their day, too */
+    cluster_leave(cluster, 1); /* Members that left are retained too. */
     cluster_run(cluster, 1000);
     cluster_kill_host(cluster, 1);
     cluster_kill_host(cluster, 2);
@@ -156,12 +156,12 @@ START_TEST(test_time_off_does_not_age_peers)
 }
 END_TEST
 
-/* Suspended in the middle of a suspicion: the window does not run out while we sleep. Fails
- * without: the resumption in clock_enter (clock.c). */
+/* The suspicion window does not expire while the observer is suspended. Fails without the gap
+ * handling in clock_enter(). */
 START_TEST(test_window_stands_still_while_we_sleep)
 {
     struct cluster *cluster = cluster_of_joined(2, 36);
-    cluster_stop(cluster, 1); /* silent, but not dead */
+    cluster_stop(cluster, 1); /* Unresponsive, but not dead. */
     cluster_run(cluster, 1500);
     ck_assert(cluster_sees(cluster, 0, 1, MEMBER_SUSPECT));
     cluster_stop(cluster, 0);
@@ -175,7 +175,7 @@ START_TEST(test_window_stands_still_while_we_sleep)
 }
 END_TEST
 
-/* Nothing due: no busy loop. After a timer call, the deadline lies in the future. */
+/* After a timer call the deadline is in the future, so an idle member does not busy-loop. */
 START_TEST(test_deadline_advances)
 {
     struct cluster *cluster = cluster_of_joined(5, 37);

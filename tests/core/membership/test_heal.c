@@ -1,6 +1,6 @@
-/* proto/gossip.md 4.7 and 5: how the dead come back, and that it is cheap. A partition of 64 real
- * agents took 3.9 s to heal because each was accused anew by all of the other side, refuted each
- * time, and became slower with every refutation. */
+/* Tests that dead members rejoin cheaply (proto/gossip.md 4.7 and 5). Without these rules, each
+ * member of a healed partition is accused again by the whole other side, and every refutation slows
+ * it down. */
 #include "cluster.h"
 
 #include <check.h>
@@ -26,7 +26,7 @@ static uint64_t refutations(const struct cluster *cluster, size_t host)
     return stats.refutations;
 }
 
-/* Mutation: is_accused() holds the renewed record of a dead one against it. */
+/* Fails if is_accused() applies the old accusation to a dead member's renewed record. */
 START_TEST(test_a_partition_costs_everybody_few_refutations)
 {
     struct cluster *cluster = cluster_of_joined(24, 1);
@@ -38,12 +38,12 @@ START_TEST(test_a_partition_costs_everybody_few_refutations)
     uint64_t refutations_count = 0;
     for (size_t i = 0; i < 24; i++)
         refutations_count += refutations(cluster, i);
-    ck_assert_uint_le(refutations_count, 30); /* 58 with the mutation */
+    ck_assert_uint_le(refutations_count, 30); /* 58 without that rule. */
     cluster_free(cluster);
 }
 END_TEST
 
-/* Host 2 cannot be reached from host 0, whom host 1 then tells that it is back. */
+/* Returns a cluster in which host 2 is unreachable and host 0 considers it dead. */
 static struct cluster *given_dead_to_the_first(struct wire_member *ret_record)
 {
     struct cluster *cluster = cluster_of_joined(3, 2);
@@ -55,34 +55,36 @@ static struct cluster *given_dead_to_the_first(struct wire_member *ret_record)
     return cluster;
 }
 
-/* Mutation: contact_now() leaves alone what is under way, news or not. */
+/* Fails if contact_now() does not restart a pending attempt when a newer record arrives. */
 START_TEST(test_news_of_a_dead_one_is_followed_at_once)
 {
     struct wire_member record;
     struct cluster *cluster = given_dead_to_the_first(&record);
-    ck_assert_int_eq(cluster_tell(cluster, 1, 0, &record), MEMBER_DUPLICATE); /* so it is asked */
+    /* Triggers a contact attempt. */
+    ck_assert_int_eq(cluster_tell(cluster, 1, 0, &record), MEMBER_DUPLICATE);
     cluster_run(cluster, 20);
     ck_assert(cluster_sees(cluster, 0, 2, MEMBER_DEAD));
     block_both(cluster, 0, 2, false);
     record.incarnation++;
     ck_assert_int_eq(cluster_tell(cluster, 1, 0, &record), MEMBER_OK);
-    cluster_run(cluster, 20); /* its second attempt was to come 50 ms after the first */
+    cluster_run(cluster, 20); /* The regular retry would come after 50 ms. */
     ck_assert(cluster_sees(cluster, 0, 2, MEMBER_ALIVE));
     cluster_free(cluster);
 }
 END_TEST
 
-/* Who sends its renewed record itself need not be asked. Mutation: take_equal() without
- * change_revived(). */
+/* A member that sends its own renewed record needs no verification. Fails if take_equal() does not
+ * call change_revived(). */
 START_TEST(test_a_dead_one_that_sends_what_others_told_is_back)
 {
     struct wire_member record;
     struct cluster *cluster = given_dead_to_the_first(&record);
     ck_assert_int_eq(cluster_tell(cluster, 2, 0, &record), MEMBER_DUPLICATE);
-    ck_assert(cluster_sees(cluster, 0, 2, MEMBER_DEAD)); /* in this life it is dead */
+    ck_assert(cluster_sees(cluster, 0, 2, MEMBER_DEAD)); /* This incarnation is dead. */
     record.incarnation++;
     ck_assert_int_eq(cluster_tell(cluster, 1, 0, &record), MEMBER_OK);
-    ck_assert(cluster_sees(cluster, 0, 2, MEMBER_DEAD)); /* no ghosts */
+    /* A secondhand record does not revive it. */
+    ck_assert(cluster_sees(cluster, 0, 2, MEMBER_DEAD));
     ck_assert_int_eq(cluster_tell(cluster, 2, 0, &record), MEMBER_DUPLICATE);
     ck_assert(cluster_sees(cluster, 0, 2, MEMBER_ALIVE));
     ck_assert_int_eq(last_change(cluster, 0)->change, MEMBER_CHANGE_REFUTED);
@@ -90,8 +92,8 @@ START_TEST(test_a_dead_one_that_sends_what_others_told_is_back)
 }
 END_TEST
 
-/* Others, who have looked, say that it is dead in the new life as well. Mutation: accuse_receive()
- * leaves `renewed`. */
+/* Peers report that the new incarnation is dead too. Fails if accuse_receive() does not clear
+ * `renewed`. */
 START_TEST(test_a_dead_one_can_die_again_before_we_met)
 {
     struct wire_member record;
@@ -106,21 +108,22 @@ START_TEST(test_a_dead_one_can_die_again_before_we_met)
                                              .accuser = cluster->hosts[1].id};
     ck_assert_int_eq(cluster_deliver(cluster, 1, 0, MEMBER_VIA_DATAGRAM, &message),
                      MEMBER_DUPLICATE);
-    ck_assert_int_eq(cluster_tell(cluster, 2, 0, &record), MEMBER_DUPLICATE); /* sent before that */
+    /* A record sent before that death. */
+    ck_assert_int_eq(cluster_tell(cluster, 2, 0, &record), MEMBER_DUPLICATE);
     ck_assert(cluster_sees(cluster, 0, 2, MEMBER_DEAD));
     cluster_free(cluster);
 }
 END_TEST
 
-/* It died, came back in a new generation, and the first to tell was another: it is said, and kept
- * on the disk, like any restart. Mutation: change_revived() always says refuted. */
+/* A restart that is first reported by a third member is announced and persisted like any other
+ * restart. Fails if change_revived() always reports a refutation. */
 START_TEST(test_a_restart_told_by_others_is_one)
 {
     struct cluster *cluster = cluster_of_joined(3, 3);
     cluster_kill_host(cluster, 2);
     ck_assert_uint_ne(cluster_wait_evictable_everywhere(cluster, 2, 30000), NEVER_MS);
     cluster_clear_changes(cluster);
-    block_both(cluster, 0, 2, true); /* the answer comes by a relay */
+    block_both(cluster, 0, 2, true); /* The ack arrives through a relay. */
     cluster_host_up(cluster, 2);
     cluster_start(cluster, 2);
     cluster_run(cluster, 2000);

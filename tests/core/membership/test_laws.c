@@ -1,8 +1,6 @@
-/*
- * Laws, tried over seeds: whatever faults there were, when they end all agree; a healthy member is
- * never evicted by anybody, under loss, beside members that stall, or with a storm of restarts; the
- * sick cause no storm of news. A failing seed is printed by the assertion.
- */
+/* Property tests over many seeds. After faults stop, all members agree. A healthy member is never
+ * evicted, despite packet loss, stalling peers or frequent restarts. Unhealthy members cause no
+ * storm of updates. Assertions print the failing seed. */
 #include "cluster.h"
 
 #include <check.h>
@@ -15,7 +13,7 @@ static uint64_t seeds_count(uint64_t normally)
     return text != NULL ? strtoull(text, NULL, 10) : normally;
 }
 
-/* ---- random faults, then quiet */
+/* ---- convergence after random faults */
 
 static void break_something(struct cluster *cluster)
 {
@@ -149,7 +147,7 @@ struct rhythm {
     uint64_t stop_ms, run_ms;
 };
 
-/* SIGSTOP stop_ms, run run_ms, again and again, `sick` of `members`. */
+/* Repeatedly stops `sick` of the members for `stop_ms` and runs them for `run_ms`. */
 static void try_stalls(size_t members, size_t sick, struct rhythm rhythm, uint64_t seconds)
 {
     struct cluster *cluster = cluster_of_joined(members, 7000 + members + sick + rhythm.stop_ms);
@@ -199,7 +197,8 @@ START_TEST(test_no_false_deaths_beside_members_that_stall)
 }
 END_TEST
 
-/* All members starve together, as sixty-four agents on two cores do: nobody dies. */
+/* No member is declared dead when all are starved of CPU together, as 64 agents on two cores
+ * are. */
 START_TEST(test_no_false_deaths_when_all_starve)
 {
     static const struct rhythm rhythms[] = {{400, 100}, {900, 100}};
@@ -208,7 +207,7 @@ START_TEST(test_no_false_deaths_when_all_starve)
 }
 END_TEST
 
-/* ---- the same seed, the same trace */
+/* ---- determinism */
 
 static uint64_t trace_of(uint64_t seed)
 {
@@ -233,7 +232,7 @@ START_TEST(test_same_seed_same_trace)
 }
 END_TEST
 
-/* ---- what it costs to do nothing */
+/* ---- idle cost */
 
 START_TEST(test_idle_traffic)
 {
@@ -252,7 +251,7 @@ START_TEST(test_idle_traffic)
             datagrams += cluster->hosts[j].datagrams_sent;
             streams += cluster->hosts[j].streams_sent;
         }
-        /* Sealing adds 43 bytes, UDP and IPv4 28. */
+        /* Sealing adds 43 bytes, and UDP and IPv4 add 28. */
         size_t wire_bytes = (bytes + datagrams * 71) / 60 / sizes[i];
         printf("idle N=%zu: %zu bytes a second and member on the wire, %zu streams in all\n",
                sizes[i], wire_bytes, streams);

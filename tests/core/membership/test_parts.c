@@ -1,5 +1,4 @@
-/* The small parts by themselves: the window's arithmetic, the roster, records. They are inside the
- * module, so this test sees its internal headers. */
+/* Tests the module's internals in isolation: the suspicion window, the roster and records. */
 #include "table.h"
 
 #include "base/hash.h"
@@ -14,9 +13,10 @@ START_TEST(test_window_follows_lifeguard)
     static const struct {
         uint32_t confirmations, wanted, expected_ms;
     } cases[] = {
-        {0, 3, 3600}, {1, 3, 2100}, {2, 3, 1223}, {3, 3, 600},  {9, 3, 600}, /* lan, 5 members */
+        /* LAN profile, 5 members. */
+        {0, 3, 3600}, {1, 3, 2100}, {2, 3, 1223}, {3, 3, 600},  {9, 3, 600},
         {0, 2, 3600}, {1, 2, 1708}, {2, 2, 600},  {0, 1, 3600}, {1, 1, 600},
-        {0, 0, 3600}, {5, 0, 3600}, /* two members: nobody can confirm */
+        {0, 0, 3600}, {5, 0, 3600}, /* With two members, no confirmation is possible. */
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
         ck_assert_uint_eq(window_ms(600, 3600, cases[i].confirmations, cases[i].wanted),
@@ -43,7 +43,8 @@ START_TEST(test_window_grows_with_the_cluster)
 }
 END_TEST
 
-/* Jacobson's estimator settles on a steady round trip and remembers an unsteady one. */
+/* Jacobson's estimator converges on a steady round-trip time and tracks the variance of an unsteady
+ * one. */
 START_TEST(test_round_trip_estimate)
 {
     struct peer peer = {.srtt_us = 0};
@@ -57,7 +58,7 @@ START_TEST(test_round_trip_estimate)
     ck_assert_uint_ge(peer.rttvar_us, 10000);
     struct peer instant = {.srtt_us = 0};
     peer_rtt_sample(&instant, 0);
-    ck_assert_uint_ne(instant.srtt_us, 0); /* 0 means: no sample */
+    ck_assert_uint_ne(instant.srtt_us, 0); /* 0 is reserved for "no sample". */
 }
 END_TEST
 
@@ -67,12 +68,12 @@ static const struct record *record_numbered(uint64_t i, struct prng *prng)
     struct wire_member value = {.node = i + 1, .generation = 1 + prng_below(prng, 5)};
     (void)snprintf(name, sizeof(name), "n%llu", (unsigned long long)prng_below(prng, 20));
     value.name = (struct bytes){(const uint8_t *)name, strlen(name)};
-    value.address.ip[15] = (uint8_t)(1 + prng_below(prng, 40)); /* addresses and names repeat */
+    value.address.ip[15] = (uint8_t)(1 + prng_below(prng, 40)); /* Addresses and names repeat. */
     value.address.port = 7600;
     return record_new(NULL, &value);
 }
 
-/* Anything in any order: sets, indices, counts and hash always agree (roster_validate). */
+/* After any sequence of operations, the sets, indexes, counts and hash are consistent. */
 START_TEST(test_roster_keeps_its_invariant)
 {
     struct prng prng;
@@ -102,8 +103,8 @@ START_TEST(test_roster_keeps_its_invariant)
 }
 END_TEST
 
-/* proto/gossip.md 4.1: with one view and one round, everybody is probed by exactly one other, and
- * by each other in turn. */
+/* Given the same view, each member is probed by exactly one peer per round, and by every peer in
+ * turn (proto/gossip.md 4.1). */
 START_TEST(test_each_round_probes_everybody_once)
 {
     enum { MEMBERS = 23 };
@@ -114,7 +115,7 @@ START_TEST(test_each_round_probes_everybody_once)
     for (uint64_t own = 0; own < MEMBERS; own++) {
         roster_init(&rosters[own], NULL);
         for (uint64_t i = 0; i < MEMBERS; i++) {
-            uint64_t node = (i * 7 + own) % MEMBERS; /* met in another order */
+            uint64_t node = (i * 7 + own) % MEMBERS; /* Insert in a different order. */
             uint32_t slot = roster_add(&rosters[own], record_numbered(node, &prng));
             if (node == own)
                 rosters[own].self = slot;
@@ -158,7 +159,7 @@ START_TEST(test_nobody_to_probe)
 }
 END_TEST
 
-/* Whether ids are spread as hashes are, crowd together, or stand at the ends. */
+/* Covers IDs that are uniformly spread, clustered, or at the ends of the range. */
 START_TEST(test_ids_are_found_wherever_they_stand)
 {
     static const uint64_t firsts[] = {0, UINT64_MAX - 600, UINT64_C(1) << 40};
@@ -184,7 +185,7 @@ START_TEST(test_ids_are_found_wherever_they_stand)
 }
 END_TEST
 
-/* One that was never talked with takes nothing but its entry, and counts as heard when it became
+/* A member that was never contacted uses only its entry, and counts as last heard when it became
  * alive. */
 START_TEST(test_a_peer_is_made_when_it_is_needed)
 {
@@ -236,7 +237,7 @@ START_TEST(test_lookup_by_address_and_name)
 }
 END_TEST
 
-/* A record owns everything it points at: lists, texts, unknown fields. */
+/* A record owns everything it points to: lists, strings and unknown fields. */
 START_TEST(test_record_is_a_deep_copy)
 {
     char text[] = "zone-b";

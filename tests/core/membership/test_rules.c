@@ -1,5 +1,5 @@
-/* The rules of proto/gossip.md one by one, where the edge cases do not lead: which of two records
- * stands, who may say what, what a table does before its start and after its good-bye. */
+/* Tests the rules of proto/gossip.md that the edge case tests do not reach: which of two records
+ * wins, who may send what, and how a table behaves before it starts and after it leaves. */
 #include "cluster.h"
 
 #include <check.h>
@@ -13,7 +13,7 @@ static enum member_verdict accuse(struct cluster *cluster, size_t from, size_t t
     return cluster_deliver(cluster, from, to, MEMBER_VIA_DATAGRAM, &message);
 }
 
-/* 3.1: of two records of one age the one with the larger encoding stands, whichever comes first. */
+/* Of two records with the same age, the larger encoding wins in either order of arrival (3.1). */
 START_TEST(test_of_two_records_of_one_age_all_keep_the_same)
 {
     for (int first = 0; first < 2; first++) {
@@ -24,7 +24,7 @@ START_TEST(test_of_two_records_of_one_age_all_keep_the_same)
             records[i].incarnation = 7;
             records[i].zone = (struct bytes){(const uint8_t *)(i == 0 ? "a" : "b"), 1};
         }
-        cluster_block(cluster, 2, 0, true); /* it would refute both */
+        cluster_block(cluster, 2, 0, true); /* The subject would refute both. */
         cluster_block(cluster, 0, 2, true);
         ck_assert_int_eq(cluster_tell(cluster, 1, 0, &records[first]), MEMBER_OK);
         ck_assert_int_eq(cluster_tell(cluster, 1, 0, &records[1 - first]),
@@ -36,8 +36,7 @@ START_TEST(test_of_two_records_of_one_age_all_keep_the_same)
 }
 END_TEST
 
-/* 3.1: left is newer than alive of the same age, from whomever it comes, and is not taken back by
- * it. */
+/* At the same age, "left" supersedes "alive", whoever sends it (3.1). */
 START_TEST(test_left_outranks_alive_of_the_same_age)
 {
     struct cluster *cluster = cluster_of_joined(3, 2);
@@ -49,7 +48,7 @@ START_TEST(test_left_outranks_alive_of_the_same_age)
     record.status = WIRE_MEMBER_STATUS_ALIVE;
     ck_assert_int_eq(cluster_tell(cluster, 1, 0, &record), MEMBER_STALE);
     ck_assert(cluster_sees(cluster, 0, 2, MEMBER_LEFT));
-    /* A good-bye of somebody we never met is remembered, too. */
+    /* The departure of an unknown member is recorded too. */
     struct wire_member stranger = record;
     stranger.node ^= 0x5555;
     stranger.status = WIRE_MEMBER_STATUS_LEFT;
@@ -61,7 +60,8 @@ START_TEST(test_left_outranks_alive_of_the_same_age)
 }
 END_TEST
 
-/* Others say that it is back after its good-bye: it is asked, and is alive when it answers. */
+/* When peers report that a departed member is back, it is pinged, and becomes alive once it
+ * responds. */
 START_TEST(test_who_left_is_back_when_it_responses)
 {
     struct cluster *cluster = cluster_of_joined(3, 3);
@@ -74,7 +74,7 @@ START_TEST(test_who_left_is_back_when_it_responses)
     ck_assert_int_eq(cluster_tell(cluster, 1, 0, &record), MEMBER_OK);
     ck_assert(cluster_sees(cluster, 0, 2, MEMBER_UNKNOWN));
     cluster_run(cluster, 2000);
-    ck_assert(cluster_sees(cluster, 0, 2, MEMBER_UNKNOWN)); /* it answers nothing */
+    ck_assert(cluster_sees(cluster, 0, 2, MEMBER_UNKNOWN)); /* It does not respond yet. */
     member_start(cluster->hosts[2].table, cluster_instant(cluster), &cluster->hosts[2].output);
     cluster_run(cluster, 1);
     ck_assert_uint_ne(cluster_wait_agreed(cluster, 10000), NEVER_MS);
@@ -82,7 +82,7 @@ START_TEST(test_who_left_is_back_when_it_responses)
 }
 END_TEST
 
-/* 3.2: what no member can say of itself. */
+/* Covers records that no valid member can publish (3.2). */
 START_TEST(test_records_that_make_no_sense_are_rejected)
 {
     struct cluster *cluster = cluster_of_joined(2, 4);
@@ -109,7 +109,7 @@ START_TEST(test_records_that_make_no_sense_are_rejected)
 }
 END_TEST
 
-/* 4.4, 4.5: who may accuse whom of what. */
+/* Covers accusations that are invalid under 4.4 and 4.5. */
 START_TEST(test_accusations_that_do_not_count)
 {
     struct cluster *cluster = cluster_of_joined(4, 5);
@@ -121,12 +121,13 @@ START_TEST(test_accusations_that_do_not_count)
     value.status = WIRE_MEMBER_STATUS_SUSPECT;
     value.accuser = value.subject;
     ck_assert_int_eq(accuse(cluster, 1, 0, &value), MEMBER_REJECTED);
-    value.accuser = cluster->hosts[0].id; /* in our own name */
+    value.accuser = cluster->hosts[0].id; /* The receiver is named as the accuser. */
     ck_assert_int_eq(accuse(cluster, 1, 0, &value), MEMBER_STALE);
-    value.accuser = 0x77; /* nobody */
+    value.accuser = 0x77; /* An unknown accuser. */
     ck_assert_int_eq(accuse(cluster, 1, 0, &value), MEMBER_STALE);
     value.accuser = cluster->hosts[1].id;
-    value.status = WIRE_MEMBER_STATUS_LEFT; /* says only since when, of who has left */
+    /* Only dates the departure of a member that has already left. */
+    value.status = WIRE_MEMBER_STATUS_LEFT;
     ck_assert_int_eq(accuse(cluster, 1, 0, &value), MEMBER_DUPLICATE);
     ck_assert(cluster_sees(cluster, 0, 3, MEMBER_ALIVE));
     cluster_leave(cluster, 3);
@@ -136,14 +137,15 @@ START_TEST(test_accusations_that_do_not_count)
     ck_assert_int_eq(accuse(cluster, 1, 0, &value), MEMBER_DUPLICATE);
     value.status = WIRE_MEMBER_STATUS_DEAD;
     ck_assert_int_eq(accuse(cluster, 1, 0, &value), MEMBER_DUPLICATE);
-    ck_assert_int_eq(accuse(cluster, 1, 3, &value), MEMBER_NOT_FOR_US); /* it answers nothing */
+    /* It does not respond yet. */
+    ck_assert_int_eq(accuse(cluster, 1, 3, &value), MEMBER_NOT_FOR_US);
     ck_assert(cluster_sees(cluster, 0, 3, MEMBER_LEFT));
     cluster_free(cluster);
 }
 END_TEST
 
-/* 3.4, 4.9: a larger generation of ourselves at another address that nobody answers from was our
- * own past: we go on above it. */
+/* A record with our ID, a higher generation and an unresponsive address is from our previous run,
+ * so we move to a higher generation (3.4, 4.9). */
 START_TEST(test_a_twin_that_does_not_response_was_our_past)
 {
     struct cluster *cluster = cluster_of_joined(3, 6);
@@ -152,7 +154,8 @@ START_TEST(test_a_twin_that_does_not_response_was_our_past)
     past.generation = generation;
     past.address.ip[15] = 222;
     ck_assert_int_eq(cluster_tell(cluster, 1, 0, &past), MEMBER_OK);
-    ck_assert_int_eq(cluster_tell(cluster, 2, 0, &past), MEMBER_OK); /* being looked for already */
+    /* A probe is already in progress. */
+    ck_assert_int_eq(cluster_tell(cluster, 2, 0, &past), MEMBER_OK);
     cluster_run(cluster, 1000);
     ck_assert_uint_lt(cluster_view(cluster, 0, 0).record->generation, generation);
     cluster_run(cluster, 3000);
@@ -163,7 +166,7 @@ START_TEST(test_a_twin_that_does_not_response_was_our_past)
 }
 END_TEST
 
-/* ---- before the start, after the end */
+/* ---- before start and after shutdown */
 
 static struct member_table *new_table(struct cluster *cluster, size_t members_max)
 {
@@ -181,11 +184,11 @@ START_TEST(test_what_the_disk_holds)
     struct member_table *table = new_table(cluster, 3);
     struct wire_member own = cluster_record(cluster, 0), other = cluster_record(cluster, 1),
                        nonsense = cluster_record(cluster, 2);
-    own.generation = 99; /* older: nothing to learn */
+    own.generation = 99; /* An older generation is ignored. */
     member_restore(table, &own);
     own.generation = 500;
     member_restore(table, &own);
-    own.generation = UINT64_MAX; /* damaged or forged: there is none above it */
+    own.generation = UINT64_MAX; /* Corrupt or forged; no higher generation exists. */
     member_restore(table, &own);
     other.generation = 5;
     member_restore(table, &other);
@@ -201,7 +204,7 @@ START_TEST(test_what_the_disk_holds)
         more.generation = 5;
         member_restore(table, &more);
     }
-    ck_assert_uint_eq(member_count(table), 3); /* the limit */
+    ck_assert_uint_eq(member_count(table), 3); /* The member limit. */
     member_validate(table);
     member_table_free(table);
     cluster_free(cluster);
@@ -226,7 +229,8 @@ START_TEST(test_nothing_happens_before_the_start)
                      MEMBER_NOT_FOR_US);
     ck_assert_uint_eq(output.count, 0);
     ck_assert_uint_eq(member_deadline(table), BOOT_MS_NEVER);
-    record.zone = (struct bytes){(const uint8_t *)"z", 1}; /* still free to say who we are */
+    /* The local record may still change before the start. */
+    record.zone = (struct bytes){(const uint8_t *)"z", 1};
     member_update_self(table, now, &record, &output);
     struct member_view view;
     ck_assert(member_find(table, record.node, &view));
@@ -240,7 +244,7 @@ START_TEST(test_nothing_happens_before_the_start)
 }
 END_TEST
 
-/* 5.3: names that were looked up late are tried at once by who is alone. */
+/* An isolated member immediately tries seeds whose names resolved late (5.3). */
 START_TEST(test_new_seeds_are_tried_at_once)
 {
     struct cluster *cluster = cluster_new(2, 9);
@@ -262,7 +266,7 @@ static bool is_even(void *context, const struct member_view *view)
     return view->record->address.ip[15] % 2 == 0;
 }
 
-/* Few and many are drawn in different ways, by the same rule. */
+/* Small and large tables use different sampling methods with the same rules. */
 START_TEST(test_picking)
 {
     static const size_t sizes[] = {12, 70};
@@ -286,7 +290,7 @@ START_TEST(test_picking)
 }
 END_TEST
 
-/* The longest gone makes room, not the first found. */
+/* The member that has been gone longest is dropped, not the first one found. */
 START_TEST(test_the_longest_gone_makes_room)
 {
     struct cluster *cluster = cluster_new(6, 11);

@@ -1,10 +1,8 @@
-/*
- * What a lying member can do to the records of others: nothing (proto/gossip.md 3.5). The liar
- * holds the cluster's key, so its packets pass the envelope, under whatever sender it likes to
- * write; it does not hold the node keys of others.
+/* Tests that a malicious member cannot alter the records of others (proto/gossip.md 3.5). It holds
+ * the cluster key, so it can seal packets with any sender, but it does not hold the node keys of
+ * others.
  *
- * "Fails without" names the code whose removal was tried and makes the test fail.
- */
+ * "Fails without" names the code that a test depends on. */
 #include "cluster.h"
 
 #include <check.h>
@@ -13,7 +11,7 @@
 
 #define LIAR 1
 
-/* A record, and the bytes that its signature needs. */
+/* A forged record and the storage for its signature. */
 struct forgery {
     struct wire_message message;
     uint8_t signature[SIGNER_SIGNATURE_BYTES];
@@ -32,7 +30,7 @@ static void sign_as(const struct cluster *cluster, size_t host, struct forgery *
     buf_fini(&statement);
 }
 
-/* What the observer holds about the subject, two incarnations on, as only its subject may say. */
+/* Copies the observer's record of the subject and raises its incarnation by two. */
 static void begin_forgery(struct cluster *cluster, size_t observer, size_t subject,
                           struct forgery *ret_forgery)
 {
@@ -41,7 +39,7 @@ static void begin_forgery(struct cluster *cluster, size_t observer, size_t subje
     ret_forgery->message.as.member.incarnation += 2;
 }
 
-/* Refused from whomever it seems to come, by whatever way, without a trace. */
+/* Asserts that the record is rejected without side effects, for every sender and transport. */
 static void assert_rejected(struct cluster *cluster, size_t observer, size_t subject,
                             const struct forgery *forgery)
 {
@@ -77,7 +75,7 @@ static void assert_all_authentic(struct cluster *cluster)
         }
 }
 
-/* Fails without: signing in self_replace (self.c) or in member_table_new (table.c). */
+/* Fails without the signing in self_replace() or member_table_new(). */
 START_TEST(test_every_record_in_every_view_is_signed_by_its_subject)
 {
     struct cluster *cluster = cluster_of_signed(5, 1);
@@ -104,20 +102,20 @@ START_TEST(test_every_record_in_every_view_is_signed_by_its_subject)
 }
 END_TEST
 
-/* Fails without: record_is_authentic in record_receive (records.c). */
+/* Fails without record_is_authentic() in record_receive(). */
 START_TEST(test_records_of_others_cannot_be_forged)
 {
     struct cluster *cluster = cluster_of_signed(4, 2);
     struct forgery forgery;
     begin_forgery(cluster, 2, 0, &forgery);
     struct wire_member *record = &forgery.message.as.member;
-    assert_rejected(cluster, 2, 0, &forgery); /* the signature of an earlier incarnation */
+    assert_rejected(cluster, 2, 0, &forgery); /* The signature of an earlier incarnation. */
     record->signature = (struct bytes){.data = NULL};
     assert_rejected(cluster, 2, 0, &forgery);
-    sign_as(cluster, LIAR, &forgery); /* the subject's public key, the liar's signature */
+    sign_as(cluster, LIAR, &forgery); /* The subject's public key with the attacker's signature. */
     assert_rejected(cluster, 2, 0, &forgery);
     record->public_key = cluster_view(cluster, 2, LIAR).record->public_key;
-    sign_as(cluster, LIAR, &forgery); /* a good signature of another node's key */
+    sign_as(cluster, LIAR, &forgery); /* A valid signature under another node's key. */
     assert_rejected(cluster, 2, 0, &forgery);
     record->public_key = (struct bytes){.data = NULL};
     sign_as(cluster, LIAR, &forgery);
@@ -133,7 +131,7 @@ START_TEST(test_records_of_others_cannot_be_forged)
 }
 END_TEST
 
-/* Every field is under the signature. Fails without: the statement being the whole record. */
+/* Fails unless the signature covers every field of the record. */
 START_TEST(test_no_field_of_a_record_can_be_changed_on_the_way)
 {
     struct cluster *cluster = cluster_of_signed(3, 3);
@@ -162,8 +160,8 @@ START_TEST(test_no_field_of_a_record_can_be_changed_on_the_way)
 }
 END_TEST
 
-/* Neither the incarnation nor the generation of a member can be driven up in its name.
- * Fails without: record_is_authentic in self_record (self.c). */
+/* A forged record cannot drive up a member's incarnation or generation. Fails without
+ * record_is_authentic() in self_record(). */
 START_TEST(test_huge_counters_in_our_name_do_not_move_us)
 {
     struct cluster *cluster = cluster_of_signed(4, 4);
@@ -187,7 +185,7 @@ START_TEST(test_huge_counters_in_our_name_do_not_move_us)
 }
 END_TEST
 
-/* ---- what it costs */
+/* ---- verification cost */
 
 struct counting {
     struct signer inner;
@@ -210,7 +208,7 @@ static bool verify_counted(const void *context, uint64_t node, struct bytes publ
     return counting->inner.verify(counting->inner.context, node, public_key, statement, signature);
 }
 
-/* Fails without: is_news in record_receive (records.c). */
+/* Fails without is_news() in record_receive(). */
 START_TEST(test_a_record_is_verified_once_however_often_it_comes)
 {
     static struct counting counting[8];
@@ -236,11 +234,10 @@ START_TEST(test_a_record_is_verified_once_however_often_it_comes)
 }
 END_TEST
 
-/* ---- accusing everybody, in everybody's name */
+/* ---- forged accusations */
 
-/* Verification by one's own ping is what stands against it (proto/gossip.md 4.4): all of them
- * answer.
- */
+/* Each member verifies an accusation with its own ping, and all subjects respond (proto/gossip.md
+ * 4.4). */
 START_TEST(test_a_member_that_accuses_everybody_kills_nobody)
 {
     struct cluster *cluster = cluster_of_signed(8, 6);
@@ -274,11 +271,11 @@ START_TEST(test_a_member_that_accuses_everybody_kills_nobody)
 }
 END_TEST
 
-/* ---- a twin */
+/* ---- duplicate identity */
 
-/* Whoever holds the cluster's key can seal a datagram under our id and a later boot. Only a record
- * that our own key signed shows that it is on another host. Fails without: duplicate_signed
- * (self.c). */
+/* Any holder of the cluster key can seal a datagram with our ID and a later boot time. Only a
+ * record signed with our own key proves that a duplicate is running. Fails without
+ * duplicate_signed(). */
 START_TEST(test_only_a_signed_record_of_a_twin_stops_a_member)
 {
     struct cluster *cluster = cluster_of_signed(3, 7);
@@ -311,8 +308,8 @@ END_TEST
 
 #define SUBJECT 4
 
-/* Whoever is asked to ping the subject says at once that it answered, with its signature of a
- * question that was asked before. */
+/* Forges an ack for every request to ping the subject, using the subject's signature from a
+ * different request. */
 static bool response_for_it(struct cluster *cluster, size_t from, size_t to, struct bytes payload)
 {
     static const uint8_t other_question[] = "answer";
@@ -344,7 +341,7 @@ static bool response_for_it(struct cluster *cluster, size_t from, size_t to, str
     return !asked;
 }
 
-/* Fails without: is_proven in take_relayed (receive.c). */
+/* Fails without is_proven() in take_relayed(). */
 START_TEST(test_nobody_responses_for_the_dead)
 {
     struct cluster *cluster = cluster_of_signed(5, 6);
@@ -356,7 +353,7 @@ START_TEST(test_nobody_responses_for_the_dead)
 }
 END_TEST
 
-/* Fails without: sign_ack (receive.c). */
+/* Fails without sign_ack(). */
 START_TEST(test_relays_prove_that_it_answered)
 {
     struct cluster *cluster = cluster_of_signed(5, 7);

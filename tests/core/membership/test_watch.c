@@ -1,5 +1,5 @@
-/* proto/gossip.md 4.11: the next in the circle of ids is watched by a connection. Each mutation was
- * tried and seen to fail. */
+/* Tests that each member holds a watch connection to the next member in the ID ring
+ * (proto/gossip.md 4.11). */
 #include "cluster.h"
 
 #include <check.h>
@@ -12,11 +12,11 @@ static struct cluster *cluster_that_watches(size_t members, uint64_t seed)
     for (size_t i = 0; i < members; i++)
         cluster_start(cluster, i);
     ck_assert_uint_ne(cluster_wait_agreed(cluster, 20000), NEVER_MS);
-    cluster_run(cluster, 20000); /* at rest, with all its connections */
+    cluster_run(cluster, 20000); /* Let all watch connections settle. */
     return cluster;
 }
 
-/* Who of those that run has the next id. */
+/* Returns the running host with the next ID. */
 static size_t next_of(const struct cluster *cluster, size_t host)
 {
     size_t next = SIZE_MAX;
@@ -39,7 +39,7 @@ static bool all_watch_their_next(const struct cluster *cluster)
     return true;
 }
 
-/* How long until all hold it dead. */
+/* Returns the time until all members consider a killed process dead. */
 static uint64_t death_ms(size_t members, uint64_t seed)
 {
     struct cluster *cluster = cluster_that_watches(members, seed);
@@ -51,8 +51,8 @@ static uint64_t death_ms(size_t members, uint64_t seed)
     return took_ms;
 }
 
-/* Without, it is a second, and three now and then (test_detection). Mutation: member_watch_lost()
- * does not verify. */
+/* Without watches, detection takes one to three seconds (see test_detection.c). Fails if
+ * member_watch_lost() does not start a verification. */
 START_TEST(test_a_process_that_ends_is_known_to_be_dead_at_once)
 {
     static const size_t sizes[] = {2, 3, 5, 32, 64};
@@ -62,8 +62,8 @@ START_TEST(test_a_process_that_ends_is_known_to_be_dead_at_once)
 }
 END_TEST
 
-/* Mutations: watch_run() asks once only; it leaves a new life of the same node alone; it watches
- * the first who lives, whoever asks. */
+/* Fails if watch_run() connects only once, ignores a restart of the watched node, or always watches
+ * the first live member. */
 START_TEST(test_everybody_watches_the_next)
 {
     struct cluster *cluster = cluster_that_watches(9, 5);
@@ -78,8 +78,8 @@ START_TEST(test_everybody_watches_the_next)
     ck_assert_uint_ne(cluster_wait_agreed(cluster, 10000), NEVER_MS);
     cluster_run(cluster, 1000);
     ck_assert(all_watch_their_next(cluster));
-    /* A restart ends the connection; the new life gets another at once, before the pause is over.
-     */
+    /* A restart closes the connection. The new incarnation is watched immediately, without
+     * backoff. */
     cluster_kill_process(cluster, gone);
     cluster_start(cluster, gone);
     cluster_run(cluster, 1500);
@@ -91,7 +91,7 @@ START_TEST(test_everybody_watches_the_next)
 }
 END_TEST
 
-/* Mutation: member_watch_lost() takes it for dead or suspect, as if a probe had failed. */
+/* Fails if member_watch_lost() treats a lost connection as a failed probe. */
 START_TEST(test_a_connection_that_breaks_is_no_death)
 {
     struct cluster *cluster = cluster_that_watches(5, 6);
@@ -110,8 +110,8 @@ START_TEST(test_a_connection_that_breaks_is_no_death)
 }
 END_TEST
 
-/* A firewall that resets every connection at once is asked a dozen times an hour in the end.
- * Mutation: next_pause_ms() gives the shortest always. */
+/* If a firewall resets every connection, retries back off to about twelve per hour. Fails if
+ * next_pause_ms() always returns the minimum. */
 START_TEST(test_one_that_never_lasts_is_tried_less_and_less)
 {
     struct cluster *cluster = cluster_that_watches(3, 7);
@@ -124,7 +124,7 @@ START_TEST(test_one_that_never_lasts_is_tried_less_and_less)
     }
     ck_assert_uint_ge(host->watches_count - before, 10);
     ck_assert_uint_le(host->watches_count - before, 20);
-    /* One that has lasted is tried again soon. */
+    /* A long-lived connection resets the backoff. */
     cluster_run(cluster, 400000);
     ck_assert_uint_ne(host->watched, SIZE_MAX);
     cluster_run(cluster, 400000);
@@ -135,7 +135,7 @@ START_TEST(test_one_that_never_lasts_is_tried_less_and_less)
 }
 END_TEST
 
-/* What ends when both are alone in their partition, or nobody is left. */
+/* The watch stops when no other live member is left. */
 START_TEST(test_who_is_alone_watches_nobody)
 {
     struct cluster *cluster = cluster_that_watches(2, 8);

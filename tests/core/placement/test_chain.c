@@ -1,4 +1,4 @@
-/* proto/placement.md 1: weighted rendezvous chains. */
+/* Tests preference lists, which use weighted rendezvous hashing (proto/placement.md 1). */
 #include <check.h>
 #include <math.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 
 static const uint8_t uid[16] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16};
 
-/* ---- -log2((hash + 1) / 2^64) in 32.32 */
+/* ---- -log2((hash + 1) / 2^64) in 32.32 fixed point */
 
 /* Computed with 60 decimal digits. */
 static const struct {
@@ -21,12 +21,12 @@ static const struct {
     {2, 268070544839},
     {0x123456789abcdef0, 16380065491},
     {0x69dc9591580eae0f, 5471632283},
-    {0x7fffffffffffffff, 4294967296}, /* a half: exactly 1 */
+    {0x7fffffffffffffff, 4294967296}, /* One half gives exactly 1. */
     {0x8000000000000000, 4294967296},
     {0xec391707935cd60d, 498191824},
     {0xfffffffffffffff0, 1},
     {0xfffffffffffffffe, 1},
-    {0xffffffffffffffff, 1}, /* would be 0, by which nothing can be divided */
+    {0xffffffffffffffff, 1}, /* Clamped, because the result is used as a divisor. */
 };
 
 START_TEST(logarithm_is_exact)
@@ -72,10 +72,10 @@ START_TEST(logarithm_agrees_with_the_library)
 }
 END_TEST
 
-/* ---- scores: a change of hashing is a new version of the protocol */
+/* ---- scores; changing the hash requires a new protocol version */
 
-/* From an independent implementation of proto/placement.md 1 (XXH3 after its specification,
- * logarithms in decimal arithmetic). */
+/* Values from an independent implementation of proto/placement.md 1, with XXH3 written from its
+ * specification and logarithms in decimal arithmetic. */
 static const struct {
     uint32_t ordinal;
     uint64_t node;
@@ -89,7 +89,7 @@ static const struct {
     {9999, 0xfedcba9876543210, 64000, 738605},
     {0, UINT64_MAX, PLACE_WEIGHT_MAX, 2299789759},
     {0, 1, PLACE_WEIGHT_MAX, 18513696115},
-    {0, 1, PLACE_WEIGHT_MAX + 1, 18513696115}, /* more counts as the maximum */
+    {0, 1, PLACE_WEIGHT_MAX + 1, 18513696115}, /* Larger weights are clamped. */
     {0, 1, UINT64_MAX, 18513696115},
 };
 
@@ -110,7 +110,7 @@ START_TEST(chains_are_those_of_the_protocol)
     };
     for (uint32_t ordinal = 0; ordinal < 4; ordinal++) {
         struct place_candidate chain[5];
-        for (uint64_t i = 0; i < 5; i++) /* given in any order */
+        for (uint64_t i = 0; i < 5; i++) /* The input order does not matter. */
             chain[(i * 3) % 5] =
                 (struct place_candidate){.node = 0x1111 * (i + 1), .weight = 1000 * (i + 1)};
         place_sort_preference_list(uid, ordinal, chain, 5);
@@ -173,7 +173,7 @@ static size_t fill(struct place_candidate chain[static NODES + 1], size_t withou
 static void slot_of(uint32_t index, uint8_t workload[static 16], uint32_t *ret_ordinal)
 {
     struct prng prng;
-    prng_seed(&prng, index / 20); /* workloads of 20 replicas */
+    prng_seed(&prng, index / 20); /* Each workload has 20 replicas. */
     for (size_t i = 0; i < 2; i++) {
         uint64_t word = prng_next(&prng);
         memcpy(workload + 8 * i, &word, sizeof(word));
@@ -206,7 +206,8 @@ START_TEST(leadership_is_proportional_to_weight)
 }
 END_TEST
 
-/* All others keep their places, so a node that leaves or joins moves only the slots that it led. */
+/* Other nodes keep their order, so a node that leaves or joins moves only the slots for which it is
+ * first. */
 START_TEST(a_node_that_leaves_changes_nothing_else)
 {
     size_t moved = 0;

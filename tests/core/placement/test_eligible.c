@@ -1,4 +1,4 @@
-/* proto/placement.md 1: which nodes are candidates at all. */
+/* Tests which nodes are eligible for a workload (proto/placement.md 1). */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -61,7 +61,8 @@ struct node {
     size_t taints_count;
 };
 
-/* The node: 4 cores, 1,000 bytes of memory, 2,000 of disk, 10 pods, one fpga, two gpus. */
+/* The node has 4 CPUs, 1,000 bytes of memory, 2,000 bytes of disk, 10 pods, one FPGA and two
+ * GPUs. */
 static const struct {
     const char *name;
     struct model_workload workload;
@@ -252,7 +253,7 @@ START_TEST(verdicts)
 }
 END_TEST
 
-/* One requirement of nodeAffinity each. */
+/* Each case has one nodeAffinity requirement. */
 static const struct {
     struct model_node_requirement requirement;
     bool holds;
@@ -274,7 +275,7 @@ static const struct {
     {{"none", MODEL_NODE_LESS, VALUES("10"), 10}, false},
 };
 
-/* All requirements of a term, one of the terms. */
+/* A node must match all requirements of at least one term. */
 START_TEST(affinity_looks_at_labels)
 {
     struct wire_member member = member_of(&(const struct node){.name = "n1"});

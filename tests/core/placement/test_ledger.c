@@ -1,4 +1,4 @@
-/* proto/placement.md 2: the node's own books. */
+/* Tests the allocator, a node's record of reserved resources (proto/placement.md 2). */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -56,7 +56,7 @@ static bool holds(uint8_t pod)
     return place_allocator_holds(&allocator, uid);
 }
 
-/* ---- each dimension: what fits to the last unit, and the one unit that does not */
+/* ---- each resource: an exact fit, and one unit too many */
 
 static const struct model_resource gpus_4 = {"nvidia.com/gpu", 4};
 static const struct model_resource gpus_1 = {"nvidia.com/gpu", 1};
@@ -91,7 +91,7 @@ START_TEST(each_dimension_is_counted)
     ck_assert(!admit(2, &dimensions[_i].one, false));
     ck_assert_str_eq(reason, dimensions[_i].reason);
     ck_assert(!holds(2));
-    /* Other dimensions are free. */
+    /* Other resources are still available. */
     struct model_workload nothing = {.node_name = ""};
     ck_assert(admit(3, &nothing, false));
     release(1);
@@ -159,11 +159,11 @@ START_TEST(who_is_booked_stays_booked)
     struct model_workload small = {.requests = {.cpu_milli = 100}};
     struct model_workload large = {.requests = {.cpu_milli = 9000}};
     ck_assert(admit(1, &small, false));
-    ck_assert(admit(1, &large, false)); /* nothing is added */
+    ck_assert(admit(1, &large, false)); /* The reservation does not grow. */
     ck_assert_uint_eq(allocator.cpu_milli, 100);
     release(1);
     release(1);
-    release(9); /* never booked */
+    release(9); /* Never reserved. */
     ck_assert_uint_eq(allocator.cpu_milli, 0);
     ck_assert_uint_eq(allocator.pods, 0);
 }
@@ -211,7 +211,7 @@ static const struct {
 
 START_TEST(host_ports)
 {
-    char host_ip[16]; /* the ledger keeps its own copy */
+    char host_ip[16]; /* The allocator must keep its own copy. */
     struct model_host_port held = ports[_i].held;
     strcpy(host_ip, held.host_ip);
     held.host_ip = host_ip;
@@ -262,7 +262,7 @@ START_TEST(long_names_fit_the_reason)
 }
 END_TEST
 
-/* ---- against a naive model: a list that is summed up anew each time */
+/* ---- comparison with a naive model that sums a list on every call */
 
 #define MODEL_PODS 40
 
@@ -330,7 +330,7 @@ static bool model_fits(const struct reference_pod pods[static MODEL_PODS],
                 if (model_host_port_conflicts(&held->host_ports[j], &one->workload.host_ports[k]))
                     return false;
     }
-    /* What is not asked for is not short, even where it is overbooked. */
+    /* An overcommitted resource does not block a pod that requests none of it. */
     return (cpu <= 4000 || asked->cpu_milli == 0) && (memory <= 1000 || asked->memory_bytes == 0) &&
            (disk <= 2000 || asked->ephemeral_bytes == 0) && count <= 5 &&
            (fpga <= 1 || requested(asked, "example.com/fpga") == 0) &&

@@ -1,11 +1,11 @@
-/* Rules about other pods, as Kubernetes documents them. */
+/* Tests pod affinity and topology spread rules against the Kubernetes documentation. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "placement/topology.h"
 
-/* Nodes 0 and 1 are in zone a, 2 in b, 3 in c; 4 is in none. */
+/* Nodes 0 and 1 are in zone a, node 2 in b and node 3 in c. Node 4 has no zone. */
 static struct wire_label zones[] = {
     {.name = {(const uint8_t *)"zone", 4}, .value = {(const uint8_t *)"a", 1}},
     {.name = {(const uint8_t *)"zone", 4}, .value = {(const uint8_t *)"a", 1}},
@@ -16,7 +16,8 @@ static struct wire_label zones[] = {
 
 static struct place_topology topology;
 
-/* `pods`: a digit for each node; `counted`: '-' where the node makes no domain. */
+/* `pods` has a pod count digit per node. `counted` has '-' for each node that does not form a
+ * domain. */
 static void given(const char *pods, const char *counted)
 {
     place_topology_init(&topology, NODES_COUNT);
@@ -30,7 +31,7 @@ static void given(const char *pods, const char *counted)
             place_topology_add_pod(&topology, i);
 }
 
-/* One '1' for each node where the next pod may run. */
+/* Returns one character per node, which is '1' if the next pod may run there. */
 static const char *allowed(const struct model_pod_rule *rule, bool counts_itself)
 {
     static char text[NODES_COUNT + 1];
@@ -50,7 +51,7 @@ static const struct model_pod_rule spread = {.kind = MODEL_RULE_SPREAD,
                                              .skew_max = 1,
                                              .domains_min = 1};
 
-/* Mutation: counts of the node instead of its domain; node 1 is then allowed. */
+/* Counting per node instead of per domain would allow node 1. */
 START_TEST(apart_means_the_domain_and_a_node_without_one_is_apart)
 {
     given("10000", ALL);
@@ -62,11 +63,12 @@ START_TEST(near_means_a_domain_that_has_one)
 {
     given("00100", ALL);
     ck_assert_str_eq(allowed(&near, true), "00100");
-    given("00000", ALL); /* the first of a group may go anywhere, or no group would ever begin */
+    /* The first pod of a group may go anywhere, or the group could never start. */
+    given("00000", ALL);
     ck_assert_str_eq(allowed(&near, true), "11110");
     given("00000", ALL);
     ck_assert_str_eq(allowed(&near, false), "00000");
-    given("00001", ALL); /* somewhere without a label: nobody can be near it */
+    given("00001", ALL); /* A pod on a node without the label satisfies no affinity. */
     ck_assert_str_eq(allowed(&near, true), "00000");
 }
 END_TEST
@@ -78,11 +80,11 @@ START_TEST(spread_keeps_the_skew)
     ck_assert_str_eq(allowed(&rule, true), "00110");
     given("11110", ALL);
     ck_assert_str_eq(allowed(&rule, true), "00110");
-    given("10000", ALL); /* pods that the rule does not count add nothing */
+    given("10000", ALL); /* A pod that the rule does not select adds no skew. */
     ck_assert_str_eq(allowed(&rule, false), "11110");
-    given("10100", "aab--"); /* zone c is no domain */
+    given("10100", "aab--"); /* Zone c is not a domain. */
     ck_assert_str_eq(allowed(&rule, true), "11110");
-    rule.domains_min = 4; /* one too few: the least is 0 */
+    rule.domains_min = 4; /* With too few domains, the minimum counts as 0. */
     given("10110", ALL);
     ck_assert_str_eq(allowed(&rule, true), "00000");
     rule = spread;

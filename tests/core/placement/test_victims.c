@@ -1,5 +1,5 @@
-/* Kubernetes, "Pod Priority and Preemption": no more pods go than needed, and the least important.
- */
+/* Tests that preemption evicts as few pods as possible, lowest priority first (Kubernetes, "Pod
+ * Priority and Preemption"). */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,21 +8,21 @@
 
 #define ROOM 10
 
-/* "P:A" for each pod: its priority (a digit) and amount. */
+/* `pods` has a "PRIORITY:AMOUNT" pair for each pod. */
 struct victims_case {
     const char *pods;
     int32_t priority;
     uint64_t asked;
-    const char *victims; /* of the pods, by their places; NULL: it cannot be */
+    const char *victims; /* Indexes of the victims; NULL if preemption cannot help. */
 };
 
 static const struct victims_case cases[] = {
-    {"0:5 0:5", 1, 5, "1"},                                   /* the younger one */
-    {"1:5 0:5", 2, 5, "1"},                                   /* the less important one */
-    {"0:2 0:2 0:6", 1, 6, "2"},                               /* one is enough */
-    {"0:2 0:2 1:6", 2, 4, "01"}, {"0:2 0:2 1:6", 1, 6, NULL}, /* nobody goes for an equal */
-    {"0:2 0:2", 1, 6, ""},                                    /* there is room */
-    {"0:9", 1, 11, NULL},                                     /* larger than the node */
+    {"0:5 0:5", 1, 5, "1"},                                   /* The newer pod. */
+    {"1:5 0:5", 2, 5, "1"},                                   /* The pod with lower priority. */
+    {"0:2 0:2 0:6", 1, 6, "2"},                               /* One victim is enough. */
+    {"0:2 0:2 1:6", 2, 4, "01"}, {"0:2 0:2 1:6", 1, 6, NULL}, /* Equal priority does not preempt. */
+    {"0:2 0:2", 1, 6, ""},                                    /* The pod already fits. */
+    {"0:9", 1, 11, NULL},                                     /* Larger than the node. */
 };
 
 START_TEST(the_least_important_go_and_no_more)

@@ -27,7 +27,7 @@ static struct instant now_of(const struct group *group)
                             .wall_ms = UINT64_C(1760000000000) + group->now_ms};
 }
 
-/* ---- what the module asks for */
+/* ---- callbacks of the register module */
 
 static void take_send(void *context, uint64_t node, struct bytes payload)
 {
@@ -88,7 +88,7 @@ static void take_roster(void *context, const struct register_roster *roster, boo
     register_roster_validate(roster);
 }
 
-/* In turn. */
+/* Picks peers in rotation. */
 static uint64_t take_peer(void *context)
 {
     struct group *group = context;
@@ -122,7 +122,7 @@ static struct register_output output_of(struct group *group)
                                     .is_obsolete = group->is_obsolete};
 }
 
-/* ---- life */
+/* ---- lifecycle */
 
 static void start(struct group *group, uint32_t index)
 {
@@ -251,7 +251,7 @@ void group_deliver_held(struct group *group)
     group->held_count = 0;
 }
 
-/* Everything that is on its way, and what it leads to. */
+/* Delivers all queued messages, and the messages that they trigger. */
 static void deliver_all(struct group *group)
 {
     for (int round = 0; round < 200; round++) {
@@ -309,7 +309,7 @@ void group_run(struct group *group, uint64_t for_ms)
     }
 }
 
-/* ---- asking */
+/* ---- requests */
 
 void group_submit(struct group *group, uint32_t node, struct register_request request)
 {

@@ -1,4 +1,4 @@
-/* Deleting and freeing registers (proto/registers.md 6). */
+/* Tests the deletion and garbage collection of registers (proto/registers.md 6). */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -43,7 +43,7 @@ START_TEST(a_deleted_name_takes_no_room_and_its_numbers_keep_rising)
             group_restart(group, node);
     }
     ck_outcome(group_delete(group, 0, "leases/a/b"), REGISTER_CONFLICT);
-    group_run(group, PASSES_MS); /* that left a promise behind */
+    group_run(group, PASSES_MS); /* The failed request left a promise to collect. */
     expect_records(group, 3, 0);
     group_free(group);
 }
@@ -109,7 +109,8 @@ START_TEST(a_voter_that_returns_does_not_revive_what_was_freed_without_it)
 }
 END_TEST
 
-/* It voted in epoch 1, and the next that it hears of is a roster in which it votes again. */
+/* The node voted in epoch 1, and the next roster it receives is a later one in which it votes
+ * again. */
 START_TEST(a_voter_that_missed_a_whole_change_drops_its_records)
 {
     struct group *group = group_new(3, 3);
@@ -118,7 +119,7 @@ START_TEST(a_voter_that_missed_a_whole_change_drops_its_records)
     ck_outcome(group_write(group, 0, "r/a", "one", -1), REGISTER_DONE);
     for (uint32_t node = 0; node < 2; node++) {
         roster.epoch = 5;
-        roster.copied = node == 0 ? 4 : 0; /* or both changes were given up */
+        roster.copied = node == 0 ? 4 : 0; /* 0 means that both changes were abandoned. */
         struct wire_roster wire = register_roster_to_wire(&roster);
         buf_clear(&payload);
         wire_put_roster(&payload, &wire);
@@ -186,7 +187,8 @@ START_TEST(a_lease_is_only_obsolete_once_it_has_expired)
 }
 END_TEST
 
-/* One voter holds a short lease that was never granted, with the sequence of the one that was. */
+/* One voter holds a short lease that was never granted, with the same sequence as the granted
+ * one. */
 START_TEST(an_undecided_value_does_not_expire_the_decided_one)
 {
     struct group *group = group_new(3, 3);

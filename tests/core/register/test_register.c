@@ -1,4 +1,4 @@
-/* Registers and leases on a few nodes (proto/registers.md 3 and 5), one rule a test. */
+/* Tests registers and leases on a few nodes (proto/registers.md 3 and 5). */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,7 +8,7 @@
 
 START_TEST(every_node_reads_what_one_wrote)
 {
-    struct group *group = group_new(5, 3); /* two have no vote */
+    struct group *group = group_new(5, 3); /* Two nodes are not voters. */
     ck_outcome(group_read(group, 4, "r/a"), REGISTER_DONE);
     ck_assert(!group->result.has_value);
     ck_outcome(group_write(group, 3, "r/a", "one", 0), REGISTER_DONE);
@@ -46,7 +46,7 @@ START_TEST(a_minority_may_be_away_a_majority_may_not)
         group->text,
         "1 of 3 voters responded, but a majority of 2 is required; nothing was changed");
     ck_outcome(group_write(group, 0, "r/a", "two", -1), REGISTER_UNAVAILABLE);
-    group->nodes[2].cut = false; /* has missed the write, and is asked all the same */
+    group->nodes[2].cut = false; /* This node missed the write. */
     ck_outcome(group_read(group, 2, "r/a"), REGISTER_DONE);
     ck_assert_str_eq(group_body(group), "one");
     group_free(group);
@@ -85,12 +85,12 @@ START_TEST(nothing_is_answered_before_it_is_on_disk)
     prepare.key = accept.key = look.key = text_bytes("r/a");
     wire_put_register_prepare(&payloads[0], &prepare);
     wire_put_register_accept(&payloads[1], &accept);
-    wire_put_register_prepare(&payloads[2], &look); /* what is read must not be lost again either */
+    wire_put_register_prepare(&payloads[2], &look); /* A value that is read must be durable too. */
     group_sync(group, 0);
     for (int i = 0; i < 3; i++) {
         uint64_t sent = group->sent;
         bool is_look = i == 2;
-        if (is_look) /* the accept before it is not synced: once more, to have something unsynced */
+        if (is_look) /* Repeat the accept, so that an unsynced write is pending. */
             ck_assert(group_inject(group, 0, 0x102, &payloads[1]));
         ck_assert(group_inject(group, 0, 0x102, &payloads[i]));
         ck_assert_uint_eq(group->sent, sent);
@@ -111,7 +111,7 @@ START_TEST(a_promise_outlives_a_restart)
         group_restart(group, i);
     ck_outcome(group_read(group, 1, "r/a"), REGISTER_DONE);
     ck_assert_str_eq(group_body(group), "one");
-    /* Its counters begin anew, and so its ballots are refused until they have caught up. */
+    /* The proposer's counter restarts, so its ballots are rejected until it catches up. */
     ck_outcome(group_write(group, 0, "r/a", "two", 1), REGISTER_DONE);
     group_free(group);
 }
@@ -144,7 +144,7 @@ START_TEST(an_acceptor_promises_only_higher_ballots_of_its_epoch)
     struct group *group = group_new(3, 3);
     uint64_t base = UINT64_C(1) << 40;
     ck_assert(!is_rejected(group, 1, base + 7));
-    ck_assert(is_rejected(group, 1, base + 7)); /* the same again: a proposer after a crash */
+    ck_assert(is_rejected(group, 1, base + 7)); /* A proposer may repeat a ballot after a crash. */
     ck_assert(is_rejected(group, 1, base + 6));
     ck_assert(!is_rejected(group, 1, base + 8));
     ck_assert(is_rejected(group, 2, 2 * base + 1));
@@ -199,7 +199,7 @@ START_TEST(a_restart_of_all_voters_makes_no_lease_older)
         group_restart(group, i);
     group_run(group, 1000);
     ck_outcome(group_acquire(group, 1, "l/a", "you", 5000),
-               REGISTER_CONFLICT); /* nobody knows how old it is */
+               REGISTER_CONFLICT); /* The lease's age is unknown after the restart. */
     group_run(group, 4200);
     ck_outcome(group_acquire(group, 1, "l/a", "you", 5000), REGISTER_DONE);
     group_free(group);
@@ -211,7 +211,7 @@ START_TEST(looking_at_a_lease_keeps_nobody_waiting)
     struct group *group = group_new(3, 3);
     ck_outcome(group_acquire(group, 0, "l/a", "me", 2000), REGISTER_DONE);
     for (int i = 0; i < 21; i++) {
-        group->nodes[i % 3].cut = true; /* so that the value must be accepted again sometimes */
+        group->nodes[i % 3].cut = true; /* Forces some reads to accept the value again. */
         ck_outcome(group_read(group, (uint32_t)(i + 1) % 3, "l/a"), REGISTER_DONE);
         group->nodes[i % 3].cut = false;
         group_run(group, 100);
@@ -230,7 +230,8 @@ START_TEST(the_same_holder_gets_a_new_token_and_no_shorter_lease)
     ck_assert_uint_gt(group->result.value.lease.token, token);
     ck_assert_uint_eq(group->result.value.lease.duration_ms, 60000);
     ck_assert_uint_eq(group->result.value.lease.transitions, 0);
-    ck_outcome(group_renew(group, 0, "l/a", token), REGISTER_CONFLICT); /* the old token is over */
+    /* The old token is invalid. */
+    ck_outcome(group_renew(group, 0, "l/a", token), REGISTER_CONFLICT);
     group_free(group);
 }
 END_TEST
@@ -262,7 +263,7 @@ static enum register_outcome replace(struct group *group, const char *holder, ui
                                                .sequence = sequence >= 0 ? (uint64_t)sequence : 0});
 }
 
-/* As clients of the API do: they say what the lease should be. */
+/* API clients send the desired state of the lease. */
 START_TEST(replacing_a_lease_renews_takes_or_releases_it)
 {
     struct group *group = group_new(3, 3);
@@ -274,15 +275,16 @@ START_TEST(replacing_a_lease_renews_takes_or_releases_it)
     ck_outcome(replace(group, "me", 5000, 1), REGISTER_DONE);
     ck_assert_uint_eq(group->result.value.lease.token, token);
     ck_assert_uint_eq(group->result.holds_until_boot_ms, asked_ms + lease_held_ms(5000));
-    ck_outcome(replace(group, "me", 5000, 1), REGISTER_CONFLICT); /* what it saw is no more */
+    ck_outcome(replace(group, "me", 5000, 1), REGISTER_CONFLICT); /* The sequence is stale. */
     ck_outcome(replace(group, "you", 5000, 2), REGISTER_CONFLICT);
     ck_assert_ptr_nonnull(strstr(group->text, "held by me"));
-    ck_outcome(replace(group, "me", 9000, -1), REGISTER_DONE); /* for another time: a grant */
+    /* A different duration counts as a new grant. */
+    ck_outcome(replace(group, "me", 9000, -1), REGISTER_DONE);
     ck_assert_uint_gt(group->result.value.lease.token, token);
     ck_outcome(replace(group, "", 0, 3), REGISTER_DONE);
     ck_assert(group->result.value.lease.released);
     ck_assert_uint_eq(group->result.holds_until_boot_ms, 0);
-    ck_outcome(replace(group, "", 0, -1), REGISTER_DONE); /* nothing to do */
+    ck_outcome(replace(group, "", 0, -1), REGISTER_DONE); /* Already released. */
     ck_assert_uint_eq(group->result.value.sequence, 4);
     ck_outcome(replace(group, "you", 5000, 4), REGISTER_DONE);
     group_free(group);
@@ -305,7 +307,7 @@ START_TEST(a_list_has_all_keys_in_order)
                          (struct register_request){.verb = REGISTER_LIST, .key = text_bytes("l/")}),
                REGISTER_DONE);
     ck_assert_str_eq(group->keys, "l/one l/two ");
-    for (int i = 0; i < 150; i++) { /* more than two pages */
+    for (int i = 0; i < 150; i++) { /* More than two pages. */
         (void)snprintf(key, sizeof(key), "m/%03d", i);
         ck_outcome(group_write(group, 1, key, "x", -1), REGISTER_DONE);
     }
@@ -316,8 +318,8 @@ START_TEST(a_list_has_all_keys_in_order)
 }
 END_TEST
 
-/* The page that ended an earlier attempt comes when a new one has just begun: it says nothing of
- * the keys before it. Taken for an answer, the change of the roster would leave them behind. */
+/* The last page of an earlier attempt arrives just after a new attempt starts. It says nothing
+ * about earlier keys, and accepting it would make a roster change lose them. */
 START_TEST(a_late_last_page_ends_no_later_list)
 {
     struct group *group = group_new(3, 3);
@@ -330,7 +332,7 @@ START_TEST(a_late_last_page_ends_no_later_list)
     group_run(group, 300);
     ck_assert_uint_eq(group->held_count, 1);
     group->nodes[1].cut = true;
-    group_run(group, 300); /* the first attempt is over */
+    group_run(group, 300); /* The first attempt times out. */
     group_deliver_held(group);
     group_run(group, 10);
     ck_assert(!group->answered);
@@ -379,7 +381,7 @@ START_TEST(one_node_founds_and_the_roster_grows)
         ck_assert_uint_eq(roster->voters_count, 5);
         ck_assert_uint_eq(roster->next_count, 0);
     }
-    group->nodes[0].cut = group->nodes[1].cut = true; /* the three others have it too */
+    group->nodes[0].cut = group->nodes[1].cut = true; /* The other three have the value too. */
     ck_outcome(group_read(group, 4, "r/a"), REGISTER_DONE);
     ck_assert_str_eq(group_body(group), "one");
     group_free(group);
@@ -408,15 +410,15 @@ START_TEST(who_has_no_vote_writes_only_the_first_roster)
     ck_assert_uint_eq(without_vote, 3);
     group_restart(group, 5);
     ck_assert_uint_eq(registers_roster(group->nodes[5].registers)->epoch, first_epoch);
-    ck_outcome(group_write(group, 5, "r/a", "one", -1), REGISTER_DONE); /* it asks, and goes on */
+    /* It fetches the roster and continues. */
+    ck_outcome(group_write(group, 5, "r/a", "one", -1), REGISTER_DONE);
     ck_assert_uint_eq(registers_roster(group->nodes[5].registers)->epoch, epoch);
     group_free(group);
 }
 END_TEST
 
-/* Two without a vote restart while they reach none of the voters. Found by the simulator: after
- * half a minute they founded a roster of their own, and leases had two holders. Mutation: only who
- * votes writes a roster. */
+/* Two non-voters restart while no voter is reachable. They must not create their own roster, or a
+ * lease could have two holders. Fails if only voters persist the roster. */
 START_TEST(who_has_no_vote_founds_no_other_roster)
 {
     struct group *group = group_new(6, 0);
@@ -440,7 +442,7 @@ START_TEST(a_minority_never_changes_the_roster)
 {
     struct group *group = group_new(5, 3);
     group->nodes[0].gone = group->nodes[1].gone =
-        true; /* as node 2 sees it, cut off with 3 and 4 */
+        true; /* The view of node 2, which is partitioned with 3 and 4. */
     group->nodes[0].cut = group->nodes[1].cut = true;
     group_run(group, 60000);
     for (uint32_t i = 2; i < 5; i++)
@@ -459,10 +461,10 @@ START_TEST(a_lost_voter_is_replaced_by_the_others)
     const struct register_roster *roster = registers_roster(group->nodes[3].registers);
     ck_assert_uint_eq(roster->voters_count, 3);
     ck_assert(register_roster_is_voter(roster, group->nodes[3].id));
-    group->nodes[1].cut = true; /* the newcomer and one of the old */
+    group->nodes[1].cut = true; /* Leaves the new voter and one old voter. */
     ck_outcome(group_read(group, 2, "r/a"), REGISTER_DONE);
     ck_assert_str_eq(group_body(group), "one");
-    /* Who comes back with its old roster is told, and can do no harm. */
+    /* A returning node with the old roster is updated and does no harm. */
     group->nodes[0].cut = group->nodes[1].cut = false;
     ck_outcome(group_write(group, 0, "r/a", "two", 1), REGISTER_DONE);
     ck_assert_uint_eq(registers_roster(group->nodes[0].registers)->epoch, roster->epoch);
@@ -474,7 +476,7 @@ START_TEST(a_joint_roster_that_gets_nowhere_is_given_up)
 {
     struct group *group = group_new(3, 1);
     ck_outcome(group_write(group, 0, "r/a", "one", -1), REGISTER_DONE);
-    group_run(group, 1990); /* the first look, and the second */
+    group_run(group, 1990); /* Just before the second roster check. */
     while (registers_roster(group->nodes[0].registers)->next_count == 0)
         group_run(group, 1);
     group->nodes[1].cut = group->nodes[2].cut = true;
@@ -498,7 +500,7 @@ START_TEST(an_operator_may_give_the_others_up)
     group_reset(group, 2);
     ck_outcome(group_read(group, 2, "r/a"), REGISTER_DONE);
     ck_assert_str_eq(group_body(group), "one");
-    /* The lost ones were not lost after all: they follow. */
+    /* The voters presumed lost return and adopt the new roster. */
     group->nodes[0].cut = group->nodes[1].cut = false;
     ck_outcome(group_write(group, 0, "r/a", "two", 1), REGISTER_DONE);
     ck_assert_uint_eq(registers_roster(group->nodes[0].registers)->resets, 1);
@@ -506,9 +508,9 @@ START_TEST(an_operator_may_give_the_others_up)
 }
 END_TEST
 
-/* ---- strangers */
+/* ---- hostile peers */
 
-/* Whatever peers say, nothing but what they may decide changes, and nothing breaks. */
+/* Arbitrary messages cause no crash and no unauthorized change. */
 START_TEST(any_message_is_survived)
 {
     struct prng prng;
@@ -580,15 +582,15 @@ START_TEST(any_message_is_survived)
 }
 END_TEST
 
-/* proto/registers.md 4.5: who loses is told, once; a roster of one's own line is nothing to tell.
- */
+/* The losing cluster is notified once. A roster with the same origin is not reported
+ * (proto/registers.md 4.5). */
 START_TEST(a_cluster_that_was_founded_apart_is_reported)
 {
     struct group *group = group_new(3, 1);
     struct buf payload = BUF_INIT;
     struct register_roster theirs = {
         .origin = 2, .epoch = 9, .voters_count = 5, .voters = {0x301, 0x302, 0x303, 0x304, 0x305}};
-    group_run(group, 120000); /* it grows to three voters */
+    group_run(group, 120000); /* The roster grows to three voters. */
     ck_assert_uint_eq(group->foreign_count, 0);
     struct wire_roster wire = register_roster_to_wire(&theirs);
     wire_put_roster(&payload, &wire);
@@ -619,7 +621,7 @@ START_TEST(a_namespace_cannot_use_up_the_registers)
     ck_outcome(group_acquire(group, 0, "pods/a/db-0", "me", 5000), REGISTER_DONE);
     ck_outcome(group_acquire(group, 0, "leases/a/0", "me", 5000), REGISTER_DONE);
     ck_outcome(group_acquire(group, 0, "leases/ab/0", "me", 5000), REGISTER_DONE);
-    /* Neither can the Leases of many namespaces. */
+    /* Leases in many namespaces cannot exhaust the registers either. */
     for (unsigned i = 0; i < 50; i++) {
         (void)snprintf(key, sizeof(key), "leases/n%u/a", i);
         (void)group_acquire(group, 0, key, "me", 5000);

@@ -1,4 +1,4 @@
-/* Who votes, what a majority is, which roster wins (proto/registers.md 4). */
+/* Tests voter selection, quorums and roster precedence (proto/registers.md 4). */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,14 +32,14 @@ static const struct {
     {"ab", "", "ab", false, true},
     {"abcdefg", "", "abcd", false, true},
     {"abcdefg", "", "abc", false, false},
-    /* While it changes: a majority of the old and a majority of the new. */
+    /* A joint roster requires a majority of the old voters and of the new ones. */
     {"abc", "abd", "ab", false, true},
     {"abc", "cde", "ab", false, false},
     {"abc", "cde", "de", false, false},
     {"abc", "cde", "acd", false, true},
     {"a", "abc", "ab", false, true},
     {"a", "abc", "bc", false, false},
-    /* The next roster is decided by the old alone. */
+    /* The old voters alone decide the next roster. */
     {"abc", "cde", "ab", true, true},
     {"abc", "cde", "cde", true, false},
 };
@@ -56,8 +56,8 @@ START_TEST(counts_majorities)
 }
 END_TEST
 
-/* The law that everything stands on: two quorums of one roster meet, and so do one of a joint
- * roster and one of either of its halves. */
+/* Safety depends on this property: any two quorums of a roster intersect, and a quorum of a joint
+ * roster intersects any quorum of either half. */
 START_TEST(any_two_quorums_meet)
 {
     struct prng prng;
@@ -136,25 +136,26 @@ START_TEST(what_is_no_roster_is_rejected)
 }
 END_TEST
 
-/* members: a letter is stable, A capital is live but new, "-x" is gone. */
+/* In `members`, a lowercase letter is a stable node, an uppercase letter is live but new, and "-x"
+ * is gone. */
 static const struct {
     const char *voters, *members;
     size_t size;
-    const char *wants; /* these are among them */
+    const char *wants; /* Nodes that must be among the voters. */
 } plans[] =
     {
         {"a", "a", 1, "a"},
-        {"a", "ab", 1, "a"}, /* two nodes: a roster of two would be lost with either */
+        {"a", "ab", 1, "a"}, /* A roster of two would lose its majority with either node. */
         {"a", "abc", 3, "abc"},
-        {"a", "abC", 1, "a"}, /* not before it has been there for a while */
+        {"a", "abC", 1, "a"}, /* A new node does not vote yet. */
         {"abc", "abcd", 3, "abc"},
         {"abc", "abcde", 5, "abcde"},
         {"abcde", "abcdefghi", 7, "abcde"},
-        {"abc", "ab-cd", 3, "abd"}, /* a lost voter's vote goes to another */
-        {"abc", "ab-c", 1, ""},     /* or there is one less */
+        {"abc", "ab-cd", 3, "abd"}, /* A lost voter is replaced. */
+        {"abc", "ab-c", 1, ""},     /* Without a replacement, the roster shrinks. */
         {"abcde", "abcd-e", 3, ""},
-        {"abc", "aBC", 3, "abc"},    /* voters that are silent keep their votes */
-        {"abc", "-a-b-c", 3, "abc"}, /* nobody to give them to */
+        {"abc", "aBC", 3, "abc"},    /* Unresponsive voters keep their votes. */
+        {"abc", "-a-b-c", 3, "abc"}, /* No replacement is available. */
 };
 
 START_TEST(plans_who_should_vote)

@@ -1,4 +1,4 @@
-/* Who owns the hosts of Ingresses, and what fits the budget of a namespace. */
+/* Tests the ownership of Ingress hosts, and per-namespace budgets. */
 #include <stdio.h>
 #include <string.h>
 
@@ -28,9 +28,9 @@ static void teardown(void)
 /* An Ingress with one rule. */
 struct ingress {
     const char *namespace_name, *name;
-    const char *host; /* NULL: no rule */
+    const char *host; /* NULL for no rule. */
     uint64_t created_ms;
-    size_t paths_count; /* beyond the first */
+    size_t paths_count; /* Number of additional paths. */
     bool has_default;
     const char *annotation;
 };
@@ -69,7 +69,7 @@ static void refresh(const char *key)
         continue;
 }
 
-/* Stores it as if it came from a peer, without any check. */
+/* Stores the Ingress without validation, as if it came from a peer. */
 static void store_ingress(const struct ingress *ingress)
 {
     struct buf body = BUF_INIT;
@@ -138,7 +138,7 @@ START_TEST(the_oldest_ingress_decides_in_any_order_of_arrival)
     ck_assert_str_eq(services_host_owner(services, "h.org"), "b");
     ck_assert_str_eq(problem_of(&all[1]), "HostTaken");
     ck_assert_str_eq(problem_of(&all[2]), "");
-    ck_assert(is_allowed(&all[1])); /* the loser can still be edited */
+    ck_assert(is_allowed(&all[1])); /* The losing Ingress can still be edited. */
     uint64_t revision = services_each_changed_ingress(services, 0, count_key, &changed_count);
     changed_count = 0;
     delete_ingress(&all[0]);
@@ -149,7 +149,7 @@ START_TEST(the_oldest_ingress_decides_in_any_order_of_arrival)
 END_TEST
 
 static const struct {
-    const char *theirs, *mine; /* hosts; NULL: only a default backend */
+    const char *theirs, *mine; /* Hosts; NULL means only a default backend. */
     bool defaults, allowed;
 } writes[] = {
     {"a.org", "a.org", false, false},

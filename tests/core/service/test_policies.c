@@ -1,4 +1,4 @@
-/* What NetworkPolicies come to for the pods of one machine. */
+/* Tests how NetworkPolicies compile to rules for the pods of one node. */
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <string.h>
@@ -8,7 +8,7 @@
 
 #define HERE 2
 
-/* Three workloads: the pods of each have the addresses 10.128.(its number).(theirs). */
+/* Three workloads. Their pods have the addresses 10.128.WORKLOAD.POD. */
 static const struct {
     const char *key, *labels, *ports;
 } workloads[] = {
@@ -108,7 +108,7 @@ static void end(struct world *world)
     store_free(world->store);
 }
 
-/* ---- as text: "to 1.1: 2.0 2.1 at tcp 80-80; to 2.0: nobody" */
+/* ---- formatting of rules as strings */
 
 static void print_addresses(struct buf *text, const struct number_set *set)
 {
@@ -178,7 +178,8 @@ static const struct {
     {"'podSelector':{},'policyTypes':['Ingress']", "to 1.1:; to 2.0:"},
     {"'podSelector':{},'policyTypes':['Ingress','Egress'],'ingress':[{}]",
      "to 1.1: everybody; to 2.0: everybody; from 1.1:; from 2.0:"},
-    /* Pods of the policy's own namespace, wherever they run; the port is that of who is called. */
+    /* Selects pods in the policy's namespace on any node. Named ports resolve against the
+     * destination. */
     {"'podSelector':{'matchLabels':{'role':'db'}},'policyTypes':['Ingress'],'ingress':[{'from':[{"
      "'podSelector':{'matchLabels':{'app':'web'}}}],'ports':[{'port':'sql'},{'port':'http'}]}]",
      "to 2.0: 1.1 1.2 TCP5432-5432"},
@@ -189,12 +190,12 @@ static const struct {
      "'namespaceSelector':{'matchLabels':{'kubernetes.io/metadata.name':'other'}}},{'ipBlock':{"
      "'cidr':'10.0.0.0/8','except':['10.1.0.0/16']}}],'ports':[{'port':1,'endPort':9}]}]",
      "to 1.1: 3.1 TCP1-9 0a000000-0a00ffff 0a020000-0affffff TCP1-9"},
-    /* A name is another number in each workload. Overlapping ports are joined. */
+    /* A named port has a different number in each workload. Overlapping ranges are merged. */
     {"'podSelector':{'matchLabels':{'role':'db'}},'policyTypes':['Egress'],'egress':[{'to':[{"
      "'namespaceSelector':{}}],'ports':[{'port':'http'}]},{'ports':[{'port':5,'endPort':9},"
      "{'port':53,'protocol':'UDP'},{'port':1,'endPort':6}]}]",
      "from 2.0: 1.1 1.2 TCP8080-8080 3.1 TCP9090-9090 everybody TCP1-9 everybody UDP53-53"},
-    /* An empty list of peers is not "everybody". */
+    /* Peers that match no address must not allow all traffic. */
     {"'podSelector':{'matchLabels':{'role':'db'}},'policyTypes':['Ingress'],'ingress':[{'from':[{"
      "'ipBlock':{'cidr':'10.0.0.0/8','except':['10.0.0.0/9','10.128.0.0/9']}},"
      "{'ipBlock':{'cidr':'::/0'}}]}]",
@@ -202,7 +203,7 @@ static const struct {
     {"'podSelector':{'matchLabels':{'app':'nobody'}},'ingress':[{'from':[{'ipBlock':{'cidr':'x'}}]}"
      "]",
      "isolated by p: 1.1 2.0"},
-    /* One pod of a StatefulSet, by the label that it alone has. */
+    /* Selects one pod of a StatefulSet by its unique label. */
     {"'podSelector':{'matchLabels':{'app':'web'}},'policyTypes':['Ingress'],'ingress':[{'from':[{"
      "'podSelector':{'matchLabels':{'statefulset.kubernetes.io/pod-name':'db-1'}}}]}]",
      "to 1.1: 2.1"},
@@ -237,7 +238,7 @@ START_TEST(what_one_allows_is_allowed_and_changes_are_seen)
 }
 END_TEST
 
-/* Its Deployment is deleted, and it has a while to end. */
+/* The pod is terminating after its Deployment was deleted. */
 START_TEST(who_is_ending_keeps_its_rules)
 {
     struct world world = begin();
@@ -256,7 +257,7 @@ START_TEST(who_is_ending_keeps_its_rules)
 }
 END_TEST
 
-/* Appends `count` items of a list, each `before`, a number that counts up, and `after`. */
+/* Appends `count` list items, each made of `before`, an increasing number, and `after`. */
 static void put_list(struct buf *text, unsigned count, const char *before, unsigned *number,
                      const char *after)
 {
@@ -287,7 +288,7 @@ START_TEST(a_namespace_over_budget_is_isolated_alone)
     struct world world = begin();
     unsigned number = 1;
     put_pod(&world, 3, 2, HERE);
-    for (uint8_t i = 30; i < 200; i++) /* each pod of a StatefulSet has its own labels */
+    for (uint8_t i = 30; i < 200; i++) /* Each pod of a StatefulSet has its own labels. */
         put_pod(&world, 2, i, 3);
     put_policy_in(&world, "other", "q",
                   "'podSelector':{},'policyTypes':['Ingress'],'ingress':[{'ports':[{'port':1},"
@@ -330,7 +331,7 @@ END_TEST
 
 /* ---- requests on behalf of the namespace "default", with the label app=run */
 
-/* Nodes are 192.0.2.0/24. */
+/* Nodes are in 192.0.2.0/24. */
 static enum request_place locate(void *context, const struct address *address)
 {
     (void)context;
@@ -358,8 +359,8 @@ static void put_json(struct world *world, const char *key, const char *json)
 #define INGRESS(rules) "other", "'podSelector':{},'policyTypes':['Ingress'],'ingress':[" rules "]"
 #define CLIENT_POD     "10.128.3.1:9090"
 
-/* The Service at 10.96.0.9:80 and node port 30080 leads to `endpoint`, port 9090. `wanted` is the
- * address to connect to, or a part of the reason. */
+/* The Service at 10.96.0.9:80 and node port 30080 forwards to `endpoint`, port 9090. `wanted` is
+ * the address to connect to, or a substring of the error. */
 static const struct {
     const char *to, *endpoint, *wanted, *space, *policy;
 } requests[] = {

@@ -1,11 +1,11 @@
-/* What Services come to, from objects and claims of a store. */
+/* Tests how Services are computed from the objects and assignments in a store. */
 #include <stdio.h>
 #include <string.h>
 
 #include "lib.h"
 #include "service/refresh.h"
 
-/* A store with one workload "web", whose pods run version 1 or 2 of it, and the table over it. */
+/* A service table over a store with one workload, "web", whose pods run version 1 or 2. */
 struct world {
     struct store *store;
     struct services *services;
@@ -57,7 +57,7 @@ static void end(struct world *world)
     store_free(world->store);
 }
 
-/* `spec` with ' for ". */
+/* `spec` is JSON with single quotes in place of double quotes. */
 static void put_service(struct world *world, const char *name, uint8_t uid, uint64_t ms,
                         const char *spec)
 {
@@ -95,7 +95,7 @@ static void put_pod(struct world *world, uint8_t pod, uint64_t version,
     services_assignments_changed(world->services, claim.slot.workload_uid);
 }
 
-/* "1:8080 ready, ..." by the last number of the pods' addresses. */
+/* Formats endpoints as "1:8080 ready, ...", using the last octet of each pod address. */
 static const char *tell(const struct service *service)
 {
     static char text[400];
@@ -141,7 +141,7 @@ START_TEST(endpoints_follow_pods)
 }
 END_TEST
 
-/* The next one's readiness may be told later than its end. */
+/* The replacement's readiness may be reported after the old pod's termination. */
 START_TEST(the_last_one_serves_until_it_is_gone)
 {
     struct world world = begin();
@@ -193,7 +193,7 @@ START_TEST(changes_are_told_once)
     ck_assert(services_each_changed(look(&world), seen, append_name, text));
     ck_assert_str_eq(text, " -b a");
     seen = services_revision(world.services);
-    put_pod(&world, 1, 1, WIRE_ASSIGNMENT_STATE_RUNNING, true); /* the same again */
+    put_pod(&world, 1, 1, WIRE_ASSIGNMENT_STATE_RUNNING, true); /* An identical update. */
     ck_assert_uint_eq(services_revision(look(&world)), seen);
     end(&world);
 }
@@ -228,7 +228,7 @@ START_TEST(older_service_keeps_address_and_port)
 }
 END_TEST
 
-/* The API refuses such Services, but an older version may have stored them. */
+/* The API rejects such Services, but an older version may have stored them. */
 START_TEST(no_service_gets_the_address_of_the_api)
 {
     static const char spec[] = "'clusterIP':'10.96.0.1','ports':[{'port':443}]";
@@ -332,7 +332,7 @@ START_TEST(the_agents_keep_their_ports)
 }
 END_TEST
 
-/* Nobody of this cluster listens for it. */
+/* No proxy in this cluster serves that Ingress. */
 START_TEST(an_ingress_of_another_controller_has_no_port)
 {
     struct world world = begin();
@@ -410,7 +410,7 @@ START_TEST(it_says_why_nobody_responses)
 }
 END_TEST
 
-/* `body` with ' for "; NULL: it is deleted. */
+/* `body` is JSON with single quotes in place of double quotes. NULL deletes the object. */
 static void put_written(struct world *world, const char *key, uint8_t uid, uint64_t ms,
                         const char *body)
 {
@@ -456,7 +456,7 @@ START_TEST(addresses_that_users_wrote)
 }
 END_TEST
 
-/* Endpoints of that name are its pods; slices stand beside them. */
+/* A selector overrides Endpoints of the same name, but EndpointSlices add to its pods. */
 START_TEST(addresses_beside_pods)
 {
     struct world world = begin();
@@ -517,7 +517,7 @@ START_TEST(a_namespace_has_a_budget_of_its_own)
 {
     struct world world = begin();
     struct buf why = BUF_INIT;
-    for (unsigned i = 5; i > 0; i--) { /* the order of arrival does not matter */
+    for (unsigned i = 5; i > 0; i--) { /* The order of arrival does not matter. */
         put_wide_service(&world, "default", i);
         (void)look(&world);
     }

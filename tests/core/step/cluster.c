@@ -48,7 +48,7 @@ static void note_response(struct cluster *cluster, const struct effect *effect)
     if (effect->request >= sizeof(cluster->responses) / sizeof(cluster->responses[0]))
         return;
     struct response *response = &cluster->responses[effect->request];
-    ck_assert_uint_eq(response->request, 0); /* exactly once */
+    ck_assert_uint_eq(response->request, 0); /* Each request gets exactly one response. */
     response->request = effect->request;
     response->code = effect->code;
     (void)snprintf(response->text, sizeof(response->text), "%s", (const char *)effect->text.data);
@@ -135,7 +135,7 @@ void cluster_step(struct cluster *cluster, size_t index, const struct event *eve
     persist(cluster, peer);
 }
 
-/* ---- life */
+/* ---- lifecycle */
 
 void cluster_init(struct cluster *cluster, size_t peers_count, uint64_t start_ms)
 {
@@ -222,7 +222,8 @@ void cluster_fini(struct cluster *cluster)
 
 static void deliver(struct cluster *cluster)
 {
-    /* In the order of sending: all take equally long. What is sent meanwhile is due later. */
+    /* All packets have the same latency, so they arrive in order. Packets sent during delivery are
+     * due later. */
     size_t count = cluster->packets_count, kept_count = 0;
     for (size_t i = 0; i < count; i++) {
         struct packet packet = cluster->packets[i];

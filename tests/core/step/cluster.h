@@ -1,8 +1,6 @@
-/*
- * A few whole brains on a wire, in virtual time: what one module's test cannot show and the
- * simulator shows only by chance. A message takes 1 ms, a disk 2 ms; who reaches whom, whose disk
- * answers and what each clock shows is the test's to say.
- */
+/* A cluster of a few complete cores in virtual time, for behavior that spans modules and that the
+ * simulator reaches only by chance. A message takes 1 ms and a disk write 2 ms. Tests control
+ * connectivity, disks and clocks. */
 #ifndef SHOAL_TESTS_BRAIN_CLUSTER_H
 #define SHOAL_TESTS_BRAIN_CLUSTER_H
 
@@ -23,33 +21,34 @@ struct packet {
     size_t size_bytes;
 };
 
-/* That a brain has started, in a cluster whose pods run. */
+/* A pod that a core has started. Used only if `pods_run` is set. */
 struct running_pod {
     uint8_t uid[16];
     bool told, stopped;
 };
 
 struct peer {
-    struct core *core; /* NULL: it does not run */
+    struct core *core; /* NULL if the node is not running. */
     uint64_t node;
     int64_t wall_ahead_ms;
     bool disk_stuck;
-    struct trail_subject culprit; /* of its crashes, for its next start; no key: none */
-    size_t objects_max;           /* from its next start; 0: the default */
-    bool cordoned;                /* from its next start */
-    bool has_object;              /* its next start finds one on the disk */
-    bool unsynchronized;          /* its disk says so; nothing else survives a restart */
-    uint64_t written, persisted;  /* sequences */
-    uint64_t persisted_due_ms;    /* 0: nothing under way */
+    /* Object blamed for crashes at the next start; an empty key means none. */
+    struct trail_subject culprit;
+    size_t objects_max;          /* Applies from the next start; 0 for the default. */
+    bool cordoned;               /* Applies from the next start. */
+    bool has_object;             /* The next start finds an object on disk. */
+    bool unsynchronized;         /* The only disk state that survives a restart. */
+    uint64_t written, persisted; /* Disk sequence numbers. */
+    uint64_t persisted_due_ms;   /* 0 if no commit is pending. */
     uint64_t datagram_bytes, stream_bytes, records_written;
     uint64_t pods_started, pods_stopped, traces_fine;
     struct running_pod pods[RUNNING_PODS_MAX];
     size_t pods_count;
-    uint64_t wakes, woken_ms; /* milliseconds in which it was stepped; the last */
+    uint64_t wakes, woken_ms; /* Number of wake-ups, and the time of the last one. */
 };
 
 struct response {
-    uint64_t request; /* 0: none yet */
+    uint64_t request; /* 0 until the response arrives. */
     enum error_code code;
     char text[512];
 };
@@ -61,12 +60,12 @@ struct cluster {
     bool cut[PEERS_MAX][PEERS_MAX]; /* [from][to] */
     struct packet *packets;
     size_t packets_count, packets_capacity;
-    enum core_profile profile; /* of the next start */
-    bool pods_run;             /* each pod is Ready a millisecond after its start */
+    enum core_profile profile; /* Applies from the next start. */
+    bool pods_run;             /* Each pod becomes Ready 1 ms after it starts. */
     uint64_t requests;
-    struct response responses[64]; /* by request */
+    struct response responses[64]; /* Indexed by request number. */
     struct effects effects;
-    /* Told of each step of one peer, before and after; NULL: nobody. */
+    /* Optional hooks that run before and after each step of the peer `watched`. */
     size_t watched;
     void (*step_begins)(void);
     void (*step_ended)(const struct effects *effects);
@@ -74,20 +73,20 @@ struct cluster {
 
 void cluster_init(struct cluster *cluster, size_t peers_count, uint64_t start_ms);
 void cluster_fini(struct cluster *cluster);
-/* Starts a peer that does not run; the others are its seeds. */
+/* Starts a stopped peer, with the other peers as its seeds. */
 void cluster_start(struct cluster *cluster, size_t peer);
-/* It is gone, and says nothing. */
+/* Stops a peer without notifying the others. */
 void cluster_kill(struct cluster *cluster, size_t peer);
 void cluster_run(struct cluster *cluster, uint64_t duration_ms);
-/* Runs until all running peers agree on members and state; fails the test after `at_most_ms`.
- * Returns how long it took. */
+/* Runs until all running peers agree on membership and state, and returns the elapsed time. Fails
+ * the test after `at_most_ms`. */
 uint64_t cluster_agree(struct cluster *cluster, uint64_t at_most_ms);
 void cluster_cut(struct cluster *cluster, size_t a, size_t b, bool cut);
 struct instant cluster_now(const struct cluster *cluster, size_t peer);
-/* One step of a peer; its effects are carried out. */
+/* Runs one step of a peer and executes its effects. */
 void cluster_step(struct cluster *cluster, size_t peer, const struct event *event);
 
-/* Returns the request's number; its answer appears in `answers`. */
+/* Submits a write and returns its request number, for use with cluster_response(). */
 uint64_t cluster_write(struct cluster *cluster, size_t peer, enum core_verb verb, const char *key,
                        const char *body, enum core_ack ack, uint32_t ack_timeout_ms);
 const struct response *cluster_response(const struct cluster *cluster, uint64_t request);

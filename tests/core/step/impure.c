@@ -1,4 +1,4 @@
-/* What the core must never do; check_imports.py has to find each of these. */
+/* Does what the core must never do. check_imports.py must detect each violation. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>

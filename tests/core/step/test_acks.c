@@ -1,4 +1,4 @@
-/* proto/state.md 9: whose disks have a write when it is answered. */
+/* Tests which disks hold a write by the time it is acknowledged (proto/state.md 9). */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -51,7 +51,7 @@ START_TEST(local_waits_for_the_own_disk_only)
 }
 END_TEST
 
-/* Mutation: confirming in acks_take_query() without waiting for the disk. */
+/* Fails if acks_take_query() confirms without waiting for the disk. */
 START_TEST(majority_waits_for_disks_not_for_messages)
 {
     start(5);
@@ -59,11 +59,11 @@ START_TEST(majority_waits_for_disks_not_for_messages)
         c.peers[i].disk_stuck = true;
     uint64_t request = apply(CORE_ACK_MAJORITY);
     cluster_run(&c, 2000);
-    ck_assert(cluster_has(&c, 4, KEY)); /* all know it */
+    ck_assert(cluster_has(&c, 4, KEY)); /* All peers have it in memory. */
     ck_assert_ptr_null(cluster_response(&c, request));
     c.peers[1].disk_stuck = false;
     cluster_run(&c, 2000);
-    ck_assert_ptr_null(cluster_response(&c, request)); /* 2 of 5 */
+    ck_assert_ptr_null(cluster_response(&c, request)); /* Only 2 of 5 disks have it. */
     c.peers[4].disk_stuck = false;
     cluster_run(&c, 1100);
     expect_response(request, ERROR_NONE);
@@ -82,14 +82,14 @@ START_TEST(majority_takes_milliseconds_when_all_is_well)
 }
 END_TEST
 
-/* The others' disks count, not ours alone: with three of five stuck, ours among them, 2 of 5. */
+/* A majority does not need to include the local disk. */
 START_TEST(a_stuck_disk_of_our_own_does_not_count)
 {
     start(3);
     c.peers[0].disk_stuck = true;
     uint64_t request = apply(CORE_ACK_MAJORITY);
     cluster_run(&c, 20);
-    expect_response(request, ERROR_NONE); /* the other two are a majority of three */
+    expect_response(request, ERROR_NONE); /* The other two are a majority of three. */
     c.peers[1].disk_stuck = true;
     request = cluster_write(&c, 0, CORE_APPLY, KEY, "{}", CORE_ACK_MAJORITY, 0);
     cluster_run(&c, 2000);
@@ -97,13 +97,13 @@ START_TEST(a_stuck_disk_of_our_own_does_not_count)
 }
 END_TEST
 
-/* Mutation: counting only the living in counts(). */
+/* Fails if counts() includes only live members. */
 START_TEST(the_dead_are_counted)
 {
     start(5);
     for (size_t i = 2; i < 5; i++)
         cluster_kill(&c, i);
-    cluster_run(&c, 60000); /* long dead, and no guard holds any more */
+    cluster_run(&c, 60000); /* Wait until the isolation guard has expired. */
     uint64_t request = apply(CORE_ACK_MAJORITY);
     cluster_run(&c, 9900);
     ck_assert_ptr_null(cluster_response(&c, request));
@@ -111,8 +111,8 @@ START_TEST(the_dead_are_counted)
     expect_response(request, ERROR_TIMEOUT);
     const char *text = cluster_response(&c, request)->text;
     ck_assert_msg(strstr(text, "stored on 2 of 5") != NULL, "%s", text);
-    ck_assert(cluster_has(&c, 1, KEY)); /* it stands all the same */
-    request = apply(CORE_ACK_ALL);      /* all is not less than a majority */
+    ck_assert(cluster_has(&c, 1, KEY)); /* The write is not rolled back. */
+    request = apply(CORE_ACK_ALL);      /* "all" requires at least a majority. */
     cluster_run(&c, 11000);
     expect_response(request, ERROR_TIMEOUT);
     request = apply(CORE_ACK_LOCAL);
@@ -138,7 +138,7 @@ START_TEST(who_left_is_not_counted)
 }
 END_TEST
 
-/* Each side of a partition sees few living, and neither takes them for the whole. */
+/* Neither side of a partition may mistake its live members for the whole cluster. */
 START_TEST(no_majority_on_either_side_of_an_even_split)
 {
     start(4);
@@ -154,13 +154,14 @@ START_TEST(no_majority_on_either_side_of_an_even_split)
     for (size_t i = 0; i < 2; i++)
         for (size_t k = 2; k < 4; k++)
             cluster_cut(&c, i, k, false);
-    cluster_run(&c, 10100); /* both meet: asked again, both confirmed; the loser is in history */
+    /* After the heal, both writes are confirmed on retry. The loser is in the history. */
+    cluster_run(&c, 10100);
     expect_response(left, ERROR_NONE);
     expect_response(right, ERROR_NONE);
 }
 END_TEST
 
-/* Mutation: not asking again. */
+/* Fails if ack queries are not retried. */
 START_TEST(what_was_lost_is_asked_again)
 {
     start(3);
@@ -182,7 +183,7 @@ START_TEST(all_waits_for_each_living_member)
     c.peers[3].disk_stuck = true;
     uint64_t majority = apply(CORE_ACK_MAJORITY);
     uint64_t all =
-        apply(CORE_ACK_ALL); /* the same body: nothing is written, yet it is waited for */
+        apply(CORE_ACK_ALL); /* An identical body writes nothing, but still waits for acks. */
     cluster_run(&c, 1000);
     expect_response(majority, ERROR_NONE);
     ck_assert_ptr_null(cluster_response(&c, all));
@@ -192,7 +193,7 @@ START_TEST(all_waits_for_each_living_member)
 }
 END_TEST
 
-/* A body that does not fit a datagram. */
+/* The body does not fit in a datagram. */
 START_TEST(large_records_go_by_stream)
 {
     static char body[20001];
@@ -204,15 +205,15 @@ START_TEST(large_records_go_by_stream)
 }
 END_TEST
 
-/* Found by the simulator: a machine that came back without its peers' records, and reached nobody,
- * took itself for all there is. Mutation: is_enough() does not look at `stranger`. */
+/* A node that restarts without its peers' records and reaches no peer must not count itself as a
+ * majority. Fails if is_enough() ignores that state. */
 START_TEST(who_has_met_nobody_yet_is_no_majority)
 {
     cluster_init(&c, 3, 1000);
     for (size_t i = 1; i < 3; i++)
         cluster_cut(&c, 0, i, true);
-    c.peers[0].has_object = true; /* as after a restore: it accepts writes, but knows no peer */
-    for (size_t i = 3; i-- > 0;)  /* the last one has the others for seeds */
+    c.peers[0].has_object = true; /* As after a restore, it accepts writes but knows no peer. */
+    for (size_t i = 3; i-- > 0;)  /* Start it last, so that the others are its seeds. */
         cluster_start(&c, i);
     cluster_run(&c, 2000);
     uint64_t early = cluster_write(&c, 0, CORE_APPLY, KEY, BODY, CORE_ACK_MAJORITY, 1000);
@@ -232,7 +233,7 @@ START_TEST(who_has_met_nobody_yet_is_no_majority)
 }
 END_TEST
 
-/* What `peer` is about to tell the first one of its disk says that it knows so many members. */
+/* Rewrites the acks in flight from `peer` to report `known` members. */
 static void counts_for(size_t peer, uint32_t known)
 {
     struct wire_arena arena;
@@ -265,8 +266,8 @@ static void run_while_it_counts(size_t peer, uint32_t known, uint64_t duration_m
     }
 }
 
-/* Who has met one of five takes two for all there are; the one knows better. Mutation: in
- * sure_count(), whatever a holder knows. Asked again: what it knows now is what counts. */
+/* A node that has met only part of the cluster must use the larger member count that a peer
+ * reports, taking the latest report. Fails if sure_count() ignores those counts. */
 START_TEST(whoever_knows_of_more_members_does_not_make_a_majority_of_fewer)
 {
     start(3);
@@ -283,7 +284,7 @@ START_TEST(whoever_knows_of_more_members_does_not_make_a_majority_of_fewer)
 }
 END_TEST
 
-/* Mutation: the largest count of all holders is what a majority is taken of. */
+/* Fails if the majority is based on the largest count that any peer reports. */
 START_TEST(one_that_lies_about_its_count_voids_its_own_word_only)
 {
     start(5);

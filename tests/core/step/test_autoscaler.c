@@ -1,5 +1,5 @@
-/* Three nodes whose pods share a load: the autoscaler follows it, does not flap, and survives the
- * death of the node that decides. */
+/* Tests that the autoscaler follows a load on three nodes, does not flap, and survives the failure
+ * of its coordinator. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,8 +16,8 @@
 #define STEP_MS    15000
 
 static struct cluster c;
-static uint32_t load_milli;     /* of all pods together */
-static uint32_t requests_milli; /* a second, that each machine passes on for the Ingress */
+static uint32_t load_milli;     /* Total CPU usage of all pods. */
+static uint32_t requests_milli; /* Ingress requests per second on each node. */
 
 static void put(const char *key, const char *text)
 {
@@ -33,7 +33,8 @@ static void put(const char *key, const char *text)
     json_decref(json);
 }
 
-/* `metric` and what follows it in the spec, with ' for ". */
+/* `metric` is the metric and any following spec fields, with single quotes in place of double
+ * quotes. */
 static void put_autoscaler(const char *metric)
 {
     char text[1000];
@@ -91,7 +92,7 @@ static size_t pods_count(void)
     return count;
 }
 
-/* As the agents do: each tells its brain what its own pods use. */
+/* Reports the usage of each node's pods to its core, as the agent does. */
 static void meter(void)
 {
     size_t count = pods_count();
@@ -134,12 +135,12 @@ static unsigned run(uint32_t milli, unsigned steps)
 START_TEST(it_follows_the_load)
 {
     ck_assert_uint_eq(pods_count(), 2);
-    ck_assert_uint_eq(run(100, 4), 0); /* 50m each: as it should be */
+    ck_assert_uint_eq(run(100, 4), 0); /* 50m per pod, which is the target. */
     (void)run(290, 6);
     ck_assert_uint_eq(pods_count(), 6);
     ck_assert_uint_eq(run(290, 4), 0);
     (void)run(60, 3);
-    ck_assert_uint_eq(pods_count(), 6); /* not before a minute is over */
+    ck_assert_uint_eq(pods_count(), 6); /* No scale-down within the first minute. */
     (void)run(60, 6);
     ck_assert_uint_eq(pods_count(), 2);
     ck_assert_uint_eq(run(60, 8), 0);
@@ -148,7 +149,7 @@ START_TEST(it_follows_the_load)
 }
 END_TEST
 
-/* All machines take requests: only their sum counts. */
+/* All nodes receive requests, and the autoscaler uses their sum. */
 START_TEST(it_follows_requests)
 {
     put(INGRESS, "{\"apiVersion\":\"networking.k8s.io/v1\",\"kind\":\"Ingress\",\"metadata\":{"
@@ -163,17 +164,17 @@ START_TEST(it_follows_requests)
     ck_assert_uint_eq(run(100, 4), 0);
     requests_milli = 6000;
     (void)run(100, 3);
-    ck_assert_uint_eq(pods_count(), 6); /* not before a minute is over */
+    ck_assert_uint_eq(pods_count(), 6); /* No scale-down within the first minute. */
     (void)run(100, 6);
     ck_assert_uint_eq(pods_count(), 2);
     ck_assert_uint_eq(run(100, 8), 0);
 }
 END_TEST
 
-/* Mutation: without the seed of the first proposal, the next node lets pods go at once. */
+/* Without a seeded first recommendation, the new coordinator would scale down immediately. */
 START_TEST(the_next_node_goes_on)
 {
-    for (size_t victim = 0; victim < 2; victim++) { /* one of two is the first of the chain */
+    for (size_t victim = 0; victim < 2; victim++) { /* One of the two is the coordinator. */
         (void)run(290, 6);
         ck_assert_uint_eq(pods_count(), 6);
         cluster_kill(&c, victim);
@@ -192,12 +193,12 @@ START_TEST(who_scales_to_none_gets_none)
     put_deployment(0);
     (void)run(290, 2);
     ck_assert_uint_eq(pods_count(), 0);
-    put_deployment(1); /* the decision of before counts again */
+    put_deployment(1); /* The earlier decision applies again. */
     (void)run(290, 6);
     ck_assert_uint_eq(pods_count(), 6);
     (void)cluster_write(&c, 1, CORE_DELETE, AUTOSCALER, "", CORE_ACK_LOCAL, 0);
     (void)run(290, 2);
-    ck_assert(!cluster_has(&c, 2, DECISION)); /* and the user's own count is left */
+    ck_assert(!cluster_has(&c, 2, DECISION)); /* The user's replica count applies again. */
     ck_assert_uint_eq(pods_count(), 1);
 }
 END_TEST

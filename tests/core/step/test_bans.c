@@ -1,5 +1,4 @@
-/* Banned nodes: proto/keys.md 5. "Fails without" names code whose removal was tried and makes the
- * test fail. */
+/* Tests node bans (proto/keys.md 5). "Fails without" names the code that a test depends on. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -33,26 +32,26 @@ static struct core_stats stats_of(const struct town *town, size_t house)
     return stats;
 }
 
-/* Fails without: member_expel in bans_apply (bans.c). */
+/* Fails without member_expel() in bans_apply(). */
 START_TEST(test_a_banned_node_is_out_on_all_members)
 {
     struct town *town = town_new(5, 11);
     ck_assert_int_eq(town_ban(town, 0, 4), ERROR_NONE);
     town_run(town, SOON_MS);
     assert_out(town, 4);
-    /* It goes on sending, and is not heard. */
+    /* The banned node keeps sending, and is ignored. */
     uint64_t before = stats_of(town, 1).banned_rejected;
     town_run(town, 20000);
     assert_out(town, 4);
     ck_assert_uint_gt(stats_of(town, 1).banned_rejected, before);
-    ck_assert(town_wait_agreed(town, 1) == false); /* it holds the others dead */
+    ck_assert(town_wait_agreed(town, 1) == false); /* The banned node considers the others dead. */
     for (size_t i = 1; i < 4; i++)
         ck_assert_uint_eq(stats_of(town, i).members_hash, stats_of(town, 0).members_hash);
     town_free(town);
 }
 END_TEST
 
-/* Fails without: bans_apply at EVENT_START (brain.c). */
+/* Fails without bans_apply() at EVENT_START. */
 START_TEST(test_a_ban_survives_restarts_of_both)
 {
     struct town *town = town_new(4, 12);
@@ -69,8 +68,8 @@ START_TEST(test_a_ban_survives_restarts_of_both)
 }
 END_TEST
 
-/* What others say of it does not count either. Fails without: bans_should_drop in take()
- * (receive.c). */
+/* A banned node's records are dropped even when other peers relay them. Fails without
+ * bans_should_drop(). */
 START_TEST(test_records_of_a_banned_node_are_void_whoever_brings_them)
 {
     struct town *town = town_new(3, 13);
@@ -114,8 +113,8 @@ START_TEST(test_an_unbanned_node_comes_back_by_itself)
 }
 END_TEST
 
-/* A rotation does not wait for it, and gives it no key. Fails without: the check of the sender in
- * receive_payload (receive.c). */
+/* A rotation neither waits for a banned node nor sends it the key. Fails without the sender check
+ * in receive_payload(). */
 START_TEST(test_a_rotation_leaves_a_banned_node_without_a_key)
 {
     struct town *town = town_new(4, 15);

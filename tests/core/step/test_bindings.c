@@ -1,4 +1,5 @@
-/* The keys of binding registers, and which registers the core frees (proto/registers.md 6.5, 7). */
+/* Tests the keys of binding registers, and which registers the core frees (proto/registers.md 6.5,
+ * 7). */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -55,7 +56,7 @@ static enum error_code ask(const char *key, const char *body, struct core_regist
     return cluster.responses[event.request.id].code;
 }
 
-/* Writes the claim's UID into the register, if that has the sequence. */
+/* Writes the claim's UID to the register if its sequence matches. */
 static enum error_code bind(const char *name, const char *claim, uint64_t sequence)
 {
     struct core_object object;
@@ -110,7 +111,8 @@ START_TEST(a_claim_whose_hash_collides_leaves_the_other_binding_alone)
     ck_assert_int_eq(bind(keys_of(OTHER).legacy, DATA, 0), ERROR_NONE);
     ck_assert_int_eq(bind("volume/b/other", OTHER, 0), ERROR_NONE);
     ck_assert_int_eq(bind("volume/b/other", OTHER, 1), ERROR_NONE);
-    ck_assert_int_eq(bind(keys_of(OTHER).legacy, DATA, 1), ERROR_NONE); /* it has not changed */
+    /* The register is unchanged. */
+    ck_assert_int_eq(bind(keys_of(OTHER).legacy, DATA, 1), ERROR_NONE);
 }
 END_TEST
 

@@ -1,4 +1,5 @@
-/* A node that joins without state accepts no writes until a synchronized peer has given it all. */
+/* Tests that a node that joins without state accepts no writes until it has received everything
+ * from a synchronized peer. */
 #include <stdio.h>
 #include <string.h>
 
@@ -28,7 +29,7 @@ static size_t problems_of(size_t peer)
     return member.problems_count;
 }
 
-/* Peer 0 founds the cluster; 1 and 2 reach only each other. */
+/* Peer 0 creates the cluster. Peers 1 and 2 can reach only each other. */
 static void setup(void)
 {
     cluster_init(&c, 3, 1000);
@@ -53,7 +54,7 @@ START_TEST(newcomers_wait_for_a_synchronized_peer)
         ck_assert(c.peers[i].unsynchronized && !core_synced(c.peers[i].core));
         ck_assert_uint_eq(problems_of(i), 1);
     }
-    cluster_cut(&c, 0, 1, false); /* peer 2 gets the state from peer 1 */
+    cluster_cut(&c, 0, 1, false); /* Peer 2 gets the state from peer 1. */
     cluster_run(&c, 40000);
     for (size_t i = 1; i < 3; i++) {
         ck_assert(cluster_has(&c, i, KEY) && !c.peers[i].unsynchronized);
@@ -83,9 +84,10 @@ static const struct {
 } starts[] = {
     {.synchronized = true},
     {.joins = true},
-    {.joins = true, .has_object = true, .synchronized = true}, /* also the disk of an older build */
+    /* Also covers the disk of an older build. */
+    {.joins = true, .has_object = true, .synchronized = true},
     {.joins = true, .has_object = true, .has_mark = true},
-    {.has_mark = true}, /* starting without --join does not make it a founder */
+    {.has_mark = true}, /* Starting without --join does not make it a founder. */
 };
 
 START_TEST(the_disk_decides_after_a_restart)

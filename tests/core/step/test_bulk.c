@@ -1,4 +1,4 @@
-/* proto/state.md 6: much that comes at once is not told on as news, and agreement is quick. */
+/* Tests that bulk state converges quickly and is not rebroadcast as gossip (proto/state.md 6). */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,7 +22,7 @@ static void flush(size_t peer, struct buf *payload)
     buf_clear(payload);
 }
 
-/* As if a peer that is gone had told it. */
+/* Loads records into a peer as if they came from a node that is now gone. */
 static void fill(size_t peer, uint32_t objects_count, uint32_t claims_count)
 {
     static const char body[] = "{\"spec\":{\"replicas\":3},\"metadata\":{\"name\":\"some name\"}}";
@@ -84,7 +84,7 @@ static void end(void)
     cluster_fini(&c);
 }
 
-/* A newcomer to a large state: everything is there in time, and passed over the wire once. */
+/* A new node receives a large state in time, and each record is transferred once. */
 START_TEST(a_newcomer_has_everything_soon)
 {
     start(2);
@@ -103,9 +103,8 @@ START_TEST(a_newcomer_has_everything_soon)
 }
 END_TEST
 
-/* Of six peers that have what it lacks, one at a time gives it: 8 MB from that one, and 1 MB from
- * each of the others, which have begun when it is found. Mutation: has_other_sync_source says no.
- */
+/* Six peers have the state, but only one at a time sends it: 8 MB from that peer, and 1 MB from
+ * each of the others before they stop. Fails if has_other_sync_source() always returns false. */
 START_TEST(a_newcomer_is_given_most_things_once)
 {
     start(7);
@@ -124,8 +123,8 @@ START_TEST(a_newcomer_is_given_most_things_once)
 }
 END_TEST
 
-/* Five peers hear of 2,000 records from one: as rumours they would be told 4 times each and more.
- * Mutation: spread_left of UINT32_MAX for streams. */
+/* One peer has 2,000 new records. As gossip, each would be sent at least four times per peer. Fails
+ * if `spread_left` is unlimited for streams. */
 START_TEST(what_comes_in_bulk_is_no_news)
 {
     start(5);
@@ -138,13 +137,12 @@ START_TEST(what_comes_in_bulk_is_no_news)
     uint64_t took_ms = cluster_agree(&c, 10000);
     uint64_t bytes = bytes_sent() - before;
     ck_assert_msg(took_ms <= 5000, "%llu ms", (unsigned long long)took_ms);
-    /* Four copies of 2,000 records of 140 bytes are 1.1 MB; the lists of what differs come on top.
-     */
+    /* Four copies of 2,000 records of 140 bytes are 1.1 MB, plus the lists of differences. */
     ck_assert_msg(bytes < 2500000, "%llu bytes", (unsigned long long)bytes);
 }
 END_TEST
 
-/* A few are news: what anti-entropy found on one peer goes on at once. */
+/* A small number of records found by anti-entropy is gossiped immediately. */
 START_TEST(a_little_that_was_missed_is_told_on)
 {
     start(5);
@@ -157,7 +155,7 @@ START_TEST(a_little_that_was_missed_is_told_on)
 }
 END_TEST
 
-/* Two halves that wrote for themselves agree within 5 s of the end of the partition. */
+/* Two halves that wrote independently converge within 5 s of regaining contact. */
 START_TEST(halves_agree_soon_after_a_partition)
 {
     start(6);
@@ -173,12 +171,12 @@ START_TEST(halves_agree_soon_after_a_partition)
     for (size_t i = 0; i < 3; i++)
         for (size_t k = 3; k < 6; k++)
             cluster_cut(&c, i, k, false);
-    /* 5 s at most until the first contact (gossip.md 5.2) are its own matter. */
+    /* Allow another 5 s for the first contact (proto/gossip.md 5.2). */
     ck_assert_uint_le(cluster_agree(&c, 20000), 10000);
 }
 END_TEST
 
-/* ---- what was hinted at (proto/state.md 6.9) */
+/* ---- responses to hint requests (proto/state.md 6.9) */
 
 #define WANTED_COUNT 8
 
@@ -232,8 +230,8 @@ static uint64_t put_and_hash(struct buf *out, uint8_t number, size_t body_bytes)
     return hash64(bytes, (size_t)size + 1 + sizeof(object.uid), 18);
 }
 
-/* As many datagrams as it takes, and a stream only for what fits none. Mutations: send_hinted()
- * without its limit, with one datagram, or with streams. */
+/* The response uses as many datagrams as needed, and a stream only for a record that fits in none.
+ * Fails if send_hinted() has no limit, sends a single datagram, or uses streams. */
 START_TEST(what_was_hinted_at_is_given_by_datagram)
 {
     struct buf bytes = BUF_INIT;
@@ -260,7 +258,7 @@ START_TEST(what_was_hinted_at_is_given_by_datagram)
                                  .payload = {bytes.data, bytes.size_bytes}});
     c.step_begins = NULL;
     c.step_ended = NULL;
-    ck_assert_uint_eq(answered.records, WANTED_COUNT); /* and not what is more than that */
+    ck_assert_uint_eq(answered.records, WANTED_COUNT); /* Requests beyond the limit are ignored. */
     ck_assert_uint_eq(answered.streams, 1);
     ck_assert_uint_ge(answered.datagrams, 3);
     ck_assert_uint_le(answered.datagrams, 4);

@@ -1,4 +1,4 @@
-/* Nodes with different object limits (proto/state.md 7). */
+/* Tests nodes with different object limits (proto/state.md 7). */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,7 +25,7 @@ static struct limit_usage objects(void)
     return limits.of[LIMIT_OBJECTS];
 }
 
-/* Whether peer 0 reports a problem that begins with the text. */
+/* Returns true if peer 0 reports a problem that starts with `text`. */
 static bool reports(const char *text)
 {
     struct core_member member;

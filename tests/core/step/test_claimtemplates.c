@@ -1,4 +1,4 @@
-/* The PersistentVolumeClaims that a StatefulSet makes for its members, and how long they last. */
+/* Tests the creation and retention of a StatefulSet's PersistentVolumeClaims. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,7 +36,7 @@ static void delete (size_t peer, const char *key)
     (void)cluster_write(&c, peer, CORE_DELETE, key, "", CORE_ACK_LOCAL, 0);
 }
 
-/* No machine of this cluster is called "none", so the members have no pods. */
+/* No node is named "none", so the StatefulSet gets no pods. */
 static void put_named_set(size_t peer, const char *namespace_name, const char *name,
                           const char *volume, unsigned replicas, const char *retention)
 {
@@ -100,7 +100,7 @@ START_TEST(claims_outlive_members_and_their_set)
     expect_claims("db-0 db-1 db-2 ");
     uid_of(CLAIM("db-0"), later);
     ck_assert_mem_eq(first, later, sizeof(first));
-    delete (0, CLAIM("db-0")); /* the member gets another one, which is empty */
+    delete (0, CLAIM("db-0")); /* The replica gets a new, empty claim. */
     expect_claims("db-0 db-1 db-2 ");
     uid_of(CLAIM("db-0"), later);
     ck_assert_mem_ne(first, later, sizeof(first));
@@ -117,7 +117,7 @@ START_TEST(claims_go_with_the_set_if_users_say_so)
     expect_claims("");
     put_set(0, 1, "\"whenDeleted\":\"Delete\"");
     expect_claims("db-0 ");
-    put_set(0, 1, "\"whenDeleted\":\"Retain\""); /* they have changed their minds */
+    put_set(0, 1, "\"whenDeleted\":\"Retain\""); /* The policy changes back. */
     expect_claims("db-0 ");
     delete (0, SET);
     expect_claims("db-0 ");
@@ -130,13 +130,13 @@ START_TEST(claims_go_with_members_if_users_say_so)
     put_set(0, 3, "\"whenScaled\":\"Delete\"");
     expect_claims("db-0 db-1 db-2 db-7 ");
     put_set(2, 1, "\"whenScaled\":\"Delete\"");
-    expect_claims("db-0 db-7 "); /* the set did not make that one */
+    expect_claims("db-0 db-7 "); /* The StatefulSet did not create that claim. */
     delete (1, SET);
     expect_claims("db-0 db-7 ");
 }
 END_TEST
 
-/* Members do not wait until the time comes at which their set was written. */
+/* Claims are created immediately, even if the StatefulSet's timestamp is in the future. */
 START_TEST(a_clock_that_was_ahead_delays_no_claims)
 {
     c.peers[0].wall_ahead_ms = 600000;

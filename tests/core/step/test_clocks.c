@@ -1,4 +1,5 @@
-/* proto/state.md 2: a node uses the cluster's time while its own clock is wrong, and reports it. */
+/* Tests that a node with a wrong clock uses the cluster's time and reports the problem
+ * (proto/state.md 2). */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,7 +23,7 @@ static void join_all(void)
     for (size_t i = 0; i < c.peers_count; i++)
         cluster_start(&c, i);
     (void)cluster_agree(&c, 10000);
-    cluster_run(&c, 8000); /* enough peers were asked for the time */
+    cluster_run(&c, 8000); /* Let the nodes sample enough peer clocks. */
 }
 
 static void end(void)
@@ -45,7 +46,7 @@ static struct core_clocks clocks_of(size_t peer)
     return clocks;
 }
 
-/* How far the time that the peer uses is from the true time. */
+/* Returns the offset of the peer's effective time from the true time. */
 static int64_t error_ms(size_t peer)
 {
     return clocks_of(peer).base_ms - (int64_t)WALL_0;
@@ -57,7 +58,7 @@ static void expect_time(size_t peer, int64_t expected_ms)
                   (long long)error_ms(peer), (long long)expected_ms);
 }
 
-/* The first problem of `peer` as `observer` sees it; "": none. */
+/* Returns the first problem of `peer` as `observer` sees it, or "" if there is none. */
 static const char *problem(size_t observer, size_t peer)
 {
     static char text[512];
@@ -83,7 +84,8 @@ static const struct {
     {2, 65 * YEAR_MS, "days ahead"}, {2, 300 * YEAR_MS, "days ahead"},
 };
 
-/* Even iterations: the clock is set while the node runs. Odd: the node starts with it. */
+/* In even iterations the clock changes while the node runs. In odd iterations the node starts with
+ * it. */
 START_TEST(a_wrong_clock_is_overridden_and_reported_until_it_is_set)
 {
     size_t row = (size_t)_i / 2;
@@ -94,7 +96,7 @@ START_TEST(a_wrong_clock_is_overridden_and_reported_until_it_is_set)
         cluster_kill(&c, 1);
         cluster_start(&c, 1);
         (void)cluster_agree(&c, 10000);
-        cluster_run(&c, 1000); /* it has no disk, so it synchronizes first */
+        cluster_run(&c, 1000); /* Without a disk, the node synchronizes first. */
     }
     ck_assert_int_eq(write_at(1)->code, ERROR_NONE);
     ck_assert_uint_le(core_hlc(c.peers[1].core) >> 16, WALL_0 + c.now_ms + 10);
@@ -197,7 +199,7 @@ START_TEST(small_differences_are_tolerated)
 }
 END_TEST
 
-/* Set back by an hour while it runs: later writes are still newer than earlier ones. */
+/* After the clock is set back an hour, later writes are still newer than earlier ones. */
 START_TEST(a_clock_set_back_keeps_the_order)
 {
     start(3, 1000);
@@ -216,7 +218,7 @@ START_TEST(a_clock_set_back_keeps_the_order)
 }
 END_TEST
 
-/* A machine that has been up for a year, and joins others that have just been started. */
+/* The nodes have been up for a year. */
 START_TEST(a_year_of_uptime)
 {
     start(3, UINT64_C(366) * 86400000);
@@ -261,7 +263,7 @@ START_TEST(versions_from_the_future_are_accepted_up_to_a_limit)
     ck_assert_uint_eq(clocks_of(0).last_ahead_ms, 3000);
     tell_version(0, YEAR_MS);
     ck_assert_uint_eq(clocks_of(0).versions_rejected, 1);
-    ck_assert_int_eq(write_at(0)->code, ERROR_NONE); /* the same body: nothing to write */
+    ck_assert_int_eq(write_at(0)->code, ERROR_NONE); /* An identical body needs no write. */
 }
 END_TEST
 

@@ -1,4 +1,4 @@
-/* A PersistentVolumeClaim that is created twice keeps the volume that it has (docs/adr/0062). */
+/* Tests that a PersistentVolumeClaim that is created twice keeps its volume (docs/adr/0062). */
 #include <stdio.h>
 #include <string.h>
 
@@ -10,7 +10,7 @@
 #define WORKLOAD "deployments.apps/default/db"
 
 static struct cluster c;
-static bool describes_volume; /* the manifest has a PersistentVolume, which the claim names */
+static bool describes_volume; /* The manifest includes a PersistentVolume that the claim names. */
 
 static void setup(void)
 {

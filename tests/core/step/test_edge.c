@@ -1,5 +1,6 @@
-/* Edge cases that only a whole brain shows: docs/development/edge-cases.md. "Fails without" names
- * the code whose removal makes the test fail; scripts/edge-mutations removes it and sees that. */
+/* Tests edge cases that need a complete core; see docs/development/edge-cases.md. "Fails without"
+ * names the code that a test depends on; scripts/edge-mutations removes that code and checks that
+ * the test fails. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,7 +24,7 @@ static struct address address_of(size_t peer)
                             .port = 7600};
 }
 
-/* As if `from` had sent these bytes to `to`. */
+/* Delivers `bytes` as if `from` had sent them to `to`. */
 static void say(size_t from, size_t to, const struct buf *bytes, bool stream)
 {
     cluster_step(&c, to,
@@ -54,8 +55,8 @@ static uint64_t rejected(size_t peer)
     return stats.messages_rejected;
 }
 
-/* Where the next message begins is not known. Fails without: the end of the payload at the first
- * message that does not decode (receive_payload, receive.c). */
+/* After a malformed message, the start of the next one is unknown. Fails unless receive_payload()
+ * stops at the first message that does not decode. */
 START_TEST(a_malformed_message_ends_its_payload)
 {
     static const uint8_t garbage[] = {0xc1, 0xff, 0x92};
@@ -69,7 +70,7 @@ START_TEST(a_malformed_message_ends_its_payload)
     ck_assert(cluster_has(&c, 0, "configmaps/default/a"));
     ck_assert(!cluster_has(&c, 0, "configmaps/default/b"));
     ck_assert_uint_eq(rejected(0), before + 1);
-    for (size_t i = 0; i < sizeof(garbage); i++) { /* nothing but garbage, cut anywhere */
+    for (size_t i = 0; i < sizeof(garbage); i++) { /* Only garbage, starting at each offset. */
         buf_clear(&bytes);
         buf_append(&bytes, garbage + i, sizeof(garbage) - i);
         say(1, 0, &bytes, i % 2 == 0);
@@ -79,11 +80,12 @@ START_TEST(a_malformed_message_ends_its_payload)
 }
 END_TEST
 
-/* A newer peer says what we do not know yet. Fails without: the exception for unknown types in
- * receive_payload (receive.c). */
+/* A newer peer sends an unknown message type. Fails without the exception for unknown types in
+ * receive_payload(). */
 START_TEST(an_unknown_message_is_skipped_and_the_next_counts)
 {
-    static const uint8_t unknown[] = {0x92, 0xcd, 0x03, 0xe7, 0x81, 0x01, 0xa1, 'x'}; /* [999, ] */
+    /* Message type 999. */
+    static const uint8_t unknown[] = {0x92, 0xcd, 0x03, 0xe7, 0x81, 0x01, 0xa1, 'x'};
     struct buf bytes = BUF_INIT;
     start(2);
     put_object(&bytes, "configmaps/default/a", WALL_0, 1);
@@ -111,8 +113,8 @@ static const char web[] =
     "30}}"
     "}}";
 
-/* A joiner has the workload already and the claim not yet: it does not take the slot for free.
- * Fails without: `synced` in swim_may_heal (swim.c). */
+/* A joining node has the workload but not yet its assignment, and must not treat the slot as
+ * vacant. Fails without `synced` in swim_may_heal(). */
 START_TEST(in_the_middle_of_a_sync_nothing_is_healed)
 {
     struct core_object object;
@@ -149,18 +151,18 @@ START_TEST(in_the_middle_of_a_sync_nothing_is_healed)
     (void)cluster_agree(&c, 20000);
     cluster_run(&c, 3000);
     ck_assert(core_synced(c.peers[2].core));
-    ck_assert_uint_eq(c.peers[2].pods_started, 0); /* somebody has it, as is known now */
+    ck_assert_uint_eq(c.peers[2].pods_started, 0); /* It now knows that the slot is assigned. */
     buf_fini(&bytes);
     cluster_fini(&c);
 }
 END_TEST
 
-/* ---- a member that lies */
+/* ---- a malicious member */
 
 #define LIAR 4
 
-/* Everybody is dead, refused, and everybody says so; in this incarnation, in later ones, in later
- * generations. */
+/* Accuses every member of being dead or refusing connections, in the name of all members, for the
+ * current incarnation and for later incarnations and generations. */
 static void put_accusations(struct buf *out, int round)
 {
     static const uint32_t later[] = {0, 1, 1000000, 3999999999u, 4000000000u};
@@ -185,7 +187,7 @@ static void put_accusations(struct buf *out, int round)
     }
 }
 
-/* Counters as large as they go: in its answers, and in statements in the name of others. */
+/* Sends maximal counters, both in its own acks and in records forged for others. */
 static void put_counters(struct buf *out, size_t to)
 {
     struct wire_ack ack = {.seq = UINT32_MAX,
@@ -236,9 +238,9 @@ static uint64_t bytes_of_the_honest(void)
     return bytes;
 }
 
-/* It accuses everybody in every way for twenty seconds and lets no counter be: the others stay
- * alive for each other, follow no clock, and answer no lie with a storm. Fails without: the wait
- * for a record that settles the accusation (unknown_node_met, stranger.c). */
+/* A member sends every kind of accusation and extreme counters for 20 seconds. The others stay
+ * alive, keep their clocks, and do not amplify the traffic. Fails unless unknown_node_met() waits
+ * for a record that settles the accusation. */
 START_TEST(a_lying_member_harms_nobody)
 {
     start(5);
@@ -249,7 +251,8 @@ START_TEST(a_lying_member_harms_nobody)
         lie(round);
         for (int i = 0; i < 20; i++) {
             cluster_run(&c, 10);
-            ck_assert_uint_le(bytes_of_the_honest() - before, 800000); /* of 800 lies of a kB */
+            /* In response to 800 forged payloads of 1 kB. */
+            ck_assert_uint_le(bytes_of_the_honest() - before, 800000);
         }
         for (size_t i = 0; i < LIAR; i++) {
             for (size_t j = 0; j < LIAR; j++) {

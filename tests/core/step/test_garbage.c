@@ -1,5 +1,4 @@
-/* What goes with its namespace or its owner, at whichever peer, and what stays (decisions 2 and 3).
- */
+/* Tests which objects are garbage collected with their namespace or owner, on any peer. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -64,13 +63,13 @@ static void fill(size_t peer)
     (void)cluster_agree(&c, 10000);
 }
 
-/* Mutation: without RANK_MS in tasks_run, only the first node of each chain looks. */
+/* Without RANK_MS in tasks_run(), only the coordinator would collect. */
 START_TEST(a_namespace_is_emptied_although_the_peer_that_took_the_deletion_dies)
 {
     fill(0);
     ck_assert_uint_eq(contents(2), MANY);
     delete (0, NAMESPACE);
-    cluster_run(&c, 2); /* its datagrams are out */
+    cluster_run(&c, 2); /* Let its datagrams leave. */
     cluster_kill(&c, 0);
     cluster_run(&c, 8000);
     ck_assert_uint_eq(contents(1), 0);
@@ -159,7 +158,8 @@ START_TEST(what_is_owned_goes_with_its_owner_and_not_before)
     expect_child(true);
     delete (2, "configmaps/default/owner");
     expect_child(false);
-    put(0, "configmaps/default/owner", "{\"data\":{\"a\":\"b\"}}"); /* another one */
+    /* A different owner with the same name. */
+    put(0, "configmaps/default/owner", "{\"data\":{\"a\":\"b\"}}");
     expect_child(false);
 }
 END_TEST

@@ -1,5 +1,5 @@
-/* The key ring, live: proto/keys.md. "Fails without" names code whose removal was tried and makes
- * the test fail. */
+/* Tests key ring changes in a running cluster (proto/keys.md). "Fails without" names the code that
+ * a test depends on. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,7 +7,7 @@
 #include "core/step/keys/ring.h"
 #include "town.h"
 
-/* What a living member must be able to do within: a few rumours and a look (keys.c). */
+/* Enough time for a few gossip rounds and one key ring check. */
 #define SOON_MS 3000
 
 static void assert_no_deaths(const struct town *town)
@@ -25,7 +25,7 @@ START_TEST(test_a_rotation_reaches_everybody_and_loses_nobody)
     town_run(town, SOON_MS);
     for (size_t i = 0; i < town->count; i++)
         ck_assert(town_opens(town, i, 2));
-    ck_assert(!town_wait_sealing(town, 2, 100)); /* not before it is said */
+    ck_assert(!town_wait_sealing(town, 2, 100)); /* An installed key is not used for sealing yet. */
     ck_assert_int_eq(town_use(town, 5, 2), ERROR_NONE);
     ck_assert(town_wait_sealing(town, 2, SOON_MS));
     town_run(town, SOON_MS);
@@ -38,17 +38,18 @@ START_TEST(test_a_rotation_reaches_everybody_and_loses_nobody)
 }
 END_TEST
 
-/* Fails without: may_use and may_remove in keys.c. */
+/* Fails without may_use() and may_remove(). */
 START_TEST(test_a_step_waits_until_all_living_members_are_ready_for_it)
 {
     struct town *town = town_new(4, 2);
-    town->houses[2].side = 1; /* cut off, and not yet known to be */
+    town->houses[2].side = 1; /* Partitioned, but not yet detected. */
     ck_assert_int_eq(town_install(town, 0, 2), ERROR_NONE);
     ck_assert_int_eq(town_use(town, 0, 2), ERROR_UNAVAILABLE);
     ck_assert_ptr_nonnull(strstr(town->houses[0].reply_text, "house-2"));
     ck_assert_int_eq(town_install(town, 1, 3), ERROR_CONFLICT);
     ck_assert_int_eq(town_use(town, 0, 9), ERROR_NOT_FOUND);
-    ck_assert_int_eq(town_remove(town, 0, FIRST_KEY, true), ERROR_CONFLICT); /* it seals */
+    /* It is still the sealing key. */
+    ck_assert_int_eq(town_remove(town, 0, FIRST_KEY, true), ERROR_CONFLICT);
     town->houses[2].side = 0;
     town_run(town, SOON_MS);
     ck_assert_int_eq(town_use(town, 0, 2), ERROR_NONE);
@@ -60,8 +61,7 @@ START_TEST(test_a_step_waits_until_all_living_members_are_ready_for_it)
 }
 END_TEST
 
-/* Installed, used and removed are on the disk before they count: a member that loses power keeps
- * what it confirmed. */
+/* Each phase is persisted before it is confirmed, so it survives a power loss. */
 START_TEST(test_what_was_confirmed_survives_a_restart)
 {
     struct town *town = town_new(3, 3);
@@ -78,9 +78,9 @@ START_TEST(test_what_was_confirmed_survives_a_restart)
 }
 END_TEST
 
-/* ---- members that are away */
+/* ---- offline members */
 
-/* Fails without: keys_note_peer_key (keys.c), which answers under the key that it knows. */
+/* Fails without keys_note_peer_key(), which makes replies use the key that the peer has. */
 START_TEST(test_a_member_that_was_away_learns_the_new_key_while_the_old_one_opens)
 {
     struct town *town = town_new(5, 4);
@@ -90,7 +90,8 @@ START_TEST(test_a_member_that_was_away_learns_the_new_key_while_the_old_one_open
     town_run(town, SOON_MS);
     ck_assert_int_eq(town_use(town, 0, 2), ERROR_NONE);
     town_run(town, SOON_MS);
-    /* The old key stays for it. Fails without: would_be_locked_out in may_remove. */
+    /* The old key is kept for the offline member. Fails without would_be_locked_out() in
+     * may_remove(). */
     ck_assert_int_eq(town_remove(town, 0, FIRST_KEY, false), ERROR_CONFLICT);
     ck_assert_ptr_nonnull(strstr(town->houses[0].reply_text, "house-4"));
     town_start(town, 4);
@@ -103,8 +104,8 @@ START_TEST(test_a_member_that_was_away_learns_the_new_key_while_the_old_one_open
 }
 END_TEST
 
-/* anchors: key removed while a node is away. It can say nothing and hears nothing; the others do
- * not mind. */
+/* A node that was offline when its key was removed can neither send nor receive, and the others are
+ * unaffected. */
 START_TEST(test_a_key_removed_while_a_member_is_away_locks_it_out)
 {
     struct town *town = town_new(4, 5);
@@ -132,7 +133,7 @@ START_TEST(test_a_key_removed_while_a_member_is_away_locks_it_out)
 }
 END_TEST
 
-/* Fails without: contact_unreachable (keys.c). */
+/* Fails without contact_unreachable(). */
 START_TEST(test_both_sides_of_a_partition_rotate_and_find_together)
 {
     struct town *town = town_new(6, 6);
@@ -149,7 +150,7 @@ START_TEST(test_both_sides_of_a_partition_rotate_and_find_together)
     for (size_t i = 3; i < 6; i++)
         town->houses[i].side = 0;
     ck_assert(town_wait_agreed(town, 30000));
-    ck_assert(town_wait_sealing(town, 3, SOON_MS)); /* the later decision */
+    ck_assert(town_wait_sealing(town, 3, SOON_MS)); /* The later rotation wins. */
     town_run(town, SOON_MS);
     ck_assert_int_eq(town_remove(town, 1, FIRST_KEY, false), ERROR_NONE);
     ck_assert_int_eq(town_remove(town, 1, 2, false), ERROR_NONE);
@@ -158,9 +159,9 @@ START_TEST(test_both_sides_of_a_partition_rotate_and_find_together)
 }
 END_TEST
 
-/* ---- who may say what */
+/* ---- authorization */
 
-/* Fails without: the checks in take() and keys_take (receive.c, keys.c). */
+/* Fails without the sender checks for key ring messages, including those in keys_take(). */
 START_TEST(test_a_ring_counts_only_from_a_member_over_a_stream)
 {
     struct town *town = town_new(3, 7);
@@ -176,12 +177,12 @@ START_TEST(test_a_ring_counts_only_from_a_member_over_a_stream)
         .address = {.ip = {[10] = 0xff, [11] = 0xff, [12] = 10, [15] = 2}, .port = 7600},
         .payload = {payload.data, payload.size_bytes},
         .key_id = FIRST_KEY};
-    town_step(town, 0, &event); /* a datagram has no proven sender */
+    town_step(town, 0, &event); /* A datagram has no authenticated sender. */
     event.kind = EVENT_STREAM;
-    event.node = 12345; /* no member */
+    event.node = 12345; /* Not a member. */
     town_step(town, 0, &event);
     event.node = town->houses[1].node;
-    event.by_token = true; /* not yet a member */
+    event.by_token = true; /* Not a member yet. */
     town_step(town, 0, &event);
     town_run(town, SOON_MS);
     ck_assert(!town_opens(town, 0, 77));
@@ -220,7 +221,7 @@ static enum error_code remove_other(struct town *town, size_t house, uint64_t fi
                         (struct core_request){.verb = CORE_KEY_REMOVE, .ring_key = &key});
 }
 
-/* Whether all hold so many data keys on their disks, and which of them counts. */
+/* Asserts that every node has `count` data keys on disk, and that `counts` is the active one. */
 static void assert_data_keys(const struct town *town, size_t count, uint64_t counts)
 {
     for (size_t i = 0; i < town->count; i++) {
@@ -232,7 +233,7 @@ static void assert_data_keys(const struct town *town, size_t count, uint64_t cou
             count);
         ck_assert_uint_eq(keys[0].fingerprint, counts);
         ck_assert_uint_eq(keys[0].secret[31], counts);
-        ck_assert_uint_eq(house->keys_count, 1); /* it opens no packets */
+        ck_assert_uint_eq(house->keys_count, 1); /* Data keys do not open packets. */
     }
 }
 
@@ -245,13 +246,13 @@ START_TEST(test_a_key_with_another_purpose_reaches_everybody_and_seals_nothing)
     ck_assert_int_eq(install_other(town, 5, 78, false), ERROR_EXISTS);
     ck_assert_int_eq(install_other(town, 5, 78, true), ERROR_NONE);
     town_run(town, SOON_MS);
-    assert_data_keys(town, 2, 78); /* the newer one */
+    assert_data_keys(town, 2, 78); /* The newer key. */
     ck_assert_int_eq(remove_other(town, 1, 78), ERROR_CONFLICT);
     ck_assert_int_eq(remove_other(town, 1, 79), ERROR_NOT_FOUND);
     ck_assert_int_eq(remove_other(town, 1, 77), ERROR_NONE);
     town_run(town, SOON_MS);
     assert_data_keys(town, 1, 78);
-    /* It is in no rotation's way. */
+    /* Data keys do not block a rotation. */
     ck_assert_int_eq(town_install(town, 0, 2), ERROR_NONE);
     town_run(town, SOON_MS);
     ck_assert_int_eq(town_use(town, 0, 2), ERROR_NONE);
@@ -263,7 +264,7 @@ START_TEST(test_a_key_with_another_purpose_reaches_everybody_and_seals_nothing)
 }
 END_TEST
 
-/* Fails without: other_keys in differs() (keys.c), for those whom the first messages miss. */
+/* Fails without `other_keys` in differs(), for nodes that miss the first messages. */
 START_TEST(test_two_keys_made_at_once_are_both_kept_and_all_choose_the_same)
 {
     struct town *town = town_new(4, 10);
@@ -274,12 +275,12 @@ START_TEST(test_two_keys_made_at_once_are_both_kept_and_all_choose_the_same)
     for (size_t i = 0; i < 2; i++)
         town->houses[i].side = 0;
     town_run(town, SOON_MS);
-    assert_data_keys(town, 2, 81); /* the later one */
+    assert_data_keys(town, 2, 81); /* The later key. */
     town_free(town);
 }
 END_TEST
 
-/* ---- the ring as a value */
+/* ---- the ring data type */
 
 static struct ring random_ring(struct prng *prng)
 {
@@ -311,7 +312,7 @@ static bool same(const struct ring *a, const struct ring *b)
     return true;
 }
 
-/* Commutative, associative, idempotent, wherever nothing is refused. */
+/* Merging is commutative, associative and idempotent, as long as no key is rejected. */
 START_TEST(test_joining_rings_is_a_join)
 {
     struct prng prng;
@@ -344,14 +345,15 @@ START_TEST(test_a_ring_has_limits)
     const struct wire_ring_key *live[RING_LIVE_MAX];
     struct wire_ring_key key = {.fingerprint = 1, .id = 1, .phase = WIRE_KEY_PHASE_USED};
     memset(key.secret, 1, sizeof(key.secret));
-    ck_assert_int_eq(ring_join(&ring, &key, 1), RING_REJECTED); /* no clock */
+    ck_assert_int_eq(ring_join(&ring, &key, 1), RING_REJECTED); /* No timestamp. */
     key.changed = 1;
     ck_assert_int_eq(ring_join(&ring, &key, 1), RING_CHANGED);
     struct wire_ring_key last = key;
     last.phase = WIRE_KEY_PHASE_REMOVED;
-    ck_assert_int_eq(ring_join(&ring, &last, 1), RING_REJECTED); /* a removed key has no secret */
+    /* A removed key must have no secret. */
+    ck_assert_int_eq(ring_join(&ring, &last, 1), RING_REJECTED);
     memset(last.secret, 0, sizeof(last.secret));
-    ck_assert_int_eq(ring_join(&ring, &last, 1), RING_REJECTED); /* none would be left */
+    ck_assert_int_eq(ring_join(&ring, &last, 1), RING_REJECTED); /* No key would be left. */
     for (uint64_t i = 2; i < 200; i++) {
         key.fingerprint = i;
         key.id = (uint8_t)i;

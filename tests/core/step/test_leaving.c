@@ -1,4 +1,4 @@
-/* proto/registers.md 4.7: a node hands its vote over before it leaves. */
+/* Tests that a node hands over its vote before it leaves (proto/registers.md 4.7). */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,7 +38,7 @@ static const struct response *await(uint64_t request)
     return cluster_response(&c, request);
 }
 
-/* Creates a register. ERROR_CONFLICT shows that a majority answers and still has it. */
+/* Creates a register. ERROR_CONFLICT shows that a majority responds and still has it. */
 static enum error_code create_register(size_t peer)
 {
     const struct core_register_request write = {.verb = CORE_REGISTER_WRITE,
@@ -63,7 +63,7 @@ static void expect_gone(size_t peer, uint64_t request)
     cluster_kill(&c, peer);
 }
 
-/* Every order of three nodes, with no pause in between. */
+/* Covers every departure order of three nodes, with no pause in between. */
 START_TEST(a_cluster_shrinks_to_one_node)
 {
     size_t first = (size_t)_i / 2, second = (first + 1 + (size_t)_i % 2) % 3;
@@ -89,8 +89,8 @@ START_TEST(a_majority_leaves_at_once)
 }
 END_TEST
 
-/* The old voter alone decides the last step of a change. If it went right away, and that message
- * was lost, its successor would wait for it forever. Fails without: the read in hand_over. */
+/* The old voter alone decides the last step of a change. If it left immediately and that message
+ * was lost, its successor would wait forever. Fails without the read in hand_over(). */
 START_TEST(a_voter_stays_until_its_successor_knows)
 {
     start(2);
@@ -110,7 +110,7 @@ START_TEST(a_voter_stays_until_its_successor_knows)
 }
 END_TEST
 
-/* Lets time pass while one link is cut, and stops each node as soon as it has left. */
+/* Runs with one link blocked, and stops each node as soon as it has left. */
 static void run_with_a_cut(struct prng *prng, uint64_t requests[static PEERS_MAX])
 {
     size_t a = prng_between(prng, 0, c.peers_count - 1),
@@ -129,8 +129,8 @@ static void run_with_a_cut(struct prng *prng, uint64_t requests[static PEERS_MAX
     cluster_cut(&c, a, b, false);
 }
 
-/* Whichever nodes leave, and however their departures overlap, those that stay have a majority and
- * every value. `_i` is the seed. */
+/* Whichever nodes leave, and however their departures overlap, the remaining nodes keep a majority
+ * and every value. `_i` is the seed. */
 START_TEST(no_departure_takes_the_registers_along)
 {
     struct prng prng;
@@ -157,7 +157,7 @@ static size_t taints_of(size_t peer)
     return member.record->taints_count;
 }
 
-/* With `_i`, the other node is known to be down; without, it has only just failed. */
+/* If `_i` is set, the other node is known to be down. Otherwise it has only just failed. */
 START_TEST(the_only_voter_stays_if_nobody_can_take_over)
 {
     start(2);
@@ -168,7 +168,7 @@ START_TEST(the_only_voter_stays_if_nobody_can_take_over)
     ck_assert_int_eq(response->code, ERROR_UNAVAILABLE);
     ck_assert_ptr_nonnull(strstr(response->text, "cannot hand over its vote"));
     ck_assert_uint_eq(taints_of(voter), 0);
-    cluster_run(&c, 1000); /* the leases of its pods must not expire */
+    cluster_run(&c, 1000); /* The leases of its pods must not expire. */
     ck_assert_int_eq(create_register(voter), ERROR_NONE);
     expect_gone(voter, begin_leaving(voter, true));
 }

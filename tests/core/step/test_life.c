@@ -1,5 +1,5 @@
-/* A brain from its disk to its good-bye: what it is restored from, how fast its profile is, pods
- * that are deleted one by one, who watches its messages. */
+/* Tests a core's lifecycle from restore to departure, including timing profiles, deletion of single
+ * pods, and message tracing. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,7 +40,7 @@ static enum core_member_status status_of(size_t observer, size_t subject)
     return member.status;
 }
 
-/* From the death of one of four to its eviction: each profile within its own time, and in order. */
+/* Each profile evicts a failed node within its time limit, and faster profiles do so sooner. */
 START_TEST(profiles_differ_in_how_soon_the_dead_are_found)
 {
     static const struct {
@@ -75,12 +75,12 @@ START_TEST(profiles_differ_in_how_soon_the_dead_are_found)
 }
 END_TEST
 
-/* A machine that was switched off and on again, and is not to have pods now. */
+/* A node restarts and is now cordoned. */
 START_TEST(what_a_node_held_before_its_restart_is_placed_elsewhere)
 {
     start(3, CORE_PROFILE_LAN);
     (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
-    cluster_run(&c, 40000); /* nothing that was planned at the write is due any more */
+    cluster_run(&c, 40000); /* Let all timers from the write expire. */
     ck_assert_uint_eq(c.peers[0].pods_started + c.peers[1].pods_started + c.peers[2].pods_started,
                       2);
     size_t holder = c.peers[1].pods_started > 0 ? 1 : 2;
@@ -97,9 +97,9 @@ START_TEST(what_a_node_held_before_its_restart_is_placed_elsewhere)
 }
 END_TEST
 
-/* Claims of a life that is over count no more once the next one has said all that it holds; whoever
- * hears that looks who is to take their slots, and does not wait until the node has taken them
- * back. Mutation, seen to fail: mark_before() of records.c does nothing. */
+/* Assignments from a previous incarnation become stale once the new one reports that its list is
+ * complete. Peers then reschedule those slots without waiting for the node to release them. Fails
+ * if mark_before() does nothing. */
 START_TEST(who_says_complete_makes_others_look_at_what_it_held)
 {
     struct core_stats before, after;
@@ -140,11 +140,10 @@ START_TEST(who_says_complete_makes_others_look_at_what_it_held)
 }
 END_TEST
 
-/* To wake up is most of what an agent at rest costs: a probe wakes two, for the ping and for the
- * ack, and nothing else is worth a wake-up of its own. Eight members probe twice a second, but for
- * each eighth round. Mutations, each seen to fail: probe_woken() does nothing;
- * may_skip_next_round() is false; rounds_deadline() is sync_boot_ms; heal_deadline() is
- * heal_due_ms; PATIENCE_MS of the registers is 0. */
+/* Wake-ups dominate the cost of an idle agent. A probe causes two, for the ping and the ack, and no
+ * other work may add its own. Eight members probe twice a second and skip every eighth round. Fails
+ * if probe_woken() does nothing, if may_skip_next_round() returns false, if rounds_deadline() or
+ * heal_deadline() returns its exact due time, or if the registers' PATIENCE_MS is 0. */
 START_TEST(who_is_at_rest_is_seldom_woken)
 {
     const uint64_t seconds = 60;
@@ -158,13 +157,14 @@ START_TEST(who_is_at_rest_is_seldom_woken)
         wakes += c.peers[i].wakes;
         ck_assert_int_eq(status_of(0, i), CORE_MEMBER_ALIVE);
     }
-    ck_assert_uint_le(wakes, PEERS_MAX * seconds * 40 / 10); /* 3.9; 4.1 or more with either */
+    /* 3.9 per second as built; at least 4.1 with any of those changes. */
+    ck_assert_uint_le(wakes, PEERS_MAX * seconds * 40 / 10);
     cluster_fini(&c);
 }
 END_TEST
 
-/* Clients are let in and healing begins when an agent knows what the others know. Mutation (5,210
- * ms): rounds_sync_with() does not ask; then who has all must wait until it is somebody's turn. */
+/* An agent admits clients and reschedules pods only once it is synchronized. If rounds_sync_with()
+ * did not ask, an up-to-date node would wait over 5 s for a peer to start a sync. */
 START_TEST(who_has_come_and_has_everything_is_told_so)
 {
     uint64_t longest_ms = 0;
@@ -186,9 +186,8 @@ START_TEST(who_has_come_and_has_everything_is_told_so)
 }
 END_TEST
 
-/* Doubts come and go all the time on bad networks; with thousands of workloads that wait for a
- * place it must not cost a look at each. Mutation, seen to fail (13 looks): is_suspicion_change()
- * of swim.c is false. */
+/* Suspicions are frequent on bad networks, so they must not reconcile thousands of pending
+ * workloads. Fails if is_suspicion_change() returns false. */
 START_TEST(a_doubt_makes_nobody_look_at_workloads_and_a_death_does)
 {
     struct core_stats before, after;
@@ -224,9 +223,9 @@ START_TEST(a_doubt_makes_nobody_look_at_workloads_and_a_death_does)
 }
 END_TEST
 
-/* The same for members that come and go without end: the more waits, the less often it is looked
- * at. 4,000 slots are worth a look every 200 ms, and a member restarts every 100. Mutation, seen to
- * fail (40 looks): MEMBERS_SLOTS_PER_MS of 4,000. */
+/* Under constant membership churn, the reconcile interval grows with the number of pending slots.
+ * 4,000 slots are reconciled every 200 ms while a member restarts every 100 ms. Fails if
+ * MEMBERS_SLOTS_PER_MS is 4,000. */
 START_TEST(the_more_waits_the_less_often_it_is_looked_at)
 {
     struct core_stats before, after;
@@ -263,7 +262,7 @@ START_TEST(a_good_bye_is_answered_and_seen)
         &c, 0,
         &(struct event){.kind = EVENT_REQUEST,
                         .request = {.verb = CORE_LEAVE, .ack_timeout_ms = 10000, .id = request}});
-    cluster_run(&c, 50000); /* here no pod is ever Ready, or gone */
+    cluster_run(&c, 50000); /* In this fixture, pods never become Ready or exit. */
     ck_assert_ptr_nonnull(cluster_response(&c, request));
     ck_assert_int_eq(cluster_response(&c, request)->code, ERROR_NONE);
     ck_assert_uint_eq(c.peers[0].pods_stopped - stopped, held);
@@ -273,7 +272,7 @@ START_TEST(a_good_bye_is_answered_and_seen)
 }
 END_TEST
 
-/* Bytes that are not what they should be are an error with words, in every table. */
+/* Corrupt bytes in any table produce a descriptive error. */
 START_TEST(a_damaged_disk_is_rejected_in_every_table)
 {
     static const enum effect_table tables[] = {EFFECT_TABLE_MEMBER, EFFECT_TABLE_OBJECT,
@@ -296,7 +295,7 @@ START_TEST(a_damaged_disk_is_rejected_in_every_table)
         ck_assert_int_eq(error.code, ERROR_CORRUPT);
         ck_assert_uint_gt(strlen(error.message), 10);
     }
-    ck_assert_uint_eq(core_deadline(core), BOOT_MS_NEVER); /* not started */
+    ck_assert_uint_eq(core_deadline(core), BOOT_MS_NEVER); /* The core has not started. */
     core_validate(core);
     core_free(core);
     core_free(NULL);
@@ -304,7 +303,7 @@ START_TEST(a_damaged_disk_is_rejected_in_every_table)
 }
 END_TEST
 
-/* A pod whose tag no brain wrote is not adopted, but stopped. */
+/* A pod whose tag was not written by a core is stopped instead of adopted. */
 START_TEST(a_pod_with_a_foreign_tag_is_stopped)
 {
     static const uint8_t garbage[] = {0xc1};
@@ -318,7 +317,7 @@ START_TEST(a_pod_with_a_foreign_tag_is_stopped)
 }
 END_TEST
 
-/* ---- one pod of a workload is deleted: its node stops it */
+/* ---- deletion of a single pod of a workload */
 
 struct pods {
     char keys[4][300];
@@ -364,7 +363,7 @@ START_TEST(one_pod_is_deleted_wherever_it_runs)
 }
 END_TEST
 
-/* ---- watching */
+/* ---- message tracing */
 
 START_TEST(every_message_is_told_to_who_watches_and_to_nobody_else)
 {
@@ -382,7 +381,7 @@ START_TEST(every_message_is_told_to_who_watches_and_to_nobody_else)
                                  .address = {.ip = {[10] = 0xff, [11] = 0xff, [12] = 10, [15] = 2},
                                              .port = 7600},
                                  .payload = {garbage, 1}});
-    ck_assert_uint_gt(c.peers[0].traces_fine, before); /* "undecoded" */
+    ck_assert_uint_gt(c.peers[0].traces_fine, before); /* Traced as "undecoded". */
     before = c.peers[0].traces_fine;
     for (int rejected = 0; rejected < 2; rejected++)
         cluster_step(&c, 0,
@@ -399,7 +398,7 @@ START_TEST(every_message_is_told_to_who_watches_and_to_nobody_else)
 }
 END_TEST
 
-/* What a brain says of where it and the others are. */
+/* Checks the core's network coordinates and latency estimates. */
 START_TEST(distances_are_learned)
 {
     uint32_t latency_us = 0;
@@ -413,9 +412,10 @@ START_TEST(distances_are_learned)
 }
 END_TEST
 
-/* ---- what nodes say of slots */
+/* ---- slot status */
 
-/* docs/adr/0023, in whole brains: where the write is taken, and where it is offered. */
+/* Checks docs/adr/0023 with complete cores, both on the node that accepts the write and on those
+ * that get offers. */
 START_TEST(nothing_starts_before_the_disk_has_it)
 {
     uint64_t started = 0;
@@ -429,7 +429,7 @@ START_TEST(nothing_starts_before_the_disk_has_it)
         ck_assert_uint_eq(c.peers[i].pods_started, 0);
         c.peers[i].disk_stuck = false;
     }
-    /* A peer's next step begins the commit; the answer to it starts the pods. */
+    /* A peer's next step starts the commit, and its completion starts the pods. */
     cluster_run(&c, 600);
     for (size_t i = 0; i < 3; i++)
         started += c.peers[i].pods_started;
@@ -438,7 +438,7 @@ START_TEST(nothing_starts_before_the_disk_has_it)
 }
 END_TEST
 
-/* More processors than any node has: nobody starts it, and whoever asks is told why. */
+/* The pod requests more CPU than any node has, and every node can explain why it is pending. */
 START_TEST(a_slot_that_nobody_can_take_has_a_reason)
 {
     static char body[2048];
@@ -476,7 +476,7 @@ static bool note_first(void *context, const struct wire_assignment *claim)
     return false;
 }
 
-/* What the runtime says is cut to what a claim may carry, and seen by all. */
+/* The runtime's status is truncated to fit an assignment, and reaches all peers. */
 START_TEST(a_pod_says_why_it_waits)
 {
     static char reason[1000], message[2000];
@@ -507,7 +507,7 @@ START_TEST(a_pod_says_why_it_waits)
 }
 END_TEST
 
-/* A workload larger than a datagram goes by stream, with its offers. */
+/* A workload that is larger than a datagram is sent by stream, along with its offers. */
 START_TEST(a_large_workload_is_offered_by_stream)
 {
     static char body[8192], note[4000];
@@ -526,7 +526,8 @@ START_TEST(a_large_workload_is_offered_by_stream)
 }
 END_TEST
 
-/* Somebody holds a claim of ours that we do not know: we release it, for all. */
+/* A peer holds an assignment for this node that the node does not know, so the node releases it
+ * cluster-wide. */
 START_TEST(a_claim_that_we_do_not_know_is_released)
 {
     struct buf bytes = BUF_INIT;
@@ -563,7 +564,7 @@ START_TEST(a_claim_that_we_do_not_know_is_released)
 }
 END_TEST
 
-/* Seeds that were looked up again, and a packet under our own id: nothing stops. */
+/* Neither re-resolved seeds nor a packet with the node's own ID stop the core. */
 START_TEST(seeds_and_twins_are_taken)
 {
     struct address seed = {.ip = {[10] = 0xff, [11] = 0xff, [12] = 10, [15] = 2}, .port = 7600};

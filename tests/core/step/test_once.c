@@ -1,4 +1,5 @@
-/* proto/placement.md 13: what operators do to pods that wait for a node or must not run twice. */
+/* Tests operator actions on pods that wait for a node or must not run twice (proto/placement.md
+ * 13). */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,7 +18,7 @@ static struct cluster c;
 
 static void start(size_t count, bool cordoned)
 {
-    cluster_init(&c, count + 1, 1000); /* the last one joins later, if at all */
+    cluster_init(&c, count + 1, 1000); /* The last peer joins later, if at all. */
     c.pods_run = true;
     for (size_t i = 0; i < count; i++) {
         c.peers[i].cordoned = cordoned;
@@ -119,7 +120,7 @@ static bool note_uid(void *context, const struct wire_assignment *claim)
     return false;
 }
 
-/* The runtime reports this of the cluster's only pod. */
+/* Reports a runtime state for the cluster's only pod. */
 static void report(size_t peer, enum wire_assignment_state state)
 {
     struct event event = {.kind = EVENT_POD_STATUS, .pod = {.state = state}};
@@ -309,7 +310,7 @@ START_TEST(a_cronjob_that_forbids_needs_a_majority)
         "Forbid");
     cluster_run(&c, 130000);
     ck_assert_uint_eq(starts(), 0);
-    ck_assert_uint_eq(problems_count(2), 2); /* and CronJobsBlocked */
+    ck_assert_uint_eq(problems_count(2), 2); /* NoMajority and CronJobsBlocked. */
     cluster_cut(&c, 2, 0, false);
     cluster_cut(&c, 2, 1, false);
     cluster_run(&c, 130000);

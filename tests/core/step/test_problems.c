@@ -1,4 +1,5 @@
-/* A node's problems reach every other node, and disappear there when they are cleared. */
+/* Tests that a node's problems reach every other node, and disappear there when they are
+ * cleared. */
 #include <stdio.h>
 #include <string.h>
 
@@ -20,7 +21,7 @@ static void teardown(void)
     cluster_fini(&cluster);
 }
 
-/* Peer 0 as `observer` sees it, after the change has had time to spread. */
+/* Waits for changes to spread, and returns peer 0 as `observer` sees it. */
 static struct core_member seen_by(size_t observer)
 {
     struct core_member member;
@@ -54,7 +55,7 @@ START_TEST(a_problem_spreads_changes_and_clears)
 }
 END_TEST
 
-/* The status no longer fits a datagram, either. */
+/* The status also no longer fits in a datagram. */
 START_TEST(errors_are_published_when_there_are_too_many_problems)
 {
     static char reasons[WIRE_NODE_STATUS_PROBLEMS_COUNT_MAX][16];

@@ -1,4 +1,5 @@
-/* A quarantined version is skipped by all nodes, and is neither absent nor its older version. */
+/* Tests that all nodes skip a quarantined version, without treating it as absent or reverting to an
+ * older version. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -68,7 +69,7 @@ static void teardown(void)
     cluster_fini(&c);
 }
 
-/* A further node, which runs no pods, starts after it has crashed twice on this version. */
+/* Starts an extra node, which runs no pods, as if it had crashed twice on this version. */
 static void blame_version(const char *key, struct wire_version version)
 {
     struct peer *peer = &c.peers[NODES];
@@ -184,7 +185,7 @@ START_TEST(a_released_version_can_be_quarantined_again)
 }
 END_TEST
 
-/* Garbage collection takes a missing namespace that was once deleted for deleted. */
+/* Garbage collection treats a missing namespace with an old tombstone as deleted. */
 START_TEST(the_contents_of_a_quarantined_namespace_stay)
 {
     put(NAMESPACE, "{\"metadata\":{\"name\":\"lab\"}}");
@@ -210,7 +211,7 @@ static void pass_a_day(void)
 {
     for (size_t i = 0; i <= NODES; i++)
         c.peers[i].wall_ahead_ms += 25 * 3600000;
-    cluster_kill(&c, NODES); /* a node looks for expired records at its start */
+    cluster_kill(&c, NODES); /* A node checks for expired records at startup. */
     c.peers[NODES].culprit.key[0] = '\0';
     cluster_start(&c, NODES);
     cluster_run(&c, 10000);

@@ -1,4 +1,4 @@
-/* PersistentVolumeClaims whose data is on a server: they bind no pod to a machine. */
+/* Tests that PersistentVolumeClaims on a storage server do not pin pods to a node. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,7 +8,7 @@
 #define PEERS 3
 
 static struct cluster c;
-static const char *namespace_name; /* of the claims and workloads that are written */
+static const char *namespace_name; /* Namespace of the claims and workloads that tests write. */
 
 static void setup(void)
 {
@@ -31,7 +31,7 @@ static void put(const char *key, const char *body)
     (void)cluster_write(&c, 0, CORE_APPLY, key, body, CORE_ACK_LOCAL, 0);
 }
 
-/* The claim gets a volume on a server, or without one a machine's disk. */
+/* Creates a claim on a storage server if `remote` is set, and on a node's disk otherwise. */
 static void put_claim(const char *name, bool remote)
 {
     char key[128], body[512];
@@ -82,7 +82,8 @@ START_TEST(pods_run_on_all_nodes)
 }
 END_TEST
 
-/* Nothing but a lease keeps a second pod of the name from starting where the server is reached. */
+/* Only a lease prevents a second pod of the same name from starting on another node that reaches
+ * the server. */
 START_TEST(a_lasting_name_needs_a_lease)
 {
     bool remote = _i == 1;

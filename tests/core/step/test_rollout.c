@@ -1,5 +1,4 @@
-/* What becomes of a rollout is known, also when time goes on; and one that failed is undone where
- * that is asked for. */
+/* Tests rollout status over time, and the automatic rollback of failed rollouts. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -53,7 +52,7 @@ static void teardown(void)
     cluster_fini(&c);
 }
 
-/* The reason in the condition Progressing, as any peer says it. */
+/* Asserts the reason of the Progressing condition on every running peer. */
 static void expect_progress(const char *reason)
 {
     for (size_t i = 0; i < 3; i++) {
@@ -86,7 +85,7 @@ START_TEST(one_that_works_is_complete_for_good)
     put(2, true);
     cluster_run(&c, 5000);
     expect_progress("NewReplicaSetAvailable");
-    /* What happens to its pods later is no matter of the rollout. */
+    /* Later pod failures do not fail the rollout. */
     c.pods_run = false;
     cluster_kill(&c, 2);
     cluster_run(&c, 3 * DEADLINE_SECONDS * 1000);
@@ -119,8 +118,8 @@ START_TEST(one_that_fails_is_undone)
     expect_image("web:2");
     cluster_run(&c, DEADLINE_SECONDS * 1000);
     expect_image("web:1");
-    expect_progress("ProgressDeadlineExceeded"); /* what was wanted does not run */
-    /* The next change is judged by itself. */
+    expect_progress("ProgressDeadlineExceeded"); /* The requested version is not running. */
+    /* The next change is evaluated independently. */
     c.pods_run = true;
     put(3, true);
     cluster_run(&c, 5000);
@@ -129,7 +128,7 @@ START_TEST(one_that_fails_is_undone)
 }
 END_TEST
 
-/* The node that decides first is dead, and the others do it. */
+/* The coordinator is dead, so another node performs the rollback. */
 START_TEST(any_node_undoes_it)
 {
     c.pods_run = false;

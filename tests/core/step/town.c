@@ -15,9 +15,9 @@
 struct town_packet {
     struct town_packet *next;
     uint64_t at_ms;
-    struct event event; /* payload owned */
+    struct event event; /* Owns its payload. */
     size_t from, to;
-    uint64_t life; /* of `to` */
+    uint64_t life; /* Generation of `to`. */
 };
 
 static struct instant now_of(const struct town *town)
@@ -47,7 +47,7 @@ static struct wire_ring_key make_key(uint8_t id)
     return key;
 }
 
-/* ---- packets, in order of time */
+/* ---- packets, ordered by delivery time */
 
 static void push(struct town *town, struct town_packet packet, struct bytes payload)
 {
@@ -207,7 +207,7 @@ void town_step(struct town *town, size_t index, const struct event *event)
     effects_fini(&effects);
 }
 
-/* ---- life */
+/* ---- lifecycle */
 
 void town_start(struct town *town, size_t index)
 {

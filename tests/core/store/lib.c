@@ -249,7 +249,7 @@ char *dump_state(const struct store *store)
     return text;
 }
 
-/* Lets `store` take one payload and appends what it answers. */
+/* Delivers one payload to `store` and appends its responses. */
 static void deliver(struct store *store, struct instant now, struct bytes in, bool stream,
                     struct buf *datagram, struct buf *response, struct exchange *count)
 {
@@ -303,7 +303,7 @@ bool exchange_after(struct store *a, struct instant now_a, struct store *b, stru
     struct exchange count = {.rounds = 0};
     struct store *stores[2] = {a, b};
     struct buf datagrams[2] = {BUF_INIT, BUF_INIT},
-               streams[2] = {BUF_INIT, BUF_INIT}; /* to the store of that index */
+               streams[2] = {BUF_INIT, BUF_INIT}; /* Indexed by the receiving store. */
     datagrams[1] = first;
     while (datagrams[0].size_bytes + datagrams[1].size_bytes + streams[0].size_bytes +
                streams[1].size_bytes >

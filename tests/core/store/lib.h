@@ -1,4 +1,4 @@
-/* What the store's tests share: making records, dumping whole states, letting two stores talk. */
+/* Helpers for the store tests, which build records, dump states and synchronize two stores. */
 #ifndef SHOAL_TESTS_STORE_LIB_H
 #define SHOAL_TESTS_STORE_LIB_H
 
@@ -10,7 +10,7 @@
 #include "store/store.h"
 #include "store/sync.h"
 
-/* 2025-06-01 in milliseconds: where test time begins. */
+/* The start of test time: 2025-06-01, in milliseconds. */
 #define WALL_0  UINT64_C(1748736000000)
 #define HOUR_MS UINT64_C(3600000)
 
@@ -18,7 +18,7 @@ static inline struct instant at_ms(uint64_t ms)
 {
     return (struct instant){.boot_ms = 1000 + ms, .wall_ms = WALL_0 + ms};
 }
-/* The version clock at that time. */
+/* Returns the hybrid logical clock at that time. */
 static inline uint64_t hlc_at(uint64_t ms)
 {
     return (WALL_0 + ms) << 16;
@@ -27,8 +27,8 @@ static inline uint64_t hlc_at(uint64_t ms)
 struct store *make_store(uint64_t node);
 struct store *make_store_with(struct store_config config);
 
-/* A version of `key` written `ms` after WALL_0 by `node`; parent_ms 0: a creation. UIDs are 16
- * equal bytes. */
+/* Returns a version of `key` that `node` wrote `ms` after WALL_0. A `parent_ms` of 0 means a
+ * creation. The UID is the byte `uid` repeated 16 times. */
 struct wire_object make_object(const char *key, uint64_t ms, uint64_t node, uint64_t parent_ms,
                                uint8_t uid, const char *body);
 struct wire_object make_tombstone(const char *key, uint64_t ms, uint64_t node, uint64_t parent_ms,
@@ -47,11 +47,11 @@ enum store_verdict put_decline(struct store *store, uint64_t ms,
 enum store_verdict put_status(struct store *store, const struct wire_node_status *status);
 
 void fill_uid(uint8_t uid[static 16], uint8_t value);
-/* ck_assert on names. */
+/* Compares verdicts by name, for readable failures. */
 #define ck_verdict(verdict, expected)                                                              \
     ck_assert_str_eq(store_verdict_name(verdict), store_verdict_name(expected))
 
-/* ---- Sets of records, kept as messages. */
+/* A set of records, stored as messages. */
 struct records {
     struct wire_message *items;
     size_t count, capacity;
@@ -63,18 +63,17 @@ void records_push_status(struct records *records, struct wire_node_status status
 void records_free(struct records *records);
 void shuffle(struct prng *prng, size_t *order, size_t count);
 
-/* Everything a store holds, as text; `timers` too. */
+/* Returns the complete contents of a store as a string. */
 char *dump_state(const struct store *store);
 
-/* ---- Two stores on a wire. Counts what passes. */
+/* Traffic counters of an exchange between two stores. */
 struct exchange {
     size_t rounds, datagrams, streams, records, bytes, bytes_max;
 };
-/* One exchange begun by `a`, until nobody has anything to say. Returns whether the digests are
- * equal then. */
+/* Runs one exchange, started by `a`, to completion. Returns true if the digests are then equal. */
 bool exchange_at(struct store *a, struct instant now_a, struct store *b, struct instant now_b,
                  struct exchange *ret_exchange);
-/* The same, when `a` has sent the datagram `first` (freed here). */
+/* Like exchange_at(), but starts with the datagram `first` from `a`, which it frees. */
 bool exchange_after(struct store *a, struct instant now_a, struct store *b, struct instant now_b,
                     struct buf first, struct exchange *ret_exchange);
 bool exchange(struct store *a, struct store *b, struct instant now, struct exchange *ret_exchange);

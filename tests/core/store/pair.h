@@ -1,4 +1,4 @@
-/* The fixture of tests in which two stores talk: a test file is one program, so it has its own. */
+/* A fixture with two stores. Each test program gets its own static copy. */
 #ifndef SHOAL_TESTS_STORE_PAIR_H
 #define SHOAL_TESTS_STORE_PAIR_H
 

@@ -1,4 +1,4 @@
-/* Deleted objects stay deleted after their tombstones are dropped (proto/state.md 4). */
+/* Tests that deleted objects stay deleted after their tombstones are dropped (proto/state.md 4). */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,7 +7,7 @@
 #include "store/archive.h"
 #include "store/limits.h"
 
-#define TOMBSTONES_MAX 4 /* young ones, and old ones */
+#define TOMBSTONES_MAX 4 /* Applies separately to recent and old tombstones. */
 
 static uint64_t now_ms;
 
@@ -164,7 +164,7 @@ START_TEST(absence_is_no_proof)
                                                                    .tombstones_max = 1});
     write_body(original, "after-the-backup", "{}");
     converge(original, away);
-    if (_i == 2) /* with its memory, so only a peer can tell it */
+    if (_i == 2) /* A rollback includes memory, so only a peer can reveal it. */
         converge(restored, away);
     churn(restored, 3 * TOMBSTONES_MAX);
     copy_archive(restored, away);
