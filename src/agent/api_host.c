@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "cluster/keys.h"
 #include "cluster/labels.h"
+#include "cluster/peer_file.h"
 #include "cluster/purpose_keys.h"
 #include "health.h"
 #include "images/blob_server.h"
@@ -67,6 +68,7 @@ static void host_left(void *context)
     struct agent *agent = context;
     agent_log("this node has left the cluster");
     agent->has_left = true;
+    peer_file_update(agent);
     (void)uv_timer_start(&agent->left_timer, on_left, LEFT_PAUSE_MS, 0);
 }
 

@@ -6,11 +6,11 @@
 
 /* Shared by `shoal agent` and `shoal install`. */
 extern const struct cli_option agent_command_options[];
-extern const struct cli_command command_doctor, command_install;
+extern const struct cli_command command_doctor, command_install, command_uninstall;
 extern const struct cli_command command_agent, command_token, command_sim;
 
-/* Returns true if a local agent accepts connections on the default socket. */
-bool agent_is_listening(void);
+/* Returns true if a local agent accepts connections on its socket in `run_dir`. */
+bool agent_is_listening(const char *run_dir);
 
 /* Implements `cli_program.image_build`. */
 int image_build(const struct cli_build *build, struct error *error);

@@ -200,7 +200,7 @@ static enum finding check_ports(struct report *report)
         {443, SOCK_STREAM, "--https-port", false},
     };
     enum finding finding = FINDING_OK;
-    if (agent_is_listening()) {
+    if (agent_is_listening(AGENT_RUN_DIR_DEFAULT)) {
         buf_append_text(&report->text, "in use by the agent; `shoal net check` tests connectivity");
         return FINDING_OK;
     }

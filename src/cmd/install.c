@@ -13,15 +13,12 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "agent/agent.h"
 #include "base/buf.h"
 #include "cmd_internal.h"
+#include "installation.h"
 #include "service.h"
 
-#define BINARY            "/usr/local/bin/shoal"
-#define SETTINGS          "/etc/shoal"
-#define FLAGS             SETTINGS "/agent.conf"
-#define TOKEN             SETTINGS "/token"
-#define UNIT              "/etc/systemd/system/shoal.service"
 #define COMMAND_BYTES_MAX 128
 #define START_TIMEOUT_MS  15000
 #define PAUSE_MS          100
@@ -159,7 +156,7 @@ static int run(const char *command, struct error *error)
     return waitpid(child, &status, 0) == child && WIFEXITED(status) ? WEXITSTATUS(status) : 1;
 }
 
-static int must_run(const char *command, struct error *error)
+int service_control(const char *command, struct error *error)
 {
     int status = run(command, error);
     return status <= 0 ? status
@@ -167,13 +164,13 @@ static int must_run(const char *command, struct error *error)
                                    command);
 }
 
-static int await_agent(struct error *error)
+static int await_agent(const char *run_dir, struct error *error)
 {
     const struct timespec pause = {.tv_nsec = PAUSE_MS * 1000000L};
     struct error ignored = ERROR_INIT;
     bool runs = true;
     for (int waited_ms = 0; runs && waited_ms < START_TIMEOUT_MS; waited_ms += PAUSE_MS) {
-        if (agent_is_listening())
+        if (agent_is_listening(run_dir))
             return 0;
         /* Stop waiting if the agent has exited. */
         if (waited_ms % ACTIVE_CHECK_MS == ACTIVE_CHECK_MS - PAUSE_MS)
@@ -189,19 +186,19 @@ static int await_agent(struct error *error)
                             "`shoal doctor` may show the cause");
 }
 
-static int start_service(struct error *error)
+static int start_service(const char *run_dir, struct error *error)
 {
-    if (access("/run/systemd/system", F_OK) != 0)
+    if (access(SYSTEMD_DIR, F_OK) != 0)
         return error_set(error, ERROR_UNSUPPORTED,
                          "systemd is not running. " BINARY
                          " is installed: configure your service manager to run `shoal agent` with "
                          "the flags in " FLAGS);
     if (write_file(UNIT, shoal_service, sizeof(shoal_service), 0644, error) < 0 ||
-        must_run("systemctl daemon-reload", error) < 0 ||
-        must_run("systemctl enable shoal", error) < 0 ||
-        must_run("systemctl restart shoal", error) < 0)
+        service_control("systemctl daemon-reload", error) < 0 ||
+        service_control("systemctl enable shoal", error) < 0 ||
+        service_control("systemctl restart shoal", error) < 0)
         return -1;
-    return await_agent(error);
+    return await_agent(run_dir != NULL ? run_dir : AGENT_RUN_DIR_DEFAULT, error);
 }
 
 static int run_install(struct cli *cli, const struct cli_arguments *arguments)
@@ -213,7 +210,8 @@ static int run_install(struct cli *cli, const struct cli_arguments *arguments)
         return cli_fail(cli, &error);
     }
     if (copy_file("/proc/self/exe", BINARY, 0755, &error) < 0 ||
-        write_settings(arguments, &error) < 0 || start_service(&error) < 0)
+        write_settings(arguments, &error) < 0 ||
+        start_service(cli_value(arguments, "run-dir"), &error) < 0)
         return cli_fail(cli, &error);
     cli_print(cli, "This node is in the cluster and will rejoin after a reboot. Next:\n"
                    "  shoal status   show the nodes and workloads\n"

@@ -8,8 +8,13 @@
 
 int main(int argc, char **argv)
 {
-    static const struct cli_command *const commands[] = {
-        &command_agent, &command_install, &command_doctor, &command_token, &command_sim, NULL};
+    static const struct cli_command *const commands[] = {&command_agent,
+                                                         &command_install,
+                                                         &command_uninstall,
+                                                         &command_doctor,
+                                                         &command_token,
+                                                         &command_sim,
+                                                         NULL};
     static const struct cli_program program = {
         .version = SHOAL_VERSION,
         .commands = commands,

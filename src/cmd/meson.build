@@ -15,6 +15,7 @@ cmd_lib = static_library('cmd', service, files(
     'transport.c',
     'transport_tunnel.c',
     'transport_unix.c',
+    'uninstall.c',
   ),
   include_directories: cmd_inc, dependencies: cmd_deps, c_args: cmd_args)
 cmd_dep = declare_dependency(link_with: cmd_lib, include_directories: cmd_inc, dependencies: cmd_deps)

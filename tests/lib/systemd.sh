@@ -15,8 +15,9 @@ echo "$*" >>/run/systemd/calls
 pid=$(cat /run/systemd/pid 2>/dev/null)
 case $* in
 *is-active*) kill -0 "$pid" 2>/dev/null ;;
-restart*)
+restart* | "disable --now"*)
     ! kill "$pid" 2>/dev/null || while kill -0 "$pid" 2>/dev/null; do sleep 0.05; done
+    [[ $1 == restart ]] || exit 0
     source /etc/shoal/agent.conf
     line=$(sed -n 's/^ExecStart=//p' /etc/systemd/system/shoal.service)
     PATH=/usr/sbin:/usr/bin setsid ${line/\$SHOAL_AGENT/$SHOAL_AGENT} </dev/null >>/run/systemd/log 2>&1 &

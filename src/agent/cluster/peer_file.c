@@ -5,11 +5,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/uninstall.h"
 #include "agent_internal.h"
 #include "cluster_internal.h"
 #include "disk/disk.h"
 #include "transport/net.h"
 
+#define LEFT_LINE      "left\n"
 #define PEERS_MAX      8
 #define PATH_BYTES_MAX 4096
 #define FILE_BYTES_MAX 1024
@@ -111,8 +113,24 @@ void peer_file_update(const struct agent *agent)
     core_each_member(agent->core, list_member, &listing);
     listing.wants_dead = true;
     core_each_member(agent->core, list_member, &listing);
+    if (agent->has_left)
+        buf_append_text(&listing.text, LEFT_LINE);
     read_file(agent, stored);
     if (strcmp(stored, buf_text(&listing.text)) != 0)
         write_file(agent, &listing.text);
     buf_fini(&listing.text);
+}
+
+bool agent_has_peers(const char *data_dir)
+{
+    char path[PATH_BYTES_MAX], line[FILE_BYTES_MAX] = "";
+    size_t lines_count = 0;
+    (void)snprintf(path, sizeof(path), "%.4000s/peers", data_dir);
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return false;
+    while (fgets(line, sizeof(line), file) != NULL)
+        lines_count++;
+    (void)fclose(file);
+    return lines_count > 1 && strcmp(line, LEFT_LINE) != 0;
 }

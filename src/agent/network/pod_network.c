@@ -22,12 +22,9 @@ void network_init(struct agent *agent)
     agent->network = MEM_NEW(struct network);
 }
 
-/* Derives the name of the device and the table from the data directory, so that several agents can
- * share a host. */
-static void choose_name(const struct agent *agent, char name[static PODNET_NAME_BYTES_MAX])
+void network_name(const char *data_dir, char name[static PODNET_NAME_BYTES_MAX])
 {
     char path[PATH_MAX];
-    const char *data_dir = agent->options->data_dir;
     if (realpath(data_dir, path) != NULL)
         data_dir = path;
     if (strcmp(data_dir, AGENT_DATA_DIR_DEFAULT) == 0)
@@ -48,7 +45,7 @@ int network_open(struct agent *agent, struct error *error)
 {
     char name[PODNET_NAME_BYTES_MAX];
     struct podnet_config config = {.name = name, .agents_port = net_address(agent->net).port};
-    choose_name(agent, name);
+    network_name(agent->options->data_dir, name);
     if (subnet_open(agent, &agent->network->pod_subnet, error) < 0)
         return -1;
     config.subnet = agent->network->pod_subnet.network;

@@ -2,8 +2,13 @@
 #ifndef SHOAL_AGENT_NETWORK_POD_NETWORK_H
 #define SHOAL_AGENT_NETWORK_POD_NETWORK_H
 
+#include "network/podnet.h"
 #include "runtime/runtime.h"
 #include "subnet.h"
+
+/* Derives the name of the gateway device and the nftables table from the data directory, so that
+ * several agents can share a host. */
+void network_name(const char *data_dir, char name[static PODNET_NAME_BYTES_MAX]);
 
 void network_init(struct agent *agent);
 int network_open(struct agent *agent, struct error *error);

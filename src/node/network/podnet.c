@@ -108,6 +108,25 @@ int podnet_destroy(struct podnet *podnet, struct error *error)
     return result;
 }
 
+/* The subnet is unknown here. The kernel removes the routes along with the gateway's address, which
+ * is their source. */
+int podnet_purge(const char *name, struct error *error)
+{
+    struct podnet *podnet = MEM_NEW(struct podnet);
+    snprintf(podnet->name, sizeof(podnet->name), "%s", name);
+    podnet->watch_fd = -1;
+    podnet->gateway_index = (int)if_nametoindex(name);
+    ASSERT(pthread_mutex_init(&podnet->lock, NULL) == 0);
+    (void)open_socket(NETLINK_NETFILTER, &podnet->rules_socket, error);
+    int result = open_socket(NETLINK_ROUTE, &podnet->socket, error);
+    if (result == 0 && podnet->gateway_index != 0)
+        result = podnet_note_forwarding(podnet, error);
+    if (result == 0)
+        result = podnet_destroy(podnet, error);
+    podnet_close(podnet);
+    return result;
+}
+
 int podnet_move(struct podnet *podnet, const struct address *subnet, uint8_t prefix_bits,
                 struct error *error)
 {

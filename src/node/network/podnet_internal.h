@@ -151,6 +151,8 @@ int podnet_sysctl(const char *family, const char *interface, const char *name, c
 int podnet_enable_forwarding(struct podnet *podnet, struct error *error);
 /* Restores the settings from before the first agent. */
 int podnet_restore_forwarding(const struct podnet *podnet, struct error *error);
+/* Reads the original settings that a previous agent saved, or saves this agent's. */
+int podnet_note_forwarding(struct podnet *podnet, struct error *error);
 /* Applies the restrictive sysctls for a pod's host-side interface. */
 int podnet_restrict_link(const char *link, struct error *error);
 

@@ -49,8 +49,7 @@ static bool is_off(const char *path)
     return value == '0';
 }
 
-/* Reads a previous agent's saved settings, or saves this agent's. */
-static int keep_note(struct podnet *podnet, struct error *error)
+int podnet_note_forwarding(struct podnet *podnet, struct error *error)
 {
     struct rtnl_link *link, *noted = rtnl_link_alloc();
     ASSERT(noted != NULL);
@@ -78,7 +77,7 @@ int podnet_enable_forwarding(struct podnet *podnet, struct error *error)
         podnet->forwarding_was_off = true;
         podnet->redirects_were_off = is_off(REDIRECTS);
     }
-    return keep_note(podnet, error) < 0 ? -1 : write_setting(FORWARDING, "1", error);
+    return podnet_note_forwarding(podnet, error) < 0 ? -1 : write_setting(FORWARDING, "1", error);
 }
 
 /* Returns true if Docker, libvirt, a VPN or another agent may now depend on forwarding. Each of

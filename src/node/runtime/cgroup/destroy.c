@@ -11,8 +11,7 @@
 #include "groups_internal.h"
 #include "kill.h"
 
-/* Returns one hierarchy in use. Each of them contains all of our processes. */
-static const char *any_mount(const struct groups *groups)
+const char *groups_any_mount(const struct groups *groups)
 {
     if (groups->unified[0] != 0)
         return groups->unified;
@@ -25,7 +24,7 @@ static const char *any_mount(const struct groups *groups)
 static void kill_group(const struct groups *groups, const char *name)
 {
     char path[GROUPS_PATH_BYTES];
-    snprintf(path, sizeof(path), "%s/%s", any_mount(groups), name);
+    snprintf(path, sizeof(path), "%s/%s", groups_any_mount(groups), name);
     groups_kill(path, name);
 }
 
@@ -185,7 +184,7 @@ bool groups_populated(const struct groups *groups, const char *pod_id)
     char name[GROUPS_NAME_BYTES_MAX];
     struct count_walk walk = {.found = 0};
     groups_name(groups, pod_id, NULL, name);
-    snprintf(walk.path, sizeof(walk.path), "%s/%s", any_mount(groups), name);
+    snprintf(walk.path, sizeof(walk.path), "%s/%s", groups_any_mount(groups), name);
     count_below(&walk);
     return walk.found > 0;
 }

@@ -36,19 +36,20 @@ static bool still_member(pid_t pid, const char *name)
     return fs_read_text(path, text, sizeof(text)) > 0 && strstr(text, name) != NULL;
 }
 
-static void kill_member(pid_t pid, const char *name)
+static void signal_member(pid_t pid, const char *name, int signal)
 {
     int pidfd = pidfd_open(pid, 0);
     if (pidfd < 0)
         return;
     if (still_member(pid, name))
-        (void)pidfd_send_signal(pidfd, SIGKILL, NULL, 0);
+        (void)pidfd_send_signal(pidfd, signal, NULL, 0);
     close(pidfd);
 }
 
 struct kill_walk {
     const char *name; /* The cgroup at the root of the walk. */
     char path[GROUPS_PATH_BYTES];
+    int signal;
     int depth;
     unsigned found;
 };
@@ -76,20 +77,26 @@ static void kill_below(struct kill_walk *walk)
     char line[32];
     while (procs != NULL && walk->found < PROCS_MAX && fgets(line, sizeof(line), procs) != NULL) {
         walk->found++;
-        kill_member((pid_t)strtol(line, NULL, 10), walk->name);
+        signal_member((pid_t)strtol(line, NULL, 10), walk->name, walk->signal);
     }
     if (procs != NULL)
         fclose(procs);
     groups_each_child(walk->path, kill_child, walk);
 }
 
-void groups_kill(const char *path, const char *name)
+unsigned groups_signal(const char *path, const char *name, int signal)
 {
-    struct kill_walk walk = {.name = name};
-    snprintf(walk.path, sizeof(walk.path), "%s/cgroup.kill", path);
-    if (fs_put_text(walk.path, "1") == 0)
-        return;
-    /* Fall back for cgroup v1 and for kernels before 5.14. */
+    struct kill_walk walk = {.name = name, .signal = signal};
     snprintf(walk.path, sizeof(walk.path), "%s", path);
     kill_below(&walk);
+    return walk.found;
+}
+
+void groups_kill(const char *path, const char *name)
+{
+    char file[GROUPS_PATH_BYTES];
+    snprintf(file, sizeof(file), "%s/cgroup.kill", path);
+    /* Fall back for cgroup v1 and for kernels before 5.14. */
+    if (fs_put_text(file, "1") < 0)
+        (void)groups_signal(path, name, SIGKILL);
 }

@@ -8,6 +8,8 @@
 /* Sends SIGKILL to every process in the cgroup tree at `path`. `name` is a suffix of `path` that
  * identifies the cgroup in /proc/PID/cgroup. */
 void groups_kill(const char *path, const char *name);
+/* Like groups_kill(), but for any signal. Returns the number of processes found. */
+unsigned groups_signal(const char *path, const char *name, int signal);
 
 /* Calls `each` for every direct child of the cgroup at `path`. */
 void groups_each_child(const char *path, void (*each)(void *user, const char *name), void *user);

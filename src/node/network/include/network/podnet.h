@@ -72,6 +72,8 @@ void podnet_close(struct podnet *podnet);
 /* Removes the devices, tables and routes that were added. Used when a node leaves the cluster, and
  * by tests. */
 int podnet_destroy(struct podnet *podnet, struct error *error);
+/* Like podnet_destroy(), for whatever a stopped agent left under `name`. */
+int podnet_purge(const char *name, struct error *error);
 
 /* A host port that is forwarded to a pod. */
 struct podnet_port {

@@ -1,0 +1,26 @@
+#include "agent/uninstall.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "network/pod_network.h"
+#include "pods/secret_dir.h"
+#include "runtime/purge.h"
+
+/* The default terminationGracePeriodSeconds. */
+#define GRACE_MS 30000
+
+int agent_clean_host(const char *data_dir, const char *run_dir, const char *cgroup_parent,
+                     struct error *error)
+{
+    char name[PODNET_NAME_BYTES_MAX], path[PATH_MAX];
+    network_name(data_dir, name);
+    if (runtime_purge(cgroup_parent, run_dir, GRACE_MS, error) < 0 || podnet_purge(name, error) < 0)
+        return -1;
+    secret_dir_remove(run_dir);
+    (void)snprintf(path, sizeof(path), "%s/shoal.sock", run_dir);
+    (void)unlink(path);
+    (void)rmdir(run_dir); /* It stays if it holds files that are not ours. */
+    return 0;
+}
