@@ -14,6 +14,8 @@ static int run_version(struct cli *cli, const struct cli_arguments *arguments)
     struct error error = ERROR_INIT;
     json_t *json = NULL;
     (void)fprintf(cli->io.out, "shoal %s\n", cli->program->version);
+    if (cli->program->print_build != NULL)
+        cli->program->print_build(cli->io.out);
     if (cli_flag(arguments, "client", false))
         return CLI_OK;
     if (cli_connect(cli, arguments, &client, &error) < 0 ||
@@ -33,7 +35,9 @@ const struct cli_command command_version = {
     .name = "version",
     .synopsis = "",
     .summary = "Print the client and agent versions",
-    .description = "An unreachable agent is reported but is not an error.",
+    .description =
+        "Also prints the commit and the library versions of this binary. An unreachable\n"
+        "agent is reported but is not an error.",
     .options = options,
     .operands = CLI_OPERANDS_NONE,
     .remote = true,

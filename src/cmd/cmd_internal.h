@@ -12,6 +12,9 @@ extern const struct cli_command command_agent, command_token, command_sim;
 /* Returns true if a local agent accepts connections on its socket in `run_dir`. */
 bool agent_is_listening(const char *run_dir);
 
+/* Implements `cli_program.print_build`. */
+void build_info_print(FILE *out);
+
 /* Implements `cli_program.image_build`. */
 int image_build(const struct cli_build *build, struct error *error);
 

@@ -17,6 +17,7 @@ int main(int argc, char **argv)
                                                          NULL};
     static const struct cli_program program = {
         .version = SHOAL_VERSION,
+        .print_build = build_info_print,
         .commands = commands,
         .transport_factory = transport_create,
         .backup_offline = backup_offline,

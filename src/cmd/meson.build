@@ -19,5 +19,14 @@ cmd_lib = static_library('cmd', service, files(
   ),
   include_directories: cmd_inc, dependencies: cmd_deps, c_args: cmd_args)
 cmd_dep = declare_dependency(link_with: cmd_lib, include_directories: cmd_inc, dependencies: cmd_deps)
-shoal_exe = executable('shoal', files('main.c'), dependencies: cmd_dep, c_args: cmd_args,
-  link_args: (static_exe ? ['-static-pie'] : []) + (get_option('strip') ? ['-s'] : []), install: true)
+
+commit = vcs_tag(input: 'commit.c.in', output: 'commit.c', fallback: 'unknown',
+  command: [find_program('commit.sh').full_path(), meson.project_source_root()])
+# scripts/sbom reads the link map to find the libraries that the static binary contains.
+static_args = ['-static-pie', '-Wl,-Map=' + meson.current_build_dir() / 'shoal.map']
+shoal_exe = executable('shoal', files('build_info.c', 'main.c'), commit,
+  dependencies: [cmd_dep, archive_dep, cares_dep, crypto_dep, lmdb_dep, nghttp2_dep, nl_dep, sodium_dep, yaml_dep,
+                 zlib_dep, zstd_dep],
+  c_args: cmd_args + ['-DSHOAL_LIBCAP_VERSION="@0@"'.format(cap_dep.version()),
+                      '-DSHOAL_LIBCGROUP_VERSION="@0@"'.format(cgroup_dep.version())],
+  link_args: (static_exe ? static_args : []) + (get_option('strip') ? ['-s'] : []), install: true)

@@ -30,6 +30,7 @@ struct cli_build {
 
 struct cli_program {
     const char *version;
+    void (*print_build)(FILE *out); /* Prints build details for `shoal version`; may be NULL. */
     const struct cli_command *const *commands; /* Added to the client commands; NULL-terminated. */
     cli_transport_factory transport_factory;
     /* Implements `shoal backup --data-dir`: writes the state of a stopped agent to a new file. */

@@ -1,0 +1,52 @@
+/* The commit and the library versions that `shoal version` prints. */
+#include <archive.h>
+#include <ares_version.h>
+#include <gnu/libc-version.h>
+#include <lmdb.h>
+#include <msgpack.h>
+#include <netlink/version.h>
+#include <nghttp2/nghttp2ver.h>
+#include <openssl/crypto.h>
+#include <seccomp.h>
+#include <sodium.h>
+#include <xxhash.h>
+#include <yaml.h>
+#include <zlib.h>
+#include <zstd.h>
+
+#include "cmd_internal.h"
+
+#define DOTTED_TEXT(major, minor, patch) #major "." #minor "." #patch
+#define DOTTED(major, minor, patch)      DOTTED_TEXT(major, minor, patch)
+
+extern const char build_commit[];
+
+void build_info_print(FILE *out)
+{
+    const struct {
+        const char *name, *version;
+    } libraries[] = {
+        {"c-ares", ARES_VERSION_STR},
+        {"glibc", gnu_get_libc_version()},
+        {"jansson", JANSSON_VERSION},
+        {"libarchive", ARCHIVE_VERSION_ONLY_STRING},
+        /* These two have no version in their headers, so it comes from pkg-config. */
+        {"libcap", SHOAL_LIBCAP_VERSION},
+        {"libcgroup", SHOAL_LIBCGROUP_VERSION},
+        {"libnl", LIBNL_VERSION},
+        {"libseccomp", DOTTED(SCMP_VER_MAJOR, SCMP_VER_MINOR, SCMP_VER_MICRO)},
+        {"libsodium", sodium_version_string()},
+        {"libuv", uv_version_string()},
+        {"libyaml", yaml_get_version_string()},
+        {"lmdb", DOTTED(MDB_VERSION_MAJOR, MDB_VERSION_MINOR, MDB_VERSION_PATCH)},
+        {"msgpack-c", msgpack_version()},
+        {"nghttp2", NGHTTP2_VERSION},
+        {"openssl", OpenSSL_version(OPENSSL_VERSION_STRING)},
+        {"xxhash", DOTTED(XXH_VERSION_MAJOR, XXH_VERSION_MINOR, XXH_VERSION_RELEASE)},
+        {"zlib", zlibVersion()},
+        {"zstd", ZSTD_versionString()},
+    };
+    (void)fprintf(out, "commit: %s\nlibraries:\n", build_commit);
+    for (size_t i = 0; i < sizeof(libraries) / sizeof(libraries[0]); i++)
+        (void)fprintf(out, "  %-12s%s\n", libraries[i].name, libraries[i].version);
+}
