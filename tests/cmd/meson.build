@@ -1,7 +1,8 @@
+test('man', find_program('../../scripts/generate-man'), args: ['--check', shoal_exe], suite: 'unit')
 mandoc = find_program('mandoc', required: false)
 if mandoc.found()
-  test('man', find_program('python3'), suite: 'unit',
-    args: [files('man.py'), shoal_exe, meson.project_source_root() / 'docs/man/shoal.1', meson.project_source_root() / 'docs/man/shoal-agent.8'])
+  test('man-lint', mandoc, suite: 'unit',
+    args: ['-T', 'lint', '-W', 'warning', files('../../docs/man/shoal.1', '../../docs/man/shoal-agent.8')])
 endif
 foreach name : ['commands', 'transport']
   test('cmd-' + name,
