@@ -1,0 +1,46 @@
+# Runs scripts/test for every change and scripts/nightly once a day.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  test:
+    if: github.event_name != 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: .ci/in-debian .ci/run
+
+  nightly:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [seeds, large, mutations, fuzz, kill, chaos, machines, tidy]
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # The chaos test builds an older version from the history.
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2 # For kubectl, Helm and actionlint.
+      - run: .ci/in-debian scripts/nightly "$PART"
+        env:
+          PART: ${{ matrix.part }}
