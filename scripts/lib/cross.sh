@@ -26,6 +26,13 @@ build_release_for() {
     SHOAL_BUILD_RELEASE=$folder build_release --cross-file "$folder/cross.ini"
 }
 
+# release_sbom ARCHITECTURE: prints the software bill of materials of that build.
+release_sbom() {
+    local -a sysroot=()
+    [[ $1 == "$(dpkg --print-architecture)" ]] || sysroot=("$(_cross_root "$1")")
+    "$SHOAL_ROOT/scripts/sbom" "$(release_folder "$1")" "${sysroot[@]}"
+}
+
 # emulate ARCHITECTURE PROGRAM [ARGUMENT]...: runs a program that was built for it.
 emulate() { "$(_cross_emulator "$1")" -L "$(_cross_root "$1")" "${@:2}"; }
 
@@ -40,7 +47,8 @@ _cross_prepare() {
     root=$(_cross_root "$1")
     [[ -x $(_cross_emulator "$1") ]] || packages_unpack "$SHOAL_CACHE/qemu-user" qemu-user-static
     mapfile -t names < <("$SHOAL_ROOT/scripts/deps" list | grep -E -- '^check$|-dev$')
-    [[ $(cat -- "$root.names" 2>/dev/null) != "${names[*]}" ]] || return 0
+    [[ $(cat -- "$root.names" 2>/dev/null) != "${names[*]}" ]] || ! compgen -G "$root/var/cache/apt/archives/*.deb" >/dev/null ||
+        return 0
     say "unpacking the libraries for $1"
     rm -rf -- "$root" "$root.names"
     packages_unpack_for "$1" "$root" "${names[@]}"

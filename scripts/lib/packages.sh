@@ -43,13 +43,13 @@ packages_unpack() {
 }
 
 # packages_unpack_for ARCHITECTURE FOLDER NAME...: the same for another processor than this machine's, with all that they
-# depend on. The machine's own package lists do not learn of it.
+# depend on. The machine's own package lists do not learn of it. The .deb files stay in var/cache/apt/archives for scripts/sbom.
 packages_unpack_for() {
     local architecture=$1 folder=$2 names
     names=$(IFS=, && printf '%s' "${*:3}")
     packages_install mmdebstrap
     quietly "$SHOAL_CACHE/mmdebstrap-$architecture.log" mmdebstrap --variant=extract --architectures="$architecture" \
-        --include="$names" bookworm "$folder"
+        --skip=essential/unlink --skip=cleanup/apt/cache --include="$names" bookworm "$folder"
 }
 
 # packages_conda FOLDER SPEC: a program that Debian lacks, from conda-forge into FOLDER/bin. Needs micromamba.
