@@ -1,12 +1,10 @@
-/*
- * The HTTP harness: three connections to the API of a real brain that is a cluster of one say
- * anything, in any pieces; time passes, clients vanish, read slowly, upload images, follow logs.
- * Laws: what is sent begins with a status line; nothing is left open behind a connection that has
- * gone; every invariant of the brain holds at the end.
+/* Fuzzes the HTTP API of a real single-node core. Three connections send arbitrary bytes in
+ * arbitrary fragments, while time passes and clients disconnect, read slowly, upload images and
+ * follow logs. Checks that output starts with a status line, that a closed connection leaks
+ * nothing, and that the core's invariants hold at the end.
  *
- * Input: steps: operation (connection in its lowest two bits), size (two bytes, big-endian), that
- * many bytes.
- */
+ * The input is a sequence of steps: an operation byte (its low two bits select the connection), a
+ * two-byte big-endian size, and that many bytes. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -26,7 +24,7 @@ static void check_output(struct rig_connection *connection)
         buf_clear(&connection->output);
 }
 
-/* The client goes, and another one comes. */
+/* Replaces the client with a new one. */
 static void reconnect(struct rig *rig, struct rig_connection *connection)
 {
     rig_hang_up(connection);

@@ -1,13 +1,10 @@
-/*
- * The gossip packet harness: a whole brain among peers that may say anything. Known members,
- * strangers and the node's own id send datagrams and stream messages of arbitrary bytes; between
- * them time passes, users write, pods report. Laws: every invariant of every module holds after
- * every step; whatever it sends decodes and fits; time always moves on (the deadline lies ahead
- * after a step); the same input gives the same effects.
+/* Fuzzes a complete core with gossip packets. Known members, unknown nodes and the node's own ID
+ * send arbitrary datagrams and stream messages, interleaved with timers, user writes and pod
+ * reports. Checks that all invariants hold after every step, that all output decodes and fits, that
+ * the deadline is always in the future, and that the same input produces the same effects.
  *
- * Input: one byte of options, then steps: operation, choice, size (two bytes, big-endian), that
- * many bytes.
- */
+ * The input is an options byte followed by steps: an operation byte, a choice byte, a two-byte
+ * big-endian size, and that many bytes. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -18,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 #define STEPS_MAX   300
 #define WAKES_MAX   40
 #define PODS_MAX    16
-#define PEERS_COUNT 3 /* nodes 2 to 4 are known; 5 to 7 are strangers; 1 is the brain's own */
+#define PEERS_COUNT 3 /* Node 1 is the core itself, 2 to 4 are known, and 5 to 7 are unknown. */
 #define WEB_KEY     "deployments.apps/default/web"
 #define POD_KEY     "pods/default/p"
 #define START_MS    UINT64_C(1767225600000)
@@ -39,9 +36,9 @@ struct game {
     struct wire_arena arena;
     struct instant now;
     uint64_t hash;
-    uint64_t sequence; /* newest write that is under way */
+    uint64_t sequence; /* The newest pending disk write. */
     uint64_t request;
-    uint8_t pods[PODS_MAX][16]; /* that the brain asked for */
+    uint8_t pods[PODS_MAX][16]; /* Pods that the core has started. */
     size_t pods_count;
 };
 
@@ -85,7 +82,7 @@ static void check_payload(struct game *game, struct bytes payload)
 static void note_pod(struct game *game, const uint8_t uid[static 16])
 {
     for (size_t i = 0; i < game->pods_count; i++)
-        ASSERT(memcmp(game->pods[i], uid, 16) != 0); /* nothing is started twice */
+        ASSERT(memcmp(game->pods[i], uid, 16) != 0); /* No pod is started twice. */
     if (game->pods_count < PODS_MAX)
         memcpy(game->pods[game->pods_count++], uid, 16);
 }
@@ -174,7 +171,7 @@ static void report(struct game *game, uint8_t choice, struct bytes text)
     step(game, &event);
 }
 
-/* ---- messages that decode, about few enough things to hit each other */
+/* ---- valid messages, drawn from few enough values that they interact */
 
 struct dice {
     struct bytes bytes;
@@ -193,7 +190,7 @@ static struct bytes text_of(const char *text)
     return (struct bytes){(const uint8_t *)text, strlen(text)};
 }
 
-/* The uid that stands under the key here, or one of two others. */
+/* Picks the UID that is stored under `key`, or one of two others. */
 static void roll_uid(const struct game *game, struct dice *dice, const char *key,
                      uint8_t uid[static 16])
 {
@@ -393,7 +390,7 @@ static void play(struct game *game, uint8_t operation, uint8_t choice, struct by
     step(game, &event);
 }
 
-/* Peers that answer for themselves once, so that the brain takes them for members. */
+/* Lets each known peer respond once, so that the core accepts it as a member. */
 static void introduce(struct game *game)
 {
     for (uint64_t node = 2; node < 2 + PEERS_COUNT; node++) {
@@ -447,7 +444,7 @@ static uint64_t run(struct input input)
     game.core = core_new(&config, game.now);
     effects_init(&game.effects);
     wire_arena_init(&game.arena, (size_t)32 << 20);
-    /* The disk: whatever is on it is refused or understood. */
+    /* Any disk contents must be either restored or rejected. */
     for (int i = 0; i < 8 && (options & 4) != 0 && next(&input, &operation, &choice, &bytes); i++) {
         struct error error = ERROR_INIT;
         (void)core_restore(game.core, (enum effect_table)(operation % 4),

@@ -1,8 +1,6 @@
-/*
- * What clients of exec and port-forward send once their connection is upgraded: WebSocket frames
- * (first byte even) or SPDY (odd). Laws: bytes in one piece and byte by byte are read the same, and
- * reading ends.
- */
+/* Fuzzes what exec and port-forward clients send after the upgrade: WebSocket frames if the first
+ * byte is even, and SPDY otherwise. Checks that reading terminates, and gives the same result for
+ * whole and byte-by-byte input. */
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"

@@ -1,11 +1,9 @@
-/*
- * Sealed datagrams by who has the key and who has not. Laws: bytes that nobody sealed never open; a
- * sealed datagram opens exactly when nothing about it was changed, for the right destination, once;
- * what opens is what was sealed.
+/* Fuzzes sealed datagrams. Checks that unsealed bytes never open, and that a sealed datagram opens
+ * to its payload exactly once, only if it is unmodified and only at its destination.
  *
- * Input: raw bytes, tried as they are; and read as a plan: 1 byte sender and destination, 1 boot, 2
- * counter, 2 number of edits' bytes, edits of 3 bytes (offset, xor), then the payload.
- */
+ * The input is tried as a raw datagram, and then read as a plan: sender and destination (1 byte),
+ * boot nonce (1), counter (2), size of the edits (2), 3-byte edits (offset and XOR mask), and the
+ * payload. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -17,7 +15,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 enum { SELF, ALICE, CAROL, DAVE, NODES_COUNT };
 static struct seal_identity nodes[NODES_COUNT];
 static struct seal_sender self = {.boot_nonce = 100};
-static struct seal_pairs *senders_pairs[NODES_COUNT]; /* everybody knows everybody; but we nobody */
+/* The senders know all nodes, but SELF knows none. */
+static struct seal_pairs *senders_pairs[NODES_COUNT];
 
 static void make_nodes(void)
 {
@@ -56,7 +55,7 @@ static void open_raw(const struct seal_cluster *cluster, struct seal_pairs *pair
 
 struct plan {
     struct seal_sender sender;
-    struct seal_pairs *pairs; /* of the sender */
+    struct seal_pairs *pairs; /* The sender's pairwise keys. */
     uint64_t to_id;
     struct bytes edits;
     struct bytes payload;
@@ -87,7 +86,7 @@ static bool read_plan(struct bytes in, struct plan *ret_plan)
     return true;
 }
 
-/* What an untouched datagram of the plan must come to, in an empty table. */
+/* Returns the verdict for the plan's unmodified datagram, given an empty replay table. */
 static enum seal_verdict expected_verdict(const struct plan *plan)
 {
     if (plan->sender.id == self.id && plan->sender.boot_nonce == self.boot_nonce)
@@ -144,8 +143,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
         make_nodes();
     }
     initialised = true;
-    /* Raw bytes meet a key that seals nothing here: libFuzzer learns from our memcmp what a genuine
-     * one looks like. */
+    /* Raw bytes are tried against a key that seals nothing, because libFuzzer could learn a valid
+     * datagram from our memcmp(). */
     struct seal_cluster unused = make_cluster(0x99);
     struct seal_cluster cluster = make_cluster(4);
     struct seal_replay *replay = seal_replay_new(4);

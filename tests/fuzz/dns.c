@@ -1,10 +1,8 @@
-/*
- * DNS from clients and from other servers. Laws: a query is answered with a message that can be
- * read and fits, or not at all; whatever another server says, following it ends.
+/* Fuzzes DNS input from clients and upstream servers. Checks that any response to a query parses
+ * and fits, and that following upstream responses terminates.
  *
- * Input: a query of up to 300 bytes with its length (2 bytes) in front, then another server's
- * answer to all that is asked for it.
- */
+ * The input is a 2-byte length and a query of up to 300 bytes, followed by the response to every
+ * upstream query. */
 #include <string.h>
 
 #include "base/assert.h"

@@ -1,5 +1,5 @@
-/* A Dockerfile or .dockerignore of somebody else: what parses has its invariants, what does not
- * says where. */
+/* Fuzzes Dockerfile and .dockerignore parsing. Checks that accepted input satisfies the invariants,
+ * and that errors include a position. */
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

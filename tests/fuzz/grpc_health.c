@@ -1,4 +1,5 @@
-/* What a container answers to a gRPC probe: in any pieces it means the same. */
+/* Fuzzes responses to a gRPC health probe. Checks that fragmentation does not change the
+ * verdict. */
 #include "policy/grpc_health.h"
 
 #include <stdlib.h>

@@ -1,13 +1,12 @@
-/*
- * The image store under arbitrary bytes, in a store on a tmpfs of its own with tiny limits. The
- * first byte chooses the way in: A  an archive as it comes L  one layer, unpacked alone S  a layout
- * whose digests are right: sections divided by 0x1e, all but the last are blobs, in which @0 to @9
- * stand for the digest and #0 to #9 for the size of earlier sections; the last is index.json, or
- * manifest.json if it is a list J  a document of the kind that the second byte says, parsed alone
- * Checksums of tar headers are put right first, or no mutation would come past them. What must hold
- * whatever the bytes are: no crash, nothing outside the store touched, nothing left in it after a
- * collection.
- */
+/* Fuzzes an image store with tiny limits on a private tmpfs. The first byte selects the input type:
+ * - A: an archive.
+ * - L: a single layer.
+ * - S: an image layout with valid digests, as sections separated by 0x1e. All but the last are
+ *   blobs, in which @0 to @9 expand to the digests and #0 to #9 to the sizes of earlier sections.
+ *   The last is index.json, or manifest.json if it is a list.
+ * - J: a single JSON document, whose type the second byte selects.
+ * Tar header checksums are corrected first, or no mutation would get past them. Checks that nothing
+ * crashes, nothing outside the store is touched, and garbage collection empties the store. */
 #include <dirent.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -93,8 +92,8 @@ static int entries_of(const char *name)
     return count;
 }
 
-/* Puts the checksum of every tar header right (POSIX ustar: the sum of the header with the checksum
- * as blanks). */
+/* Corrects the checksum of every tar header (POSIX ustar: the sum of its bytes, with the checksum
+ * field as spaces). */
 static void repair_tar(uint8_t *data, size_t size_bytes)
 {
     for (size_t start = 0; start + 512 <= size_bytes; start += 512) {
@@ -160,7 +159,7 @@ static void load_archive(const uint8_t *data, size_t size_bytes)
 
 #define SECTIONS_MAX 10
 
-/* A section with its placeholders filled in. */
+/* Returns a section with its placeholders expanded. */
 static struct buf fill_in(const uint8_t *data, size_t size_bytes,
                           char digests[SECTIONS_MAX][IMAGE_DIGEST_BYTES_MAX],
                           const size_t *sizes_bytes, size_t known_count)
@@ -188,7 +187,7 @@ static void write_file(int dir_fd, const char *name, const struct buf *contents)
     ASSERT(files_create(dir_fd, name, contents->data, contents->size_bytes, &error) == 0);
 }
 
-/* The layout directory that the sections describe. */
+/* Writes the layout directory that the sections describe. */
 static void write_layout(int dir_fd, int blobs_fd, uint8_t *data, size_t size_bytes)
 {
     char digests[SECTIONS_MAX][IMAGE_DIGEST_BYTES_MAX];
@@ -287,7 +286,7 @@ static void unpack_layer(const uint8_t *data, size_t size_bytes)
     image_strings_fini(&warnings);
     (void)close(dir_fd);
     (void)close(fd);
-    ASSERT(entries_of(".") == 2); /* the store and the layer: nothing got out */
+    ASSERT(entries_of(".") == 2); /* Only the store and the layer exist, so nothing escaped. */
     ASSERT(dirtree_remove(root_fd, "layer") == 0);
 }
 

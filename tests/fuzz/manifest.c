@@ -1,8 +1,5 @@
-/*
- * A file that somebody applies, or bytes that claim to be a stored object. What loads obeys the
- * laws of the module: its canonical bytes are a fixed point, also by way of YAML, and decode; what
- * does not load says why.
- */
+/* Fuzzes manifests and stored objects. Checks that the canonical bytes of an accepted manifest
+ * decode and are a fixed point, also through YAML, and that a rejection has a reason. */
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
@@ -28,7 +25,7 @@ static void expect_same(const void *text, size_t size_bytes, const struct model_
     model_issues_fini(&issues);
 }
 
-/* Any bytes; returns whether they decode both ways. */
+/* Returns true if the bytes decode both as a workload and as a pod. */
 static bool decode(struct bytes bytes)
 {
     struct model_workload workload;

@@ -1,11 +1,9 @@
-/*
- * A member table among authenticated members that may say anything, in any order, at any time.
- * Laws: every invariant holds after every step; what it sends decodes and fits; it never works
- * without time passing (its deadline lies ahead after the timer ran); it never says of itself that
- * it is dead; nobody it did not hear from is alive.
+/* Fuzzes a member table with arbitrary messages from authenticated members. Checks that all
+ * invariants hold after every step, that all output decodes and fits, that the deadline is in the
+ * future after a timer runs, that the table never declares itself dead, and that it considers only
+ * members it has heard from alive.
  *
- * Input: steps of 8 bytes: operation, who, about whom, three choices, and time.
- */
+ * The input is a sequence of 8-byte steps: operation, sender, subject, three choices, and time. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -16,15 +14,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 
 #define STEP_BYTES 8
 #define STEPS_MAX  400
-#define NODES      8 /* node 1 is the table's own */
+#define NODES      8 /* Node 1 is the table itself. */
 
 struct game {
     struct member_table *table;
     struct member_output output;
     struct wire_arena arena;
     struct instant now;
-    uint32_t seq;          /* last seen in a ping of the table */
-    bool heard[NODES + 2]; /* by itself, or by the word of a relay */
+    uint32_t seq;          /* Sequence number of the table's last ping. */
+    bool heard[NODES + 2]; /* Heard from directly or through a relay. */
 };
 
 static struct address address_of(uint8_t choice)
@@ -61,7 +59,7 @@ static struct wire_member record_of(uint64_t node, uint8_t a, uint8_t b, uint8_t
     return record;
 }
 
-/* Looks at everything that goes out. */
+/* Checks an outgoing payload. */
 static void check_payload(struct game *game, struct bytes payload)
 {
     wire_arena_reset(&game->arena);
@@ -102,7 +100,7 @@ static void receive(struct game *game, const uint8_t *step, struct wire_message 
     enum member_via via = step[1] & 128 ? MEMBER_VIA_STREAM : MEMBER_VIA_DATAGRAM;
     struct address address = address_of((uint8_t)(step[1] & 64 ? step[1] : from));
     if (wire_message_validate(message) != WIRE_OK)
-        return; /* the decoder would not have let it through */
+        return; /* The decoder would have rejected it. */
     member_heard(game->table, game->now, from, &address, via, &game->output);
     enum member_verdict verdict =
         member_receive(game->table, game->now, from, &address, via, message, &game->output);
@@ -113,7 +111,7 @@ static void receive(struct game *game, const uint8_t *step, struct wire_message 
 static void play_message(struct game *game, const uint8_t *step)
 {
     struct wire_message message = {.type = WIRE_MESSAGE_PING};
-    uint64_t about = 1 + step[2] % (NODES + 1); /* one nobody ever hears from */
+    uint64_t about = 1 + step[2] % (NODES + 1); /* Includes one node that never sends. */
     uint64_t accusers[3] = {1 + step[4] % NODES, 1 + step[5] % NODES, about};
     struct address address = address_of(step[3]);
     switch (step[0] % 8) {

@@ -1,12 +1,10 @@
-/*
- * The object fuzzer. It sends objects of all kinds to the API of a one-node cluster, lets the
- * controllers run, and builds what an agent would build from the result (objects_node.c). Laws: no
- * request is answered with 500, stored objects can be read, and the core's invariants hold.
+/* The object fuzzer. It sends objects of all kinds to the API of a one-node cluster, lets the
+ * controllers run, and builds what an agent would build from the result (objects_node.c). Checks
+ * that no request gets a 500, that stored objects can be read, and that the core's invariants hold.
  *
  * The input is a YAML or JSON stream of steps, so any manifest is a valid input. A step is an
- * object to create or replace, unless its key "fuzz" names something else from the table `actions`.
- * objects_mutate.c mutates the steps with the help of the schema.
- */
+ * object to create or replace, unless its key "fuzz" names another entry of the table `actions`.
+ * objects_mutate.c mutates the steps with the help of the schema. */
 #include "objects.h"
 
 #include <inttypes.h>
@@ -22,8 +20,8 @@ int LLVMFuzzerInitialize(int *argument_count, char ***arguments);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 
 #define URL_BYTES_MAX   1024
-#define TURNS_MAX       50 /* milliseconds to wait for a response */
-#define WAIT_SLICES     6  /* the clock jumps, because stepping through minutes would be slow */
+#define TURNS_MAX       50 /* Milliseconds to wait for a response. */
+#define WAIT_SLICES     6  /* The clock jumps, because stepping through minutes would be slow. */
 #define WAIT_S_MAX      (400 * 86400)
 #define JSON_TYPE       "Content-Type: application/json\r\n"
 #define PATCH_TYPE(how) "Content-Type: application/" how "\r\n"
@@ -43,7 +41,7 @@ json_t *steps_parse(const uint8_t *data, size_t size_bytes)
     if (result < 0)
         return steps;
     for (size_t i = 0; i < documents.count && i < STEPS_MAX; i++)
-        if (json_is_object(documents.items[i].json)) /* a copy has no YAML aliases */
+        if (json_is_object(documents.items[i].json)) /* A deep copy has no YAML aliases. */
             (void)json_array_append_new(steps, json_deep_copy(documents.items[i].json));
     model_documents_fini(&documents);
     return steps;
@@ -84,7 +82,8 @@ static int request(const char *method, const char *url, const char *headers, con
     return status;
 }
 
-/* Other names still reach the API in the body. */
+/* Returns `text` if it is a safe URL segment, and `fallback` otherwise. Unsafe names still reach
+ * the API in the body. */
 static const char *segment_or(const char *text, const char *fallback)
 {
     size_t count =
@@ -267,7 +266,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
     return 0;
 }
 
-/* ---- A fuzzer whose inputs stop early finds nothing, so the harness reports how far they came. */
+/* ---- Statistics on how far inputs get, because inputs that stop early find nothing */
 
 static void report(void)
 {

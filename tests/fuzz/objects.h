@@ -1,4 +1,4 @@
-/* What the files of the object fuzzer share. objects.c describes the input. */
+/* Declarations shared by the files of the object fuzzer. objects.c describes the input. */
 #ifndef SHOAL_TESTS_FUZZ_OBJECTS_H
 #define SHOAL_TESTS_FUZZ_OBJECTS_H
 
@@ -9,7 +9,7 @@
 #include "rig.h"
 
 #define LENGTH(array) (sizeof(array) / sizeof((array)[0]))
-#define STEPS_MAX     16 /* of one input; longer scenarios are slow and rarely reach more */
+#define STEPS_MAX     16 /* Per input; longer scenarios are slow and rarely reach more code. */
 
 /* ---- objects.c */
 
@@ -39,7 +39,7 @@ void node_open(struct rig *rig);
 void node_close(void);
 /* Builds the nftables rules, the DNS names and the proxy's routes for the current state. */
 void node_sync(void);
-/* Ends every running pod. `message` is the termination message of its containers. */
+/* Terminates every running pod. `message` is the termination message of its containers. */
 void node_end_pods(bool succeeded, const char *message);
 /* Reports that each running pod uses this much CPU and memory. */
 void node_report_usage(uint32_t cpu_milli, uint32_t memory_kib);
@@ -50,8 +50,8 @@ const char *node_any_pod(void);
 
 struct mutation {
     struct prng prng;
-    json_t *strings; /* of the input: for each key, an array of the values that it has */
-    size_t budget;   /* how many more objects may be generated */
+    json_t *strings; /* For each key in the input, an array of its values. */
+    size_t budget;   /* Number of objects that may still be generated. */
 };
 
 static inline bool chance(struct mutation *mutation, uint32_t percent)

@@ -17,7 +17,7 @@ size_t LLVMFuzzerCustomCrossOver(const uint8_t *first, size_t first_bytes, const
                                  unsigned seed);
 
 #define TRIES_MAX      12
-#define OBJECTS_BUDGET 12 /* generated in one try, beside the required ones */
+#define OBJECTS_BUDGET 12 /* Optional objects generated per attempt. */
 #define LIST_BYTES_MAX 100000
 #define NGINX          "nginx.ingress.kubernetes.io/"
 #define DIGEST         "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
@@ -88,10 +88,10 @@ static const struct annotation {
 
 struct site {
     json_t *value, *parent;
-    const char *key;                        /* in `parent`; NULL if that is a list */
-    size_t index;                           /* in that list */
-    const struct model_schema_field *field; /* NULL where there is no schema */
-    bool is_item;                           /* of the field's list or map */
+    const char *key;                        /* Key in `parent`; NULL if `parent` is a list. */
+    size_t index;                           /* Index in `parent` if it is a list. */
+    const struct model_schema_field *field; /* NULL where there is no schema. */
+    bool is_item;                           /* The value is an item of the field's list or map. */
 };
 
 struct choice {
@@ -107,10 +107,10 @@ static const struct model_schema_object *schema_of(const struct site *site)
 static size_t weight_of(const struct site *site)
 {
     const char *text = json_string_value(site->value);
-    if (schema_of(site) != NULL) /* a mutation there adds one of its fields */
+    if (schema_of(site) != NULL) /* Mutating an object adds one of its fields. */
         return 1 + schema_of(site)->fields_count / 5;
     if (text != NULL && (text[0] == '{' || text[0] == '['))
-        return 20; /* JSON, with values of its own */
+        return 20; /* Embedded JSON has values of its own. */
     return json_is_array(site->value) ? 3 : 1;
 }
 
@@ -142,7 +142,7 @@ static void offer(struct mutation *mutation, const struct site *site, struct cho
     }
 }
 
-/* ---- Changing it */
+/* ---- Mutating a value */
 
 static void mutate_tree(struct mutation *mutation, const struct model_schema_object *schema,
                         json_t *root);
@@ -166,7 +166,7 @@ static void mutate_list(struct mutation *mutation, const struct model_schema_fie
     if (item == NULL || chance(mutation, 45)) {
         (void)json_array_append_new(list, field != NULL ? generate_item(mutation, field)
                                                         : generate_any(mutation));
-    } else if (count > 8 || chance(mutation, 10)) { /* long inputs are slow */
+    } else if (count > 8 || chance(mutation, 10)) { /* Long inputs are slow. */
         while (json_array_size(list) > index)
             (void)json_array_remove(list, json_array_size(list) - 1);
     } else {
@@ -359,7 +359,7 @@ static void mutate_steps(struct mutation *mutation, json_t *steps)
         (void)json_array_remove(steps, index);
     } else if (step == NULL || chance(mutation, 8)) {
         (void)json_array_insert_new(steps, below(mutation, count + 1), generate_step(mutation));
-    } else if (step_kind(step) != NULL && chance(mutation, 12)) { /* the same object again */
+    } else if (step_kind(step) != NULL && chance(mutation, 12)) { /* Update the same object. */
         json_t *update = mutated_step(mutation, step);
         (void)json_object_set_new(update, "fuzz",
                                   json_string(verbs[below(mutation, LENGTH(verbs))]));
@@ -386,7 +386,7 @@ static void gather_strings(json_t *strings, const char *key, json_t *value)
         gather_strings(strings, json_object_iter_key(at), json_object_iter_value(at));
 }
 
-/* Takes `steps`. Writes one on each line, and leaves out those that do not fit. */
+/* Writes one step per line, omitting those that do not fit. Takes ownership of `steps`. */
 static size_t write_steps(json_t *steps, uint8_t *out, size_t out_bytes_max)
 {
     size_t size_bytes = 0;
@@ -425,7 +425,7 @@ size_t LLVMFuzzerCustomCrossOver(const uint8_t *first, size_t first_bytes, const
     json_t *steps = steps_parse(first, first_bytes), *others = steps_parse(second, second_bytes);
     struct mutation mutation = {.strings = NULL};
     prng_seed(&mutation.prng, seed);
-    if (chance(&mutation, 70)) { /* libFuzzer would cross over every second time */
+    if (chance(&mutation, 70)) { /* Otherwise half of all mutations would be crossovers. */
         json_decref(steps);
         json_decref(others);
         return 0;

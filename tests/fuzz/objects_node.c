@@ -53,8 +53,8 @@ static struct {
     struct pods pods;
     struct table_cache *mirror;
     struct dns_zone *zone;
-    json_t *running; /* "namespace/name" of each running pod, by pod ID */
-    json_t *served;  /* the objects that `mirror` has, as keys */
+    json_t *running; /* "namespace/name" of each running pod, by pod ID. */
+    json_t *served;  /* The set of object keys in `mirror`. */
     struct wire_container_status container;
     struct core_pod report;
     uint16_t pods_count;
@@ -87,7 +87,7 @@ int __wrap_uv_queue_work(uv_loop_t *work_loop, uv_work_t *request, uv_work_cb wo
     return 0;
 }
 
-/* The socket is not connected, so the batch is completed but goes nowhere. */
+/* The socket is not connected, so the batch is built but not sent. */
 WRAP(nft_commit);
 int __wrap_nft_commit(struct nft *nft, struct nl_sock *socket, struct error *error)
 {
@@ -95,7 +95,7 @@ int __wrap_nft_commit(struct nft *nft, struct nl_sock *socket, struct error *err
     (void)error;
     if (podnet_is_policy_table(node.agent.podnet, nft->table))
         stage_counts[STAGE_POLICY_RULES]++;
-    else if (node.agent.podnet->frontends_count > 1) /* the first leads to the API */
+    else if (node.agent.podnet->frontends_count > 1) /* The first frontend is the API's. */
         stage_counts[STAGE_SERVICE_RULES]++;
     (void)__real_nft_commit(nft, socket, &ignored);
     return 0;
@@ -324,7 +324,7 @@ static void take_entry(const struct ingress_frame *frame)
     }
 }
 
-/* Takes `frames`, and sends the proxy what has changed for the object. */
+/* Sends the proxy what has changed for the object. Takes ownership of `frames`. */
 static void serve(const char *object, struct buf *frames)
 {
     struct buf changes = BUF_INIT;
@@ -364,7 +364,7 @@ static bool serve_ingress(void *context, const struct core_object *object)
     return json_object_set_new(context, object->key, json_null()) == 0;
 }
 
-/* Takes `current`, and withdraws the objects that it lacks. */
+/* Withdraws the objects that are not in `current`. Takes ownership of `current`. */
 static void settle_proxy(json_t *current)
 {
     for (void *at = json_object_iter(node.served); at != NULL;
@@ -393,7 +393,7 @@ void node_sync(void)
     settle_proxy(current);
 }
 
-/* ---- Life cycle */
+/* ---- Lifecycle */
 
 static struct podnet *new_podnet(void)
 {

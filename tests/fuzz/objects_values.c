@@ -50,7 +50,7 @@ const char *random_key(struct mutation *mutation, json_t *object)
 
 /* ---- Strings */
 
-/* Takes `text`. Bytes that are not UTF-8 give the empty string. */
+/* Takes ownership of `text`. Returns an empty string if it is not UTF-8. */
 static json_t *string_of(struct buf *text)
 {
     json_t *json = json_string(buf_text(text));
@@ -202,7 +202,8 @@ json_t *generate_field(struct mutation *mutation, const struct model_schema_fiel
     return items;
 }
 
-/* Has the required fields and about two others, because each field may get the object rejected. */
+/* Generates the required fields and about two others, because each field may get the object
+ * rejected. */
 json_t *generate_object(struct mutation *mutation, const struct model_schema_object *schema)
 {
     json_t *object = json_object();

@@ -1,5 +1,5 @@
-/* Seccomp profiles of a machine's owner: any text is compiled or refused, and what is compiled fits
- * the kernel. */
+/* Fuzzes custom seccomp profiles. Checks that any input is compiled or rejected, and that compiled
+ * filters fit the kernel's limit. */
 #include "seccomp/localhost_profile.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* The body of a request in Kubernetes' protobuf form: it is read or refused, and what is read can
- * be checked. */
+/* Fuzzes Kubernetes protobuf request bodies. Checks that any input is decoded or rejected, and that
+ * decoded documents can be validated. */
 #include <stddef.h>
 #include <stdint.h>
 

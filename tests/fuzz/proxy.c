@@ -1,10 +1,9 @@
-/*
- * HTTP from clients and pods. Laws: what the proxy sends on is read again with the same meaning,
- * and as one message; a body ends at the same byte however it is cut into pieces; a normalized
- * target is normal.
+/* Fuzzes HTTP from clients and pods. Checks that a forwarded head parses again as one message with
+ * the same meaning, that a body ends at the same byte however it is fragmented, and that target
+ * normalization is idempotent.
  *
- * Input: a byte (even: a request, odd: a response), then what came down the connection.
- */
+ * The input is one byte (even for a request, odd for a response), followed by the connection's
+ * bytes. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -18,7 +17,7 @@ static bool same(struct bytes a, struct bytes b)
            (a.size_bytes == 0 || memcmp(a.data, b.data, a.size_bytes) == 0);
 }
 
-/* Returns the size of the body; `piece_bytes` at a time. */
+/* Reads the body `piece_bytes` at a time and returns its size. */
 static size_t measure(const struct http1_head *head, struct bytes data, size_t piece_bytes,
                       bool *ret_good)
 {
@@ -74,7 +73,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     else
         http1_forward_response(&head, head.closes, &out);
     struct bytes sent = {out.data, out.size_bytes};
-    /* Fields of ours may be one too many. */
+    /* The fields that the proxy adds may exceed the limit. */
     if (head.fields_count + 9 <= HTTP1_FIELDS_MAX && sent.size_bytes < HTTP1_HEAD_BYTES_MAX) {
         verdict = request ? http1_read_request(sent, &again, &status)
                           : http1_read_response(sent, method, &again);

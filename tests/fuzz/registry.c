@@ -1,9 +1,9 @@
-/*
- * What a registry sends before anything is verified by its digest. The first byte says what the
- * rest is: C  the value of a WWW-Authenticate header; U  an address, and after a line feed a
- * reference on it; R  a response, in pieces of the length that the second byte says. What must
- * hold: no crash, and nothing in an accepted text that could end a line of a request.
- */
+/* Fuzzes registry data that is parsed before any digest is verified. The first byte selects the
+ * input type:
+ * - C: the value of a WWW-Authenticate header.
+ * - U: a base URL, a line feed, and a reference relative to it.
+ * - R: a response, in fragments whose size the second byte gives.
+ * Checks that nothing crashes, and that no accepted string could inject a line into a request. */
 #include <stdint.h>
 #include <string.h>
 

@@ -1,7 +1,5 @@
-/*
- * Runs a fuzz harness over its corpus without a fuzzer: each argument is a file or a folder of
- * files. As a test it shows that no old find has come back; by hand it replays one crash.
- */
+/* Runs a fuzz harness over its corpus without a fuzzer. Each argument is a file or a directory of
+ * files. Serves as a regression test, and to reproduce a single crash. */
 #include <dirent.h>
 #include <stdint.h>
 #include <stdio.h>

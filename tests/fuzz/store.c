@@ -1,8 +1,6 @@
-/*
- * A payload of hostile messages, taken in order by one store and in reverse by another: every
- * invariant holds after each, and an exchange or two later both agree, whatever the messages were
- * (limits and this node's own records aside).
- */
+/* Fuzzes the store with messages that one store applies in order and another in reverse. Checks
+ * that the invariants hold after each message, and that both stores agree after at most two
+ * exchanges, apart from limits and their own records. */
 #include <stddef.h>
 #include <stdint.h>
 
@@ -13,8 +11,7 @@
 #include "store/sync.h"
 
 #define MESSAGES_MAX 256
-/* The clock was never set, so that it judges nobody: what is refused must not depend on the order.
- */
+/* An unset clock accepts every timestamp, so rejections do not depend on the order. */
 static const struct instant now = {.boot_ms = 1000, .wall_ms = 0};
 static const uint64_t own[2] = {UINT64_MAX, UINT64_MAX - 1};
 
@@ -53,14 +50,14 @@ static void take_payload(struct store *store, struct bytes in, struct buf *datag
         struct wire_message message;
         size_t consumed_bytes = 0;
         enum wire_verdict verdict = wire_message_decode(in, &arena, &message, &consumed_bytes);
-        ASSERT(verdict == WIRE_OK); /* our own */
+        ASSERT(verdict == WIRE_OK); /* We encoded this message. */
         take(store, &message, datagram, stream);
         in = (struct bytes){in.data + consumed_bytes, in.size_bytes - consumed_bytes};
     }
     wire_arena_fini(&arena);
 }
 
-/* One exchange between the two, as the composer would carry it. */
+/* Runs one exchange between the stores, as the core would. */
 static void exchange(struct store *stores[2])
 {
     struct buf datagrams[2] = {BUF_INIT, BUF_INIT}, streams[2] = {BUF_INIT, BUF_INIT};

@@ -1,12 +1,12 @@
-/*
- * A sealed stream, as the receiving end sees it. Laws: however the bytes are cut into pieces, the
- * chunks that come out are those that went in, up to the first changed byte, and nothing after it;
- * bytes that nobody sealed give nothing; no end of a handshake comes to its end on made-up bytes.
+/* Fuzzes the receiving end of a sealed stream. Checks that, under any fragmentation, exactly the
+ * chunks before the first modified byte are delivered, that unsealed bytes deliver nothing, and
+ * that no handshake completes on forged bytes.
  *
- * Input: 1 byte mode. 0: raw bytes for the frame parser. 1 and 2: raw bytes for a responder, an
- * initiator. 3: a plan: 1 byte piece size, 2 offset and 1 xor of one edit, then chunks: 1 byte
- * kind, 2 size (mod 2,048), filled with that byte.
- */
+ * The first byte selects the mode:
+ * - 0: raw bytes for the frame parser.
+ * - 1 and 2: raw bytes for a responder and an initiator.
+ * - 3: a plan with the fragment size (1 byte), the offset (2) and XOR mask (1) of one edit, and
+ *   then chunks, each a kind (1) and a size (2, modulo 2,048), filled with the kind byte. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -20,7 +20,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 
 static struct seal_cluster cluster;
 static struct seal_identity identities[2];
-/* Of one handshake made at the start; each input works on copies. */
+/* The streams of one initial handshake. Each input uses copies. */
 static struct seal_stream fresh[2];
 
 static void init_end(struct seal_handshake *end, int number, uint8_t *ret_hello)
@@ -85,7 +85,7 @@ static void feed_handshake(int number, struct bytes in)
         verdict = seal_handshake_feed(&end, (struct bytes){in.data, piece_bytes}, &used_bytes, out,
                                       &out_bytes);
         ASSERT(used_bytes <= piece_bytes && (used_bytes > 0 || verdict != SEAL_MORE));
-        /* The seed inputs hold a genuine hello, which gets its answer; nothing else does. */
+        /* Only the valid hello in the seed corpus gets a response. */
         ASSERT(out_bytes == 0 || (number == 1 && end.state == SEAL_HANDSHAKE_WAIT_PROOF));
         in = (struct bytes){in.data + used_bytes, in.size_bytes - used_bytes};
     }
@@ -97,7 +97,7 @@ struct sent {
     enum seal_chunk chunk;
     uint8_t fill;
     size_t plain_bytes;
-    size_t end; /* offset in the wire's bytes */
+    size_t end; /* Offset in the sealed bytes. */
 };
 
 static size_t seal_plan(struct bytes plan, struct sent *ret_sent, size_t *ret_count,
@@ -121,7 +121,7 @@ static size_t seal_plan(struct bytes plan, struct sent *ret_sent, size_t *ret_co
     return wire_bytes;
 }
 
-/* Receives in pieces; every chunk that ends before `intact_bytes` must come out, and no other. */
+/* Receives in fragments. Exactly the chunks that end before `intact_bytes` must be delivered. */
 static void receive_plan(const uint8_t *wire, size_t wire_bytes, size_t piece_bytes,
                          const struct sent *sent, size_t count, size_t intact_bytes)
 {

@@ -1,4 +1,4 @@
-/* A tar stream of somebody else: headers and pax records. */
+/* Fuzzes tar headers and pax records. */
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

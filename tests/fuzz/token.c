@@ -1,9 +1,7 @@
-/*
- * Tokens of service accounts. Laws: what nobody signed is refused, whatever it is; a token opens
- * under its key with the claims that it was made of, and under no other key.
+/* Fuzzes service account tokens. Checks that unsigned input is rejected, and that a token opens
+ * only under its own key and yields its original claims.
  *
- * Input: a token, which is also taken as the names in one.
- */
+ * The input is used both as a token and as the names inside one. */
 #include <string.h>
 
 #include "api/token.h"
@@ -37,7 +35,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
     const struct wire_ring_key key = {.secret = {1}}, other = {.secret = {2}};
     char *text = mem_strndup((const char *)data, size_bytes);
     ASSERT(token_open(&key, text) == NULL);
-    json_t *name = json_string(text); /* NULL: no UTF-8, which names never are */
+    json_t *name = json_string(text); /* NULL if not UTF-8, which cannot happen for real names. */
     if (name != NULL && strlen(text) <= 253)
         make_and_open(&key, &other, text);
     json_decref(name);

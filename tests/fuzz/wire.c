@@ -1,8 +1,6 @@
-/*
- * A datagram or stream payload of hostile bytes: every message of it is decoded until one is bad.
- * What is accepted must be valid, printable and encode to the bytes it came from; memory stays
- * within the stated multiple.
- */
+/* Fuzzes the wire decoder with a payload, decoding messages until one is invalid. Checks that
+ * accepted messages are valid, printable and encode to the same bytes, and that memory stays within
+ * the documented bound. */
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

@@ -1,15 +1,11 @@
-/*
- * Pods without containers: takes the place of src/agent/pods/pods.c in an agent that is otherwise
- * the shipped one, so that a few members can publish more claims than machines could run pods
- * (scripts/bench state). It "finds them running": as soon as it knows one of the Deployments
- * web-FIRST .. web-FIRST+COUNT-1 of namespace default, it adopts all its replicas, Ready, by the
- * way on which an agent adopts what outlived its predecessor. Environment: SHOAL_LOAD="FIRST
- * COUNT"; without it, it has no pods and is like any other agent.
+/* Replaces src/agent/pods/pods.c with pods that have no containers, so that a few agents can
+ * publish more assignments than the host could run (`scripts/bench state`). As soon as the agent
+ * has one of the Deployments web-FIRST to web-FIRST+COUNT-1 in the default namespace, it adopts all
+ * its replicas as Ready, through the path that a restarted agent uses. Set SHOAL_LOAD="FIRST
+ * COUNT"; without it, the agent has no pods.
  *
- * Many of these share one machine with those that are measured; so that they leave the processors
- * to them, each looks after its own Deployments only (__wrap_workload_evaluate, by the linker).
- * What the other members do is not touched by that.
- */
+ * These agents share a host with the measured ones. To save CPU, each reconciles only its own
+ * Deployments (__wrap_workload_reconcile). This does not affect the other agents. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -37,15 +33,15 @@ static const struct wire_container_status container = {
          71},
 };
 
-/* One process, one load. */
+/* Per-process state. */
 static struct {
     unsigned first, count;
     unsigned adopted_count;
     uv_timer_t timer;
-    bool *adopted; /* of each Deployment */
+    bool *adopted; /* One flag per Deployment. */
 } load;
 
-/* ---- adopting */
+/* ---- adoption */
 
 static void parse_environment(void)
 {
@@ -60,7 +56,7 @@ static struct bytes bytes_of(const char *text)
     return (struct bytes){(const uint8_t *)text, strlen(text)};
 }
 
-/* As control names and numbers them, but the same at each run. */
+/* Adopts one pod, named as the controller would name it but deterministically. */
 static void adopt_one(struct agent *agent, const struct wire_assignment *of_all, const char *name,
                       uint32_t ordinal)
 {
@@ -91,7 +87,7 @@ static void adopt_one(struct agent *agent, const struct wire_assignment *of_all,
     buf_fini(&tag);
 }
 
-/* False: it is not known here yet. */
+/* Returns false if the Deployment has not arrived yet. */
 static bool adopt_all_of(struct agent *agent, unsigned number)
 {
     struct core_object object;
@@ -105,7 +101,7 @@ static bool adopt_all_of(struct agent *agent, unsigned number)
     struct wire_assignment claim = {
         .node = agent->identity.id,
         .node_generation = agent->generation,
-        .seq = 1, /* the store gives each its own */
+        .seq = 1, /* The store assigns the real sequence. */
         .object_generation = object.version.hlc,
         .template_hash = spec.template_hash,
         .created_wall_ms = agent_now().wall_ms,
@@ -137,7 +133,7 @@ static void look(uv_timer_t *timer)
     agent_step(agent, &(struct event){.kind = EVENT_ADOPTION_DONE});
 }
 
-/* ---- looking after its own only */
+/* ---- reconciling only this agent's Deployments */
 
 void __real_workload_reconcile(const struct reconcile_context *ctx,
                                struct control_workload *workload);
@@ -153,7 +149,7 @@ void __wrap_workload_reconcile(const struct reconcile_context *ctx,
         __real_workload_reconcile(ctx, workload);
 }
 
-/* Many on one machine, and no pod has an address. */
+/* Many agents share the host, so the pod network is disabled. */
 int __wrap_podnet_open(const struct podnet_config *config, struct podnet **ret_podnet,
                        struct error *error);
 
@@ -183,7 +179,7 @@ bool __wrap_podnet_key(struct podnet *podnet, uint8_t ret_key[static PODNET_KEY_
     return false;
 }
 
-/* Nor do Services lead anywhere, or names, and nothing is metered. */
+/* Services, DNS and metering are disabled too. */
 void __wrap_services_open(struct agent *agent);
 void __wrap_ingress_proxy_open(struct agent *agent);
 void __wrap_usage_open(struct agent *agent);
@@ -203,7 +199,7 @@ void __wrap_usage_open(struct agent *agent)
     (void)agent;
 }
 
-/* ---- what the loop asks of pods */
+/* ---- the pods interface that the agent calls */
 
 void pods_start(struct agent *agent, const struct effect *effect)
 {
@@ -223,7 +219,7 @@ void pods_stop(struct agent *agent, const struct effect *effect)
     pod->state = WIRE_ASSIGNMENT_STATE_RELEASED;
 }
 
-/* Nothing runs that could run for too long. */
+/* No real pod runs, so there is no deadline to enforce. */
 void pods_limit(struct agent *agent, const struct effect *effect)
 {
     (void)agent;

@@ -1,4 +1,4 @@
-/* Limits on documents, fields, patches and expansion, and the annotations under shoal.dev/. */
+/* Tests the limits on documents, fields, patches and expansion, and the shoal.dev/ annotations. */
 #include <check.h>
 #include <string.h>
 
@@ -43,7 +43,8 @@ static json_t *variables(size_t count)
     return list;
 }
 
-/* Takes `document`. `said` is a part of its only issue; NULL: it has none. */
+/* Takes ownership of `document`. `said` is a substring of its only issue, or NULL if none is
+ * expected. */
 static void expect(json_t *document, bool accepted, const char *said)
 {
     struct model_object object;
@@ -221,7 +222,7 @@ END_TEST
 
 /* ---- patches */
 
-/* Takes `containers`. */
+/* Takes ownership of `containers`. */
 static enum error_code merge_containers(json_t *containers)
 {
     struct error error = ERROR_INIT;

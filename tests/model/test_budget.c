@@ -1,4 +1,4 @@
-/* What a PodDisruptionBudget allows, as Kubernetes' disruption controller counts. */
+/* Tests that PodDisruptionBudgets are computed as in the Kubernetes disruption controller. */
 #include <check.h>
 #include <stdlib.h>
 
@@ -6,7 +6,7 @@
 
 static const struct {
     const char *spec;
-    struct model_budget_pods pods; /* there are, are wanted, are healthy */
+    struct model_budget_pods pods; /* Existing, desired and healthy pods. */
     uint32_t expected, desired_healthy, allowed;
 } rows[] = {
     {"{\"minAvailable\":2}", {3, 5, 3}, 3, 2, 1},
@@ -14,7 +14,7 @@ static const struct {
     {"{\"minAvailable\":2}", {3, 3, 1}, 3, 2, 0},
     {"{\"minAvailable\":0}", {3, 3, 3}, 3, 0, 3},
     {"{\"minAvailable\":0}", {0, 3, 0}, 0, 0, 0},
-    /* Percentages are of what is wanted, and are rounded up. */
+    /* Percentages refer to the desired count and are rounded up. */
     {"{\"minAvailable\":\"50%\"}", {5, 7, 7}, 7, 4, 3},
     {"{\"minAvailable\":\"100%\"}", {7, 7, 7}, 7, 7, 0},
     {"{\"maxUnavailable\":1}", {3, 3, 3}, 3, 2, 1},
@@ -22,7 +22,7 @@ static const struct {
     {"{\"maxUnavailable\":0}", {3, 3, 3}, 3, 3, 0},
     {"{\"maxUnavailable\":5}", {3, 3, 3}, 3, 0, 3},
     {"{\"maxUnavailable\":\"30%\"}", {7, 7, 7}, 7, 4, 3},
-    /* More than are wanted, as in a rollout. */
+    /* More pods than desired, as in a rollout. */
     {"{\"maxUnavailable\":1}", {4, 3, 4}, 3, 2, 2},
 };
 
@@ -47,7 +47,7 @@ START_TEST(counts_as_kubernetes_does)
 }
 END_TEST
 
-/* A pod that is not Ready goes if the others are enough, or always if the budget says so. */
+/* An unready pod may be evicted if enough others are healthy, or always if the policy allows it. */
 START_TEST(lets_unhealthy_pods_go)
 {
     static const struct {
@@ -79,7 +79,8 @@ START_TEST(selects_by_labels)
         const char *spec;
         bool selects;
     } cases[] = {
-        {"{\"minAvailable\":1}", false}, /* policy/v1: none; {}: all */
+        /* In policy/v1, a missing selector matches no pods and {} matches all. */
+        {"{\"minAvailable\":1}", false},
         {"{\"minAvailable\":1,\"selector\":{}}", true},
         {"{\"minAvailable\":1,\"selector\":{\"matchLabels\":{\"app\":\"web\"}}}", true},
         {"{\"minAvailable\":1,\"selector\":{\"matchLabels\":{\"app\":\"db\"}}}", false},

@@ -1,4 +1,4 @@
-/* The steps of a canary, as users write them. */
+/* Tests the parsing of canary steps. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>

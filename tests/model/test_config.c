@@ -1,4 +1,4 @@
-/* What a pod takes of ConfigMaps and Secrets: which it names, what is missing, files, variables. */
+/* Tests how pods use ConfigMaps and Secrets: references, missing keys, files and variables. */
 #include "model/pod/config_refs.h"
 
 #include <check.h>
@@ -65,7 +65,7 @@ static void teardown(void)
 #define A "{\"data\":{\"level\":\"debug\",\"a=b\":\"x\"},\"binaryData\":{\"bin\":\"AAH/\"}}"
 #define S "{\"data\":{\"password\":\"cGFzcw==\"}}"
 
-/* The objects "a" and "s"; NULL: there is none. */
+/* Returns the ConfigMap "a" and the Secret "s". A NULL argument omits that object. */
 static json_t *configs_of(const char *a, const char *s)
 {
     static const char *const names[] = {"configmaps/a", "secrets/s"};
@@ -86,7 +86,7 @@ static json_t *configs_of(const char *a, const char *s)
 START_TEST(names_and_what_is_missing)
 {
     static const struct {
-        const char *a, *s, *missing; /* NULL: nothing */
+        const char *a, *s, *missing; /* `missing` is NULL if nothing is missing. */
     } cases[] = {
         {A, S, NULL},
         {NULL, S, "configmap \"a\" not found"},
@@ -144,7 +144,7 @@ START_TEST(files_of_volumes)
 }
 END_TEST
 
-/* One key may be named by many items: a small object must not become a full disk. */
+/* Many items can name the same key, so a small object could otherwise fill the disk. */
 START_TEST(files_have_a_limit_together)
 {
     enum { ITEMS = 9, KEY_BYTES = 512 << 10 };
@@ -195,10 +195,10 @@ START_TEST(variables)
                      0);
     ck_assert_str_eq(value_of(&process, "LEVEL"), "debug");
     ck_assert_str_eq(value_of(&process, "P_level"), "debug");
-    ck_assert_ptr_null(value_of(&process, "P_a=b")); /* no name of a variable */
+    ck_assert_ptr_null(value_of(&process, "P_a=b")); /* Not a valid variable name. */
     ck_assert_ptr_null(value_of(&process, "NONE"));
     ck_assert_str_eq(value_of(&process, "PASSWORD"), "pass");
-    ck_assert_str_eq(value_of(&process, "MEMORY"), "62"); /* rounded up */
+    ck_assert_str_eq(value_of(&process, "MEMORY"), "62"); /* Rounded up. */
     ck_assert_str_eq(process.argv[1], "debug");
     ck_assert_str_eq(process.argv[2], "debug");
     arena_fini(&arena);

@@ -1,4 +1,4 @@
-/* Text to JSON: what scalars mean, where fields stand, what is written reads back. */
+/* Tests YAML to JSON conversion: scalar types, field positions and round trips. */
 #include <check.h>
 #include <string.h>
 
@@ -45,7 +45,7 @@ START_TEST(plain_scalars_mean_what_kubernetes_tools_read)
         {"!!bool no", "false"},
         {"!!int 5", "5"},
         {"!!float 5", "5"},
-        {"!!null ~", "[~]"}, /* a document of nothing is left out */
+        {"!!null ~", "[~]"}, /* An empty document is omitted. */
         {"[null, ~, Null, ]", "[null,null,null]"},
         {"nUll", "\"nUll\""},
         {"0", "0"},
@@ -69,7 +69,7 @@ START_TEST(plain_scalars_mean_what_kubernetes_tools_read)
         {".5e1", "5"},
         {"1.", "1"},
         {".", "\".\""},
-        {"-", "[-]"}, /* an empty list item, not a scalar */
+        {"-", "[-]"}, /* An empty list item, not a scalar. */
         {"1e", "\"1e\""},
         {"1.2.3", "\"1.2.3\""},
         {"0x", "\"0x\""},

@@ -1,4 +1,4 @@
-/* What the rules and annotations of an Ingress come to. */
+/* Tests the decoding of Ingress rules and annotations. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -113,7 +113,7 @@ static const struct {
     {"alb.ingress.kubernetes.io/scheme: internet-facing", false},
     {"traefik.ingress.kubernetes.io/router.entrypoints: websecure", false},
     {"nginx.org/author: a", false},
-    {"notnginx.org/basic-auth-secret: a", false}, /* an unknown controller gets a warning */
+    {"notnginx.org/basic-auth-secret: a", false}, /* An unknown controller gets a warning. */
 };
 
 START_TEST(recognizes_the_protection_of_other_controllers)

@@ -1,5 +1,5 @@
-/* Who manages which fields: each case is a series of writes by several managers, and what the
- * object is afterwards. */
+/* Tests managed fields. Each case is a series of writes by several managers, and the resulting
+ * object. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,14 +16,14 @@
 enum how {
     APPLY,
     FORCE,
-    UPDATE, /* a merge patch */
+    UPDATE, /* A merge patch. */
 };
 
 struct step {
     enum how how;
     const char *manager;
-    const char *body;      /* without kind and name; ' for " */
-    const char *conflicts; /* "manager:path ...", NULL: none */
+    const char *body;      /* JSON with single quotes, without kind and name. */
+    const char *conflicts; /* "manager:path ...", or NULL for none. */
 };
 
 struct run {
@@ -52,7 +52,7 @@ static void note(void *context, const char *manager, const char *api_version, co
     buf_printf(&run->conflicts, "%s%s:%s", run->conflicts.size_bytes > 0 ? " " : "", manager, path);
 }
 
-/* What the API does with a write. */
+/* Applies a write as the API would. */
 static void write(struct run *run, const struct step *step)
 {
     const struct model_writer writer = {.manager = step->manager, .subresource = "", .time = "T"};
@@ -103,7 +103,7 @@ static const struct {
     const char *name;
     bool pod;
     struct step steps[STEPS_MAX];
-    const char *path, *result; /* the value there; "": there is none */
+    const char *path, *result; /* `result` is the value at `path`, or "" if there is none. */
 } cases[] = {
     {"each manager keeps its fields",
      false,
@@ -236,7 +236,7 @@ START_TEST(managers_share_an_object)
 }
 END_TEST
 
-/* Applied again, nothing changes, not even a time. */
+/* Applying the same manifest again changes nothing, not even a timestamp. */
 START_TEST(an_unchanged_apply_changes_nothing)
 {
     static const char body[] = "{" POD "{'name':'m','image':'i:1'}" END "}";

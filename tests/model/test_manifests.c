@@ -1,4 +1,4 @@
-/* Whole files against what is expected of them, word by word. */
+/* Compares the results of loading manifests with golden files. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,7 +28,7 @@ static void compare_or_write(const char *yaml_path, const struct buf *descriptio
     buf_fini(&path);
 }
 
-/* Returns how many of the directory's files are good. */
+/* Returns the number of valid manifests in the directory. */
 static size_t check_directory(const char *name, size_t *ret_count)
 {
     struct buf directory = BUF_INIT;
@@ -81,7 +81,7 @@ static bool remove_at(json_t *json, const char *path)
     return *rest != '\0' ? remove_at(child, rest) : json_object_deln(json, path, length) == 0;
 }
 
-/* Removes what is reported, again and again, and describes the errors that show up only then. */
+/* Repeatedly removes the reported fields, and describes the errors that appear only afterward. */
 static void describe_later_rounds(json_t *document, struct buf *description)
 {
     json_t *seen = json_object();
@@ -91,7 +91,7 @@ static void describe_later_rounds(json_t *document, struct buf *description)
         if (model_load_json(document, NULL, &object, &issues) == 0)
             model_object_fini(&object);
         removed = false;
-        for (size_t i = issues.count; i-- > 0;) { /* backward, so that indexes stay right */
+        for (size_t i = issues.count; i-- > 0;) { /* Iterate backward so that indexes stay valid. */
             const struct model_issue *issue = &issues.items[i];
             bool is_known = first || issue->warning ||
                             json_object_get(seen, issue->message) != NULL ||
@@ -149,7 +149,7 @@ START_TEST(the_examples_load_without_a_warning)
 }
 END_TEST
 
-/* --- what a file cannot show --- */
+/* ---- cases that golden files cannot cover */
 
 static const char pod[] = "{apiVersion: v1, kind: Pod, metadata: {name: a}, "
                           "spec: {containers: [{name: a, image: \"a:1\"}]}}";
@@ -181,9 +181,9 @@ START_TEST(limits_are_limits)
     static const struct {
         const char *text;
         struct model_limits limits;
-        const char *complaint; /* NULL: good */
+        const char *complaint; /* NULL if the input is valid. */
     } cases[] = {
-        {"a: b", {4, 9, 9, 9, 9}, "f:1:1: kind"}, /* good YAML, no document of ours */
+        {"a: b", {4, 9, 9, 9, 9}, "f:1:1: kind"}, /* Valid YAML, but not a manifest. */
         {"a: bc", {4, 9, 9, 9, 9}, "f: input is too large: 5 bytes"},
         {"[[[1]]]", {99, 3, 9, 9, 9}, "f:1:1: a document must be a map"},
         {"[[[1]]]", {99, 2, 9, 9, 9}, "f:1:3: nested more than 2 levels deep"},
@@ -268,7 +268,7 @@ START_TEST(an_object_larger_than_the_wire_carries_is_rejected)
 }
 END_TEST
 
-/* --- JSON from a request --- */
+/* ---- JSON request bodies */
 
 START_TEST(json_documents_are_checked_the_same)
 {
@@ -290,7 +290,7 @@ START_TEST(json_documents_are_checked_the_same)
 }
 END_TEST
 
-/* --- updates --- */
+/* ---- updates */
 
 static int update(const char *before, const char *after, struct model_issues *issues)
 {
@@ -315,7 +315,7 @@ START_TEST(some_fields_never_change)
 {
     static const struct {
         const char *before, *after;
-        const char *path; /* NULL: allowed */
+        const char *path; /* NULL if the update is allowed. */
     } cases[] = {
         {PRIORITY_CLASS("1"), PRIORITY_CLASS("2"), "value"},
         {POD("containers: [{name: a, image: \"a:1\"}]"),

@@ -1,4 +1,4 @@
-/* Runs of pipelines as MLflow takes them. */
+/* Tests the conversion of pipeline runs to MLflow requests. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,5 +1,5 @@
-/* The three patches: examples of RFC 6902 appendix A, RFC 7386 appendix A, and Kubernetes' rules
- * for lists with a merge key. */
+/* Tests the three patch types, with the examples in appendix A of RFC 6902 and RFC 7386 and the
+ * Kubernetes rules for lists with a merge key. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -36,7 +36,7 @@ static void expect(int result, json_t *document, const char *wanted, const struc
 }
 
 static const struct {
-    const char *document, *patch, *result; /* NULL: refused */
+    const char *document, *patch, *result; /* `result` is NULL if the patch is rejected. */
 } json_cases[] = {
     {"{'foo':'bar'}", "[{'op':'add','path':'/baz','value':'qux'}]", "{'baz':'qux','foo':'bar'}"},
     {"{'foo':['bar','baz']}", "[{'op':'add','path':'/foo/1','value':'qux'}]",
@@ -122,11 +122,11 @@ START_TEST(merge_patches)
 }
 END_TEST
 
-/* Of a Pod; what stands in "spec". */
+/* Each string is the spec of a Pod. */
 static const struct {
     const char *document, *patch, *result;
 } strategic_cases[] = {
-    /* Items are merged by their key, new ones come last. */
+    /* Items are merged by key, and new items come last. */
     {"{'containers':[{'name':'a','image':'x:1','tty':true},{'name':'b','image':'y'}]}",
      "{'containers':[{'name':'c','image':'z'},{'name':'a','image':'x:2'}]}",
      "{'containers':[{'name':'a','image':'x:2','tty':true},{'name':'b','image':'y'},"
@@ -141,7 +141,7 @@ static const struct {
     {"{'containers':[{'name':'a','env':[{'name':'X','value':'1'}]}]}",
      "{'containers':[{'name':'a','env':[{'name':'Y','value':'2'},{'name':'X','value':null}]}]}",
      "{'containers':[{'name':'a','env':[{'name':'X'},{'name':'Y','value':'2'}]}]}"},
-    /* kubectl sends the order of the manifest beside what changed. */
+    /* kubectl sends the manifest's order along with the changes. */
     {"{'containers':[{'name':'a'},{'name':'b'},{'name':'c'}]}",
      "{'$setElementOrder/"
      "containers':[{'name':'c'},{'name':'a'}],'containers':[{'name':'c','tty':true}]}",

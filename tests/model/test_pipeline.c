@@ -1,4 +1,4 @@
-/* What runs take from their pipelines, and the conditions of steps. */
+/* Tests what runs inherit from their pipelines, and step conditions. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +14,7 @@ static json_t *parse(const char *text)
     return json;
 }
 
-/* "yes", "no", or what is wrong with it. */
+/* Returns "yes", "no", or an error message. */
 static const char *decide(const char *when)
 {
     static struct error error;
@@ -91,7 +91,7 @@ static const char pipeline[] =
     "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"parameters\":[{\"name\":\"epochs\",\"value\":\"3\"}"
     ",{\"name\":\"data\"}],\"steps\":[{\"name\":\"train\"}]}}";
 
-/* `run` with what it takes from the pipeline, or what is wrong with it. */
+/* Asserts the run's contents after it inherits from the pipeline, or the error. */
 static void expect_fill(const char *parameters, const char *expected)
 {
     struct error error = ERROR_INIT;

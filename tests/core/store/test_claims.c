@@ -1,4 +1,4 @@
-/* proto/state.md 5: records of nodes. */
+/* Tests per-node records: assignments, statuses and declines (proto/state.md 5). */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,7 +7,7 @@
 #include "records/records.h"
 #include "store/revision.h"
 
-/* This peer is node 1 in generation 100; the others are 2 and up. */
+/* The local node is node 1 in generation 100. Peers have IDs from 2 up. */
 static struct store *store;
 
 static void setup(void)
@@ -97,7 +97,7 @@ START_TEST(newest_stands)
 }
 END_TEST
 
-/* Mutation: note_newest() without its first test. */
+/* Fails without the first check in note_newest(). */
 START_TEST(the_newest_number_of_a_life_is_known)
 {
     ck_assert_uint_eq(store_node_seq(store, 2, 5), 0);
@@ -110,20 +110,20 @@ START_TEST(the_newest_number_of_a_life_is_known)
 }
 END_TEST
 
-/* Mutation: raise_floor() without its loop, or check_generation() without the floor. */
+/* Fails without the loop in raise_floor(), or if check_generation() ignores the floor. */
 START_TEST(a_complete_generation_ends_older_claims)
 {
     claim_arrives(2, 5, 7, false);
     struct wire_node_status status = make_status(2, 6, 1, false);
     ck_verdict(put_status(store, &status), STORE_NEW);
-    ck_assert(held(2)); /* it may be adopting it right now */
+    ck_assert(held(2)); /* The node may still be adopting the pod. */
     status = make_status(2, 6, 5, true);
     ck_verdict(put_status(store, &status), STORE_REPLACED);
     ck_assert(!held(2));
     struct store_change change;
     struct wire_assignment claim = make_claim(2, 5, 8, 1, 9, 0);
     ck_verdict(store_put_assignment(store, at_ms(0), &claim, STORE_REMOTE, &change), STORE_DEAD);
-    /* Who still shows it is told why it is over. */
+    /* A peer that still has the assignment is sent the status that ended it. */
     ck_assert(change.response);
     struct buf out = BUF_INIT, expected = BUF_INIT;
     store_put_record(store, &change, &out);
@@ -142,8 +142,8 @@ static bool takes_more(uint64_t node)
     return record_node_at(store, record_node_find(store, node))->more != NULL;
 }
 
-/* What every member keeps of every other is its status and nothing else, also after the node had
- * claims, was void or was ahead of its status. Mutation: record_node_release() keeps `more`. */
+/* A node that has only a status uses no extra memory, even if it once had assignments, was stale or
+ * was ahead of its status. Fails if record_node_release() keeps `more`. */
 START_TEST(a_node_with_a_status_only_takes_no_more)
 {
     struct wire_node_status first = make_status(2, 5, 5, true), next = make_status(2, 6, 2, false),
@@ -154,7 +154,7 @@ START_TEST(a_node_with_a_status_only_takes_no_more)
     ck_assert(takes_more(2));
     put_status(store, &next);
     store_set_node_stale(store, 2, 5);
-    put_status(store, &complete); /* ends the claim */
+    put_status(store, &complete); /* Ends the assignment. */
     ck_assert(takes_more(2));
     store_set_node_stale(store, 2, 0);
     ck_assert(!takes_more(2));
@@ -163,8 +163,8 @@ START_TEST(a_node_with_a_status_only_takes_no_more)
 }
 END_TEST
 
-/* A peer that only hears of the next, incomplete start still learns that the one before was
- * complete. Mutation: keep_as_complete() or keep_older_status() left out. */
+/* A peer that sees only the next, incomplete generation must still learn that the previous one was
+ * complete. Fails without keep_as_complete() or keep_older_status(). */
 START_TEST(the_newest_complete_status_is_not_lost)
 {
     struct wire_node_status complete = make_status(2, 6, 5, true),
@@ -213,11 +213,11 @@ START_TEST(void_claims_are_held_but_not_shown)
     ck_assert_uint_eq(count, 0);
     store_each_assignment_of_node(store, 2, count_claim, &count);
     ck_assert_uint_eq(count, 1);
-    /* What we think of a node is no part of what peers must agree on. */
+    /* Staleness is a local opinion, so it does not affect the digest. */
     ck_assert_uint_eq(store_digest(store, NULL), root);
     store_set_node_stale(store, 2, 0);
     ck_assert_uint_eq(shown(), 1);
-    /* Void before the first record is known. */
+    /* A node can be marked stale before its first record arrives. */
     store_set_node_stale(store, 3, 5);
     claim_arrives(3, 5, 1, false);
     ck_assert_uint_eq(shown(), 1);
@@ -226,7 +226,7 @@ START_TEST(void_claims_are_held_but_not_shown)
 }
 END_TEST
 
-/* Mutation: is_stale() that does not look at `complete`. */
+/* Fails if is_stale() ignores `complete`. */
 START_TEST(finished_claims_outlive_their_node)
 {
     struct wire_assignment claim = make_claim(2, 5, 1, 1, 9, 0);
@@ -246,7 +246,8 @@ START_TEST(finished_claims_outlive_their_node)
 }
 END_TEST
 
-/* ---- revisions: a workload's rises with its claims, and says which version was read */
+/* ---- revisions, which increase with a workload's assignments and identify the version that was
+ * read */
 
 START_TEST(claims_raise_the_revision_of_their_workload)
 {
@@ -261,13 +262,13 @@ START_TEST(claims_raise_the_revision_of_their_workload)
     ck_assert_uint_lt(running, hlc_at(501));
     ck_assert(revision_matches(running, hlc_at(10)));
     ck_assert(revision_matches(hlc_at(10), hlc_at(10)));
-    ck_assert(!revision_matches(running, hlc_at(11))); /* written meanwhile, elsewhere */
+    ck_assert(!revision_matches(running, hlc_at(11))); /* A concurrent write on another node. */
     ck_assert(!revision_matches(hlc_at(9), hlc_at(10)));
-    /* Of the same version, however often it is shown anew. */
+    /* A raised revision still matches its version. */
     ck_assert_uint_gt(revision_raise(hlc_at(10), hlc_at(10)), hlc_at(10));
     ck_assert(revision_matches(revision_raise(hlc_at(10), hlc_at(10)), hlc_at(10)));
     ck_assert(revision_matches(revision_raise(running, running), hlc_at(10)));
-    /* Nor does it fall when the pod is gone. */
+    /* The revision does not decrease when the pod is gone. */
     claim.seq = hlc_at(700);
     claim.state = WIRE_ASSIGNMENT_STATE_RELEASED;
     put_claim(store, 700, &claim);
@@ -275,7 +276,7 @@ START_TEST(claims_raise_the_revision_of_their_workload)
 }
 END_TEST
 
-/* ---- a pod by its name, and claims in pieces */
+/* ---- lookup by pod name, and paginated iteration */
 
 struct names {
     size_t count, max;
@@ -323,7 +324,7 @@ START_TEST(claims_are_found_by_the_name_of_their_pod)
 }
 END_TEST
 
-/* ---- This node's own claims */
+/* ---- the local node's assignments */
 
 START_TEST(own_claims_from_elsewhere)
 {
@@ -336,20 +337,20 @@ START_TEST(own_claims_from_elsewhere)
     ck_assert_int_eq(change.persists[0].table, EFFECT_TABLE_ASSIGNMENT);
     ck_verdict(claim_arrives(1, 100, claim.seq, false), STORE_DUPLICATE);
     ck_verdict(claim_arrives(1, 99, 5, false), STORE_STALE);
-    /* One that we do not know, and one that is newer than ours. Mutation: foreign_own() that keeps
+    /* An unknown assignment, and one that is newer than ours. Fails if foreign_own() stores
      * them. */
     struct wire_assignment unknown = make_claim(1, 99, 50, 2, 9, 1);
     ck_verdict(store_put_assignment(store, at_ms(0), &unknown, STORE_REMOTE, &change),
                STORE_FOREIGN_OWN);
     ck_assert_uint_eq(shown(), 1);
     ck_verdict(claim_arrives(1, 100, hlc_at(1000), false), STORE_FOREIGN_OWN);
-    /* What we publish next is newer than that. */
+    /* Our next record supersedes it. */
     struct wire_assignment released;
     ck_verdict(store_release_foreign(store, at_ms(0), &unknown, &released, &change), STORE_NEW);
     ck_assert_uint_gt(released.seq, hlc_at(1000));
     ck_assert(change.spread);
     ck_verdict(put_claim(store, 0, &unknown), STORE_STALE);
-    /* The end of one that we do not know is no concern. */
+    /* The release of an unknown assignment is ignored. */
     unknown = make_claim(1, 99, 50, 3, 9, 1);
     unknown.state = WIRE_ASSIGNMENT_STATE_RELEASED;
     ck_verdict(put_claim(store, 0, &unknown), STORE_STALE);
@@ -360,7 +361,7 @@ START_TEST(own_claims_go_to_disk_and_leave_it)
 {
     struct wire_assignment claim = make_claim(0, 0, 0, 1, 9, 0);
     struct store_change change;
-    /* From the disk, of the start before. */
+    /* An assignment restored from the previous run. */
     struct wire_assignment old = make_claim(1, 99, 7, 2, 9, 1);
     ck_verdict(store_put_assignment(store, at_ms(0), &old, STORE_DISK, &change), STORE_NEW);
     store_write_assignment(store, at_ms(0), &claim, &change);
@@ -368,7 +369,7 @@ START_TEST(own_claims_go_to_disk_and_leave_it)
     store_write_assignment(store, at_ms(0), &claim, &change);
     ck_assert_uint_eq(change.persists_count, 1);
     ck_assert_uint_eq(change.persists[0].payload.size_bytes, 0);
-    /* Adoption is over: what was not adopted is gone, from the disk too. */
+    /* When adoption completes, unadopted assignments are removed from memory and disk. */
     struct wire_node_status status = make_status(0, 0, 0, true);
     store_write_node_status(store, at_ms(0), &status, &change);
     ck_assert(change.visible);
@@ -376,7 +377,7 @@ START_TEST(own_claims_go_to_disk_and_leave_it)
     ck_assert_mem_eq(change.persists[0].key.data, old.pod_uid, 16);
     ck_assert_uint_eq(change.persists[0].payload.size_bytes, 0);
     ck_assert_uint_eq(shown(), 0);
-    /* Others' claims are theirs to keep. */
+    /* Assignments of other nodes are not persisted. */
     struct wire_assignment theirs = make_claim(2, 5, 1, 4, 9, 0);
     store_put_assignment(store, at_ms(0), &theirs, STORE_REMOTE, &change);
     ck_assert_uint_eq(change.persists_count, 0);
@@ -396,7 +397,7 @@ START_TEST(own_status_from_elsewhere)
 }
 END_TEST
 
-/* A claim read from the store can be changed and written back. */
+/* An assignment read from the store can be changed and written back. */
 START_TEST(claims_handed_out_can_be_written)
 {
     struct wire_assignment claim = make_claim(0, 0, 0, 1, 9, 0);
@@ -414,7 +415,7 @@ START_TEST(claims_handed_out_can_be_written)
 }
 END_TEST
 
-/* ---- Declines */
+/* ---- declines */
 
 static bool count_decline(void *context, const struct wire_decline *decline,
                           boot_ms_t until_boot_ms)
@@ -434,7 +435,7 @@ static size_t declines_at(uint64_t ms)
     return count;
 }
 
-/* Mutation: expire_decline() that drops the record makes the last two lines NEW. */
+/* If expire_decline() dropped the record, the last two calls would return STORE_NEW. */
 START_TEST(declines_stand_for_their_time_only)
 {
     struct wire_decline decline = make_decline(2, 5, 1, 9, 0, 1000);
@@ -442,7 +443,7 @@ START_TEST(declines_stand_for_their_time_only)
     ck_assert_uint_eq(declines_at(999), 1);
     ck_assert_uint_eq(declines_at(1000), 0);
     ck_verdict(put_decline(store, 500, &decline),
-               STORE_DUPLICATE); /* does not last longer for it */
+               STORE_DUPLICATE); /* A duplicate does not extend it. */
     ck_assert_uint_eq(store_deadline(store), at_ms(1000).boot_ms);
     store_tick(store, at_ms(1000));
     store_validate(store);
@@ -482,7 +483,7 @@ START_TEST(declines_of_an_earlier_life_end)
 }
 END_TEST
 
-/* ---- Forgetting */
+/* ---- forgetting nodes */
 
 START_TEST(a_forgotten_node_does_not_come_back_by_itself)
 {
@@ -495,13 +496,13 @@ START_TEST(a_forgotten_node_does_not_come_back_by_itself)
     store_validate(store);
     ck_assert_uint_eq(store_digest(store, NULL), root);
     ck_assert(!held(2));
-    /* Mutation: without rejected_generation both are NEW. */
+    /* Without `rejected_generation`, both would be STORE_NEW. */
     ck_verdict(claim_arrives(2, 5, 1, false), STORE_DEAD);
     ck_verdict(put_status(store, &status), STORE_DEAD);
-    ck_verdict(claim_arrives(2, 6, 1, false), STORE_NEW); /* it lives again */
+    ck_verdict(claim_arrives(2, 6, 1, false), STORE_NEW); /* The node has restarted. */
     store_tick(store, at_ms(STORE_TOMBSTONE_KEEP_MS));
     ck_verdict(put_status(store, &status), STORE_NEW);
-    store_forget_node(store, at_ms(0), 77); /* never heard of */
+    store_forget_node(store, at_ms(0), 77); /* An unknown node. */
 }
 END_TEST
 

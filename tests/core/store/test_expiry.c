@@ -1,4 +1,4 @@
-/* proto/state.md 5.4: what expires at one peer is no news at any other. */
+/* Tests that expiry on one peer causes no updates on any other (proto/state.md 5.4). */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 struct world {
     struct prng prng;
     struct store *peers[PEERS_COUNT];
-    uint64_t boot_ms[PEERS_COUNT]; /* each clock began some other time */
+    uint64_t boot_ms[PEERS_COUNT]; /* Each peer has a different boot time. */
     uint64_t ms;
 };
 
@@ -91,9 +91,9 @@ static uint64_t news(const struct world *world)
     return count;
 }
 
-/* For ten minutes of quiet, through the expiry of everything that expires, nothing is news to
- * anybody and no digest moves. Mutations that fail: ghosts in the digest; declines in the digest;
- * summaries that list ghosts. */
+/* During ten idle minutes everything expires, but no peer gets an update and no digest changes.
+ * Fails if the digest includes released assignments or declines, or if summaries list released
+ * assignments. */
 START_TEST(expiry_is_nobody_elses_business)
 {
     struct world world = {.ms = 0};
@@ -125,7 +125,8 @@ START_TEST(expiry_is_nobody_elses_business)
     for (size_t i = 0; i < PEERS_COUNT; i++) {
         struct store_stats stats;
         store_validate(world.peers[i]);
-        ck_assert_uint_eq(store_deadline(world.peers[i]), BOOT_MS_NEVER); /* all of it did expire */
+        /* Everything has expired. */
+        ck_assert_uint_eq(store_deadline(world.peers[i]), BOOT_MS_NEVER);
         store_stats(world.peers[i], &stats);
         ck_assert_uint_eq(stats.assignments_released + stats.declines, 0);
         store_free(world.peers[i]);

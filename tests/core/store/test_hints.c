@@ -1,4 +1,4 @@
-/* proto/state.md 6.9: who is told of a version that it lacks asks for it. */
+/* Tests that a peer requests a hinted version that it lacks (proto/state.md 6.9). */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,7 +7,7 @@
 #include "pair.h"
 #include "sync/items.h"
 
-/* `a` hints at all that it holds. */
+/* Makes `a` send hints for all its records. */
 static struct exchange hint_at_all(void)
 {
     struct items held = {.items = NULL};
@@ -34,8 +34,7 @@ static const struct store_object *held(struct store *store, const char *key)
     return store_object(store, key);
 }
 
-/* Mutations: hints_take() asks for what is equal, or for what is older there; asks for nothing that
- * is not held at all. */
+/* Fails if hints_take() requests equal or older versions, or does not request missing records. */
 START_TEST(what_is_missing_or_older_is_asked_for)
 {
     struct wire_object both = make_object("both", 10, 3, 0, 1, "{}"),
@@ -65,7 +64,7 @@ START_TEST(what_is_missing_or_older_is_asked_for)
     put_claim(a, 0, &ready);
     put_status(a, &status);
     struct exchange count = hint_at_all();
-    ck_assert_uint_eq(count.datagrams, 3); /* hint, want, records */
+    ck_assert_uint_eq(count.datagrams, 3); /* Hint, request and records. */
     ck_assert_uint_eq(count.streams, 0);
     ck_assert_uint_eq(count.records, 5);
     ck_assert_ptr_nonnull(held(b, "mine"));
@@ -76,12 +75,12 @@ START_TEST(what_is_missing_or_older_is_asked_for)
     ck_assert_ptr_null(held(a, "yours"));
     ck_assert(store_assignment(b, 3, ready.pod_uid)->ready);
     count = hint_at_all();
-    ck_assert_uint_eq(count.datagrams, 1); /* nothing is lacking */
+    ck_assert_uint_eq(count.datagrams, 1); /* Nothing is missing. */
     ck_assert_uint_eq(count.streams, 0);
 }
 END_TEST
 
-/* How many of the hinted at are asked for. */
+/* Returns how many of the hinted records are requested. */
 static size_t asked_for(uint64_t ms, const struct wire_summary *items, size_t items_count)
 {
     struct buf datagram = BUF_INIT, stream = BUF_INIT;
@@ -108,8 +107,8 @@ static size_t asked_for(uint64_t ms, const struct wire_summary *items, size_t it
     return count;
 }
 
-/* Many hint at the same: the answers to the first two may be on their way. Mutations:
- * was_requested() never, or for ever, or of the key alone. */
+/* When many peers hint at the same version, the responses to the first two requests may still be in
+ * flight. Fails if was_requested() never matches, never expires, or compares only the key. */
 START_TEST(a_version_is_asked_for_twice_in_a_while)
 {
     struct wire_summary one = {.key_hash = 7, .high = 5, .low = 1};
@@ -124,8 +123,8 @@ START_TEST(a_version_is_asked_for_twice_in_a_while)
 }
 END_TEST
 
-/* Of a list that no peer should send the first are asked for. Mutation: the limit in hints_take().
- */
+/* Only the start of an oversized hint list is requested. Fails without the limit in
+ * hints_take(). */
 START_TEST(hints_have_a_limit)
 {
     struct wire_summary items[3 * STORE_HINTS_MAX];
@@ -134,14 +133,14 @@ START_TEST(hints_have_a_limit)
         items[i] = (struct wire_summary){.key_hash = i + 1, .high = 1, .low = 1};
     ck_assert_uint_eq(asked_for(0, items, sizeof(items) / sizeof(items[0])), STORE_REQUESTED_MAX);
     store_put_newest(a, 1, &datagram);
-    ck_assert_uint_eq(datagram.size_bytes, 0); /* nothing of it is held */
+    ck_assert_uint_eq(datagram.size_bytes, 0); /* The store has no such records. */
     buf_fini(&datagram);
 }
 END_TEST
 
-/* Of what came a moment ago it is known without a search that it is held; of another version of it,
- * or when it was only hinted at, that it is not. Mutations: is_recent() by the place alone; of
- * what is hinted at. */
+/* A recently received version is recognized without a search. Other versions, and versions that
+ * were only hinted, are not. Fails if is_recent() compares only the cache slot or includes
+ * hints. */
 START_TEST(what_is_held_is_not_asked_for)
 {
     struct wire_assignment claim = make_claim(3, 5, 1, 1, 9, 0);
@@ -157,7 +156,7 @@ START_TEST(what_is_held_is_not_asked_for)
     later = summary;
     later.low = 2;
     ck_assert_uint_eq(asked_for(0, &later, 1), 1);
-    for (int i = 0; i < 10000; i++) { /* some of these fall on the place of what came */
+    for (int i = 0; i < 10000; i++) { /* Some of these collide with the cached entry. */
         later.low++;
         ck_assert_uint_eq(asked_for(0, &later, 1), 1);
     }

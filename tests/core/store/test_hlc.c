@@ -1,11 +1,11 @@
-/* proto/state.md 2. */
+/* Tests the hybrid logical clock (proto/state.md 2). */
 #include <check.h>
 #include <stdlib.h>
 
 #include "lib.h"
 #include "store/hlc.h"
 
-/* Mutation: let hlc_next take the wall clock whenever it differs, and this fails. */
+/* Fails if hlc_next() follows the wall clock backward. */
 START_TEST(never_falls_whatever_the_wall_clock_does)
 {
     static const uint64_t walls[] = {5000, 5000, 4000, 0, 5001, 5001, 10, UINT64_MAX, 6000};
@@ -36,7 +36,7 @@ START_TEST(version_time_continues_from_a_future_version_until_the_wall_clock_cat
     hlc_anchor(&hlc, 0);
     struct instant now = {.boot_ms = 16000, .wall_ms = wall_ms + 16000};
     ck_assert_uint_eq(hlc_time_ms(&hlc, now), wall_ms + 115000);
-    /* Its own writes do not slow it down. */
+    /* Local writes do not slow the clock down. */
     for (int i = 0; i < 1600; i++) {
         now.boot_ms++;
         (void)hlc_next(&hlc, hlc_time_ms(&hlc, now));
@@ -55,9 +55,9 @@ START_TEST(a_full_counter_carries)
 }
 END_TEST
 
-/* Runs make versions that others hear of, and die before they are on the disk; the clock was set
- * back. Mutations: hlc_resume adds nothing; or the same in each run (found by the simulator: two
- * bodies under one version, for ever). */
+/* A run gossips versions and crashes before persisting them, and then the clock is set back. If
+ * hlc_resume() added nothing, or the same offset in each run, two bodies could share one version
+ * permanently. */
 START_TEST(a_new_run_repeats_no_value_of_those_before)
 {
     struct hlc before = {.latest = 0}, after = {.latest = 0};
@@ -84,7 +84,7 @@ START_TEST(what_was_seen_is_older_than_what_is_written)
     ck_assert(hlc_observe(&hlc, hlc_at(400), WALL_0, &ahead_ms));
     ck_assert_uint_eq(ahead_ms, 400);
     ck_assert_uint_eq(hlc_next(&hlc, WALL_0), hlc_at(400) + 1);
-    /* The same again is not ahead of anything any more. */
+    /* The same value is no longer ahead. */
     ck_assert(hlc_observe(&hlc, hlc_at(400), WALL_0, &ahead_ms));
     ck_assert_uint_eq(ahead_ms, 0);
 }
@@ -100,14 +100,14 @@ static const struct {
     {WALL_0, 0, false},
     {WALL_0, UINT64_MAX, false},
     {WALL_0, UINT64_C(1) << 63, false},
-    /* A clock that was never set judges nobody, short of the end of time. */
+    /* An unset clock accepts everything up to HLC_WALL_MAX_MS. */
     {0, WALL_0 << 16, true},
     {UINT64_MAX, WALL_0 << 16, true},
     {0, HLC_WALL_MAX_MS << 16, true},
     {0, (HLC_WALL_MAX_MS + 1) << 16, false},
 };
 
-/* Mutation: drop either bound of hlc_observe, and a row fails. */
+/* Each bound in hlc_observe() is covered by a row. */
 START_TEST(far_ahead_is_rejected)
 {
     struct hlc hlc = {.latest = 0};
@@ -118,7 +118,7 @@ START_TEST(far_ahead_is_rejected)
 }
 END_TEST
 
-/* No sequence of packets brings a clock to where hlc_next would assert. */
+/* No sequence of packets can advance the clock to where hlc_next() asserts. */
 START_TEST(cannot_be_dragged_to_the_end)
 {
     struct hlc hlc = {.latest = 0};

@@ -1,4 +1,4 @@
-/* index.h, slab.h, blobs.h, delta.h: against the obvious implementation. */
+/* Tests index.h, slab.h, blobs.h and delta.h against naive implementations. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,7 +13,7 @@
 
 #define VALUES_MAX 5000
 
-/* Items are numbers; item id is values[id]. */
+/* The items, indexed by ID. */
 static uint32_t values[VALUES_MAX];
 
 static int compare(const void *context, const void *probe, uint32_t id)
@@ -23,7 +23,7 @@ static int compare(const void *context, const void *probe, uint32_t id)
     return value < items[id] ? -1 : value > items[id];
 }
 
-/* Equal for some, and not spread evenly; its order is that of the values. */
+/* A hash that preserves order, has collisions and is unevenly distributed. */
 static uint64_t hash_of_value(uint32_t value)
 {
     uint64_t step = UINT64_MAX / (2 * VALUES_MAX);
@@ -75,12 +75,12 @@ static void check_lower(const struct index *index, const bool *present, uint32_t
                       probe < VALUES_MAX && present[probe] ? probe : INDEX_NONE);
 }
 
-/* Anywhere, ascending, descending; without and with a hash. */
+/* Random, ascending and descending. Each runs without and with a hash. */
 #define ORDERS 3
 
-/* Mutation: skip join() in index_remove or place the split item wrongly, and index_validate or the
- * walk fails; so with a hash: no set_head() after an insertion or removal at the head of a run,
- * narrow_runs() takes equal heads for less, the last run's hashes end at the last item's. */
+/* Fails if index_remove() skips join(), or if a split misplaces its item. With a hash, it also
+ * fails if set_head() is skipped after a change at the head of a run, if narrow_runs() treats equal
+ * heads as less, or if the last run's hash range ends at its last item. */
 START_TEST(equals_a_sorted_set)
 {
     struct prng prng;
@@ -93,7 +93,7 @@ START_TEST(equals_a_sorted_set)
     index_init_hashed(&index, compare, _i >= ORDERS ? &value_hash : NULL, values);
     uint32_t present_count = 0;
     for (int step = 0; step < 20000; step++) {
-        /* Grows for a while, shrinks for a while; ascending, descending or anywhere. */
+        /* Alternate between growing and shrinking. */
         uint32_t value = (uint32_t)prng_below(&prng, VALUES_MAX);
         if (_i % ORDERS == 1)
             value = (uint32_t)step % VALUES_MAX;
@@ -150,7 +150,7 @@ static struct bytes random_bytes(struct prng *prng, uint8_t *out, size_t bytes_m
     return (struct bytes){out, size_bytes};
 }
 
-/* The target: pieces of the reference, moved about, and new bytes between. */
+/* Builds a target from rearranged pieces of the reference and new bytes. */
 static struct bytes mutate(struct prng *prng, struct bytes reference, uint8_t *out,
                            size_t bytes_max)
 {
@@ -172,7 +172,7 @@ static struct bytes mutate(struct prng *prng, struct bytes reference, uint8_t *o
     return (struct bytes){out, size_bytes};
 }
 
-/* Runs of all sizes come and go in any order, and none touches another. */
+/* Blobs of all sizes are added and removed in random order, and never overlap. */
 START_TEST(blobs_keep_what_they_got)
 {
     enum { HELD_MAX = 300, ROUNDS = 5000 };
@@ -200,7 +200,7 @@ START_TEST(blobs_keep_what_they_got)
         memset(data, added->fill, sizeof(data));
         added->run.data = blobs_add(&blobs, (struct bytes){data, added->run.size_bytes});
     }
-    /* What was freed is used again. */
+    /* Freed space is reused. */
     ck_assert_uint_le(blobs.blocks_count, HELD_MAX * BLOBS_SHARE_BYTES_MAX / 4080 * 2 + 2);
     while (count-- > 0)
         blobs_remove(&blobs, held[count].run);
@@ -225,7 +225,7 @@ START_TEST(delta_round_trip)
         ck_assert_uint_eq(back.size_bytes, target.size_bytes);
         if (target.size_bytes > 0)
             ck_assert_mem_eq(back.data, target.data, target.size_bytes);
-        /* Never much larger than the target. */
+        /* The delta is never much larger than the target. */
         ck_assert_uint_le(delta.size_bytes, target.size_bytes + target.size_bytes / 64 + 2);
         buf_fini(&delta);
         buf_fini(&back);
@@ -240,12 +240,12 @@ START_TEST(delta_of_equals_is_small)
         data[i] = (uint8_t)(i * 7);
     struct buf delta = BUF_INIT;
     delta_encode((struct bytes){data, sizeof(data)}, (struct bytes){data, sizeof(data)}, &delta);
-    ck_assert_uint_eq(delta.size_bytes, 5); /* 300 / 63, rounded up */
+    ck_assert_uint_eq(delta.size_bytes, 5); /* 300 / 63, rounded up. */
     buf_fini(&delta);
 }
 END_TEST
 
-/* Never reads outside, whatever the bytes are. */
+/* The decoder never reads out of bounds, for any input. */
 START_TEST(delta_decode_survives_anything)
 {
     struct prng prng;

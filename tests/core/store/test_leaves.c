@@ -1,4 +1,4 @@
-/* proto/state.md 6.6: the second level of the digest, for whoever holds much. */
+/* Tests the second digest level, which large stores use (proto/state.md 6.6). */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,7 +23,8 @@ static void fill(struct store *store, uint32_t objects_count, uint32_t claims_co
     }
 }
 
-/* One record of 110,000: kilobytes. Mutation: listing whole buckets (held_count() of 0): 43 kB. */
+/* Finding one change among 110,000 records costs a few kilobytes. Listing whole buckets would cost
+ * 43 kB. */
 START_TEST(one_change_of_many_costs_little)
 {
     fill(a, 10000, 100000);
@@ -40,7 +41,7 @@ START_TEST(one_change_of_many_costs_little)
 }
 END_TEST
 
-/* Mutation: who holds more lists, too (no `reply` in take_leaves()): 3 MB of lists. */
+/* Without `reply` in take_leaves(), the larger store would also send 3 MB of lists. */
 START_TEST(a_fresh_peer_gets_everything_once)
 {
     fill(a, 10000, 100000);
@@ -49,7 +50,7 @@ START_TEST(a_fresh_peer_gets_everything_once)
     ck_assert_uint_ge(count.records, 110000);
     ck_assert_uint_le(count.records, 110100);
     ck_assert_uint_le(count.bytes_max, STORE_RESPONSE_BYTES_MAX + 100000);
-    ck_assert(exchange(a, b, at_ms(0), &all)); /* equal: silence */
+    ck_assert(exchange(a, b, at_ms(0), &all)); /* Equal stores send no response. */
     ck_assert_uint_eq(all.datagrams, 1);
     ck_assert_msg(count.bytes < 26000000, "%zu bytes in %zu rounds", count.bytes, count.rounds);
 }
@@ -72,7 +73,7 @@ START_TEST(each_gets_what_it_lacks)
 }
 END_TEST
 
-/* ---- Messages that no honest peer sends */
+/* ---- malicious messages */
 
 static void take(struct store *store, const struct wire_message *message)
 {

@@ -1,8 +1,6 @@
-/*
- * What 100,000 claims and 10,000 objects take: <= 25 MiB (proto/state.md 8). Heap in use as malloc
- * sees it, so that trees, headers and slack all count. Prints the figures; says nothing under a
- * sanitizer, whose heap is another.
- */
+/* Tests that 100,000 assignments and 10,000 objects fit in 25 MiB (proto/state.md 8). Measures the
+ * heap as malloc reports it, including trees, headers and slack, and prints the results. The limits
+ * are not checked under a sanitizer, which has its own heap. */
 #include <check.h>
 #include <malloc.h>
 #include <stdio.h>
@@ -24,7 +22,7 @@
 #define SANITIZED 0
 #endif
 
-/* A sanitizer's figures mean nothing: there it is a test of many records only. */
+/* Under a sanitizer, this only tests a large number of records. */
 #define NODES_COUNT     64
 #define WORKLOADS_COUNT (SANITIZED ? 200 : 2000)
 #define CLAIMS_COUNT    (SANITIZED ? 10000 : 100000)
@@ -41,7 +39,7 @@ static struct bytes text(const char *text)
     return (struct bytes){(const uint8_t *)text, strlen(text)};
 }
 
-/* A Deployment as people write it, in canonical JSON: about 400 bytes. */
+/* Stores a typical Deployment, about 400 bytes of canonical JSON. */
 static void put_deployment(struct store *store, struct prng *prng, uint32_t i)
 {
     char key[64], body[600];
@@ -62,7 +60,7 @@ static void put_deployment(struct store *store, struct prng *prng, uint32_t i)
     ck_verdict(put_object(store, &object), STORE_NEW);
 }
 
-/* One running pod with one container, as the agent publishes it: about 330 bytes. */
+/* Stores the assignment of a running single-container pod, about 330 bytes. */
 static void put_pod(struct store *store, struct prng *prng, const uint8_t *workloads, uint64_t i)
 {
     uint32_t workload = (uint32_t)(i % WORKLOADS_COUNT),
@@ -155,8 +153,8 @@ START_TEST(fits)
 }
 END_TEST
 
-/* What malloc keeps at hand for a thread counts as used: it is told to keep nothing, which it
- * reads when the program starts. */
+/* Disables malloc's thread cache, which would count as used memory. glibc reads the setting at
+ * startup, so the program executes itself again. */
 static void without_thread_cache(char **argv)
 {
     static const char name[] = "GLIBC_TUNABLES", value[] = "glibc.malloc.tcache_count=0";

@@ -1,10 +1,7 @@
-/*
- * State laws (proto/state.md 3.3): the same set of records, in any order, repeated or not, gives
- * the same bytes and the same digest, and what is shown is what the rule says of the whole set.
- * Mutations that fail here: prune() left out of any of its callers; a history that keeps the first
- * versions instead of the newest; a tombstone compared by version only with edits of its own UID;
- * the digest counting a ghost.
- */
+/* Tests the merge laws (proto/state.md 3.3). The same set of records, in any order and with any
+ * repetitions, yields the same bytes, the same digest and the winner that the rule defines. Fails
+ * if any caller omits prune(), if the history keeps the oldest versions, if a tombstone is compared
+ * only with edits of its own UID, or if the digest counts a released assignment. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,8 +13,8 @@
 #define KEYS_COUNT 2
 static const char *const keys[KEYS_COUNT] = {"a/1", "a/2"};
 
-/* Versions that no real writer would make, small enough to collide in every way. No two have the
- * same clock and node. */
+/* Generates versions from a range small enough to collide in every way. No two share both clock and
+ * node. */
 static void random_objects(struct prng *prng, struct records *records, size_t count)
 {
     bool used[64][5] = {{false}};
@@ -51,7 +48,7 @@ static void random_t2(struct prng *prng, struct records *records, size_t count)
             uint32_t ordinal = (uint32_t)prng_below(prng, 2);
             records_push_decline(records, make_decline(node, generation, seq, 9, ordinal, 1000));
         } else {
-            /* A pod stays in its slot, or not: the merge does not care. */
+            /* The merge does not depend on a pod staying in its slot. */
             struct wire_assignment claim =
                 make_claim(node, generation, seq, (uint8_t)prng_between(prng, 1, 3),
                            (uint8_t)prng_between(prng, 8, 9), (uint32_t)prng_below(prng, 2));
@@ -80,7 +77,7 @@ static int compare_objects(const struct wire_object *a, const struct wire_object
     return a->version.node < b->version.node ? -1 : a->version.node > b->version.node;
 }
 
-/* The rule, said over the whole set at once. */
+/* Computes the winner from the whole set at once. */
 static const struct wire_object *oracle(const struct records *records, const char *key)
 {
     const struct wire_object *winner = NULL;
@@ -193,7 +190,7 @@ START_TEST(shuffles_and_repetitions_of_many)
 }
 END_TEST
 
-/* ---- Real writers in partitions that come and go */
+/* ---- real writers under changing partitions */
 
 #define PEERS_COUNT 5
 
@@ -202,7 +199,7 @@ struct world {
     struct store *peers[PEERS_COUNT];
     int64_t skew_ms[PEERS_COUNT];
     struct records written;
-    struct arena memory; /* of what was written */
+    struct arena memory; /* Holds the written messages. */
     uint8_t next_uid;
     uint64_t ms;
     bool deleted[256];
@@ -215,7 +212,7 @@ static void check_deleted(const struct world *world, const struct store *store)
         uint8_t uid[16];
         if (current == NULL)
             continue;
-        /* What this peer knows to be deleted is not shown by it, ever. */
+        /* A peer never shows an object that it knows is deleted. */
         fill_uid(uid, current->uid[0]);
         ck_assert(!store_is_deleted(store, keys[k], uid));
         (void)world;
@@ -229,7 +226,7 @@ static struct instant now_at(const struct world *world, size_t peer)
     return now;
 }
 
-/* Writes, and keeps what was written as a message whose bytes live for ever. */
+/* Writes at a random peer, and saves the write as a message for the oracle. */
 static void write_somewhere(struct world *world, struct buf *memory)
 {
     size_t peer = prng_below(&world->prng, PEERS_COUNT);
@@ -252,7 +249,7 @@ static void write_somewhere(struct world *world, struct buf *memory)
         world->next_uid++;
     buf_clear(memory);
     store_put_record(world->peers[peer], &change, memory);
-    /* Gossip reaches some. */
+    /* Gossip reaches only some peers. */
     struct wire_arena arena;
     wire_arena_init(&arena, 0);
     struct wire_message message;
@@ -268,7 +265,7 @@ static void write_somewhere(struct world *world, struct buf *memory)
     wire_arena_fini(&arena);
 }
 
-/* Mutation: winner by arrival, or dead UIDs that may come back, and the oracle differs. */
+/* Fails if the order of arrival decides the winner, or if a deleted UID can return. */
 START_TEST(partitioned_writers_end_alike)
 {
     struct world world = {.next_uid = 1};
@@ -289,7 +286,7 @@ START_TEST(partitioned_writers_end_alike)
         for (size_t i = 0; i < PEERS_COUNT; i++)
             check_deleted(&world, world.peers[i]);
     }
-    /* A ring twice around brings everything everywhere. */
+    /* Two passes around the ring deliver everything to every peer. */
     for (size_t i = 0; i < (size_t)2 * PEERS_COUNT; i++)
         ck_assert(exchange(world.peers[i % PEERS_COUNT], world.peers[(i + 1) % PEERS_COUNT],
                            now_at(&world, i % PEERS_COUNT), NULL));

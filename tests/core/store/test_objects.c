@@ -1,4 +1,4 @@
-/* proto/state.md 3: one row of rules after the other, on one key. */
+/* Tests each merge rule of proto/state.md 3 on a single key. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,7 +7,7 @@
 
 #define KEY "deployments.apps/default/web"
 
-/* ---- Tables: versions in order of arrival, what each does, what stands at the end. */
+/* ---- scenarios: versions in order of arrival, their verdicts, and the final state */
 
 struct arrival {
     uint64_t ms, node, parent_ms;
@@ -19,11 +19,11 @@ struct arrival {
 struct scenario {
     const char *name;
     struct arrival arrivals[6];
-    uint64_t current_ms; /* 0: none */
+    uint64_t current_ms; /* 0 if the object does not exist. */
     uint8_t current_uid;
 };
 
-/* Mutation: each rule's removal in objects.c fails the rows that name it. */
+/* Removing a merge rule fails the rows that name it. */
 static const struct scenario scenarios[] = {
     {"a first version is new", {{10, 1, 0, 1, false, STORE_NEW}}, 10, 1},
     {"the next replaces it",
@@ -162,21 +162,21 @@ START_TEST(rules)
 }
 END_TEST
 
-/* ---- Nonsense and clocks */
+/* ---- invalid records and clocks */
 
 START_TEST(what_contradicts_itself_is_rejected)
 {
     struct store *store = make_store(1);
     struct wire_object object = make_tombstone(KEY, 20, 1, 10, 1);
     object.body = (struct bytes){(const uint8_t *)"{}", 2};
-    ck_verdict(put_object(store, &object), STORE_INVALID); /* a tombstone with a body */
+    ck_verdict(put_object(store, &object), STORE_INVALID); /* A tombstone with a body. */
     object = make_object(KEY, 20, 1, 20, 1, "{}");
-    ck_verdict(put_object(store, &object), STORE_INVALID); /* its own parent */
+    ck_verdict(put_object(store, &object), STORE_INVALID); /* A version that is its own parent. */
     object = make_object(KEY, 20, 1, 30, 1, "{}");
-    ck_verdict(put_object(store, &object), STORE_INVALID); /* a parent from the future */
+    ck_verdict(put_object(store, &object), STORE_INVALID); /* A parent from the future. */
     object = make_object(KEY, 20, 1, 0, 1, "{}");
     object.created_wall_ms = WALL_0 + 21;
-    ck_verdict(put_object(store, &object), STORE_INVALID); /* written before it was made */
+    ck_verdict(put_object(store, &object), STORE_INVALID); /* Written before it was created. */
     object = make_object("", 20, 1, 0, 1, "{}");
     ck_verdict(put_object(store, &object), STORE_INVALID);
     object = make_object(KEY, 20, 1, 0, 1, "{}");
@@ -201,9 +201,10 @@ START_TEST(clocks_ahead_are_reported_then_rejected)
     object = make_object(KEY, 26 * HOUR_MS, 2, 1100, 1, "{}");
     ck_verdict(store_put_object(store, at_ms(0), &object, STORE_REMOTE, &change), STORE_AHEAD);
     ck_assert_uint_eq(store_object(store, KEY)->version.hlc, hlc_at(1100));
-    /* Our own disk is believed: the clock may have been set back while the machine was off. */
+    /* The local disk is trusted, because the clock may have been set back while the node was
+     * off. */
     ck_verdict(store_put_object(store, at_ms(0), &object, STORE_DISK, &change), STORE_REPLACED);
-    ck_assert_uint_eq(store_hlc(store), hlc_at(26 * HOUR_MS + 2)); /* generation 1 */
+    ck_assert_uint_eq(store_hlc(store), hlc_at(26 * HOUR_MS + 2)); /* Generation 1. */
     /* A write on top of it would never reach nodes that run an older release. */
     struct error error = ERROR_INIT;
     const struct store_request request = {.verb = STORE_DELETE, .key = KEY};
@@ -217,7 +218,7 @@ START_TEST(clocks_ahead_are_reported_then_rejected)
 }
 END_TEST
 
-/* ---- History */
+/* ---- history */
 
 struct seen {
     uint64_t ms[32];
@@ -250,7 +251,7 @@ START_TEST(history_is_bounded_and_newest_first)
 }
 END_TEST
 
-/* Mutation: without HISTORY_BYTES_MAX in trim(), four of these stay. */
+/* Without HISTORY_BYTES_MAX in trim(), four of these would be kept. */
 START_TEST(history_is_bounded_in_bytes)
 {
     struct store *store = make_store(1);
@@ -295,8 +296,8 @@ START_TEST(losers_are_kept_and_told)
 }
 END_TEST
 
-/* The loser of two creations has another UID; every peer keeps it. An edit that loses to a deletion
- * is told too. */
+/* The loser of two creations has a different UID, and every peer keeps it. An edit that loses to a
+ * deletion is reported too. */
 START_TEST(losers_of_other_kinds)
 {
     struct store *store = make_store(1);
@@ -318,7 +319,7 @@ START_TEST(losers_of_other_kinds)
     ck_verdict(store_put_object(store, at_ms(0), &edit, STORE_REMOTE, &change), STORE_DEAD);
     ck_assert_uint_eq(change.loser->version.hlc, hlc_at(30));
     ck_assert(change.response);
-    /* What the deleter had seen did not lose anything. */
+    /* A version that the deleter had seen is not a conflict. */
     struct wire_object seen_by_it = make_object(KEY, 12, 1, 0, 2, "{}");
     ck_verdict(store_put_object(store, at_ms(0), &seen_by_it, STORE_REMOTE, &change), STORE_DEAD);
     ck_assert_ptr_null(change.loser);
@@ -346,7 +347,7 @@ START_TEST(a_fifth_competing_uid_is_rejected_or_displaces_the_oldest)
 }
 END_TEST
 
-/* ---- Old tombstones */
+/* ---- old tombstones */
 
 static void check_tombstones(const struct store *store, uint64_t young, uint64_t old)
 {
@@ -357,8 +358,8 @@ static void check_tombstones(const struct store *store, uint64_t young, uint64_t
     ck_assert_uint_eq(stats.tombstones_old, old);
 }
 
-/* Young and old follow from the newest version held, backwards too. Mutation: tombstones_settle()
- * that looks only at what is later than before. */
+/* A tombstone's age is relative to the newest stored version, which can also decrease. Fails if
+ * tombstones_settle() only moves forward. */
 START_TEST(tombstones_age_by_the_newest_version)
 {
     struct store *store = make_store(1), *other = make_store(2);
@@ -375,8 +376,7 @@ START_TEST(tombstones_age_by_the_newest_version)
     store_put_object(store, at_ms(day), &late, STORE_REMOTE, &change);
     check_tombstones(store, 0, 1);
     ck_assert_uint_ne(store_digest(store, NULL), root);
-    /* The UID of the newest version is deleted: it does not count any more, here and where it never
-     * was. */
+    /* Once deleted, the newest version no longer counts, whether or not the store had it. */
     store_put_object(store, at_ms(day), &deletion, STORE_REMOTE, &change);
     check_tombstones(store, 2, 0);
     store_put_object(other, at_ms(day), &deletion, STORE_REMOTE, &change);
@@ -387,7 +387,7 @@ START_TEST(tombstones_age_by_the_newest_version)
 }
 END_TEST
 
-/* ---- Reading */
+/* ---- reading */
 
 static bool collect_keys(void *context, const struct store_object *object)
 {
@@ -408,7 +408,7 @@ START_TEST(objects_are_listed_by_key)
     struct wire_object gone = make_tombstone("c", 50, 1, 13, 4),
                        other = make_object("b/1", 5, 2, 0, 77, "{}");
     put_object(store, &gone);
-    put_object(store, &other); /* a loser is not listed */
+    put_object(store, &other); /* A conflict loser is not listed. */
     char text[256] = "";
     store_each_object(store, "", collect_keys, text);
     ck_assert_str_eq(text, "a b/1 b/10 b/2 d ");
@@ -426,8 +426,8 @@ START_TEST(objects_are_listed_by_key)
 }
 END_TEST
 
-/* What is kept without its record is told as the record that came, byte for byte; so is one with
- * fields of a newer peer, wherever they stand. */
+/* A record that is stored in decoded form is sent exactly as it arrived, including unknown fields
+ * in any position. */
 START_TEST(what_came_is_told)
 {
     static const uint8_t pair[] = {0xcd, 0x01, 0x00, 0xa2, 'h', 'i'};
@@ -451,7 +451,7 @@ START_TEST(what_came_is_told)
         wire_put_object(&came, &object);
         ck_assert_uint_eq(came.size_bytes, told.size_bytes);
         ck_assert_mem_eq(came.data, told.data, told.size_bytes);
-        /* On disk it stands without the message's id. */
+        /* The disk format omits the message type. */
         buf_clear(&came);
         wire_object_encode(&object, &came);
         ck_assert_uint_eq(change.persists_count, 1);
@@ -465,7 +465,7 @@ START_TEST(what_came_is_told)
 }
 END_TEST
 
-/* ---- Limits */
+/* ---- limits */
 
 START_TEST(limits_have_a_verdict)
 {
@@ -482,7 +482,7 @@ START_TEST(limits_have_a_verdict)
     body[1900] = 0;
     a = make_object("a", 20, 1, 10, 1, body);
     ck_verdict(put_object(store, &a), STORE_LIMIT);
-    /* What is there can be changed and deleted, and makes room for others. */
+    /* Existing objects can still be changed and deleted, which frees capacity. */
     a = make_object("a", 20, 1, 10, 1, "{ }");
     ck_verdict(put_object(store, &a), STORE_REPLACED);
     a = make_tombstone("a", 30, 1, 20, 1);
@@ -493,7 +493,7 @@ START_TEST(limits_have_a_verdict)
     c = make_tombstone("c", 40, 1, 10, 3);
     ck_verdict(put_object(store, &c), STORE_REPLACED);
     a = make_tombstone("e", 40, 1, 10, 4);
-    ck_verdict(put_object(store, &a), STORE_NEW); /* tombstones never reach a limit */
+    ck_verdict(put_object(store, &a), STORE_NEW); /* Tombstones are never rejected by a limit. */
     store_validate(store);
     struct store_request request = {
         .verb = STORE_CREATE, .key = "d", .body = {(const uint8_t *)"{}", 2}};

@@ -1,5 +1,4 @@
-/* The tables of records of nodes: each index, the limits, and that what is kept as a difference is
- * what came. */
+/* Tests the tables of per-node records: indexes, limits, and lossless delta encoding. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,7 +33,7 @@ static size_t shown(void)
     return count;
 }
 
-/* ---- Indexes */
+/* ---- indexes */
 
 static bool note_claim(void *context, const struct wire_assignment *claim)
 {
@@ -85,7 +84,7 @@ START_TEST(claims_are_found_by_each_order)
     text[0] = 0;
     store_each_assignment_of_node(store, 2, note_claim, text);
     ck_assert_str_eq(text, "09.2@2/20 09.0@2/21 09.1@2/22 ");
-    /* A newer version may stand in another slot. */
+    /* A newer version may be in a different slot. */
     struct wire_assignment moved = make_claim(2, 5, 50, 0x20, 8, 0);
     put_claim(store, 0, &moved);
     store_validate(store);
@@ -102,7 +101,7 @@ START_TEST(claims_are_found_by_each_order)
 }
 END_TEST
 
-/* ---- Limits */
+/* ---- limits */
 
 START_TEST(limits_have_a_verdict)
 {
@@ -123,23 +122,23 @@ START_TEST(limits_have_a_verdict)
     struct wire_node_status third = make_status(3, 5, 1, true), fourth = make_status(4, 5, 1, true);
     ck_verdict(put_status(store, &third), STORE_NEW);
     ck_verdict(put_status(store, &fourth), STORE_LIMIT);
-    /* This node's own records always find their node. */
+    /* The local node is exempt from the node limit. */
     struct wire_node_status own = make_status(0, 0, 0, true);
     struct store_change change;
     ck_verdict(store_write_node_status(store, at_ms(0), &own, &change), STORE_NEW);
-    /* What runs here must be said. */
+    /* Local assignments are exempt from the limit too. */
     struct wire_assignment mine = make_claim(0, 0, 0, 4, 9, 3);
     ck_verdict(store_write_assignment(store, at_ms(0), &mine, &change), STORE_NEW);
     mine.state = WIRE_ASSIGNMENT_STATE_RELEASED;
     ck_verdict(store_write_assignment(store, at_ms(0), &mine, &change), STORE_REPLACED);
-    /* A pod that only others know of is denied as far as there is room. */
+    /* Releasing an unknown assignment is subject to the limit. */
     struct wire_assignment foreign = make_claim(1, 100, 900, 5, 9, 4);
     struct wire_assignment released;
     ck_verdict(store_release_foreign(store, at_ms(0), &foreign, &released, &change), STORE_LIMIT);
 }
 END_TEST
 
-/* Many claims: kept as differences, and still what came, unknown fields included. */
+/* Large numbers of assignments are delta-encoded without loss, including unknown fields. */
 START_TEST(packed_claims_are_what_came)
 {
     static const uint8_t unknown[] = {0xcd, 0x01, 0x00, 0xa2, 'h', 'i'};
@@ -164,8 +163,8 @@ START_TEST(packed_claims_are_what_came)
     store_validate(store);
     struct store_stats stats;
     store_stats(store, &stats);
-    /* About 190 bytes each as they came. Seen to fail when those of the first mebibyte, which are
-     * kept whole, do not follow the others. */
+    /* Each arrives as about 190 bytes. Fails if those in the first MiB, which are stored whole, are
+     * not packed later. */
     ck_assert_uint_lt(stats.encoded_bytes, 30000 * 40);
     uint32_t i = 29990;
     uint8_t pod[16];
@@ -176,7 +175,7 @@ START_TEST(packed_claims_are_what_came)
     ck_assert_uint_eq(out.size_bytes, expected.size_bytes);
     ck_assert_mem_eq(out.data, expected.data, out.size_bytes);
     ck_assert_uint_eq(shown(), 30000);
-    /* References go with their last user. */
+    /* Delta references are freed with their last user. */
     for (uint64_t node = 2; node < 52; node++)
         store_forget_node(store, at_ms(0), node);
     store_tick(store, at_ms(STORE_TOMBSTONE_KEEP_MS));
@@ -189,8 +188,8 @@ START_TEST(packed_claims_are_what_came)
 }
 END_TEST
 
-/* A claim that was read when it was kept whole is read again after others have made a difference of
- * it, and its old bytes are gone. */
+/* An assignment is read while stored whole, and again after it was delta-encoded and its old bytes
+ * were freed. */
 START_TEST(a_claim_that_was_read_can_be_packed)
 {
     struct buf expected = BUF_INIT, out = BUF_INIT;
@@ -198,8 +197,8 @@ START_TEST(a_claim_that_was_read_can_be_packed)
     ck_verdict(put_claim(store, 0, &first), STORE_NEW);
     wire_assignment_encode(store_assignment(store, 2, first.pod_uid), &expected);
     for (uint32_t i = 1; i < 20000; i++) {
-        /* Every second one is the first of its workload, so kept whole, and as long as the one that
-         * is read: it comes into the place of the old bytes. */
+        /* Every second assignment is the first of its workload, so it is stored whole. It has the
+         * same size as the one that was read, and reuses the freed bytes. */
         bool alone = i % 2 == 0;
         struct wire_assignment claim =
             alone ? make_claim(1000 + i, 5, 1, 1, 1, 0) : make_claim(2, 5, 1 + i, 1, 9, i);

@@ -1,4 +1,4 @@
-/* proto/state.md 6: anti-entropy between two stores. */
+/* Tests anti-entropy between two stores (proto/state.md 6). */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,13 +7,13 @@
 #include "base/memory.h"
 #include "pair.h"
 
-/* Both ways round gives the same. */
+/* Asserts that one exchange converges, and that the reverse exchange has nothing to do. */
 static void exchange_equal(struct store *from, struct store *to, struct exchange *ret_exchange)
 {
     ck_assert(exchange(from, to, at_ms(0), ret_exchange));
     struct exchange again;
     ck_assert(exchange(to, from, at_ms(0), &again));
-    ck_assert_uint_eq(again.datagrams, 1); /* equal roots: silence */
+    ck_assert_uint_eq(again.datagrams, 1); /* Equal roots cause no response. */
     ck_assert_uint_eq(again.streams, 0);
 }
 
@@ -29,7 +29,7 @@ START_TEST(equal_stores_say_nothing)
 }
 END_TEST
 
-/* Each side has something newer, something the other lacks, and something in common. */
+/* Each side has a newer record, a record that the other lacks, and a shared record. */
 START_TEST(each_gets_what_it_lacks)
 {
     struct wire_object both = make_object("both", 10, 3, 0, 1, "{}"),
@@ -74,8 +74,8 @@ START_TEST(each_gets_what_it_lacks)
 }
 END_TEST
 
-/* A newer edit of a UID that the other knows to be deleted. Fails without: the deletion bit in
- * entry_high() together with the rank of a deletion in merge_into_tombstone(). */
+/* One peer has a newer edit of a UID that the other has deleted. Fails without both the deletion
+ * bit in entry_high() and the rank of deletions in merge_into_tombstone(). */
 START_TEST(deletion_wins_over_a_newer_edit)
 {
     struct wire_object edit = make_object("a", 30, 3, 10, 1, "{}"),
@@ -88,8 +88,7 @@ START_TEST(deletion_wins_over_a_newer_edit)
 }
 END_TEST
 
-/* What a peer that was away still holds: answered with the deletion of another UID that is newer.
- */
+/* A returning peer's old object is superseded by the newer deletion of a different UID. */
 START_TEST(an_older_name_is_answered_with_the_deletion)
 {
     struct wire_object old = make_object("a", 10, 3, 0, 1, "{}"),
@@ -101,8 +100,8 @@ START_TEST(an_older_name_is_answered_with_the_deletion)
 }
 END_TEST
 
-/* A tombstone of more than a day ago is outside of the digest, and still kills. Mutation: not
- * collecting what is not counted in take_summaries(). */
+/* A tombstone older than a day is not in the digest, but still deletes. Fails if take_summaries()
+ * ignores records outside the digest. */
 START_TEST(old_tombstones_are_silent_but_not_forgotten)
 {
     uint64_t day = 25 * HOUR_MS;
@@ -119,7 +118,7 @@ START_TEST(old_tombstones_are_silent_but_not_forgotten)
     ck_assert_uint_eq(stats.tombstones_old, 1);
     exchange_equal(a, b, NULL);
     ck_assert_ptr_null(store_object(a, "a"));
-    /* A third peer that never knew the object does not need the tombstone to agree. */
+    /* A peer that never had the object converges without the tombstone. */
     struct store *c = make_store(3);
     store_put_object(c, at_ms(day), &today, STORE_REMOTE, &change);
     ck_assert_uint_eq(store_digest(c, NULL), store_digest(b, NULL));
@@ -142,16 +141,16 @@ START_TEST(released_claims_stop_older_copies)
 }
 END_TEST
 
-/* What is outside of the digest does not travel to who has nothing older: else each peer would hand
- * it to the next with its time begun anew, for ever. Mutation: ghosts in put_summaries(), or sent
- * by compare_key() to who lists nothing. */
+/* Records outside the digest are sent only to peers that have an older version. Otherwise peers
+ * would pass them around forever, restarting their expiry each time. Fails if put_summaries() lists
+ * released assignments, or if compare_key() sends them unprompted. */
 START_TEST(tombstones_and_old_tombstones_stay_where_they_are)
 {
     uint64_t day = 25 * HOUR_MS;
     struct store *from = _i == 0 ? a : b, *to = _i == 0 ? b : a;
     char key[32];
     struct store_change change;
-    for (uint32_t i = 0; i < 300; i++) { /* something in every bucket */
+    for (uint32_t i = 0; i < 300; i++) { /* Fill every bucket. */
         snprintf(key, sizeof(key), "a/%u", i);
         struct wire_object object = make_object(key, day, 3, 0, 1, "{}");
         memcpy(object.uid, &i, sizeof(i));
@@ -172,8 +171,8 @@ START_TEST(tombstones_and_old_tombstones_stay_where_they_are)
 }
 END_TEST
 
-/* The tombstone of a claim has expired here; a peer that was away still has the claim. Its node
- * corrects that. */
+/* An assignment's tombstone has expired, but a returning peer still has the assignment. Its node
+ * releases it again. */
 START_TEST(a_claim_that_came_back_is_released_again)
 {
     struct wire_assignment claim = make_claim(0, 0, 0, 1, 9, 0);
@@ -200,7 +199,7 @@ START_TEST(an_earlier_life_is_answered_with_its_end)
 }
 END_TEST
 
-/* ---- Amounts */
+/* ---- large stores */
 
 static void fill(struct store *store, uint32_t first, uint32_t count, size_t body_bytes)
 {
@@ -215,8 +214,7 @@ static void fill(struct store *store, uint32_t first, uint32_t count, size_t bod
     mem_free(body);
 }
 
-/* One exchange brings everything, in bounded pieces. Mutation: `more` never set, and it ends after
- * the first piece. */
+/* One exchange transfers everything in bounded pieces. Fails if `more` is never set. */
 START_TEST(a_fresh_peer_gets_all_at_once)
 {
     fill(a, 0, 5000, 1000);
@@ -229,7 +227,7 @@ START_TEST(a_fresh_peer_gets_all_at_once)
     struct exchange count;
     exchange_equal(_i == 0 ? a : b, _i == 0 ? b : a, &count);
     ck_assert_uint_ge(count.records, 10000);
-    ck_assert_uint_le(count.records, 10010); /* nothing is sent twice */
+    ck_assert_uint_le(count.records, 10010); /* Almost nothing is sent twice. */
     ck_assert_uint_le(count.bytes_max, STORE_RESPONSE_BYTES_MAX + 100000);
     ck_assert_uint_ge(count.streams, 6);
 }
@@ -245,8 +243,8 @@ START_TEST(two_halves_become_one)
 }
 END_TEST
 
-/* A peer at its limit does not make the other send the same again and again. Mutation: news_count
- * not looked at. */
+/* A peer at its limit does not make the other resend the same records forever. Fails if
+ * `news_count` is ignored. */
 START_TEST(a_full_peer_ends_the_exchange)
 {
     struct store *full = make_store_with((struct store_config){.node = 9, .objects_max = 100});
@@ -261,7 +259,7 @@ START_TEST(a_full_peer_ends_the_exchange)
 }
 END_TEST
 
-/* ---- Random stores converge */
+/* ---- convergence of random stores */
 
 static void random_record(struct prng *prng, struct store *store)
 {
@@ -269,8 +267,8 @@ static void random_record(struct prng *prng, struct store *store)
     uint64_t ms = prng_between(prng, 2, 30), node = prng_between(prng, 3, 5),
              seq = prng_between(prng, 1, 50);
     if (prng_chance_ppm(prng, 600000)) {
-        /* Parent, UID and kind follow from the version: no two stores hold different versions of
-         * one name. */
+        /* Parent, UID and type derive from the version, so equal versions have equal contents in
+         * all stores. */
         uint8_t uid = (uint8_t)(1 + ms % 3);
         const char *key = keys[prng_below(prng, 6)];
         struct wire_object object = (ms * 7 + node) % 5 == 0
@@ -293,7 +291,7 @@ START_TEST(random_stores_converge)
     struct prng prng;
     prng_seed(&prng, (uint64_t)_i);
     for (int round = 0; round < 30; round++) {
-        /* Of every other pair, one compares leaves first. */
+        /* In every second pair, one store compares leaves first. */
         struct store *c = make_store_with((struct store_config){
                          .node = 6, .generation = 100, .listed_whole_max = _i % 2 ? 1 : 0}),
                      *d = make_store(7);
@@ -302,8 +300,8 @@ START_TEST(random_stores_converge)
             random_record(&prng, c);
         for (uint64_t i = 0; i < count_d; i++)
             random_record(&prng, d);
-        /* A version that the other answers with something else needs a second exchange; never more.
-         */
+        /* A version that is answered with a different record needs a second exchange, but never a
+         * third. */
         int exchanges = 1;
         while (!exchange(c, d, at_ms(0), NULL))
             ck_assert_int_le(++exchanges, 2);
@@ -315,7 +313,7 @@ START_TEST(random_stores_converge)
 }
 END_TEST
 
-/* ---- Messages that no honest peer sends */
+/* ---- malicious messages */
 
 static void take(struct store *store, struct wire_message *message, size_t bytes_max)
 {
@@ -328,7 +326,7 @@ static void take(struct store *store, struct wire_message *message, size_t bytes
     buf_fini(&stream);
 }
 
-/* Fails without: the stream for summaries (take_digest, sync.c). */
+/* Fails unless take_digest() sends summaries by stream. */
 START_TEST(strange_messages_are_answered_within_bounds)
 {
     fill(a, 0, 2000, 1000);
@@ -343,7 +341,7 @@ START_TEST(strange_messages_are_answered_within_bounds)
         message.as.digest.reply = count % 2 == 0;
         take(a, &message, response_max);
     }
-    /* A want of everything 20 times over, of nothing, of what is not there. */
+    /* Request everything 20 times, then nothing, then unknown records. */
     struct wire_summary listed;
     message = (struct wire_message){.type = WIRE_MESSAGE_WANT, .as.want = {.key_hashes = hashes}};
     take(a, &message, 0);

@@ -13,7 +13,7 @@ static size_t taken;
 
 #define WORDS_MAX 12
 
-/* Cuts the line at its spaces. */
+/* Splits the line at spaces. */
 static size_t split(char *line, const char *ret_words[static WORDS_MAX])
 {
     size_t count = 0;
@@ -40,7 +40,7 @@ static void parse_uid(const char *word, uint8_t uid[static 16])
     }
 }
 
-/* The item is what the record adds to its bucket. */
+/* Asserts that the record added `item` to its bucket. */
 static void check_item(const uint64_t before[64], uint64_t hash, uint64_t item)
 {
     uint64_t after[STORE_BUCKETS_COUNT];

@@ -1,4 +1,4 @@
-/* Writes at this peer: preconditions, the next version, what goes to disk. */
+/* Tests local writes: preconditions, version numbering and persistence. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -54,7 +54,8 @@ START_TEST(create_replace_apply_delete)
     ck_assert_uint_eq(change.object->generation, 1);
     ck_assert_uint_eq(change.object->created_wall_ms, WALL_0 + 10);
     ck_assert_uint_eq(change.object->version.node, 7);
-    /* The spec changes: the generation rises; the UID stays whatever new one is offered. */
+    /* A spec change increments the generation. The UID stays, even if the request offers a new
+     * one. */
     struct store_request request = request_of(STORE_REPLACE, "{\"a\":1}", 9);
     request.spec_changed = true;
     uint64_t second = write_ok(store, 20, request, &change);
@@ -62,7 +63,7 @@ START_TEST(create_replace_apply_delete)
     ck_assert_uint_eq(change.object->generation, 2);
     ck_assert_uint_eq(change.object->uid[0], 1);
     ck_assert_uint_eq(change.object->created_wall_ms, WALL_0 + 10);
-    /* Something else changes: it stays. */
+    /* Other changes keep the generation. */
     write_ok(store, 30, request_of(STORE_APPLY, "{\"a\":1,\"b\":2}", 9), &change);
     ck_assert_uint_eq(change.object->generation, 2);
     ck_assert_uint_eq(change.before->version.hlc, second);
@@ -70,7 +71,7 @@ START_TEST(create_replace_apply_delete)
     write_ok(store, 40, request_of(STORE_DELETE, "", 9), &change);
     ck_assert(change.visible && change.object == NULL && change.before->generation == 2);
     ck_assert_ptr_null(store_object(store, KEY));
-    /* The name again: a new UID, generation 1. */
+    /* Reusing the name gives a new UID and generation 1. */
     write_ok(store, 50, request_of(STORE_APPLY, "{}", 2), &change);
     ck_assert_uint_eq(change.object->generation, 1);
     ck_assert_uint_eq(change.object->uid[0], 2);
@@ -83,7 +84,7 @@ START_TEST(create_replace_apply_delete)
 }
 END_TEST
 
-/* Mutation: without same_body(), the version moves. */
+/* Without same_body(), the version would change. */
 START_TEST(a_write_that_changes_nothing_keeps_the_version)
 {
     struct store *store = make_store(1);
@@ -123,7 +124,7 @@ START_TEST(rejections)
     fill_uid(uid, 1);
     write_ok(store, 20, request, &change);
     write_ok(store, 30, request_of(STORE_DELETE, "", 1), &change);
-    write_fails(store, request_of(STORE_APPLY, "{}", 1), ERROR_INVALID); /* a deleted UID */
+    write_fails(store, request_of(STORE_APPLY, "{}", 1), ERROR_INVALID); /* A deleted UID. */
     request = request_of(STORE_APPLY, "{}", 2);
     request.key = "";
     write_fails(store, request, ERROR_INVALID);
@@ -133,7 +134,7 @@ START_TEST(rejections)
     memset(large, ' ', WIRE_OBJECT_BODY_BYTES_MAX + 1);
     write_fails(store, request_of(STORE_APPLY, large, 2), ERROR_LIMIT);
     free(large);
-    /* Nothing is stamped from a clock that is in doubt. */
+    /* Writes are rejected while the clock is unverified. */
     store_set_clock(store, (struct store_clock){.unverified = true});
     write_fails(store, request_of(STORE_APPLY, "{}", 2), ERROR_UNAVAILABLE);
     store_set_clock(store, (struct store_clock){.unverified = false});
@@ -163,8 +164,7 @@ START_TEST(a_dry_run_writes_nothing)
 }
 END_TEST
 
-/* What a reader was handed can be written back: rollback to an earlier version, whose memory is the
- * store's. */
+/* A body that points into the store can be written back, as in a rollback. */
 START_TEST(versions_handed_out_can_be_written)
 {
     struct store *store = make_store_with((struct store_config){.history_max = 1});
@@ -185,7 +185,7 @@ START_TEST(versions_handed_out_can_be_written)
 }
 END_TEST
 
-/* ---- Disk */
+/* ---- disk */
 
 struct disk {
     struct {
@@ -206,7 +206,7 @@ static void disk_write(struct disk *disk, const struct store_change *change)
                  memcmp(disk->items[k].key.data, persist->key.data, persist->key.size_bytes) == 0))
             k++;
         if (k == disk->count) {
-            /* Nothing is deleted that was not written. */
+            /* Only keys that were written are deleted. */
             ck_assert_uint_gt(persist->payload.size_bytes, 0);
             ck_assert_uint_lt(disk->count, 4096);
             disk->items[k].table = persist->table;
@@ -312,9 +312,9 @@ static void random_change(struct store *store, struct prng *prng, uint64_t ms,
     store_put_object(store, at_ms(ms), &object, STORE_REMOTE, change);
 }
 
-/* At any moment, a restart from what was written, in any order, gives the same state; and nothing
- * is left on the disk that the store let go. Mutation: leave a delete out of persist.c, or let
- * persist_end not demote the former face. */
+/* At any point, restoring the persisted records in any order gives the same state, and the disk
+ * holds nothing that the store has dropped. Fails if persist.c omits a delete, or if persist_end()
+ * does not demote the previous current version. */
 START_TEST(a_restart_gives_the_same_state)
 {
     struct prng prng;
@@ -339,7 +339,7 @@ START_TEST(a_restart_gives_the_same_state)
         struct store *again = restart(&disk, config, &prng);
         ck_assert_uint_eq(store_archive_hash(again), store_archive_hash(store));
         char *before = dump_state(store), *after = dump_state(again);
-        /* The clock may have seen versions that were not kept; all else is equal. */
+        /* Ignore the clock, which may have seen versions that were not kept. */
         *strstr(before, "hlc") = *strstr(after, "hlc") = 0;
         ck_assert_str_eq(before, after);
         free(before);
@@ -351,7 +351,7 @@ START_TEST(a_restart_gives_the_same_state)
 }
 END_TEST
 
-/* The last that is known of a name goes: so does its place on the disk. */
+/* Dropping the last record of a name also removes it from the disk. */
 START_TEST(a_dropped_tombstone_leaves_the_disk)
 {
     struct store *store = make_store_with((struct store_config){.node = 1, .tombstones_max = 1});
@@ -364,7 +364,7 @@ START_TEST(a_dropped_tombstone_leaves_the_disk)
     struct wire_object later = make_object("c", 25 * HOUR_MS, 3, 0, 1, "{}");
     store_put_object(store, at_ms(25 * HOUR_MS), &later, STORE_REMOTE, &change);
     ck_assert_uint_eq(change.persists_count, 3);
-    ck_assert_int_eq(change.persists[0].table, EFFECT_TABLE_META); /* its serial */
+    ck_assert_int_eq(change.persists[0].table, EFFECT_TABLE_META); /* Its serial number. */
     ck_assert_int_eq(change.persists[1].table, EFFECT_TABLE_OBJECT);
     ck_assert_mem_eq(change.persists[1].key.data, "a", 1);
     ck_assert_uint_eq(change.persists[1].payload.size_bytes, 0);
@@ -374,7 +374,7 @@ START_TEST(a_dropped_tombstone_leaves_the_disk)
 }
 END_TEST
 
-/* Writes one object of the namespace, and deletes it again if `deletes`. */
+/* Writes one object in the namespace, and deletes it again if `deletes` is set. */
 static bool write_in(struct store *store, const char *namespace_name, unsigned number,
                      const char *text, bool deletes)
 {

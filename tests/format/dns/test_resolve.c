@@ -1,4 +1,4 @@
-/* What clients are answered, as text: "CODE[ flags] | name type data; ... | authority |
+/* Tests DNS responses, formatted as "CODE[ flags] | name type data; ... | authority |
  * additional". */
 #include <check.h>
 #include <stdio.h>
@@ -24,7 +24,7 @@ static void put_u16(struct buf *out, unsigned value)
     buf_append_byte(out, (uint8_t)value);
 }
 
-/* "A 10.1.2.3", "CNAME x.y", "SRV 80 x.y", "PTR x.y"; several with commas. */
+/* Appends comma-separated records such as "A 10.1.2.3", "CNAME x.y", "SRV 80 x.y" or "PTR x.y". */
 static void put_record(struct buf *records, const char *text)
 {
     struct buf data = BUF_INIT;
@@ -182,15 +182,15 @@ static const struct {
      "0; 1.0.96.10.in-addr.arpa PTR web.shop.svc.cluster.local"},
     {"2.0.96.10.in-addr.arpa", DNS_TYPE_PTR, "relay 2.0.96.10.in-addr.arpa"},
     {"in-addr.arpa", DNS_TYPE_NS, "relay in-addr.arpa"},
-    {"shop.svc.cluster.local", DNS_TYPE_A, "0; cluster.local SOA"}, /* something is below it */
+    {"shop.svc.cluster.local", DNS_TYPE_A, "0; cluster.local SOA"}, /* An empty non-terminal. */
     {"wbe.shop.svc.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
     {"example.com", DNS_TYPE_A, "relay example.com"},
-    /* ExternalName, to the world and to a neighbour; one that leads to itself. */
+    /* ExternalName Services with external and in-cluster targets. */
     {"mail.shop.svc.cluster.local", DNS_TYPE_A, "alias smtp.example.com"},
     {"near.shop.svc.cluster.local", DNS_TYPE_A,
      "0; near.shop.svc.cluster.local CNAME api.back.svc.cluster.local; "
      "api.back.svc.cluster.local A 10.96.0.2"},
-    /* The first try of a pod in the namespace "shop". */
+    /* The first search list attempt of a pod in the namespace "shop". */
     {"api.back.shop.svc.cluster.local", DNS_TYPE_A,
      "0; api.back.shop.svc.cluster.local CNAME api.back.svc.cluster.local; "
      "api.back.svc.cluster.local A 10.96.0.2"},
@@ -202,7 +202,7 @@ static const struct {
     {"www.example.com.shop.svc.cluster.local", DNS_TYPE_SRV, "3; cluster.local SOA"},
     {"nobody.back.svc.cluster.local.shop.svc.cluster.local", DNS_TYPE_A,
      "search nobody.back.svc.cluster.local.corp.example"},
-    /* The name of a pod is its address; a pod's search list finds it, too. */
+    /* A pod's name encodes its address, and also resolves through the search list. */
     {"10-1-0-255.shop.pod.cluster.local", DNS_TYPE_A,
      "0; 10-1-0-255.shop.pod.cluster.local A 10.1.0.255"},
     {"10-1-0-3.shop.pod.cluster.local", DNS_TYPE_AAAA, "0; cluster.local SOA"},
@@ -217,9 +217,9 @@ static const struct {
     {"10-1-0-3.pod.cluster.local", DNS_TYPE_SRV, "3; cluster.local SOA"},
     {"10-1-0-3.shop.svc.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
     {"10-1-0-3.shop.pod.example.com", DNS_TYPE_A, "relay 10-1-0-3.shop.pod.example.com"},
-    /* The last try for "nas". */
+    /* The last search list attempt for "nas". */
     {"nas.cluster.local", DNS_TYPE_A, "search nas.corp.example"},
-    /* Not a first try: a pod that is not there yet. */
+    /* Not a search list attempt, but a pod that does not exist yet. */
     {"db-1.db.shop.svc.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
 };
 
@@ -276,7 +276,7 @@ START_TEST(large_responses_are_truncated)
 }
 END_TEST
 
-/* An answer as another server gives it: the query with its flags and records changed. */
+/* Builds an upstream response by changing the flags and records of a query. */
 static void make_response(const char *name, unsigned code, const char *address, unsigned ttl_s,
                           struct buf *out)
 {
@@ -350,7 +350,7 @@ START_TEST(the_cache_forgets_in_time)
                   (struct bytes){response.data, response.size_bytes});
     ck_assert(!dns_cache_get(cache, &name, DNS_TYPE_AAAA, 1000, &kept));
     ck_assert(dns_cache_get(cache, &name, DNS_TYPE_A, 21000, &kept));
-    ck_assert_uint_eq(kept.data[kept.size_bytes - 7], 40); /* seconds that are left */
+    ck_assert_uint_eq(kept.data[kept.size_bytes - 7], 40); /* The remaining TTL. */
     ck_assert(!dns_cache_get(cache, &name, DNS_TYPE_A, 61000, &kept));
     make_response("www.example.com", 2, NULL, 0, &response);
     dns_cache_put(cache, &name, DNS_TYPE_A, 1000,
@@ -391,20 +391,20 @@ END_TEST
 static const struct {
     const char *bytes;
     size_t size_bytes;
-    int code; /* -1: ignored */
+    int code; /* -1 if the packet is ignored. */
 } malformed[] = {
     {"\0\1\1\0\0\1\0\0\0\0\0", 11, -1},
-    {"\0\1\x81\0\0\1\0\0\0\0\0\0\0\0\1\0\1", 17, -1},                       /* an answer */
-    {"\0\1\1\0\0\1\0\0\0\0\0\0\3www\0\0\1\0", 20, DNS_CODE_MALFORMED},      /* cut off */
-    {"\0\1\1\0\0\1\0\0\0\0\0\0\xc0\x0c\0\1\0\1", 18, DNS_CODE_MALFORMED},   /* leads to itself */
-    {"\0\1\1\0\0\2\0\0\0\0\0\0\0\0\1\0\1", 17, DNS_CODE_MALFORMED},         /* two questions */
-    {"\0\1\1\0\0\1\0\0\0\0\0\1\0\0\1\0\1", 17, DNS_CODE_MALFORMED},         /* a missing record */
-    {"\0\1\x29\0\0\1\0\0\0\0\0\0\0\0\1\0\1", 17, DNS_CODE_NOT_IMPLEMENTED}, /* an update */
-    {"\0\1\1\0\0\1\0\0\0\0\0\0\0\0\xfc\0\1", 17, DNS_CODE_REFUSED},         /* a zone transfer */
-    {"\0\1\1\0\0\1\0\0\0\0\0\0\0\0\1\0\3", 17, DNS_CODE_REFUSED},           /* CHAOS */
+    {"\0\1\x81\0\0\1\0\0\0\0\0\0\0\0\1\0\1", 17, -1},                       /* A response. */
+    {"\0\1\1\0\0\1\0\0\0\0\0\0\3www\0\0\1\0", 20, DNS_CODE_MALFORMED},      /* Truncated. */
+    {"\0\1\1\0\0\1\0\0\0\0\0\0\xc0\x0c\0\1\0\1", 18, DNS_CODE_MALFORMED},   /* A pointer loop. */
+    {"\0\1\1\0\0\2\0\0\0\0\0\0\0\0\1\0\1", 17, DNS_CODE_MALFORMED},         /* Two questions. */
+    {"\0\1\1\0\0\1\0\0\0\0\0\1\0\0\1\0\1", 17, DNS_CODE_MALFORMED},         /* A missing record. */
+    {"\0\1\x29\0\0\1\0\0\0\0\0\0\0\0\1\0\1", 17, DNS_CODE_NOT_IMPLEMENTED}, /* An update. */
+    {"\0\1\1\0\0\1\0\0\0\0\0\0\0\0\xfc\0\1", 17, DNS_CODE_REFUSED},         /* A zone transfer. */
+    {"\0\1\1\0\0\1\0\0\0\0\0\0\0\0\1\0\3", 17, DNS_CODE_REFUSED},           /* Class CHAOS. */
 };
 
-/* The name of each record is a pointer to that of the one before. */
+/* Each record's name is a pointer to the previous record's name. */
 START_TEST(follows_a_limited_chain_of_pointers)
 {
     const uint8_t count = (uint8_t)(127 + _i),

@@ -1,5 +1,5 @@
-/* Variables and quotes as docs.docker.com/reference/dockerfile, "Environment replacement", has
- * them. */
+/* Tests variables and quotes against "Environment replacement" in
+ * docs.docker.com/reference/dockerfile. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +20,7 @@ static const struct dockerfile_values values = {.lookup = value_of, .escape = '\
 
 static const struct {
     const char *word;
-    const char *result; /* NULL: refused */
+    const char *result; /* NULL if the word is rejected. */
 } words[] = {
     {"plain", "plain"},
     {"$foo", "bar"},

@@ -71,7 +71,7 @@ START_TEST(one_line)
     ck_assert_uint_eq(instruction->line, 2);
     for (; lines[_i].words[count] != NULL; count++)
         ck_assert_str_eq(instruction->words[count], lines[_i].words[count]);
-    ck_assert_uint_eq(instruction->words_count, count + (_i == 11)); /* ARG B has no default */
+    ck_assert_uint_eq(instruction->words_count, count + (_i == 11)); /* ARG B has no default. */
 }
 END_TEST
 

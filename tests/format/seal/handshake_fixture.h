@@ -1,4 +1,4 @@
-/* Two ends with a wire of memory between them. */
+/* Two handshake endpoints that are connected in memory. */
 #ifndef SHOAL_TESTS_HANDSHAKE_FIXTURE_H
 #define SHOAL_TESTS_HANDSHAKE_FIXTURE_H
 
@@ -6,7 +6,7 @@
 #include "seal_fixture.h"
 
 struct pair {
-    struct seal_cluster clusters[2]; /* 0: initiator, 1: responder */
+    struct seal_cluster clusters[2]; /* Index 0 is the initiator, and 1 the responder. */
     struct seal_identity identities[2];
     struct seal_handshake ends[2];
     enum seal_verdict verdicts[2];
@@ -15,9 +15,10 @@ struct pair {
     bool is_client;
     uint8_t key_id;
     uint64_t now_wall_s;
-    /* Changed on the way if not NULL: message 0 is the hello, 1 the answer, 2 the proof. */
+    /* Optionally modifies messages in transit. Message 0 is the hello, 1 the response and 2 the
+     * proof. */
     void (*tamper)(int message, uint8_t *data, size_t size_bytes);
-    size_t piece_bytes; /* how much arrives at once; 0: everything */
+    size_t piece_bytes; /* Bytes delivered at a time; 0 means all. */
 };
 
 static inline void pair_init(struct pair *pair)
@@ -27,7 +28,8 @@ static inline void pair_init(struct pair *pair)
                           .purpose = SEAL_PURPOSE_GOSSIP};
 }
 
-/* Feeds all of `data` to one end; keeps the verdict; returns the size of the reply in `ret_out`. */
+/* Feeds `data` to one endpoint and records the verdict. Writes the reply to `ret_out` and returns
+ * its size. */
 static inline size_t pair_deliver(struct pair *pair, int to, int message, uint8_t *data,
                                   size_t size_bytes,
                                   uint8_t ret_out[static SEAL_HANDSHAKE_OUT_BYTES_MAX])
@@ -52,7 +54,7 @@ static inline size_t pair_deliver(struct pair *pair, int to, int message, uint8_
     return out_bytes;
 }
 
-/* Runs the three messages as far as both ends go. True when both are done. */
+/* Runs the three-message handshake. Returns true if both endpoints complete it. */
 static inline bool pair_run(struct pair *pair)
 {
     uint8_t seeds[2][32];

@@ -1,4 +1,5 @@
-/* Keys and ends for the tests: made from small numbers, so that a failure repeats. */
+/* Deterministic keys and identities, derived from small numbers so that failures are
+ * reproducible. */
 #ifndef SHOAL_TESTS_SEAL_FIXTURE_H
 #define SHOAL_TESTS_SEAL_FIXTURE_H
 

@@ -45,7 +45,7 @@ START_TEST(impossible_changes_are_rejected)
 }
 END_TEST
 
-/* The primary stays the primary, wherever in the ring the removed key stood. */
+/* The primary key is unchanged, whatever the position of the removed key. */
 START_TEST(removing_a_key_keeps_the_primary)
 {
     struct error error = ERROR_INIT;

@@ -7,7 +7,7 @@ static struct seal_sender alice;
 static struct seal_sender bob;
 static struct seal_pairs *alices;
 static struct seal_pairs *bobs;
-static struct seal_replay *replay; /* bob's */
+static struct seal_replay *replay; /* Bob's replay window. */
 static struct seal_identity alice_identity, bob_identity, carol_identity;
 static struct seal_opened opened;
 static uint8_t plain[SEAL_DATAGRAM_PAYLOAD_BYTES_MAX];
@@ -90,7 +90,7 @@ START_TEST(a_joiner_reaches_whoever_is_there)
     struct packet packet = from_alice(0, "join");
     ck_assert_int_eq(bob_opens(&packet), SEAL_OK);
     ck_assert(opened.to_anyone);
-    /* The flag is authentic: neither can be turned into the other. */
+    /* The flag is authenticated, so it cannot be changed in either direction. */
     packet = from_alice(0, "join");
     packet.data[2] = 2;
     ck_assert_int_eq(bob_opens(&packet), SEAL_FORGED);
@@ -140,7 +140,7 @@ START_TEST(headers_are_rejected_for_their_reason)
         ck_assert_msg(bob_opens(&packet) == cases[i].verdict, "case %zu", i);
     }
     struct packet packet = from_alice(bob.id, "ping");
-    memset(packet.data + 3, 0, 8); /* sender 0 is nobody */
+    memset(packet.data + 3, 0, 8); /* Sender 0 is invalid. */
     ck_assert_int_eq(bob_opens(&packet), SEAL_BAD_FLAGS);
     packet.size_bytes = SEAL_DATAGRAM_BYTES_MAX + 1;
     ck_assert_int_eq(bob_opens(&packet), SEAL_TOO_LONG);
@@ -163,7 +163,7 @@ START_TEST(other_clusters_other_keys_and_other_destinations_are_forged)
 }
 END_TEST
 
-/* Fails without: the refusal of unknown keys (datagram.c). */
+/* Fails unless datagram.c rejects unknown keys. */
 START_TEST(rotation_opens_old_and_new_until_the_old_is_removed)
 {
     struct error error = ERROR_INIT;
@@ -180,7 +180,7 @@ START_TEST(rotation_opens_old_and_new_until_the_old_is_removed)
 }
 END_TEST
 
-/* Fails without: the bits of the window (replay.c). */
+/* Fails without the window bitmap in replay.c. */
 START_TEST(replays_and_earlier_lives_are_rejected)
 {
     struct packet first = from_alice(bob.id, "one");
@@ -215,7 +215,7 @@ START_TEST(ones_own_packets_and_twins_are_told_apart)
     packet.size_bytes =
         seal_datagram_seal(&cluster, &twin, bobs, 0, text_bytes("join"), packet.data);
     ck_assert_int_eq(bob_opens(&packet), SEAL_STALE_BOOT);
-    /* Who has no key cannot cry twin. */
+    /* A duplicate identity cannot be faked without the key. */
     twin.boot_nonce = seal_random_boot_nonce(101);
     packet.size_bytes =
         seal_datagram_seal(&cluster, &twin, bobs, 0, text_bytes("join"), packet.data);
@@ -224,11 +224,11 @@ START_TEST(ones_own_packets_and_twins_are_told_apart)
 }
 END_TEST
 
-/* The key of the cluster proves a member; what two nodes share proves which one. Fails without: the
- * secret of the two in the key (`pair_key`), the signature of what is to anyone (datagram.c). */
+/* The cluster key proves membership, and the pairwise secret proves which member. Fails without
+ * `pair_key`, or without the signature on unaddressed datagrams. */
 START_TEST(nobody_speaks_in_the_name_of_another)
 {
-    /* Carol, who has the cluster's key, says that she is alice, and would end alice's boot. */
+    /* Carol has the cluster key and impersonates Alice with a newer boot nonce. */
     struct seal_identity masked = carol_identity;
     masked.id = alice.id;
     memcpy(masked.public_key, alice_identity.public_key, sizeof(masked.public_key));
@@ -255,7 +255,7 @@ START_TEST(who_knows_us_needs_no_introduction)
     struct packet first = from_alice(bob.id, "ping");
     ck_assert_uint_eq(first.data[2], 2);
     ck_assert_int_eq(bob_opens(&first), SEAL_OK);
-    /* Bob's answer shows that he has our key. */
+    /* Bob's response proves that he has our public key. */
     uint8_t response[SEAL_DATAGRAM_BYTES_MAX];
     size_t size_bytes =
         seal_datagram_seal(&cluster, &bob, bobs, alice.id, text_bytes("ack"), response);
@@ -267,7 +267,7 @@ START_TEST(who_knows_us_needs_no_introduction)
     struct packet second = from_alice(bob.id, "ping");
     ck_assert_uint_eq(second.data[2], 0);
     ck_assert_int_eq(bob_opens(&second), SEAL_OK);
-    /* Who speaks to anyone may have forgotten whom it knew. */
+    /* A node that sends an unaddressed datagram may have lost its peers' keys. */
     size_bytes = seal_datagram_seal(&cluster, &bob, bobs, 0, text_bytes("hello"), response);
     ck_assert_int_eq(seal_datagram_open(&cluster, &alice, alices, alices_replay,
                                         (struct bytes){response, size_bytes}, plain, &opened),
@@ -294,12 +294,12 @@ START_TEST(a_quote_must_be_of_a_recent_datagram_of_ours)
     ck_assert(!seal_datagram_is_own_recent(&bob, quote));
     ck_assert(!seal_datagram_is_own_recent(
         &alice, (struct bytes){packet.data, SEAL_DATAGRAM_HEADER_BYTES - 1}));
-    packet.data[26] = 2; /* not sent yet */
+    packet.data[26] = 2; /* A counter that was not sent yet. */
     ck_assert(!seal_datagram_is_own_recent(&alice, quote));
     packet.data[26] = 0;
     ck_assert(!seal_datagram_is_own_recent(&alice, quote));
     packet.data[26] = 1;
-    packet.data[12] ^= 1; /* a guessed boot nonce */
+    packet.data[12] ^= 1; /* A guessed boot nonce. */
     ck_assert(!seal_datagram_is_own_recent(&alice, quote));
     packet.data[12] ^= 1;
     alice.counter = 1 << 20;

@@ -86,7 +86,7 @@ START_TEST(no_changed_byte_survives)
 }
 END_TEST
 
-/* ---- by a join token */
+/* ---- join tokens */
 
 static void hold_token(uint64_t expires_wall_s)
 {
@@ -98,7 +98,7 @@ static void hold_token(uint64_t expires_wall_s)
     ck_assert_int_eq(seal_token_parse(text, &pair.clusters[0], &error), 0);
 }
 
-/* Fails without: the check of the expiry in take_hello, or find_key's of the primary key. */
+/* Fails without the expiry check in take_hello(), or the primary key check in find_key(). */
 START_TEST(a_token_admits_until_it_expires_or_the_key_changes)
 {
     hold_token(1800000001);
@@ -108,12 +108,12 @@ START_TEST(a_token_admits_until_it_expires_or_the_key_changes)
     hold_token(1800000000);
     ck_assert(!pair_run(&pair));
     ck_assert_int_eq(pair.verdicts[1], SEAL_EXPIRED);
-    /* Its holder cannot make it last longer. */
+    /* The holder cannot extend the token. */
     hold_token(1700000000);
     pair.clusters[0].token_expires_wall_s = 1900000000;
     ck_assert(!pair_run(&pair));
     ck_assert_int_eq(pair.verdicts[1], SEAL_FORGED);
-    /* Nor use its secret as if it were the key. */
+    /* The token's secret does not work as the cluster key. */
     hold_token(1900000000);
     pair.clusters[0].token_expires_wall_s = 0;
     ck_assert(!pair_run(&pair));
@@ -157,7 +157,7 @@ static void small_order_point(int message, uint8_t *data, size_t size_bytes)
 
 START_TEST(strangers_and_mistakes_are_rejected_for_their_reason)
 {
-    /* Another cluster, told by id or by key alone; a key we do not have. */
+    /* Covers a different cluster ID, a different key, and an unknown key ID. */
     pair.clusters[0].id[3] ^= 1;
     ck_assert(!pair_run(&pair));
     ck_assert_int_eq(pair.verdicts[1], SEAL_FORGED);
@@ -192,8 +192,8 @@ START_TEST(strangers_and_mistakes_are_rejected_for_their_reason)
 }
 END_TEST
 
-/* A member can make a hello that verifies around a point of small order, with which anybody knows
- * the shared secret. */
+/* A member can authenticate a hello with a small-order point, which makes the shared secret
+ * predictable. */
 START_TEST(a_genuine_hello_with_a_small_order_point)
 {
     struct seal_handshake_config responder = {.cluster = &pair.clusters[1],
@@ -216,7 +216,7 @@ START_TEST(a_genuine_hello_with_a_small_order_point)
 }
 END_TEST
 
-/* Knowing the cluster's key and a node's public key is not being that node. */
+/* The cluster key and a node's public key are not enough to impersonate that node. */
 START_TEST(a_member_cannot_pass_for_another)
 {
     struct seal_identity victim = fixture_identity(9);
@@ -247,11 +247,10 @@ START_TEST(another_protocol_is_known_by_its_first_byte)
 }
 END_TEST
 
-/* A recorded conversation, played again to the same node, ends at the proof: its ephemeral key is
- * another. */
+/* A replayed handshake fails at the proof, because the responder has a new ephemeral key. */
 START_TEST(a_replayed_initiator_fails)
 {
-    uint8_t seeds[3][32] = {{0x10}, {0x20}, {0x30}} /* the low three bits are clamped away */;
+    uint8_t seeds[3][32] = {{0x10}, {0x20}, {0x30}} /* The low three bits are clamped. */;
     struct seal_handshake_config initiator = {.cluster = &pair.clusters[0],
                                               .identity = &pair.identities[0],
                                               .purpose = SEAL_PURPOSE_HTTP};

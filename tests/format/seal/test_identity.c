@@ -41,7 +41,7 @@ START_TEST(a_signature_holds_for_its_message_domain_and_key_only)
     ck_assert(seal_verify(signer.public_key, "member.alive", text_bytes("hello"), signature));
     ck_assert(!seal_verify(signer.public_key, "member.alive", text_bytes("hellO"), signature));
     ck_assert(!seal_verify(signer.public_key, "member.leave", text_bytes("hello"), signature));
-    /* The border between domain and message is part of what is signed. */
+    /* The signature covers the boundary between domain and message. */
     ck_assert(!seal_verify(signer.public_key, "member.aliveh", text_bytes("ello"), signature));
     ck_assert(!seal_verify(other.public_key, "member.alive", text_bytes("hello"), signature));
     signature[0] ^= 1;

@@ -17,7 +17,7 @@ static void teardown(void)
     seal_replay_free(replay);
 }
 
-/* Fails without: the bits of the window (replay.c). */
+/* Fails without the window bitmap in replay.c. */
 START_TEST(each_counter_passes_once)
 {
     static const struct {
@@ -35,7 +35,7 @@ START_TEST(each_counter_passes_once)
         {1024, SEAL_REPLAYED},
         {4, SEAL_OK},
         {1100, SEAL_OK},
-        {76, SEAL_REPLAYED}, /* 1100 - 1024: just outside */
+        {76, SEAL_REPLAYED}, /* Just outside the window (1100 - 1024). */
         {77, SEAL_OK},
         {77, SEAL_REPLAYED},
         {1 << 20, SEAL_OK},
@@ -68,7 +68,7 @@ START_TEST(senders_do_not_touch_each_other_and_are_bounded)
     for (uint64_t id = 1; id <= 4; id++)
         ck_assert_int_eq(seal_replay_check(replay, id, 1, 7), SEAL_OK);
     ck_assert_int_eq(seal_replay_check(replay, 1, 1, 8), SEAL_OK);
-    /* The fifth takes the place of the longest silent, which is 2 and not 1. */
+    /* The fifth sender evicts the least recently seen one, which is 2. */
     ck_assert_int_eq(seal_replay_check(replay, 5, 1, 7), SEAL_OK);
     ck_assert_uint_eq(seal_replay_senders_count(replay), 4);
     ck_assert_int_eq(seal_replay_check(replay, 1, 1, 8), SEAL_REPLAYED);
@@ -79,8 +79,8 @@ START_TEST(senders_do_not_touch_each_other_and_are_bounded)
 }
 END_TEST
 
-/* Law: whatever the order, no (boot, counter) passes twice, and what is within the window of the
- * newest passes once. */
+/* In any order, no (boot, counter) pair is accepted twice, and each one inside the window is
+ * accepted once. */
 START_TEST(random_orders_obey_the_law)
 {
     enum { COUNTERS = 4096 };

@@ -60,8 +60,8 @@ START_TEST(changed_repeated_swapped_reflected_and_dropped_frames_are_forged)
     uint8_t first[64];
     size_t first_bytes = seal_stream_seal(&streams[0], SEAL_CHUNK_END, text_bytes("one"), first);
     size_t second_bytes = seal_stream_seal(&streams[0], SEAL_CHUNK_END, text_bytes("two!"), frame);
-    ck_assert_int_eq(opens(1, second_bytes), SEAL_FORGED); /* the first is missing */
-    ck_assert_int_eq(opens(0, second_bytes), SEAL_FORGED); /* came back to where it was sealed */
+    ck_assert_int_eq(opens(1, second_bytes), SEAL_FORGED); /* The first frame is missing. */
+    ck_assert_int_eq(opens(0, second_bytes), SEAL_FORGED); /* Reflected back to its sender. */
     for (size_t i = 0; i < first_bytes; i++) {
         memcpy(frame, first, first_bytes);
         frame[i] ^= 1;
@@ -70,12 +70,11 @@ START_TEST(changed_repeated_swapped_reflected_and_dropped_frames_are_forged)
     }
     memcpy(frame, first, first_bytes);
     ck_assert_int_eq(opens(1, first_bytes), SEAL_OK);
-    ck_assert_int_eq(opens(1, first_bytes), SEAL_FORGED); /* again */
+    ck_assert_int_eq(opens(1, first_bytes), SEAL_FORGED); /* Replayed. */
 }
 END_TEST
 
-/* Forward secrecy begins with other keys for each connection, between the same ends in the same
- * cluster. */
+/* Forward secrecy requires different keys for each connection, even between the same endpoints. */
 START_TEST(other_ephemeral_keys_make_another_stream)
 {
     struct pair other;

@@ -26,7 +26,8 @@ START_TEST(opens_with_its_key_in_its_place_only)
 }
 END_TEST
 
-/* An unchanged write is seen as one; the same text elsewhere does not show. */
+/* Sealing is deterministic, so unchanged writes are detected. Equal values in different locations
+ * cannot be correlated. */
 START_TEST(the_same_text_in_the_same_place_gives_the_same_bytes)
 {
     struct buf a = BUF_INIT, b = BUF_INIT, elsewhere = BUF_INIT;

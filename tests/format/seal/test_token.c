@@ -29,7 +29,7 @@ START_TEST(a_token_carries_cluster_and_a_secret_that_is_not_the_key)
     uint8_t secret[SEAL_KEY_BYTES];
     seal_token_secret(cluster.id, &second, 1800000000, secret);
     ck_assert_mem_eq(parsed.keys[0].bytes, secret, sizeof(secret));
-    /* Nobody makes a longer one of it. */
+    /* A later expiry needs a different secret. */
     seal_token_secret(cluster.id, &second, 1800000001, secret);
     ck_assert_mem_ne(parsed.keys[0].bytes, secret, sizeof(secret));
 }
@@ -47,7 +47,7 @@ START_TEST(a_key_file_carries_the_primary_key)
     ck_assert_mem_eq(parsed.id, cluster.id, sizeof(parsed.id));
     ck_assert_mem_eq(parsed.keys[0].bytes, cluster.keys[0].bytes, SEAL_KEY_BYTES);
     ck_assert_uint_eq(parsed.token_expires_wall_s, 0);
-    /* Neither is taken for the other. */
+    /* Tokens and key files are not interchangeable. */
     ck_assert_int_eq(seal_token_parse(text, &parsed, &error), -1);
     ck_assert_msg(strstr(error.message, "not a Shoal token") != NULL, "%s", error.message);
     make_token(text);
@@ -85,7 +85,8 @@ START_TEST(bad_tokens_are_explained)
 }
 END_TEST
 
-/* Every prefix is "truncated", more is "too long", and every changed character is noticed. */
+/* Every prefix is reported as "truncated", extra input as "too long", and every changed character
+ * is detected. */
 START_TEST(damage_is_noticed_wherever_it_is)
 {
     char text[SEAL_TOKEN_TEXT_BYTES_MAX + 1];
@@ -98,7 +99,7 @@ START_TEST(damage_is_noticed_wherever_it_is)
         memcpy(cut, text, i);
         ck_assert_int_eq(seal_token_parse(cut, &parsed, &error), -1);
         ck_assert_msg(strstr(error.message, "truncated") != NULL, "%zu: %s", i, error.message);
-        /* A secret does not belong into messages. */
+        /* Error messages must not contain the secret. */
         ck_assert(i < 20 || strstr(error.message, cut + 7) == NULL);
     }
     for (size_t i = strlen("shoal2."); i < size_bytes; i++) {

@@ -1,10 +1,10 @@
-/* The product against proto/envelope.vectors. */
+/* Checks the implementation against proto/envelope.vectors. */
 #include "handshake_fixture.h"
 #include "seal/datagram.h"
 
 #define VALUE_BYTES_MAX 512
 
-/* A value of the file by name; the test fails when it is not there. */
+/* Returns the named value from the file, or fails the test if it is missing. */
 static struct bytes vector(const char *name)
 {
     static uint8_t values[64][VALUE_BYTES_MAX];

@@ -35,7 +35,7 @@ START_TEST(rejects_nonsense_and_goes_on_with_sense)
 }
 END_TEST
 
-/* Two streams as a client opens them. The second one's headers refer to the first one's. */
+/* Two streams as a client opens them. The compressed headers of the second refer to the first. */
 START_TEST(unpacks_headers)
 {
     static const uint8_t frames[] = {

@@ -1,4 +1,5 @@
-/* What one side packs the other has afterwards; and nothing else, whatever the stream says. */
+/* Tests that unpacking reproduces the packed tree, and that no stream can write outside the
+ * destination. */
 #include <check.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -140,7 +141,8 @@ START_TEST(what_is_there_is_replaced)
           "../outside to/dir");
     int fd = new_stream();
     ck_assert_int_eq(tarball_pack(fd, "from", &notes, &error), 0);
-    ck_assert_int_eq(unpack(fd, "to", false, &error), -1); /* a link is where a folder should be */
+    /* A symbolic link is in place of a directory. */
+    ck_assert_int_eq(unpack(fd, "to", false, &error), -1);
     expect_file("to/a", "new\n");
     expect_file("to/b", "new\n");
     expect_file("outside/b", "safe\n");
@@ -148,7 +150,7 @@ START_TEST(what_is_there_is_replaced)
 }
 END_TEST
 
-/* ---- a stream that somebody made up */
+/* ---- crafted streams */
 
 static void add(int fd, enum tar_type type, const char *path, const char *text)
 {
@@ -192,7 +194,7 @@ START_TEST(nothing_leads_out)
     ck_assert_int_eq(mkdir("jail", 0700), 0);
     ck_assert_int_eq(unpack(fd, "jail/tree", false, &error), -1);
     expect_file("jail/tree/good", "good");
-    /* Links that lead out are not made, so what should go through them has no folder. */
+    /* Escaping links are not created, so entries below them have no parent directory. */
     shell("test -z \"$(find . /dev/shm -maxdepth 1 -name '*evil*'; find jail -name '*evil*')\";"
           "test \"$(find jail -type l)\" = jail/tree/sub/up");
 }

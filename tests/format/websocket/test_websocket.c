@@ -12,7 +12,8 @@ START_TEST(responses_the_handshake_of_the_rfc)
 }
 END_TEST
 
-/* Reads `data` in pieces of `step`; text of messages as "opcode:text;". -1: refused. */
+/* Reads `data` in pieces of `step` bytes and appends each message as "opcode:text;". Returns -1 if
+ * the input is rejected. */
 static int read_all(struct websocket_reader *reader, struct bytes data, size_t step,
                     struct buf *text)
 {
@@ -87,13 +88,13 @@ START_TEST(rejects_what_the_rfc_forbids)
         bool from_client;
         uint8_t frame[4];
     } cases[] = {
-        {true, {0x82, 1, 'a', 0}},    /* not masked */
-        {false, {0x82, 0x81, 0, 0}},  /* masked */
-        {false, {0xc2, 1, 'a', 0}},   /* reserved bit */
-        {false, {0x83, 1, 'a', 0}},   /* unknown opcode */
-        {false, {0x80, 1, 'a', 0}},   /* goes on with nothing */
-        {false, {0x09, 1, 'a', 0}},   /* a ping in pieces */
-        {false, {0x89, 126, 0, 126}}, /* a long one */
+        {true, {0x82, 1, 'a', 0}},    /* Not masked. */
+        {false, {0x82, 0x81, 0, 0}},  /* Masked. */
+        {false, {0xc2, 1, 'a', 0}},   /* A reserved bit. */
+        {false, {0x83, 1, 'a', 0}},   /* An unknown opcode. */
+        {false, {0x80, 1, 'a', 0}},   /* A continuation without a start. */
+        {false, {0x09, 1, 'a', 0}},   /* A fragmented ping. */
+        {false, {0x89, 126, 0, 126}}, /* An oversized ping. */
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct websocket_reader reader = {.from_client = cases[i].from_client};

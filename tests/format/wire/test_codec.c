@@ -1,5 +1,5 @@
-/* What the golden vectors cannot say: the arena, what encoders refuse, where decoded things live.
- */
+/* Tests what the golden vectors do not cover: the arena, encoder assertions, and the ownership of
+ * decoded values. */
 #include <check.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -91,10 +91,10 @@ START_TEST(names_of_values_and_types)
 }
 END_TEST
 
-/* Unknown keys on both sides of a known one: they are collected, and go back to where they were. */
+/* Unknown fields are collected and encoded again in their original positions. */
 START_TEST(unknown_fields_stay_in_order)
 {
-    /* nack knows key 1 only: {1: 5, 2: true, 300: "x"} */
+    /* The map {1: 5, 2: true, 300: "x"}, of which nack knows only key 1. */
     static const uint8_t later[] = {0x83, 1, 5, 2, 0xc3, 0xcd, 0x01, 0x2c, 0xa1, 'x'};
     struct bytes in = {later, sizeof(later)};
     struct wire_nack nack;
@@ -119,10 +119,10 @@ START_TEST(unknown_fields_are_checked)
     } cases[] = {
         {"\x02\xc3", 2, WIRE_OK},
         {"\x02\xc3\x03\xc0", 4, WIRE_OK},
-        {"\x01\xc3", 2, WIRE_DUPLICATE_KEY},         /* known to nack */
-        {"\x02\xc3\x02\xc3", 4, WIRE_DUPLICATE_KEY}, /* twice */
-        {"\x03\xc3\x02\xc3", 4, WIRE_NOT_CANONICAL}, /* descending */
-        {"\x02", 1, WIRE_TRAILING_BYTES},            /* no value */
+        {"\x01\xc3", 2, WIRE_DUPLICATE_KEY},         /* A known key. */
+        {"\x02\xc3\x02\xc3", 4, WIRE_DUPLICATE_KEY}, /* A duplicate key. */
+        {"\x03\xc3\x02\xc3", 4, WIRE_NOT_CANONICAL}, /* Descending keys. */
+        {"\x02", 1, WIRE_TRAILING_BYTES},            /* A missing value. */
         {"\x02\xa2x", 3, WIRE_TRUNCATED},
         {"\xa1x\xc3", 3, WIRE_BAD_TYPE},
         {"\x02\xc1", 2, WIRE_BAD_TYPE},
@@ -135,8 +135,8 @@ START_TEST(unknown_fields_are_checked)
 }
 END_TEST
 
-/* Both edges of each form: the lowest number that needs it, and the one that a shorter form holds.
- */
+/* Checks both boundaries of each form: the smallest number that needs it, and the largest that fits
+ * a shorter form. */
 START_TEST(numbers_take_their_shortest_form)
 {
     static const struct {
@@ -159,7 +159,8 @@ START_TEST(numbers_take_their_shortest_form)
         {"\xe0", 1, -32, WIRE_OK},
         {"\xd0\xe0", 2, 0, WIRE_NOT_CANONICAL},
         {"\xd0\xdf", 2, -33, WIRE_OK},
-        {"\xd0\x05", 2, 0, WIRE_NOT_CANONICAL}, /* not negative: an unsigned form */
+        /* Non-negative numbers must use an unsigned form. */
+        {"\xd0\x05", 2, 0, WIRE_NOT_CANONICAL},
         {"\xd1\xff\x80", 3, 0, WIRE_NOT_CANONICAL},
         {"\xd1\xff\x7f", 3, -129, WIRE_OK},
         {"\xd2\xff\xff\x80\x00", 5, 0, WIRE_NOT_CANONICAL},
@@ -188,11 +189,9 @@ START_TEST(numbers_take_their_shortest_form)
 }
 END_TEST
 
-/*
- * The same for lengths and counts. Only heads are given, so a good one is "truncated" or above the
- * field's limit. Key 2 of summaries is a list; of object, 1 is text up to 600 bytes, 8
- * bytes up to 1 MiB.
- */
+/* Only headers are given, so a canonical length is reported as truncated or over the field's limit.
+ * In `summaries`, key 2 is a list. In `object`, key 1 is a string of up to 600 bytes, and key 8 is
+ * up to 1 MiB of bytes. */
 START_TEST(lengths_take_their_shortest_form)
 {
     static const struct {
@@ -226,7 +225,7 @@ START_TEST(lengths_take_their_shortest_form)
         struct wire_message message;
         enum wire_verdict verdict = type->decode(in, &arena, &message.as);
         ck_assert_msg(verdict == cases[i].verdict, "case %zu: %s", i, wire_verdict_name(verdict));
-        ck_assert_uint_eq(arena.arena.used_bytes, 0); /* no room for what is not there */
+        ck_assert_uint_eq(arena.arena.used_bytes, 0); /* Nothing is allocated for missing data. */
     }
 }
 END_TEST
@@ -241,14 +240,14 @@ START_TEST(text_is_strict_utf8)
         {"\xc2\x80 \xdf\xbf", WIRE_OK},
         {"\xe0\xa0\x80 \xed\x9f\xbf \xee\x80\x80 \xef\xbf\xbf", WIRE_OK},
         {"\xf0\x90\x80\x80 \xf4\x8f\xbf\xbf", WIRE_OK},
-        {"\x80", WIRE_BAD_UTF8},             /* continuation first */
-        {"\xc1\xbf", WIRE_BAD_UTF8},         /* overlong, 2 bytes */
-        {"\xe0\x9f\xbf", WIRE_BAD_UTF8},     /* overlong, 3 bytes */
-        {"\xf0\x8f\xbf\xbf", WIRE_BAD_UTF8}, /* overlong, 4 bytes */
-        {"\xed\xa0\x80", WIRE_BAD_UTF8},     /* surrogate */
-        {"\xf4\x90\x80\x80", WIRE_BAD_UTF8}, /* above U+10FFFF */
+        {"\x80", WIRE_BAD_UTF8},             /* Starts with a continuation byte. */
+        {"\xc1\xbf", WIRE_BAD_UTF8},         /* Overlong, 2 bytes. */
+        {"\xe0\x9f\xbf", WIRE_BAD_UTF8},     /* Overlong, 3 bytes. */
+        {"\xf0\x8f\xbf\xbf", WIRE_BAD_UTF8}, /* Overlong, 4 bytes. */
+        {"\xed\xa0\x80", WIRE_BAD_UTF8},     /* A surrogate. */
+        {"\xf4\x90\x80\x80", WIRE_BAD_UTF8}, /* Above U+10FFFF. */
         {"\xf5\x80\x80\x80", WIRE_BAD_UTF8},
-        {"\xc3", WIRE_BAD_UTF8}, /* cut */
+        {"\xc3", WIRE_BAD_UTF8}, /* Truncated. */
         {"\xe2\x82", WIRE_BAD_UTF8},
         {"\xc3(", WIRE_BAD_UTF8},
     };
@@ -283,7 +282,7 @@ START_TEST(equality_sees_everything)
 }
 END_TEST
 
-/* A limit of the output is the buf's business: no assertion, no partial surprise. */
+/* Exceeding the buffer's limit sets its overflow flag and does not assert. */
 START_TEST(a_full_buf_overflows)
 {
     struct wire_nack nack = {.seq = 70000};
@@ -297,7 +296,8 @@ START_TEST(a_full_buf_overflows)
 }
 END_TEST
 
-/* What peers would reject is never produced: one test a rule, each ends in an assertion. */
+/* The encoder never produces what peers would reject. Each of the following tests expects an
+ * assertion failure. */
 START_TEST(encoder_rejects_a_number_out_of_range)
 {
     struct wire_address address = {.port = 0};

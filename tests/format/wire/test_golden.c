@@ -1,8 +1,6 @@
-/*
- * The golden vectors, both ways: good bytes decode to the fields that are written beside them and
- * encode to the same bytes again; bad bytes get the verdict that is written beside them, and leave
- * the output alone. The format is in proto/README.md, "Vectors". The files are the arguments.
- */
+/* Checks the golden vectors in the files given as arguments. Valid bytes must decode to the listed
+ * fields and encode to the same bytes. Invalid bytes must get the listed verdict and leave the
+ * output unchanged. See "Vectors" in proto/README.md for the format. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +11,7 @@
 
 #define ARENA_LIMIT     ((size_t)1 << 20)
 #define LINE_BYTES_MAX  65536
-#define VECTORS_MIN     300 /* of all files: fewer means that a file was not read */
+#define VECTORS_MIN     300 /* Across all files; fewer means that a file was not read. */
 #define UNTOUCHED_BYTES 0x5a
 
 static char **files;
@@ -21,14 +19,14 @@ static int files_count;
 static int vectors_count;
 
 struct vector {
-    char place[300];         /* file: name */
-    const struct type *type; /* NULL: any message */
-    bool message;            /* the top-level form */
+    char place[300];         /* "file: name", for failure messages. */
+    const struct type *type; /* NULL for any message. */
+    bool message;            /* Uses the top-level message form. */
     char verdict[32];
     struct buf data;
 };
 
-/* "0a 00*12": two hex digits a byte, a count for equal ones. */
+/* Parses input such as "0a 00*12": two hex digits per byte, with an optional repeat count. */
 static void parse_hex(struct vector *vector, char *text)
 {
     char *rest = NULL;
@@ -62,7 +60,7 @@ static void check_verdict(const struct vector *vector, enum wire_verdict verdict
                   vector->place, wire_verdict_name(verdict), vector->verdict);
 }
 
-/* The map form; `from_bytes` is where it starts. */
+/* Checks the map form, which starts at `from_bytes`. */
 static void check_map_form(const struct vector *vector, size_t from_bytes, const char *dump)
 {
     struct wire_arena arena;

@@ -1,12 +1,9 @@
-/*
- * Laws of the codec, for random values of every type:
- * 1. decode(encode(x)) = x, unknown fields included, and size_bytes tells the size.
- * 2. What decodes as WIRE_OK encodes to the very bytes it came from: there is one encoding of each
- * value.
- * 3. No truncation and no changed byte makes the decoder read outside its input, claim to have
- * consumed more than there is, pass the arena's stated multiple, or accept what validate rejects.
- * Inputs are exact heap copies, so that a sanitizer sees the first byte too many.
- */
+/* Tests the codec's properties with random values of every type:
+ * 1. decode(encode(x)) = x, including unknown fields, and size_bytes matches the encoding.
+ * 2. Input that decodes as WIRE_OK encodes to the same bytes, so each value has one encoding.
+ * 3. No truncated or modified input makes the decoder read out of bounds, report more bytes
+ *    consumed than exist, exceed the arena's documented bound, or accept what validation rejects.
+ * Inputs are exact-size heap copies, so that a sanitizer detects any overread. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,7 +14,7 @@
 
 #define ROUNDS       40
 #define ARENA_LIMIT  ((size_t)4 << 20)
-#define LIMIT_HEADER 64 /* rounding up of allocations for inputs of a few bytes */
+#define LIMIT_HEADER 64 /* Allows for allocation rounding on tiny inputs. */
 
 static struct wire_arena made, read_back;
 static struct prng prng;
@@ -45,7 +42,7 @@ static void check_same(struct bytes a, const struct buf *b, const char *what)
                   "%s: encodes to other bytes", what);
 }
 
-/* A walk passes each pair once, in the order of keys, and ends where the struct does. */
+/* Asserts that a walk visits each field once, in key order, and stops at the end of the struct. */
 static void check_walk(struct bytes encoded)
 {
     struct wire_peek peek = wire_peek_map(encoded);
@@ -88,7 +85,7 @@ START_TEST(random_values_survive)
 }
 END_TEST
 
-/* Law 3 for one input, law 2 where it is accepted. */
+/* Checks property 3 for one input, and property 2 if it is accepted. */
 static void try_bytes(const struct type *type, struct bytes in, void *decoded, struct buf *again)
 {
     wire_arena_reset(&read_back);
@@ -123,7 +120,7 @@ static void try_every_damage(const struct type *type, struct bytes good, void *d
     mem_free(changed);
 }
 
-/* Fails without: the end of the input in take() (reader.c). */
+/* Fails without the bounds check in reader.c. */
 START_TEST(damage_is_harmless)
 {
     const struct type *type = &types[_i];
@@ -146,7 +143,7 @@ START_TEST(damage_is_harmless)
 }
 END_TEST
 
-/* The top-level form: what is behind a message does not matter to it. */
+/* A top-level message decodes the same regardless of what follows it. */
 START_TEST(messages_are_found_in_a_datagram)
 {
     struct buf datagram = BUF_INIT, again = BUF_INIT;
@@ -162,7 +159,7 @@ START_TEST(messages_are_found_in_a_datagram)
         size_t before_bytes = datagram.size_bytes;
         wire_message_encode(&message, &datagram);
         ck_assert_uint_eq(datagram.size_bytes - before_bytes, wire_message_size_bytes(&message));
-        buf_append(&datagram, "\x92\xcd\xff\xff\x81\x01\xc3", 7); /* of a newer peer */
+        buf_append(&datagram, "\x92\xcd\xff\xff\x81\x01\xc3", 7); /* A message from a newer peer. */
         messages_count++;
     }
     struct bytes in = contents(&datagram);

@@ -1,5 +1,5 @@
-/* Every type of proto/ behind the same functions, so that a law is tested for all of them. The
- * table is generated. */
+/* A uniform interface to every type in proto/, so that a property can be tested for all of them.
+ * The table is generated. */
 #ifndef SHOAL_TESTS_WIRE_TYPES_H
 #define SHOAL_TESTS_WIRE_TYPES_H
 
@@ -8,7 +8,7 @@
 
 struct type {
     const char *name;
-    uint32_t id; /* of a message; 0: only a struct */
+    uint32_t id; /* Message ID; 0 for a plain struct. */
     size_t size_bytes;
     void (*random)(struct prng *prng, struct wire_arena *arena, void *ret);
     enum wire_verdict (*validate)(const void *value);
@@ -22,7 +22,7 @@ struct type {
 extern const struct type types[];
 extern const size_t types_count;
 
-/* NULL if there is none. */
+/* Returns NULL if there is no such type. */
 const struct type *type_by_name(const char *name);
 
 #endif

@@ -1,4 +1,4 @@
-/* Which unauthenticated connection is closed, and when. */
+/* Tests which unauthenticated connection is closed, and when. */
 #include "routing/anon_pool.h"
 
 #include <check.h>

@@ -11,15 +11,17 @@ static const struct {
     struct {
         size_t buffers, state;
         uint64_t stalled_ms, address;
-    } connections[CONNECTIONS_COUNT]; /* a to d */
+    } connections[CONNECTIONS_COUNT]; /* Named a to d. */
     const char *closed;
 } cases[] = {
-    {{{600, 80, 9000, 1}, {200, 0, 0, 1}}, ""},                              /* at the limits */
-    {{{100, 0, 9000, 1}, {601, 0, 0, 1}}, "b"},                              /* one is too large */
-    {{{300, 0, 0, 1}, {400, 0, 0, 1}, {200, 0, 0, 1}}, "b"},                 /* the largest */
-    {{{500, 0, 0, 1}, {200, 0, 5000, 1}, {200, 0, 1000, 1}}, "b"},           /* the stalled one */
-    {{{300, 0, 0, 1}, {210, 0, 0, 2}, {200, 0, 0, 2}, {200, 0, 0, 2}}, "b"}, /* the heavy address */
-    {{{0, 9, 0, 1}, {0, 10, 9000, 1}, {0, 10, 8000, 1}, {0, 60, 0, 1}}, "bc"}, /* the idle ones */
+    {{{600, 80, 9000, 1}, {200, 0, 0, 1}}, ""},              /* Exactly at the limits. */
+    {{{100, 0, 9000, 1}, {601, 0, 0, 1}}, "b"},              /* One connection is too large. */
+    {{{300, 0, 0, 1}, {400, 0, 0, 1}, {200, 0, 0, 1}}, "b"}, /* The largest is closed. */
+    {{{500, 0, 0, 1}, {200, 0, 5000, 1}, {200, 0, 1000, 1}}, "b"}, /* The stalled one is closed. */
+    /* One from the heaviest address is closed. */
+    {{{300, 0, 0, 1}, {210, 0, 0, 2}, {200, 0, 0, 2}, {200, 0, 0, 2}}, "b"},
+    /* The idle ones are closed. */
+    {{{0, 9, 0, 1}, {0, 10, 9000, 1}, {0, 10, 8000, 1}, {0, 60, 0, 1}}, "bc"},
 };
 
 START_TEST(chooses_connections_to_close)

@@ -16,7 +16,7 @@ static struct bytes bytes_of(const char *text)
     return (struct bytes){(const uint8_t *)text, strlen(text)};
 }
 
-/* ---- requests: the code with which it is refused; 0: accepted; 1: not complete */
+/* ---- requests, with the rejection status, 0 if accepted, or 1 if incomplete */
 
 static const struct {
     const char *text;
@@ -30,7 +30,7 @@ static const struct {
     {"OPTIONS * HTTP/1.1\r\nHost: a\r\n\r\n", 0},
     {"GET * HTTP/1.1\r\nHost: a\r\n\r\n", 400},
     {"GET / HTTP/1.0\r\n\r\n", 0},
-    {"GET / HTTP/1.1\r\n\r\n", 400}, /* no host */
+    {"GET / HTTP/1.1\r\n\r\n", 400}, /* No Host header. */
     {"GET / HTTP/1.1\r\nHost: a\r\nHost: b\r\n\r\n", 400},
     {"GET / HTTP/1.1\r\nHost: a@b\r\n\r\n", 400},
     {"GET / HTTP/2.0\r\nHost: a\r\n\r\n", 505},
@@ -42,7 +42,7 @@ static const struct {
     {"GET /a#b HTTP/1.1\r\nHost: a\r\n\r\n", 400},
     {"GET /a/..b/c?x=/../ HTTP/1.1\r\nHost: a\r\n\r\n", 0},
     {"GET /a b HTTP/1.1\r\nHost: a\r\n\r\n", 400},
-    /* Smuggling. */
+    /* Request smuggling. */
     {"GET / HTTP/1.1\nHost: a\n\n", 400},
     {"GET / HTTP/1.1\r\nHost: a\n\r\n", 400},
     {"GET / HTTP/1.1\r\nHost: a\rX: b\r\n\r\n", 400},
@@ -85,7 +85,7 @@ START_TEST(rejects_endless_heads)
 }
 END_TEST
 
-/* ---- bodies: how many bytes they have, -1: malformed, -2: they have not ended */
+/* ---- chunked bodies, with their size, -1 if malformed, or -2 if incomplete */
 
 static const struct {
     const char *text;
@@ -123,7 +123,7 @@ START_TEST(finds_the_end_of_chunks)
 }
 END_TEST
 
-/* gRPC ends with trailers. */
+/* gRPC responses end with trailers. */
 START_TEST(takes_chunks_apart)
 {
     static const char text[] = "5\r\nhello\r\n1\r\n!\r\n0\r\ngrpc-status: 0\r\na: b\r\n\r\nnext";
@@ -144,7 +144,7 @@ START_TEST(takes_chunks_apart)
 }
 END_TEST
 
-/* ---- what goes on */
+/* ---- forwarding */
 
 START_TEST(forwards_requests)
 {
@@ -247,7 +247,7 @@ END_TEST
 
 static const struct {
     const char *text, *method;
-    int body; /* enum http1_body; -1: refused */
+    int body; /* An enum http1_body, or -1 if rejected. */
     bool closes;
 } responses[] = {
     {"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n", "GET", HTTP1_BODY_SIZED, false},
@@ -276,7 +276,7 @@ END_TEST
 
 static const struct {
     const char *host, *target;
-    int order; /* of the route; -1: none */
+    int order; /* Order of the matching route, or -1 for none. */
 } wanted[] = {
     {"shop.example", "/", 1},
     {"SHOP.example:8080", "/?x", 1},
@@ -285,18 +285,18 @@ static const struct {
     {"shop.example", "/cartoon", 1},
     {"shop.example", "/exact", 3},
     {"shop.example", "/exact/", 1},
-    {"shop.example", "/twice", 4}, /* the older one */
+    {"shop.example", "/twice", 4}, /* The older route wins. */
     {"www.wild.example", "/", 6},
-    {"a.b.wild.example", "/", -1}, /* one label only */
+    {"a.b.wild.example", "/", -1}, /* A wildcard matches only one label. */
     {"wild.example", "/", -1},
     {"*.wild.example", "/x", 6},
     {"other.example", "/any/where", 7},
     {"other.example", "/", -1},
     {"", "/any", 7},
-    {"shop.example", "/both", 9}, /* exact before "/both/" */
+    {"shop.example", "/both", 9}, /* An exact match beats the prefix "/both/". */
     {"shop.example", "/both/", 8},
-    {"d.example", "/other", 10}, /* its own default */
-    {"d.example", "/any", 7},    /* but any route before that */
+    {"d.example", "/other", 10}, /* The host's default backend. */
+    {"d.example", "/any", 7},    /* Any matching route beats the default. */
 };
 
 START_TEST(finds_routes)
@@ -314,7 +314,8 @@ START_TEST(finds_routes)
         {"shop.example", "/both", true, 9, NULL, "me", NULL, NULL},
         {"shop.example", "", false, 0, NULL, "me", NULL, NULL},
         {"d.example", "", false, 10, NULL, "me", NULL, NULL},
-        {"shop.example", "/cart/3", false, 0, NULL, "me", &rules, NULL}, /* a canary of nothing */
+        /* A canary without a main route. */
+        {"shop.example", "/cart/3", false, 0, NULL, "me", &rules, NULL},
     };
     size_t count = routes_sort(routes, sizeof(routes) / sizeof(routes[0]));
     const struct route *route =
@@ -418,8 +419,8 @@ START_TEST(chooses_a_version)
 }
 END_TEST
 
-/* Whatever is drawn for a request, the cookie decides, and a user who has the canary keeps it when
- * its weight grows. */
+/* The cookie overrides the random draw, and a canary user stays on the canary when its weight
+ * grows. */
 START_TEST(keeps_users_with_their_version)
 {
     struct canary canary = {"", "", "user", 20, 100, false};
@@ -450,7 +451,7 @@ START_TEST(chooses_the_idlest_pod)
     c.tried = 4;
     ck_assert_uint_eq(balance_choose(pods, 3, 10, 4, 0, 5), 0);
     a.open_count = 10;
-    ck_assert_uint_eq(balance_choose(pods, 3, 10, 4, 0, 5), 1); /* better than none */
+    ck_assert_uint_eq(balance_choose(pods, 3, 10, 4, 0, 5), 1); /* Used as a last resort. */
     ck_assert_uint_eq(balance_choose(pods, 3, 1, 4, 0, 5), BALANCE_NONE);
     ck_assert_uint_eq(balance_choose(pods, 0, 1, 0, 0, 5), BALANCE_NONE);
 }
