@@ -3,9 +3,9 @@
 # Requires Debian 12.
 set -euo pipefail
 cd "$(dirname -- "$0")"
-folder=${1:-packages}
-mkdir -p "$folder/partial"
-: >"$folder/none"
-apt-get -q -o Dir::State::status="$(realpath "$folder/none")" -o Dir::Cache::archives="$(realpath "$folder")" -o Debug::NoLocking=1 \
+directory=${1:-packages}
+mkdir -p "$directory/partial"
+: >"$directory/none"
+apt-get -q -o Dir::State::status="$(realpath "$directory/none")" -o Dir::Cache::archives="$(realpath "$directory")" -o Debug::NoLocking=1 \
     -o APT::Sandbox::User=root install -y --download-only --no-install-recommends jupyter-notebook python3-distributed python3-sklearn
-rm -r -- "$folder/none" "$folder/partial"
+rm -r -- "$directory/none" "$directory/partial"

@@ -3,10 +3,10 @@
 # Requires Debian 12.
 set -euo pipefail
 cd "$(dirname -- "$0")"
-folder=${1:-packages}
-mkdir -p "$folder/partial"
-folder=$(realpath -- "$folder")
-: >"$folder/none"
-apt-get -q -o Dir::State::status="$folder/none" -o Dir::Cache::archives="$folder" -o Debug::NoLocking=1 \
+directory=${1:-packages}
+mkdir -p "$directory/partial"
+directory=$(realpath -- "$directory")
+: >"$directory/none"
+apt-get -q -o Dir::State::status="$directory/none" -o Dir::Cache::archives="$directory" -o Debug::NoLocking=1 \
     -o APT::Sandbox::User=root install -y --download-only --no-install-recommends python3-sklearn
-rm -r -- "$folder/none" "$folder/partial"
+rm -r -- "$directory/none" "$directory/partial"

@@ -3,11 +3,11 @@
 # Requires Debian 12.
 set -euo pipefail
 cd "$(dirname -- "$0")"
-folder=${1:-packages}
+directory=${1:-packages}
 
 # fetch PART PACKAGE...: includes all dependencies, even those that are installed on this machine.
 fetch() {
-    local part=$folder/$1
+    local part=$directory/$1
     mkdir -p "$part/partial"
     : >"$part/none"
     apt-get -q -o Dir::State::status="$(realpath "$part/none")" -o Dir::Cache::archives="$(realpath "$part")" -o Debug::NoLocking=1 \

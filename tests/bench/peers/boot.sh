@@ -13,7 +13,7 @@ source "$shared/settings"
 start() { "$@" & }
 until_works() { until "$@" >/dev/null 2>&1; do sleep 0.05; done; }
 
-# A machine's root file system is a small tmpfs, so large directories go on its disk.
+# A machine's root file system is a small tmpfs, so large directories are stored on its disk.
 on_disk() {
     local path
     for path in "$@"; do
