@@ -1,4 +1,4 @@
-/* Every rule of the Pod Security Standards: what it refuses, and what is just allowed. */
+/* Tests every rule of the Pod Security Standards, with rejected and barely allowed pods. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 
 enum { BASELINE = MODEL_POD_SECURITY_BASELINE, RESTRICTED = MODEL_POD_SECURITY_RESTRICTED };
 
-/* What the restricted level asks of a container. */
+/* The container settings that the restricted level requires. */
 #define GOOD                                                                                       \
     "'allowPrivilegeEscalation':false,'runAsNonRoot':true,"                                        \
     "'seccompProfile':{'type':'RuntimeDefault'},'capabilities':{'drop':['ALL']}"
@@ -18,25 +18,25 @@ enum { BASELINE = MODEL_POD_SECURITY_BASELINE, RESTRICTED = MODEL_POD_SECURITY_R
 
 struct row {
     int level;
-    uint32_t minor; /* 0: the latest */
+    uint32_t minor; /* 0 means the latest version. */
     const char *spec;
-    const char *rule; /* NULL: allowed */
+    const char *rule; /* NULL if the pod is allowed. */
     const char *path;
 };
 
 static const struct row rows[] = {
-    /* host namespaces */
+    /* Host namespaces. */
     {BASELINE, 0, "'hostNetwork':true", "host namespaces", "spec.hostNetwork"},
     {BASELINE, 0, "'hostPID':true", "host namespaces", "spec.hostPID"},
     {BASELINE, 0, "'hostIPC':true", "host namespaces", "spec.hostIPC"},
     {BASELINE, 0, "'hostNetwork':false,'hostPID':false,'hostIPC':false", NULL, NULL},
-    /* privileged */
+    /* Privileged containers. */
     {BASELINE, 0, CONTAINER("'privileged':true"), "privileged",
      "spec.containers[0].securityContext.privileged"},
     {BASELINE, 0, "'initContainers':[{'securityContext':{'privileged':true}}]", "privileged",
      "spec.initContainers[0].securityContext.privileged"},
     {BASELINE, 0, CONTAINER("'privileged':false"), NULL, NULL},
-    /* capabilities */
+    /* Capabilities. */
     {BASELINE, 0, CONTAINER("'capabilities':{'add':['CHOWN','NET_RAW']}"),
      "non-default capabilities", "spec.containers[0].securityContext.capabilities.add[1]"},
     {BASELINE, 0, CONTAINER("'capabilities':{'add':['ALL']}"), "non-default capabilities",
@@ -46,7 +46,7 @@ static const struct row rows[] = {
                "'KILL','MKNOD','NET_BIND_SERVICE','SETFCAP','SETGID','SETPCAP','SETUID',"
                "'SYS_CHROOT']}"),
      NULL, NULL},
-    /* volumes */
+    /* Volumes. */
     {BASELINE, 0, "'volumes':[{'name':'v','emptyDir':{}},{'name':'h','hostPath':{'path':'/'}}]",
      "hostPath volumes", "spec.volumes[1].hostPath"},
     {BASELINE, 0, "'volumes':[{'name':'v','nfs':{}}]", NULL, NULL},
@@ -56,7 +56,7 @@ static const struct row rows[] = {
      "'volumes':[{'configMap':{}},{'csi':{}},{'downwardAPI':{}},{'emptyDir':{}},{'ephemeral':{}},"
      "{'persistentVolumeClaim':{}},{'projected':{}},{'secret':{}},{'image':{}}]",
      NULL, NULL},
-    /* ports and hosts */
+    /* Host ports and probe hosts. */
     {BASELINE, 0, "'containers':[{'ports':[{'containerPort':80,'hostPort':80}]}]", "hostPort",
      "spec.containers[0].ports[0].hostPort"},
     {BASELINE, 0, "'containers':[{'ports':[{'containerPort':80,'hostPort':0}]}]", NULL, NULL},
@@ -68,7 +68,7 @@ static const struct row rows[] = {
      NULL},
     {BASELINE, 0, "'containers':[{'readinessProbe':{'httpGet':{'host':'','port':80}}}]", NULL,
      NULL},
-    /* profiles */
+    /* Security profiles. */
     {BASELINE, 0, "'securityContext':{'appArmorProfile':{'type':'Unconfined'}}",
      "forbidden AppArmor profile", "spec.securityContext.appArmorProfile.type"},
     {BASELINE, 0, CONTAINER("'appArmorProfile':{'type':'Localhost'}"), NULL, NULL},
@@ -89,7 +89,7 @@ static const struct row rows[] = {
     {BASELINE, 0, "'securityContext':{'sysctls':[{'name':'net.ipv4.tcp_syncookies'}]}", NULL, NULL},
     {BASELINE, 0, "'securityContext':{'windowsOptions':{'hostProcess':true}}", "hostProcess",
      "spec.securityContext.windowsOptions.hostProcess"},
-    /* what the restricted level asks for */
+    /* Requirements of the restricted level. */
     {RESTRICTED, 0,
      CONTAINER("'runAsNonRoot':true,'seccompProfile':{'type':'RuntimeDefault'},"
                "'capabilities':{'drop':['ALL']}"),
@@ -136,7 +136,7 @@ static const struct row rows[] = {
      "spec.containers[0].securityContext.runAsUser"},
     {RESTRICTED, 22, CONTAINER(GOOD ",'runAsUser':0"), NULL, NULL},
     {RESTRICTED, 0, CONTAINER(GOOD ",'runAsUser':1000"), NULL, NULL},
-    /* the levels build on each other */
+    /* Each level includes the rules of the one below. */
     {RESTRICTED, 0, "'hostNetwork':true," CONTAINER(GOOD), "host namespaces", "spec.hostNetwork"},
     {MODEL_POD_SECURITY_PRIVILEGED, 0, "'hostNetwork':true," CONTAINER("'privileged':true"), NULL,
      NULL},
@@ -221,7 +221,7 @@ START_TEST(a_namespace_chooses_by_its_labels)
 }
 END_TEST
 
-/* The set that `shoal agent --forbid` is compared with. */
+/* `shoal agent --forbid` is checked against this set. */
 START_TEST(a_workload_knows_its_privileges)
 {
     static const struct {

@@ -1,8 +1,6 @@
-/*
- * Laws that hold for every document: the order of keys means nothing, canonical bytes are a fixed
- * point, JSON and YAML say the same, and whatever mutation makes of a manifest either loads, and
- * then obeys these laws, or is refused with a reason.
- */
+/* Tests properties of every document. Key order is irrelevant, canonical bytes are a fixed point,
+ * and JSON and YAML are equivalent. A mutated manifest either loads and has these properties, or is
+ * rejected with a reason. */
 #include <check.h>
 #include <string.h>
 
@@ -15,7 +13,7 @@
 
 #define ROUNDS_COUNT 40
 
-/* --- the laws --- */
+/* ---- properties */
 
 static char *reload(const char *text, size_t size_bytes)
 {
@@ -75,7 +73,7 @@ static void check_laws(const struct model_object *object)
     check_decodes(object);
 }
 
-/* --- the same document in another order --- */
+/* ---- key order */
 
 static json_t *shuffled(struct prng *prng, json_t *json)
 {
@@ -147,7 +145,7 @@ START_TEST(the_order_of_keys_means_nothing)
 }
 END_TEST
 
-/* --- mutations --- */
+/* ---- mutations */
 
 static json_t *random_value(struct prng *prng)
 {
@@ -176,7 +174,7 @@ static json_t *random_value(struct prng *prng)
     }
 }
 
-/* Changes one thing somewhere in it. */
+/* Makes one random change to the document. */
 static void mutate(struct prng *prng, json_t *json)
 {
     size_t count = json_is_object(json) ? json_object_size(json) : json_array_size(json);
@@ -242,7 +240,7 @@ START_TEST(whatever_loads_obeys_the_laws)
 {
     for (int i = 0; i < 4; i++)
         for_each_document(check_mutations);
-    /* Else the test would say nothing about one of the two. */
+    /* Both outcomes must be common for the test to be meaningful. */
     ck_assert_uint_gt(accepted_count, 150);
     ck_assert_uint_gt(rejected_count, 300);
 }

@@ -1,4 +1,4 @@
-/* Bodies in Kubernetes' protobuf form. */
+/* Tests the decoding of Kubernetes protobuf request bodies. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,7 +7,8 @@
 #include "model/encoding/protobuf.h"
 #include "model/load.h"
 
-/* `kubectl create deployment typed --image=shoal.example/web:1 --replicas=2 --port=80` of 1.33. */
+/* Sent by kubectl 1.33 for `kubectl create deployment typed --image=shoal.example/web:1
+ * --replicas=2 --port=80`. */
 static const char deployment[] =
     "\x6b\x38\x73\x00\x0a\x15\x0a\x07\x61\x70\x70\x73\x2f\x76\x31\x12\x0a\x44\x65\x70"
     "\x6c\x6f\x79\x6d\x65\x6e\x74\x12\xcc\x01\x0a\x23\x0a\x05\x74\x79\x70\x65\x64\x12"
@@ -53,12 +54,13 @@ START_TEST(kubectl_creates_a_deployment)
 }
 END_TEST
 
-/* Every beginning of it is refused or is another document, never an error of ours. */
+/* Every prefix is either rejected with a message or decodes as a different document. */
 START_TEST(a_body_that_breaks_off_is_rejected)
 {
     for (size_t size_bytes = 0; size_bytes < sizeof(deployment) - 1; size_bytes++) {
         struct error error = ERROR_INIT;
-        char *copy = malloc(size_bytes + 1); /* so that reading beyond it is seen */
+        /* A separate copy lets a sanitizer detect overreads. */
+        char *copy = malloc(size_bytes + 1);
         memcpy(copy, deployment, size_bytes);
         json_t *document = read(copy, size_bytes, &error);
         ck_assert(document != NULL || error.message[0] != '\0');
@@ -74,7 +76,7 @@ END_TEST
 static const struct {
     const char *body;
     size_t size_bytes;
-    const char *result; /* compact; begins with '!': what the error says */
+    const char *result; /* Compact JSON, or '!' and a substring of the error. */
 } cases[] = {
 #define CASE(body_, result_)                                                                       \
     {                                                                                              \
@@ -88,17 +90,17 @@ static const struct {
     CASE(POD("", "\x00"), "{\"apiVersion\":\"v1\",\"kind\":\"Pod\"}"),
     CASE(POD("\x0a\x03\x0a\x01x", "\x05"),
          "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"name\":\"x\"}}"),
-    /* A name of bytes that are no text, of a number, and a field from the future. */
+    /* A name that is not UTF-8, a name that is a number, and an unknown field. */
     CASE(POD("\x0a\x03\x0a\x01\xff", "\x05"), "!name is not UTF-8"),
     CASE(POD("\x0a\x03\x0a\x01\x00", "\x05"), "!name is not UTF-8"),
     CASE(POD("\x0a\x02\x08\x01", "\x04"), "!name has the wrong wire type"),
     CASE(POD("\xf8\x01\x01", "\x03"), "!field 31 of Pod"),
     CASE(POD("\xf8\x01\x00", "\x03"), "{\"apiVersion\":\"v1\",\"kind\":\"Pod\"}"),
-    /* Volumes: the source is a message of its own, which JSON does not show; emptyDir is empty. */
+    /* A volume's source is a nested message that JSON inlines. emptyDir is an empty message. */
     CASE(POD_SPEC("\x0a\x07\x0a\x01v\x12\x02\x12\x00", "\x0b", "\x09"),
          "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"spec\":{\"volumes\":[{\"emptyDir\":{},\"name\":"
          "\"v\"}]}}"),
-    /* The bytes of "mysql" are also a valid message. An unknown field is not searched for one. */
+    /* The bytes of "mysql" are also a valid message, but must decode as a string. */
     CASE(POD("\x0a\x07\x0a\x05mysql", "\x09"),
          "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"name\":\"mysql\"}}"),
     CASE(POD("\xfa\x01\x02\x08\x00", "\x05"), "!field 31 of Pod"),
@@ -140,7 +142,7 @@ START_TEST(the_number_of_values_is_limited)
 {
     struct error error = ERROR_INIT;
     struct buf body = BUF_INIT;
-    const char head[] = POD("", "\x80\x80\x20"); /* 2^19 bytes follow */
+    const char head[] = POD("", "\x80\x80\x20"); /* 2^19 bytes follow. */
     buf_append(&body, head, sizeof(head) - 1);
     for (size_t i = 0; i < 1 << 18; i++)
         buf_append(&body, "\x0a\x00", 2);

@@ -1,4 +1,4 @@
-/* Quality of service and what the OOM killer is told of it. */
+/* Tests QoS classes and OOM score adjustments. */
 #include <check.h>
 
 #include "model/decode/pod.h"
@@ -8,7 +8,7 @@
 static const struct {
     struct model_container_resources resources[2];
     enum model_qos qos;
-    int32_t score; /* of the first container on a machine of 10 Gi */
+    int32_t score; /* Score of the first container on a node with 10 GiB. */
 } rows[] = {
     {{{0}, {0}}, MODEL_QOS_BEST_EFFORT, 1000},
     {{{.cpu_request_milli = 100}, {0}}, MODEL_QOS_BURSTABLE, 999},

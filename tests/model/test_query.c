@@ -1,4 +1,4 @@
-/* Selectors in URLs, by the examples of Kubernetes' documentation. */
+/* Tests selectors in URLs, with the examples from the Kubernetes documentation. */
 #include "model/object/selectors.h"
 
 #include <check.h>
@@ -10,7 +10,7 @@ static const char pod[] =
 
 static const struct {
     const char *labels, *fields;
-    int matches; /* -1: no selector */
+    int matches; /* -1 if the selector is invalid. */
 } cases[] = {
     {"", "", 1},
     {"app=web", "", 1},
@@ -41,7 +41,7 @@ static const struct {
     {"", "metadata.name=web-0", 1},
     {"", "metadata.name=web-1", 0},
     {"", "status.phase!=Running", 0},
-    {"", "spec.nodeName=", 1}, /* not there yet */
+    {"", "spec.nodeName=", 1}, /* An absent field matches the empty string. */
     {"", "status.phase=Running,metadata.name=web-0", 1},
     {"", "metadata.labels=x", -1},
     {"", "metadata.name", -1},

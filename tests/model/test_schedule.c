@@ -1,4 +1,4 @@
-/* When CronJobs are due: calendars, time zones, and what is no schedule. */
+/* Tests CronJob schedules: calendar rules, time zones and invalid schedules. */
 #include <check.h>
 #include <stdio.h>
 #include <string.h>
@@ -8,7 +8,7 @@
 
 #define YEAR_MINUTES ((uint64_t)366 * 24 * 60)
 
-/* "2026-01-31T12:00" in UTC, in minutes. */
+/* Converts a UTC time such as "2026-01-31T12:00" to minutes since the epoch. */
 static uint64_t minute_of(const char *text)
 {
     char full[TIMESTAMP_TEXT_BYTES_MAX];
@@ -28,7 +28,7 @@ static struct model_schedule schedule_of(const char *text, const char *zone)
     return schedule;
 }
 
-/* `next` follows `after`, and nothing is between them. */
+/* `next` is the first scheduled time after `after`. */
 static const struct {
     const char *schedule, *zone, *after, *next;
 } dates[] = {
@@ -44,7 +44,7 @@ static const struct {
     {"0 0 29 2 *", "", "2024-02-29T00:00", "2028-02-29T00:00"},
     {"0 0 29 2 *", "", "2096-02-29T00:00", "2104-02-29T00:00"},
     {"0 0 31 * *", "", "2026-03-31T00:00", "2026-05-31T00:00"},
-    /* The 13th or a Friday; but the 13th only if any weekday will do. */
+    /* Day of month and day of week are alternatives, unless one of them is "*". */
     {"0 0 13 * 5", "", "2026-02-06T00:00", "2026-02-13T00:00"},
     {"0 0 13 * 5", "", "2026-02-13T00:00", "2026-02-20T00:00"},
     {"0 0 13 * *", "", "2026-02-13T00:00", "2026-03-13T00:00"},
@@ -52,7 +52,7 @@ static const struct {
     /* Berlin is one hour ahead of UTC in winter, two in summer. */
     {"0 2 * * *", "Europe/Berlin", "2026-01-01T01:00", "2026-01-02T01:00"},
     {"0 2 * * *", "Europe/Berlin", "2026-07-01T00:00", "2026-07-02T00:00"},
-    /* On 2026-03-29 there is no 2:30, on 2026-10-25 there are two. */
+    /* 2:30 is skipped on 2026-03-29 and occurs twice on 2026-10-25. */
     {"30 2 * * *", "Europe/Berlin", "2026-03-28T01:30", "2026-03-30T00:30"},
     {"30 2 * * *", "Europe/Berlin", "2026-10-24T00:30", "2026-10-25T00:30"},
     {"30 2 * * *", "Europe/Berlin", "2026-10-25T00:30", "2026-10-25T01:30"},
@@ -79,7 +79,7 @@ START_TEST(a_schedule_has_known_dates)
 }
 END_TEST
 
-/* Long steps must not jump over what is due: every minute is looked at for itself. */
+/* Compares the search, which skips ahead, with a check of every minute. */
 START_TEST(no_time_is_missed_in_a_year)
 {
     static const char *const schedules[][2] = {
@@ -144,8 +144,9 @@ END_TEST
 
 START_TEST(unknown_zones_are_rejected)
 {
-    static const char *const wrong[] = {"Berlin", "europe/berlin",    "Local", "Europe/Berlin ",
-                                        " ",      "Africa/Casablanca" /* by the moon */};
+    static const char *const wrong[] = {
+        "Berlin", "europe/berlin",    "Local", "Europe/Berlin ",
+        " ",      "Africa/Casablanca" /* Follows the lunar calendar. */};
     struct model_schedule schedule = schedule_of("@daily", "Europe/Berlin");
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
         struct error error = ERROR_INIT;

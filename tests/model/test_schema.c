@@ -1,4 +1,4 @@
-/* The tables against themselves, and against the list of what Kubernetes has. */
+/* Checks the schema tables for consistency, and against the list of Kubernetes fields. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -69,7 +69,7 @@ START_TEST(every_row_makes_sense)
 }
 END_TEST
 
-/* --- against proto/kubernetes.schema --- */
+/* ---- comparison with proto/kubernetes.schema */
 
 static void compare_object(const struct model_schema_object *object,
                            const struct protobuf_message *message);
@@ -142,7 +142,7 @@ START_TEST(every_field_of_kubernetes_is_in_a_class)
 }
 END_TEST
 
-/* --- the published table --- */
+/* ---- the published table */
 
 static const char *const support_names[] = {
     [MODEL_SUPPORTED] = "yes",

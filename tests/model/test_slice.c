@@ -1,4 +1,4 @@
-/* Slices find what jansson finds, and stay inside of text that is no JSON. */
+/* Tests that JSON slices agree with Jansson, and stay in bounds on invalid JSON. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -77,7 +77,7 @@ static void expect_inside(struct bytes slice, struct bytes whole)
     }
 }
 
-/* Each text has a block of its own size, so that the sanitizer sees a read behind it. */
+/* Each input has an exact-size allocation, so that a sanitizer detects overreads. */
 START_TEST(slices_stay_inside_of_broken_text)
 {
     static const char marks[] = "\"\\{}[],:";

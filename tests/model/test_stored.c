@@ -1,4 +1,4 @@
-/* The fast parser of stored objects against jansson's own. */
+/* Compares the fast parser for stored objects with Jansson. */
 #include <check.h>
 #include <string.h>
 
@@ -15,7 +15,7 @@ static const char *const samples[] = {
     "[{\"a\":\"\\u0010\"}]",
 };
 
-/* On a copy of exactly its size, so that the sanitizer sees any read beyond it. */
+/* Parses an exact-size copy, so that a sanitizer detects overreads. */
 static void expect_same(const char *text, size_t size_bytes)
 {
     char *exact = memcpy(mem_alloc(1, size_bytes), text, size_bytes);

@@ -1,4 +1,4 @@
-/* Canonical bytes to typed structs. */
+/* Tests the decoding of canonical bytes into typed structs. */
 #include <check.h>
 #include <string.h>
 
@@ -37,7 +37,7 @@ static struct model_pod pod_of(const char *text)
     "}}, spec: {" spec "}}}}"
 #define ONE "containers: [{name: a, image: \"a:1\"}]"
 
-/* --- workloads --- */
+/* ---- workloads */
 
 START_TEST(a_deployment_decodes_with_its_defaults)
 {
@@ -58,7 +58,7 @@ START_TEST(a_deployment_decodes_with_its_defaults)
     ck_assert_int_eq(workload.restart_policy, MODEL_RESTART_ALWAYS);
     ck_assert_str_eq(workload.node_name, "");
     model_workload_fini(&workload);
-    model_workload_fini(&workload); /* zeroed structs are fine */
+    model_workload_fini(&workload); /* Finalizing twice is safe. */
 }
 END_TEST
 
@@ -121,7 +121,7 @@ START_TEST(requests_are_counted_as_kubernetes_counts_them)
                                            "containers: [" C("a", "limits: {x.io/gpu: 1}") "," C(
                                                "b", "") "]",
          0, 0, 0, 4},
-        /* The second runs beside the first, a sidecar, and so does the main one. */
+        /* The sidecar keeps running alongside the second init container and the main container. */
         {"initContainers: [{name: s, image: a, restartPolicy: Always, resources: {requests: "
          "{cpu: 1, memory: 7}}}," C("i", "requests: {cpu: 3}") "], "
                                                                "containers: [" C(
@@ -130,8 +130,8 @@ START_TEST(requests_are_counted_as_kubernetes_counts_them)
          4000, 9, 0, 0},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        /* The same for a Pod, whose requests are written out, and a template, where they are not.
-         */
+        /* A Pod has its default requests filled in and a template does not. Both give the same
+         * totals. */
         for (int template = 0; template <2; template ++) {
             struct buf text = BUF_INIT;
             buf_printf(&text, template ? DEPLOYMENT("", "", "", "%s") : POD("%s"), cases[i].spec);
@@ -214,7 +214,7 @@ START_TEST(the_template_hash_follows_what_runs)
         model_workload_fini(&before);
         model_workload_fini(&after);
     }
-    /* Peers must agree on it for ever: a change here is a change of the protocol. */
+    /* All versions must agree on this hash. Changing it changes the protocol. */
     struct model_workload workload = workload_of(POD(ONE));
     ck_assert_uint_eq(workload.template_hash, UINT64_C(4579883201263099496));
     model_workload_fini(&workload);
@@ -279,7 +279,7 @@ START_TEST(metadata_alone_makes_no_new_generation)
 }
 END_TEST
 
-/* --- pods --- */
+/* ---- pods */
 
 static void check_texts(struct model_strings texts, const char *const *expected, size_t count)
 {
@@ -457,7 +457,7 @@ START_TEST(a_deployment_decodes_to_the_pod_it_makes)
 }
 END_TEST
 
-/* --- bytes that are not ours --- */
+/* ---- non-canonical input */
 
 START_TEST(bytes_that_are_not_canonical_are_rejected)
 {
@@ -499,7 +499,7 @@ START_TEST(bytes_that_are_not_canonical_are_rejected)
         int pod_decoded = model_pod_decode(bytes, &pod, &error);
         ck_assert_msg(pod_decoded == -1, "%s", cases[i]);
         ck_assert_int_eq(error.code, ERROR_CORRUPT);
-        if (workload_decoded == 0) /* an empty list of containers is no matter of placement */
+        if (workload_decoded == 0) /* An empty container list does not affect placement. */
             model_workload_fini(&workload);
     }
 }

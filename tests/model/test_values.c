@@ -1,4 +1,4 @@
-/* Small values: kinds and keys, quantities, label selectors, expansion. */
+/* Tests kinds and keys, quantities, label selectors and variable expansion. */
 #include <check.h>
 #include <inttypes.h>
 #include <string.h>
@@ -10,13 +10,13 @@
 #include "model/types.h"
 #include "model/units/quantity.h"
 
-/* --- kinds --- */
+/* ---- kinds */
 
 START_TEST(kinds_are_found_as_people_type_them)
 {
     static const struct {
         const char *typed;
-        int kind; /* -1: unknown */
+        int kind; /* -1 if the kind is unknown. */
         const char *suggestion;
     } cases[] = {
         {"po", MODEL_KIND_POD, NULL},
@@ -61,7 +61,7 @@ START_TEST(keys_are_written_and_read_in_one_form)
 {
     static const struct {
         enum model_kind kind;
-        const char *namespace_name, *name, *text; /* text NULL: not a key */
+        const char *namespace_name, *name, *text; /* `text` is NULL if the key is invalid. */
     } cases[] = {
         {MODEL_KIND_DEPLOYMENT, "default", "web", "deployments.apps/default/web"},
         {MODEL_KIND_POD, "default", "x", "pods/default/x"},
@@ -100,7 +100,7 @@ START_TEST(keys_are_written_and_read_in_one_form)
 }
 END_TEST
 
-/* --- quantities --- */
+/* ---- quantities */
 
 #define WRONG(verdict) MODEL_QUANTITY_##verdict, 0
 
@@ -243,7 +243,7 @@ START_TEST(what_is_written_reads_back_the_same)
 }
 END_TEST
 
-/* --- selectors, tolerations, ports --- */
+/* ---- selectors, tolerations and ports */
 
 static const struct model_pair label_items[] = {{"app", "web"}, {"tier", "front"}, {"zone", ""}};
 static const struct model_pairs labels = {label_items, 3};
@@ -293,7 +293,7 @@ START_TEST(tolerations_match_as_kubernetes_has_it)
 {
     static const struct {
         struct model_toleration toleration;
-        bool matches; /* the taint a=b:NoSchedule */
+        bool matches; /* Whether it tolerates a=b:NoSchedule. */
     } cases[] = {
         {{"a", "b", false, MODEL_TAINT_NO_SCHEDULE, 0}, true},
         {{"a", "b", false, MODEL_TAINT_ANY, 0}, true},
@@ -328,7 +328,7 @@ START_TEST(host_ports_conflict_on_one_address)
 }
 END_TEST
 
-/* --- expansion --- */
+/* ---- expansion */
 
 static const char *lookup(const char *name, void *context)
 {

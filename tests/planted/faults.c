@@ -1,4 +1,5 @@
-/* Faults that an object triggers by a word in its body, each in another part of the agent. */
+/* Injects faults into different parts of the agent, each triggered by a word in an object's
+ * body. */
 #include <string.h>
 
 #include "agent_internal.h"
@@ -18,8 +19,8 @@ WRAP(model_network_policy_decode);
 WRAP(podspec_new);
 WRAP(usage_open);
 
-/* An object that crashes the node that takes it is never stored. The faults below wait until the
- * request is over, so that their objects reach all nodes. */
+/* An object that crashes the node during its write request is never stored. The faults below wait
+ * until the request completes, so that their objects reach all nodes. */
 static bool in_request;
 
 static bool contains(struct bytes body, const char *word)
@@ -55,7 +56,7 @@ int __wrap_model_workload_decode(struct bytes body, struct model_workload *ret, 
     return __real_model_workload_decode(body, ret, error);
 }
 
-/* The node that took the write has decoded it during the request, and meets it again here. */
+/* The node that accepted the write decoded it during the request, and processes it again here. */
 void __wrap_workload_reconcile(const struct reconcile_context *ctx,
                                struct control_workload *workload)
 {
@@ -78,7 +79,7 @@ struct podspec *__wrap_podspec_new(struct bytes body, struct error *error)
     return __real_podspec_new(body, error);
 }
 
-/* A crash that is attributed to no object, so that only safe mode helps. */
+/* Crashes without an attributable object, so that only safe mode helps. */
 void __wrap_usage_open(struct agent *agent)
 {
     struct core_object object;

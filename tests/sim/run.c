@@ -1,4 +1,4 @@
-/* `shoal sim` without the rest of shoal, so that it can run under sanitizers. */
+/* Builds `shoal sim` as a standalone program, so that it can run under sanitizers. */
 #include "sim/sim.h"
 
 int main(int argc, char **argv)

@@ -1,4 +1,4 @@
-/* The judge of histories is judged: what is linearizable passes, everything else does not. */
+/* Tests that the linearizability checker accepts exactly the linearizable histories. */
 #include "registers/linearizability.h"
 
 #include <check.h>
@@ -118,7 +118,8 @@ START_TEST(judges)
 }
 END_TEST
 
-/* A history made by letting each operation happen at a moment between its call and its answer. */
+/* Builds a linearizable history, in which each operation takes effect between its call and its
+ * response. */
 static size_t make_history(struct prng *prng, struct linear_operation *operations)
 {
     size_t count = prng_between(prng, 10, 40);
@@ -150,7 +151,7 @@ START_TEST(accepts_what_happened_and_rejects_what_could_not)
     struct linear_operation operations[LINEAR_OPERATIONS_MAX];
     size_t count = make_history(&prng, operations);
     ck_assert_int_eq(linear_check(operations, count), LINEAR_HOLDS);
-    /* The last read is made to see what was replaced before it was asked. */
+    /* Make the last read return a value that was overwritten before the read began. */
     for (size_t i = count; i-- > 0;) {
         if (operations[i].kind != LINEAR_READ)
             continue;
@@ -168,7 +169,7 @@ START_TEST(accepts_what_happened_and_rejects_what_could_not)
 }
 END_TEST
 
-/* Every order, without any cleverness. */
+/* Tries every order by brute force. */
 static bool some_order_explains(const struct linear_operation *operations, size_t count,
                                 uint32_t done, uint64_t sequence)
 {
@@ -195,7 +196,7 @@ static bool some_order_explains(const struct linear_operation *operations, size_
     return false;
 }
 
-/* Few numbers and little time, so that many of them can be explained and many not. */
+/* Uses small ranges of values and times, so that both outcomes are common. */
 static size_t make_anything(struct prng *prng, struct linear_operation *operations)
 {
     size_t count = prng_between(prng, 2, 8);
@@ -231,7 +232,7 @@ START_TEST(agrees_with_trying_every_order)
 }
 END_TEST
 
-/* 2^30 subsets, if one of them were not as good as the other. */
+/* Without treating lost writes as interchangeable, the search would cover 2^30 subsets. */
 START_TEST(decides_however_many_responses_were_lost)
 {
     struct linear_operation operations[32];

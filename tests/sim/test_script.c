@@ -1,5 +1,4 @@
-/* Scenario files: what is understood, and what is said of what is not.
- * docs/development/simulator.md. */
+/* Tests the parsing of valid and invalid scenario files. See docs/development/simulator.md. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -60,7 +59,7 @@ static const char *const wrong[] = {
     "nodes 0",
     "nodes 10001",
     "start all\nnodes 3",
-    "start m5", /* five nodes: m0 to m4 */
+    "start m5", /* The five nodes are m0 to m4. */
     "start m3-m1",
     "start 3",
     "start all too",

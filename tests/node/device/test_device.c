@@ -1,4 +1,5 @@
-/* Made-up machines: folders with what the kernel, NVIDIA's driver and CDI files would show. */
+/* Tests device discovery on fake hosts: directories with the files of the kernel, the NVIDIA driver
+ * and CDI. */
 #include <check.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -56,7 +57,7 @@ static void teardown(void)
     ck_assert_int_eq(close(dir_fd), 0);
 }
 
-/* Two GPUs, listed by the kernel in the other order. */
+/* Creates two GPUs, which the kernel lists in reverse order. */
 static void put_gpus(void)
 {
     put("/proc/devices",
@@ -113,17 +114,17 @@ START_TEST(the_drivers_gpus_are_found)
     ck_assert_ptr_nonnull(gpus);
     ck_assert_str_eq(buf_text(&table.problems), "");
     ck_assert_uint_eq(gpus->count, 2);
-    ck_assert_str_eq(gpus->items[0].name, "0000:3b:00.0"); /* its UUID is not known yet */
+    ck_assert_str_eq(gpus->items[0].name, "0000:3b:00.0"); /* Its UUID is not known yet. */
     ck_assert_str_eq(gpus->items[1].name, "GPU-bbbb");
     ck_assert_str_eq(gpus->list_variable, "NVIDIA_VISIBLE_DEVICES");
-    /* Each brings its own device file and no other's. */
+    /* Each GPU includes only its own device file. */
     ck_assert_uint_eq(gpus->items[1].edits.nodes_count, 1);
     const struct device_node *own = node_at(&gpus->items[1].edits, "/dev/nvidia1");
     ck_assert(own != NULL && own->major == 195 && own->minor == 1 && !own->block);
     const struct device_node *memory = node_at(&gpus->common, "/dev/nvidia-uvm");
     ck_assert(memory != NULL && memory->major == 511 && memory->minor == 0);
     ck_assert_ptr_null(node_at(&gpus->common, "/dev/nvidia0"));
-    /* The library by all of its names, which lead to the one file. */
+    /* All names of the library resolve to the same file. */
     static const char *const names[] = {"libcuda.so", "libcuda.so.1", "libcuda.so.550.54.14"};
     for (size_t i = 0; i < 3; i++) {
         const struct device_file *file = file_at(&gpus->common, names[i]);
@@ -192,7 +193,7 @@ START_TEST(described_devices_are_found)
 END_TEST
 
 static const char *const bad_files[] = {
-    "kind: example.com/x\ndevices: [", /* no YAML */
+    "kind: example.com/x\ndevices: [", /* Invalid YAML. */
     "kind: nonsense\n",
     "kind: example.com/x\ncontainerEdits: {deviceNodes: [{path: /etc/passwd}]}\n",
     "kind: example.com/x\ncontainerEdits: {deviceNodes: [{path: /dev/../etc/x, type: c, major: "

@@ -1,4 +1,4 @@
-/* A copy has all that the tree has; what cannot be copied ends it. */
+/* Tests that a copy preserves everything in a tree, and stops at what it cannot copy. */
 #include <check.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -13,7 +13,7 @@
 
 #define MIB ((off_t)1 << 20)
 
-/* On a disk: tmpfs has no attributes of users before Linux 6.6. */
+/* Not on tmpfs, which lacks user attributes before Linux 6.6. */
 static char place[] = "/var/tmp/shoal-copy-XXXXXX";
 static int place_fd, from_fd, to_fd, links_fd;
 

@@ -1,4 +1,4 @@
-/* What trees take, also such that a container made to hide it. */
+/* Tests disk usage measurement, including trees that a container builds to hide its usage. */
 #include <check.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -75,7 +75,7 @@ START_TEST(blocks_count_and_holes_do_not)
 }
 END_TEST
 
-/* Below each level there is something beside the next one, so that the way up counts. */
+/* Each level has a sibling entry, so that the walk must resume correctly on the way up. */
 START_TEST(at_the_bottom_of_a_deep_tree)
 {
     enum { DEPTH = 5000 };

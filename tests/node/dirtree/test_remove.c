@@ -1,4 +1,4 @@
-/* What a container may leave behind: all of it goes, and nothing else. */
+/* Tests that removal deletes anything a container can leave behind, and nothing else. */
 #include <check.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -16,7 +16,7 @@
 
 #include "dirtree/dirtree.h"
 
-/* In memory: a disk that discards freed blocks at once takes milliseconds for each directory. */
+/* On tmpfs, because a disk with online discard takes milliseconds per directory. */
 static char place[] = "/dev/shm/shoal-dirtree-XXXXXX";
 static int place_fd;
 
@@ -49,7 +49,7 @@ static int make_directory(int dir_fd, const char *name)
     return fd;
 }
 
-/* `name`, and in it `depth` directories inside each other with a file beside each. */
+/* Creates `name` with `depth` nested directories, and a file next to each. */
 static void make_deep(const char *name, int depth)
 {
     int fd = make_directory(place_fd, name);
@@ -62,13 +62,14 @@ static void make_deep(const char *name, int depth)
     ck_assert_int_eq(close(fd), 0);
 }
 
-/* `depth` levels with `width` subdirectories and a file in each directory. */
+/* Creates `depth` levels, with `width` subdirectories and one file per directory. */
 static void make_bushy(int dir_fd, int width, int depth)
 {
     char name[16];
     make_file(dir_fd, "file");
     for (int i = 0; depth > 0 && i < width; i++) {
-        (void)snprintf(name, sizeof(name), "%d", i); /* as the names that a removal gives */
+        /* These collide with the temporary names that removal uses. */
+        (void)snprintf(name, sizeof(name), "%d", i);
         int below = make_directory(dir_fd, name);
         make_bushy(below, width, depth - 1);
         ck_assert_int_eq(close(below), 0);
@@ -187,7 +188,7 @@ START_TEST(immutable_and_append_only)
 }
 END_TEST
 
-/* A mount point and what is mounted there stay; all else goes. */
+/* Everything is removed except a mount point and its contents. */
 START_TEST(never_across_a_mount)
 {
     char path[128];

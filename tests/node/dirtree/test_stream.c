@@ -1,4 +1,4 @@
-/* A tree that is sent and received is the same tree, as rsync and stat judge it. */
+/* Tests that a tree survives sending and receiving, as judged by rsync and stat. */
 #include <check.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -66,7 +66,7 @@ static void send_tree(void)
     (void)close(fd);
 }
 
-/* In pieces that do not line up with records. */
+/* Reads in pieces that do not align with records. */
 static int read_piece(void *context, struct bytes *ret_piece, struct error *ignored)
 {
     struct bytes *rest = context;
@@ -117,7 +117,7 @@ START_TEST(everything_arrives)
 }
 END_TEST
 
-/* Each keeps the times of what it changes, so that only one property differs. */
+/* Each change preserves timestamps, so that only one property differs. */
 static const char *const changes[] = {
     "touch -r d/file ../t && printf T | dd of=d/file conv=notrunc status=none && touch -r ../t top",
     "touch -r d/file ../t && truncate -s 4096 d/file && touch -r ../t top",

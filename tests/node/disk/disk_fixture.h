@@ -1,4 +1,4 @@
-/* A data directory that a test gets empty and that is gone afterwards. */
+/* A temporary data directory, which is empty at the start of each test. */
 #ifndef SHOAL_TESTS_DISK_FIXTURE_H
 #define SHOAL_TESTS_DISK_FIXTURE_H
 
@@ -43,7 +43,7 @@ static inline const char *fixture_path(const char *name)
     return path;
 }
 
-/* NULL, and fixture_error, when it does not open. */
+/* Returns NULL and sets `fixture_error` on failure. */
 static inline struct disk *fixture_try_open(uint64_t file_bytes_max)
 {
     struct disk *disk = NULL;
@@ -78,7 +78,7 @@ static inline void commit_one(struct disk *disk, enum disk_table table, const ch
     disk_batch_free(batch);
 }
 
-/* True if the value is `expected`; NULL: that there is none. */
+/* Returns true if the value equals `expected`, or if it is absent and `expected` is NULL. */
 static inline bool has(struct disk *disk, enum disk_table table, const char *key,
                        const char *expected)
 {

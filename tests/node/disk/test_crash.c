@@ -1,5 +1,5 @@
-/* kill -9 in the middle of commits: what was acknowledged is there, and every batch is whole or
- * absent. */
+/* Tests that after SIGKILL during commits, acknowledged batches are present and every batch is
+ * atomic. */
 #include <signal.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -25,7 +25,7 @@ static void fill_batch(struct disk_batch *batch, uint32_t number)
                    (struct bytes){(const uint8_t *)&number, sizeof(number)});
 }
 
-/* Commits without end and says after each which one. */
+/* Commits forever, and writes each committed batch number to `ack_fd`. */
 static _Noreturn void commit_forever(int ack_fd)
 {
     struct disk *disk = fixture_try_open(0);
@@ -83,7 +83,7 @@ START_TEST(acknowledged_batches_survive_kill_9)
         for (uint64_t i = 0; i < acks_count; i++)
             ck_assert_int_eq(read(fds[0], &acknowledged, sizeof(acknowledged)),
                              sizeof(acknowledged));
-        /* At some point of the next commit. */
+        /* Kill it at a random point in the next commit. */
         uint64_t spins = prng_below(&prng, 400000);
         for (volatile uint64_t i = 0; i < spins; i++)
             continue;
@@ -98,7 +98,7 @@ START_TEST(acknowledged_batches_survive_kill_9)
 }
 END_TEST
 
-/* It leaves the lock for a moment to a child that it has just forked. */
+/* A child that the killed owner has just forked holds the lock briefly. */
 START_TEST(the_directory_of_a_killed_owner_is_waited_for)
 {
     int fds[2];

@@ -1,4 +1,4 @@
-/* Whatever happened to the file: refused with a reason, or every record as it was. */
+/* Tests that a damaged file is either rejected with a reason or has every record intact. */
 #include <fcntl.h>
 #include <lmdb.h>
 
@@ -14,7 +14,7 @@ static void record_of(int i, char key[static 32], char value[static 600])
     (void)snprintf(value, 600, "%0*d", i % 500 + 1, i);
 }
 
-/* A state of some commits, with a free list and a value on overflow pages. */
+/* Creates a state with several commits, a free list and a value on overflow pages. */
 static void make_state(void)
 {
     struct disk *disk = fixture_open();
@@ -73,7 +73,7 @@ START_TEST(a_file_that_was_cut_off)
         ck_assert_int_eq(
             truncate(fixture_path("state.mdb"), (off_t)(size_bytes * kept_percent[i] / 100)), 0);
         must_be_corrupt("a cut file");
-        /* Refusing leaves it as it was. */
+        /* A rejected file is left unchanged. */
         ck_assert_uint_eq(state_bytes(), size_bytes * kept_percent[i] / 100);
     }
 }
@@ -93,7 +93,7 @@ START_TEST(a_file_that_is_something_else)
 }
 END_TEST
 
-/* Each page in turn becomes noise (or zeros): a torn write, a bad sector. */
+/* Overwrites each page in turn with noise or zeros, as a torn write or a bad sector would. */
 START_TEST(a_page_of_noise_anywhere)
 {
     make_state();
@@ -115,7 +115,7 @@ START_TEST(a_page_of_noise_anywhere)
                           fixture_error.message);
             rejected_count++;
         } else {
-            ck_assert_msg(is_as_it_was(disk), "page %zu", page); /* a page that was free */
+            ck_assert_msg(is_as_it_was(disk), "page %zu", page); /* The page was free. */
             disk_close(disk);
         }
         ck_assert_int_eq(pwrite(fd, saved, PAGE_BYTES, (off_t)(page * PAGE_BYTES)), PAGE_BYTES);
@@ -147,7 +147,7 @@ START_TEST(one_changed_byte_of_a_value)
 }
 END_TEST
 
-/* Writes the format record as another version of this program would. */
+/* Writes the format record as another version of Shoal would. */
 static void set_format(const uint8_t *format, size_t size_bytes)
 {
     MDB_env *env = NULL;
@@ -186,7 +186,7 @@ START_TEST(a_newer_or_missing_format)
 }
 END_TEST
 
-/* A first start that was interrupted leaves a draft, which the next one replaces. */
+/* An interrupted first start leaves a temporary file, which the next start replaces. */
 START_TEST(an_interrupted_beginning)
 {
     FILE *file = fopen(fixture_path("state.mdb.new"), "we");

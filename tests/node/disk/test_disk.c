@@ -146,7 +146,7 @@ START_TEST(unusable_directories_are_explained)
     ck_assert_int_eq(disk_open(&config, &disk, &fixture_error), -1);
     ck_assert_msg(strstr(fixture_error.message, "not a directory") != NULL, "%s",
                   fixture_error.message);
-    /* Made when missing, for its owner alone. */
+    /* A missing directory is created, accessible only to its owner. */
     char path[128];
     (void)snprintf(path, sizeof(path), "%s", fixture_path("new"));
     config.path = path;
@@ -276,7 +276,8 @@ static bool file_has(const char *path, const char *text)
 
 START_TEST(an_edited_backup_holds_no_byte_of_what_was_left_out)
 {
-    char secret[3000], file[128]; /* one on pages of its own, and a small one among others */
+    /* One secret on overflow pages, and a small one among other records. */
+    char secret[3000], file[128];
     struct disk *disk = fixture_open();
     struct disk_batch *changes = disk_batch_new();
     memset(secret, 's', sizeof(secret) - 1);

@@ -1,6 +1,5 @@
-/* A disk that is full: said so, nothing half applied, and it goes on when there is room again.
- * Needs root: the small disk is a tmpfs in a mount namespace of the test's own process, so it is
- * gone with it. */
+/* Tests that a full disk is reported, applies no partial batch, and recovers when space is freed.
+ * Needs root, because the disk is a small tmpfs in a private mount namespace. */
 #include <fcntl.h>
 #include <sched.h>
 #include <sys/mount.h>
@@ -33,7 +32,7 @@ START_TEST(a_full_disk_loses_nothing)
                        (struct bytes){value, sizeof(value)});
     for (int attempt = 0; attempt < 3; attempt++) {
         struct stat info;
-        /* Room for a part of it: then the kernel cuts a write short instead of refusing it. */
+        /* With space for part of the batch, the kernel does a short write instead of failing. */
         ck_assert_int_eq(stat(fixture_path("ballast"), &info), 0);
         ck_assert_int_eq(truncate(fixture_path("ballast"), info.st_size - attempt * 16384), 0);
         ck_assert_int_eq(disk_commit(disk, batch, &fixture_error), -1);
@@ -44,7 +43,7 @@ START_TEST(a_full_disk_loses_nothing)
     ck_assert_int_eq(disk_backup(disk, fixture_path("backup"), &fixture_error), -1);
     ck_assert_msg(fixture_error.code == ERROR_NO_SPACE, "%s", fixture_error.message);
     disk_close(disk);
-    disk = fixture_open(); /* also starts on a full disk, to be read */
+    disk = fixture_open(); /* A full disk can still be opened for reading. */
     ck_assert(has(disk, DISK_OBJECTS, "before", "kept"));
     ck_assert_uint_eq(disk_count(disk, DISK_OBJECTS), 1);
 
@@ -57,8 +56,8 @@ START_TEST(a_full_disk_loses_nothing)
 }
 END_TEST
 
-/* The reserve: small changes are written when others have taken the last byte, also by the next
- * process, and it is filled up again when there is room. */
+/* The reserve lets small changes commit on a full disk, even after a restart. It is refilled when
+ * space is available. */
 START_TEST(small_changes_fit_a_full_disk)
 {
     char key[16];
@@ -99,7 +98,7 @@ int main(void)
 {
     if (geteuid() != 0) {
         (void)fprintf(stderr, "needs root\n");
-        return 77; /* meson: skipped */
+        return 77; /* Meson reports this as skipped. */
     }
     TCase *cases = tcase_create("full");
     tcase_add_test(cases, a_full_disk_loses_nothing);

@@ -1,10 +1,10 @@
-/* Backups that become the state again, and files of the format before. */
+/* Tests restoring from backups, and migration from the previous format. */
 #include <fcntl.h>
 #include <lmdb.h>
 
 #include "disk_fixture.h"
 
-/* A backup at fixture_path("backup"), of a state that then went on. */
+/* Creates a backup at fixture_path("backup"), and then changes the state. */
 static void make_backup(void)
 {
     struct disk *disk = fixture_open();
@@ -34,7 +34,7 @@ START_TEST(a_state_is_replaced_only_by_force_and_kept)
     ck_assert_ptr_nonnull(strstr(fixture_error.message, "--force"));
     struct disk *disk = fixture_open();
     ck_assert(has(disk, DISK_OBJECTS, "a", "2"));
-    /* In use: not even by force. */
+    /* A state that is in use cannot be replaced, even by force. */
     ck_assert_int_eq(restore(true, 0, NULL), -1);
     ck_assert_int_eq(fixture_error.code, ERROR_EXISTS);
     ck_assert_ptr_nonnull(strstr(fixture_error.message, "in use"));
@@ -63,7 +63,7 @@ START_TEST(tables_left_out_and_changes)
 }
 END_TEST
 
-/* Cut off, or with noise in it: said, and nothing is touched. */
+/* A truncated or corrupt backup is reported, and changes nothing. */
 START_TEST(a_damaged_backup_changes_nothing)
 {
     make_backup();
@@ -90,7 +90,7 @@ START_TEST(a_damaged_backup_changes_nothing)
 }
 END_TEST
 
-/* ---- Format 1 had no table `registers`. */
+/* ---- format 1, which had no `registers` table */
 
 static MDB_env *open_raw(const char *path, MDB_txn **ret_txn, MDB_dbi *ret_root)
 {
@@ -142,13 +142,13 @@ static void check_migrated(void)
     ck_assert_uint_eq(format_of(fixture_path("state.mdb")), DISK_FORMAT);
 }
 
-/* Mutation: migrate() not called, or not writing the format. */
+/* Fails if migrate() is not called or does not write the format. */
 START_TEST(format_1_is_migrated)
 {
     make_backup();
     make_format_1(fixture_path("state.mdb"));
     check_migrated();
-    check_migrated(); /* and opens as any other then */
+    check_migrated(); /* The migrated file opens normally. */
 }
 END_TEST
 
@@ -158,7 +158,7 @@ START_TEST(a_backup_of_format_1_is_migrated)
     make_format_1(fixture_path("backup"));
     ck_assert_int_eq(restore(true, 0, NULL), 0);
     check_migrated();
-    ck_assert_uint_eq(format_of(fixture_path("backup")), 1); /* itself, it stays as it is */
+    ck_assert_uint_eq(format_of(fixture_path("backup")), 1); /* The backup itself is unchanged. */
 }
 END_TEST
 

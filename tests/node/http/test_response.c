@@ -1,4 +1,4 @@
-/* Responses in any pieces, and bytes that are none. */
+/* Tests the parsing of fragmented and invalid HTTP responses. */
 #include "http/response.h"
 
 #include <check.h>
@@ -21,10 +21,10 @@ struct response_case {
     const char *text;
     int status;
     const char *body;
-    const char *header; /* the value of X, or NULL */
+    const char *header; /* The value of the header X, or NULL. */
     size_t headers_count;
-    bool complete;   /* by its own length */
-    bool keep_alive; /* when complete */
+    bool complete;   /* Complete without waiting for EOF. */
+    bool keep_alive; /* Applies only if it is complete. */
     bool eof_is_end;
 };
 
@@ -40,19 +40,19 @@ static const struct response_case good[] = {
      "abcd", NULL, 1, true, true, true},
     {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nConnection: close\r\n\r\n0\r\n\r\n", 200, "",
      NULL, 2, true, false, true},
-    /* without a length: until the end of the stream */
+    /* Without a length, the body extends to EOF. */
     {"HTTP/1.1 200 OK\r\n\r\nuntil the end", 200, "until the end", NULL, 0, false, false, true},
     {"HTTP/1.0 200 OK\r\n\r\nold", 200, "old", NULL, 0, false, false, true},
-    /* interim answers are not the answer */
+    /* Interim responses are skipped. */
     {"HTTP/1.1 100 Continue\r\nX: 1\r\n\r\nHTTP/1.1 404 No\r\nContent-Length: 2\r\n\r\nno", 404,
      "no", NULL, 1, true, true, true},
-    /* what simple servers send, and Go's client accepts */
+    /* Sloppy forms that simple servers send and Go's client accepts. */
     {"HTTP/1.1 200 OK\nX: bare\nContent-Length: 2\n\nok", 200, "ok", "bare", 2, true, true, true},
     {"HTTP/1.1 200 OK\r\nY: a\r\n b\r\nContent-Length: 0\r\n\r\n", 200, "", NULL, 2, true, true,
      true},
     {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2;a=b\r\nok\r\n0\r\nY: z\r\n\r\n", 200,
      "ok", NULL, 1, true, true, true},
-    /* cut off */
+    /* Truncated responses. */
     {"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhel", 200, "hel", NULL, 1, false, false, false},
     {"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nab", 200, "ab", NULL, 1, false,
      false, false},
@@ -60,7 +60,7 @@ static const struct response_case good[] = {
     {"", 0, "", NULL, 0, false, false, false},
 };
 
-/* Each whole, and byte by byte. */
+/* Parses each response whole and in fragments. */
 START_TEST(test_good)
 {
     const struct response_case *expected = &good[_i];
@@ -106,7 +106,7 @@ static const char *const garbage[] = {
     "HTTP/1.1 200 OK\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\n",
     "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nxyz\r\n",
     "HTTP/1.1 200 OK\r\nbad header\r\n\r\n",
-    /* more than was asked */
+    /* Extra bytes after the response. */
     "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}HTTP/1.1 200 OK\r\n",
 };
 

@@ -1,4 +1,4 @@
-/* Whom a client trusts on a machine that has CA roots, and on one that has none. */
+/* Tests which roots a client trusts on hosts with and without CA certificates. */
 #include <check.h>
 #include <openssl/x509.h>
 #include <sched.h>
@@ -31,7 +31,7 @@ START_TEST(a_bare_node_trusts_the_roots_that_are_built_in)
     ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
     ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
     ck_assert_int_eq(mount("bare", "/etc", "tmpfs", 0, "size=64k"), 0);
-    ck_assert_int_eq(roots_count(), usual); /* this machine has built the program */
+    ck_assert_int_eq(roots_count(), usual); /* The built-in roots come from the build host. */
     ck_assert_int_eq(setenv("SSL_CERT_FILE", "/dev/null", 1), 0);
     ck_assert_int_eq(roots_count(), 0);
 }

@@ -1,4 +1,4 @@
-/* Addresses that people write and servers send. */
+/* Tests the parsing of URLs from users and servers. */
 #include "http/url.h"
 
 #include <check.h>

@@ -406,7 +406,8 @@ void expect_objects(int blobs, int layers)
 {
     ck_assert_int_eq(count_entries(fixture_path("store/tmp")), 0);
     ck_assert_int_eq(count_entries(fixture_path("store/blobs/sha256")), blobs);
-    ck_assert_int_eq(count_entries(fixture_path("store/layers")), layers + 1); /* "empty" */
+    /* Plus the "empty" layer. */
+    ck_assert_int_eq(count_entries(fixture_path("store/layers")), layers + 1);
 }
 
 char *read_text(const char *path)
@@ -420,7 +421,7 @@ char *read_text(const char *path)
     return text;
 }
 
-/* Of the whole run; a test that fails does not get to its tear_down. */
+/* Parent directory for the whole run, because a failed test skips its teardown. */
 static char run_dir[] = "/tmp/shoal-test-image-XXXXXX";
 
 static void set_up(void)
@@ -449,7 +450,7 @@ int fixture_run(TCase *cases, const char *name)
 {
     if (geteuid() != 0) {
         (void)fprintf(stderr, "needs root\n");
-        return 77; /* meson: skipped */
+        return 77; /* Meson reports this as skipped. */
     }
     if (mkdtemp(run_dir) == NULL)
         return 1;

@@ -1,5 +1,4 @@
-/* Makes layers, images and archives in memory, and a store in a directory that is gone afterwards.
- */
+/* Builds layers, images and archives in memory, and provides a store in a temporary directory. */
 #ifndef SHOAL_TESTS_IMAGE_FIXTURE_H
 #define SHOAL_TESTS_IMAGE_FIXTURE_H
 
@@ -21,8 +20,9 @@
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
-/* One entry of a tar. `type`: 'f' file, 'd' directory, 'l' symbolic link, 'h' hard link, 'c' and
- * 'b' devices, 'p' FIFO; the text is the contents or the target. A mode of 0 is 0644 or 0755. */
+/* A tar entry. `type` is 'f' (file), 'd' (directory), 'l' (symbolic link), 'h' (hard link), 'c' or
+ * 'b' (device), or 'p' (FIFO). `text` is the contents or the link target. A mode of 0 means 0644 or
+ * 0755. */
 struct entry {
     char type;
     const char *path;
@@ -30,8 +30,8 @@ struct entry {
     unsigned int mode;
     long uid, gid;
     long modified_s;
-    const char *attribute, *value; /* an extended attribute */
-    size_t value_bytes;            /* 0: a text */
+    const char *attribute, *value; /* An extended attribute. */
+    size_t value_bytes;            /* 0 if `value` is a string. */
 };
 
 #define FILE_OF(path, text)                                                                        \
@@ -52,7 +52,7 @@ struct entry {
     }
 #define WHITEOUT(path) FILE_OF(path, "")
 
-/* A tar of `count` entries; the caller frees with buf_fini. */
+/* Returns a tar archive of `count` entries. Release with buf_fini(). */
 struct buf make_tar(const struct entry *entries, size_t count);
 #define MAKE_TAR(...)                                                                              \
     make_tar((const struct entry[]){__VA_ARGS__}, COUNT(((const struct entry[]){__VA_ARGS__})))
@@ -61,12 +61,12 @@ enum pack { PACK_PLAIN, PACK_GZIP, PACK_ZSTD };
 struct buf packed(const struct buf *data, enum pack pack);
 struct buf copy_of(const struct buf *data);
 
-/* Named files: an archive or a directory in the making. */
+/* A set of named files, from which an archive or a directory is built. */
 struct parcel {
     struct {
         char *name;
         struct buf data;
-        const char *link; /* a symbolic link instead */
+        const char *link; /* If set, the item is a symbolic link. */
     } items[64];
     size_t count;
 };
@@ -79,55 +79,56 @@ struct buf parcel_tar(const struct parcel *parcel);
 void parcel_write(const struct parcel *parcel, const char *directory);
 void parcel_fini(struct parcel *parcel);
 
-/* What an image is made of. Zero is a good default. */
+/* Describes an image. Zero fields select defaults. */
 struct recipe {
-    const struct buf *layers; /* plain tars, bottom first */
+    const struct buf *layers; /* Uncompressed tar archives, bottom layer first. */
     size_t layers_count;
-    enum pack pack;           /* of the layers */
-    const char *architecture; /* that of this program */
-    const char *settings;     /* JSON of `config`, "{}" */
+    enum pack pack;           /* Compression of the layers. */
+    const char *architecture; /* Defaults to the host's architecture. */
+    const char *settings;     /* JSON of `config`; defaults to "{}". */
     const char *ref_name;     /* org.opencontainers.image.ref.name */
     const char *full_name;    /* io.containerd.image.name */
-    const char *layer_type;   /* media type */
+    const char *layer_type;   /* Media type of the layers. */
 };
 
 struct made {
     char config[IMAGE_DIGEST_BYTES_MAX];
     char manifest[IMAGE_DIGEST_BYTES_MAX];
-    char layer_blob[IMAGE_DIGEST_BYTES_MAX]; /* of the last layer */
-    char diff_id[IMAGE_DIGEST_BYTES_MAX];    /* of the last layer */
+    char layer_blob[IMAGE_DIGEST_BYTES_MAX]; /* Digest for the last layer. */
+    char diff_id[IMAGE_DIGEST_BYTES_MAX];    /* Digest for the last layer. */
     size_t manifest_bytes;
 };
 
-/* Adds blobs of an image to an OCI layout, without an index.json. */
+/* Adds an image's blobs to an OCI layout, without an index.json. */
 struct made oci_add(struct parcel *parcel, const struct recipe *recipe);
-/* A whole layout of one image. */
+/* Builds a complete layout with one image. */
 struct made oci_layout(struct parcel *parcel, const struct recipe *recipe);
-/* A docker archive: "<id>/layer.tar", "<hex>.json", manifest.json with `tags_json` (["a:b"]). */
+/* Builds a Docker archive with "<id>/layer.tar", "<hex>.json" and a manifest.json whose tags are
+ * `tags_json`, such as ["a:b"]. */
 struct made docker_archive(struct parcel *parcel, const struct recipe *recipe,
                            const char *tags_json);
 void blob_name(const char *digest, char name[static 96]);
 
-/* The directory of the running test and a store in it. */
+/* The running test's directory, which contains its store. */
 extern char fixture_dir[64];
 extern struct error fixture_error;
 const char *fixture_path(const char *format, ...) __attribute__((format(printf, 1, 2)));
-/* Deletes a tree below the directory of the test. */
+/* Deletes a tree in the test's directory. */
 void fixture_remove(const char *name);
 struct image_store *fixture_store(void);
 int load_bytes(struct image_store *store, const struct buf *data,
                const struct image_load_options *options, struct image_load_result *ret_result);
-/* Loads and expects success; frees `data`. */
+/* Loads an archive and asserts success. Frees `data`. */
 void must_load(struct image_store *store, struct buf data);
 struct image *must_find(struct image_store *store, const char *reference);
 void expect_error(int result, enum error_code code, const char *part);
-/* Nothing in tmp/, and exactly so many blobs and layers. */
+/* Asserts that tmp/ is empty and that the store has exactly these numbers of blobs and layers. */
 void expect_objects(int blobs, int layers);
-char *read_text(const char *path); /* free() */
+char *read_text(const char *path); /* Release with free(). */
 int count_entries(const char *path);
 
-/* Runs the cases with a fresh directory each. Needs root (owners, devices, trusted attributes): 77
- * without. */
+/* Runs each case in a fresh directory. Owners, devices and trusted attributes need root; returns 77
+ * (skipped) without it. */
 int fixture_run(TCase *cases, const char *name);
 
 #endif

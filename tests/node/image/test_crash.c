@@ -1,8 +1,6 @@
-/*
- * Killed with -9 before every single system call that changes something, the store must open again
- * and hold exactly the old or the new image. The calls are counted by tracing the child, so each
- * run dies at a known place: no timing.
- */
+/* Tests that after SIGKILL before any modifying system call, the store opens and holds exactly the
+ * old or the new image. The calls are counted with ptrace, so each run dies at a known point,
+ * independent of timing. */
 #include <sched.h>
 #include <signal.h>
 #include <sys/mount.h>
@@ -46,7 +44,7 @@ static void clean(void)
     buf_fini(&new_tar);
 }
 
-/* What the traced child does: a first load, a replacement, a collection. */
+/* Runs in the traced child: a first load, a replacement and a garbage collection. */
 static void work(void)
 {
     struct image_store *store = fixture_store();
@@ -57,7 +55,7 @@ static void work(void)
     image_store_close(store);
 }
 
-/* openat2 is one of them: it may create. */
+/* Includes openat2(), which may create a file. */
 static bool changes_something(uint64_t number)
 {
     static const long numbers[] = {
@@ -74,7 +72,7 @@ static bool changes_something(uint64_t number)
     return false;
 }
 
-/* Runs work() up to its call number `deadly`; true if it got to its end. */
+/* Runs work() and kills it before call number `deadly`. Returns true if it finished first. */
 static bool run_until(unsigned int deadly)
 {
     unsigned int count = 0;
@@ -123,7 +121,7 @@ static void check_contents(const struct image *image, const char *wanted)
     free(text);
 }
 
-/* 0: nothing, 1: the old image, 2: the new one; anything else fails. */
+/* Returns 0 for no image, 1 for the old one and 2 for the new one. Fails the test otherwise. */
 static int check_store(unsigned int deadly)
 {
     struct image_store *store = NULL;
@@ -142,7 +140,8 @@ static int check_store(unsigned int deadly)
                       fixture_error.message);
     }
     image_free(image);
-    if (deadly % 2 == 1) { /* what a dying collection left must not be taken for a layer */
+    /* Leftovers of an interrupted collection must not be mistaken for a layer. */
+    if (deadly % 2 == 1) {
         must_load(store, copy_of(&old_tar));
         image = must_find(store, "web:1");
         check_contents(image, "old");
@@ -154,7 +153,7 @@ static int check_store(unsigned int deadly)
         expect_objects(0, 0);
     else
         expect_objects(4, 2);
-    /* And it goes on from there. */
+    /* The store is still usable. */
     must_load(store, copy_of(&new_tar));
     image = must_find(store, "web:1");
     check_contents(image, "new");
@@ -165,7 +164,7 @@ static int check_store(unsigned int deadly)
 
 START_TEST(killed_before_every_change_the_store_is_old_or_new)
 {
-    /* On a disk, some thousand syncs would take a minute. */
+    /* On a real disk, thousands of syncs would take a minute. */
     ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
     ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
     ck_assert_int_eq(mount("tmpfs", fixture_dir, "tmpfs", 0, NULL), 0);
@@ -175,12 +174,12 @@ START_TEST(killed_before_every_change_the_store_is_old_or_new)
     for (bool done = false; !done; deadly++) {
         done = run_until(deadly);
         int state = check_store(deadly);
-        ck_assert_int_ge(state, last_state); /* the later it dies, the further it came */
+        ck_assert_int_ge(state, last_state); /* A later kill never yields an earlier state. */
         last_state = state;
         seen[state]++;
         fixture_remove("store");
     }
-    /* All three were met, so the sweep did reach into both loads. */
+    /* All three states occurred, so the kills covered both loads. */
     ck_assert_uint_gt(seen[0], 20);
     ck_assert_uint_gt(seen[1], 20);
     ck_assert_uint_gt(seen[2], 5);

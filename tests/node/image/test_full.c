@@ -1,6 +1,5 @@
-/* A disk that fills up at every possible place: each load succeeds whole, or says "no space" and
- * leaves the store as it was. The disk is a tmpfs in a mount namespace of the test's own process.
- */
+/* Tests running out of space at every possible point. Each load either succeeds or reports "no
+ * space" and leaves the store unchanged. The disk is a tmpfs in a private mount namespace. */
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -38,7 +37,7 @@ static struct buf make_image(size_t file_bytes, const char *name)
     return tar;
 }
 
-/* Loads on a disk of this size; true if it fitted. */
+/* Loads the archive on a disk of the given size. Returns true if it fit. */
 static bool try_disk(const struct buf *tar, unsigned int kibibytes, unsigned int inodes)
 {
     struct image_store *store = NULL;
@@ -51,7 +50,7 @@ static bool try_disk(const struct buf *tar, unsigned int kibibytes, unsigned int
         expect_error(-1, ERROR_NO_SPACE, "No space left");
         expect_objects(0, 0);
         image_store_close(store);
-        store = fixture_store(); /* opens on the disk as it was left, too */
+        store = fixture_store(); /* The store must also reopen on that disk. */
         ck_assert_int_eq(image_store_gc(store, NULL, &fixture_error), 0);
     } else {
         image_load_result_fini(&result);
@@ -84,7 +83,7 @@ START_TEST(a_disk_of_any_size_holds_all_or_nothing)
 }
 END_TEST
 
-/* ---- a pull */
+/* ---- pulls */
 
 static struct parcel remote;
 
@@ -179,7 +178,7 @@ START_TEST(a_full_disk_keeps_what_it_has)
                      ERROR_NO_SPACE, "No space left");
         image_load_abort(load);
     }
-    must_load(store, make_image(10000, "small:1")); /* there is room again */
+    must_load(store, make_image(10000, "small:1")); /* The space is free again. */
     image_free(must_find(store, "small:1"));
     image_store_close(store);
     buf_fini(&big);
@@ -208,7 +207,7 @@ START_TEST(images_are_removed_from_a_full_disk)
     must_load(store, make_image(50000, "b:1"));
     for (int i = 1; i <= 2; i++) {
         uint64_t freed_bytes = 0;
-        fill_disk(); /* also what the first one has freed */
+        fill_disk(); /* Also fills the space that the first removal freed. */
         fixture_error.code = ERROR_NONE;
         ck_assert_msg(image_store_remove(store, i == 1 ? "a:1" : "b:1", &fixture_error) == 0, "%s",
                       fixture_error.message);

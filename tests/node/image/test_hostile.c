@@ -1,4 +1,4 @@
-/* Archives that are wrong: each must give one clear error and leave the store as it was. */
+/* Tests that each invalid archive gives one clear error and leaves the store unchanged. */
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -101,8 +101,8 @@ START_TEST(what_is_no_archive_is_called_so)
 }
 END_TEST
 
-/* Changes one file of a good layout (by its name, "C" the configuration, "M" the manifest, "L" the
- * layer) and keeps or corrects its name. */
+/* Alters one file of a valid layout. `which` is a file name, "C" for the configuration, "M" for the
+ * manifest or "L" for the layer. */
 static struct buf altered(const char *which, const char *from, const char *to, bool docker)
 {
     struct parcel parcel = {.count = 0};
@@ -249,7 +249,7 @@ END_TEST
 
 START_TEST(a_layer_that_lies_about_its_diff_id_is_rejected_also_when_stored)
 {
-    /* The right blob digest, but the configuration belongs to another layer. */
+    /* The blob digest is correct, but the configuration belongs to a different layer. */
     struct image_store *store = fixture_store();
     struct buf other = MAKE_TAR(FILE_OF("a", "other"));
     struct parcel good = {.count = 0};
@@ -260,7 +260,7 @@ START_TEST(a_layer_that_lies_about_its_diff_id_is_rejected_also_when_stored)
     struct made made = oci_layout(&good, &recipe);
     recipe.layers = &other;
     struct made other_made = oci_add(&lie, &recipe);
-    /* A manifest that puts the other layer under the good configuration. */
+    /* Build a manifest that pairs the other layer with the valid configuration. */
     char name[96];
     blob_name(other_made.manifest, name);
     struct buf *manifest = parcel_find(&lie, name);
@@ -346,7 +346,7 @@ END_TEST
 
 START_TEST(nested_indexes_end)
 {
-    /* Six levels, each naming the next twice: without a limit 2^n documents, with one an error. */
+    /* Six levels each reference the next twice. Without a depth limit, that is 2^n documents. */
     struct image_store *store = fixture_store();
     struct parcel parcel = {.count = 0};
     char text[1024] = "{\"schemaVersion\":2,\"manifests\":[]}";

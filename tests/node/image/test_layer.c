@@ -1,5 +1,4 @@
-/* What an entry of a layer becomes on disk, and what no entry may do (CVE list of tar unpackers).
- */
+/* Tests how layer entries are unpacked, including the attacks from CVEs in other tar unpackers. */
 #include <errno.h>
 #include <fcntl.h>
 #include <locale.h>
@@ -26,7 +25,7 @@ static const struct image_limits usual = {
     .path_depth_max = 256,
 };
 
-/* Unpacks into <fixture>/fs, frees the tar. */
+/* Unpacks into <fixture>/fs and frees `tar`. */
 static int unpack(struct buf tar)
 {
     uint64_t bytes_left = limits.unpacked_bytes_max;
@@ -99,7 +98,7 @@ static void clean(void)
 
 START_TEST(files_keep_owner_mode_and_time)
 {
-    umask(077); /* must not matter */
+    umask(077); /* The umask must have no effect. */
     must_unpack(MAKE_TAR({'d', "./", NULL, 0711, 0, 0, 100, NULL, NULL, 0},
                          {'d', "usr/", NULL, 0750, 3, 4, 200, NULL, NULL, 0},
                          {'f', "usr/su", "run me", 04755, 0, 7, 300, NULL, NULL, 0},
@@ -129,7 +128,8 @@ START_TEST(files_keep_owner_mode_and_time)
     status = status_of("usr");
     ck_assert_uint_eq(status.st_mode, S_IFDIR | 0750);
     ck_assert_uint_eq(status.st_gid, 4);
-    ck_assert_int_eq(status.st_mtim.tv_sec, 200); /* although files were made in it later */
+    /* Preserved, although files were created in it later. */
+    ck_assert_int_eq(status.st_mtim.tv_sec, 200);
     ck_assert_uint_eq(status_of("tmp").st_mode, S_IFDIR | 01777);
     ck_assert_uint_eq(status_of("").st_mode, S_IFDIR | 0711);
     ck_assert_int_eq(status_of("").st_mtim.tv_sec, 100);
@@ -144,14 +144,14 @@ START_TEST(the_diff_id_is_of_the_whole_plain_tar)
     struct buf tar = MAKE_TAR(FILE_OF("a", "1"));
     char wanted[IMAGE_DIGEST_BYTES_MAX];
     static const uint8_t padding[10240];
-    buf_append(&tar, padding, sizeof(padding)); /* GNU tar pads to 10 KiB */
+    buf_append(&tar, padding, sizeof(padding)); /* GNU tar pads to 10 KiB. */
     digest_of(tar.data, tar.size_bytes, wanted);
     for (int pack = PACK_PLAIN; pack <= PACK_ZSTD; pack++) {
         must_unpack(packed(&tar, (enum pack)pack));
         ck_assert_str_eq(info.diff_id, wanted);
     }
     buf_fini(&tar);
-    /* Large enough to be hashed by a thread; what must come out is known from one piece. */
+    /* Large enough to be hashed in a thread. The expected digest is computed in one pass. */
     char *text = mem_alloc(5000001, 1);
     for (size_t i = 0; i < 5000000; i++)
         text[i] = (char)('a' + i * i % 23);
@@ -177,7 +177,7 @@ START_TEST(a_later_entry_replaces_an_earlier_one)
     expect_text("a", "two");
     ck_assert_uint_eq(status_of("b").st_mode, S_IFDIR | 0711);
     expect_text("c", "flat");
-    expect_text("l", "file"); /* the link was replaced, not written through */
+    expect_text("l", "file"); /* The link was replaced, not followed. */
     expect_text("a", "two");
     ck_assert(S_ISDIR(status_of("m").st_mode));
 }
@@ -255,7 +255,7 @@ END_TEST
 
 START_TEST(attributes_are_filtered)
 {
-    /* cap_net_raw+ep: struct vfs_cap_data, revision 2 with the effective bit */
+    /* cap_net_raw+ep as a struct vfs_cap_data, revision 2 with the effective bit. */
     static const char ping[20] = "\x01\x00\x00\x02\x00\x20";
     char value[32] = "";
     struct buf tar =
@@ -283,8 +283,8 @@ END_TEST
 
 START_TEST(names_outside_ascii_stay_as_they_are)
 {
-    /* "e" and a combining acute, which a UTF-8 locale would make one letter; and a long one, for a
-     * PAX header. */
+    /* "e" with a combining acute accent, which a UTF-8 locale would normalize. The long variant
+     * needs a pax header. */
     char name[300] = "caf\x65\xcc\x81-";
     ck_assert_ptr_nonnull(setlocale(LC_ALL, "C.UTF-8"));
     memset(name + strlen(name), 'x', 200);
@@ -298,12 +298,13 @@ START_TEST(names_outside_ascii_stay_as_they_are)
 }
 END_TEST
 
-/* One bad entry after some good ones. Whatever the verdict, nothing outside may change. */
+/* Each case has one malicious entry after valid ones. Whatever the result, nothing outside may
+ * change. */
 START_TEST(hostile_entries_are_rejected_or_contained)
 {
     static const struct {
         struct entry entries[4];
-        enum error_code code; /* ERROR_NONE: contained */
+        enum error_code code; /* ERROR_NONE if the entry is contained. */
         const char *says;
     } cases[] = {
         {{FILE_OF("../outside", "evil")}, ERROR_DENIED, "\"..\""},
@@ -312,7 +313,7 @@ START_TEST(hostile_entries_are_rejected_or_contained)
         {{{'d', "..", NULL, 0777, 0, 0, 0, NULL, NULL, 0}}, ERROR_DENIED, "\"..\""},
         {{FILE_OF("/outside", "kept inside")}, ERROR_NONE, "outside"},
         {{FILE_OF("//./outside", "kept inside")}, ERROR_NONE, "outside"},
-        /* links are followed as inside a container, whose top is the layer's */
+        /* Links resolve as in a container whose root is the layer. */
         {{SYMLINK("esc", ".."), FILE_OF("esc/outside", "x")}, ERROR_NONE, "outside"},
         {{SYMLINK("esc", "/tmp"), {'d', "esc/outside", NULL, 0777, 0, 0, 0, NULL, NULL, 0}},
          ERROR_NONE,
@@ -323,10 +324,10 @@ START_TEST(hostile_entries_are_rejected_or_contained)
          "outside"},
         {{DIRECTORY("a/b"), SYMLINK("esc", "a"), FILE_OF("esc/b/x", "x")}, ERROR_NONE, "a/b/x"},
         {{SYMLINK("a", "b"), SYMLINK("b", "a"), FILE_OF("a/x", "x")}, ERROR_INVALID, "too many"},
-        /* CVE-2019-14271's relatives: whiteouts through a link, or of a parent */
+        /* Relatives of CVE-2019-14271: whiteouts through a link, or of a parent. */
         {{SYMLINK("esc", ".."), FILE_OF("esc/.wh.victim", "")}, ERROR_NONE, "victim"},
         {{SYMLINK("esc", ".."), FILE_OF("esc/.wh..wh..opq", "")}, ERROR_NONE, "esc"},
-        /* the link in the middle of the name, to a folder that is there outside */
+        /* A link in the middle of a path, to a directory that exists outside. */
         {{SYMLINK("esc", ".."), FILE_OF("esc/folder/evil", "x")}, ERROR_NONE, "folder/evil"},
         {{SYMLINK("esc", ".."), DIRECTORY("esc/folder/evil/")}, ERROR_NONE, "folder/evil"},
         {{SYMLINK("esc", ".."), WHITEOUT("esc/folder/.wh.inner")}, ERROR_NONE, "folder/inner"},
@@ -338,7 +339,7 @@ START_TEST(hostile_entries_are_rejected_or_contained)
         {{FILE_OF(".wh..", "")}, ERROR_DENIED, "whiteout"},
         {{FILE_OF("a/.wh...", "")}, ERROR_DENIED, "whiteout"},
         {{FILE_OF(".wh.a/../victim", "")}, ERROR_DENIED, "\"..\""},
-        /* a link of our own replaced by a file must not be written through */
+        /* A file that replaces a link must not be written through it. */
         {{SYMLINK("esc", "../victim"), FILE_OF("esc", "mine")}, ERROR_NONE, "esc"},
         {{SYMLINK("esc", "../victim"), HARDLINK("copy", "esc")}, ERROR_NONE, "esc"},
         {{HARDLINK("copy", "../victim")}, ERROR_DENIED, "\"..\""},
@@ -369,7 +370,8 @@ START_TEST(hostile_entries_are_rejected_or_contained)
                           fixture_error.message);
         else
             expect_error(result, cases[i].code, cases[i].says);
-        ck_assert_int_eq(count_entries(fixture_dir), 3); /* fs, victim and folder */
+        /* Only the three entries that the test created. */
+        ck_assert_int_eq(count_entries(fixture_dir), 3);
         ck_assert_int_eq(count_entries(fixture_path("folder")), 1);
         ck_assert_int_eq(lgetxattr(fixture_path("folder"), "trusted.overlay.opaque", NULL, 0), -1);
         char *text = read_text(fixture_path("victim"));
@@ -422,7 +424,7 @@ START_TEST(a_tree_as_deep_as_allowed_can_be_removed)
         strcat(name, "d/");
     strcat(name, "f");
     must_unpack(MAKE_TAR(FILE_OF(name, "x")));
-    ck_assert(exists(name)); /* the fixture removes it */
+    ck_assert(exists(name)); /* The fixture removes the tree. */
 }
 END_TEST
 
@@ -435,7 +437,7 @@ START_TEST(a_truncated_or_damaged_layer_is_rejected)
     struct buf cut = BUF_INIT;
     buf_append(&cut, tar.data, 3000);
     expect_error(unpack(cut), ERROR_CORRUPT, "truncated");
-    tar.data[7000] ^= 1; /* inside the second header's checksummed part */
+    tar.data[7000] ^= 1; /* Corrupts the checksummed part of the second header. */
     memset(tar.data + 512 + 6144, 'z', 100);
     expect_error(unpack(copy_of(&tar)), ERROR_CORRUPT, "");
     buf_fini(&tar);
@@ -451,7 +453,7 @@ START_TEST(a_tar_without_its_end_is_whole_if_its_files_are)
 {
     struct buf tar = MAKE_TAR(FILE_OF("a", "1"), FILE_OF("b", "12345"));
     char wanted[IMAGE_DIGEST_BYTES_MAX];
-    /* header, block of a, header, 5 bytes of b: what `umoci insert` writes */
+    /* Two headers, the block of a, and 5 bytes of b, as `umoci insert` writes them. */
     for (size_t size = 3 * 512 + 5; size <= tar.size_bytes; size += size % 512 == 5 ? 100 : 407) {
         struct buf cut = BUF_INIT;
         buf_append(&cut, tar.data, size);
@@ -470,7 +472,7 @@ START_TEST(an_empty_tar_is_an_empty_layer)
     static const uint8_t block[1024];
     buf_append(&zeros, block, sizeof(block));
     must_unpack(zeros);
-    ck_assert_str_eq(info.diff_id, /* docker's well-known empty layer */
+    ck_assert_str_eq(info.diff_id, /* Docker's well-known empty layer. */
                      "sha256:5f70bf18a086007016e948b04aed3b82103a36bea41755b6cddfaf10ace3c6ef");
     ck_assert_uint_eq(info.entries_count, 0);
 }

@@ -1,4 +1,4 @@
-/* Every kind of archive that people have, and what comes out of the store for it. */
+/* Tests loading every common archive format into the store. */
 #include <unistd.h>
 
 #include "base/architecture.h"
@@ -60,7 +60,7 @@ static void expect_usual_image(struct image_store *store, const char *reference,
     char path[600];
     (void)snprintf(path, sizeof(path), "%s/etc/os", image->lowerdirs.items[0]);
     char *text = read_text(path);
-    ck_assert_str_eq(text, "two"); /* top first */
+    ck_assert_str_eq(text, "two"); /* The top layer comes first. */
     free(text);
     ck_assert(strncmp(image->lowerdirs.items[0], image->layers_dir, strlen(image->layers_dir)) ==
               0);
@@ -137,7 +137,8 @@ START_TEST(docker_links_between_equal_layers_are_followed)
     parcel_add_link(&parcel, name, target);
     must_load(store, parcel_tar(&parcel));
     struct image *image = must_find(store, "links");
-    ck_assert_uint_eq(image->lowerdirs.count, 2); /* the lower of two equal layers is not needed */
+    /* The lower of two identical layers is omitted. */
+    ck_assert_uint_eq(image->lowerdirs.count, 2);
     ck_assert_ptr_nonnull(strstr(image->lowerdirs.items[0], digest_hex(digest)));
     image_free(image);
     image_store_close(store);
@@ -210,7 +211,8 @@ START_TEST(a_layout_directory_cannot_smuggle_in_files)
     char target[200];
     (void)snprintf(target, sizeof(target), "%s", fixture_path("outside/config"));
     parcel_drop(&parcel, name);
-    parcel_add_link(&parcel, name, target); /* right contents, but through a link out of it */
+    /* Valid contents, but behind a link that leaves the layout. */
+    parcel_add_link(&parcel, name, target);
     parcel_write(&parcel, fixture_path("layout"));
     expect_error(image_store_load(store, fixture_path("layout"), NULL, &result, &fixture_error),
                  ERROR_CORRUPT, "missing");
@@ -221,7 +223,7 @@ START_TEST(a_layout_directory_cannot_smuggle_in_files)
 }
 END_TEST
 
-/* What `shoal image build` sends: only the layers that the node lacks. */
+/* `shoal image build` sends only the layers that the node lacks. */
 START_TEST(layers_of_the_store_may_be_left_out)
 {
     struct image_store *store = fixture_store();
@@ -266,7 +268,7 @@ START_TEST(names_come_from_the_archive_or_the_option)
         {"1.25", NULL, "shoal.example/web", "shoal.example/web:1.25"},
         {"1.25", NULL, "shoal.example/web:9", "shoal.example/web:9"},
         {NULL, NULL, "web", "docker.io/library/web:latest"},
-        {"a/b:1", NULL, "web", "docker.io/a/b:1"}, /* what the archive says whole stays */
+        {"a/b:1", NULL, "web", "docker.io/a/b:1"}, /* A complete name in the archive is kept. */
     };
     for (size_t i = 0; i < COUNT(cases); i++) {
         struct image_store *store = fixture_store();
@@ -298,7 +300,7 @@ START_TEST(an_image_without_a_name_is_kept_under_its_id)
     struct parcel parcel = {.count = 0};
     struct recipe recipe = usual();
     struct image_load_result result;
-    recipe.ref_name = "RELEASE"; /* no reference */
+    recipe.ref_name = "RELEASE"; /* Not a valid reference. */
     struct made made = oci_layout(&parcel, &recipe);
     struct buf tar = parcel_tar(&parcel);
     ck_assert_int_eq(load_bytes(store, &tar, NULL, &result), 0);
@@ -309,7 +311,7 @@ START_TEST(an_image_without_a_name_is_kept_under_its_id)
     struct image *image = must_find(store, made.config);
     ck_assert_uint_eq(image->references.count, 0);
     image_free(image);
-    /* Named later, it is one image with one name; without that name, none. */
+    /* Naming it later gives one image with one name, and removing that name removes the image. */
     struct image_load_options options = {.name = "web:1"};
     ck_assert_int_eq(load_bytes(store, &tar, &options, &result), 0);
     image_load_result_fini(&result);
@@ -324,7 +326,7 @@ START_TEST(an_image_without_a_name_is_kept_under_its_id)
 }
 END_TEST
 
-/* index.json -> image index -> one manifest for each machine */
+/* Builds an index.json that points to an image index with one manifest per architecture. */
 static struct buf multi_platform(struct parcel *parcel, const char *const *architectures,
                                  size_t count, struct made *made, char *index_digest)
 {
@@ -373,14 +375,14 @@ START_TEST(the_platform_is_chosen_from_an_index)
     ck_assert_msg(load_bytes(store, &tar, &options, &result) == 0, "%s", fixture_error.message);
     image_load_result_fini(&result);
     expect_usual_image(store, "multi:1", &made[1]);
-    /* Found by the digest of the index too, as in multi@sha256:<index>. */
+    /* The index digest also finds it, as in multi@sha256:<index>. */
     char text[IMAGE_REFERENCE_BYTES_MAX];
     (void)snprintf(text, sizeof(text), "multi:1@%s", index_digest);
     expect_usual_image(store, text, &made[1]);
     options.architecture = "s390x";
     ck_assert_int_eq(load_bytes(store, &tar, &options, &result), 0);
     image_load_result_fini(&result);
-    struct image *image = must_find(store, "multi:1"); /* the name has moved */
+    struct image *image = must_find(store, "multi:1"); /* The name now refers to the new image. */
     ck_assert_str_eq(image->config.architecture, "s390x");
     image_free(image);
     options.architecture = "riscv64";
@@ -431,7 +433,7 @@ START_TEST(equal_layers_are_stored_once)
     must_load(store, parcel_tar(&second));
     expect_objects(6, 2);
     ck_assert_uint_lt(image_store_size_bytes(store), before_bytes + 2048);
-    must_load(store, parcel_tar(&second)); /* again: nothing more */
+    must_load(store, parcel_tar(&second)); /* A repeated load adds nothing. */
     expect_objects(6, 2);
     struct image_list list;
     image_store_list(store, &list);
@@ -491,7 +493,8 @@ START_TEST(a_root_opaque_layer_hides_all_below)
                            copy_of(&layers[1])};
     struct recipe recipe = {.layers = three, .layers_count = 3, .ref_name = "opaque:1"};
     (void)oci_layout(&parcel, &recipe);
-    for (int round = 0; round < 2; round++) { /* unpacked, and found unpacked */
+    /* The second round finds the layers already unpacked. */
+    for (int round = 0; round < 2; round++) {
         must_load(store, parcel_tar(&parcel));
         struct image *image = must_find(store, "opaque:1");
         ck_assert_uint_eq(image->lowerdirs.count, 2);
@@ -524,13 +527,14 @@ START_TEST(an_upload_comes_in_pieces)
     struct image_load_options options = {.name = name};
     ck_assert_int_eq(image_load_begin(store, &options, &load, &fixture_error), 0);
     ck_assert_int_eq(image_load_begin(store, NULL, &other, &fixture_error), 0);
-    memset(name, '?', sizeof(name) - 1); /* the options are copied */
+    memset(name, '?', sizeof(name) - 1); /* The options were copied. */
     for (size_t i = 0; i < tar.size_bytes; i += 777) {
         size_t size = tar.size_bytes - i < 777 ? tar.size_bytes - i : 777;
         ck_assert_int_eq(image_load_write(load, tar.data + i, size, &fixture_error), 0);
         ck_assert_int_eq(image_load_write(other, tar.data + i, size / 2, &fixture_error), 0);
     }
-    ck_assert_int_eq(count_entries(fixture_path("store/tmp")), 0); /* nothing a crash could leave */
+    /* A crash would leave nothing behind. */
+    ck_assert_int_eq(count_entries(fixture_path("store/tmp")), 0);
     ck_assert_msg(image_load_finish(load, &result, &fixture_error) == 0, "%s",
                   fixture_error.message);
     ck_assert_str_eq(result.references.items[0], "shoal.example/up:1");
@@ -538,13 +542,13 @@ START_TEST(an_upload_comes_in_pieces)
     expect_usual_image(store, "shoal.example/up:1", &made);
     image_load_abort(other);
     image_load_abort(NULL);
-    /* A cap on its size. */
+    /* An upload over the size limit. */
     options = (struct image_load_options){.limits = {.archive_bytes_max = 1000}};
     ck_assert_int_eq(image_load_begin(store, &options, &load, &fixture_error), 0);
     ck_assert_int_eq(image_load_write(load, tar.data, 1000, &fixture_error), 0);
     expect_error(image_load_write(load, tar.data, 1, &fixture_error), ERROR_LIMIT, "1000 bytes");
     image_load_abort(load);
-    /* Cut short. */
+    /* A truncated upload. */
     ck_assert_int_eq(image_load_begin(store, NULL, &load, &fixture_error), 0);
     ck_assert_int_eq(image_load_write(load, tar.data, tar.size_bytes / 2, &fixture_error), 0);
     expect_error(image_load_finish(load, &result, &fixture_error), ERROR_CORRUPT, "truncated");
@@ -583,7 +587,7 @@ START_TEST(several_images_come_in_one_archive)
     struct image *image = must_find(store, "web:1");
     ck_assert_str_eq(image->config.user, "1");
     image_free(image);
-    /* One name for both is no name. */
+    /* Two images cannot share one name. */
     char *text = mem_strndup((const char *)index.data, index.size_bytes);
     *strstr(text, "web:1") = 'x';
     memcpy(strstr(text, "xeb:1"), "web:0", 5);

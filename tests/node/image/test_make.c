@@ -1,4 +1,4 @@
-/* A directory as overlayfs leaves it becomes a layer, and that layer the same directory. */
+/* Tests that an overlayfs upper directory survives packing into a layer and unpacking. */
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/mman.h>
@@ -10,7 +10,7 @@
 #include "image_fixture.h"
 #include "layer/layer.h"
 
-/* A header has room for 100 bytes. */
+/* A tar header's name field holds 100 bytes. */
 #define TEN       "0123456789"
 #define LONG_NAME TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN
 

@@ -1,4 +1,4 @@
-/* The lowerdirs of an image, really mounted with overlayfs, show what the image means. */
+/* Mounts an image's lowerdirs with overlayfs, and checks the merged view. */
 #include <errno.h>
 #include <sched.h>
 #include <sys/mount.h>
@@ -20,7 +20,7 @@ static void mount_image(const struct image *image)
     ck_assert_int_eq(mkdir(fixture_path("rw/up"), 0755), 0);
     ck_assert_int_eq(mkdir(fixture_path("rw/work"), 0755), 0);
     ck_assert_int_eq(mkdir(fixture_path("root"), 0755), 0);
-    /* Relative names from layers_dir, as the header advises. */
+    /* Use names relative to `layers_dir`, as the header recommends. */
     ck_assert_int_eq(chdir(image->layers_dir), 0);
     ck_assert_msg(mount("overlay", fixture_path("root"), "overlay", 0, buf_text(&options)) == 0,
                   "%s: %s", buf_text(&options), strerror(errno));
@@ -55,7 +55,7 @@ START_TEST(the_merged_view_is_what_the_image_means)
     (void)oci_layout(&parcel, &recipe);
     must_load(store, parcel_tar(&parcel));
     struct image *image = must_find(store, "web:1");
-    /* Of two equal layers one will do; the second that comes after "./" takes its mode over. */
+    /* Of two identical layers only one is kept. The one after "./" inherits its mode. */
     ck_assert_uint_eq(image->lowerdirs.count, 5);
     mount_image(image);
     expect_text("etc/a", "2");
@@ -89,7 +89,7 @@ static void expect_mode(const char *name, mode_t mode, uid_t uid)
     ck_assert_uint_eq(status.st_uid, uid);
 }
 
-/* Folders that the upper layers do not name are what the lower layers say. */
+/* Directories that upper layers do not list keep their attributes from lower layers. */
 START_TEST(directories_are_as_the_layers_below_have_them)
 {
     ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
@@ -109,10 +109,10 @@ START_TEST(directories_are_as_the_layers_below_have_them)
     struct parcel parcel = {.count = 0};
     struct recipe recipe = {.layers = layers, .layers_count = 3, .ref_name = "web:1"};
     (void)oci_layout(&parcel, &recipe);
-    for (int load = 0; load < 2; load++) /* the second finds all there */
+    for (int load = 0; load < 2; load++) /* The second load finds all layers present. */
         must_load(store, parcel_tar(&parcel));
     struct image *image = must_find(store, "web:1");
-    struct stat top; /* what the runtime gives the container's own layer */
+    struct stat top; /* The runtime copies these attributes to the writable layer. */
     ck_assert_int_eq(stat(image->lowerdirs.items[0], &top), 0);
     ck_assert_uint_eq(top.st_mode, S_IFDIR | 0711);
     ck_assert_uint_eq(top.st_gid, 5);

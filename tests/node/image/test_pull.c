@@ -1,4 +1,4 @@
-/* Images from a source that keeps its promises, breaks, or lies. */
+/* Tests pulls from sources that work, disconnect or send wrong data. */
 #include <pthread.h>
 #include <unistd.h>
 
@@ -8,24 +8,24 @@
 
 #define NAME "registry.lan:5000/web:1"
 
-/* What a source does with the blob `fault_digest`, `faults_left` times. */
+/* How the source misbehaves for the blob `fault_digest`, `faults_left` times. */
 enum fault {
     FAULT_NONE,
-    FAULT_BREAKS,  /* after half of what is asked for */
-    FAULT_LIES,    /* one byte is another */
-    FAULT_TALKS,   /* more than announced */
-    FAULT_REJECTS, /* as a registry that says 404 */
+    FAULT_BREAKS,  /* Disconnects after half of the requested bytes. */
+    FAULT_LIES,    /* Changes one byte. */
+    FAULT_TALKS,   /* Sends more than announced. */
+    FAULT_REJECTS, /* Responds like a 404. */
 };
 
 static struct {
     struct parcel parcel;
     struct made made;
-    const char *manifest; /* the digest that the tag means */
+    const char *manifest; /* The digest that the tag resolves to. */
     enum fault fault;
     char fault_digest[IMAGE_DIGEST_BYTES_MAX];
     int faults_left;
     pthread_mutex_t lock;
-    uint64_t sent_bytes; /* of layers and configurations */
+    uint64_t sent_bytes; /* Counts layers and configurations. */
     int requests_count;
 } registry = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
@@ -114,7 +114,7 @@ static int pull(struct image_store *store, const char *name)
     return result;
 }
 
-/* Three layers of some size; the tag means its manifest. */
+/* Publishes an image with three sizable layers, and points the tag at its manifest. */
 static void publish(enum pack pack)
 {
     char *text = mem_alloc(20001, 1);
@@ -160,7 +160,7 @@ START_TEST(an_image_comes_in_every_packing)
     free(text);
     image_free(image);
     expect_objects(5, 3);
-    /* Known already: only the manifest is asked for. */
+    /* For a known image, only the manifest is requested. */
     int before_count = registry.requests_count;
     ck_assert_int_eq(pull(store, "registry.lan:5000/web:2"), 0);
     ck_assert_int_eq(registry.requests_count, before_count);
@@ -169,7 +169,7 @@ START_TEST(an_image_comes_in_every_packing)
 }
 END_TEST
 
-/* Members with another processor find theirs by it. */
+/* Nodes with a different architecture use the index to find their image. */
 static void expect_index(struct image_store *store, const char *digest)
 {
     struct image_reference reference;
@@ -245,7 +245,7 @@ static const struct {
     enum error_code code;
     const char *part;
 } lies[] = {
-    {FAULT_LIES, ERROR_CORRUPT, ""}, /* the digest, or what unpacks to nonsense */
+    {FAULT_LIES, ERROR_CORRUPT, ""}, /* Either the digest check or unpacking fails. */
     {FAULT_TALKS, ERROR_CORRUPT, "longer than"},
     {FAULT_REJECTS, ERROR_NOT_FOUND, "no such blob"},
 };
@@ -276,7 +276,7 @@ START_TEST(what_has_come_is_kept_for_the_next_try_and_can_be_cleaned)
     expect_error(pull(store, NAME), ERROR_NOT_FOUND, "");
     uint64_t before_bytes = registry.sent_bytes;
     expect_error(pull(store, NAME), ERROR_NOT_FOUND, "");
-    /* The configuration alone comes again. */
+    /* Only the configuration is downloaded again. */
     ck_assert_uint_lt(registry.sent_bytes - before_bytes, 1000);
     ck_assert_int_gt(count_entries(fixture_path("store/layers")), 1);
     ck_assert_int_eq(image_store_clean(store, &fixture_error), 0);
@@ -316,14 +316,14 @@ START_TEST(what_pulls_share_comes_once)
         (void)snprintf(pullers[i].name, sizeof(pullers[i].name), "web:%zu", i);
         ck_assert_int_eq(pthread_create(&threads[i], NULL, pull_in_thread, &pullers[i]), 0);
     }
-    for (int i = 0; i < 20; i++) /* a sweep takes nothing from them */
+    for (int i = 0; i < 20; i++) /* Garbage collection must not disturb the pulls. */
         ck_assert_int_eq(image_store_gc(store, NULL, &fixture_error), 0);
     for (size_t i = 0; i < COUNT(pullers); i++) {
         ck_assert_int_eq(pthread_join(threads[i], NULL), 0);
         ck_assert_msg(pullers[i].result == 0, "%s", pullers[i].error.message);
         image_free(must_find(store, pullers[i].name));
     }
-    /* Three layers once; the small configuration perhaps by each. */
+    /* Each layer is requested once. Every puller may request the small configuration. */
     ck_assert_int_le(registry.requests_count, 3 + (int)COUNT(pullers));
     expect_objects(5, 3);
     image_store_close(store);

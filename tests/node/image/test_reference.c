@@ -19,7 +19,8 @@ START_TEST(names_are_normalised_as_docker_does)
         {"localhost:5000/a/b/c:T_1.x-y", "localhost:5000/a/b/c:T_1.x-y"},
         {"127.0.0.1:5000/web", "127.0.0.1:5000/web:latest"},
         {"[::1]:5000/web", "[::1]:5000/web:latest"},
-        {"MyRegistry/web", "MyRegistry/web:latest"}, /* upper case: a host, as docker says */
+        /* Uppercase implies a host name, as in Docker. */
+        {"MyRegistry/web", "MyRegistry/web:latest"},
         {"a--b__c/e", "docker.io/a--b__c/e:latest"},
         {"nginx@sha256:" HEX, "docker.io/library/nginx@sha256:" HEX},
         {"nginx:1@sha256:" HEX, "docker.io/library/nginx:1@sha256:" HEX},

@@ -1,4 +1,4 @@
-/* The store itself: opening, names, pins, collection, damage. */
+/* Tests the image store: opening, names, pins, garbage collection and corruption. */
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -16,7 +16,7 @@ static void write_text(const char *path, const char *text)
     ck_assert_int_eq(fclose(file), 0);
 }
 
-/* An image with one layer of its own, called `name`. */
+/* Loads an image called `name` with one unique layer. */
 static struct made load_image(struct image_store *store, const char *name)
 {
     struct parcel parcel = {.count = 0};
@@ -158,7 +158,7 @@ START_TEST(removing_a_name_and_an_image)
     struct made second = load_image(store, "web:2");
     ck_assert_int_eq(image_store_remove(store, "docker.io/library/web:1", &fixture_error), 0);
     must_not_find(store, "web:1");
-    image_free(must_find(store, first.config)); /* until it is collected */
+    image_free(must_find(store, first.config)); /* It remains until garbage collection. */
     collect(store);
     must_not_find(store, first.config);
     expect_objects(3, 1);
@@ -188,7 +188,7 @@ START_TEST(only_what_nobody_names_is_pruned)
     image_strings_add(&wanted, "docker.io/library/named:1");
     image_strings_add(&wanted, by_digest.manifest);
     image_strings_sort(&wanted);
-    /* Nothing has been here for long. */
+    /* No image is old enough. */
     ck_assert_int_eq(image_store_prune(store, &wanted, 1000, &removed, NULL, &fixture_error), 0);
     ck_assert_uint_eq(removed.count, 0);
     ck_assert_int_eq(image_store_prune(store, &wanted, UINT64_MAX, &removed, NULL, &fixture_error),
@@ -233,7 +233,8 @@ START_TEST(pins_outlive_names_and_restarts)
     struct made second = load_image(store, "web:2");
     ck_assert_int_eq(image_store_pin(store, "pod-a", first.config, &fixture_error), 0);
     ck_assert_int_eq(image_store_pin(store, "pod-b", first.config, &fixture_error), 0);
-    ck_assert_int_eq(image_store_pin(store, "pod-b", second.config, &fixture_error), 0); /* moves */
+    /* Moves the pin. */
+    ck_assert_int_eq(image_store_pin(store, "pod-b", second.config, &fixture_error), 0);
     struct image_list list;
     image_store_list(store, &list);
     ck_assert_uint_eq(list.items[0].pins_count, 1);
@@ -393,7 +394,7 @@ START_TEST(the_lock_is_not_inherited_by_what_is_executed)
 {
     struct image_store *store = fixture_store();
     pid_t child = fork();
-    if (child == 0) { /* all descriptors of the store must be gone after an exec */
+    if (child == 0) { /* No store descriptor may survive an exec. */
         (void)execl("/bin/sh", "sh", "-c",
                     "ls -l /proc/self/fd | grep -q shoal-test-image && exit 1; exit 0",
                     (char *)NULL);

@@ -16,7 +16,7 @@ static int descriptor_of(const struct buf *data)
     return fd;
 }
 
-/* Everything that comes out; the result of the last call. */
+/* Reads the whole stream into `out`, and returns the result of the last call. */
 static int read_stream(const struct buf *data, const struct stream_limits *limits, struct buf *out)
 {
     struct stream *stream = NULL;
@@ -29,14 +29,14 @@ static int read_stream(const struct buf *data, const struct stream_limits *limit
         if (result == 0)
             buf_append(out, piece, size_bytes);
     }
-    if (result < 0 && stream != NULL) /* sticks */
+    if (result < 0 && stream != NULL) /* Errors are sticky. */
         ck_assert_int_eq(stream_next(stream, &piece, &size_bytes, &fixture_error), -1);
     stream_free(stream);
     (void)close(fd);
     return result;
 }
 
-/* Neither too regular nor random: 1 MiB. */
+/* Returns moderately compressible data. */
 static struct buf sample(size_t size_bytes)
 {
     struct buf data = BUF_INIT;
@@ -112,7 +112,7 @@ START_TEST(damage_is_seen)
         in.data[in.size_bytes / 2] ^= 0x55;
         in.data[in.size_bytes / 2 + 1] ^= 0x55;
         int result = read_stream(&in, &roomy, &out);
-        /* zstd without a checksum may decode to other bytes: the digests see that. */
+        /* zstd without a checksum may decode to different bytes, which the digest check catches. */
         if (pack == PACK_GZIP || result < 0)
             expect_error(result, ERROR_CORRUPT, "");
         else
@@ -146,8 +146,7 @@ END_TEST
 
 START_TEST(bombs_are_rejected_early)
 {
-    /* 512 MiB of zeros in a few KiB of zstd (ratio above 10,000); gzip cannot do more than 1,032.
-     */
+    /* 512 MiB of zeros in a few KiB of zstd, a ratio above 10,000. gzip cannot exceed 1,032. */
     struct buf zeros = BUF_INIT;
     uint8_t *block = mem_alloc((size_t)32 << 20, 1);
     buf_append(&zeros, block, (size_t)32 << 20);

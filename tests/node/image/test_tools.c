@@ -1,5 +1,4 @@
-/* Archives by other people's tools: umoci and skopeo (scripts/deps installs them), GNU tar, gzip
- * and zstd. */
+/* Tests archives made by umoci and skopeo (installed by scripts/deps), GNU tar, gzip and zstd. */
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -118,7 +117,7 @@ START_TEST(truncated_at_every_4_KiB_skopeos_archives_are_rejected)
         ck_assert_int_eq(truncate(fixture_path("d.tar"), size), 0);
         if (status.st_size - size <= 10240 &&
             image_store_load(store, fixture_path("d.tar"), NULL, &result, &fixture_error) == 0) {
-            image_load_result_fini(&result); /* only padding was cut off */
+            image_load_result_fini(&result); /* Only padding was truncated. */
             expect_web(store, "shoal.example/web:2");
             ck_assert_int_eq(image_store_remove(store, "shoal.example/web:2", &fixture_error), 0);
             ck_assert_int_eq(image_store_gc(store, NULL, &fixture_error), 0);

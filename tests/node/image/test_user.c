@@ -1,4 +1,5 @@
-/* USER against /etc/passwd and /etc/group of merged layers, hostile ones included. */
+/* Tests resolving USER against /etc/passwd and /etc/group in merged layers, including malicious
+ * files. */
 #include "image_fixture.h"
 #include "layer/rootfs.h"
 
@@ -10,7 +11,7 @@ static const char passwd[] = "root:x:0:0:root:/root:/bin/sh\n"
                              "www:x:33:34:web:/srv/www:/sbin/nologin\n"
                              "1000:x:5:6::/five:/bin/sh\n"
                              "app:x:1000:1000::relative:/bin/sh\n"
-                             "last:x:7:8::/last:/bin/sh"; /* no newline */
+                             "last:x:7:8::/last:/bin/sh"; /* No trailing newline. */
 static const char group[] = "root:x:0:\n"
                             "www:x:34:www\n"
                             "staff:x:50:app,www\n"
@@ -19,7 +20,7 @@ static const char group[] = "root:x:0:\n"
                             "broken\n"
                             "1000:x:9:\n";
 
-/* Layers bottom first. */
+/* `layers` starts with the bottom layer. */
 static struct image *image_of(struct image_store *store, const struct buf *layers, size_t count)
 {
     struct parcel parcel = {.count = 0};
@@ -46,8 +47,8 @@ START_TEST(users_resolve_as_in_docker)
         {"www:staff", 33, 50, 0, {0}, "/srv/www", "www"},
         {"www:0", 33, 0, 0, {0}, "/srv/www", "www"},
         {"app", 1000, 1000, 1, {50}, "/", "app"},
-        {"1000", 1000, 1000, 1, {50}, "/", "app"}, /* a number is a number, also where it is a name
-                                                    */
+        /* A number is a UID, even if it is also a user name. */
+        {"1000", 1000, 1000, 1, {50}, "/", "app"},
         {"1000:1000", 1000, 1000, 0, {0}, "/", "app"},
         {"4242", 4242, 0, 0, {0}, "/", ""},
         {"4242:4343", 4242, 4343, 0, {0}, "/", ""},
@@ -132,13 +133,13 @@ START_TEST(an_image_without_files_still_has_numbers)
 }
 END_TEST
 
-/* `path` in images of up to three layers; what overlayfs would show. */
+/* Reads `path` from images of up to three layers, and expects what overlayfs would show. */
 START_TEST(files_are_seen_as_overlayfs_shows_them)
 {
     static const struct {
-        struct entry layers[3][4]; /* bottom first */
+        struct entry layers[3][4]; /* Bottom layer first. */
         const char *path;
-        const char *wanted; /* NULL: an error that says ... */
+        const char *wanted; /* If NULL, an error containing `says` is expected. */
         const char *says;
     } cases[] = {
         {{{FILE_OF("etc/f", "low")}, {FILE_OF("etc/f", "high")}}, "/etc/f", "high", NULL},
@@ -225,7 +226,7 @@ START_TEST(huge_files_and_lines_are_bounded)
                  "/etc/passwd in the image");
     image_free(image);
     buf_fini(&layer);
-    /* One line as long as the file may be, then no line of use; thousands of groups. */
+    /* One line of nearly the maximum file size, and thousands of groups. */
     text[size_bytes - 1] = '\0';
     memcpy(text + size_bytes - 20, "\nroot:x:0:0::/r:\n\0", 18);
     struct buf groups = BUF_INIT;

@@ -54,7 +54,7 @@ struct podnet *place_network(const char *cidr)
     return podnet;
 }
 
-/* Without the nft program, which the virtual machine does not have. */
+/* Uses netlink, because the test VM lacks the nft program. */
 void place_unguard(void)
 {
     static const char *const chains[] = {"guard-input", "guard-forward"};
@@ -95,7 +95,7 @@ static struct sockaddr_in socket_address(const struct address *address, uint16_t
 
 #define RESPONSE_MS_MAX 5000
 
-/* A test that waits in vain fails by itself. */
+/* Sets socket timeouts, so that a test fails instead of hanging. */
 static void limit_waiting(int fd, unsigned limit_ms)
 {
     const struct timeval limit = {.tv_sec = limit_ms / 1000, .tv_usec = limit_ms % 1000 * 1000};
@@ -109,7 +109,7 @@ int place_listen(int place, const struct address *address, int type, uint16_t po
     struct sockaddr_in at = socket_address(address, port);
     place_enter(place);
     int fd = socket(AF_INET, type | SOCK_CLOEXEC, 0);
-    /* A closed connection of the listener before holds the port until its last ACK arrives. */
+    /* A connection of the previous listener holds the port until its last ACK arrives. */
     const int reuse = type == SOCK_STREAM;
     ck_assert_int_eq(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &reuse, sizeof(reuse)), 0);
     ck_assert_msg(bind(fd, (struct sockaddr *)&at, sizeof(at)) == 0, "%s", strerror(errno));

@@ -1,4 +1,4 @@
-/* Who may talk to whom: fences between the pods of one machine, and towards the world. */
+/* Tests NetworkPolicy rules between the pods of one node, and toward external hosts. */
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -66,7 +66,7 @@ static void install(struct scene *scene, struct podnet_tenant *tenants, size_t t
     ck_assert_int_eq(system("nft list ruleset >/dev/null"), 0);
 }
 
-/* Fences the server. `sets` is NULL, or the peers and the TCP ports of its one grant. */
+/* Isolates the server pod. `sets` is NULL, or the peers and TCP ports of its single allow rule. */
 static void fence(struct scene *scene, bool outbound, const struct number_set *sets)
 {
     const struct podnet_grant grant = {0, 1, IPPROTO_TCP};
@@ -95,10 +95,10 @@ START_TEST(only_what_is_granted_comes_in)
     ck_assert(reaches(&scene, FRIEND, server, 80));
     ck_assert(!reaches(&scene, FRIEND, server, 81));
     ck_assert(!reaches(&scene, STRANGER, server, 80));
-    ck_assert(reaches(&scene, -1, server, 81)); /* its own machine */
+    ck_assert(reaches(&scene, -1, server, 81)); /* The pod's own node is always allowed. */
     ck_assert(reaches(&scene, SERVER, &scene.addresses[STRANGER], 80));
     ck_assert(reaches(&scene, STRANGER, &scene.addresses[FRIEND], 81));
-    ck_assert_int_eq(write(open, "x", 1), 1); /* what was open goes on */
+    ck_assert_int_eq(write(open, "x", 1), 1); /* Established connections continue. */
     ck_assert_int_eq(podnet_set_policies(scene.network, NULL, &error), 0);
     ck_assert(reaches(&scene, STRANGER, server, 81));
     ck_assert_int_ne(system("nft list tables | grep -q policies"), 0);
@@ -159,7 +159,7 @@ START_TEST(thousands_of_ranges_fit_into_one_rule)
 }
 END_TEST
 
-/* The stranger's tenant is over its budget (0), or has ranges that the kernel rejects (1). */
+/* The outsider's tenant is over its budget (0), or has ranges that the kernel rejects (1). */
 START_TEST(a_failing_tenant_is_isolated_alone)
 {
     struct scene scene;

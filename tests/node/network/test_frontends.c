@@ -1,7 +1,5 @@
-/*
- * Addresses and ports that stand for several pods. On the node there are three pods: two that
- * answer and one that asks. The world has a cable to the node.
- */
+/* Tests Service addresses and ports that forward to several pods. The node has two server pods and
+ * one client pod, and is linked to an external namespace, `world`. */
 #include <check.h>
 #include <errno.h>
 #include <poll.h>
@@ -93,7 +91,7 @@ static struct podnet_frontend virtual_port(struct scene *scene, size_t backends_
                                     .backends_count = backends_count};
 }
 
-/* Connects `count` times and returns how many of the connections pod 0 got. */
+/* Connects `count` times and returns how many connections pod 0 received. */
 static int share_of_first(struct scene *scene, int from, const struct address *address,
                           uint16_t port, int count)
 {
@@ -119,7 +117,7 @@ START_TEST(connections_are_spread_over_backends)
     set(&scene, 1, &frontend);
     const int places[] = {scene.client, scene.node, scene.pods[0]};
     for (size_t i = 0; i < 3; i++) {
-        /* That one of two gets fewer than 5 of 40 by chance happens once in ten million runs. */
+        /* By chance, one of two backends gets fewer than 5 of 40 once in ten million runs. */
         int first = share_of_first(&scene, places[i], &scene.virtual_address, 8000, 40);
         ck_assert_msg(first >= 5 && first <= 35, "pod 0 got %d of 40", first);
     }
@@ -151,7 +149,7 @@ START_TEST(nobody_behind_an_address_is_told_at_once)
     set(&scene, 1, &frontend);
     ck_assert_int_eq(place_connect(scene.client, &scene.virtual_address, 8000), ECONNREFUSED);
     ck_assert_int_eq(place_connect(scene.node, &scene.virtual_address, 8000), ECONNREFUSED);
-    /* It does not count as a pod that cannot reach other machines. */
+    /* The rejection is not reported as a pod network problem. */
     ck_assert_ptr_null(podnet_problem(scene.network));
     frontend = virtual_port(&scene, PODS_COUNT);
     set(&scene, 1, &frontend);
@@ -176,7 +174,7 @@ START_TEST(a_port_of_the_node)
     ck_assert_int_eq(place_connect(scene.world, &scene.node_address, 30080), 0);
     place_accept(scene.listeners[0], &peer);
     peer.port = 0;
-    /* The pod sees its client, not the node. */
+    /* The pod sees the client's address, not the node's. */
     ck_assert_uint_eq(number_of(&peer), 0x0a4d0101); /* 10.77.1.1 */
     (void)share_of_first(&scene, scene.node, &scene.node_address, 30080, 1);
     (void)share_of_first(&scene, scene.client, &scene.node_address, 30080, 1);
@@ -210,7 +208,7 @@ START_TEST(a_port_can_be_for_the_node_and_its_pods_only)
 }
 END_TEST
 
-/* The world asks at a port of the node for somebody who is in the world as well. */
+/* An external client connects to a node port whose backend is also external. */
 START_TEST(who_is_no_pod_responses_by_the_way_the_question_came)
 {
     struct scene scene;
@@ -293,11 +291,12 @@ START_TEST(what_is_removed_is_made_again)
 }
 END_TEST
 
-/* One that goes on sending from one socket would keep its backend for ever. */
+/* Without conntrack cleanup, a client that keeps sending from one socket would keep its backend
+ * forever. */
 static void expect_datagram(int client, int listener)
 {
     char byte;
-    (void)send(client, "x", 1, 0); /* what was refused before is told now */
+    (void)send(client, "x", 1, 0); /* Consumes any pending ECONNREFUSED. */
     ck_assert_int_eq(send(client, "x", 1, 0), 1);
     ck_assert_msg(recv(listener, &byte, 1, 0) == 1, "%s", strerror(errno));
 }
@@ -314,7 +313,7 @@ START_TEST(udp_clients_follow)
     frontend.backends = &scene.backends[1];
     set(&scene, 1, &frontend);
     expect_datagram(client, scene.listeners[1]);
-    /* The same pod at another port. */
+    /* The same pod on a different port. */
     const struct address pod = address_of(scene.backends[1].ip);
     scene.backends[1].port = 81;
     set(&scene, 1, &frontend);
@@ -327,7 +326,7 @@ START_TEST(udp_clients_follow)
 }
 END_TEST
 
-/* The name server of the pods is at the gateway, and systemd-resolved is at a loopback address. */
+/* The pods' DNS server listens on the gateway, and systemd-resolved on a loopback address. */
 START_TEST(port_53_is_shared_with_the_name_server_of_the_pods)
 {
     const int type = _i == 0 ? SOCK_STREAM : SOCK_DGRAM;
@@ -352,7 +351,7 @@ START_TEST(port_53_is_shared_with_the_name_server_of_the_pods)
         expect_datagram(place_client(scene.world, &scene.node_address, 53), scene.listeners[0]);
         expect_datagram(place_client(scene.client, &gateway, 53), names);
     }
-    /* A name server at the machine's own address keeps the port. */
+    /* A DNS server on the host's own address keeps the port. */
     set(&scene, 1, NULL);
     (void)place_listen(scene.node, &scene.node_address, type, 53);
     set(&scene, 1, &frontend);

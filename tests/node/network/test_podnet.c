@@ -1,4 +1,4 @@
-/* Bridges, pods and routes in network namespaces of the test's own. */
+/* Tests bridges, pods and routes in private network namespaces. */
 #include <check.h>
 #include <errno.h>
 #include <stdio.h>
@@ -11,7 +11,7 @@
 
 #include "place.h"
 
-/* A fresh namespace, in which the test stays. */
+/* Creates a namespace and enters it. */
 static int enter_new(void)
 {
     int place = place_new();
@@ -92,7 +92,7 @@ START_TEST(taken_addresses_are_not_given)
 }
 END_TEST
 
-/* A packet that is lost at the beginning costs a second. */
+/* Losing the first packet would add a one-second delay. */
 START_TEST(first_connections_are_not_delayed)
 {
     struct address gateway, pod_address;
@@ -116,7 +116,7 @@ START_TEST(first_connections_are_not_delayed)
 }
 END_TEST
 
-/* A second agent finds the bridge and goes on; with another subnet the old address goes. */
+/* A second agent adopts the bridge. If the subnet differs, the old address is removed. */
 START_TEST(the_bridge_is_adopted)
 {
     struct address a;
@@ -161,7 +161,8 @@ static struct podnet_node make_node(const struct address *host, const char *cidr
     return node;
 }
 
-/* As /proc/net/route writes it: "00044D0A\t03034D0A" is 10.77.4.0 via 10.77.3.3. */
+/* Counts matching lines in /proc/net/route, where "00044D0A\t03034D0A" is 10.77.4.0 via
+ * 10.77.3.3. */
 static unsigned count_routes(const char *text)
 {
     FILE *routes = fopen("/proc/thread-self/net/route", "re");
@@ -196,7 +197,7 @@ START_TEST(routes_are_set_replaced_and_removed)
 }
 END_TEST
 
-/* Connections go on while an agent restarts. */
+/* Connections survive an agent restart. */
 START_TEST(routes_of_an_earlier_agent_stay_until_the_network_is_settled)
 {
     struct address one, two;
@@ -230,7 +231,7 @@ START_TEST(of_two_with_one_subnet_the_first_counts)
     attach(podnet, place_new(), 2, &two);
     const struct podnet_node nodes[] = {
         make_node(&two, "10.77.4.0/24"), make_node(&one, "10.77.4.0/23"),
-        make_node(&one, "10.77.3.0/24") /* our own */, make_node(&one, "10.77.6.0/24")};
+        make_node(&one, "10.77.3.0/24") /* Our own subnet. */, make_node(&one, "10.77.6.0/24")};
     ck_assert_msg(podnet_set_nodes(podnet, nodes, 4, &error) == 0, "%s", error.message);
     ck_assert_uint_eq(count_routes("00044D0A\t03034D0A"), 1);
     ck_assert_uint_eq(count_routes("00044D0A"), 1);
@@ -259,7 +260,7 @@ START_TEST(an_empty_network_moves)
 }
 END_TEST
 
-/* Two nodes of one machine, a cable between them, each other's subnet as a route. */
+/* Two linked nodes, each with a route to the other's subnet. */
 START_TEST(nodes_reach_each_others_pods)
 {
     struct address pod_address, cable, gateway;
@@ -268,7 +269,7 @@ START_TEST(nodes_reach_each_others_pods)
     struct podnet *podnet_one = place_network("10.77.1.0/24");
     int two = enter_new();
     struct podnet *podnet_two = place_network("10.77.2.0/24");
-    /* Node two hangs on node one's bridge like a pod, which is a cable good enough. */
+    /* Node two is attached to node one's bridge like a pod, which serves as the link. */
     place_enter(one);
     attach(podnet_one, two, 99, &cable);
     int pod = place_new();
@@ -302,7 +303,7 @@ START_TEST(forwarding_is_left_as_it_was)
     struct error error = ERROR_INIT;
     place_enter(place_new());
     ck_assert_int_eq(system("echo 0 >/proc/sys/net/ipv4/ip_forward"), 0);
-    podnet_close(place_network("10.77.2.0/24")); /* killed */
+    podnet_close(place_network("10.77.2.0/24")); /* Acts like a killed agent. */
     ck_assert_int_eq(forwards(), 1);
     struct podnet *network = place_network("10.77.2.0/24");
     ck_assert_int_eq(podnet_destroy(network, &error), 0);

@@ -1,4 +1,4 @@
-/* Addresses: laws of the pool, and what is a subnet. */
+/* Tests the IP address pool and subnet parsing. */
 #include <check.h>
 #include <stdio.h>
 #include <string.h>
@@ -57,7 +57,7 @@ START_TEST(what_cannot_be_reserved)
 }
 END_TEST
 
-/* Whatever the order of calls: nothing is given twice, and the invariant holds. */
+/* In any order of calls, no address is allocated twice and the invariant holds. */
 START_TEST(any_order_of_calls)
 {
     struct pool pool;
@@ -94,7 +94,7 @@ END_TEST
 
 static const struct {
     const char *text;
-    uint8_t prefix_bits; /* 0: refused */
+    uint8_t prefix_bits; /* 0 if the subnet is rejected. */
     const char *says;
 } subnets[] = {
     {"10.42.7.0/24", 24, NULL},

@@ -1,4 +1,4 @@
-/* Subnets of the cluster that overlap routes of the machine. Its LAN is 10.77.0.0/24. */
+/* Tests cluster subnets that overlap the host's routes. The host's LAN is 10.77.0.0/24. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -51,7 +51,7 @@ static const char *overlap_of(struct podnet *podnet)
 
 static const char *const same_subnets[] = {OWN_SUBNET, PEER_SUBNET, PLACE_VIRTUALS};
 
-/* The second half of the runs has the metric that NetworkManager gives. */
+/* The second half of the iterations uses NetworkManager's default metric. */
 START_TEST(a_route_of_the_node_is_never_replaced)
 {
     char route[100], is_used[200];
@@ -123,9 +123,9 @@ static const struct {
     {"10.77.0.128/25", "10.77.0.128/25 overlaps the host route 10.77.0.0/24 dev lan"},
     {"10.77.0.0/16", "10.77.0.0/16 overlaps the host route 10.77.0.0/24 dev lan"},
     {"10.5.0.0/16", "10.5.0.0/16 overlaps the host route 10.5.0.0/16 via 10.77.0.1 dev lan"},
-    {"10.5.1.0/24", ""}, /* a part of what is behind the router */
+    {"10.5.1.0/24", ""}, /* Part of a network behind the router. */
     {"10.77.1.0/24", ""},
-    {OWN_SUBNET, ""}, /* the agent starts again */
+    {OWN_SUBNET, ""}, /* An agent restart. */
 };
 
 START_TEST(pods_get_no_subnet_that_the_node_uses)

@@ -1,7 +1,5 @@
-/*
- * What pods reach, and who reaches them. Three parties, each in a network namespace of its own: a
- * pod, its node, and the world, to which the node has a cable (it hangs there as a pod does).
- */
+/* Tests which traffic may enter and leave pods. A pod, its node and an external host (`world`) each
+ * have a network namespace. The node is attached to `world` like a pod. */
 #include <check.h>
 #include <errno.h>
 #include <stdio.h>
@@ -59,7 +57,7 @@ START_TEST(the_world_sees_the_node)
 }
 END_TEST
 
-/* The table drops answers to them. */
+/* The table would drop responses to those ports. */
 START_TEST(nothing_leaves_from_a_port_of_the_cluster)
 {
     struct scene scene;
@@ -86,7 +84,7 @@ START_TEST(pods_see_each_other_as_they_are)
 }
 END_TEST
 
-/* A neighbour adds a route to the pods: only members of the cluster get through. */
+/* A host on the LAN adds a route to the pods, but only cluster nodes get through. */
 START_TEST(a_neighbor_does_not_reach_pods)
 {
     struct scene scene;
@@ -200,7 +198,7 @@ START_TEST(a_published_port_leads_to_the_pod)
     expect_page(scene.pod, &scene.node_address, 8080, listener, &gateway);
     unpublished = scene.node_address;
     ck_assert_int_eq(place_connect(scene.world, &unpublished, 8081), ECONNREFUSED);
-    /* What others serve on that port stays theirs. */
+    /* The same port on other hosts is not redirected. */
     int elsewhere = place_listen(scene.world, &scene.world_address, SOCK_STREAM, 8080);
     expect_page(scene.other, &scene.world_address, 8080, elsewhere, &scene.node_address);
     podnet_release(scene.network, &scene.pod_address);
@@ -249,7 +247,7 @@ START_TEST(the_node_keeps_its_own_ports)
 }
 END_TEST
 
-/* As Docker sets it. */
+/* Docker sets the FORWARD policy to drop. */
 START_TEST(a_firewall_that_drops_is_noticed)
 {
     struct scene scene;
@@ -271,11 +269,12 @@ START_TEST(a_firewall_that_drops_is_noticed)
 }
 END_TEST
 
-/* A client that goes on sending from one socket, as game clients and resolvers do. */
+/* Sends from a long-lived socket, as game clients and resolvers do. Returns true if the server
+ * receives it. */
 static bool send_and_hear(int client, int server)
 {
     char byte;
-    (void)send(client, "x", 1, 0); /* what was refused before is told now */
+    (void)send(client, "x", 1, 0); /* Consumes any pending ECONNREFUSED. */
     ck_assert_int_eq(send(client, "x", 1, 0), 1);
     return recv(server, &byte, 1, 0) == 1;
 }
@@ -301,7 +300,7 @@ START_TEST(udp_clients_follow_the_port)
 }
 END_TEST
 
-/* Else a pod could become the machine's way to everywhere. */
+/* Otherwise a pod could become the host's default router. */
 START_TEST(the_node_ignores_routers_among_pods)
 {
     struct scene scene;

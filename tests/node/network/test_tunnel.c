@@ -1,8 +1,6 @@
-/*
- * Two nodes with a router between them: their pods reach each other by VXLAN, or by WireGuard where
- * the kernel has it: `podnet_tunnel wireguard` (tests/vm/test). To the router both nodes hang as
- * pods do.
- */
+/* Tests that the pods of two nodes separated by a router reach each other over VXLAN, or over
+ * WireGuard if the kernel has it (`podnet_tunnel wireguard`; see tests/vm/test). Both nodes are
+ * attached to the router like pods. */
 #include <check.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -17,7 +15,7 @@
 
 #include "place.h"
 
-/* Longer than any packet: what is lost for its size never arrives. */
+/* Larger than any packet, so that MTU problems stall the transfer. */
 #define TRANSFER_BYTES 200000
 
 struct side {
@@ -147,14 +145,14 @@ START_TEST(wireguard_outlives_agents_devices_and_keys)
     transfer(&two, &one);
     ck_assert_uint_eq(if_nametoindex("vxshoal0"), 0);
 
-    /* The next agent has the same key: nobody has to be told. */
+    /* A restarted agent keeps the key, so peers need no update. */
     ck_assert(podnet_key(one.network, key));
     restart(&one, cidr_one);
     ck_assert(podnet_key(one.network, again) && memcmp(key, again, sizeof(key)) == 0);
     tell(&one, &two, cidr_two);
     transfer(&one, &two);
 
-    /* So has a device that is made in place of one that somebody removed. */
+    /* A recreated device keeps the key too. */
     place_enter(one.place);
     ck_assert_int_eq(podnet_reconcile(one.network, &news, &error), 0);
     ck_assert_int_eq(system("ip link delete wgshoal0"), 0);
@@ -162,7 +160,7 @@ START_TEST(wireguard_outlives_agents_devices_and_keys)
     transfer(&one, &two);
     transfer(&two, &one);
 
-    /* A machine that was started again has another key. */
+    /* A rebooted host has a new key. */
     place_enter(one.place);
     ck_assert_int_eq(system("ip link delete wgshoal0"), 0);
     restart(&one, cidr_one);
@@ -178,7 +176,7 @@ START_TEST(wireguard_outlives_agents_devices_and_keys)
 }
 END_TEST
 
-/* A link between both, without a router. */
+/* Links both nodes directly, without a router. */
 static void connect_directly(struct side *one, struct side *two)
 {
     struct error error = ERROR_INIT;

@@ -1,4 +1,4 @@
-/* Somebody takes the pod network apart, with the tools of an administrator. */
+/* Tests recovery when an administrator's tools break the pod network. */
 #include <check.h>
 #include <poll.h>
 #include <stdio.h>
@@ -7,7 +7,7 @@
 
 #include "place.h"
 
-/* What is said to the machine; %s is the interface of the pod on the node's side. */
+/* Commands to run on the host. %s is the host side of the pod's interface. */
 static const char *const blows[] = {
     "ip link delete shoal0",
     "ip -4 address flush dev shoal0",
@@ -27,7 +27,7 @@ static bool is_news(const struct podnet *podnet)
     return poll(&waits, 1, 100) == 1;
 }
 
-/* Until nothing is left to hear. */
+/* Processes change notifications until none are left. Returns true if anything was repaired. */
 static bool attend(struct podnet *podnet)
 {
     struct podnet_changes news;
@@ -87,7 +87,7 @@ START_TEST(what_is_removed_is_made_again)
 }
 END_TEST
 
-/* The kernel tells thousands of elements, more than a socket holds. */
+/* The kernel reports thousands of elements, which overflows the socket buffer. */
 START_TEST(a_large_table_is_made_again_once)
 {
     enum { FRONTENDS_COUNT = 50, BACKENDS_COUNT = 10 };

@@ -1,4 +1,4 @@
-/* WWW-Authenticate as registries send it, and as nobody should. */
+/* Tests the parsing of real and malformed WWW-Authenticate headers. */
 #include "challenge.h"
 
 #include <check.h>
@@ -8,7 +8,7 @@
 
 static const struct {
     const char *value, *scheme;
-    const char *realm, *service, *scope; /* realm NULL: there is none */
+    const char *realm, *service, *scope; /* `realm` is NULL if there is no challenge. */
 } rows[] = {
     {"Bearer realm=\"https://auth.docker.io/token\",service=\"registry.docker.io\","
      "scope=\"repository:library/nginx:pull\"",

@@ -1,5 +1,4 @@
-/* A registry that follows a script: what it is asked, word for word in part, and what it answers.
- */
+/* Tests the registry client against a scripted server. */
 #include "registry/registry.h"
 
 #include <arpa/inet.h>
@@ -17,11 +16,11 @@
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
-/* Texts may name the server's port as "%d". NULL as an answer: it says nothing until it is given
- * up. */
+/* One request and its response. "%d" in a string expands to the server's port. If `response` is
+ * NULL, the server hangs until the client cancels. */
 struct turn {
-    const char *request;     /* a part of it */
-    const char *not_request; /* what must not be in it, or NULL */
+    const char *request;     /* A required substring. */
+    const char *not_request; /* A forbidden substring, or NULL. */
     const char *response;
 };
 
@@ -32,7 +31,7 @@ static struct {
     size_t turns_count;
     size_t done_count;
     pthread_t thread;
-    char wrong[5000]; /* the first request that was not in the script */
+    char wrong[5000]; /* The first request that did not match the script. */
 } server;
 
 static atomic_bool cancelled;
@@ -70,7 +69,7 @@ static void take_turn(int fd, const struct turn *turn)
         (void)snprintf(server.wrong, sizeof(server.wrong), "not %s:\n%s", text, request);
     if (turn->response == NULL) {
         atomic_store(&cancelled, true);
-        (void)recv(fd, text, 1, 0); /* until the client hangs up */
+        (void)recv(fd, text, 1, 0); /* Wait for the client to disconnect. */
         return;
     }
     fill_in(turn->response, text, sizeof(text));
@@ -108,7 +107,7 @@ static void begin(const struct turn *turns, size_t count)
     ck_assert_int_eq(pthread_create(&server.thread, NULL, serve, NULL), 0);
 }
 
-/* The whole script must have been played. */
+/* Asserts that the whole script was consumed. */
 static void end(void)
 {
     (void)shutdown(server.fd, SHUT_RDWR);
@@ -119,7 +118,7 @@ static void end(void)
                   server.done_count, server.turns_count, error.message);
 }
 
-/* ---- asking */
+/* ---- client */
 
 static struct buf got;
 static char config_file[64];
@@ -143,7 +142,7 @@ static int on_bytes(void *context, const void *data, size_t size_bytes, struct e
     return 0;
 }
 
-/* Gets the manifest of "web:1", or with `offset_bytes` >= 0 a blob from there on. */
+/* Fetches the manifest of "web:1", or a blob from `offset_bytes` if that is not negative. */
 static int ask_as(json_t *logins, const char *config, long offset_bytes)
 {
     char name[64];
@@ -211,12 +210,12 @@ START_TEST(a_password_is_shown_when_asked_for_and_not_on_a_redirect)
 }
 END_TEST
 
-/* Of two Secrets the second fits; the one whose key has the longer path is tried first. */
+/* The second of two Secrets is valid. The one whose key has the longer path is tried first. */
 START_TEST(each_login_of_a_pod_is_tried)
 {
     static const struct turn turns[] = {
         {MANIFEST, "Authorization", DENIED},
-        {"Authorization: Basic YTpi\r\n", NULL, DENIED}, /* a:b, once more */
+        {"Authorization: Basic YTpi\r\n", NULL, DENIED}, /* a:b is sent twice. */
         {"Authorization: Basic YTpi\r\n", NULL, DENIED},
         {MANIFEST, "Authorization", DENIED},
         {"Authorization: Basic YzpkZA==\r\n", NULL, OK("manifest")}, /* c:dd */
@@ -238,10 +237,10 @@ START_TEST(a_part_is_asked_for_and_checked)
 {
     static const struct {
         const char *response;
-        const char *body; /* NULL: refused */
+        const char *body; /* NULL if the response is rejected. */
     } rows[] = {
         {"HTTP/1.1 206 Part\r\nContent-Range: bytes 3-5/6\r\n\r\ndef", "def"},
-        {OK("abcdef"), "def"}, /* it does not know parts */
+        {OK("abcdef"), "def"}, /* The server ignores ranges. */
         {"HTTP/1.1 206 Part\r\nContent-Range: bytes 4-5/6\r\n\r\nef", NULL},
         {"HTTP/1.1 206 Part\r\n\r\ndef", NULL},
     };
@@ -258,7 +257,7 @@ END_TEST
 static const struct {
     const char *response;
     enum error_code code;
-    const char *part; /* of the message */
+    const char *part; /* A substring of the message. */
 } rejections[] = {
     {"HTTP/1.1 404 No\r\n\r\n{\"errors\":[{\"message\":\"manifest \\u001bunknown\"}]}",
      ERROR_NOT_FOUND, "manifest ?unknown"},
@@ -369,7 +368,8 @@ START_TEST(a_wrong_configuration_is_rejected)
 }
 END_TEST
 
-/* Neither a wildcard nor another port makes the node's loopback available to a pod's author. */
+/* Neither a wildcard nor an entry for another port exposes the node's loopback to a pod's
+ * author. */
 static const char *const unlisted[] = {"", "configs: {'127.0.0.1:1': {}}\n",
                                        "mirrors: {'*': {endpoint: []}}\n"};
 
@@ -385,7 +385,7 @@ END_TEST
 int main(void)
 {
     (void)signal(SIGPIPE, SIG_IGN);
-    (void)setenv("SSL_CERT_FILE", "/dev/null", 1); /* reading all roots takes a while */
+    (void)setenv("SSL_CERT_FILE", "/dev/null", 1); /* Loading all roots is slow. */
     Suite *suite = suite_create("registry");
     TCase *tcase = tcase_create("all");
     tcase_set_timeout(tcase, 60);

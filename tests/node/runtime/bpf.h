@@ -1,5 +1,5 @@
-/* A small interpreter of seccomp filters: what the kernel would do with a system call. So calls of
- * 32-bit programs are tried on kernels without them, too. */
+/* A small interpreter for seccomp filters. It lets tests check 32-bit system calls on kernels that
+ * lack them. */
 #ifndef SHOAL_TESTS_RUNTIME_BPF_H
 #define SHOAL_TESTS_RUNTIME_BPF_H
 
@@ -27,7 +27,7 @@ static inline bool bpf_jumps(uint16_t code, uint32_t accumulator, uint32_t value
     }
 }
 
-/* What the program returns (seccomp(2)). */
+/* Returns the filter's result; see seccomp(2). */
 static inline uint32_t bpf_run(const struct sock_filter *program, size_t count,
                                const struct seccomp_data *data)
 {

@@ -1,14 +1,10 @@
-/*
- * Runs in a container and tells what it can reach, a line for each thing, sorted by nobody. Asks
- * and closes; changes nothing. Static, so that it runs in any root.
- *
- *   reach           what this process may do and see. Run under two runtimes, the lines that only
- *                   one of them gives are what it allows beyond the other.
- *   reach spy WORD  looks at every process that appears in the pid namespace, as somebody with
- *                   CAP_SYS_PTRACE can, until it has seen SEEN_MAX. Tells what of the node was in
- * reach: its root (the directory "spy" in the container's is missing), its files, or WORD in
- * memory.
- */
+/* Runs in a container and prints what it can access, one unsorted line per item. It changes
+ * nothing, and is linked statically so that it runs in any root.
+ * - `reach` lists what the process may see and do. Diff its output under two runtimes to compare
+ *   their isolation.
+ * - `reach spy WORD` uses CAP_SYS_PTRACE to inspect the next SEEN_MAX processes in the PID
+ *   namespace. It reports any access to the host: its root (which lacks the directory "spy"), its
+ *   files, or WORD in memory. */
 #include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
@@ -33,14 +29,14 @@
 #define PATH_BYTES 4096
 #define SEEN_MAX   20
 
-/* --- files of the kernel --- */
+/* ---- kernel files */
 
 static bool is_number(const char *text)
 {
     return text[0] != 0 && strspn(text, "0123456789") == strlen(text);
 }
 
-/* A masked file opens, but has nothing in it. */
+/* A masked file opens but is empty. */
 static void try_file(const char *path, bool with_contents)
 {
     char byte;
@@ -54,7 +50,7 @@ static void try_file(const char *path, bool with_contents)
     close(fd);
 }
 
-/* Directories with something in them, and their files. */
+/* Lists non-empty directories and, if `with_files` is set, tries their files. */
 static void walk(const char *path, int depth, bool with_files)
 {
     char below[PATH_BYTES];
@@ -84,7 +80,7 @@ static void tell_kernel_files(void)
     walk("/sys", 4, false);
 }
 
-/* --- devices --- */
+/* ---- devices */
 
 static void try_device(const char *path, const struct stat *status)
 {
@@ -117,7 +113,7 @@ static void tell_devices(const char *path)
         closedir(dir);
 }
 
-/* Memory, the kernel's log, disks: by nodes of one's own. */
+/* Creates device nodes for memory, the kernel log and disks, and tries to open them. */
 static void make_devices(void)
 {
     static const struct {
@@ -137,9 +133,10 @@ static void make_devices(void)
         }
 }
 
-/* --- system calls --- */
+/* ---- system calls */
 
-/* What may block, end or be slow is cut short; then it was allowed. */
+/* Runs a call in a child with a time limit. A call that blocks or kills the child counts as
+ * allowed. */
 static int in_child(long (*call)(long a, long b), long a, long b)
 {
     int status;
@@ -154,7 +151,8 @@ static int in_child(long (*call)(long a, long b), long a, long b)
     return WIFEXITED(status) ? WEXITSTATUS(status) : 0;
 }
 
-/* With arguments that no call takes: those that are allowed fail in another way. */
+/* Passes invalid arguments, so that an allowed call fails with a different error than a blocked
+ * one. */
 static long call_badly(long number, long unused)
 {
     (void)unused;
@@ -195,7 +193,7 @@ static void tell_calls(void)
         }
 }
 
-/* --- the process itself --- */
+/* ---- process attributes */
 
 static void tell_status(void)
 {
@@ -215,7 +213,7 @@ static void tell_status(void)
         fclose(status);
 }
 
-/* The file /node has the node's own, as readlink(2) gives them. */
+/* The file /node lists the host's namespaces in readlink(2) format. */
 static void tell_namespaces(void)
 {
     static const char *const names[] = {"cgroup", "ipc", "mnt", "net", "pid", "uts"};
@@ -295,7 +293,7 @@ static void tell_environment(char *const *environment)
         printf("variable %.*s\n", (int)strcspn(*environment, "="), *environment);
 }
 
-/* --- spying --- */
+/* ---- inspection of other processes */
 
 static void look_at_link(int pid, const char *name)
 {
@@ -307,7 +305,7 @@ static void look_at_link(int pid, const char *name)
         printf("saw %s %s\n", name, target);
 }
 
-/* Through a directory of it, to where only the node has a directory of that name. */
+/* Checks whether a directory link of the process leads to the host's file system. */
 static void look_through(int pid, const char *name)
 {
     char path[PATH_BYTES];
@@ -360,24 +358,24 @@ static void look_at_memory(int pid, const char *word)
     close(fd);
 }
 
-/* Stopped, it can be looked at for as long as it takes. */
+/* Stops the process and inspects it. Returns false if it could not be stopped. */
 static bool look_at(int pid, const char *word)
 {
     int status;
     if (ptrace(PTRACE_ATTACH, pid, 0, 0) < 0 || waitpid(pid, &status, __WALL) != pid ||
         !WIFSTOPPED(status))
-        return false; /* it was too fast */
+        return false; /* It has already exited. */
     look_at_link(pid, "exe");
     look_through(pid, "root");
     look_through(pid, "cwd");
     look_at_descriptors(pid);
     look_at_memory(pid, word);
     ptrace(PTRACE_DETACH, pid, 0, 0);
-    kill(pid, SIGCONT); /* the stop may still be to come, when it was an exec that stopped it */
+    kill(pid, SIGCONT); /* If an exec caused the stop, SIGSTOP may still be pending. */
     return true;
 }
 
-/* The newest pid of this namespace: the last field of /proc/loadavg (proc(5)). */
+/* Returns the newest PID in this namespace, the last field of /proc/loadavg (see proc(5)). */
 static int newest_pid(void)
 {
     int pid = 0;

@@ -1,4 +1,4 @@
-/* Removes the directory of a test by its path. */
+/* Removes a test's directory by path. */
 #ifndef SHOAL_TESTS_RUNTIME_REMOVE_DIR_H
 #define SHOAL_TESTS_RUNTIME_REMOVE_DIR_H
 

@@ -65,8 +65,8 @@ static void make_image(struct rig *rig)
 }
 
 static bool unshared;
-static pid_t runner_pid; /* in the name of everything that is made, so that rig_main can sweep after
-                            a failed test */
+/* Part of every resource name, so that rig_main() can clean up after a failed test. */
+static pid_t runner_pid;
 
 void rig_init(struct rig *rig)
 {
@@ -128,8 +128,7 @@ void rig_open_podnet(struct rig *rig)
         .user = podnet, .attach = attach, .adopt = adopt, .release = release};
 }
 
-/* --- reports
- * -------------------------------------------------------------------------------------------- */
+/* ---- reports */
 
 static struct rig_pod *pod_by_id(struct rig *rig, const char *id)
 {
@@ -215,8 +214,7 @@ void rig_close(struct rig *rig)
     ck_assert_int_eq(uv_loop_close(&rig->loop), 0);
 }
 
-/* --- what is left
- * --------------------------------------------------------------------------------------- */
+/* ---- leftover checks */
 
 static const char *const hierarchies[] = {"",       "cpu",     "cpuacct", "cpuset",
                                           "memory", "devices", "freezer", "blkio",
@@ -295,7 +293,7 @@ static void check_shim_log(struct rig *rig)
     struct buf text = BUF_INIT;
     struct error error;
     snprintf(path, sizeof(path), "%s/keeper/keeper.log", rig->run_dir);
-    /* Where no pod was started, there was no keeper. */
+    /* If no pod was started, there was no shim. */
     if (fs_read_all(path, 1 << 20, &text, &error) < 0)
         ck_assert_int_eq(error.errnum, ENOENT);
     ck_assert_msg(text.size_bytes == 0, "the keeper said: %s", buf_text(&text));
@@ -328,9 +326,7 @@ void rig_fini(struct rig *rig)
     ck_assert_int_eq(remove_dir(rig->dir), 0);
 }
 
-/* --- pods
- * -----------------------------------------------------------------------------------------------
- */
+/* ---- pods */
 
 const char *rig_id(unsigned number)
 {
@@ -390,7 +386,7 @@ static void on_tick(uv_timer_t *timer)
     (void)timer;
 }
 
-/* The tick is for what the loop does not wake up for; nothing is timed by it. */
+/* The tick polls conditions that do not wake the loop. Nothing depends on its interval. */
 void rig_wait(struct rig *rig, bool (*holds)(struct rig *rig, void *user), void *user,
               const char *what)
 {
@@ -532,8 +528,8 @@ pid_t rig_shim_pid(struct rig *rig)
     return (pid_t)strtol(line, NULL, 10);
 }
 
-/* A failed test does not get to its end: what it left is named here, and removed, so that the next
- * run is not its victim. */
+/* Reports and removes the cgroups that a failed test left behind, so that they do not break the
+ * next run. */
 static unsigned sweep_cgroup(const char *path, bool kill_members)
 {
     unsigned count = 0;

@@ -1,9 +1,7 @@
-/*
- * A node of its own for one test: temporary directories, a network and a mount namespace, a cgroup
- * parent, an image with a static busybox, and the runtime on a loop. rig_fini shuts everything down
- * and fails the test when anything is left behind: a process, a cgroup, a mount, a file of a pod, a
- * word in the keeper's log.
- */
+/* A private node for one test: temporary directories, network and mount namespaces, a parent
+ * cgroup, an image with a static BusyBox, and the runtime on an event loop. rig_fini() shuts it
+ * down, and fails the test if a process, cgroup, mount or pod file is left, or if the shim logged
+ * anything. */
 #ifndef SHOAL_TESTS_RUNTIME_RIG_H
 #define SHOAL_TESTS_RUNTIME_RIG_H
 
@@ -20,12 +18,12 @@
 
 #define RIG_PODS_MAX       64
 #define RIG_CONTAINERS_MAX 8
-#define RIG_WAIT_MS        60000 /* far beyond anything; sanitizers and a busy machine included */
+#define RIG_WAIT_MS        60000 /* Generous, to allow for sanitizers and a busy host. */
 
-/* The last report of one pod, copied. */
+/* A copy of a pod's most recent report. */
 struct rig_pod {
     char id[RUNTIME_POD_ID_CHARS + 1];
-    struct runtime_status status; /* its pointers lead into this struct */
+    struct runtime_status status; /* Its pointers refer to this struct. */
     struct runtime_container_status containers[RIG_CONTAINERS_MAX];
     char names[RIG_CONTAINERS_MAX][64];
     uint8_t tag[RUNTIME_TAG_BYTES_MAX];
@@ -54,22 +52,22 @@ struct rig {
     void *podnet;
 };
 
-/* Makes directories, namespaces and image. Changes in `config` may follow before rig_open. */
+/* Creates the directories, namespaces and image. Tests may change `config` before rig_open(). */
 void rig_init(struct rig *rig);
-/* Before rig_open: pods get addresses. The caller closes `podnet` after rig_fini. */
+/* Gives pods addresses. Call it before rig_open(), and close `podnet` after rig_fini(). */
 void rig_open_podnet(struct rig *rig);
-/* As rig_init, in the directories of another rig that is not open. */
+/* Opens the runtime on the rig's directories, as a starting agent would. */
 void rig_open(struct rig *rig);
-/* As the agent's end: pods go on. */
+/* Closes the runtime and leaves the pods running, as an exiting agent would. */
 void rig_close(struct rig *rig);
-/* Stops everything, checks that nothing is left, removes the directories. Opens the runtime when it
- * is not open. */
+/* Stops everything, checks for leftovers and removes the directories. Opens the runtime first if it
+ * is closed. */
 void rig_fini(struct rig *rig);
 
-/* "%032x" of a number. */
+/* Returns the pod ID for a number, formatted as "%032x". */
 const char *rig_id(unsigned number);
-/* A pod with one container "main" that runs `/bin/sh -c SCRIPT`; literals and the rig outlive it.
- */
+/* A pod with one container, "main", that runs `/bin/sh -c SCRIPT`. Its strings and the rig must
+ * outlive it. */
 struct rig_spec {
     struct runtime_pod pod;
     struct runtime_container containers[RIG_CONTAINERS_MAX];
@@ -81,7 +79,7 @@ void rig_start(struct rig *rig, const struct rig_spec *spec);
 void rig_stop(struct rig *rig, unsigned number, uint32_t grace_ms);
 
 struct rig_pod *rig_pod(struct rig *rig, unsigned number);
-/* Turns the loop until the predicate holds; fails the test after RIG_WAIT_MS. */
+/* Runs the loop until the predicate holds. Fails the test after RIG_WAIT_MS. */
 void rig_wait(struct rig *rig, bool (*holds)(struct rig *rig, void *user), void *user,
               const char *what);
 void rig_wait_phase(struct rig *rig, unsigned number, enum runtime_phase phase);
@@ -90,18 +88,19 @@ void rig_wait_terminated(struct rig *rig, unsigned number);
 void rig_wait_gone(struct rig *rig, unsigned number);
 void rig_wait_restarts(struct rig *rig, unsigned number, uint32_t count);
 
-/* Everything that container 0 (or `container`) wrote, as runtime_log_read gives it; mem_free. */
+/* Returns the log of `container`, or of the first container if it is NULL. Release with
+ * mem_free(). */
 char *rig_log(struct rig *rig, unsigned number, const char *container);
-/* Runs SCRIPT in a fresh pod of policy Never to its end and returns its log; mem_free. */
+/* Runs `script` to completion in a new pod and returns its log. Release with mem_free(). */
 char *rig_run(struct rig *rig, const char *script);
-/* Until the log of the pod's container contains `text`. */
+/* Waits until the log of the pod's container contains `text`. */
 void rig_wait_log(struct rig *rig, unsigned number, const char *text);
 
 pid_t rig_shim_pid(struct rig *rig);
-/* Whether any process is in the rig's cgroups; the keeper's left out. */
+/* Returns true if the rig's cgroups contain any process other than the shim. */
 bool rig_has_processes(struct rig *rig);
 
-/* Dispatches to the keeper or, else, runs the suite. */
+/* Runs the shim if invoked as one, and the test suite otherwise. */
 #include <check.h>
 int rig_main(int argc, char **argv, Suite *(*suite)(void));
 

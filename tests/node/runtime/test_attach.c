@@ -1,4 +1,4 @@
-/* People who are attached to a container's own program. */
+/* Tests attaching to a container's main process. */
 #include <signal.h>
 #include <string.h>
 
@@ -92,7 +92,7 @@ static void begin_pod(struct rig *rig, const char *script, bool terminal, bool o
     rig_wait_running(rig, 1);
 }
 
-/* Whoever comes first sees what was written before; whoever leaves leaves it as it is. */
+/* The first client sees earlier output, and detaching does not affect the container. */
 START_TEST(a_terminal_outlives_those_who_look_at_it)
 {
     struct rig rig;
@@ -101,7 +101,7 @@ START_TEST(a_terminal_outlives_those_who_look_at_it)
               false);
     rig_wait_log(&rig, 1, "early");
     attach(&talk, &rig);
-    runtime_exec_resize(talk.exec, 33, 99); /* Before the streams have arrived. */
+    runtime_exec_resize(talk.exec, 33, 99); /* Resize before the streams are connected. */
     hear(&talk, "early\r\n/dev/pts/0\r\n");
     say(&talk, "one\n");
     hear(&talk, "got one\r\n33 99\r\n");
@@ -138,7 +138,7 @@ START_TEST(input_once_ends_with_the_first)
 }
 END_TEST
 
-/* Its agent has died, say. */
+/* For example, the agent died. */
 START_TEST(input_once_ends_when_the_first_vanishes)
 {
     struct rig rig;
@@ -173,7 +173,7 @@ START_TEST(nothing_is_left_out_for_who_is_slow)
 }
 END_TEST
 
-/* A terminal that vanished without a word holds a container up for seconds only. */
+/* A client that stops reading blocks the container for only a few seconds. */
 START_TEST(who_takes_nothing_is_detached)
 {
     struct rig rig;
@@ -208,8 +208,8 @@ static bool has_left(struct rig *rig, void *user)
            pod->status.phase == RUNTIME_PHASE_RUNNING;
 }
 
-/* Sees the processes of its target, outlives the agent, ends once, changes neither the pod's phase
- * nor which container is meant when none is named. */
+/* An ephemeral container sees its target's processes, survives an agent restart and runs once. It
+ * changes neither the pod's phase nor the default container. */
 START_TEST(a_container_is_added)
 {
     struct rig rig;

@@ -1,4 +1,4 @@
-/* Containers with a seccomp profile of the machine's own. */
+/* Tests containers with a Localhost seccomp profile. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -7,7 +7,8 @@
 #include "common/fs.h"
 #include "rig.h"
 
-/* What a start takes would end its process, but the profile is for the program. */
+/* These calls are needed during setup, but the profile must apply only to the container's
+ * program. */
 #define STRICT                                                                                     \
     "{\"defaultAction\": \"SCMP_ACT_ALLOW\", \"syscalls\": [{\"names\": [\"execveat\", "           \
     "\"setresuid\", \"setgroups\", \"capset\", \"seccomp\"], \"action\": "                         \
@@ -67,7 +68,7 @@ START_TEST(a_profile_is_for_the_program_alone)
 }
 END_TEST
 
-/* Without no_new_privs only who still has all rights can install a filter. */
+/* Without no_new_privs, the filter must be installed while the process is still privileged. */
 START_TEST(a_program_that_may_gain_rights_has_it_too)
 {
     struct rig_spec spec;
@@ -86,7 +87,7 @@ static bool is_ready(struct rig *the_rig, void *user)
     return rig_pod(the_rig, 1)->status.ready;
 }
 
-/* Also when the file has changed meanwhile, and another agent has come. */
+/* An exec gets the same filter, even after the file has changed and the agent has restarted. */
 START_TEST(who_enters_later_has_the_same)
 {
     static const char *const check[] = {"/bin/sh", "-c", "test -e /go && ! mkdir /x"};
@@ -132,7 +133,7 @@ START_TEST(a_container_waits_for_its_profile)
 }
 END_TEST
 
-/* Nor does a link lead out of the folder. */
+/* A symbolic link cannot lead out of the profile directory. */
 START_TEST(a_profile_is_a_file_of_the_directory)
 {
     struct rig_spec spec;

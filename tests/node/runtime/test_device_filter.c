@@ -1,4 +1,4 @@
-/* What the kernel makes of the program for devices, in a cgroup v2 of the test's own. */
+/* Tests the device filter program in the kernel, in a private cgroup v2. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -35,7 +35,7 @@ static void tear_down(void)
     ck_assert_int_eq(rmdir(cgroup_path), 0);
 }
 
-/* errno of opening a new node of that device in a process of the group; 0: it worked. */
+/* Creates and opens a device node from a process in the cgroup. Returns 0 or an errno value. */
 static int open_in(const char *directory, unsigned major, unsigned minor)
 {
     char procs[400], path[128];
@@ -67,7 +67,7 @@ START_TEST(only_what_is_allowed_can_be_opened)
     ck_assert_int_eq(open_in(below, 1, 11), 0);
     ck_assert_int_eq(open_in(below, 1, 3), 0);
     ck_assert_int_eq(open_in(below, 1, 1), EPERM);
-    /* A group below can only lose. */
+    /* A child cgroup can only restrict access further. */
     ck_assert_int_eq(device_filter_attach(below, rules, device_rules_of(&plain, rules), &error), 0);
     ck_assert_int_eq(open_in(below, 1, 11), EPERM);
     ck_assert_int_eq(open_in(below, 1, 3), 0);

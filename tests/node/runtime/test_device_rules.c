@@ -1,4 +1,5 @@
-/* The rules for devices: as text, and as a program that is interpreted here. */
+/* Tests device rules, both as cgroup v1 strings and as an eBPF program run by a local
+ * interpreter. */
 #include <string.h>
 
 #include <check.h>
@@ -54,7 +55,7 @@ static uint64_t computed(const struct bpf_insn *at, const uint64_t *registers)
     }
 }
 
-/* As much of the instruction set (bpf/instruction-set.rst) as the programs use. */
+/* Interprets the subset of eBPF (bpf/instruction-set.rst) that the programs use. */
 static uint64_t interpret(const struct bpf_insn *program, size_t count,
                           const struct bpf_cgroup_dev_ctx *context)
 {
@@ -98,20 +99,20 @@ static const struct {
     uint32_t type, access, major, minor;
     bool allowed;
 } accesses[] = {
-    {&plain, CHAR, READ | WRITE, 1, 3, true},          /* null */
-    {&plain, CHAR, READ, 1, 9, true},                  /* urandom */
-    {&plain, CHAR, READ | WRITE, 5, 2, true},          /* ptmx */
-    {&plain, CHAR, READ | WRITE, 136, 77, true},       /* a terminal */
-    {&plain, CHAR, READ, 1, 1, false},                 /* mem */
-    {&plain, CHAR, READ, 1, 11, false},                /* kmsg */
-    {&plain, CHAR, WRITE, 5, 1, false},                /* console */
-    {&plain, CHAR, MAKE, 1, 1, true},                  /* any node may be made */
-    {&plain, BLOCK, MAKE, 254, 0, true},               /* but not used */
-    {&plain, BLOCK, MAKE | READ, 254, 0, false},       /* not even at once */
-    {&plain, BLOCK, READ, 254, 0, false},              /* a disk */
-    {&plain, BLOCK, READ, 1, 3, false},                /* a block device with null's numbers */
-    {&plain, CHAR, READ, 195, 0, false},               /* a GPU of somebody else */
-    {&with_devices, CHAR, READ | WRITE, 195, 0, true}, /* its own */
+    {&plain, CHAR, READ | WRITE, 1, 3, true},    /* /dev/null */
+    {&plain, CHAR, READ, 1, 9, true},            /* /dev/urandom */
+    {&plain, CHAR, READ | WRITE, 5, 2, true},    /* /dev/ptmx */
+    {&plain, CHAR, READ | WRITE, 136, 77, true}, /* A terminal. */
+    {&plain, CHAR, READ, 1, 1, false},           /* /dev/mem */
+    {&plain, CHAR, READ, 1, 11, false},          /* /dev/kmsg */
+    {&plain, CHAR, WRITE, 5, 1, false},          /* /dev/console */
+    {&plain, CHAR, MAKE, 1, 1, true},            /* Any node may be created. */
+    {&plain, BLOCK, MAKE, 254, 0, true},         /* Including block devices. */
+    {&plain, BLOCK, MAKE | READ, 254, 0, false}, /* But not opened. */
+    {&plain, BLOCK, READ, 254, 0, false},        /* A disk. */
+    {&plain, BLOCK, READ, 1, 3, false},          /* A block device with the numbers of /dev/null. */
+    {&plain, CHAR, READ, 195, 0, false},         /* Another pod's GPU. */
+    {&with_devices, CHAR, READ | WRITE, 195, 0, true}, /* The pod's own GPU. */
     {&with_devices, CHAR, READ | WRITE, 195, 1, false},
     {&with_devices, BLOCK, READ | WRITE | MAKE, 254, 1048575, true},
     {&with_devices, BLOCK, READ, 254, 1048574, false},

@@ -1,4 +1,4 @@
-/* What is kept on disk and sent to the keeper: forms, limits, damage; cgroup values; log files. */
+/* Tests the runtime's encodings, the pod store, cgroup values and log files. */
 #include <check.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -35,8 +35,7 @@ static void remove_own_dir(void)
     ck_assert_int_eq(remove_dir(dir), 0);
 }
 
-/* --- the codec
- * ------------------------------------------------------------------------------------------ */
+/* ---- codec */
 
 static const struct runtime_port ports[] = {
     {.host = {.ip = {[10] = 0xff, 0xff, 10, 0, 0, 1}, .port = 53}, .pod_port = 80, .protocol = 17}};
@@ -146,8 +145,8 @@ START_TEST(a_pod_survives_its_encoding)
 }
 END_TEST
 
-/* Every shortened and every spoiled form is refused or is another valid pod; the sanitizers watch.
- */
+/* Every truncated or corrupted encoding is rejected or decodes as a valid pod. Sanitizers check
+ * memory safety. */
 START_TEST(spoiled_pods_do_no_harm)
 {
     struct runtime_container container;
@@ -309,7 +308,7 @@ START_TEST(a_launch_survives_its_encoding)
     ck_assert_uint_eq(copy.bpf_bytes, 16);
     ck_assert_str_eq(copy.container.layers[1], "/b:c,d");
     decoder_fini(&decoder);
-    /* Without a mandatory field it is refused. */
+    /* It is rejected if a required field is missing. */
     buf_clear(&bytes);
     encoder_init(&encoder, &bytes);
     encode_map_begin(&encoder);
@@ -326,8 +325,7 @@ START_TEST(a_launch_survives_its_encoding)
 }
 END_TEST
 
-/* --- the shelf
- * ------------------------------------------------------------------------------------------ */
+/* ---- pod store */
 
 #define ID "0123456789abcdef0123456789abcdef"
 
@@ -411,7 +409,7 @@ START_TEST(a_failed_write_keeps_the_old_file)
     buf_append_text(&contents, "old");
     ck_assert_int_eq(pod_store_write(dir, ID, "pod", &contents, &error), 0);
     pod_store_file("pod.new", path);
-    ck_assert_int_eq(mkdir(path, 0700), 0); /* in the way of the temporary file */
+    ck_assert_int_eq(mkdir(path, 0700), 0); /* Blocks the temporary file. */
     buf_append_text(&contents, " and new");
     ck_assert_int_eq(pod_store_write(dir, ID, "pod", &contents, &error), -1);
     ck_assert_int_eq(pod_store_read(dir, ID, "pod", &read, &error), 0);
@@ -461,8 +459,7 @@ START_TEST(one_agent_at_a_time)
 }
 END_TEST
 
-/* --- cgroup values
- * -------------------------------------------------------------------------------------- */
+/* ---- cgroup values */
 
 static const struct {
     struct runtime_resources resources;
@@ -526,8 +523,7 @@ START_TEST(limits_become_values)
 }
 END_TEST
 
-/* --- log files
- * ------------------------------------------------------------------------------------------ */
+/* ---- log files */
 
 static off_t size_of(const char *path)
 {
@@ -535,7 +531,7 @@ static off_t size_of(const char *path)
     return stat(path, &status) == 0 ? status.st_size : -1;
 }
 
-/* All records of the log at `path`, oldest first, through the reader's eyes. */
+/* Reads all records of the log at `path`, oldest first, as the log reader does. */
 static void read_whole(const char *path, struct buf *out)
 {
     int fd = log_files_open_oldest(path);
@@ -571,7 +567,7 @@ START_TEST(rotation_is_exact_to_the_byte)
         off_t size = size_of(name);
         ck_assert_int_gt(size, 0);
         ck_assert_int_le(size, 32768);
-        /* One more record would not have fitted. */
+        /* One more record would not have fit. */
         if (i > 0)
             ck_assert_int_gt(size, 32768 - 60);
         total += size;
@@ -580,7 +576,7 @@ START_TEST(rotation_is_exact_to_the_byte)
     ck_assert_int_eq(size_of(name), -1);
     read_whole(path, &whole);
     ck_assert_int_eq((off_t)whole.size_bytes, total);
-    /* Records are whole, in order, without a gap, up to the last. */
+    /* The records are complete, ordered and contiguous up to the last one. */
     unsigned expected = 0;
     bool first = true;
     for (char *line = strtok((char *)whole.data, "\n"); line != NULL; line = strtok(NULL, "\n")) {
@@ -615,7 +611,7 @@ START_TEST(a_single_file_is_emptied)
 }
 END_TEST
 
-/* What cannot be written is counted, and said where it is missing. */
+/* Output that cannot be written is counted, and a note marks the gap. */
 START_TEST(lost_output_is_owned_up_to)
 {
     char path[512];
@@ -646,7 +642,7 @@ static const struct {
     unsigned files;
     unsigned lines_each;
     uint64_t tail;
-    unsigned first; /* number of the first line read */
+    unsigned first; /* Number of the first line read. */
 } tails[] = {{1, 10, 3, 7},         {1, 10, 10, 0},  {1, 10, 99, 0}, {3, 10, 5, 25},
              {3, 10, 10, 20},       {3, 10, 11, 19}, {3, 10, 30, 0}, {3, 10, 1, 29},
              {3, 3000, 3500, 5500}, {2, 10, 0, 20}};
@@ -686,7 +682,7 @@ END_TEST
 
 #define COUNT(table) (int)(sizeof(table) / sizeof((table)[0]))
 
-/* A container that floods its log is not read for a while; one that writes a lot once is. */
+/* A container that floods its log is throttled, but a single burst is not. */
 START_TEST(a_flood_waits)
 {
     const uint64_t mib = 1 << 20;

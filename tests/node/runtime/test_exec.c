@@ -1,4 +1,4 @@
-/* Programs that somebody talks to in running containers. */
+/* Tests interactive exec sessions in running containers. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -151,7 +151,7 @@ START_TEST(who_hangs_up_ends_the_program)
         buf_fini(&talk.err);
     }
     begin(&talk, &rig, "true", false);
-    runtime_exec_close(talk.exec); /* before it has begun */
+    runtime_exec_close(talk.exec); /* Close it before it has started. */
     rig_fini(&rig);
 }
 END_TEST
@@ -165,7 +165,7 @@ START_TEST(much_output_waits_for_its_reader)
     rig_wait(&rig, has_output, &talk, "output");
     runtime_exec_pause(talk.exec, true);
     size_t size_bytes = talk.out.size_bytes;
-    ck_assert_uint_eq(count_processes(&rig), 0); /* the loop turns */
+    ck_assert_uint_eq(count_processes(&rig), 0); /* Runs the loop. */
     ck_assert_uint_eq(talk.out.size_bytes, size_bytes);
     runtime_exec_pause(talk.exec, false);
     rig_wait(&rig, has_ended, &talk, "the end");

@@ -1,7 +1,5 @@
-/*
- * Every step between clone3 and exec fails once, is named in the pod's status, and is undone:
- * rig_fini finds nothing. Then what cannot even be tried.
- */
+/* Tests that a failure at each step between clone3 and exec is reported in the pod's status and
+ * leaves nothing behind. Also tests pods that are rejected before they start. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -48,12 +46,11 @@ static void set_program(struct rig_spec *spec, const char *program)
     spec->containers[0].argv_count = 1;
 }
 
-/* --- one row a step
- * ------------------------------------------------------------------------------------- */
+/* ---- one case per step */
 
 static void missing_layer(struct rig_spec *spec)
 {
-    /* Two, so that the agent's look at the first one does not catch it. */
+    /* The agent checks only the first layer, so put the missing one second. */
     static const char *layers[2];
     layers[0] = rig.image_dir;
     layers[1] = "/nonexistent/layer";
@@ -79,7 +76,7 @@ static void linked_dev(struct rig_spec *spec)
     link_in_image("dev", "/../../../tmp");
 }
 
-/* Only the image knows where its links lead; /proc itself is refused before. */
+/* A mount at /proc itself is rejected earlier, but only the image knows where its links lead. */
 static void mount_over_proc(struct rig_spec *spec)
 {
     link_in_image("kernel", "/proc");
@@ -171,7 +168,7 @@ static void tiny_memory(struct rig_spec *spec)
 static const struct {
     const char *name;
     void (*prepare)(struct rig_spec *spec);
-    const char *message; /* a part of it */
+    const char *message; /* A substring of the message. */
 } steps[] = {
     {"missing_layer", missing_layer,
      "mount root filesystem: cannot open layer /nonexistent/layer: No such file or directory"},
@@ -211,7 +208,7 @@ START_TEST(a_step_fails)
     ck_assert_msg(strstr(end->message, steps[_i].message) != NULL, "%s: \"%s\"", steps[_i].name,
                   end->message);
     rig_wait_phase(&rig, 1, RUNTIME_PHASE_FAILED);
-    /* What the image holds was not harmed by a mount through its links. */
+    /* Mounting through the image's links did not damage it. */
     char path[512];
     snprintf(path, sizeof(path), "%s/etc/group", rig.image_dir);
     ck_assert_int_eq(access(path, F_OK), 0);
@@ -237,8 +234,7 @@ START_TEST(a_start_that_fails_is_retried_by_policy)
 }
 END_TEST
 
-/* --- before the keeper is told anything
- * ----------------------------------------------------------------- */
+/* ---- failures before the shim is involved */
 
 static bool waits_with(struct rig *r, void *user)
 {
@@ -265,7 +261,7 @@ END_TEST
 static const struct {
     enum runtime_host_path_kind kind;
     const char *path;
-    const char *message; /* NULL: it works */
+    const char *message; /* NULL if the pod starts. */
 } host_paths[] = {
     {RUNTIME_HOST_PATH_ANY, "/nonexistent/thing", "hostPath /nonexistent/thing: No such file"},
     {RUNTIME_HOST_PATH_DIRECTORY, "/etc/passwd", "is not a directory"},
@@ -334,8 +330,7 @@ START_TEST(a_pod_without_address_waits)
 }
 END_TEST
 
-/* --- descriptions that are refused
- * ---------------------------------------------------------------------- */
+/* ---- invalid pod specs */
 
 static void bad_id(struct rig_spec *spec)
 {

@@ -1,4 +1,4 @@
-/* Health checks over gRPC, against what grpc 1.51 (C core) answered to them. */
+/* Tests gRPC health checks against responses recorded from gRPC 1.51 (C core). */
 #include "policy/grpc_health.h"
 
 #include <check.h>
@@ -16,17 +16,17 @@ static const struct {
     const char *response;
     size_t size_bytes;
     enum grpc_health_verdict verdict;
-    const char *message; /* a part of it */
+    const char *message; /* A substring of the message. */
 } responses[] = {
 #define RESPONSE(text) text, sizeof(text) - 1
     {RESPONSE(SETTINGS HEADERS("\x04") DATA("\x01")), GRPC_HEALTH_SERVING, "SERVING"},
     {RESPONSE(SETTINGS HEADERS("\x04") DATA("\x02")), GRPC_HEALTH_FAILED, "NOT_SERVING"},
-    /* The default status is not sent; padding is skipped. */
+    /* The default status is omitted from the message, and padding is skipped. */
     {RESPONSE("\x00\x00\x05\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00"), GRPC_HEALTH_FAILED,
      "UNKNOWN"},
     {RESPONSE("\x00\x00\x09\x00\x08\x00\x00\x00\x01\x01\x00\x00\x00\x00\x02\x08\x01\x00"),
      GRPC_HEALTH_SERVING, "SERVING"},
-    /* Only trailers: an unknown service or method. */
+    /* A trailers-only response, as for an unknown service or method. */
     {RESPONSE(SETTINGS HEADERS("\x05")), GRPC_HEALTH_FAILED, "rejected"},
     {RESPONSE("\x00\x00\x08\x07\x00\x00\x00\x00\x00"), GRPC_HEALTH_FAILED, "rejected"},
     {RESPONSE("HTTP/1.1 400 Bad Request\r\n"), GRPC_HEALTH_FAILED, "not HTTP/2"},
@@ -37,7 +37,7 @@ static const struct {
     {RESPONSE(SETTINGS), GRPC_HEALTH_MORE, ""},
 };
 
-/* Whole, and byte by byte. */
+/* Parses each response whole and byte by byte. */
 START_TEST(responses_are_understood_however_they_come)
 {
     for (size_t piece_bytes = 1; piece_bytes <= responses[_i].size_bytes;

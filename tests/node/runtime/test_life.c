@@ -1,4 +1,4 @@
-/* Restarts, stops, agents and keepers that die. */
+/* Tests restarts, stops, and crashes of the agent and the shim. */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,8 +22,7 @@ static void tear_down(void)
     rig_fini(&rig);
 }
 
-/* --- restarts
- * ------------------------------------------------------------------------------------------- */
+/* ---- restarts */
 
 START_TEST(a_failing_container_is_restarted_with_back_off)
 {
@@ -35,7 +34,7 @@ START_TEST(a_failing_container_is_restarted_with_back_off)
     rig_wait_restarts(&rig, 1, 1);
     uint64_t first_ms = uv_now(&rig.loop);
     rig_wait_restarts(&rig, 1, 3);
-    /* 100 ms and 200 ms; the first restart had none. */
+    /* Backoffs of 100 ms and 200 ms. The first restart is immediate. */
     ck_assert_uint_ge(uv_now(&rig.loop) - first_ms, 290);
     const struct runtime_container_status *status = &rig_pod(&rig, 1)->containers[0];
     ck_assert_int_eq(status->last.exit_code, 3);
@@ -90,8 +89,7 @@ START_TEST(previous_log_is_kept)
 }
 END_TEST
 
-/* --- stops
- * ---------------------------------------------------------------------------------------------- */
+/* ---- stops */
 
 START_TEST(a_graceful_stop_ends_with_the_programs_own_code)
 {
@@ -154,7 +152,7 @@ START_TEST(the_images_stop_signal_is_used)
 }
 END_TEST
 
-/* At every stage of a start: a stop must always end in nothing. */
+/* A stop at any stage of a start must leave nothing behind. */
 START_TEST(a_stop_at_any_moment_leaves_nothing)
 {
     struct rig_spec spec;
@@ -191,10 +189,9 @@ START_TEST(pre_stop_runs_before_the_signal)
 }
 END_TEST
 
-/* --- an agent dies
- * -------------------------------------------------------------------------------------- */
+/* ---- agent crashes */
 
-/* Runs `body` in a process of its own, which is killed with -9 when it has reported. */
+/* Runs `body` in a child process, and kills it with SIGKILL once it has reported. */
 static void in_doomed_agent(void (*body)(void), const char *until)
 {
     int pipes[2];
@@ -271,7 +268,7 @@ START_TEST(a_killed_agents_pods_are_adopted)
         ck_assert_uint_eq(pod->status.tag_bytes, 3);
         ck_assert_int_eq(memcmp(pod->tag, "\1\0\2", 3), 0);
     }
-    /* Its output goes on, and nothing of what was written in between is missing. */
+    /* Logging continues, and no output from the gap is missing. */
     char *before = rig_log(&rig, 1, NULL);
     char wanted[32];
     snprintf(wanted, sizeof(wanted), "line %u\n", 40u);
@@ -294,7 +291,7 @@ static void start_short(void)
     rig_wait_log(&rig, 1, "up");
 }
 
-/* What ended while no agent was there is known to the next one. */
+/* The next agent learns of an exit that happened while no agent was running. */
 START_TEST(an_end_without_an_agent_is_not_lost)
 {
     in_doomed_agent(start_short, "1");
@@ -328,8 +325,8 @@ static void start_limited(void)
         uv_run(&rig.loop, UV_RUN_NOWAIT), uv_sleep(5);
 }
 
-/* The keeper kills the pod. The agent that came back just before, and was not told the limit, must
- * not start it again before there is a later one: another node may run a pod of its name. */
+/* The shim kills the pod at its deadline. An agent that has just restarted and has no new deadline
+ * must not restart the pod, because another node may be running one with the same name. */
 START_TEST(an_adopted_pod_does_not_outlive_its_time)
 {
     in_doomed_agent(start_limited, "1");
@@ -379,8 +376,8 @@ static void start_and_turn(void)
     }
 }
 
-/* Killed after any number of turns of a start: afterwards the pod runs, once, or was never known.
- */
+/* Kills the agent after each number of loop iterations into a start. Afterward the pod either runs
+ * once or is unknown. */
 START_TEST(an_agent_killed_during_a_start)
 {
     doom_turns = (unsigned)_i;
@@ -441,10 +438,9 @@ START_TEST(a_second_agent_is_rejected)
 }
 END_TEST
 
-/* --- a keeper dies
- * -------------------------------------------------------------------------------------- */
+/* ---- shim crashes */
 
-/* Dead, perhaps not yet waited for by init, whose child it has become. */
+/* Returns true if the process is gone or is a zombie that init has not reaped. */
 static bool is_dead(pid_t pid)
 {
     char path[64];
@@ -520,7 +516,7 @@ START_TEST(a_killed_pause_process_restarts_the_pod)
 }
 END_TEST
 
-/* A machine that was switched off: records, but no keeper and no cgroups. */
+/* After a reboot the records exist, but the shim and the cgroups do not. */
 START_TEST(policy_decides_after_a_reboot)
 {
     struct rig_spec spec;
@@ -543,8 +539,7 @@ START_TEST(policy_decides_after_a_reboot)
 }
 END_TEST
 
-/* --- damaged records
- * ------------------------------------------------------------------------------------ */
+/* ---- corrupt records */
 
 START_TEST(a_damaged_description_is_put_aside)
 {

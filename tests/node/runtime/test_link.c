@@ -1,4 +1,4 @@
-/* The first words between an agent and a keeper, which here is a child of the test. */
+/* Tests the handshake between the agent and a fake shim in a child process. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,7 +41,7 @@ static void say(int fd, uint64_t type)
     buf_fini(&frame);
 }
 
-/* It has pods whose start has just ended, and tells of that before it answers anything. */
+/* Sends notifications of completed starts before replying to any call. */
 static void serve(int listener)
 {
     uint8_t call[64];
@@ -79,9 +79,8 @@ static void teardown(void)
     ck_assert_int_eq(remove_dir(dir), 0);
 }
 
-/* An agent that was killed has asked for starts; the next one must not take their end for an answer
- * to its own calls (it did: "the keeper talks nonsense", and did not start). Mutation: call() takes
- * the first frame that comes. */
+/* A killed agent had requested starts. The next agent must not mistake their notifications for
+ * replies to its own calls. Fails if call() accepts the first frame that arrives. */
 START_TEST(what_a_shim_tells_of_is_no_response)
 {
     const struct link_config config = {.run_dir = dir, .connect_only = true};

@@ -1,4 +1,4 @@
-/* Reading what containers wrote, while they write. */
+/* Tests reading container logs while they are being written. */
 #include <string.h>
 
 #include "base/memory.h"
@@ -10,7 +10,7 @@ static void set_up(void)
 {
     rig_init(&rig);
     rig.config.log_file_bytes_max = 32768;
-    rig.config.log_files_max = 20; /* a reader that is kept waiting shall still find everything */
+    rig.config.log_files_max = 20; /* Enough files that a slow reader misses nothing. */
     rig_open(&rig);
 }
 
@@ -49,7 +49,7 @@ static void drain(struct follower *follower)
     while (follower->state == RUNTIME_LOG_MORE);
 }
 
-/* Reads only when told that there is more, as the API does. */
+/* Reads only after a notification, as the API does. */
 static bool has_ended(struct rig *r, void *user)
 {
     struct follower *follower = user;
@@ -177,7 +177,7 @@ START_TEST(timestamps_stand_in_front_of_lines)
     const char *text = buf_text(&follower.text);
     ck_assert(text[4] == '-' && text[19] == '.' && text[29] == 'Z' && text[30] == ' ');
     ck_assert_int_eq(strncmp(text + 31, "one\n", 4), 0);
-    /* One stamp for the long line, though it was kept in two pieces. */
+    /* The long line has one timestamp, although it is stored in two records. */
     ck_assert_uint_eq(follower.text.size_bytes, 31 + 4 + 31 + 20000 + 1);
     close_log(&follower);
 }
@@ -228,8 +228,8 @@ START_TEST(what_cannot_be_read)
 }
 END_TEST
 
-/* A container that writes faster than it may has to wait, does not fill the disk, and loses no end.
- */
+/* A container that writes too fast is throttled, does not fill the disk, and keeps its last
+ * output. */
 START_TEST(a_flood_is_rotated)
 {
     struct rig_spec spec;

@@ -1,4 +1,4 @@
-/* Pods with addresses, probes over them, and fifty at once. */
+/* Tests pod addresses, network probes, and fifty concurrent pods. */
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,7 +24,7 @@ static void set_up(void)
     rig_open(&rig);
 }
 
-/* As on machines without cgroup v2: processes enter their groups by themselves. */
+/* Without cgroup v2, processes join their cgroups themselves. */
 static void set_up_v1(void)
 {
     rig_init(&rig);
@@ -70,7 +70,7 @@ static void make_probe(struct runtime_probe *probe, enum runtime_action_kind kin
                                     .failure_threshold = 3};
 }
 
-/* The second time it has users of its own, to which its network belongs. */
+/* In the second iteration, the pod has a user namespace that owns its network namespace. */
 START_TEST(a_pod_is_reached_from_its_node)
 {
     struct rig_spec spec;
@@ -116,7 +116,7 @@ START_TEST(an_adopted_pod_keeps_its_address)
     ck_assert(address_equal(&rig_pod(&rig, 1)->status.ip, &ip));
     wait_ready(1);
     ck_assert(can_connect(&ip, 8080));
-    /* Nobody else gets it. */
+    /* No other pod gets the address. */
     for (unsigned i = 2; i < 6; i++) {
         rig_script(&rig, &spec, i, "sleep 77");
         rig_start(&rig, &spec);
@@ -139,7 +139,7 @@ START_TEST(a_lost_pod_gets_its_address_again)
     uint64_t killed_ns = uv_hrtime();
     rig_wait_restarts(&rig, 1, 1);
     wait_ready(1);
-    /* Not when the node's neighbour entry of the pod before has aged, after 25 to 45 s. */
+    /* It must not wait 25 to 45 s for the node's stale neighbor entry to expire. */
     ck_assert_uint_lt((uv_hrtime() - killed_ns) / 1000000, 20000);
     ck_assert(address_equal(&rig_pod(&rig, 1)->status.ip, &ip));
     ck_assert(can_connect(&ip, 8080));
@@ -159,7 +159,7 @@ START_TEST(host_network_pods_share_the_nodes)
 }
 END_TEST
 
-/* The node's names, and what the pod adds. */
+/* The hosts file has the node's entries and the pod's host aliases. */
 START_TEST(host_network_pods_have_the_nodes_hosts)
 {
     struct rig_spec spec;
@@ -213,10 +213,9 @@ START_TEST(any_user_may_bind_a_low_port)
 }
 END_TEST
 
-/* --- probes
- * --------------------------------------------------------------------------------------------- */
+/* ---- probes */
 
-/* The container's shell does at a signal what its trap says. */
+/* Sends a signal to the container's shell, which runs its trap. */
 static void signal_main(int signal)
 {
     ck_assert_int_eq(kill(rig_pod(&rig, 1)->containers[0].pid, signal), 0);
@@ -249,7 +248,7 @@ START_TEST(readiness_follows_the_probe)
 }
 END_TEST
 
-/* The initial delays of its probes do not begin again, and the probes go on. */
+/* Probes resume without repeating their initial delays. */
 START_TEST(an_adopted_pod_is_as_ready_as_it_was)
 {
     static const char *const check[] = {"/bin/test", "!", "-e", "/tmp/sick"};
@@ -298,7 +297,7 @@ START_TEST(a_failed_liveness_probe_restarts)
 }
 END_TEST
 
-/* A container that does not end by itself, by how long its pod and its probe let it. */
+/* Pod and probe grace periods for a container that ignores SIGTERM. */
 static const struct {
     uint32_t pod_ms;
     uint32_t probe_ms;
@@ -372,7 +371,7 @@ START_TEST(why_a_probe_failed)
                "(while :; do echo garbage | nc -l -p 7777; done) & (while :; do nc -l -p 7778 "
                "</dev/zero >/dev/null; done) & "
                "nc -l -p 7778 & sleep 0.2; " SERVER);
-    if (broken[_i].port == 7778) /* accepts and says nothing */
+    if (broken[_i].port == 7778) /* Accepts connections but never responds. */
         spec.argv[2] = "mkfifo /f 2>/dev/null; /bin/busybox mkfifo /f; sleep 77 > /f & nc -l -p "
                        "7778 < /f & " SERVER;
     spec.pod.restart_policy = RUNTIME_RESTART_ALWAYS;
@@ -383,7 +382,7 @@ START_TEST(why_a_probe_failed)
                                                                .period_ms = 50,
                                                                .timeout_ms = 300,
                                                                .failure_threshold = 1};
-    /* Not before the server listens. */
+    /* Wait until the server listens. */
     make_probe(&spec.containers[0].startup_probe, RUNTIME_ACTION_TCP);
     spec.containers[0].startup_probe.failure_threshold = 1000000;
     spec.pod.grace_ms = 1;
@@ -405,7 +404,7 @@ static int listen_on_loopback(uint16_t port)
     return fd;
 }
 
-/* 8080 is the pod's server, 8081 something of the node. */
+/* The pod listens on port 8080, and the host on 8081. */
 static const struct {
     bool host_network;
     uint16_t port;
@@ -438,7 +437,7 @@ START_TEST(a_probe_reaches_what_its_pod_reaches)
 }
 END_TEST
 
-/* With its children, also one that has left its session and parent (containerd#4594). */
+/* Its children are killed too, even one that has left its session and parent (containerd#4594). */
 START_TEST(a_hanging_exec_probe_is_ended)
 {
     static const char *const check[] = {"/bin/sh", "-c",
@@ -503,9 +502,7 @@ START_TEST(a_failed_post_start_ends_the_container)
 }
 END_TEST
 
-/* --- many
- * -----------------------------------------------------------------------------------------------
- */
+/* ---- many pods */
 
 #define MANY 50
 

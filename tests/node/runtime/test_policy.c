@@ -1,4 +1,4 @@
-/* The pure decisions of the runtime. */
+/* Tests the runtime's pure policy functions. */
 #include <check.h>
 #include <signal.h>
 #include <stdio.h>
@@ -20,8 +20,7 @@
 #include "policy/probe_count.h"
 #include "policy/resolv_conf.h"
 
-/* --- back-off
- * ------------------------------------------------------------------------------------------- */
+/* ---- backoff */
 
 START_TEST(backoff_doubles_to_the_maximum)
 {
@@ -45,8 +44,7 @@ START_TEST(backoff_forgives_after_a_long_run)
 }
 END_TEST
 
-/* --- what follows from an end
- * --------------------------------------------------------------------------- */
+/* ---- restart policy and phase */
 
 static const struct {
     enum runtime_restart_policy policy;
@@ -69,7 +67,8 @@ START_TEST(restart_follows_the_policy)
 }
 END_TEST
 
-/* n: not started, a: active, s: succeeded, f: failed; capitals are init containers. */
+/* One letter per container: n (not started), a (active), s (succeeded) or f (failed). Uppercase
+ * marks an init container. */
 static const struct {
     const char *containers;
     enum runtime_phase phase;
@@ -115,7 +114,7 @@ static const struct {
     {SIGSEGV | 0x80, false, false, 139, SIGSEGV, "Error"},
     {SIGKILL, false, false, 137, SIGKILL, "Error"},
     {SIGKILL, true, false, 137, SIGKILL, "OOMKilled"},
-    /* a child was the victim, some time before the end */
+    /* The OOM killer hit a child process earlier. */
     {0, true, false, 0, 0, "Completed"},
     {5 << 8, true, false, 5, 0, "Error"},
     {SIGTERM, true, false, 143, SIGTERM, "Error"},
@@ -132,12 +131,11 @@ START_TEST(an_end_is_named)
 }
 END_TEST
 
-/* --- capabilities
- * --------------------------------------------------------------------------------------- */
+/* ---- capabilities */
 
-#define BIT(n) (UINT64_C(1) << (n))
-#define DEFAULT_CAPS                                                                               \
-    UINT64_C(0xa80425fb) /* what `docker run alpine grep Cap /proc/self/status` shows */
+#define BIT(n)       (UINT64_C(1) << (n))
+#define DEFAULT_CAPS UINT64_C(0xa80425fb) /* From `docker run alpine grep Cap /proc/self/status`.  \
+                                           */
 
 static const struct {
     const char *add;
@@ -187,8 +185,7 @@ START_TEST(unknown_capabilities_are_rejected)
 }
 END_TEST
 
-/* --- users
- * ---------------------------------------------------------------------------------------------- */
+/* ---- users */
 
 static const char passwd[] = "# comment\n"
                              "broken line\n"
@@ -198,7 +195,7 @@ static const char passwd[] = "# comment\n"
                              "www:x:33:44::/srv/www:/bin/sh\n"
                              "nohome:x:50:51::relative:/bin/sh\n"
                              "7up:x:70:70::/seven:/bin/sh\n"
-                             "last:x:99:99::/last:/bin/sh"; /* no newline */
+                             "last:x:99:99::/last:/bin/sh"; /* No trailing newline. */
 static const char group[] =
     "root:x:0:\nwww:x:44:\nextra:x:55:other,www\nmore:x:56:www,\nnope:x:57:wwww\n";
 
@@ -269,8 +266,7 @@ START_TEST(an_image_without_users_knows_numbers)
 }
 END_TEST
 
-/* Any bytes: no crash (the sanitizers watch), and never an id that the kernel takes for "no
- * change". */
+/* Arbitrary bytes cause no crash, and never yield the ID that the kernel treats as "no change". */
 START_TEST(hostile_user_files_do_no_harm)
 {
     struct prng prng;
@@ -291,8 +287,7 @@ START_TEST(hostile_user_files_do_no_harm)
 }
 END_TEST
 
-/* --- log lines
- * ------------------------------------------------------------------------------------------ */
+/* ---- log lines */
 
 static void note(void *user, enum log_stream stream, bool full, const char *text, size_t text_bytes)
 {
@@ -342,7 +337,7 @@ static const struct {
     {2 * LOG_PIECE_BYTES_MAX + 2, "P<16384>|P<16384>|Fxx|"},
 };
 
-/* However the bytes arrive, the pieces are the same. */
+/* The pieces do not depend on how the input is fragmented. */
 START_TEST(long_lines_come_in_pieces)
 {
     static const size_t chunks[] = {1, 7, 4096, 16384, 16385, 65536};
@@ -413,14 +408,13 @@ START_TEST(records_survive_a_round_trip)
 }
 END_TEST
 
-/* --- probes
- * --------------------------------------------------------------------------------------------- */
+/* ---- probes */
 
 static const struct {
     uint32_t success_threshold;
     uint32_t failure_threshold;
-    const char *results;  /* s, f */
-    const char *verdicts; /* ?, P, F */
+    const char *results;  /* s for success, f for failure. */
+    const char *verdicts; /* ? for unknown, P for passed, F for failed. */
 } probes[] = {
     {1, 3, "sfffs", "PPPFP"},
     {1, 1, "fsf", "FPF"},
@@ -476,10 +470,10 @@ END_TEST
 
 #define MI ((uint64_t)1 << 20)
 
-/* Two containers and a volume: limits, then what they use. */
+/* Limits and usage of two containers and a volume. */
 static const struct {
     uint64_t limits[3], used[3];
-    const char *why; /* NULL: nothing is exceeded */
+    const char *why; /* NULL if no limit is exceeded. */
     uint64_t spare_bytes;
 } evictions[] = {
     {{0, 0, 0}, {900 * MI, 900 * MI, 900 * MI}, NULL, UINT64_MAX},
@@ -515,18 +509,18 @@ START_TEST(pods_beyond_their_limits_are_evicted)
 END_TEST
 
 static const struct {
-    uint64_t free, free_files, trash; /* of 1000 Mi and 1000 files */
+    uint64_t free, free_files, trash; /* Out of 1000 MiB and 1000 files. */
     uint64_t used[3], files[3];
     bool first_goes;
-    size_t evicted; /* 3: none */
+    size_t evicted; /* 3 if no pod is evicted. */
 } pressures[] = {
     {150, 500, 0, {500, 300, 50}, {1, 1, 1}, false, 3},
     {50, 500, 0, {500, 300, 50}, {1, 1, 1}, false, 0},
     {50, 500, 0, {300, 500, 50}, {1, 1, 1}, false, 1},
-    {50, 500, 60, {500, 300, 50}, {1, 1, 1}, false, 3}, /* what is being removed will do */
+    {50, 500, 60, {500, 300, 50}, {1, 1, 1}, false, 3}, /* Pending deletions free enough. */
     {50, 500, 0, {500, 300, 50}, {1, 1, 1}, true, 3},
-    {50, 500, 0, {20, 300, 50}, {1, 1, 1}, true, 1}, /* it will not do */
-    {50, 500, 0, {0, 0, 0}, {1, 1, 1}, false, 3},    /* no pod is the cause */
+    {50, 500, 0, {20, 300, 50}, {1, 1, 1}, true, 1}, /* The terminating pod does not free enough. */
+    {50, 500, 0, {0, 0, 0}, {1, 1, 1}, false, 3},    /* No pod is the cause. */
     {500, 40, 0, {500, 1, 1}, {10, 10, 900}, false, 2},
 };
 
@@ -558,12 +552,12 @@ START_TEST(use_is_metered)
     struct meter meter = {.last_ms = 0};
     const struct meter_reading first = {.cpu_ns = 2000000000, .memory_bytes = 5 << 20};
     const struct meter_reading second = {.cpu_ns = 9500000000, .memory_bytes = 3 << 20};
-    meter_add(&meter, 14000, 10000, &first); /* 2 s in 4 s */
+    meter_add(&meter, 14000, 10000, &first); /* 2 s of CPU in 4 s. */
     ck_assert_uint_eq(meter.cpu_nano, 500000000);
     ck_assert_uint_eq(meter.window_ms, 4000);
-    meter_add(&meter, 29000, 10000, &second); /* 7.5 s in 15 s */
+    meter_add(&meter, 29000, 10000, &second); /* 7.5 s of CPU in 15 s. */
     ck_assert_uint_eq(meter.cpu_nano, 500000000);
-    meter_add(&meter, 20000, 10000, &second); /* a clock that was set back */
+    meter_add(&meter, 20000, 10000, &second); /* The clock was set back. */
     ck_assert_uint_eq(meter.cpu_nano, 500000000);
     ck_assert_uint_eq(meter.last_ms, 20000);
     meter_restart(&meter);
@@ -571,7 +565,7 @@ START_TEST(use_is_metered)
     ck_assert_uint_eq(meter.cpu_nano, 2000000000);
     ck_assert_uint_eq(meter_peak(&meter).cpu_milli, 2000);
     ck_assert_uint_eq(meter_peak(&meter).memory_kib, 5 << 10);
-    for (uint64_t i = 1; i <= METER_POINTS_MAX; i++) /* an hour of rest: the peak is forgotten */
+    for (uint64_t i = 1; i <= METER_POINTS_MAX; i++) /* After an idle hour, the peak expires. */
         meter_add(&meter, 31000 + i * METER_STEP_MS, 30000, &first);
     ck_assert_uint_eq(meter.points_count, METER_POINTS_MAX);
     ck_assert_uint_eq(meter_peak(&meter).cpu_milli, 0);
@@ -579,9 +573,7 @@ START_TEST(use_is_metered)
 }
 END_TEST
 
-/* --- the last hour
- * -----------------------------------------------------------------------------------------------
- */
+/* ---- usage history */
 
 START_TEST(an_hour_is_remembered)
 {
@@ -596,7 +588,7 @@ START_TEST(an_hour_is_remembered)
         history_add(&hour, (uint64_t)i * 15000, &reading);
         if (i == 3) {
             ck_assert_uint_eq(history_copy(&hour, 0, points), 3);
-            ck_assert_uint_eq(points[0].received, 0); /* since when is not known */
+            ck_assert_uint_eq(points[0].received, 0); /* The first sample has no interval. */
             ck_assert_uint_eq(points[1].received, 2000);
         }
     }
@@ -610,13 +602,12 @@ START_TEST(an_hour_is_remembered)
 }
 END_TEST
 
-/* --- ids for pods with users of their own
- * --------------------------------------------------------------- */
+/* ---- ID ranges for user namespaces */
 
 static const struct {
     void (*take)(struct id_ranges *ranges, const char *text);
     const char *text;
-    const char *taken; /* the numbers of the ranges */
+    const char *taken; /* Indexes of the ranges that are taken. */
 } accounts[] = {
     {id_ranges_take_delegated, "", ""},
     {id_ranges_take_delegated, "me:100000:65536\nyou:165536:65536\n", ""},

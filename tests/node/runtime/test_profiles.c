@@ -1,5 +1,4 @@
-/* Seccomp profiles of the machine's owner: what they mean, and what is said of those that are none.
- */
+/* Tests the semantics of custom seccomp profiles, and the errors for invalid ones. */
 #include <check.h>
 #include <errno.h>
 #include <stdio.h>
@@ -44,7 +43,7 @@ static const struct {
     uint32_t result;
     uint64_t caps;
 } cases[] = {
-    /* those of Kubernetes' tutorial */
+    /* The profiles from the Kubernetes tutorial. */
     {"{'defaultAction':'SCMP_ACT_LOG'}", SYS_mkdirat, {0}, SECCOMP_RET_LOG, 0},
     {"{" DENY ",'syscalls':[" ALLOW("'names':['read','nosuchcall']") "]}",
      SYS_read,
@@ -53,7 +52,7 @@ static const struct {
      0},
     {"{" DENY ",'syscalls':[" ALLOW("'names':['read']") "]}", SYS_write, {0}, REJECTED, 0},
     {"{" DENY ",'syscalls':[" ALLOW("'names':['read']") "]}", SYS_execve, {0}, ALLOWED, 0},
-    /* errors */
+    /* Error numbers. */
     {"{" DENY ",'defaultErrnoRet':38,'syscalls':[" ALLOW("'names':['read']") "]}",
      SYS_write,
      {0},
@@ -72,7 +71,7 @@ static const struct {
      {0},
      SECCOMP_RET_KILL_PROCESS,
      0},
-    /* arguments: all of them, but for two of one index, of which one is enough */
+    /* All argument conditions must hold, except that two for the same index are alternatives. */
     {"{" DENY
      ",'syscalls':[" ALLOW("'names':['dup3'],'args':[{'index':0,'value':7,'op':'SCMP_CMP_EQ'},"
                            "{'index':1,'value':9,'op':'SCMP_CMP_GT'}]") "]}",
@@ -100,7 +99,7 @@ static const struct {
      {7, 0},
      ALLOWED,
      0},
-    /* what Docker adds */
+    /* Docker's extensions. */
     {"{" DENY ",'archMap':[{'architecture':'" THIS_ARCH
      "','subArchitectures':[]}],'syscalls':[" ALLOW(
          "'names':['mount'],'includes':{'caps':['CAP_SYS_ADMIN']}") "]}",

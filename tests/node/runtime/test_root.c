@@ -1,4 +1,4 @@
-/* Paths inside a root (runtime/root.h), while the rest of the machine goes on. */
+/* Tests path resolution inside a container root while the host changes concurrently. */
 #include <check.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -34,7 +34,7 @@ static void remove_root(void)
     ck_assert_int_eq(system(command), 0);
 }
 
-/* Renames to and fro until it is killed. */
+/* Forks a child that renames a directory back and forth until it is killed. */
 static pid_t begin_renaming(void)
 {
     char from[PATH_MAX], to[PATH_MAX];
@@ -50,10 +50,8 @@ static pid_t begin_renaming(void)
     return pid;
 }
 
-/* The kernel gives up on ".." with EAGAIN when anything was renamed or mounted meanwhile, whatever
- * it was (openat2(2)). On a busy machine a container with ten of them in its paths and links failed
- * to start in one of seventy attempts. Mutation, seen to fail in four of five runs: sys_openat2()
- * tries once. */
+/* openat2(2) fails on ".." with EAGAIN if any rename or mount happens concurrently, which is common
+ * on a busy host. Usually fails if sys_openat2() does not retry. */
 START_TEST(renames_elsewhere_do_not_matter)
 {
     enum { UPS = 128, OPENS = 20000 };
@@ -72,11 +70,12 @@ START_TEST(renames_elsewhere_do_not_matter)
 }
 END_TEST
 
-/* What an image has, what is asked for, and what is there afterwards, below the root. */
+/* Each case has the image's links, the requested path, and the path that is created below the
+ * root. */
 static const struct {
-    const char *links[2][2]; /* name, target */
+    const char *links[2][2]; /* Name and target. */
     const char *path;
-    const char *made; /* NULL: it fails */
+    const char *made; /* NULL if the call fails. */
     bool is_file;
     int errnum;
 } ways[] = {
@@ -110,13 +109,13 @@ START_TEST(links_to_what_is_missing_are_followed)
     }
     ck_assert_msg(fd >= 0, "%s: %s", ways[_i].path, strerror(errno));
     ck_assert_int_eq(fstat(fd, &opened), 0);
-    /* Without following the last component: no link stands there. */
+    /* Do not follow the last component, which must not be a link. */
     ck_assert_int_eq(fstatat(root_fd, ways[_i].made, &made, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH),
                      0);
     ck_assert_uint_eq(opened.st_ino, made.st_ino);
     ck_assert_int_eq(ways[_i].is_file, S_ISREG(made.st_mode));
     close(fd);
-    if (!ways[_i].is_file) /* again: it is there */
+    if (!ways[_i].is_file) /* A second call finds the directory. */
         ck_assert_int_ge(root_open_dir(root_fd, ways[_i].path, false), 0);
 }
 END_TEST
@@ -130,9 +129,10 @@ START_TEST(no_link_is_followed_where_none_may_be)
 }
 END_TEST
 
-static const char *swap_for; /* NULL: new directories stay */
+static const char *swap_for; /* If NULL, new directories are left alone. */
 
-/* Replaces the C library's, to act as a container that swaps a new directory for a link. */
+/* Overrides the C library's mkdirat(), to act as a container that swaps a new directory for a
+ * link. */
 int mkdirat(int dir_fd, const char *name, mode_t mode)
 {
     int result = (int)syscall(SYS_mkdirat, dir_fd, name, mode);
@@ -145,7 +145,7 @@ int mkdirat(int dir_fd, const char *name, mode_t mode)
 START_TEST(the_mode_of_a_new_directory_never_goes_through_a_link)
 {
     struct stat status;
-    swap_for = dir; /* by its path on the host, with mode 0700 */
+    swap_for = dir; /* A host path with mode 0700. */
     ck_assert_int_lt(root_create_dir(root_fd, "sub", 0777), 0);
     ck_assert_int_eq(stat(dir, &status), 0);
     ck_assert_int_eq(status.st_mode & 07777, 0700);

@@ -1,4 +1,4 @@
-/* What a container is given, and what is known of its end. */
+/* Tests a container's environment, resources and exit status. */
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
@@ -19,7 +19,7 @@ static void tear_down(void)
     rig_fini(&rig);
 }
 
-/* Runs a spec to its end and returns its last termination. */
+/* Runs a pod to completion and returns its last termination. */
 static const struct runtime_termination *run_spec(const struct rig_spec *spec, unsigned number)
 {
     rig_start(&rig, spec);
@@ -50,7 +50,7 @@ START_TEST(exit_codes)
     ck_assert_uint_gt(end->started_wall_ms, 0);
     ck_assert_uint_ge(end->finished_wall_ms, end->started_wall_ms);
     rig_wait_phase(&rig, 1, ends[_i].phase);
-    /* A finished pod holds no process any more, only its record and its logs. */
+    /* A finished pod keeps its record and logs, but no process. */
     while (rig_has_processes(&rig))
         uv_run(&rig.loop, UV_RUN_NOWAIT);
     rig_stop(&rig, 1, 0);
@@ -129,7 +129,7 @@ START_TEST(namespaces_and_names)
 }
 END_TEST
 
-/* Two containers: what they share and what not. */
+/* Checks what two containers of a pod do and do not share. */
 START_TEST(containers_of_a_pod)
 {
     static const struct runtime_volume volumes[] = {
@@ -293,7 +293,7 @@ START_TEST(fork_bombs_end_at_the_limit)
 }
 END_TEST
 
-/* Nothing limits these containers but the common limit. */
+/* Only the node-wide pod limits apply to these containers. */
 START_TEST(all_pods_together_are_limited)
 {
     struct rig_spec spec;
@@ -315,7 +315,7 @@ START_TEST(all_pods_together_are_limited)
 }
 END_TEST
 
-/* It ends for good, whatever its restart policy, says why, and leaves no data. */
+/* The pod fails with a reason regardless of its restart policy, and its data is removed. */
 START_TEST(a_volume_beyond_its_limit_evicts_the_pod)
 {
     struct rig_spec spec;
@@ -344,7 +344,7 @@ START_TEST(a_volume_beyond_its_limit_evicts_the_pod)
     for (int tries = 0; tries < 100 && access(path, F_OK) == 0; tries++)
         uv_run(&rig.loop, UV_RUN_ONCE);
     ck_assert_int_lt(access(path, F_OK), 0);
-    /* The next agent knows. */
+    /* The eviction survives an agent restart. */
     rig_close(&rig);
     rig_open(&rig);
     ck_assert_int_eq(rig_pod(&rig, 1)->status.phase, RUNTIME_PHASE_FAILED);
@@ -440,7 +440,7 @@ START_TEST(read_only_root_and_volumes)
 }
 END_TEST
 
-/* The image is never written to, and a restarted container begins afresh. */
+/* The image is never modified, so a new container starts clean. */
 START_TEST(the_image_stays_as_it_is)
 {
     char path[512];

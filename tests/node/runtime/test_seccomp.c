@@ -1,4 +1,4 @@
-/* The default profile: what a system call would get. */
+/* Tests the default seccomp profile's result for each system call. */
 #include <check.h>
 #include <errno.h>
 #include <stdint.h>
@@ -20,7 +20,8 @@
 #define NATIVE AUDIT_ARCH_AARCH64
 #endif
 
-#define UPPER_BIT (UINT64_C(1) << 32) /* of a register; the kernel's int does not have it */
+/* In the register, but truncated from the kernel's int argument. */
+#define UPPER_BIT (UINT64_C(1) << 32)
 #define SYS_ADMIN (UINT64_C(1) << CAP_SYS_ADMIN)
 
 /* arch/x86/entry/syscalls/syscall_32.tbl */
@@ -35,7 +36,7 @@
 static const struct {
     uint32_t arch;
     int call;
-    uint64_t argument; /* the first */
+    uint64_t argument; /* The first argument. */
     int errnum;
     uint64_t caps;
 } calls[] = {
@@ -59,7 +60,7 @@ static const struct {
     {NATIVE, SYS_unshare, 0, EPERM, 0},
     {NATIVE, SYS_unshare, 0, 0, SYS_ADMIN},
     {NATIVE, SYS_clone3, 0, ENOSYS, 0},
-    {NATIVE, 1000, 0, ENOSYS, 0}, /* of the future */
+    {NATIVE, 1000, 0, ENOSYS, 0}, /* A future system call. */
 #if defined(__x86_64__)
     {NATIVE, X32_GETPID, 0, ENOSYS, 0},
     {I386, I386_SOCKET, AF_INET, 0, 0},
@@ -70,7 +71,7 @@ static const struct {
     {I386, I386_SOCKETCALL, CALL_CONNECT, 0, 0},
     {I386, I386_UNSHARE, 0, EPERM, 0},
 #endif
-    {AUDIT_ARCH_MIPS, 1, 0, ENOSYS, 0}, /* foreign */
+    {AUDIT_ARCH_MIPS, 1, 0, ENOSYS, 0}, /* A foreign architecture. */
 };
 
 START_TEST(calls_are_filtered)

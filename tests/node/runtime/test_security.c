@@ -1,5 +1,4 @@
-/* What a container may not do, each beside what it may; and the ways out that others were bitten
- * by. */
+/* Tests what containers may and may not do, and known escapes from other runtimes. */
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -46,12 +45,12 @@ static void run_as(enum profile profile, struct rig_spec *spec)
     }
 }
 
-/* Scripts that print "ok" when things are as they should be. */
+/* Each script prints "ok" if its check passes. */
 static const struct {
     enum profile profile;
     const char *script;
 } claims[] = {
-    /* seccomp */
+    /* Seccomp. */
     {PLAIN, "unshare -U true 2>&1 | grep -q 'Operation not permitted' && echo ok"},
     {PLAIN, "unshare -m true 2>/dev/null || echo ok"},
     {UNCONFINED, "unshare -U true && echo ok"},
@@ -59,7 +58,7 @@ static const struct {
     {PLAIN, "grep -q '^Seccomp:.*2' /proc/self/status && echo ok"},
     {UNCONFINED, "grep -q '^Seccomp:.*0' /proc/self/status && echo ok"},
     {SYS_ADMIN, "grep -q '^Seccomp:.*2' /proc/self/status && unshare -m true && echo ok"},
-    /* capabilities */
+    /* Capabilities. */
     {PLAIN, "grep -q 'CapEff:.00000000a80425fb' /proc/self/status && echo ok"},
     {PLAIN, "grep -q 'CapInh:.0000000000000000' /proc/self/status && echo ok"},
     {PLAIN, "grep -q 'CapAmb:.0000000000000000' /proc/self/status && echo ok"},
@@ -71,10 +70,10 @@ static const struct {
     {PLAIN, "mount -t tmpfs none /tmp 2>/dev/null || echo ok"},
     {PRIVILEGED, "mount -t tmpfs none /tmp && echo ok"},
     {PLAIN, "hostname changed 2>/dev/null || echo ok"},
-    /* no_new_privs */
+    /* The no_new_privs flag. */
     {NO_NEW_PRIVS, "grep -q '^NoNewPrivs:.1' /proc/self/status && echo ok"},
     {PLAIN, "grep -q '^NoNewPrivs:.0' /proc/self/status && echo ok"},
-    /* masked and read-only paths */
+    /* Masked and read-only paths. */
     {PLAIN, "test -z \"$(cat /proc/kcore 2>/dev/null | head -c 1)\" && echo ok"},
     {PLAIN, "test -z \"$(cat /proc/keys)\" && echo ok"},
     {PLAIN, "test -z \"$(cat /proc/timer_list)\" && echo ok"},
@@ -85,14 +84,14 @@ static const struct {
     {PLAIN, "! echo x > /sys/kernel/uevent_helper 2>/dev/null && echo ok"},
     {PLAIN, "! mkdir /sys/fs/cgroup/x 2>/dev/null && echo ok"},
     {PLAIN, "! umount /proc/kcore 2>/dev/null && ! umount /proc/sys 2>/dev/null && echo ok"},
-    /* devices: what is made can never be opened, whatever cgroup guards devices */
+    /* A created device node can never be opened, with either cgroup version. */
     {PLAIN, "mknod /dev/disk b 254 0 && ! head -c 1 /dev/disk 2>/dev/null && echo ok"},
     {PLAIN, "mknod /tmp/mem c 1 1 && ! head -c 1 /tmp/mem 2>/dev/null && echo ok"},
     {PLAIN, "mknod /dev/shm/n c 1 3 && ! echo > /dev/shm/n 2>/dev/null && echo ok"},
     {PLAIN, "mknod /dev/null2 c 1 3 && ! true 2>/dev/null > /dev/null2 && echo ok"},
     {PLAIN, "for d in null zero full random urandom; do test -c /dev/$d || exit 1; done; test "
             "\"$(head -c 3 /dev/zero | wc -c)\" = 3 && echo ok"},
-    /* nor by who can mount what allows devices; null shows that the mount does */
+    /* That holds even on a new mount that allows devices, as the null device shows. */
     {SYS_ADMIN, "mount -t tmpfs none /tmp && mknod /tmp/null c 1 3 && echo > /tmp/null && "
                 "mknod /tmp/kmsg c 1 11 && ! true 2>/dev/null < /tmp/kmsg && echo ok"},
     {PRIVILEGED, "mount -t tmpfs none /tmp && mknod /tmp/kmsg c 1 11 && true < /tmp/kmsg && "
@@ -100,7 +99,7 @@ static const struct {
     {PRIVILEGED, "test -c /dev/kmsg && echo ok"},
     {PLAIN, "test ! -e /dev/kmsg && test ! -e /dev/vda && echo ok"},
     {PLAIN, "chmod 000 /dev/null && echo ok"},
-    /* nothing of the node shows */
+    /* Nothing from the host is visible. */
     {PLAIN, "test \"$(ls /proc | grep -c '^[0-9]*$')\" -le 4 && echo ok"},
     {PLAIN, "! grep -q ' - ext4 .* /home' /proc/self/mountinfo && test \"$(ls -a /proc/self/fd | "
             "wc -l)\" -le 6 && echo ok"},
@@ -117,15 +116,14 @@ START_TEST(claim)
     rig_start(&rig, &spec);
     rig_wait_terminated(&rig, 1);
     char *text = rig_log(&rig, 1, NULL);
-    size_t length = strlen(text); /* the shell's own complaints may come first */
+    size_t length = strlen(text); /* Errors from the shell may come first. */
     ck_assert_msg(length >= 3 && strcmp(text + length - 3, "ok\n") == 0, "%s\ngave \"%s\" %s",
                   claims[_i].script, text, rig_pod(&rig, 1)->containers[0].last.message);
     mem_free(text);
 }
 END_TEST
 
-/* The node's own null device is another inode: a container that spoils its own does not spoil ours.
- */
+/* The container's /dev/null is a separate inode, so changing it does not affect the host's. */
 START_TEST(the_nodes_devices_are_out_of_reach)
 {
     struct stat before;
@@ -140,12 +138,11 @@ START_TEST(the_nodes_devices_are_out_of_reach)
 }
 END_TEST
 
-/* --- ways out
- * ------------------------------------------------------------------------------------------- */
+/* ---- escapes */
 
 static char secret_dir[256];
 
-/* A file on the node that no container was given. */
+/* Creates a host file that no container should be able to reach. */
 static void hide_secret(void)
 {
     char path[512];
@@ -167,8 +164,7 @@ static void check_secret(const char *text)
     ck_assert_int_lt(access(path, F_OK), 0);
 }
 
-/* CVE-2024-21626: a working directory of /proc/self/fd/N must not lead to a leaked directory of the
- * node. */
+/* CVE-2024-21626: a working directory of /proc/self/fd/N must not reach a leaked host directory. */
 START_TEST(no_directory_of_the_node_is_open)
 {
     hide_secret();
@@ -194,8 +190,8 @@ START_TEST(no_directory_of_the_node_is_open)
 }
 END_TEST
 
-/* CVE-2021-30465, CVE-2017-1002101: links of the image or in a volume as mount points and sub
- * paths. */
+/* CVE-2021-30465, CVE-2017-1002101: links in the image or a volume, used as mount points and
+ * subpaths. */
 START_TEST(links_lead_nowhere_outside)
 {
     char path[512];
@@ -262,8 +258,7 @@ START_TEST(a_sub_path_stays_in_its_volume)
 }
 END_TEST
 
-/* CVE-2019-5736: the program that set the container up is not to be reached, let alone written to,
- * from inside. */
+/* CVE-2019-5736: the container must not be able to reach or overwrite the runtime's binary. */
 START_TEST(the_shim_cannot_be_overwritten)
 {
     static const char *const argv[] = {"/proc/self/exe"};
@@ -273,7 +268,7 @@ START_TEST(the_shim_cannot_be_overwritten)
     spec.containers[0].argv_count = 1;
     rig_start(&rig, &spec);
     rig_wait_terminated(&rig, 1);
-    /* It ran the sealed copy in memory with a wrong command line, or nothing. */
+    /* It ran either the sealed in-memory copy with an invalid command line, or nothing. */
     ck_assert_int_ne(rig_pod(&rig, 1)->containers[0].last.exit_code, 0);
     char path[64];
     snprintf(path, sizeof(path), "/proc/%d/exe", (int)rig_shim_pid(&rig));
@@ -299,12 +294,12 @@ static void copy_into_image(const char *from, const char *name)
     buf_fini(&program);
 }
 
-/* CVE-2016-9962: what is run in a container must not carry the node's root, files or memory in,
- * where a container with CAP_SYS_PTRACE finds them. */
+/* CVE-2016-9962: an exec must not expose the host's root, files or memory to a container with
+ * CAP_SYS_PTRACE. */
 START_TEST(an_exec_brings_nothing_of_the_node)
 {
     static const char *const argv[] = {"/bin/reach", "spy", "a word that the keeper has read"};
-    static const char *const check[] = {"/bin/sleep", "0.05"}; /* long enough to be seen */
+    static const char *const check[] = {"/bin/sleep", "0.05"}; /* Long enough to be inspected. */
     static const char *const trace[] = {"SYS_PTRACE"};
     char path[512];
     struct rig_spec spec;
@@ -327,7 +322,7 @@ START_TEST(an_exec_brings_nothing_of_the_node)
 }
 END_TEST
 
-/* The escape that everybody knows for chroot. */
+/* The classic chroot escape. */
 START_TEST(chroot_does_not_lead_out)
 {
     hide_secret();

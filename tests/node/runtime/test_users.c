@@ -1,4 +1,4 @@
-/* Pods with users of their own: root inside, nobody outside. */
+/* Tests pods with user namespaces, which are root inside and unprivileged on the host. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -32,7 +32,7 @@ static void tear_down(void)
     rig_fini(&rig);
 }
 
-/* A pod with a volume of each kind and users of its own. */
+/* Builds a pod with a user namespace and a volume of each kind. */
 static void make_spec(struct rig_spec *spec, unsigned number, const char *script)
 {
     static struct runtime_volume volumes[] = {
@@ -73,7 +73,7 @@ static void run_as(enum profile profile, struct rig_spec *spec)
         container->run_as_uid = container->run_as_gid = 1000;
 }
 
-/* Scripts that print "ok" when things are as they should be. */
+/* Each script prints "ok" if its check passes. */
 static const struct {
     enum profile profile;
     const char *script;
@@ -81,7 +81,7 @@ static const struct {
     {PLAIN, "test \"$(id -u):$(id -g)\" = 0:0 && echo ok"},
     {PLAIN, "grep -q '^ *0 *[12][0-9]* *65536$' /proc/self/uid_map && echo ok"},
     {PLAIN, "grep -q 'CapEff:.00000000a80425fb' /proc/self/status && echo ok"},
-    /* the files of the image, and new ones */
+    /* Image files and new files. */
     {PLAIN, "test \"$(stat -c %u:%g /bin/busybox)\" = 0:0 && echo ok"},
     {PLAIN, "touch /new && chown 1000:65535 /new && test \"$(stat -c %u:%g /new)\" = 1000:65535 && "
             "chmod 600 /new && echo x > /new && rm /new && echo ok"},
@@ -89,7 +89,7 @@ static const struct {
     {PLAIN, "test \"$(stat -c %u:%g /dev)\" = 0:0 && test \"$(stat -c %u:%g /dev/null)\" = 0:0 && "
             "echo > /dev/null && head -c 1 /dev/urandom > /dev/null && echo ok"},
     {PLAIN, "! touch /etc/hosts 2>/dev/null || test \"$(stat -c %u /etc/hosts)\" = 0 && echo ok"},
-    /* volumes */
+    /* Volumes. */
     {PLAIN, "for d in /disk /sub /memory /disk/below /dev/shm; do touch $d/f && "
             "test \"$(stat -c %u:%g $d/f)\" = 0:0 || exit 1; done; echo ok"},
     {PLAIN, "test \"$(stat -c %u:%g /host/theirs)\" = 7:8 && grep -q 'of user 7' /host/theirs && "
@@ -97,23 +97,24 @@ static const struct {
     {USER, "! cat /host/theirs 2>/dev/null && touch /disk/f && test \"$(stat -c %u /disk/f)\" = "
            "1000 && echo ok"},
     {TERMINAL, "test -t 0 && tty | grep -q /dev/pts && echo ok"},
-    /* the network is theirs */
+    /* The user namespace owns the network. */
     {PLAIN, "! ip link set lo down 2>/dev/null && echo ok"},
     {NET_ADMIN, "ip link set lo down && echo ok"},
-    /* mounts: new ones, but none of those that confine */
+    /* New mounts are allowed, but the confining mounts cannot be changed. */
     {SYS_ADMIN, "mount -t tmpfs none /tmp && touch /tmp/f && echo ok"},
     {SYS_ADMIN, "! umount /proc/kcore 2>/dev/null && ! umount /proc/sys 2>/dev/null && "
                 "! mount -o remount,bind,rw /proc/sys 2>/dev/null && echo ok"},
     {SYS_ADMIN, "mount -t tmpfs none /tmp && ! mknod /tmp/null c 1 3 2>/dev/null && echo ok"},
     {SYS_ADMIN, "hostname changed && test \"$(hostname)\" = changed && echo ok"},
-    /* not even a privileged one has the node */
+    /* Not even a privileged container has access to the host. */
     {PRIVILEGED, "! echo 1 > /proc/sys/kernel/panic 2>/dev/null && ! mknod /m c 1 1 2>/dev/null && "
                  "! head -c 1 /dev/mem 2>/dev/null && echo ok"},
 };
 
 #define COUNT(table) (int)(sizeof(table) / sizeof((table)[0]))
 
-/* All claims of one profile in one pod. By the name of its output a program can open that again. */
+/* Runs all checks of one profile in a single pod, and checks that a program can reopen its output
+ * by name. */
 START_TEST(claims_hold)
 {
     struct rig_spec spec;
@@ -150,7 +151,7 @@ static bool is_ready(struct rig *the_rig, void *user)
     return rig_pod(the_rig, 1)->status.ready;
 }
 
-/* Its files on a disk are as if it had the node's users, so that another pod may have them. */
+/* Files on disk have the same IDs as without a user namespace, so that other pods can use them. */
 START_TEST(the_node_sees_other_ids_and_keeps_them)
 {
     static const char *const check[] = {"/bin/sh", "-c", "test \"$(id -u)\" = 0 && touch /probed"};

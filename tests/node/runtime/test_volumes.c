@@ -1,4 +1,4 @@
-/* What is mounted for a pod, or by one: the files of images, and mounts that others see. */
+/* Tests image volumes and mount propagation. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -26,7 +26,8 @@ static void write_file(const char *layer, const char *name, const char *text, mo
     ck_assert_int_eq(chmod(path, mode), 0);
 }
 
-/* An image of two layers: the upper one changes a file of the lower one and deletes another. */
+/* Creates an image of two layers. The upper one changes one file of the lower one and deletes
+ * another. */
 static void set_up(void)
 {
     char path[300];
@@ -48,7 +49,7 @@ static void tear_down(void)
     rig_fini(&rig);
 }
 
-/* `is_single`: the image has its lower layer alone. */
+/* If `is_single` is set, the image has only its lower layer. */
 static void make_spec(struct rig_spec *spec, const char *script, bool is_single, bool own_users)
 {
     static struct runtime_volume volume;
@@ -80,7 +81,7 @@ static void expect_log(const char *expected)
     mem_free(text);
 }
 
-/* Bits of the loop's index: one layer, users of its own. */
+/* The bits of `_i` select a single layer and a user namespace. */
 START_TEST(a_pod_sees_the_files_of_an_image)
 {
     static const char script[] =
@@ -134,7 +135,7 @@ static bool has_no_sandbox(struct rig *the_rig, void *user)
     return strstr(pod->status.message, "too many layers") != NULL;
 }
 
-/* The pod fits its file on the disk, but not one message to the keeper. */
+/* The pod fits in its file on disk, but not in one message to the shim. */
 START_TEST(too_many_layers_in_all_volumes_fail_the_pod)
 {
     static struct runtime_volume volumes[POD_VOLUMES_MAX];
@@ -159,11 +160,11 @@ START_TEST(too_many_layers_in_all_volumes_fail_the_pod)
 }
 END_TEST
 
-/* ---- mounts that others see */
+/* ---- mount propagation */
 
 static char shared_dir[256];
 
-/* A folder of the node, on a mount that is shared or not. */
+/* Creates a host directory on a mount with the given propagation. */
 static void make_shared_dir(unsigned long propagation)
 {
     snprintf(shared_dir, sizeof(shared_dir), "%s/shared", rig.dir);
@@ -185,7 +186,7 @@ static void wait_file(const char *name)
     rig_wait(&rig, has_file, path, name);
 }
 
-/* Privileged, with the node's folder, and with a volume of the pod's own in it. */
+/* Builds a privileged pod that mounts the host directory, with one of its own volumes inside. */
 static void make_driver(struct rig_spec *spec, unsigned number, const char *script)
 {
     static struct runtime_volume volumes[] = {
@@ -217,8 +218,8 @@ static unsigned count_mounts(const char *text)
     return count;
 }
 
-/* The node, a pod that was there before, and one that comes later. What we mount for the container
- * stays with it; what it has mounted itself outlives it (Kubernetes). */
+/* The mount is visible to the host, an existing pod and a later pod. The runtime's own mounts stay
+ * private, and the container's mounts outlive it, as in Kubernetes. */
 START_TEST(the_node_sees_what_a_driver_mounts)
 {
     struct rig_spec early, driver, late;
@@ -250,7 +251,7 @@ START_TEST(the_node_sees_what_a_driver_mounts)
 }
 END_TEST
 
-/* The node's root has the container's own below it, which is not shown again. */
+/* The host's root contains the container's own root, which must not be mounted recursively. */
 START_TEST(a_volume_may_enclose_the_container)
 {
     static struct runtime_volume volume = {
@@ -283,8 +284,8 @@ START_TEST(a_mount_that_is_not_shared_is_said)
 }
 END_TEST
 
-/* A sidecar mounts something for the pod, on a volume of each kind that has a folder of its own.
- * The node sees nothing of it, and nothing is left. */
+/* A sidecar mounts a file system for the pod, on each kind of volume that has its own directory.
+ * The host does not see the mount, and nothing is left behind. */
 START_TEST(a_pod_sees_what_its_container_mounts)
 {
     static struct runtime_volume volume;
@@ -316,7 +317,7 @@ START_TEST(a_pod_sees_what_its_container_mounts)
     spec.containers[1].mounts = &shared;
     spec.pod.containers_count = 2;
     rig_start(&rig, &spec);
-    rig_wait_restarts(&rig, 1, 2); /* who starts later sees it, too */
+    rig_wait_restarts(&rig, 1, 2); /* Containers that start later see it too. */
     ck_assert_uint_eq(count_mounts("/m "), 0);
     rig_stop(&rig, 1, 0);
     rig_wait_gone(&rig, 1);
@@ -332,8 +333,8 @@ static bool has_seen(struct rig *the_rig, void *user)
     return seen;
 }
 
-/* The kernel passes no mounts on to copies without a place, as containers make them when they
- * start: many pods whose containers begin at once. */
+/* The kernel does not propagate mounts to detached mount trees, which containers use during
+ * startup. Starts many pods whose containers start concurrently. */
 START_TEST(a_mount_made_during_a_start_is_seen)
 {
     static const struct runtime_mount shared = {

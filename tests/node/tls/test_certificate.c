@@ -1,4 +1,4 @@
-/* What is wrong with the certificates that people bring. */
+/* Tests the validation of user-provided certificates. */
 #include "tls/certificate.h"
 
 #include <check.h>
@@ -25,7 +25,7 @@ static void take(BIO *memory, struct buf *text)
     BIO_free(memory);
 }
 
-/* Signed by itself, until `end_s`. Takes the key. */
+/* Creates a self-signed certificate that expires at `end_s`. Takes ownership of `key`. */
 static struct pair make_pair(EVP_PKEY *key, uint64_t end_s)
 {
     struct pair pair = {BUF_INIT, BUF_INIT};
@@ -80,7 +80,7 @@ START_TEST(reads_traditional_keys_and_rejects_encrypted_ones)
     EVP_PKEY *key = _i == 0 ? EVP_EC_gen("P-384") : EVP_RSA_gen(2048);
     BIO *plain = BIO_new(BIO_s_mem()), *locked = BIO_new(BIO_s_mem());
     struct buf traditional = BUF_INIT, encrypted = BUF_INIT;
-    if (_i == 0) /* as `openssl ecparam -genkey` writes it */
+    if (_i == 0) /* As `openssl ecparam -genkey` writes it. */
         ck_assert_int_eq(PEM_write_bio_Parameters(plain, key), 1);
     ck_assert_int_eq(PEM_write_bio_PrivateKey_traditional(plain, key, NULL, NULL, 0, NULL, NULL),
                      1);

@@ -1,4 +1,4 @@
-/* Node certificates and client sessions, each against plain OpenSSL. */
+/* Tests node certificates and client sessions against plain OpenSSL. */
 #include "tls/authority.h"
 #include "tls/session.h"
 
@@ -64,7 +64,7 @@ static bool is_accepted(SSL *server, const struct tls_authority *trusted, const 
     ck_assert_int_eq(X509_STORE_CTX_set_default(context, "ssl_server"), 1);
     X509_VERIFY_PARAM *parameters = X509_STORE_CTX_get0_param(context);
     X509_VERIFY_PARAM_set_time(parameters, (time_t)NOW_S);
-    X509_VERIFY_PARAM_set_flags(parameters, X509_V_FLAG_X509_STRICT); /* as Python 3.13 does */
+    X509_VERIFY_PARAM_set_flags(parameters, X509_V_FLAG_X509_STRICT); /* As Python 3.13 does. */
     if (X509_VERIFY_PARAM_set1_ip_asc(parameters, host) != 1)
         ck_assert_int_eq(X509_VERIFY_PARAM_set1_host(parameters, host, 0), 1);
     bool accepted = X509_verify_cert(context) == 1;
@@ -74,7 +74,7 @@ static bool is_accepted(SSL *server, const struct tls_authority *trusted, const 
     return accepted;
 }
 
-/* Moves what each side has for the other, in pieces of odd sizes. */
+/* Transfers pending bytes in both directions, in odd-sized pieces. */
 static void carry(struct tls_session *client, SSL *server)
 {
     struct buf sealed = BUF_INIT;
@@ -98,7 +98,7 @@ START_TEST(test_a_member_is_known_by_all_its_names_and_by_no_other)
     struct tls_authority *authority = tls_authority_new(seed, NOW_S - 1000);
     struct tls_authority *twin = tls_authority_new(seed, NOW_S - 1000);
     SSL *server = server_new(authority);
-    /* Trust in what another member showed is as good. */
+    /* The authority certificate from another node is equivalent. */
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
         ck_assert_msg(is_accepted(server, i % 2 == 0 ? authority : twin, table[i].host) ==
                           table[i].known,

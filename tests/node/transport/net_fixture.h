@@ -1,5 +1,4 @@
-/* Nodes with real sockets on loopback, all on one loop; the test drives it until something has
- * happened. */
+/* A fixture of nodes with real loopback sockets, all on one event loop that the test drives. */
 #ifndef SHOAL_TESTS_NET_FIXTURE_H
 #define SHOAL_TESTS_NET_FIXTURE_H
 
@@ -25,7 +24,7 @@ struct node {
     struct seal_identity identity;
     struct seal_cluster cluster;
     struct address address;
-    /* What the callbacks saw. */
+    /* Recorded by the callbacks. */
     unsigned datagrams_count;
     unsigned messages_count;
     unsigned failures_count;
@@ -37,8 +36,8 @@ struct node {
     bool last_to_anyone;
     uint8_t last_key_id;
     bool last_by_token;
-    uint64_t not_admitted; /* this node is banned here */
-    bool knows_nobody;     /* has no public keys */
+    uint64_t not_admitted; /* ID of a node that this one bans. */
+    bool knows_nobody;     /* Has no public keys of peers. */
     unsigned unknown_keys_count;
     uint8_t unknown_key_id;
     uint64_t unknown_key_sender;
@@ -48,11 +47,11 @@ struct node {
     struct address failed_address;
     struct error failed_error;
     int unreachable_errnum;
-    bool echoes; /* answers each message with itself */
+    bool echoes; /* Echoes each message. */
     void (*on_tunnel)(struct node *node, struct net_tunnel *tunnel, const struct seal_peer *peer);
 };
 
-/* Everybody knows everybody's public key, as members do. */
+/* The public keys of all nodes, which every node knows. */
 #define FIXTURE_NODES_MAX 16
 static struct {
     uint64_t id;
@@ -192,7 +191,7 @@ static inline void node_on_twin(void *context, const struct address *from)
     node->twins_count++;
 }
 
-/* Opens on 127.0.0.1; `config` may be NULL; a port in `node->address` is used again. */
+/* Opens a node on 127.0.0.1. `config` may be NULL. A port in `node->address` is reused. */
 static inline void node_open(struct node *node, uint8_t cluster, const struct net_config *config)
 {
     static uint64_t generation = 1000;
@@ -231,7 +230,7 @@ static inline void fixture_mark(void *context)
     *(bool *)context = true;
 }
 
-/* Also wakes the loop, which would sleep on after a timer of it made the condition true. */
+/* Also wakes the loop, which could otherwise sleep after a timer has made the condition true. */
 static inline void fixture_on_tick(uv_timer_t *timer)
 {
     (void)timer;
@@ -239,7 +238,7 @@ static inline void fixture_on_tick(uv_timer_t *timer)
         ck_abort_msg("waited too long");
 }
 
-/* Runs the loop until `condition` holds; fails the test after PATIENCE_MS. */
+/* Runs the loop until `condition` holds. Fails the test after PATIENCE_MS. */
 #define run_until(condition)                                                                       \
     do {                                                                                           \
         fixture_deadline_ms = uv_now(&fixture_loop) + PATIENCE_MS;                                 \
@@ -271,7 +270,7 @@ static inline void fixture_setup(void)
     ck_assert_int_eq(uv_timer_init(&fixture_loop, &fixture_patience), 0);
 }
 
-/* Everything a test opened is closed, or the loop says so. */
+/* Fails if the test left any handle open. */
 static inline void fixture_teardown(void)
 {
     uv_close((uv_handle_t *)&fixture_patience, NULL);
@@ -279,7 +278,7 @@ static inline void fixture_teardown(void)
     ck_assert_int_eq(uv_loop_close(&fixture_loop), 0);
 }
 
-/* A plain socket of `type` on 127.0.0.1 with its address. */
+/* Returns a plain socket of `type` on 127.0.0.1, and stores its address. */
 static inline int raw_socket(int type, struct address *ret_address)
 {
     struct sockaddr_in name = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};

@@ -1,4 +1,4 @@
-/* A member of the cluster who does not keep to the rules, by hand. */
+/* A hand-driven cluster member that violates the protocol. */
 #ifndef SHOAL_TESTS_NET_ROGUE_H
 #define SHOAL_TESTS_NET_ROGUE_H
 
@@ -20,7 +20,8 @@ struct rogue {
     struct seal_stream stream;
 };
 
-/* Reads exactly `size_bytes` while the loop runs; false when the other end closed. */
+/* Reads exactly `size_bytes` while running the loop. Returns false if the peer closed the
+ * connection. */
 static inline bool rogue_read(struct rogue *rogue, uint8_t *ret_data, size_t size_bytes)
 {
     size_t done_bytes = 0;
@@ -47,7 +48,7 @@ static inline bool rogue_write(struct rogue *rogue, const uint8_t *data, size_t 
     return true;
 }
 
-/* `identity` zero: made up. */
+/* Generates an identity if `rogue->identity` is zero. */
 static inline void rogue_open(struct rogue *rogue, const struct address *to,
                               enum seal_purpose purpose, bool is_client)
 {
@@ -82,7 +83,7 @@ static inline bool rogue_chunk(struct rogue *rogue, enum seal_chunk chunk, size_
     return rogue_write(rogue, frame, frame_bytes);
 }
 
-/* Runs the loop until the other end has closed the connection. */
+/* Runs the loop until the peer closes the connection. */
 static inline void rogue_sees_the_end(struct rogue *rogue)
 {
     uint8_t ignored = 0;

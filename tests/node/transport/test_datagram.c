@@ -101,7 +101,7 @@ START_TEST(strangers_are_counted_and_ignored)
 }
 END_TEST
 
-/* Everything a man in the middle can do with one captured packet. */
+/* Tries everything that an on-path attacker can do with one captured packet. */
 START_TEST(captured_packets_do_no_harm)
 {
     open_both();
@@ -236,7 +236,7 @@ START_TEST(who_is_introduced_can_be_answered)
     run_until(alice.datagrams_count == 1);
     send_text(&alice, bob.identity.id, &bob.address, "without ceremony");
     run_until(bob.datagrams_count == 2);
-    /* Bob starts again, and alice does not know it yet. */
+    /* Bob restarts without Alice knowing. */
     node_close(&bob);
     node_open(&bob, 1, NULL);
     send_text(&alice, bob.identity.id, &bob.address, "are you there?");

@@ -1,5 +1,4 @@
-/* What only a network of one's own can show: no route, a firewall, forged ICMP. Needs root;
- * everything lives in a network namespace of the test's own process. */
+/* Tests missing routes, firewalls and forged ICMP in a private network namespace. Needs root. */
 #include <net/if.h>
 #include <netinet/ip.h>
 #include <netinet/ip_icmp.h>
@@ -44,7 +43,7 @@ START_TEST(a_firewall_is_told_at_once)
     enter_empty_network();
     if (system("nft 'add table ip t; add chain ip t o { type filter hook output priority 0; }; "
                "add rule ip t o udp dport 7999 drop' 2>/dev/null") != 0)
-        return; /* no nft on this machine */
+        return; /* nft is not installed. */
     node_open(&alice, 1, NULL);
     ck_assert_int_eq(address_parse("127.0.0.1:7999", 0, &blocked, &fixture_error), 0);
     ck_assert_int_eq(net_send_datagram(alice.net, 0, &blocked, text_bytes("x")), EPERM);
@@ -63,7 +62,8 @@ static uint16_t checksum(const void *data, size_t size_bytes)
     return htons((uint16_t)~sum);
 }
 
-/* "Port unreachable", quoting a UDP packet of the node with `quoted` as its contents. */
+/* Sends an ICMP "port unreachable" that quotes a UDP packet from the node with the payload
+ * `quoted`. */
 static void forge_icmp(int raw, const struct address *node, const void *quoted, size_t quoted_bytes)
 {
     struct {
@@ -106,7 +106,7 @@ START_TEST(only_who_saw_our_packet_can_say_unreachable)
 
     uint8_t guessed[SEAL_DATAGRAM_HEADER_BYTES];
     memcpy(guessed, seen, sizeof(guessed));
-    memset(guessed + 11, 0x41, 8); /* the boot nonce */
+    memset(guessed + 11, 0x41, 8); /* Change the boot nonce. */
     forge_icmp(raw, &alice.address, guessed, sizeof(guessed));
     run_until(stats_of(&alice)->unreachable_unverified == 1);
     forge_icmp(raw, &alice.address, seen, 8);
@@ -126,7 +126,7 @@ int main(void)
 {
     if (geteuid() != 0) {
         (void)fprintf(stderr, "needs root\n");
-        return 77; /* meson: skipped */
+        return 77; /* Meson reports this as skipped. */
     }
     TCase *cases = tcase_create("errors");
     tcase_add_test(cases, no_route_is_told_at_once);

@@ -1,5 +1,5 @@
-/* Keys that change, tokens, banned nodes, and a whole captured session played again. "Fails
- * without" names code whose removal was tried and makes the test fail. */
+/* Tests key changes, tokens, banned nodes, and the replay of a captured session. "Fails without"
+ * names the code that a test depends on. */
 #include <arpa/inet.h>
 #include <sys/socket.h>
 #include <time.h>
@@ -64,7 +64,7 @@ START_TEST(test_the_key_of_a_packet_is_told_and_an_unknown_one_too)
     ck_assert_uint_eq(bob.unknown_key_sender, 0);
     ck_assert_int_eq(alice.failed_error.code, ERROR_DENIED);
     ck_assert_ptr_nonnull(strstr(alice.failed_error.message, "with a new token"));
-    /* One that does not have it yet is reached under one that it has. */
+    /* A node that lacks the new key is reached under an older one. */
     ck_assert_int_eq(net_send_stream_message_under(alice.net, bob.identity.id, &bob.address, first,
                                                    text_bytes("the ring"), &fixture_error),
                      0);
@@ -79,10 +79,11 @@ START_TEST(test_the_key_of_a_packet_is_told_and_an_unknown_one_too)
 }
 END_TEST
 
-/* Fails without: the loop over the connections in net_set_cluster (net.c). */
+/* Fails without the loop over connections in net_set_cluster(). */
 START_TEST(test_a_removed_key_ends_the_streams_that_it_opened)
 {
-    const struct net_config config = {.idle_timeout_ms = 2 * PATIENCE_MS}; /* not for that */
+    /* Rules out an idle timeout as the cause. */
+    const struct net_config config = {.idle_timeout_ms = 2 * PATIENCE_MS};
     node_open(&alice, 1, &config);
     node_open(&bob, 1, &config);
     uint8_t first = alice.cluster.keys[0].id;
@@ -154,7 +155,7 @@ END_TEST
 
 /* ---- banned nodes */
 
-/* Fails without: the calls of admits in udp.c and connection_read.c. */
+/* Fails without the admission checks in udp.c and connection_read.c. */
 START_TEST(test_what_a_banned_node_sends_is_rejected_and_counted)
 {
     node_open(&alice, 1, NULL);
@@ -177,7 +178,7 @@ END_TEST
 #define CAPTURED_MAX 256
 
 struct capture {
-    int fd; /* on the way: what comes is kept and sent on to bob */
+    int fd; /* Records packets and forwards them to Bob. */
     struct address address;
     uint8_t packets[CAPTURED_MAX][SEAL_DATAGRAM_BYTES_MAX];
     size_t sizes[CAPTURED_MAX];
@@ -210,7 +211,7 @@ static void play(struct capture *capture, size_t index, size_t size_bytes, const
                      (ssize_t)size_bytes);
 }
 
-/* What alice sends to bob goes through the capture. */
+/* Sends a datagram from Alice to Bob through the capture. */
 static void record(struct capture *capture, const char *text, uint64_t to_id)
 {
     ck_assert_int_eq(net_send_datagram(alice.net, to_id, &capture->address, text_bytes(text)), 0);
@@ -239,10 +240,9 @@ static void play_all(struct capture *capture, struct node *to, enum seal_verdict
     run_until(rejected(to, verdict) == before + capture->count);
 }
 
-/* anchors.md: replay of every captured packet. To bob, who has seen them; to carol, to whom they
- * were not sent; back to alice; to a member of another cluster; cut; after bob has started again;
- * and after the key that they came under is gone. Each is refused for its reason, none is
- * delivered. */
+/* Replays every captured packet to Bob, to Carol, back to Alice, and to a member of another
+ * cluster. Then replays them truncated, after a restart, and after their key is removed. Each is
+ * rejected for the right reason. */
 START_TEST(test_a_session_played_again_changes_nothing)
 {
     static struct capture capture;
@@ -265,7 +265,7 @@ START_TEST(test_a_session_played_again_changes_nothing)
     play_all(&capture, &bob, SEAL_FORGED, 1);
     play_all(&capture, &bob, SEAL_TOO_SHORT, capture.sizes[0] - 20);
 
-    /* Alice starts again, and says a word: her earlier boot is over. */
+    /* Alice restarts and sends a packet, which makes her earlier boot stale. */
     node_close(&alice);
     node_open(&alice, 1, NULL);
     send_datagram(&alice, &bob, "I am back");
@@ -287,8 +287,8 @@ START_TEST(test_a_session_played_again_changes_nothing)
 }
 END_TEST
 
-/* What is "to anyone" can be played to every member, once each, for as long as its sender's boot
- * lasts: so what is in it may only be what any stranger may ask. */
+/* An unaddressed packet can be replayed once to every member until its sender restarts, so it may
+ * contain only requests that are safe for anyone to make. */
 START_TEST(test_a_packet_to_anyone_is_taken_once_by_each)
 {
     static struct capture capture;

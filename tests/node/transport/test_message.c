@@ -44,7 +44,7 @@ START_TEST(messages_of_every_size_arrive_whole)
         ck_assert_uint_eq(bob.last_from, alice.identity.id);
     }
     free(data);
-    /* All on one connection, and the answers came over it. */
+    /* All messages and responses used one connection. */
     ck_assert_uint_eq(stats_of(&alice)->streams_opened, 1);
     ck_assert_uint_eq(stats_of(&bob)->streams_opened, 0);
     ck_assert_uint_eq(stats_of(&bob)->streams_accepted, 1);
@@ -61,7 +61,7 @@ START_TEST(many_messages_keep_their_order)
         (void)snprintf(text, sizeof(text), "%d", i);
         send_text(&alice, bob.identity.id, &bob.address, text);
     }
-    /* Each has to come before the next: the last one seen is the highest number. */
+    /* Messages arrive in order, so the last one seen has the highest number. */
     for (int i = 0; i < 200; i++) {
         run_until(bob.messages_count > (unsigned)i);
         ck_assert_int_eq(atoi(buf_text(&bob.last_payload)), (int)bob.messages_count - 1);
@@ -77,7 +77,7 @@ START_TEST(a_seed_is_reached_by_address_alone)
     send_text(&alice, 0, &bob.address, "who are you?");
     send_text(&alice, 0, &bob.address, "and again");
     run_until(bob.messages_count == 2);
-    /* Known by id from now on, on the same connection, from both sides. */
+    /* Both sides can now use the same connection by ID. */
     send_text(&alice, bob.identity.id, &bob.address, "hello");
     send_text(&bob, alice.identity.id, &alice.address, "hello");
     run_until(bob.messages_count == 3 && alice.messages_count == 1);
@@ -168,7 +168,7 @@ START_TEST(a_slow_peer_fills_the_queue_and_nothing_else)
     uint8_t *data = calloc(1, NET_MESSAGE_BYTES_MAX);
     struct bytes large = {data, NET_MESSAGE_BYTES_MAX - 100};
     unsigned sent_count = 0;
-    /* The loop does not run, so nothing leaves. */
+    /* The loop is not running, so nothing is sent. */
     while (net_send_stream_message(alice.net, bob.identity.id, &bob.address, large,
                                    &fixture_error) == 0)
         sent_count++;
@@ -219,7 +219,7 @@ START_TEST(a_forgotten_peer_is_cut_off_silently)
 }
 END_TEST
 
-/* Connects and says no more than the first byte of a hello. */
+/* Connects and sends only the first byte of a hello. */
 static int half_connect(const struct address *from, const struct address *to)
 {
     struct sockaddr_in name = {.sin_family = AF_INET};
@@ -232,7 +232,8 @@ static int half_connect(const struct address *from, const struct address *to)
     return fd;
 }
 
-/* A flood of half hellos from one source pushes out only its own; from many, only each other. */
+/* A flood of incomplete handshakes displaces only others from the same source, or from the same
+ * flood if it has many sources. */
 START_TEST(half_hellos_neither_stay_nor_keep_others_out)
 {
     enum { SOURCES = NET_HANDSHAKES_MAX / NET_HANDSHAKES_PER_SOURCE_MAX + 2 };
@@ -263,7 +264,7 @@ START_TEST(half_hellos_neither_stay_nor_keep_others_out)
 }
 END_TEST
 
-/* What comes from a subnet that is shut out reaches neither socket. */
+/* Traffic from a blocked subnet reaches neither socket. */
 START_TEST(a_subnet_is_shut_out)
 {
     struct address subnet;
@@ -311,7 +312,7 @@ START_TEST(noise_on_the_stream_port_is_counted_and_closed)
                          (ssize_t)cases[i].size_bytes);
         run_until(stats_of(&bob)->streams_rejected[cases[i].verdict] == before + 1);
         char reply = 0;
-        ck_assert_int_le(read(fd, &reply, 1), 0); /* not one byte of answer */
+        ck_assert_int_le(read(fd, &reply, 1), 0); /* The server sends nothing back. */
         (void)close(fd);
     }
     close_both();
@@ -342,8 +343,8 @@ START_TEST(too_many_connections_are_rejected_on_both_sides)
 }
 END_TEST
 
-/* A command holds the token and no node: it may open tunnels, and its messages are not taken for a
- * brain's. */
+/* A CLI client has a token but is not a node. It may open tunnels, but its messages do not reach
+ * the core. */
 START_TEST(a_client_cannot_speak_as_a_core)
 {
     struct node client = {.net = NULL};
@@ -366,7 +367,7 @@ START_TEST(a_member_who_breaks_the_rules_is_cut_off)
 
     rogue_open(&rogue, &bob.address, SEAL_PURPOSE_GOSSIP, false);
     ck_assert(rogue_chunk(&rogue, SEAL_CHUNK_END, 100));
-    run_until(bob.messages_count == 1); /* it is a member */
+    run_until(bob.messages_count == 1); /* It is accepted as a member. */
     ck_assert(rogue_write(&rogue, (const uint8_t *)"\0\1 noise instead of a frame", 27));
     run_until(stats->streams_rejected[SEAL_FORGED] == 1);
     rogue_sees_the_end(&rogue);
@@ -376,7 +377,7 @@ START_TEST(a_member_who_breaks_the_rules_is_cut_off)
     run_until(stats->streams_rejected[SEAL_BAD_FLAGS] == 1);
     rogue_sees_the_end(&rogue);
 
-    /* A message without end: cut off at the limit, and the memory is given back. */
+    /* An endless message is aborted at the limit, and its memory is freed. */
     rogue_open(&rogue, &bob.address, SEAL_PURPOSE_GOSSIP, false);
     size_t sent_bytes = 0;
     while (sent_bytes < 4 * NET_MESSAGE_BYTES_MAX &&
@@ -385,7 +386,7 @@ START_TEST(a_member_who_breaks_the_rules_is_cut_off)
     run_until(stats->streams_rejected[SEAL_TOO_LONG] == 1);
     rogue_sees_the_end(&rogue);
 
-    /* Vanishes in the middle of a message: it is never delivered. */
+    /* A message that is interrupted by a disconnect is never delivered. */
     rogue_open(&rogue, &bob.address, SEAL_PURPOSE_GOSSIP, false);
     ck_assert(rogue_chunk(&rogue, SEAL_CHUNK_PART, 1000));
     (void)close(rogue.fd);

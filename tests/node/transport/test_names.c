@@ -1,5 +1,5 @@
-/* Names by a name server and by /etc/hosts, both the test's own: in namespaces of its process.
- * Needs root. */
+/* Tests name resolution with a private DNS server and /etc/hosts, in private namespaces. Needs
+ * root. */
 #include <net/if.h>
 #include <sched.h>
 #include <sys/ioctl.h>
@@ -46,7 +46,7 @@ static void on_alloc(uv_handle_t *handle, size_t size_bytes, uv_buf_t *ret_buffe
     *ret_buffer = uv_buf_init(data, sizeof(data));
 }
 
-/* RFC 1035 4.1: the question comes back with one answer, 10.77.0.2 or fd00::2, or with an error. */
+/* Responds with one answer, 10.77.0.2 or fd00::2, or with an error (RFC 1035 4.1). */
 static void on_question(uv_udp_t *udp, ssize_t size_bytes, const uv_buf_t *buffer,
                         const struct sockaddr *from, unsigned flags)
 {
@@ -62,7 +62,7 @@ static void on_question(uv_udp_t *udp, ssize_t size_bytes, const uv_buf_t *buffe
     uint8_t reply[600];
     size_t reply_bytes = (size_t)size_bytes;
     memcpy(reply, buffer->base, reply_bytes);
-    /* Without the additional record that the question may carry. */
+    /* Drop any additional record in the query. */
     size_t end = 12;
     while (reply[end] != 0)
         end += reply[end] + 1u;
@@ -151,7 +151,7 @@ START_TEST(a_name_server_that_is_not_there_or_silent)
     ask("any.example");
     ck_assert_int_eq(found_error.code, ERROR_TIMEOUT);
     ck_assert_uint_gt(questions_count, 1);
-    /* In the middle of asking. */
+    /* Cancel during a query. */
     unsigned before_count = questions_count;
     struct net_resolve *resolve =
         net_resolve(&fixture_loop, "any.example", 7600, on_response, NULL);
@@ -167,7 +167,7 @@ int main(void)
 {
     if (geteuid() != 0) {
         (void)fprintf(stderr, "needs root\n");
-        return 77; /* meson: skipped */
+        return 77; /* Meson reports this as skipped. */
     }
     TCase *cases = tcase_create("names");
     tcase_add_test(cases, hosts_first_then_the_name_server);

@@ -3,7 +3,7 @@
 #define ECHO_BYTES  ((size_t)64 << 20)
 #define PIECE_BYTES ((size_t)100000)
 
-/* One end of a tunnel and what happened to it. */
+/* One end of a tunnel and its recorded events. */
 struct end {
     struct net_tunnel *tunnel;
     struct seal_peer peer;
@@ -17,7 +17,7 @@ struct end {
     size_t sent_bytes;
     size_t to_send_bytes;
     size_t queued_bytes_max;
-    bool in_order; /* every byte received was the one expected */
+    bool in_order; /* All received bytes matched the pattern. */
     bool echoes;
     bool closes_on_eof;
     bool closes_on_data;
@@ -41,7 +41,7 @@ static void note_queue(struct end *end)
         end->queued_bytes_max = queued_bytes;
 }
 
-/* Writes as much of the pattern as backpressure lets it. */
+/* Writes as much of the pattern as backpressure allows. */
 static void pump(struct end *end)
 {
     static uint8_t piece[PIECE_BYTES];
@@ -206,7 +206,7 @@ START_TEST(what_is_written_early_waits)
     run_until(far_end.eof_count == 1);
     ck_assert_uint_eq(far_end.received_bytes, 3);
     ck_assert(far_end.in_order);
-    /* The half-closed end still hears. */
+    /* The half-closed end can still receive. */
     write_text(&far_end, "answer");
     run_until(near_end.received_bytes == 6);
     net_tunnel_shutdown(far_end.tunnel);
@@ -231,7 +231,7 @@ START_TEST(close_lets_go_at_once_and_still_delivers)
                      -1);
     ck_assert_int_eq(fixture_error.code, ERROR_LIMIT);
     free(data);
-    net_tunnel_close(near_end.tunnel); /* before it is even connected */
+    net_tunnel_close(near_end.tunnel); /* Close it before it has connected. */
     far_end.closes_on_eof = true;
     run_until(far_end.eof_count == 1);
     ck_assert_uint_eq(far_end.received_bytes, NET_TUNNEL_QUEUE_BYTES_MAX);
@@ -267,7 +267,7 @@ START_TEST(a_paused_end_hears_nothing_until_resumed)
     while (far_end.received_bytes < 500000) {
         size_t before_bytes = far_end.received_bytes;
         run_until(far_end.received_bytes > before_bytes);
-        ck_assert_uint_le(far_end.received_bytes - before_bytes, 65535); /* one chunk a time */
+        ck_assert_uint_le(far_end.received_bytes - before_bytes, 65535); /* One chunk at a time. */
         ck_assert_uint_eq(far_end.eof_count, 0);
         net_tunnel_resume(far_end.tunnel);
         rounds_count++;
@@ -315,7 +315,7 @@ START_TEST(a_tunnel_that_cannot_be_is_explained)
     run_until(near_end.closed_count == 3);
     ck_assert_msg(strstr(near_end.error.message, "no longer node") != NULL, "%s",
                   near_end.error.message);
-    server.on_tunnel = NULL; /* the server wants none */
+    server.on_tunnel = NULL; /* The server accepts no tunnels. */
     open_near(0, &server.address);
     run_until(near_end.closed_count == 4);
     ck_assert_msg(strstr(near_end.error.message, "unexpectedly") != NULL, "%s",
@@ -357,7 +357,7 @@ START_TEST(a_peer_that_dies_in_the_middle_is_an_error)
     run_until(near_end.closed_count == 1);
     ck_assert(near_end.failed);
     ck_assert_uint_eq(near_end.eof_count, 0);
-    ck_assert_uint_eq(far_end.closed_count, 0); /* net_close() is silent */
+    ck_assert_uint_eq(far_end.closed_count, 0); /* net_close() invokes no callbacks. */
     close_client_and_server();
 }
 END_TEST

@@ -1,5 +1,5 @@
-/* The connection that carries nothing. "Fails without" names code whose removal was tried and makes
- * the test fail. */
+/* Tests watch connections, which carry no data. "Fails without" names the code that a test depends
+ * on. */
 #include "rogue.h"
 
 static struct node alice, bob, carol;
@@ -9,7 +9,7 @@ static void watch(struct node *from, const struct node *to)
     ck_assert_int_eq(net_watch(from->net, to->identity.id, &to->address, &fixture_error), 0);
 }
 
-/* Handshakes complete at both ends. */
+/* Runs until the handshake has completed at both ends. */
 static void run_until_watched(struct node *node, struct node *by, uint64_t times)
 {
     run_until(stats_of(node)->streams_accepted == times && stats_of(by)->streams_opened == times);
@@ -21,7 +21,7 @@ static void pass_time(uint64_t ms)
     run_until(uv_now(&fixture_loop) >= until_ms);
 }
 
-/* Fails without: the call of on_watch_lost (watch.c). The idle timeout is not for it. */
+/* Fails without the call to `on_watch_lost`. The idle timeout does not apply to watches. */
 START_TEST(its_end_is_told_at_once_and_once)
 {
     const struct net_config config = {.idle_timeout_ms = 50, .handshake_timeout_ms = 60};
@@ -36,7 +36,7 @@ START_TEST(its_end_is_told_at_once_and_once)
     run_until(alice.watches_lost_count == 1);
     ck_assert_uint_eq(alice.watch_lost_id, bob.identity.id);
     ck_assert_uint_eq(stats_of(&alice)->connections_count, 0);
-    /* Nobody is there: refused, and told as well. */
+    /* A refused connection is reported too. */
     watch(&alice, &bob);
     run_until(alice.watches_lost_count == 2);
     ck_assert_uint_eq(alice.failures_count, 0);
@@ -44,7 +44,7 @@ START_TEST(its_end_is_told_at_once_and_once)
 }
 END_TEST
 
-/* Fails without: leave() in net_watch(), or its `net->watch = NULL`. */
+/* Fails if net_watch() does not call leave() or does not clear `net->watch`. */
 START_TEST(there_is_one_and_that_it_was_left_is_no_news)
 {
     node_open(&alice, 1, NULL);
@@ -65,7 +65,7 @@ START_TEST(there_is_one_and_that_it_was_left_is_no_news)
 }
 END_TEST
 
-/* Fails without: drop_earlier() (watch.c). */
+/* Fails without drop_earlier(). */
 START_TEST(a_peer_has_one)
 {
     struct rogue first = {.fd = -1}, second = {.fd = -1};
@@ -83,7 +83,8 @@ START_TEST(a_peer_has_one)
 }
 END_TEST
 
-/* Fails without: on_chunk()'s refusal (watch.c), the check of is_client (connection_read.c). */
+/* Fails without the rejection in the watch's on_chunk(), or the `is_client` check in
+ * connection_read.c. */
 START_TEST(nothing_may_come_on_it_and_a_command_has_none)
 {
     struct rogue rogue = {.fd = -1}, client = {.fd = -1};
@@ -100,8 +101,8 @@ START_TEST(nothing_may_come_on_it_and_a_command_has_none)
 }
 END_TEST
 
-/* Fails without: the branch for the watch in net_set_cluster() (the callback would come from inside
- * a call, where the brain must not be stepped), or that in net_forget_peer(). */
+/* Fails without the watch handling in net_forget_peer() or net_set_cluster(). Without the latter,
+ * the callback would run inside the call, where the core must not be stepped. */
 START_TEST(a_removed_key_ends_it_from_the_loop_and_a_ban_in_silence)
 {
     const struct seal_key next = {.id = 90, .bytes = {90}};

@@ -1,4 +1,5 @@
-/* What a volume is: examples, and laws that hold for every combination of facts. */
+/* Tests volume state assessment, with examples and with properties over all combinations of
+ * facts. */
 #include <check.h>
 #include <stdlib.h>
 
@@ -85,7 +86,7 @@ START_TEST(only_an_edit_undoes_retain)
 }
 END_TEST
 
-/* The PersistentVolume was there before the adoption, or is from an older backup. */
+/* The PersistentVolume predates the adoption, or comes from an older backup. */
 START_TEST(an_earlier_edit_does_not_undo_retain)
 {
     struct volume_manifest manifest = {.pvc = "c", .retain = true, .policy_version = _i ? 9 : 0};

@@ -1,4 +1,4 @@
-/* A volume is made once, found again, and deleted only with a proof. */
+/* Tests that a volume is created once, found again, and deleted only with a proof. */
 #include <check.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -105,7 +105,7 @@ START_TEST(a_volume_is_made_once_and_listed)
 }
 END_TEST
 
-/* Its disk is not mounted. */
+/* The volume's disk is not mounted. */
 START_TEST(a_volume_that_is_missing_is_not_made_anew)
 {
     char from[64], to[64];
@@ -142,7 +142,7 @@ START_TEST(what_is_deleted_stays_in_the_trash_for_a_day_of_running_time)
     ck_assert(exists(".trash/1000000-a/data"));
     ck_assert_int_eq(volume_age_trash(place, 1, &error), 0);
     ck_assert(!exists(".trash/1000000-a"));
-    ck_assert_int_eq(make("a"), 0); /* of the same name, and new */
+    ck_assert_int_eq(make("a"), 0); /* A new volume with the same name. */
 }
 END_TEST
 
@@ -264,7 +264,7 @@ static void make_directory(const char *path)
     ck_assert_int_eq(chmod(path, 0777), 0);
 }
 
-/* What comes is the volume only once it is complete. */
+/* Received data becomes the volume only once it is complete. */
 START_TEST(a_volume_comes_from_another_node)
 {
     struct error error = ERROR_INIT;
@@ -317,7 +317,7 @@ START_TEST(a_volume_begins_as_a_copy)
 }
 END_TEST
 
-/* Nobody starts with an empty folder where the data was; it may come back. */
+/* No pod may start with an empty directory in place of the moved data, which may return later. */
 START_TEST(a_volume_that_went_to_another_node_is_not_made_anew)
 {
     struct error error = ERROR_INIT;
