@@ -75,7 +75,7 @@ spec:
       http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: shpo, port: {number: 80}}}}]}
 YAML
     output=$(machine_exec m3 shoal describe ingress secure)
-    expect_match "what is wrong" "no Service shpo.*no Secret shop-tls" "${output//$'\n'/ }"
+    expect_match "what is wrong" "Service shpo does not exist.*Secret shop-tls does not exist" "${output//$'\n'/ }"
     expect_match "status says so" "ingress/secure: Service shpo does not exist" "$(machine_exec m3 shoal status)"
     machine_exec m3 shoal apply -f - <<YAML
 apiVersion: v1
@@ -371,7 +371,7 @@ ingress_broken() {
 }
 _canary_is_stopped() {
     canary_share m2 100 >/dev/null
-    machine_exec "$1" shoal describe ingress canary | grep -q "canary is stopped: .* of .* requests .* allowed are 5%"
+    machine_exec "$1" shoal describe ingress canary | grep -q "canary is stopped: .* of .* requests .* the limit is 5%"
 }
 
 case_a_failing_canary_is_stopped() {

@@ -132,7 +132,7 @@ case_safe_mode_deletes_an_object_that_quarantine_cannot_find() {
     machine_signal m1 service KILL
     machine_exec m1 bash -c 'kill "$(ss -xlp | sed -n "/shoal.sock/s/.*pid=\([0-9]*\).*/\1/p")"'
     expect_soon 10 "the agent has exited" eval '! machine_exec m1 test -e /run/shoal/shoal.sock'
-    expect_soon 10 "a normal agent crashes" eval '[[ $(machine_exec m1 shoal agent --name m1 2>&1) == *invariant* ]]'
+    expect_soon 10 "a normal agent crashes" eval '[[ $(machine_exec m1 shoal agent --name m1 2>&1) == *"assertion failed"* ]]'
     machine_agent_start m1 --safe-mode
     cluster_await_agent m1
     expect_soon 10 "other nodes show it" eval '[[ $(machine_exec m2 shoal status) == *"node m1"*--safe-mode* ]]'
