@@ -3,6 +3,8 @@
 #include <sys/statvfs.h>
 
 #include "agent_internal.h"
+#include "api/api.h"
+#include "api/host/metrics.h"
 #include "base/memory.h"
 #include "cluster/peer_file.h"
 #include "disk/disk.h"

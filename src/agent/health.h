@@ -11,7 +11,7 @@ void health_init(struct agent *agent);
 void health_free(struct agent *agent);
 /* Starts the checks; the API must be open. */
 void health_open(struct agent *agent);
-/* Measures every limit. Implements `struct api_host`; `context` is the agent. */
+/* Measures every limit. Implements `struct api_host_metrics`; `context` is the agent. */
 void health_measure_limits(void *context, struct limits *ret_limits);
 
 #endif

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
-#include "cluster/keys.h"
+#include "health.h"
 #include "transport/net.h"
 
 typedef void (*counter_each)(void *user, const struct api_counter *counter);
@@ -53,7 +53,7 @@ static void each_stream(const struct net_stats *stats, counter_each each, void *
         each(user, &counters[i]);
 }
 
-void metrics_counter_each(void *context, counter_each each, void *user)
+static void metrics_counter_each(void *context, counter_each each, void *user)
 {
     struct agent *agent = context;
     const struct net_stats *stats = net_stats(agent->net);
@@ -74,9 +74,9 @@ void metrics_counter_each(void *context, counter_each each, void *user)
                                agent->iterations.stalls_count, false});
 }
 
-void metrics_rejected_each(void *context,
-                           void (*each)(void *user, const struct api_rejections *rejected),
-                           void *user)
+static void metrics_rejected_each(void *context,
+                                  void (*each)(void *user, const struct api_rejections *rejected),
+                                  void *user)
 {
     struct agent *agent = context;
     const struct net_stats *stats = net_stats(agent->net);
@@ -86,14 +86,6 @@ void metrics_rejected_each(void *context,
              &(struct api_rejections){"datagrams", reason, stats->datagrams_rejected[verdict]});
         each(user, &(struct api_rejections){"streams", reason, stats->streams_rejected[verdict]});
     }
-}
-
-void metrics_key_each(void *context, void (*each)(void *user, uint8_t key_id, bool primary),
-                      void *user)
-{
-    const struct seal_cluster *cluster = keys_current(context);
-    for (uint8_t i = 0; i < cluster->keys_count; i++)
-        each(user, cluster->keys[i].id, i == cluster->primary);
 }
 
 static uint64_t open_files_count(void)
@@ -143,3 +135,10 @@ void metrics_process(void *context, struct api_process *ret_process)
     };
     read_memory(ret_process);
 }
+
+const struct api_host_metrics host_metrics = {
+    .measure_limits = health_measure_limits,
+    .each_counter = metrics_counter_each,
+    .each_rejection = metrics_rejected_each,
+    .process = metrics_process,
+};

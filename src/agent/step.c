@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
+#include "api/api.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "cluster/identity_check.h"

@@ -9,11 +9,6 @@
 
 /* ---- host callbacks */
 
-static struct core *host_core(void *context)
-{
-    return ((struct rig *)context)->core;
-}
-
 static struct instant host_now(void *context)
 {
     struct rig *rig = context;
@@ -533,6 +528,31 @@ void rig_store(struct rig *rig, const char *key, const char *body)
     rig_turn(rig, 10);
 }
 
+static const struct rig_host fakes = {
+    .node = {.set_metadata = host_mark, .authority = host_authority, .left = host_ignore},
+    .peers = {.open = peer_open, .write = peer_write, .pause = peer_pause, .close = peer_close},
+    .keys = {.generate = key_make, .find = rig_key_secret, .each = key_each},
+    .logs = {.open = log_open,
+             .open_terminated = log_open_ended,
+             .terminated_at = log_ended_when,
+             .read = log_read,
+             .close = log_close},
+    .usage = {.each_pod = usage_each, .node = usage_node, .history = usage_hour},
+    .metrics = {.measure_limits = measure_limits,
+                .each_counter = counter_each,
+                .each_rejection = rejected_each,
+                .process = process},
+    .images = {.load_begin = image_begin,
+               .load_write = image_write,
+               .load_finish = image_finish,
+               .load_abort = image_abort,
+               .each = image_each},
+    .ingress = {.drain = host_await_last_requests,
+                .resume = host_ignore,
+                .check_certificate = check_certificate,
+                .each_route = requests_each},
+};
+
 static void init(struct rig *rig, bool safe_mode, bool joining)
 {
     *rig = (struct rig){.now = {.boot_ms = RIG_BOOT_0, .wall_ms = RIG_WALL_0},
@@ -543,50 +563,32 @@ static void init(struct rig *rig, bool safe_mode, bool joining)
     give_key(rig);
     step(rig, &(struct event){.kind = EVENT_START});
     step(rig, &(struct event){.kind = EVENT_ADOPTION_DONE});
+    rig->host = fakes;
     const struct api_host host = {
         .context = rig,
-        .core = host_core,
+        .core = rig->core,
         .now = host_now,
-        .turn = host_turn,
+        .iteration = host_turn,
         .wake = host_wake,
         .node_name = "n1",
         .version = "1.2\"3\\", /* Contains characters that a metric label must escape. */
         .cluster_id = "0123456789abcdef0123456789abcdef",
         .data_dir = "/nowhere",
         .submit = host_submit,
-        .drain_ingress = host_await_last_requests,
-        .resume_ingress = host_ignore,
-        .left = host_ignore,
-        .set_node_metadata = host_mark,
-        .log_open = log_open,
-        .log_open_terminated = log_open_ended,
-        .log_terminated_at = log_ended_when,
-        .log_read = log_read,
-        .log_close = log_close,
-        .image_begin = image_begin,
-        .image_write = image_write,
-        .image_finish = image_finish,
-        .image_abort = image_abort,
-        .image_each = image_each,
-        .measure_limits = measure_limits,
-        .counter_each = counter_each,
-        .rejected_each = rejected_each,
-        .requests_each = requests_each,
-        .key_generate = key_make,
-        .key_secret = rig_key_secret,
         .log = host_log,
         .random = host_random,
-        .check_certificate = check_certificate,
-        .authority = host_authority,
-        .key_each = key_each,
-        .process = process,
-        .usage_each = usage_each,
-        .usage_node = usage_node,
-        .usage_hour = usage_hour,
-        .peer_open = peer_open,
-        .peer_write = peer_write,
-        .peer_pause = peer_pause,
-        .peer_close = peer_close,
+        .node = &rig->host.node,
+        .peers = &rig->host.peers,
+        .keys = &rig->host.keys,
+        .logs = &rig->host.logs,
+        .exec = &rig->host.exec,
+        .dial = &rig->host.dial,
+        .usage = &rig->host.usage,
+        .metrics = &rig->host.metrics,
+        .images = &rig->host.images,
+        .volumes = &rig->host.volumes,
+        .ingress = &rig->host.ingress,
+        .backup = &rig->host.backup,
     };
     rig->api = api_new(&host);
     rig_turn(rig, 20);

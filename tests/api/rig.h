@@ -8,6 +8,16 @@
 #include <jansson.h>
 
 #include "api/api.h"
+#include "api/host/backup.h"
+#include "api/host/exec.h"
+#include "api/host/images.h"
+#include "api/host/ingress.h"
+#include "api/host/keys.h"
+#include "api/host/logs.h"
+#include "api/host/metrics.h"
+#include "api/host/node.h"
+#include "api/host/peers.h"
+#include "api/host/volumes.h"
 
 #define RIG_NODE        UINT64_C(0x5a)
 #define RIG_LINES       3 /* Lines in every pod's log. */
@@ -30,7 +40,24 @@ struct rig_load {
     void *user;
 };
 
+/* The fake subsystems. A test may replace their functions. */
+struct rig_host {
+    struct api_host_node node;
+    struct api_host_peers peers;
+    struct api_host_keys keys;
+    struct api_host_logs logs;
+    struct api_host_exec exec;
+    struct api_host_dial dial;
+    struct api_host_usage usage;
+    struct api_host_metrics metrics;
+    struct api_host_images images;
+    struct api_host_volumes volumes;
+    struct api_host_ingress ingress;
+    struct api_host_backup backup;
+};
+
 struct rig {
+    struct rig_host host;
     struct api *api;
     struct core *core;
     struct effects effects;
@@ -86,7 +113,7 @@ void rig_turn(struct rig *rig, uint64_t ms);
 /* Reports a runtime status for the most recently started pod. */
 void rig_report(struct rig *rig, const struct core_pod *pod);
 
-/* Returns a key as api_host.key_secret does. `context` is the rig. */
+/* Returns a key as api_host_keys.find does. `context` is the rig. */
 bool rig_key_secret(void *context, enum wire_key_purpose purpose, uint64_t fingerprint,
                     struct wire_ring_key *ret_key);
 /* Writes an object directly to the core, bypassing the API. */

@@ -244,7 +244,7 @@ static void take_pod_token(const char *name)
     struct wire_ring_key authority;
     struct buf text = BUF_INIT;
     char uid[MODEL_UID_TEXT_BYTES];
-    ck_assert(rig.api->host.key_secret(&rig, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority));
+    ck_assert(rig.host.keys.find(&rig, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority));
     const struct token_claims claims = {.namespace_name = "default",
                                         .account = "default",
                                         .account_uid = "",

@@ -274,12 +274,12 @@ static void begin(int cell)
     door = cell % 2 == 0 ? RIG_GUARDED : RIG_PEER;
     identity = BUF_INIT;
     rig_init(&rig);
-    rig.api->host.blob_open = no_blob;
-    rig.api->host.volume_open = no_volume;
-    rig.api->host.image_pull = no_pull;
-    rig.api->host.image_remove = no_removal;
-    rig.api->host.volumes_measure = no_volumes;
-    rig.api->host.key_old = no_old_key;
+    rig.host.images.blob_open = no_blob;
+    rig.host.volumes.open = no_volume;
+    rig.host.images.pull = no_pull;
+    rig.host.images.remove = no_removal;
+    rig.host.volumes.measure = no_volumes;
+    rig.host.keys.find_old = no_old_key;
     populate();
     if (role->name != NULL)
         log_in();

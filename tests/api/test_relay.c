@@ -65,9 +65,9 @@ static void setup(void)
     struct response response;
     sent = BUF_INIT;
     rig_init(&rig);
-    rig.api->host.peer_open = peer_open;
-    rig.api->host.peer_write = peer_write;
-    rig.api->host.peer_is_writable = peer_is_writable;
+    rig.host.peers.open = peer_open;
+    rig.host.peers.write = peer_write;
+    rig.host.peers.is_writable = peer_is_writable;
     EXPECT(&rig, "POST", "/shoal/v1/access",
            "{\"name\":\"alice\",\"role\":\"view\",\"namespace\":\"default\"}", 200, &response);
     (void)snprintf(authorization, sizeof(authorization), "Authorization: Bearer %s\r\n",

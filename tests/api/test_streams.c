@@ -38,9 +38,9 @@ static void setup(void)
 {
     struct response response = {.status = 0};
     rig_init(&rig);
-    rig.api->host.exec_open = exec_open;
-    rig.api->host.dial_open = dial_open;
-    rig.api->host.dial_close = dial_close;
+    rig.host.exec.open = exec_open;
+    rig.host.dial.open = dial_open;
+    rig.host.dial.close = dial_close;
     EXPECT(&rig, "POST", PODS,
            "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"containers\":[{\"name\":\"main\","
            "\"image\":\"web:1\"}]}}",

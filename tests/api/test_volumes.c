@@ -199,7 +199,7 @@ static void measure(void *context, void (*done)(void *user, json_t *volumes), vo
 
 START_TEST(the_agent_rejects_to_strand_volumes)
 {
-    rig.api->host.volumes_measure = measure;
+    rig.host.volumes.measure = measure;
     bind_claim();
     again("POST", "/shoal/v1/leave?force=true", "", 409);
     const char *message = at(&response, "message");
@@ -228,7 +228,7 @@ static void assign(void *context, const struct api_volume_assignment *assignment
 
 START_TEST(a_claim_that_awaits_adoption_gets_no_other_volume)
 {
-    rig.api->host.volume_assign = assign;
+    rig.host.volumes.assign = assign;
     again("POST", ADOPT, "", 404);
     again("POST", CLAIMS,
           "{\"metadata\":{\"name\":\"data\",\"annotations\":{\"" MODEL_ANNOTATION_ADOPTING
@@ -248,7 +248,7 @@ END_TEST
 
 START_TEST(data_is_replaced_only_on_request_and_all_at_once)
 {
-    rig.api->host.volume_assign = assign;
+    rig.host.volumes.assign = assign;
     bind_claim();
     rebind(OTHER_NODE, 0);
     again("POST", ADOPT, "", 409);

@@ -5,6 +5,13 @@
 #include "agent_internal.h"
 #include "base/memory.h"
 #include "cluster_internal.h"
+#include "labels.h"
+#include "listeners/api_port.h"
+#include "network/net_check.h"
+#include "peer_file.h"
+
+/* Delay between the response to `shoal leave` and the agent's exit. */
+#define LEFT_PAUSE_MS 200
 
 void cluster_init(struct agent *agent)
 {
@@ -23,3 +30,25 @@ void cluster_free(struct agent *agent)
     explicit_bzero(cluster->secrets, sizeof(cluster->secrets));
     mem_free(cluster);
 }
+
+static void on_left(uv_timer_t *timer)
+{
+    agent_stop(timer->data);
+}
+
+/* Stops the agent after a delay that lets the response reach the client. */
+static void host_left(void *context)
+{
+    struct agent *agent = context;
+    agent_log("this node has left the cluster");
+    agent->has_left = true;
+    peer_file_update(agent);
+    (void)uv_timer_start(&agent->left_timer, on_left, LEFT_PAUSE_MS, 0);
+}
+
+const struct api_host_node host_node = {
+    .set_metadata = labels_set,
+    .authority = api_port_authority,
+    .net_check = net_check_begin,
+    .left = host_left,
+};

@@ -21,7 +21,7 @@ struct labels {
 /* Puts labels, taints and the cordon into the record. They are valid while `labels` exists, until
  * the next `labels_set`. */
 void labels_fill(const struct agent *agent, struct labels *labels, struct wire_member *ret_record);
-/* Implements `struct api_host`. `context` is the agent. */
+/* Implements `struct api_host_node`. `context` is the agent. */
 void labels_set(void *context, const json_t *node);
 /* Reports the current labels, taints and devices to the core. */
 void labels_report(struct agent *agent);

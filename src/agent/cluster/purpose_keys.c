@@ -38,9 +38,9 @@ bool keys_secret(const struct agent *agent, enum wire_key_purpose purpose, uint6
     return false;
 }
 
-bool keys_old(const struct agent *agent, enum wire_key_purpose purpose,
-              struct wire_ring_key *ret_key)
+static bool keys_old(void *context, enum wire_key_purpose purpose, struct wire_ring_key *ret_key)
 {
+    const struct agent *agent = context;
     const struct agent_secrets *secrets =
         &agent->cluster->secrets[purpose - WIRE_KEY_PURPOSE_AUTHORITY];
     if (secrets->count < 2)
@@ -88,3 +88,29 @@ void secrets_open(struct agent *agent)
 {
     (void)uv_timer_start(&agent->cluster->secrets_timer, create_missing, CREATE_MS, CREATE_MS);
 }
+
+static void host_key_create(void *context, struct wire_ring_key *ret_key)
+{
+    keys_generate(context, ret_key);
+}
+
+static bool host_key_secret(void *context, enum wire_key_purpose purpose, uint64_t fingerprint,
+                            struct wire_ring_key *ret_key)
+{
+    return keys_secret(context, purpose, fingerprint, ret_key);
+}
+
+static void host_key_each(void *context, void (*each)(void *user, uint8_t key_id, bool primary),
+                          void *user)
+{
+    const struct seal_cluster *cluster = keys_current(context);
+    for (uint8_t i = 0; i < cluster->keys_count; i++)
+        each(user, cluster->keys[i].id, i == cluster->primary);
+}
+
+const struct api_host_keys host_keys = {
+    .generate = host_key_create,
+    .find = host_key_secret,
+    .find_old = keys_old,
+    .each = host_key_each,
+};

@@ -2,7 +2,7 @@
 #ifndef SHOAL_AGENT_IMAGES_BLOB_SERVER_H
 #define SHOAL_AGENT_IMAGES_BLOB_SERVER_H
 
-#include "api/api.h"
+#include "api/host/images.h"
 
 struct agent;
 
@@ -11,7 +11,7 @@ void blobs_open(struct agent *agent);
  * no readers. */
 void blobs_close(struct agent *agent);
 
-/* For struct api_host; `context` is the agent. */
+/* For `struct api_host_images`; `context` is the agent. */
 int blobs_open_one(void *context, const struct api_blob_request *request,
                    void (*on_more)(void *user), void *user, void **ret_blob, struct error *error);
 int blobs_read_one(void *context, void *blob, struct buf *out, size_t size_bytes_max,

@@ -9,7 +9,8 @@
 
 struct agent;
 
-/* Removes the image `name`, or all unused images if it is NULL. Implements `struct api_host`. */
+/* Removes the image `name`, or all unused images if it is NULL. Implements `struct
+ * api_host_images`. */
 void prune_or_remove(void *context, const char *name,
                      void (*done)(void *user, const char *names, uint64_t freed_bytes,
                                   const struct error *error),

@@ -1,5 +1,6 @@
 /* Lets an API client such as `shoal image pull` wait for an image as a pod does. */
 #include "agent_internal.h"
+#include "api/host/images.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "images_internal.h"

@@ -2,7 +2,7 @@
 #ifndef SHOAL_AGENT_IMAGES_PULLS_H
 #define SHOAL_AGENT_IMAGES_PULLS_H
 
-#include "api/api.h"
+#include "api/host/images.h"
 #include "fetch.h"
 #include "loaded_images.h"
 #include "runtime/pod.h"
@@ -41,7 +41,7 @@ void pulls_release(struct pull *pull);
 /* Gets the pull's state. Its strings are valid until the next loop iteration. */
 void pulls_get_state(const struct pull *pull, struct api_pull *ret_state);
 
-/* Defined in pull_client.c for `struct api_host`. `context` is the agent. */
+/* Defined in pull_client.c for `struct api_host_images`. `context` is the agent. */
 int pull_client_join(void *context, const char *image,
                      void (*on_progress)(void *user, const struct api_pull *state), void *user,
                      void **ret_handle, struct error *error);

@@ -12,7 +12,8 @@ struct agent;
  * when the agent stops. Returns false without calling it if the node is already leaving. `context`
  * is the agent. */
 bool ingress_drain_await(void *context, void (*done)(void *user), void *user);
-/* Reopens the ports when the node does not leave after all. Implements `struct api_host`. */
+/* Reopens the ports when the node does not leave after all. Implements `struct api_host_ingress`.
+ */
 void ingress_drain_cancel(void *context);
 /* Call it before the event loop stops. */
 void ingress_drain_close(struct agent *agent);

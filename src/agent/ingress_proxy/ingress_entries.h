@@ -12,7 +12,7 @@ struct agent;
 void table_entries_of_ingress(struct agent *agent, const char *namespace_name, const char *name,
                               struct buf *frames);
 
-/* Implements `struct api_host`. `context` is the agent. */
+/* Implements `struct api_host_ingress`. `context` is the agent. */
 int ingress_proxy_check_certificate(void *context, const char *chain, const char *key,
                                     struct error *error);
 

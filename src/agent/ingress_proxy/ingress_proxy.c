@@ -6,10 +6,12 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
+#include "api/api.h"
 #include "api/ingress.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "drain.h"
 #include "ingress/feed.h"
 #include "ingress_entries.h"
 #include "model/kind.h"
@@ -501,7 +503,7 @@ bool ingress_proxy_serves_http(const struct agent *agent)
     return agent->ingress_proxy != NULL && agent->ingress_proxy->serves_http;
 }
 
-void ingress_proxy_requests_each(void *context, api_requests_visit visit, void *user)
+static void ingress_proxy_requests_each(void *context, api_requests_visit visit, void *user)
 {
     const struct agent *agent = context;
     if (agent->ingress_proxy != NULL)
@@ -558,3 +560,10 @@ void ingress_proxy_free(struct agent *agent)
         request_counts_free(agent->ingress_proxy->counts);
     mem_free(agent->ingress_proxy);
 }
+
+const struct api_host_ingress host_ingress = {
+    .drain = ingress_drain_await,
+    .resume = ingress_drain_cancel,
+    .check_certificate = ingress_proxy_check_certificate,
+    .each_route = ingress_proxy_requests_each,
+};

@@ -3,6 +3,7 @@
 #ifndef SHOAL_AGENT_INGRESS_PROXY_INGRESS_PROXY_H
 #define SHOAL_AGENT_INGRESS_PROXY_INGRESS_PROXY_H
 
+#include "api/host/ingress.h"
 #include "model/kind.h"
 #include "request_counts.h"
 
@@ -37,9 +38,6 @@ void ingress_proxy_keys_changed(struct agent *agent);
 int ingress_proxy_close_ports(struct agent *agent);
 /* Returns true if the cluster has an Ingress. */
 bool ingress_proxy_serves_http(const struct agent *agent);
-/* Visits the request counters of each route. Implements `struct api_host`; `context` is the
- * agent. */
-void ingress_proxy_requests_each(void *context, api_requests_visit visit, void *user);
 /* Disconnects and leaves the process running. Call `ingress_proxy_free` after the event loop has
  * stopped. */
 void ingress_proxy_close(struct agent *agent);
@@ -47,5 +45,7 @@ void ingress_proxy_free(struct agent *agent);
 
 /* Visits the requests that this node has forwarded since the last call (request_counts.h). */
 void ingress_proxy_each_request_delta(struct agent *agent, request_delta_visit visit, void *user);
+
+extern const struct api_host_ingress host_ingress;
 
 #endif

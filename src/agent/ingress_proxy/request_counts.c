@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "api/api.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/tree.h"

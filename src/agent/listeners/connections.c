@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
+#include "api/api.h"
 #include "api_host.h"
 #include "api_port.h"
 #include "base/assert.h"

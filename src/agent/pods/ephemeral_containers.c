@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "api/host/images.h"
 #include "base/memory.h"
 #include "configs.h"
 #include "host_info.h"

@@ -1,4 +1,4 @@
-/* Adds ephemeral containers to running pods. Implements `struct api_host`. */
+/* Adds ephemeral containers to running pods. Implements `struct api_host_exec`. */
 #ifndef SHOAL_AGENT_PODS_EPHEMERAL_CONTAINERS_H
 #define SHOAL_AGENT_PODS_EPHEMERAL_CONTAINERS_H
 

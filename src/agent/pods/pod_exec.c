@@ -1,13 +1,15 @@
 #include "pod_exec.h"
 
 #include "agent_internal.h"
+#include "ephemeral_containers.h"
 #include "pod_table.h"
 #include "runtime/dial.h"
 #include "runtime/exec.h"
 
-int pod_exec_open(void *context, const uint8_t pod_uid[static 16],
-                  const struct api_exec_options *options,
-                  const struct api_exec_callbacks *callbacks, void **ret_exec, struct error *error)
+static int pod_exec_open(void *context, const uint8_t pod_uid[static 16],
+                         const struct api_exec_options *options,
+                         const struct api_exec_callbacks *callbacks, void **ret_exec,
+                         struct error *error)
 {
     struct agent *agent = context;
     struct runtime_exec *exec = NULL;
@@ -38,37 +40,37 @@ int pod_exec_open(void *context, const uint8_t pod_uid[static 16],
     return 0;
 }
 
-void pod_exec_write(void *context, void *exec, struct bytes data)
+static void pod_exec_write(void *context, void *exec, struct bytes data)
 {
     (void)context;
     runtime_exec_write(exec, data);
 }
 
-size_t pod_exec_queued_bytes(void *context, void *exec)
+static size_t pod_exec_queued_bytes(void *context, void *exec)
 {
     (void)context;
     return runtime_exec_queued_bytes(exec);
 }
 
-void pod_exec_end_input(void *context, void *exec)
+static void pod_exec_end_input(void *context, void *exec)
 {
     (void)context;
     runtime_exec_close_input(exec);
 }
 
-void pod_exec_pause(void *context, void *exec, bool paused)
+static void pod_exec_pause(void *context, void *exec, bool paused)
 {
     (void)context;
     runtime_exec_pause(exec, paused);
 }
 
-void pod_exec_resize(void *context, void *exec, uint16_t rows, uint16_t columns)
+static void pod_exec_resize(void *context, void *exec, uint16_t rows, uint16_t columns)
 {
     (void)context;
     runtime_exec_resize(exec, rows, columns);
 }
 
-void pod_exec_close(void *context, void *exec)
+static void pod_exec_close(void *context, void *exec)
 {
     (void)context;
     runtime_exec_close(exec);
@@ -76,8 +78,9 @@ void pod_exec_close(void *context, void *exec)
 
 /* ---- port forwarding */
 
-int pod_dial_open(void *context, const uint8_t pod_uid[static 16], uint16_t port,
-                  const struct api_dial_callbacks *callbacks, void **ret_dial, struct error *error)
+static int pod_dial_open(void *context, const uint8_t pod_uid[static 16], uint16_t port,
+                         const struct api_dial_callbacks *callbacks, void **ret_dial,
+                         struct error *error)
 {
     struct agent *agent = context;
     struct runtime_dial *dial = NULL;
@@ -95,32 +98,52 @@ int pod_dial_open(void *context, const uint8_t pod_uid[static 16], uint16_t port
     return 0;
 }
 
-void pod_dial_write(void *context, void *dial, struct bytes data)
+static void pod_dial_write(void *context, void *dial, struct bytes data)
 {
     (void)context;
     runtime_dial_write(dial, data);
 }
 
-size_t pod_dial_queued_bytes(void *context, void *dial)
+static size_t pod_dial_queued_bytes(void *context, void *dial)
 {
     (void)context;
     return runtime_dial_queued_bytes(dial);
 }
 
-void pod_dial_shutdown(void *context, void *dial)
+static void pod_dial_shutdown(void *context, void *dial)
 {
     (void)context;
     runtime_dial_shutdown(dial);
 }
 
-void pod_dial_pause(void *context, void *dial, bool paused)
+static void pod_dial_pause(void *context, void *dial, bool paused)
 {
     (void)context;
     runtime_dial_pause(dial, paused);
 }
 
-void pod_dial_close(void *context, void *dial)
+static void pod_dial_close(void *context, void *dial)
 {
     (void)context;
     runtime_dial_close(dial);
 }
+
+const struct api_host_exec host_exec = {
+    .open = pod_exec_open,
+    .write = pod_exec_write,
+    .queued_bytes = pod_exec_queued_bytes,
+    .end_input = pod_exec_end_input,
+    .pause = pod_exec_pause,
+    .resize = pod_exec_resize,
+    .close = pod_exec_close,
+    .add_container = ephemeral_add,
+};
+
+const struct api_host_dial host_dial = {
+    .open = pod_dial_open,
+    .write = pod_dial_write,
+    .queued_bytes = pod_dial_queued_bytes,
+    .shutdown = pod_dial_shutdown,
+    .pause = pod_dial_pause,
+    .close = pod_dial_close,
+};

@@ -17,9 +17,9 @@ static struct runtime_log_options convert(const struct api_log_options *options)
     };
 }
 
-int pod_logs_open(void *context, const uint8_t pod_uid[static 16],
-                  const struct api_log_options *options, void (*on_more)(void *user), void *user,
-                  void **ret_log, struct error *error)
+static int pod_logs_open(void *context, const uint8_t pod_uid[static 16],
+                         const struct api_log_options *options, void (*on_more)(void *user),
+                         void *user, void **ret_log, struct error *error)
 {
     const struct agent *agent = context;
     char id[RUNTIME_POD_ID_CHARS + 1];
@@ -32,8 +32,9 @@ int pod_logs_open(void *context, const uint8_t pod_uid[static 16],
     return 0;
 }
 
-int pod_logs_open_ended(void *context, const char *namespace_name, const char *name,
-                        const struct api_log_options *options, void **ret_log, struct error *error)
+static int pod_logs_open_ended(void *context, const char *namespace_name, const char *name,
+                               const struct api_log_options *options, void **ret_log,
+                               struct error *error)
 {
     const struct agent *agent = context;
     struct runtime_log *log = NULL;
@@ -44,14 +45,14 @@ int pod_logs_open_ended(void *context, const char *namespace_name, const char *n
     return 0;
 }
 
-wall_ms_t pod_logs_ended_when(void *context, const char *namespace_name, const char *name)
+static wall_ms_t pod_logs_ended_when(void *context, const char *namespace_name, const char *name)
 {
     const struct agent *agent = context;
     return runtime_log_removed_at(agent->runtime, namespace_name, name);
 }
 
-int pod_logs_read(void *context, void *log, struct buf *out, size_t size_bytes_max,
-                  enum api_log_state *ret_state, struct error *error)
+static int pod_logs_read(void *context, void *log, struct buf *out, size_t size_bytes_max,
+                         enum api_log_state *ret_state, struct error *error)
 {
     static const enum api_log_state states[] = {
         [RUNTIME_LOG_MORE] = API_LOG_MORE,
@@ -66,8 +67,16 @@ int pod_logs_read(void *context, void *log, struct buf *out, size_t size_bytes_m
     return 0;
 }
 
-void pod_logs_close(void *context, void *log)
+static void pod_logs_close(void *context, void *log)
 {
     (void)context;
     runtime_log_close(log);
 }
+
+const struct api_host_logs host_logs = {
+    .open = pod_logs_open,
+    .open_terminated = pod_logs_open_ended,
+    .terminated_at = pod_logs_ended_when,
+    .read = pod_logs_read,
+    .close = pod_logs_close,
+};

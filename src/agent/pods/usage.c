@@ -127,3 +127,29 @@ void usage_open(struct agent *agent)
     agent->pods->usage_boot_ms = agent_now().boot_ms;
     (void)uv_timer_start(&agent->pods->usage_timer, on_timer, USAGE_MS, USAGE_MS);
 }
+
+static void host_usage_each(void *context, void (*each)(void *user, const struct pod_usage *usage),
+                            void *user)
+{
+    struct agent *agent = context;
+    runtime_each_usage(agent->runtime, true, each, user);
+}
+
+static struct usage host_usage_node(void *context)
+{
+    struct agent *agent = context;
+    return runtime_node_usage(agent->runtime);
+}
+
+static size_t host_usage_hour(void *context, const char *namespace_name, const char *name,
+                              uint32_t since_s, struct usage_point *ret_points)
+{
+    const struct agent *agent = context;
+    return runtime_usage_history(agent->runtime, namespace_name, name, since_s, ret_points);
+}
+
+const struct api_host_usage host_usage = {
+    .each_pod = host_usage_each,
+    .node = host_usage_node,
+    .history = host_usage_hour,
+};

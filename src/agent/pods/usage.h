@@ -2,9 +2,13 @@
 #ifndef SHOAL_AGENT_PODS_USAGE_H
 #define SHOAL_AGENT_PODS_USAGE_H
 
+#include "api/host/metrics.h"
+
 struct agent;
 
 /* Requires the runtime. */
 void usage_open(struct agent *agent);
+
+extern const struct api_host_usage host_usage;
 
 #endif

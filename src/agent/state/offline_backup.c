@@ -5,6 +5,7 @@
 
 #include "agent/agent.h"
 #include "agent/backup.h"
+#include "api/host/keys.h"
 #include "api/vault.h"
 #include "cluster/key_ring_file.h"
 #include "model/encoding/json_parser.h"
@@ -118,7 +119,8 @@ static void load_keys(struct disk *disk, const char *data_dir, struct reading *r
 
 static void visit_object(struct reading *reading, const struct wire_object *object)
 {
-    const struct api_host host = {.context = reading, .key_secret = find_key};
+    static const struct api_host_keys keys = {.find = find_key};
+    const struct api_host host = {.context = reading, .keys = &keys};
     struct error ignored = ERROR_INIT;
     struct buf key = BUF_INIT;
     buf_append(&key, object->key.data, object->key.size_bytes);

@@ -47,8 +47,9 @@ static void copy_done(uv_work_t *work, int status)
     mem_free(backup);
 }
 
-void backup_begin(void *context, bool with_keys,
-                  void (*done)(void *user, void *backup, const struct error *error), void *user)
+static void backup_begin(void *context, bool with_keys,
+                         void (*done)(void *user, void *backup, const struct error *error),
+                         void *user)
 {
     struct agent *agent = context;
     struct backup *backup = MEM_NEW(struct backup);
@@ -64,8 +65,8 @@ void backup_begin(void *context, bool with_keys,
     ASSERT(uv_queue_work(agent->loop, &backup->work, copy_in_worker, copy_done) == 0);
 }
 
-int backup_read(void *context, void *handle, struct buf *out, size_t size_bytes_max,
-                struct error *error)
+static int backup_read(void *context, void *handle, struct buf *out, size_t size_bytes_max,
+                       struct error *error)
 {
     struct backup *backup = handle;
     char data[65536];
@@ -78,10 +79,16 @@ int backup_read(void *context, void *handle, struct buf *out, size_t size_bytes_
     return 0;
 }
 
-void backup_close(void *context, void *handle)
+static void backup_close(void *context, void *handle)
 {
     struct backup *backup = handle;
     (void)context;
     (void)close(backup->fd);
     mem_free(backup);
 }
+
+const struct api_host_backup host_backup = {
+    .begin = backup_begin,
+    .read = backup_read,
+    .close = backup_close,
+};

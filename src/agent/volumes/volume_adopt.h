@@ -4,7 +4,7 @@
 
 #include "api/adopt.h"
 
-/* Implements `struct api_host`. `context` is the agent. */
+/* Implements `struct api_host_volumes`. `context` is the agent. */
 void volume_adopt_begin(void *context, const struct api_volume_assignment *assignment,
                         void (*done)(void *user, const struct error *error), void *user);
 

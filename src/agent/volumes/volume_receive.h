@@ -2,9 +2,9 @@
 #ifndef SHOAL_AGENT_VOLUMES_VOLUME_RECEIVE_H
 #define SHOAL_AGENT_VOLUMES_VOLUME_RECEIVE_H
 
-#include "api/api.h"
+#include "api/host/volumes.h"
 
-/* These implement `struct api_host`. `context` is the agent. */
+/* These implement `struct api_host_volumes`. `context` is the agent. */
 int volume_receive_begin(void *context, const struct api_volume_copy *wanted,
                          void (*done)(void *user, uint64_t digest, const struct error *error),
                          void *user, void **ret_copy, struct error *error);

@@ -6,7 +6,7 @@
 
 struct agent;
 
-/* These implement `struct api_host`. `context` is the agent. */
+/* These implement `struct api_host_volumes`. `context` is the agent. */
 int volume_send_open(void *context, const char *claim, uint64_t to, void (*on_more)(void *user),
                      void *user, void **ret_volume, struct error *error);
 int volume_send_read(void *context, void *volume, struct buf *out, size_t size_bytes_max,

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-/* Implements `struct api_host`. `context` is the agent. */
+/* Implements `struct api_host_volumes`. `context` is the agent. */
 void volume_usage_begin(void *context, void (*done)(void *user, json_t *volumes), void *user);
 
 #endif

@@ -3,7 +3,11 @@
 #include "agent_internal.h"
 #include "base/memory.h"
 #include "nfs_servers.h"
+#include "volume_adopt.h"
+#include "volume_receive.h"
 #include "volume_review.h"
+#include "volume_send.h"
+#include "volume_usage.h"
 #include "volumes_internal.h"
 
 void volumes_init(struct agent *agent)
@@ -23,3 +27,14 @@ void volumes_free(struct agent *agent)
     volume_review_close(agent);
     mem_free(agent->volumes);
 }
+
+const struct api_host_volumes host_volumes = {
+    .measure = volume_usage_begin,
+    .open = volume_send_open,
+    .read = volume_send_read,
+    .close = volume_send_close,
+    .copy = volume_receive_begin,
+    .copied_bytes = volume_receive_bytes,
+    .copy_cancel = volume_receive_cancel,
+    .assign = volume_adopt_begin,
+};

@@ -1,4 +1,5 @@
 /* /shoal/v1/backup[?keys=true]: streams a backup of this node's state. */
+#include "api/host/backup.h"
 #include "api_internal.h"
 #include "base/memory.h"
 
@@ -17,7 +18,7 @@ static void backup_cancel(void *state)
         backup->connection = NULL;
         return;
     }
-    backup->api->host.backup_close(backup->api->host.context, backup->handle);
+    backup->api->host.backup->close(backup->api->host.context, backup->handle);
     mem_free(backup);
 }
 
@@ -35,7 +36,7 @@ static void pump(void *state)
     while (result == 0 && more &&
            connection->transport.queued_bytes(connection->transport.context) < WRITE_AHEAD_BYTES) {
         buf_clear(&data);
-        result = host->backup_read(host->context, backup->handle, &data, READ_BYTES, &error);
+        result = host->backup->read(host->context, backup->handle, &data, READ_BYTES, &error);
         more = data.size_bytes > 0;
         if (result == 0)
             respond_chunk(connection, (struct bytes){data.data, data.size_bytes});
@@ -57,7 +58,7 @@ static void on_created(void *user, void *handle, const struct error *error)
     struct api_connection *connection = backup->connection;
     if (connection == NULL || handle == NULL) {
         if (handle != NULL)
-            backup->api->host.backup_close(backup->api->host.context, handle);
+            backup->api->host.backup->close(backup->api->host.context, handle);
         mem_free(backup);
         if (connection == NULL)
             return;
@@ -85,6 +86,6 @@ void backup_handle(struct api_connection *connection)
     backup->connection = connection;
     backup->api = api;
     connection->pending = (struct pending){.state = backup, .cancel = backup_cancel};
-    api->host.backup_begin(api->host.context, request_flag(&connection->request, "keys"),
-                           on_created, backup);
+    api->host.backup->begin(api->host.context, request_flag(&connection->request, "keys"),
+                            on_created, backup);
 }

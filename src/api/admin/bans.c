@@ -25,7 +25,7 @@ static bool add_ban(void *context, const struct core_object *object)
 static json_t *present_bans(struct api *api)
 {
     json_t *items = json_array();
-    core_each_object(api->host.core(api->host.context), CORE_BAN_PREFIX, add_ban, items);
+    core_each_object(api->host.core, CORE_BAN_PREFIX, add_ban, items);
     return json_pack("{s:s, s:o}", "kind", "BanList", "items", items);
 }
 
@@ -79,7 +79,7 @@ static bool match_ban(void *context, const struct core_object *object)
 /* Sends an error response and returns false unless exactly one node matches. */
 static bool find(struct api_connection *connection, const char *text, struct search *ret_search)
 {
-    struct core *core = connection->api->host.core(connection->api->host.context);
+    struct core *core = connection->api->host.core;
     char *end = NULL;
     *ret_search = (struct search){.text = text};
     if (strlen(text) == 16)
@@ -148,7 +148,7 @@ void bans_put(struct api_connection *connection)
     const char *reason = request_query(&connection->request, "reason");
     if (!find(connection, connection->request.name, &search))
         return;
-    if (core_member(api->host.core(api->host.context), search.node, &member) && member.self) {
+    if (core_member(api->host.core, search.node, &member) && member.self) {
         respond_failure(connection, 409, "Conflict", NULL,
                         "a node cannot ban itself: run the command on another node");
         return;
@@ -173,7 +173,7 @@ void bans_delete(struct api_connection *connection)
     struct search search;
     if (!find(connection, name, &search))
         return;
-    if (!core_is_banned(connection->api->host.core(connection->api->host.context), search.node))
+    if (!core_is_banned(connection->api->host.core, search.node))
         respond_failure(connection, 404, "NotFound", NULL, "%s is not banned", name);
     else
         submit(connection, CORE_DELETE, search.node, (struct bytes){.data = NULL});

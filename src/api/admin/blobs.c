@@ -2,6 +2,7 @@
  * image archives. If a response is truncated, the peer requests the rest from another node. */
 #include <stdlib.h>
 
+#include "api/host/images.h"
 #include "server/outflow.h"
 
 static uint64_t number(const struct request *request, const char *name)
@@ -25,9 +26,11 @@ void blobs_handle(struct api_connection *connection)
         .complete = request_flag(request, "complete"),
     };
     void *blob = NULL;
-    struct outflow *outflow = outflow_new(
-        connection, &(struct outflow_source){.read = host->blob_read, .close = host->blob_close});
-    if (host->blob_open(host->context, &wanted, outflow_on_more, outflow, &blob, &error) < 0) {
+    struct outflow *outflow =
+        outflow_new(connection, &(struct outflow_source){.read = host->images->blob_read,
+                                                         .close = host->images->blob_close});
+    if (host->images->blob_open(host->context, &wanted, outflow_on_more, outflow, &blob, &error) <
+        0) {
         outflow_free(outflow);
         respond_error(connection, error.code, error.message);
         return;

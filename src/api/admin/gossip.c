@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/host/keys.h"
+#include "api/host/metrics.h"
 #include "kinds/kinds.h"
 #include "metrics/core_stats.h"
 
@@ -93,7 +95,7 @@ static json_t *rejected_of(const struct api_host *host, const struct core_stats 
 {
     json_t *rejected = json_object();
     uint64_t undecoded = 0;
-    host->rejected_each(host->context, add_rejected, rejected);
+    host->metrics->each_rejection(host->context, add_rejected, rejected);
     for (int verdict = WIRE_OK + 1; verdict < WIRE_VERDICTS_COUNT; verdict++) {
         add_reason(rejected, "messages", wire_verdict_name((enum wire_verdict)verdict),
                    stats->rejected_by_verdict[verdict]);
@@ -154,7 +156,7 @@ static json_t *limits_of(const struct api_host *host)
 {
     struct limits limits;
     json_t *json = json_object();
-    host->measure_limits(host->context, &limits);
+    host->metrics->measure_limits(host->context, &limits);
     for (enum limit limit = 0; limit < LIMITS_COUNT; limit++)
         (void)json_object_set_new(json, limit_info(limit)->name,
                                   json_pack("{s:I, s:I}", "used", (json_int_t)limits.of[limit].used,
@@ -170,23 +172,22 @@ void gossip_handle(struct api_connection *connection)
     struct members members = {.api = api, .items = json_array()};
     json_t *net = json_object(), *keys = json_array();
     char digest[17], view[17];
-    core_stats(host->core(host->context), &stats);
-    core_each_member(host->core(host->context), add_member, &members);
-    host->counter_each(host->context, add_counter, net);
-    host->key_each(host->context, add_key, keys);
+    core_stats(host->core, &stats);
+    core_each_member(host->core, add_member, &members);
+    host->metrics->each_counter(host->context, add_counter, net);
+    host->keys->each(host->context, add_key, keys);
     (void)snprintf(digest, sizeof(digest), "%016" PRIx64, stats.digest_root);
     (void)snprintf(view, sizeof(view), "%016" PRIx64, stats.members_hash);
-    struct wire_coordinate coordinate = core_coordinate(host->core(host->context));
+    struct wire_coordinate coordinate = core_coordinate(host->core);
     respond_json(
         connection, 200,
         json_pack(
             "{s:s, s:s, s:s, s:s, s:s, s:I, s:b, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}",
             "kind", "GossipStatus", "node", host->node_name, "clusterId", host->cluster_id,
             "digest", digest, "view", view, "localHealth", (json_int_t)stats.local_health,
-            "failoverPaused", (int)stats.holding, "synced",
-            (int)core_synced(host->core(host->context)), "hasState",
-            (int)core_has_synchronized(host->core(host->context)), "members", members.items,
+            "failoverPaused", (int)stats.holding, "synced", (int)core_synced(host->core),
+            "hasState", (int)core_has_synchronized(host->core), "members", members.items,
             "protocol", protocol_of(&stats), "net", net, "rejected", rejected_of(host, &stats),
-            "keys", keys, "coordinate", coordinate_json(&coordinate), "clock",
-            clock_of(host->core(host->context)), "limits", limits_of(host)));
+            "keys", keys, "coordinate", coordinate_json(&coordinate), "clock", clock_of(host->core),
+            "limits", limits_of(host)));
 }

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/host/images.h"
 #include "api_internal.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
@@ -20,7 +21,7 @@ void images_list(struct api_connection *connection)
 {
     struct api *api = connection->api;
     json_t *items = json_array();
-    api->host.image_each(api->host.context, add_image, items);
+    api->host.images->each(api->host.context, add_image, items);
     respond_json(connection, 200,
                  json_pack("{s:s, s:s, s:s, s:o}", "kind", "ImageList", "node", api->host.node_name,
                            "dataDir", api->host.data_dir, "items", items));
@@ -42,7 +43,7 @@ static void load_cancel(void *state)
         return;
     }
     if (load->handle != NULL)
-        api->host.image_abort(api->host.context, load->handle);
+        api->host.images->load_abort(api->host.context, load->handle);
     mem_free(load);
 }
 
@@ -52,8 +53,8 @@ static void load_body(void *state, struct bytes data)
     struct api *api = load->connection->api;
     if (load->handle == NULL)
         return;
-    if (api->host.image_write(api->host.context, load->handle, data, &load->error) < 0) {
-        api->host.image_abort(api->host.context, load->handle);
+    if (api->host.images->load_write(api->host.context, load->handle, data, &load->error) < 0) {
+        api->host.images->load_abort(api->host.context, load->handle);
         load->handle = NULL;
     }
 }
@@ -102,7 +103,7 @@ static void load_end(void *state)
     load->finishing = true;
     connection->pending.body = NULL;
     connection->pending.body_end = NULL;
-    api->host.image_finish(api->host.context, load->handle, load_done, load);
+    api->host.images->load_finish(api->host.context, load->handle, load_done, load);
 }
 
 void images_load_begin(struct api_connection *connection)
@@ -110,7 +111,7 @@ void images_load_begin(struct api_connection *connection)
     struct api *api = connection->api;
     struct load *load = MEM_NEW(struct load);
     load->connection = connection;
-    if (api->host.image_begin(api->host.context, &load->handle, &load->error) < 0)
+    if (api->host.images->load_begin(api->host.context, &load->handle, &load->error) < 0)
         load->handle = NULL;
     connection->pending = (struct pending){
         .state = load, .cancel = load_cancel, .body = load_body, .body_end = load_end};
@@ -156,7 +157,7 @@ static void remove_images(struct api_connection *connection, bool unused)
     struct removal *removal = MEM_NEW(struct removal);
     removal->connection = connection;
     connection->pending = (struct pending){.state = removal, .cancel = removal_cancel};
-    api->host.image_remove(api->host.context, unused ? NULL : name, on_removed, removal);
+    api->host.images->remove(api->host.context, unused ? NULL : name, on_removed, removal);
 }
 
 void images_remove(struct api_connection *connection)
@@ -180,7 +181,7 @@ static void pulling_cancel(void *state)
 {
     struct pulling *pulling = state;
     struct api *api = pulling->connection->api;
-    api->host.image_pull_leave(api->host.context, pulling->pull);
+    api->host.images->pull_leave(api->host.context, pulling->pull);
     mem_free(pulling);
 }
 
@@ -220,8 +221,8 @@ void images_pull(struct api_connection *connection)
     const char *image = request_query(&connection->request, "image");
     struct pulling *pulling = MEM_NEW(struct pulling);
     pulling->connection = connection;
-    if (api->host.image_pull(api->host.context, image != NULL ? image : "", on_pulling, pulling,
-                             &pulling->pull, &error) < 0) {
+    if (api->host.images->pull(api->host.context, image != NULL ? image : "", on_pulling, pulling,
+                               &pulling->pull, &error) < 0) {
         mem_free(pulling);
         respond_error(connection, error.code, error.message);
         return;

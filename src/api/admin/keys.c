@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/host/keys.h"
 #include "api_internal.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
@@ -63,7 +64,7 @@ static bool add_holder(void *context, const struct core_member *member)
 
 static json_t *present_ring(struct api *api)
 {
-    struct core *core = api->host.core(api->host.context);
+    struct core *core = api->host.core;
     struct ring_view view = {.api = api, .unreachable = json_array(), .settled = true};
     json_t *keys = json_array();
     core_each_key(core, add_key, &view);
@@ -158,12 +159,12 @@ static void renew_authority(struct api_connection *connection)
     struct api *api = connection->api;
     struct wire_ring_key key;
     wall_ms_t banned_wall_ms = 0;
-    core_each_object(api->host.core(api->host.context), CORE_BAN_PREFIX, note_ban, &banned_wall_ms);
-    if (!api->host.key_secret(api->host.context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key) ||
+    core_each_object(api->host.core, CORE_BAN_PREFIX, note_ban, &banned_wall_ms);
+    if (!api->host.keys->find(api->host.context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key) ||
         key.created_wall_ms > banned_wall_ms) {
         respond_json(connection, 200, present_ring(api));
     } else {
-        api->host.key_generate(api->host.context, &key);
+        api->host.keys->generate(api->host.context, &key);
         key.purpose = WIRE_KEY_PURPOSE_AUTHORITY;
         const struct core_request request = {
             .verb = CORE_KEY_INSTALL, .ring_key = &key, .force = true};
@@ -223,7 +224,7 @@ void keys_step(struct api_connection *connection)
         return;
     }
     if (request.verb == CORE_KEY_INSTALL) {
-        api->host.key_generate(api->host.context, &fresh);
+        api->host.keys->generate(api->host.context, &fresh);
         request.ring_key = &fresh;
         id = fresh.id;
     }

@@ -2,6 +2,9 @@
  * that leaving would strand. */
 #include <stdlib.h>
 
+#include "api/host/ingress.h"
+#include "api/host/node.h"
+#include "api/host/volumes.h"
 #include "api_internal.h"
 #include "base/memory.h"
 #include "volumes/stranded.h"
@@ -43,9 +46,9 @@ static void on_left(void *user, enum error_code code, const char *message, struc
     const struct api_host *host = &((struct leaving *)user)->api->host;
     on_reply(user, code, message, object);
     if (code == ERROR_NONE)
-        host->left(host->context);
+        host->node->left(host->context);
     else
-        host->resume_ingress(host->context);
+        host->ingress->resume(host->context);
 }
 
 /* Calls `reply` and returns true if leaving would strand volumes. Takes ownership of `disk`. */
@@ -81,7 +84,7 @@ static void on_measured(void *user, json_t *disk)
         json_decref(disk);
         mem_free(leaving);
     } else if (!rejects(leaving, disk, on_reply) &&
-               !host->drain_ingress(host->context, on_last_request, leaving)) {
+               !host->ingress->drain(host->context, on_last_request, leaving)) {
         on_reply(leaving, ERROR_CONFLICT, "this node is already leaving", (struct bytes){0});
     }
 }
@@ -113,7 +116,7 @@ static void begin(struct api_connection *connection, uint32_t move_ms,
                                 .force = request_flag(&connection->request, "force"),
                                 .keeps_volumes = request_flag(&connection->request, "keepVolumes")};
     connection->pending = (struct pending){.state = leaving, .cancel = cancel};
-    api->host.volumes_measure(api->host.context, measured, leaving);
+    api->host.volumes->measure(api->host.context, measured, leaving);
 }
 
 void leave_check(struct api_connection *connection)

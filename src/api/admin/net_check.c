@@ -1,6 +1,7 @@
 /* /shoal/v1/nodes/NAME/net: runs a network connectivity check on the named node. */
 #include <string.h>
 
+#include "api/host/node.h"
 #include "api_internal.h"
 #include "base/memory.h"
 
@@ -49,7 +50,7 @@ void net_handle(struct api_connection *connection)
 {
     struct api *api = connection->api;
     struct search search = {.name = connection->request.name};
-    core_each_member(api->host.core(api->host.context), match, &search);
+    core_each_member(api->host.core, match, &search);
     if (search.node == 0) {
         respond_not_found(connection, &model_kind_node, search.name);
         return;
@@ -61,5 +62,5 @@ void net_handle(struct api_connection *connection)
     struct checking *checking = MEM_NEW(struct checking);
     *checking = (struct checking){.api = api, .connection = connection};
     connection->pending = (struct pending){.state = checking, .cancel = cancel, .times_out = true};
-    api->host.net_check(api->host.context, on_done, checking);
+    api->host.node->net_check(api->host.context, on_done, checking);
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/host/keys.h"
 #include "api/vault.h"
 #include "api_internal.h"
 #include "base/memory.h"
@@ -120,8 +121,7 @@ static size_t seal_some(struct api *api, const struct wire_ring_key *key)
         char prefix[MODEL_KEY_TEXT_BYTES_MAX];
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         if (kind->sealed && stale->count < OBJECTS_MAX)
-            core_each_object(api->host.core(api->host.context),
-                             model_key_prefix(kind, NULL, prefix), collect, stale);
+            core_each_object(api->host.core, model_key_prefix(kind, NULL, prefix), collect, stale);
     }
     size_t count = stale->count;
     for (size_t i = 0; i < count; i++) {
@@ -142,21 +142,21 @@ static size_t seal_some(struct api *api, const struct wire_ring_key *key)
 
 enum reseal_step reseal_next(struct api *api, struct wire_ring_key *ret_key)
 {
-    struct core *core = api->host.core(api->host.context);
+    struct core *core = api->host.core;
     const struct others others = compare_keys(core);
     struct wire_ring_key key;
     wall_ms_t rotated_wall_ms = 0;
     enum reseal_step step = RESEAL_DONE;
     core_each_key(core, note_primary, &rotated_wall_ms);
-    if (!api->host.key_secret(api->host.context, WIRE_KEY_PURPOSE_DATA, 0, &key) ||
+    if (!api->host.keys->find(api->host.context, WIRE_KEY_PURPOSE_DATA, 0, &key) ||
         key.created_wall_ms <= rotated_wall_ms) {
-        api->host.key_generate(api->host.context, ret_key);
+        api->host.keys->generate(api->host.context, ret_key);
         ret_key->purpose = WIRE_KEY_PURPOSE_DATA;
         step = RESEAL_INSTALL;
     } else if (!others.settled || seal_some(api, &key) > 0) {
         step = RESEAL_WAIT;
     } else if (others.complete &&
-               api->host.key_old(api->host.context, WIRE_KEY_PURPOSE_DATA, ret_key)) {
+               api->host.keys->find_old(api->host.context, WIRE_KEY_PURPOSE_DATA, ret_key)) {
         step = RESEAL_REMOVE; /* Requires all nodes, since an absent one may still use the key. */
     }
     explicit_bzero(&key, sizeof(key));

@@ -9,7 +9,7 @@
 
 static struct core *core_of(struct api *api)
 {
-    return api->host.core(api->host.context);
+    return api->host.core;
 }
 
 /* Controller-managed objects are recreated when their owner is restored. */

@@ -28,7 +28,7 @@ static void trace_cancel(void *state)
     if (trace->next != NULL)
         trace->next->link = trace->link;
     api->traces_count--;
-    core_watch_protocol(api->host.core(api->host.context), api->traces != NULL);
+    core_watch_protocol(api->host.core, api->traces != NULL);
     mem_free(trace);
 }
 
@@ -126,7 +126,7 @@ static void serve_local(struct api_connection *connection, uint64_t duration_ms)
     api->traces = trace;
     api->traces_count++;
     connection->pending = (struct pending){.state = trace, .cancel = trace_cancel};
-    core_watch_protocol(api->host.core(api->host.context), true);
+    core_watch_protocol(api->host.core, true);
     respond_begin(connection, 200, "application/json");
 }
 
@@ -156,7 +156,7 @@ void trace_handle(struct api_connection *connection)
     struct search search = {.name = name};
     uint64_t self = relay_self(api);
     if (name != NULL && name[0] != '\0')
-        core_each_member(api->host.core(api->host.context), find_node, &search);
+        core_each_member(api->host.core, find_node, &search);
     if (name != NULL && name[0] != '\0' && search.node == 0)
         respond_failure(connection, 404, "NotFound", NULL, "node %s not found", name);
     else if (search.node == 0 || search.node == self)

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "api/host/keys.h"
 #include "api/token.h"
 #include "authorize.h"
 #include "base/hash.h"
@@ -78,7 +79,7 @@ static const struct credentials *load_credentials(struct api *api)
     struct credentials *credentials = &api->credentials;
     if (!credentials->known) {
         credentials->count = 0;
-        core_each_object(api->host.core(api->host.context), ACCESS_PREFIX, add_users, credentials);
+        core_each_object(api->host.core, ACCESS_PREFIX, add_users, credentials);
         if (credentials->count > 0)
             qsort(credentials->users, credentials->count, sizeof(credentials->users[0]), compare);
         credentials->known = true;
@@ -139,7 +140,7 @@ static bool account_uid(struct api *api, const char *namespace_name, const char 
     uid[0] = '\0';
     if (!model_key_set(&key, MODEL_KIND_SERVICEACCOUNT, namespace_name, name))
         return false;
-    if (!core_object(api->host.core(api->host.context), model_key_format(&key, text), &object))
+    if (!core_object(api->host.core, model_key_format(&key, text), &object))
         return strcmp(name, "default") == 0 && namespace_exists(api, namespace_name);
     (void)model_uid_format(object.uid, uid);
     return true;
@@ -179,7 +180,7 @@ json_t *access_token_claims(struct api *api, const char *token)
 {
     struct wire_ring_key authority;
     json_int_t now_wall_s = (json_int_t)(api->host.now(api->host.context).wall_ms / 1000);
-    if (!api->host.key_secret(api->host.context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority))
+    if (!api->host.keys->find(api->host.context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority))
         return NULL;
     json_t *claims = token_open(&authority, token);
     explicit_bzero(&authority, sizeof(authority));

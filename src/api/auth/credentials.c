@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/host/node.h"
 #include "authorize.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
@@ -45,7 +46,7 @@ static json_t *find(struct api *api, const char *name)
     if (strlen(name) > ACCESS_NAME_CHARS_MAX)
         return NULL;
     set_key(name, key);
-    return core_object(api->host.core(api->host.context), key, &object) ? load(&object) : NULL;
+    return core_object(api->host.core, key, &object) ? load(&object) : NULL;
 }
 
 /* Returns the latest expiration time of the credential's tokens. */
@@ -109,7 +110,7 @@ void credentials_list(struct api_connection *connection)
 {
     struct api *api = connection->api;
     struct listing listing = {.connection = connection, .items = json_array()};
-    core_each_object(api->host.core(api->host.context), ACCESS_PREFIX, add_item, &listing);
+    core_each_object(api->host.core, ACCESS_PREFIX, add_item, &listing);
     respond_json(connection, 200,
                  json_pack("{s:s, s:o}", "kind", "CredentialList", "items", listing.items));
 }
@@ -235,7 +236,7 @@ static void ignore_reply(void *user, enum error_code code, const char *message, 
 static size_t sweep(struct api *api)
 {
     struct expired expired = {.api = api};
-    core_each_object(api->host.core(api->host.context), ACCESS_PREFIX, note_expired, &expired);
+    core_each_object(api->host.core, ACCESS_PREFIX, note_expired, &expired);
     for (size_t i = 0; i < expired.count; i++) {
         const struct core_request request = {.verb = CORE_DELETE, .key = expired.keys[i]};
         api->host.submit(api->host.context, &request, ignore_reply, NULL);
@@ -378,8 +379,8 @@ void servers_handle(struct api_connection *connection)
     struct api *api = connection->api;
     struct buf authority = BUF_INIT;
     json_t *servers = json_array();
-    core_each_member(api->host.core(api->host.context), add_server, servers);
-    if (!api->host.authority(api->host.context, &authority)) {
+    core_each_member(api->host.core, add_server, servers);
+    if (!api->host.node->authority(api->host.context, &authority)) {
         respond_failure(connection, 503, "ServiceUnavailable", NULL,
                         "this node has no certificate yet: it is waiting for the cluster key");
         json_decref(servers);

@@ -234,7 +234,7 @@ static bool role_permits(struct api *api, const json_t *reference, const char *n
         return builtin_permits(builtin, namespace_name, attrs);
     buf_printf(&key, "%s%s/%s", is_cluster_role ? CLUSTER_ROLES : ROLES,
                is_cluster_role ? "" : namespace_name, name);
-    bool permits = core_object(api->host.core(api->host.context), buf_text(&key), &role) &&
+    bool permits = core_object(api->host.core, buf_text(&key), &role) &&
                    rules_permit(json_object_get(parsed(api, &role), "rules"), attrs);
     buf_fini(&key);
     return permits;
@@ -273,7 +273,7 @@ static bool is_within_namespace(const struct access_attrs *attrs)
 
 bool rbac_permits(struct api *api, const struct access_user *user, const struct access_attrs *attrs)
 {
-    struct core *core = api->host.core(api->host.context);
+    struct core *core = api->host.core;
     struct binding_search binding_search = {.api = api, .user = user, .attrs = attrs};
     bool within = is_within_namespace(attrs);
     if (user->role == ACCESS_NOBODY ||
@@ -316,7 +316,7 @@ static bool compare_binding(void *context, const struct core_object *object)
 bool rbac_find_outside(struct api *api, const struct access_user *account,
                        const char *namespace_name, const struct access_user *user, struct buf *key)
 {
-    struct core *core = api->host.core(api->host.context);
+    struct core *core = api->host.core;
     struct comparison comparison = {api, account, user, namespace_name, key};
     core_each_object(core, CLUSTER_ROLE_BINDINGS, compare_binding, &comparison);
     if (key->size_bytes == 0)
@@ -387,7 +387,7 @@ json_t *clusterroles_find(struct api *api, const char *namespace_name, const cha
     if (builtin < BUILTINS_COUNT)
         return present_builtin(builtin);
     buf_printf(&key, CLUSTER_ROLES "/%s", name);
-    json_t *json = core_object(api->host.core(api->host.context), buf_text(&key), &object)
+    json_t *json = core_object(api->host.core, buf_text(&key), &object)
                        ? present_object(api, &object, &model_kind_clusterrole)
                        : NULL;
     buf_fini(&key);

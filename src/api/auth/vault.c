@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/host/keys.h"
 #include "base/base64.h"
 #include "model/encoding/json_parser.h"
 #include "seal/at_rest.h"
@@ -40,7 +41,7 @@ static int seal_value(const struct location *location, const char *text, struct 
 {
     struct wire_ring_key key;
     struct buf plain = BUF_INIT, sealed = BUF_INIT, name = BUF_INIT;
-    if (!location->host->key_secret(location->host->context, WIRE_KEY_PURPOSE_DATA, 0, &key))
+    if (!location->host->keys->find(location->host->context, WIRE_KEY_PURPOSE_DATA, 0, &key))
         return error_set(
             error, ERROR_UNAVAILABLE,
             "the cluster has no encryption key for Secrets yet; try again in a few seconds");
@@ -72,7 +73,7 @@ static int open_bytes(const struct location *location, struct bytes sealed, stru
         return error_set(error, ERROR_CORRUPT, "%s is corrupt", location->name);
     for (size_t i = 0; i < FINGERPRINT_BYTES; i++)
         fingerprint = fingerprint << 8 | sealed.data[i];
-    if (!location->host->key_secret(location->host->context, WIRE_KEY_PURPOSE_DATA, fingerprint,
+    if (!location->host->keys->find(location->host->context, WIRE_KEY_PURPOSE_DATA, fingerprint,
                                     &key))
         return error_set(error, ERROR_UNAVAILABLE,
                          "%s is sealed with key %016" PRIx64 ", which this cluster does not have",

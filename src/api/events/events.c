@@ -153,7 +153,7 @@ static json_t *list_of(struct api *api, const struct view *view, const json_t *e
 {
     struct buf version = BUF_INIT;
     json_t *items = json_array();
-    buf_printf(&version, "%" PRIu64, core_hlc(api->host.core(api->host.context)));
+    buf_printf(&version, "%" PRIu64, core_hlc(api->host.core));
     for (size_t i = 0; i < json_array_size(events); i++)
         (void)json_array_append_new(items,
                                     view_item(view, api, json_incref(json_array_get(events, i))));
@@ -225,7 +225,7 @@ static void send_changes(struct reading *reading, struct api_connection *connect
 
 static void send_bookmark(struct reading *reading, struct api_connection *connection)
 {
-    const struct core *core = connection->api->host.core(connection->api->host.context);
+    const struct core *core = connection->api->host.core;
     const struct view *view = &reading->view;
     char line[320];
     int chars =
@@ -272,7 +272,7 @@ static bool count_member(void *context, const struct core_member *member)
 static size_t members_count(struct api *api)
 {
     size_t count = 0;
-    core_each_member(api->host.core(api->host.context), count_member, &count);
+    core_each_member(api->host.core, count_member, &count);
     return count;
 }
 

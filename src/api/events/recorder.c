@@ -95,8 +95,7 @@ void recorder_free(struct recorder *recorder)
 
 static const struct wire_assignment *own_assignment(struct api *api, const uint8_t uid[static 16])
 {
-    const struct wire_assignment *assignment =
-        core_assignment_of_pod(api->host.core(api->host.context), uid);
+    const struct wire_assignment *assignment = core_assignment_of_pod(api->host.core, uid);
     return assignment != NULL && assignment->node == relay_self(api) ? assignment : NULL;
 }
 
@@ -176,7 +175,7 @@ static bool count_between(void *context, const struct core_member *member)
 static bool is_witness(struct api *api, uint64_t node)
 {
     struct succession succession = {.subject = node, .self = relay_self(api)};
-    core_each_member(api->host.core(api->host.context), count_between, &succession);
+    core_each_member(api->host.core, count_between, &succession);
     return succession.between_count < WITNESSES_COUNT;
 }
 
@@ -212,7 +211,7 @@ void record_member(struct api *api, uint64_t node)
 {
     struct recorder *recorder = api->recorder;
     struct core_member member;
-    if (!core_member(api->host.core(api->host.context), node, &member) || member.self)
+    if (!core_member(api->host.core, node, &member) || member.self)
         return;
     bool dead = was_dead(recorder, node);
     if (member.status == CORE_MEMBER_ALIVE && dead) {
@@ -305,7 +304,7 @@ static void follow(struct api *api, const char *key)
 static void emit_port_taken(struct api *api, const struct model_kind_info *kind,
                             const struct core_object *object)
 {
-    const struct services *services = core_services(api->host.core(api->host.context));
+    const struct services *services = core_services(api->host.core);
     struct buf text = BUF_INIT;
     api_kind(kind)->ports_taken(services, object->key, &text);
     if (text.size_bytes > 0)
@@ -330,7 +329,7 @@ static void record_ingress_problem(void *context, const char *reason, const char
 
 void ingress_record_problems(struct api *api, const char *key)
 {
-    struct core *core = api->host.core(api->host.context);
+    struct core *core = api->host.core;
     struct ingress_problems problems = {.api = api, .last_reason = ""};
     if (core_object(core, key, &problems.object) && problems.object.version.node == relay_self(api))
         services_each_ingress_problem(core_services(core), key, record_ingress_problem, &problems);
@@ -340,8 +339,7 @@ void record_stopped(struct api *api, const char *key)
 {
     struct core_object ingress;
     char reason[512];
-    if (core_object(api->host.core(api->host.context), key, &ingress) &&
-        ingress.version.node == relay_self(api) &&
+    if (core_object(api->host.core, key, &ingress) && ingress.version.node == relay_self(api) &&
         slice_text(slice_annotation(ingress.body, MODEL_ANNOTATION_CANARY_STOPPED), reason,
                    sizeof(reason)))
         emit_workload(api, &ingress, true, "CanaryStopped", reason);
@@ -384,7 +382,7 @@ static void why_unscheduled(struct core *core, const uint8_t uid[static 16], cha
 /* Records FailedScheduling. Returns false if all pods are scheduled or the workload is gone. */
 static bool emit_pending(struct api *api, const char *key)
 {
-    struct core *core = api->host.core(api->host.context);
+    struct core *core = api->host.core;
     struct core_object object;
     char reason[512] = "";
     if (core_object(core, key, &object))

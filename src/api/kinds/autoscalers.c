@@ -7,8 +7,7 @@
 static bool find_decision(struct api *api, const char *target, struct core_object *ret_decision)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    return model_decision_key(target, key) &&
-           core_object(api->host.core(api->host.context), key, ret_decision);
+    return model_decision_key(target, key) && core_object(api->host.core, key, ret_decision);
 }
 
 void scaled_enrich(struct api *api, const struct core_object *object, json_t *json)

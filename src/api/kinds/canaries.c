@@ -48,7 +48,7 @@ static bool find_ingress(struct api *api, const char *name, struct core_object *
         return false;
     (void)snprintf(namespace_name, sizeof(namespace_name), "%.*s", (int)(slash - name), name);
     return model_key_set(&key, MODEL_KIND_INGRESS, namespace_name, slash + 1) &&
-           core_object(api->host.core(api->host.context), model_key_format(&key, text), ret_object);
+           core_object(api->host.core, model_key_format(&key, text), ret_object);
 }
 
 bool api_canary_failed(struct api *api, const char *ingress, uint64_t requests_count,

@@ -92,7 +92,7 @@ static json_t *metadata_of(struct api *api, const struct service *service, const
     struct model_key key;
     struct core_object object = {.created_wall_ms = 0};
     if (model_key_set(&key, MODEL_KIND_SERVICE, service->namespace_name, service->name))
-        (void)core_object(api->host.core(api->host.context), model_key_format(&key, text), &object);
+        (void)core_object(api->host.core, model_key_format(&key, text), &object);
     json_t *body = model_stored_parse(object.body.data, object.body.size_bytes);
     json_t *labels = json_deep_copy(field_at(body, "metadata.labels"));
     json_decref(body);

@@ -12,7 +12,7 @@
 
 static const struct services *table_of(struct api *api)
 {
-    return core_services(api->host.core(api->host.context));
+    return core_services(api->host.core);
 }
 
 static bool has_generated_endpoints(const struct service *service)
@@ -41,8 +41,7 @@ static json_t *find_written(struct api *api, const struct model_kind_info *kind,
     struct model_key key;
     struct core_object object;
     return model_key_set(&key, kind->kind, namespace_name, name) &&
-                   core_object(api->host.core(api->host.context), model_key_format(&key, text),
-                               &object)
+                   core_object(api->host.core, model_key_format(&key, text), &object)
                ? present_object(api, &object, kind)
                : NULL;
 }
@@ -255,7 +254,7 @@ static bool note_service(void *context, const struct service *service)
 
 void api_services_changed(struct api *api)
 {
-    const struct services *services = core_services(api->host.core(api->host.context));
+    const struct services *services = core_services(api->host.core);
     if (!services_each_changed(services, api->services_revision, note_service, api))
         services_each(services, NULL, note_service, api);
     api->services_revision = services_revision(services);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/host/ingress.h"
 #include "api/vault.h"
 #include "api_internal.h"
 #include "base/address.h"
@@ -183,7 +184,7 @@ int ingress_certificate_read(const struct api_host *host, const char *namespace_
     struct core_object object;
     clear_pem(certificate);
     if (!model_key_set(&key, MODEL_KIND_SECRET, namespace_name, name) ||
-        !core_object(host->core(host->context), model_key_format(&key, text), &object))
+        !core_object(host->core, model_key_format(&key, text), &object))
         return error_set(error, ERROR_NOT_FOUND, "Secret %s does not exist", name);
     if (certificate->read_bytes + object.body.size_bytes > SECRETS_BYTES_MAX)
         return error_set(error, ERROR_LIMIT,
@@ -214,8 +215,9 @@ static void check_secrets(struct api *api, const struct model_ingress *ingress, 
         if (ingress_certificate_read(&api->host, ingress->namespace_name, name, &certificate,
                                      &error) == 0 &&
             i < VERIFIED_MAX)
-            (void)api->host.check_certificate(api->host.context, buf_text(&certificate.chain),
-                                              buf_text(&certificate.key), &error);
+            (void)api->host.ingress->check_certificate(api->host.context,
+                                                       buf_text(&certificate.chain),
+                                                       buf_text(&certificate.key), &error);
         if (error.code == ERROR_NOT_FOUND)
             add_problem(problems, "%s: its hosts have no certificate", error.message);
         else if (error.code != 0)
@@ -265,7 +267,7 @@ static json_t *count_requests(struct api *api, const char *key)
     if (model_key_parse(key, &parsed))
         (void)snprintf(count.ingress, sizeof(count.ingress), "%s/%s", parsed.namespace_name,
                        parsed.name);
-    api->host.requests_each(api->host.context, add_requests, &count);
+    api->host.ingress->each_route(api->host.context, add_requests, &count);
     for (size_t i = 0; i < sizeof(count.by_code) / sizeof(count.by_code[0]); i++)
         total += count.by_code[i];
     return json_pack("{s:I, s:I, s:I}", "total", (json_int_t)total, "serverErrors",
@@ -297,7 +299,7 @@ static json_t *canary_status(const struct core *core, const struct core_object *
 
 json_t *ingress_status(struct api *api, const struct core_object *object)
 {
-    struct core *core = api->host.core(api->host.context);
+    struct core *core = api->host.core;
     struct model_ingress ingress;
     struct error error = ERROR_INIT;
     json_t *nodes = json_array(), *problems = json_array(), *canary = NULL;

@@ -105,8 +105,7 @@ static void respond_list(struct lease_op *lease_op, const struct wire_register_r
         if (record->has_value && record->value.has_lease && lease_key(record->key, key))
             (void)json_array_append_new(items, present_lease(key, &record->value, record->age_ms));
     }
-    (void)snprintf(version, sizeof(version), "%" PRIu64,
-                   core_hlc(api->host.core(api->host.context)));
+    (void)snprintf(version, sizeof(version), "%" PRIu64, core_hlc(api->host.core));
     json_t *roster =
         json_pack("{s:I, s:o, s:o}", "epoch", (json_int_t)response->roster.epoch, "voters",
                   names_of(api, response->roster.voters, response->roster.voters_count), "next",

@@ -36,7 +36,7 @@ json_t *namespaces_find(struct api *api, const char *namespace_name, const char 
     (void)namespace_name;
     if (!model_key_set(&key, MODEL_KIND_NAMESPACE, "", name))
         return NULL;
-    if (core_object(api->host.core(api->host.context), model_key_format(&key, text), &object))
+    if (core_object(api->host.core, model_key_format(&key, text), &object))
         return present_object(api, &object, &model_kind_namespace);
     return namespace_is_builtin(name) ? present_builtin(name) : NULL;
 }
@@ -51,8 +51,7 @@ bool namespaces_each(struct api *api, const char *namespace_name, struct list_cu
     (void)namespace_name;
     for (; cursor->part < NAMESPACES_BUILTIN_COUNT; cursor->part++)
         if (model_key_set(&key, MODEL_KIND_NAMESPACE, "", builtin[cursor->part]) &&
-            !core_object(api->host.core(api->host.context), model_key_format(&key, text),
-                         &object) &&
+            !core_object(api->host.core, model_key_format(&key, text), &object) &&
             !add(context, present_builtin(builtin[cursor->part])))
             return false;
     return objects_each(api, &model_kind_namespace, "", cursor, add, context);

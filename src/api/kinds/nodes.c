@@ -214,7 +214,7 @@ bool nodes_each(struct api *api, const char *namespace_name, struct list_cursor 
                                    .add = add,
                                    .context = context};
     (void)namespace_name;
-    core_each_member(api->host.core(api->host.context), visit, &listing);
+    core_each_member(api->host.core, visit, &listing);
     return !listing.stopped;
 }
 
@@ -222,14 +222,14 @@ json_t *nodes_find(struct api *api, const char *namespace_name, const char *name
 {
     struct node_listing listing = {.api = api, .name = name};
     (void)namespace_name;
-    core_each_member(api->host.core(api->host.context), visit, &listing);
+    core_each_member(api->host.core, visit, &listing);
     return listing.found;
 }
 
 const char *nodes_name(struct api *api, uint64_t node, char text[static 256])
 {
     struct core_member member;
-    if (core_member(api->host.core(api->host.context), node, &member) && member.record != NULL)
+    if (core_member(api->host.core, node, &member) && member.record != NULL)
         (void)snprintf(text, 256, "%.*s", (int)member.record->name.size_bytes,
                        (const char *)member.record->name.data);
     else

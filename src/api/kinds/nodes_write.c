@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/host/node.h"
 #include "auth/authorize.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"
@@ -41,7 +42,7 @@ static void write_local(struct api_connection *connection, const struct resource
     if (apply_change(connection, &node)) {
         if (dry_run == NULL || dry_run[0] == '\0') {
             access_log(connection, http1_method_str(connection->request.method), path->name);
-            host->set_node_metadata(host->context, node);
+            host->node->set_metadata(host->context, node);
             json_decref(node);
             node = nodes_find(connection->api, "", path->name);
         }

@@ -36,8 +36,7 @@ static bool find(struct api *api, enum model_kind kind, const char *namespace_na
     if (namespace_name[0] == '\0')
         namespace_name = MODEL_NAMESPACE_DEFAULT;
     return model_key_set(ret_key, kind, namespace_name, name) &&
-           core_object(api->host.core(api->host.context), model_key_format(ret_key, text),
-                       ret_object);
+           core_object(api->host.core, model_key_format(ret_key, text), ret_object);
 }
 
 static void put_owner(json_t *json, json_t *owners)

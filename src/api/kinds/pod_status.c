@@ -282,7 +282,7 @@ json_t *pod_status(struct api *api, const struct wire_assignment *assignment, co
     json_decref(ephemeral);
     if (assignment->ip.size_bytes == 16)
         add_ip(json, "podIP", "podIPs", assignment->ip.data);
-    if (core_member(api->host.core(api->host.context), assignment->node, &node))
+    if (core_member(api->host.core, assignment->node, &node))
         add_ip(json, "hostIP", "hostIPs", node.record->address.ip);
     if (assignment->reason.size_bytes > 0)
         (void)json_object_set_new(json, "reason", present_text(assignment->reason));

@@ -75,7 +75,7 @@ static const json_t *version_of(struct pod_listing *listing,
     memcpy(listing->workload_uid, assignment->slot.workload_uid, sizeof(listing->workload_uid));
     (void)snprintf(hash, sizeof(hash), "%016" PRIx64, assignment->template_hash);
     if (json_object_get(listing->versions, hash) == NULL) {
-        struct bytes body = core_assignment_body(host->core(host->context), assignment);
+        struct bytes body = core_assignment_body(host->core, assignment);
         json_t *json = body.size_bytes > 0 ? model_stored_parse(body.data, body.size_bytes) : NULL;
         (void)json_object_set_new(listing->versions, hash, json != NULL ? json : json_null());
     }
@@ -124,7 +124,7 @@ static json_t *revision_of(struct api *api, const struct wire_assignment *assign
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct core_object object;
     if (model_kind_info(key->kind)->standalone &&
-        core_object(api->host.core(api->host.context), model_key_format(key, text), &object))
+        core_object(api->host.core, model_key_format(key, text), &object))
         return revision_of_object(api, &object);
     return revision_json(assignment->seq);
 }
@@ -191,7 +191,7 @@ static json_t *metadata_of(struct api *api, const struct wire_assignment *assign
 static void complete_status(struct api *api, const struct wire_assignment *assignment,
                             enum model_kind kind, json_t *status)
 {
-    struct core *core = api->host.core(api->host.context);
+    struct core *core = api->host.core;
     const struct wire_slot slot = assignment->slot;
     char why[512];
     bool is_lost = is_text(assignment->reason, "NodeLost");
@@ -312,7 +312,7 @@ static bool note_assignment(void *context, const struct wire_assignment *assignm
 /* Returns the recorded state of a run-once Pod whose node is gone, or NULL for other Pods. */
 static json_t *present_recorded(struct api *api, const struct core_object *object)
 {
-    json_t *status = core_workload_status(api->host.core(api->host.context), object->uid);
+    json_t *status = core_workload_status(api->host.core, object->uid);
     if (json_object_size(status) == 0) {
         json_decref(status);
         return NULL;
@@ -341,7 +341,7 @@ static json_t *present_pending(struct api *api, const struct core_object *object
                                             "its finalizers are removed"));
         return ended;
     }
-    (void)core_why_pending(api->host.core(api->host.context), object->uid, 0, why, sizeof(why));
+    (void)core_why_pending(api->host.core, object->uid, 0, why, sizeof(why));
     json_t *json = present_object(api, object, &model_kind_pod);
     (void)json_object_set_new(json, "status",
                               json_pack("{s:s, s:s, s:[{s:s, s:s, s:s, s:s}]}", "phase", "Pending",
@@ -356,8 +356,7 @@ static bool add_pending(void *context, const struct core_object *object)
     struct pod_listing *listing = context;
     struct core_object pod = *object;
     bool assigned = false;
-    core_each_assignment_of(listing->api->host.core(listing->api->host.context), pod.uid,
-                            note_assignment, &assigned);
+    core_each_assignment_of(listing->api->host.core, pod.uid, note_assignment, &assigned);
     if (listing->add(listing->context, assigned ? NULL : present_pending(listing->api, &pod)))
         (void)snprintf(listing->cursor->after, sizeof(listing->cursor->after), "%s", pod.key);
     else
@@ -369,7 +368,7 @@ bool pods_each(struct api *api, const char *namespace_name, struct list_cursor *
                list_item add, void *context)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX];
-    const struct core *core = api->host.core(api->host.context);
+    const struct core *core = api->host.core;
     struct pod_listing listing = {.api = api,
                                   .namespace_name = namespace_name,
                                   .cursor = cursor,
@@ -415,8 +414,7 @@ bool pods_in_slot(struct api *api, const struct wire_slot *slot, const char *nam
                   struct wire_assignment *ret_assignment)
 {
     struct assignment_search search = {.name = name, .assignment = ret_assignment};
-    core_each_assignment_of_slot(api->host.core(api->host.context), slot, match_assignment,
-                                 &search);
+    core_each_assignment_of_slot(api->host.core, slot, match_assignment, &search);
     return search.found;
 }
 
@@ -434,8 +432,7 @@ bool pods_assignment(struct api *api, const char *namespace_name, const char *na
         memcpy(slot.workload_uid, entry->workload_uid, sizeof(slot.workload_uid));
     if (entry != NULL && pods_in_slot(api, &slot, name, ret_assignment))
         return true;
-    core_each_assignment_by_name(api->host.core(api->host.context), namespace_name, name,
-                                 match_assignment, &search);
+    core_each_assignment_by_name(api->host.core, namespace_name, name, match_assignment, &search);
     return search.found;
 }
 
@@ -456,7 +453,7 @@ static bool match_uid(void *context, const struct wire_assignment *assignment)
 
 bool pods_exists(struct api *api, const char *namespace_name, const char *name, const char *uid)
 {
-    const struct core *core = api->host.core(api->host.context);
+    const struct core *core = api->host.core;
     struct uid_search search = {.name = name, .uid = uid};
     struct wire_assignment assignment;
     struct model_key key;
@@ -481,7 +478,7 @@ json_t *pods_find(struct api *api, const char *namespace_name, const char *name)
     if (pods_assignment(api, namespace_name, name, &assignment))
         return pods_present(api, &assignment);
     if (model_key_set(&key, MODEL_KIND_POD, namespace_name, name) &&
-        core_object(api->host.core(api->host.context), model_key_format(&key, text), &object))
+        core_object(api->host.core, model_key_format(&key, text), &object))
         return present_pending(api, &object);
     return NULL;
 }

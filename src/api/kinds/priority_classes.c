@@ -40,7 +40,7 @@ static bool find_object(struct api *api, const char *name, struct core_object *r
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     return model_key_set(&key, MODEL_KIND_PRIORITYCLASS, NULL, name) &&
-           core_object(api->host.core(api->host.context), model_key_format(&key, text), ret_object);
+           core_object(api->host.core, model_key_format(&key, text), ret_object);
 }
 
 json_t *priorityclasses_find(struct api *api, const char *namespace_name, const char *name)

@@ -2,6 +2,8 @@
  * token for the named account, for use outside the cluster. */
 #include <string.h>
 
+#include "api/host/keys.h"
+#include "api/host/node.h"
 #include "api/token.h"
 #include "auth/authorize.h"
 #include "base/base64.h"
@@ -40,8 +42,8 @@ static bool create_token(struct api_connection *connection, const char *namespac
     if (!escalation_allows_account(connection, namespace_name, account_of(secret)))
         return false;
     bool confined = escalation_confines_token(connection, namespace_name, account_of(secret));
-    if (!host->authority(host->context, &authority) ||
-        !host->key_secret(host->context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key)) {
+    if (!host->node->authority(host->context, &authority) ||
+        !host->keys->find(host->context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &key)) {
         buf_fini(&authority);
         respond_failure(connection, 503, "ServiceUnavailable", NULL,
                         "the cluster has no token signing key yet; try again in a few seconds");
@@ -129,7 +131,7 @@ bool secret_holds_token(struct api *api, const json_t *claims)
     if (name[0] == '\0')
         return true;
     return model_key_set(&key, MODEL_KIND_SECRET, field_text(about, "namespace"), name) &&
-           core_object(api->host.core(api->host.context), model_key_format(&key, text), &object) &&
+           core_object(api->host.core, model_key_format(&key, text), &object) &&
            (json_int_t)(object.created_wall_ms / 1000) <=
                field_number(claims, "iat", 0) + WRITE_S_MAX;
 }

@@ -2,6 +2,7 @@
  * their tokens (`kubectl create token`). */
 #include <string.h>
 
+#include "api/host/keys.h"
 #include "api/token.h"
 #include "auth/authorize.h"
 #include "kinds.h"
@@ -18,7 +19,7 @@ static bool is_stored(struct api *api, const char *namespace_name, const char *n
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     return model_key_set(&key, MODEL_KIND_SERVICEACCOUNT, namespace_name, name) &&
-           core_object(api->host.core(api->host.context), model_key_format(&key, text), ret_object);
+           core_object(api->host.core, model_key_format(&key, text), ret_object);
 }
 
 static json_t *present_default(const char *namespace_name)
@@ -137,7 +138,7 @@ static void issue_token(struct api_connection *connection, const struct resource
         !escalation_allows_account(connection, path->namespace_name, path->name) ||
         !bind_pod(connection, path, spec))
         return;
-    if (!host->key_secret(host->context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority)) {
+    if (!host->keys->find(host->context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority)) {
         respond_failure(connection, 503, "ServiceUnavailable", NULL,
                         "the cluster has no token signing key yet; try again in a few seconds");
         return;

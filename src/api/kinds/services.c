@@ -15,7 +15,7 @@
 
 static const struct services *table_of(struct api *api)
 {
-    return core_services(api->host.core(api->host.context));
+    return core_services(api->host.core);
 }
 
 static json_t *address_text(uint32_t ip)
@@ -125,7 +125,7 @@ json_t *service_status(struct api *api, const struct core_object *object)
     if (balancer_nodes.service != NULL &&
         balancer_nodes.service->spec->type == MODEL_SERVICE_LOAD_BALANCER &&
         !balancer_nodes.service->port_taken && !balancer_nodes.service->over_budget)
-        core_each_member(api->host.core(api->host.context), add_node, &balancer_nodes);
+        core_each_member(api->host.core, add_node, &balancer_nodes);
     if (json_array_size(balancer_nodes.ingress) > 0)
         (void)json_object_set(balancer, "ingress", balancer_nodes.ingress);
     json_decref(balancer_nodes.ingress);
@@ -412,7 +412,7 @@ static json_t *stored_spec(struct api *api, const struct resource_path *path, co
     struct model_key key;
     struct core_object object;
     if (!model_key_set(&key, MODEL_KIND_SERVICE, path->namespace_name, name) ||
-        !core_object(api->host.core(api->host.context), model_key_format(&key, text), &object))
+        !core_object(api->host.core, model_key_format(&key, text), &object))
         return NULL;
     json_t *json = model_stored_parse(object.body.data, object.body.size_bytes);
     json_t *spec = json_incref(json_object_get(json, "spec"));

@@ -68,6 +68,6 @@ void unscheduled_warn(struct api_connection *connection, const char *namespace_n
         (void)model_key_prefix(search.kind, namespace_name[0] != '\0' ? namespace_name : NULL,
                                prefix);
         if (model_kind_is_workload(search.kind))
-            core_each_object(host->core(host->context), prefix, visit, &search);
+            core_each_object(host->core, prefix, visit, &search);
     }
 }

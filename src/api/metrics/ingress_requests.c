@@ -1,5 +1,6 @@
 /* /shoal/v1/requests: Ingress request statistics of each node since its agent started.
  * /shoal/v1/requests/here returns those of one node. */
+#include "api/host/ingress.h"
 #include "api_internal.h"
 #include "server/gather.h"
 
@@ -21,7 +22,7 @@ static void add_route(void *user, const struct api_requests *requests)
 static json_t *local_requests(const struct api_host *host)
 {
     json_t *routes = json_array();
-    host->requests_each(host->context, add_route, routes);
+    host->ingress->each_route(host->context, add_route, routes);
     return json_pack("{s:s, s:o}", "node", host->node_name, "routes", routes);
 }
 

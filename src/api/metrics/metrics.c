@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/host/metrics.h"
 #include "core_stats.h"
 #include "metrics.h"
 
@@ -99,7 +100,7 @@ static void put_verdicts(struct buf *out, const struct core_stats *stats)
 static void put_limits(struct buf *out, const struct api_host *host)
 {
     struct limits limits;
-    host->measure_limits(host->context, &limits);
+    host->metrics->measure_limits(host->context, &limits);
     heading(out, "limit_used", true, "Current usage of each limit in limits.md.");
     for (enum limit limit = 0; limit < LIMITS_COUNT; limit++)
         buf_printf(out, "shoal_limit_used{limit=\"%s\"} %" PRIu64 "\n", limit_info(limit)->name,
@@ -127,7 +128,7 @@ static void put_process(struct buf *out, const struct api_host *host)
 {
     struct api_process process = {.cpu_us = 0};
     struct instant now = host->now(host->context);
-    host->process(host->context, &process);
+    host->metrics->process(host->context, &process);
     uint64_t started_ms = now.wall_ms - (now.boot_ms - process.started_boot_ms);
     buf_printf(out,
                "# HELP process_cpu_seconds_total Total user and system CPU time.\n"
@@ -157,17 +158,17 @@ void metrics_handle(struct api_connection *connection)
     const struct api_host *host = &connection->api->host;
     struct core_stats stats;
     struct buf out = BUF_INIT;
-    core_stats(host->core(host->context), &stats);
+    core_stats(host->core, &stats);
     put_build(&out, host);
     put_members(&out, &stats);
     put_stats(&out, &stats);
     put_limits(&out, host);
     heading(&out, "problem", true, "1 for each current problem of this node.");
-    core_each_member(host->core(host->context), put_own_problems, &out);
+    core_each_member(host->core, put_own_problems, &out);
     put_verdicts(&out, &stats);
-    host->counter_each(host->context, put_counter, &out);
+    host->metrics->each_counter(host->context, put_counter, &out);
     heading(&out, "net_rejected", false, "Inbound datagrams and streams rejected, by reason.");
-    host->rejected_each(host->context, put_rejected, &out);
+    host->metrics->each_rejection(host->context, put_rejected, &out);
     metrics_put_requests(host, &out);
     put_process(&out, host);
     metrics_put_pods(host, &out);

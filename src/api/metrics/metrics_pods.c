@@ -1,6 +1,7 @@
 /* Pod and node usage metrics for Prometheus, with the same names as in cAdvisor and the kubelet. */
 #include <inttypes.h>
 
+#include "api/host/metrics.h"
 #include "metrics.h"
 
 struct family {
@@ -92,12 +93,12 @@ static void put_pod(void *user, const struct pod_usage *usage)
 
 void metrics_put_pods(const struct api_host *host, struct buf *out)
 {
-    struct usage node_usage = host->usage_node(host->context);
+    struct usage node_usage = host->usage->node(host->context);
     for (size_t i = 0; i < sizeof(families) / sizeof(families[0]); i++) {
         struct writer writer = {.out = out, .family = &families[i]};
         buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n", families[i].name, families[i].help,
                    families[i].name, families[i].type);
-        host->usage_each(host->context, put_pod, &writer);
+        host->usage->each_pod(host->context, put_pod, &writer);
     }
     buf_append_text(out, "# HELP node_cpu_usage_seconds_total CPU time since the node booted.\n"
                          "# TYPE node_cpu_usage_seconds_total counter\n"

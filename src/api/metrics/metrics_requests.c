@@ -1,6 +1,7 @@
 /* Ingress request metrics for /metrics. */
 #include <inttypes.h>
 
+#include "api/host/ingress.h"
 #include "metrics.h"
 
 static void put_route(struct buf *out, const char *name, const struct api_requests *requests)
@@ -50,9 +51,9 @@ void metrics_put_requests(const struct api_host *host, struct buf *out)
         out,
         "# HELP shoal_ingress_requests_total Requests received by this node, by Ingress path.\n"
         "# TYPE shoal_ingress_requests_total counter\n");
-    host->requests_each(host->context, put_codes, out);
+    host->ingress->each_route(host->context, put_codes, out);
     buf_append_text(out,
                     "# HELP shoal_ingress_request_duration_seconds Time to complete a response.\n"
                     "# TYPE shoal_ingress_request_duration_seconds histogram\n");
-    host->requests_each(host->context, put_durations, out);
+    host->ingress->each_route(host->context, put_durations, out);
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/host/metrics.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
@@ -61,8 +62,8 @@ static void add_hour(const struct own *own, const char *pod, json_t *item)
     struct usage_point *points = MEM_NEW_ARRAY(struct usage_point, USAGE_POINTS_MAX);
     uint64_t now_s = host->now(host->context).wall_ms / 1000;
     uint64_t since_s = now_s > own->history->seconds ? now_s - own->history->seconds : 0;
-    size_t count = host->usage_hour(host->context, own->history->namespace_name, pod,
-                                    (uint32_t)since_s, points);
+    size_t count = host->usage->history(host->context, own->history->namespace_name, pod,
+                                        (uint32_t)since_s, points);
     json_t *list = json_array();
     for (size_t i = 0; i < count; i++)
         (void)json_array_append_new(
@@ -100,10 +101,10 @@ static void add_pod(void *user, const struct pod_usage *usage)
 static json_t *usage_local(const struct api *api, const struct history *history)
 {
     const struct api_host *host = &api->host;
-    struct usage node_usage = host->usage_node(host->context);
+    struct usage node_usage = host->usage->node(host->context);
     struct own own = {.host = host, .history = history, .pods = json_array()};
     json_t *json = json_pack("{s:o}", "pods", own.pods);
-    host->usage_each(host->context, add_pod, &own);
+    host->usage->each_pod(host->context, add_pod, &own);
     if (node_usage.window_ms > 0) {
         json_t *node = json_pack("{s:{s:s}, s:o, s:o}", "metadata", "name", host->node_name,
                                  "usage", amounts(&node_usage), "peak", peak(&node_usage));

@@ -42,7 +42,7 @@ static void note_node(struct api *api, uint64_t node)
     struct core_member member;
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX], name[256];
-    if (core_member(api->host.core(api->host.context), node, &member) && member.record != NULL &&
+    if (core_member(api->host.core, node, &member) && member.record != NULL &&
         model_key_set(&key, MODEL_KIND_NODE, "", nodes_name(api, node, name)))
         (void)change_note(api, model_key_format(&key, text), EFFECT_CHANGED,
                           (struct bytes){.data = NULL});
@@ -53,7 +53,7 @@ static void note_node(struct api *api, uint64_t node)
 static void watch_absence(struct api *api, uint64_t node)
 {
     struct core_member member;
-    if (!core_member(api->host.core(api->host.context), node, &member) || member.record == NULL)
+    if (!core_member(api->host.core, node, &member) || member.record == NULL)
         return;
     size_t at = 0;
     while (at < api->absent_count && api->absent[at].node != node)
@@ -87,8 +87,7 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
     name[assignment.pod_name.size_bytes] = '\0';
     struct model_key pod;
     struct core_object workload;
-    bool exists =
-        core_object(api->host.core(api->host.context), model_key_format(&key, text), &workload);
+    bool exists = core_object(api->host.core, model_key_format(&key, text), &workload);
     bool standalone = model_kind_info(key.kind)->standalone;
     if (!standalone && exists)
         (void)change_note(api, text, EFFECT_CHANGED, (struct bytes){.data = NULL});
@@ -127,7 +126,7 @@ static bool is_still_shown(struct api *api, const char *text, const struct effec
 /* Marks the object's owners as changed, because their status includes data from owned objects. */
 static void note_owners(struct api *api, const char *key, bool is_new)
 {
-    const struct core *core = api->host.core(api->host.context);
+    const struct core *core = api->host.core;
     struct core_object object, owner;
     struct model_owner owners[MODEL_OWNERS_MAX];
     size_t count = core_object(core, key, &object) ? model_owners_of(object.body, owners) : 0;
@@ -215,7 +214,7 @@ json_t *change_last_state(struct api *api, const struct resource_path *path,
 uint64_t revision_peer(struct api *api)
 {
     struct core_member self;
-    const struct core *core = api->host.core(api->host.context);
+    const struct core *core = api->host.core;
     if (api->peer == 0 && core_member(core, relay_self(api), &self) && self.record != NULL)
         api->peer = self.node ^ self.record->generation << 32;
     return api->peer;
@@ -235,5 +234,5 @@ json_t *revision_json(uint64_t revision)
 
 json_t *revision_of_object(struct api *api, const struct core_object *object)
 {
-    return revision_json(core_revision(api->host.core(api->host.context), object));
+    return revision_json(core_revision(api->host.core, object));
 }

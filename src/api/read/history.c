@@ -36,7 +36,7 @@ static bool add_earlier(void *context, const struct core_object *object, bool lo
 void history_handle(struct api_connection *connection, const struct resource_path *path)
 {
     struct api *api = connection->api;
-    const struct core *core = api->host.core(api->host.context);
+    const struct core *core = api->host.core;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     struct core_object object;

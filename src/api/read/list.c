@@ -44,8 +44,7 @@ bool objects_each(struct api *api, const struct model_kind_info *kind, const cha
         .api = api, .kind = kind, .cursor = cursor, .add = add, .context = context};
     memcpy(after, cursor->after, sizeof(after));
     (void)model_key_prefix(kind, namespace_name[0] != '\0' ? namespace_name : NULL, prefix);
-    core_each_raw_object_after(api->host.core(api->host.context), prefix, after, add_object,
-                               &listing);
+    core_each_raw_object_after(api->host.core, prefix, after, add_object, &listing);
     return !listing.stopped;
 }
 

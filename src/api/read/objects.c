@@ -16,7 +16,7 @@ json_t *object_find(struct api *api, const struct resource_path *path)
     bool is_stored =
         model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
                       path->name) &&
-        core_raw_object(api->host.core(api->host.context), model_key_format(&key, text), &object);
+        core_raw_object(api->host.core, model_key_format(&key, text), &object);
     if (is_stored && (kind->find == NULL || quarantine_shows_raw(api, &object)))
         return present_object(api, &object, path->kind);
     return kind->find != NULL ? kind->find(api, path->namespace_name, path->name) : NULL;
@@ -26,7 +26,7 @@ json_t *object_stored(struct api *api, const char *key)
 {
     struct core_object object;
     char version[24];
-    if (!core_raw_object(api->host.core(api->host.context), key, &object))
+    if (!core_raw_object(api->host.core, key, &object))
         return NULL;
     json_t *json = present_body(api, &object);
     (void)snprintf(version, sizeof(version), "%" PRIu64, object.version.hlc);

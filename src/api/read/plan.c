@@ -15,8 +15,7 @@ void plan_handle(struct api_connection *connection, const struct resource_path *
         const struct bytes body = {(const uint8_t *)object.canonical, object.size_bytes};
         respond_json(connection, 200,
                      json_pack("{s:s, s:o}", "kind", "Plan", "pods",
-                               core_plan(host->core(host->context),
-                                         model_key_format(&object.key, key), body)));
+                               core_plan(host->core, model_key_format(&object.key, key), body)));
         model_object_fini(&object);
     }
     json_decref(json);

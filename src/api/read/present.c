@@ -45,7 +45,7 @@ json_t *progress_status(struct api *api, const struct core_object *object, enum 
     if (!model_key_parse(object->key, &key))
         return json_object();
     model_progress_key(&key, kind, object->uid);
-    if (!core_object(api->host.core(api->host.context), model_key_format(&key, text), &progress))
+    if (!core_object(api->host.core, model_key_format(&key, text), &progress))
         return json_object();
     json_t *json = present_body(api, &progress);
     json_t *status = json_incref(json_object_get(json, "status"));
@@ -60,7 +60,7 @@ json_t *cronjob_status(struct api *api, const struct core_object *object)
 
 json_t *workload_status(struct api *api, const struct core_object *object)
 {
-    return core_workload_status(api->host.core(api->host.context), object->uid);
+    return core_workload_status(api->host.core, object->uid);
 }
 
 /* ---- Generic objects */
@@ -89,7 +89,7 @@ static bool add_conflict(void *context, const struct core_object *object, bool l
 static void add_conflicts(struct api *api, const char *key, json_t *json)
 {
     struct conflicts conflicts = {.api = api, .items = json_array()};
-    core_each_version(api->host.core(api->host.context), key, add_conflict, &conflicts);
+    core_each_version(api->host.core, key, add_conflict, &conflicts);
     if (json_array_size(conflicts.items) > 0)
         (void)json_object_set_new(json, "shoal",
                                   json_pack("{s:O}", "conflictsLost", conflicts.items));
@@ -113,7 +113,7 @@ json_t *present_body(struct api *api, const struct core_object *object)
 static void add_computed(struct api *api, const struct core_object *object,
                          const struct api_kind *kind, json_t *json)
 {
-    core_enter(api->host.core(api->host.context), object->key);
+    core_enter(api->host.core, object->key);
     add_conflicts(api, object->key, json);
     if (kind->enrich != NULL)
         kind->enrich(api, object, json);
@@ -121,7 +121,7 @@ static void add_computed(struct api *api, const struct core_object *object,
         (void)json_object_set_new(json, "status", kind->status(api, object));
     if (kind->complete != NULL)
         kind->complete(json);
-    core_leave(api->host.core(api->host.context));
+    core_leave(api->host.core);
 }
 
 json_t *present_object(struct api *api, const struct core_object *object,

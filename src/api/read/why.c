@@ -10,7 +10,7 @@ static void respond_placement(struct api_connection *connection,
     const struct api_host *host = &connection->api->host;
     respond_json(connection, 200,
                  json_pack("{s:s, s:o}", "kind", "Placement", "slots",
-                           core_explain(host->core(host->context), workload_uid, pod)));
+                           core_explain(host->core, workload_uid, pod)));
 }
 
 void why_handle(struct api_connection *connection, const struct resource_path *path)
@@ -24,7 +24,7 @@ void why_handle(struct api_connection *connection, const struct resource_path *p
         pods_assignment(api, path->namespace_name, path->name, &assignment))
         respond_placement(connection, assignment.slot.workload_uid, &assignment);
     else if (model_key_set(&key, path->kind->kind, path->namespace_name, path->name) &&
-             core_object(api->host.core(api->host.context), model_key_format(&key, text), &object))
+             core_object(api->host.core, model_key_format(&key, text), &object))
         respond_placement(connection, object.uid, NULL);
     else
         respond_not_found(connection, path->kind, path->name);

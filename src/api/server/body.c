@@ -131,8 +131,8 @@ static void generate_name(struct api *api, json_t *metadata)
 {
     const char *prefix = field_text(metadata, "generateName");
     struct buf name = BUF_INIT;
-    const uint64_t seed[] = {core_hlc(api->host.core(api->host.context)),
-                             ++api->generated_names_count, relay_self(api)};
+    const uint64_t seed[] = {core_hlc(api->host.core), ++api->generated_names_count,
+                             relay_self(api)};
     uint64_t number = hash64(seed, sizeof(seed), 0);
     buf_append_text(&name, prefix);
     for (size_t i = 0; i < NAME_SUFFIX_CHARS; i++, number /= sizeof(name_letters) - 1)

@@ -26,7 +26,7 @@ bool bootstrap_excludes(struct api_connection *connection)
     const struct api_host *host = &connection->api->host;
     const struct request *request = &connection->request;
     const struct route *route = request->route;
-    if (core_has_synchronized(host->core(host->context)))
+    if (core_has_synchronized(host->core))
         return false;
     if (request->method != HTTP1_GET)
         return route == NULL || route->handle != leave_handle;

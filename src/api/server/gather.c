@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "api/host/peers.h"
 #include "base/memory.h"
 #include "peer_request.h"
 
@@ -34,7 +35,7 @@ static void gather_free(void *context)
     const struct api_host *host = &gather->connection->api->host;
     for (size_t i = 0; i < QUERIES_MAX; i++) {
         if (gather->peer_query[i].peer != NULL)
-            host->peer_close(host->context, gather->peer_query[i].peer);
+            host->peers->close(host->context, gather->peer_query[i].peer);
         buf_fini(&gather->peer_query[i].response);
     }
     gather->handler->free(gather->state);
@@ -135,7 +136,7 @@ void gather(struct api_connection *connection, struct peer_target target, json_t
     gather->target = target;
     handler->take(state, own);
     json_decref(own);
-    core_each_member(api->host.core(api->host.context), note_node, gather);
+    core_each_member(api->host.core, note_node, gather);
     connection->pending = (struct pending){
         .state = gather,
         .cancel = gather_free,

@@ -177,8 +177,7 @@ static bool count_object(void *context, const struct core_object *object)
 void api_measure_limits(const struct api *api, struct limits *limits)
 {
     uint64_t credentials_count = 0;
-    core_each_object(api->host.core(api->host.context), ACCESS_PREFIX, count_object,
-                     &credentials_count);
+    core_each_object(api->host.core, ACCESS_PREFIX, count_object, &credentials_count);
     limits->of[LIMIT_CREDENTIALS] = (struct limit_usage){credentials_count, CREDENTIALS_MAX};
     limits->of[LIMIT_API_CONNECTIONS] =
         (struct limit_usage){api->connections_count, API_CONNECTIONS_REMOTE_MAX};

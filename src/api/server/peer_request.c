@@ -75,11 +75,11 @@ int peer_request_send(struct api *api, uint64_t node, const struct peer_request 
                      ? error_set(error, ERROR_INVALID,
                                  "cannot forward the request: its path or a header contains "
                                  "characters that HTTP does not allow")
-                     : host->peer_open(host->context, node, callbacks, ret_peer, error);
+                     : host->peers->open(host->context, node, callbacks, ret_peer, error);
     /* Write errors are reported through `on_closed`. */
     if (result == 0)
-        (void)host->peer_write(host->context, *ret_peer,
-                               (struct bytes){head.text.data, head.text.size_bytes}, error);
+        (void)host->peers->write(host->context, *ret_peer,
+                                 (struct bytes){head.text.data, head.text.size_bytes}, error);
     buf_fini(&head.text);
     return result;
 }

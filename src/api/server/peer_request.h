@@ -4,6 +4,7 @@
 #ifndef SHOAL_API_SERVER_PEER_REQUEST_H
 #define SHOAL_API_SERVER_PEER_REQUEST_H
 
+#include "api/host/peers.h"
 #include "api/peer_target.h"
 #include "api_internal.h"
 
@@ -17,9 +18,9 @@ struct peer_request {
 /* Returns true if the request is forwarded with its Upgrade headers. */
 bool peer_request_upgrades(const struct request *request);
 
-/* Opens a tunnel and sends the request. The caller owns `*ret_peer`, as with `api_host.peer_open`.
- * Fails with ERROR_INVALID if the request cannot be represented in HTTP, or with an error from
- * `peer_open`. */
+/* Opens a tunnel and sends the request. The caller owns `*ret_peer`, as with
+ * `api_host.peers->open`. Fails with ERROR_INVALID if the request cannot be represented in HTTP, or
+ * with an error from `peer_open`. */
 int peer_request_send(struct api *api, uint64_t node, const struct peer_request *request,
                       const struct api_peer_callbacks *callbacks, void **ret_peer,
                       struct error *error);

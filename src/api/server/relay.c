@@ -2,6 +2,7 @@
  * client input is forwarded only after that node has switched protocols. */
 #include <string.h>
 
+#include "api/host/peers.h"
 #include "base/memory.h"
 #include "peer_request.h"
 
@@ -30,7 +31,7 @@ static void relay_cancel(void *state)
 {
     struct relay *relay = state;
     struct api *api = relay->connection->api;
-    api->host.peer_close(api->host.context, relay->peer);
+    api->host.peers->close(api->host.context, relay->peer);
     relay_free(relay);
 }
 
@@ -38,7 +39,7 @@ static void relay_writable(void *state)
 {
     struct relay *relay = state;
     const struct api_host *host = &relay->connection->api->host;
-    host->peer_pause(host->context, relay->peer, false);
+    host->peers->pause(host->context, relay->peer, false);
 }
 
 static void pause_client(struct relay *relay, bool paused)
@@ -70,9 +71,9 @@ static void relay_input(void *state, struct bytes data)
     }
     if (memcmp(relay->status, SWITCHING, SWITCHING_BYTES) != 0)
         return; /* The connection closes after the response. */
-    if (host->peer_write(host->context, relay->peer, data, &error) < 0)
+    if (host->peers->write(host->context, relay->peer, data, &error) < 0)
         connection->transport.abort(connection->transport.context);
-    else if (!host->peer_is_writable(host->context, relay->peer))
+    else if (!host->peers->is_writable(host->context, relay->peer))
         pause_client(relay, true);
 }
 
@@ -85,7 +86,7 @@ static void relay_on_data(void *context, struct bytes data)
         relay->status[relay->status_bytes++] = (char)data.data[i];
     respond_raw(connection, data);
     if (connection->transport.queued_bytes(connection->transport.context) >= WRITE_AHEAD_BYTES)
-        host->peer_pause(host->context, relay->peer, true);
+        host->peers->pause(host->context, relay->peer, true);
     if (relay->status_bytes == SWITCHING_BYTES && relay->early.size_bytes > 0) {
         struct buf early = relay->early;
         relay->early = BUF_INIT;
@@ -161,6 +162,6 @@ static bool find_self(void *context, const struct core_member *member)
 uint64_t relay_self(struct api *api)
 {
     uint64_t node = 0;
-    core_each_member(api->host.core(api->host.context), find_self, &node);
+    core_each_member(api->host.core, find_self, &node);
     return node;
 }

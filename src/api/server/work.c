@@ -13,7 +13,7 @@ static uint64_t now_us(const struct api *api)
 
 bool work_has_budget(struct api *api)
 {
-    uint64_t turn = api->host.turn(api->host.context);
+    uint64_t turn = api->host.iteration(api->host.context);
     if (turn != api->turn) {
         api->turn = turn;
         api->turn_began_us = now_us(api);
@@ -24,7 +24,7 @@ bool work_has_budget(struct api *api)
 
 void work_reset_budget(struct api *api)
 {
-    api->turn = api->host.turn(api->host.context);
+    api->turn = api->host.iteration(api->host.context);
     api->turn_began_us = now_us(api);
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/host/exec.h"
 #include "api_internal.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
@@ -130,9 +131,10 @@ static void add(struct api_connection *connection, const struct wire_assignment 
         append_container(pod, container);
         connection->pending = (struct pending){.state = addition, .cancel = cancel};
         (void)snprintf(key, sizeof(key), "%s/%s", object.key.namespace_name, object.key.name);
-        host->ephemeral_add(host->context, assignment->pod_uid, key,
-                            (struct bytes){(const uint8_t *)object.canonical, object.size_bytes},
-                            field_text(container, "targetContainerName"), text, on_added, addition);
+        host->exec->add_container(
+            host->context, assignment->pod_uid, key,
+            (struct bytes){(const uint8_t *)object.canonical, object.size_bytes},
+            field_text(container, "targetContainerName"), text, on_added, addition);
     }
     if (result == 0)
         model_object_fini(&object);

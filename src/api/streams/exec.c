@@ -24,14 +24,14 @@ static void on_output(void *user, bool is_error, struct bytes data)
     const struct api_transport *transport = &session->connection->transport;
     session->wire->send(session->wire_state, is_error ? EXEC_ERROR : EXEC_OUTPUT, data);
     if (transport->queued_bytes(transport->context) >= WRITE_AHEAD_BYTES)
-        host_of(session)->exec_pause(host_of(session)->context, session->exec, true);
+        host_of(session)->exec->pause(host_of(session)->context, session->exec, true);
 }
 
 static void session_writable(void *state)
 {
     struct exec_session *session = state;
     if (session->exec != NULL)
-        host_of(session)->exec_pause(host_of(session)->context, session->exec, false);
+        host_of(session)->exec->pause(host_of(session)->context, session->exec, false);
 }
 
 static json_t *status_of(int exit_code, const struct error *error)
@@ -77,7 +77,7 @@ static void session_cancel(void *state)
 {
     struct exec_session *session = state;
     if (session->exec != NULL)
-        host_of(session)->exec_close(host_of(session)->context, session->exec);
+        host_of(session)->exec->close(host_of(session)->context, session->exec);
     free_session(session);
 }
 
@@ -112,7 +112,7 @@ static void resize(struct exec_session *session)
     json_int_t columns = json_integer_value(json_object_get(size, "Width"));
     json_int_t rows = json_integer_value(json_object_get(size, "Height"));
     if (rows > 0 && rows <= UINT16_MAX && columns > 0 && columns <= UINT16_MAX)
-        host->exec_resize(host->context, session->exec, (uint16_t)rows, (uint16_t)columns);
+        host->exec->resize(host->context, session->exec, (uint16_t)rows, (uint16_t)columns);
     json_decref(size);
     buf_clear(&session->size);
 }
@@ -122,10 +122,10 @@ void exec_receive(struct exec_session *session, enum exec_channel channel, struc
 {
     const struct api_host *host = host_of(session);
     if (channel == EXEC_INPUT) {
-        host->exec_write(host->context, session->exec, data);
+        host->exec->write(host->context, session->exec, data);
         if (last)
-            host->exec_end_input(host->context, session->exec);
-        if (host->exec_queued_bytes(host->context, session->exec) >= WRITE_AHEAD_BYTES)
+            host->exec->end_input(host->context, session->exec);
+        if (host->exec->queued_bytes(host->context, session->exec) >= WRITE_AHEAD_BYTES)
             pause_client(session, true);
     } else if (channel == EXEC_SIZE) {
         buf_append(&session->size, data.data, data.size_bytes);
@@ -159,14 +159,14 @@ bool exec_begin(struct exec_session *session)
     for (size_t i = 0; i < request->queries_count && session->kind != API_EXEC_ATTACH; i++)
         if (strcmp(request->queries[i].name, words) == 0)
             argv[options.argv_count++] = request->queries[i].value;
-    bool begun = host->exec_open(host->context, session->pod_uid, &options, &callbacks,
-                                 &session->exec, &error) == 0;
+    bool begun = host->exec->open(host->context, session->pod_uid, &options, &callbacks,
+                                  &session->exec, &error) == 0;
     mem_free(argv);
     if (!begun) {
         session->connection->pending = (struct pending){.state = NULL};
         on_ended(session, -1, &error);
     } else if (!request_flag(request, "stdin")) {
-        host->exec_end_input(host->context, session->exec);
+        host->exec->end_input(host->context, session->exec);
     }
     return begun;
 }

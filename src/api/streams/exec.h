@@ -3,6 +3,7 @@
 #ifndef SHOAL_API_STREAMS_EXEC_H
 #define SHOAL_API_STREAMS_EXEC_H
 
+#include "api/host/exec.h"
 #include "api_internal.h"
 
 /* Channel numbers of the WebSocket subprotocols v4 and v5.channel.k8s.io (KEP 4006). */

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/host/logs.h"
 #include "api_internal.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
@@ -21,7 +22,7 @@ static void local_cancel(void *state)
 {
     struct local_log *local = state;
     struct api *api = local->connection->api;
-    api->host.log_close(api->host.context, local->log);
+    api->host.logs->close(api->host.context, local->log);
     buf_fini(&local->why_none);
     mem_free(local);
 }
@@ -59,7 +60,7 @@ static void pump(struct local_log *local)
     while (state == API_LOG_MORE &&
            connection->transport.queued_bytes(connection->transport.context) < WRITE_AHEAD_BYTES) {
         buf_clear(&text);
-        if (api->host.log_read(api->host.context, local->log, &text, READ_BYTES, &state, &error) <
+        if (api->host.logs->read(api->host.context, local->log, &text, READ_BYTES, &state, &error) <
             0) {
             buf_printf(&text, "shoal: cannot read the rest of the log: %s\n", error.message);
             state = API_LOG_END;
@@ -191,8 +192,8 @@ static void serve_local(struct api_connection *connection, const struct wire_ass
     local->connection = connection;
     if (!options.previous)
         explain_none(assignment, options.container, &local->why_none);
-    if (api->host.log_open(api->host.context, assignment->pod_uid, &options, local_more, local,
-                           &local->log, &error) < 0) {
+    if (api->host.logs->open(api->host.context, assignment->pod_uid, &options, local_more, local,
+                             &local->log, &error) < 0) {
         if (local->why_none.size_bytes > 0 && error.code != ERROR_INVALID)
             respond_failure(connection, 400, "BadRequest", NULL, "%s", buf_text(&local->why_none));
         else
@@ -212,8 +213,8 @@ void logs_serve_terminated(struct api_connection *connection, const struct resou
     void *log = NULL;
     if (!read_options(connection, &options))
         return;
-    if (api->host.log_open_terminated(api->host.context, path->namespace_name, path->name, &options,
-                                      &log, &error) < 0) {
+    if (api->host.logs->open_terminated(api->host.context, path->namespace_name, path->name,
+                                        &options, &log, &error) < 0) {
         respond_error(connection, error.code, error.message);
         return;
     }

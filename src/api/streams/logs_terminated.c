@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/host/logs.h"
 #include "api_internal.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
@@ -22,7 +23,7 @@ static json_t *local_result(struct api *api, const char *namespace_name, const c
     (void)snprintf(node, sizeof(node), "%016" PRIx64, relay_self(api));
     return json_pack(
         "{s:s, s:I}", "node", node, "ended",
-        (json_int_t)api->host.log_terminated_at(api->host.context, namespace_name, name));
+        (json_int_t)api->host.logs->terminated_at(api->host.context, namespace_name, name));
 }
 
 void logs_terminated_handle(struct api_connection *connection)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/host/exec.h"
 #include "base/memory.h"
 #include "port_forward.h"
 #include "spdy_link.h"
@@ -39,7 +40,7 @@ static void free_forwarded(struct forwarded *one)
 {
     const struct api_host *host = host_of(one->forwarding);
     if (one->dial != NULL)
-        host->dial_close(host->context, one->dial);
+        host->dial->close(host->context, one->dial);
     one->forwarding->count--;
     LIST_REMOVE(one, link);
     mem_free(one);
@@ -62,7 +63,7 @@ static void pause_pods(struct forwarding *forwarding, bool paused)
     struct forwarded *one = NULL;
     LIST_FOREACH (one, &forwarding->all, link)
         if (one->dial != NULL)
-            host->dial_pause(host->context, one->dial, paused);
+            host->dial->pause(host->context, one->dial, paused);
 }
 
 static void on_data(void *user, struct bytes data)
@@ -133,8 +134,8 @@ static void connect_to(struct forwarded *one, const char *port)
     long number = strtol(port, NULL, 10);
     if (number < 1 || number > UINT16_MAX)
         (void)error_set(&error, ERROR_INVALID, "invalid port %.20s", port);
-    else if (host->dial_open(host->context, one->forwarding->pod_uid, (uint16_t)number, &callbacks,
-                             &one->dial, &error) == 0)
+    else if (host->dial->open(host->context, one->forwarding->pod_uid, (uint16_t)number, &callbacks,
+                              &one->dial, &error) == 0)
         return;
     on_ended(one, &error);
 }
@@ -178,10 +179,10 @@ static void on_stream_data(struct forwarding *forwarding, const struct spdy_even
         free_forwarded(one);
         return;
     }
-    host->dial_write(host->context, one->dial, event->data);
+    host->dial->write(host->context, one->dial, event->data);
     if (event->last)
-        host->dial_shutdown(host->context, one->dial);
-    if (host->dial_queued_bytes(host->context, one->dial) >= WRITE_AHEAD_BYTES)
+        host->dial->shutdown(host->context, one->dial);
+    if (host->dial->queued_bytes(host->context, one->dial) >= WRITE_AHEAD_BYTES)
         pause_client(forwarding, true);
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/host/exec.h"
 #include "base/memory.h"
 #include "port_forward.h"
 #include "websocket/websocket.h"
@@ -60,7 +61,7 @@ static void cancel(void *state)
     const struct api_host *host = host_of(ports);
     for (size_t i = 0; i < ports->count; i++)
         if (ports->items[i].dial != NULL)
-            host->dial_close(host->context, ports->items[i].dial);
+            host->dial->close(host->context, ports->items[i].dial);
     mem_free(ports);
 }
 
@@ -81,7 +82,7 @@ static void pause_pods(struct ports *ports, bool paused)
     const struct api_host *host = host_of(ports);
     for (size_t i = 0; i < ports->count; i++)
         if (ports->items[i].dial != NULL)
-            host->dial_pause(host->context, ports->items[i].dial, paused);
+            host->dial->pause(host->context, ports->items[i].dial, paused);
 }
 
 static void on_data(void *user, struct bytes data)
@@ -139,11 +140,11 @@ static void on_message(struct ports *ports, const struct websocket_part *part)
     if (dial == NULL)
         return;
     if (closes) {
-        host->dial_shutdown(host->context, dial);
+        host->dial->shutdown(host->context, dial);
         return;
     }
-    host->dial_write(host->context, dial, data);
-    if (host->dial_queued_bytes(host->context, dial) >= WRITE_AHEAD_BYTES)
+    host->dial->write(host->context, dial, data);
+    if (host->dial->queued_bytes(host->context, dial) >= WRITE_AHEAD_BYTES)
         pause_client(ports, true);
 }
 
@@ -203,8 +204,8 @@ static void begin(struct ports *ports, const uint8_t pod_uid[static 16])
             .user = port, .on_data = on_data, .on_sent = on_sent, .on_ended = on_ended};
         struct error error = ERROR_INIT;
         bool last = ports->open_count == 1;
-        if (host->dial_open(host->context, pod_uid, port->number, &callbacks, &port->dial, &error) <
-            0) {
+        if (host->dial->open(host->context, pod_uid, port->number, &callbacks, &port->dial,
+                             &error) < 0) {
             on_ended(port, &error);
             if (last)
                 return; /* `ports` has been freed. */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "api/adopt.h"
+#include "api/host/volumes.h"
 #include "base/memory.h"
 #include "bindings.h"
 #include "model/object/owner.h"
@@ -79,8 +80,7 @@ void api_recover_volume(struct api *api, const char *pvc_key, uint64_t from,
     struct core_object pvc;
     struct adoption *adoption = MEM_NEW(struct adoption);
     *adoption = (struct adoption){.from = from, .done = done, .user = user};
-    if (core_object(api->host.core(api->host.context), pvc_key, &pvc) &&
-        binding_find(api, &pvc, &adoption->change))
+    if (core_object(api->host.core, pvc_key, &pvc) && binding_find(api, &pvc, &adoption->change))
         binding_read(&adoption->change, on_recovery_read);
     else
         finish(&adoption->change, ERROR_CONFLICT, "the PVC was deleted during the operation");
@@ -124,7 +124,7 @@ static void assign(struct adoption *adoption)
     const struct api_host *host = &adoption->change.api->host;
     memcpy(adoption->assignment.name, adoption->change.binding.volume,
            sizeof(adoption->assignment.name));
-    host->volume_assign(host->context, &adoption->assignment, on_assigned, adoption);
+    host->volumes->assign(host->context, &adoption->assignment, on_assigned, adoption);
 }
 
 /* Returns true if Shoal provisioned the volume, rather than a user. */
@@ -210,7 +210,7 @@ static void adopt_local(struct api_connection *connection)
     (void)snprintf(wanted.volume, sizeof(wanted.volume), "%s", query(connection, "volume"));
     if (!model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, query(connection, "namespace"),
                        query(connection, "claim")) ||
-        !core_object(api->host.core(api->host.context), model_key_format(&key, wanted.pvc), &pvc)) {
+        !core_object(api->host.core, model_key_format(&key, wanted.pvc), &pvc)) {
         respond_not_found(connection, &model_kind_persistentvolumeclaim,
                           query(connection, "claim"));
         return;
@@ -248,7 +248,7 @@ void volumes_adopt(struct api_connection *connection)
 {
     const struct api_host *host = &connection->api->host;
     struct node_search search = {.name = query(connection, "node")};
-    core_each_member(host->core(host->context), note_node, &search);
+    core_each_member(host->core, note_node, &search);
     if (search.count == 0)
         respond_failure(connection, 404, "NotFound", NULL, "node \"%s\" is down or does not exist",
                         search.name);

@@ -17,7 +17,7 @@ typedef void (*reply_fn)(void *user, enum error_code code, const char *message,
 
 static struct core *core_of(const struct binding_change *change)
 {
-    return change->api->host.core(change->api->host.context);
+    return change->api->host.core;
 }
 
 static bool read_object(const struct binding_change *change, struct core_object *ret_object,

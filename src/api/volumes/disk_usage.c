@@ -1,5 +1,6 @@
 /* /shoal/v1/volumes: the disk usage of PVC volumes on each node, including discarded volumes.
  * /shoal/v1/volumes/here returns that of one node. */
+#include "api/host/volumes.h"
 #include "api_internal.h"
 #include "base/memory.h"
 #include "server/gather.h"
@@ -57,7 +58,7 @@ static void begin(struct api_connection *connection, bool only_here)
     struct listing *listing = MEM_NEW(struct listing);
     *listing = (struct listing){.connection = connection, .only_here = only_here};
     connection->pending = (struct pending){.state = listing, .cancel = cancel, .times_out = true};
-    host->volumes_measure(host->context, on_measured, listing);
+    host->volumes->measure(host->context, on_measured, listing);
 }
 
 void volumes_list(struct api_connection *connection)

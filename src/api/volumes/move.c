@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/host/volumes.h"
 #include "base/memory.h"
 #include "bindings.h"
 #include "kinds/kinds.h"
@@ -41,7 +42,7 @@ static const struct api_host *host_of(const struct move *move)
 
 static struct core *core_of(const struct move *move)
 {
-    return host_of(move)->core(host_of(move)->context);
+    return host_of(move)->core;
 }
 
 /* ---- The response */
@@ -88,7 +89,7 @@ static void cancel(void *state)
     move->connection = NULL;
     if (move->copy == NULL)
         return; /* The core's pending reply frees the move. */
-    host_of(move)->volume_copy_cancel(host_of(move)->context, move->copy);
+    host_of(move)->volumes->copy_cancel(host_of(move)->context, move->copy);
     mem_free(move);
 }
 
@@ -141,7 +142,7 @@ static struct move *begin(struct api_connection *connection)
     if (name == NULL ||
         !model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
                        namespace_name != NULL ? namespace_name : "default", name) ||
-        !core_object(host->core(host->context), model_key_format(&key, text), &pvc)) {
+        !core_object(host->core, model_key_format(&key, text), &pvc)) {
         respond_not_found(connection, &model_kind_persistentvolumeclaim, name != NULL ? name : "");
         return NULL;
     }
@@ -192,7 +193,7 @@ static uint64_t find_target(struct api_connection *connection)
     const struct api_host *host = &connection->api->host;
     const char *node_name = request_query(&connection->request, "machine");
     struct search search = {.name = node_name != NULL ? node_name : ""};
-    core_each_member(host->core(host->context), match, &search);
+    core_each_member(host->core, match, &search);
     if (search.found)
         return search.member.node;
     respond_failure(connection, 404, "NotFound", NULL, "node \"%s\" is down or does not exist",
@@ -355,7 +356,7 @@ static void on_progress(void *state)
     volumes_review_renew(move->change.api->volumes_review);
     move->connection->pending.due_boot_ms = host->now(host->context).boot_ms + PROGRESS_MS;
     send_line(move, json_pack("{s:I}", "copiedBytes",
-                              (json_int_t)host->volume_copied_bytes(host->context, move->copy)));
+                              (json_int_t)host->volumes->copied_bytes(host->context, move->copy)));
 }
 
 static void copy(struct move *move)
@@ -367,7 +368,7 @@ static void copy(struct move *move)
                                            .pvc_uid = binding->claim_uid,
                                            .volume = binding->volume,
                                            .from = binding->node};
-    if (host->volume_copy(host->context, &wanted, on_copied, move, &move->copy, &error) < 0) {
+    if (host->volumes->copy(host->context, &wanted, on_copied, move, &move->copy, &error) < 0) {
         end(&move->change, error.code, error.message);
         return;
     }
@@ -430,11 +431,11 @@ void volumes_data(struct api_connection *connection)
         return;
     }
     struct outflow *outflow =
-        outflow_new(connection, &(struct outflow_source){.read = host->volume_read,
-                                                         .close = host->volume_close});
-    if (host->volume_open(host->context, pvc != NULL ? pvc : "",
-                          to != NULL ? strtoull(to, NULL, 16) : 0, outflow_on_more, outflow,
-                          &volume, &error) < 0) {
+        outflow_new(connection, &(struct outflow_source){.read = host->volumes->read,
+                                                         .close = host->volumes->close});
+    if (host->volumes->open(host->context, pvc != NULL ? pvc : "",
+                            to != NULL ? strtoull(to, NULL, 16) : 0, outflow_on_more, outflow,
+                            &volume, &error) < 0) {
         outflow_free(outflow);
         respond_error(connection, error.code, error.message);
         return;

@@ -32,7 +32,7 @@ struct volumes_review {
 
 static struct core *core_of(const struct volumes_review *review)
 {
-    return review->api->host.core(review->api->host.context);
+    return review->api->host.core;
 }
 
 static boot_ms_t now_of(const struct volumes_review *review)

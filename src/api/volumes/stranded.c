@@ -72,7 +72,7 @@ json_t *stranded_find(struct api *api, const json_t *disk, struct buf *why)
     const json_t *present = field_at(disk, "volumes");
     json_t *volumes = json_array(), *description = NULL;
     const char *name = NULL;
-    core_each_object(api->host.core(api->host.context),
+    core_each_object(api->host.core,
                      model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix), note_pvc,
                      &search);
     for (size_t i = 0; i < json_array_size(present); i++)

@@ -10,7 +10,7 @@
 
 static struct core *core_of(struct api *api)
 {
-    return api->host.core(api->host.context);
+    return api->host.core;
 }
 
 static bool find_binding(struct api *api, const struct core_object *pvc,

@@ -20,9 +20,7 @@
 static struct bytes object_body(struct api *api, const char *key)
 {
     struct core_object object;
-    return core_object(api->host.core(api->host.context), key, &object)
-               ? object.body
-               : (struct bytes){.data = NULL};
+    return core_object(api->host.core, key, &object) ? object.body : (struct bytes){.data = NULL};
 }
 
 static struct bytes namespace_body(struct api *api, const char *name)
@@ -72,7 +70,7 @@ static bool find_hash(void *context, const struct wire_assignment *assignment)
 static bool hash_is_unique(struct api_connection *connection, const struct model_kind_info *info,
                            const char *key, struct bytes after)
 {
-    struct hash_search search = {.core = connection->api->host.core(connection->api->host.context)};
+    struct hash_search search = {.core = connection->api->host.core};
     struct core_object stored;
     struct model_workload next;
     struct error ignored = ERROR_INIT;
@@ -155,9 +153,8 @@ bool namespace_admit(struct api_connection *connection, const struct model_objec
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         char prefix[MODEL_KEY_TEXT_BYTES_MAX];
         if (info->pod_keys != NULL)
-            core_each_object(api->host.core(api->host.context),
-                             model_key_prefix(info, namespace->key.name, prefix), check_existing,
-                             &existing);
+            core_each_object(api->host.core, model_key_prefix(info, namespace->key.name, prefix),
+                             check_existing, &existing);
     }
     return true;
 }

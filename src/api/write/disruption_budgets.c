@@ -153,7 +153,7 @@ void budget_find_match(struct api *api, const json_t *pod, struct match *ret_mat
     const char *namespace_name = field_text(pod, "metadata.namespace");
     struct search search = {.pod = pod, .match = ret_match};
     *ret_match = (struct match){.count = 0};
-    struct core *core = api->host.core(api->host.context);
+    struct core *core = api->host.core;
     uint64_t hidden_count = core_hidden_count(core);
     core_each_object(core,
                      model_key_prefix(&model_kind_poddisruptionbudget, namespace_name, prefix),

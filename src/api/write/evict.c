@@ -94,7 +94,7 @@ static bool check_budget(struct api_connection *connection, const json_t *pod,
                         "subresource does not support.");
         return false;
     }
-    core_each_member(api->host.core(api->host.context), compare_member, &coordinator);
+    core_each_member(api->host.core, compare_member, &coordinator);
     boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
     if (coordinator.self && now_boot_ms >= coordinator.since_boot_ms + COORDINATOR_WARMUP_MS)
         return decide(connection, pod, match, dry_run);

@@ -33,7 +33,7 @@ static bool visit_range(void *context, const struct core_object *object)
 static void visit_ranges(struct api *api, const char *namespace_name, struct visit *visit)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    core_each_object(api->host.core(api->host.context),
+    core_each_object(api->host.core,
                      model_key_prefix(&model_kind_limitrange, namespace_name, prefix), visit_range,
                      visit);
 }

@@ -147,7 +147,7 @@ bool exposure_allows(struct api_connection *connection, const char *key,
     const struct api_host *host = &connection->api->host;
     const struct model_kind_info *info = model_kind_info(object->key.kind);
     struct write_check check = {.connection = connection,
-                                .core = host->core(host->context),
+                                .core = host->core,
                                 .key = key,
                                 .namespace_name = object->key.namespace_name,
                                 .name = object->key.name,

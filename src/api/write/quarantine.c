@@ -12,7 +12,7 @@
 
 static struct core *core_of(struct api *api)
 {
-    return api->host.core(api->host.context);
+    return api->host.core;
 }
 
 /* ---- Objects */

@@ -121,7 +121,7 @@ static bool pvc_exists(const struct tally *tally, const char *name)
         return false;
     (void)model_key_format(&key, text);
     return (tally->except != NULL && strcmp(text, tally->except) == 0) ||
-           core_object(tally->api->host.core(tally->api->host.context), text, &pvc);
+           core_object(tally->api->host.core, text, &pvc);
 }
 
 /* Adds the object, and the PVCs that have yet to be created from its templates. */
@@ -180,7 +180,7 @@ static bool add_autoscaler(void *context, const struct core_object *stored)
 static json_t *used_of(struct api *api, const char *namespace_name, const json_t *quota,
                        const struct model_kind_info *info, const char *key, json_t *json)
 {
-    const struct core *core = api->host.core(api->host.context);
+    const struct core *core = api->host.core;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     struct tally tally = {.api = api,
                           .namespace_name = namespace_name,
@@ -228,14 +228,14 @@ static bool is_too_large(struct api *api, const char *namespace_name)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     size_t size_bytes = 0, quotas_count = 0;
-    core_each_object(api->host.core(api->host.context),
+    core_each_object(api->host.core,
                      model_key_prefix(&model_kind_resourcequota, namespace_name, prefix),
                      count_quota, &quotas_count);
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         if (model_quota_reads(info) || info->autoscales)
-            core_each_object(api->host.core(api->host.context),
-                             model_key_prefix(info, namespace_name, prefix), add_size, &size_bytes);
+            core_each_object(api->host.core, model_key_prefix(info, namespace_name, prefix),
+                             add_size, &size_bytes);
     }
     return size_bytes * quotas_count > (size_t)PARSED_MIB_MAX << 20;
 }
@@ -349,7 +349,7 @@ bool quotas_allow(struct api_connection *connection, const char *key,
         return true;
 
     core_each_object(
-        connection->api->host.core(connection->api->host.context),
+        connection->api->host.core,
         model_key_prefix(&model_kind_resourcequota, object->key.namespace_name, prefix),
         check_quota, &quota_check);
     bool allowed = quota_check.rejection.size_bytes == 0;

@@ -45,8 +45,7 @@ static model_access_modes_t modes_of(struct api *api, const char *namespace_name
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct core_object pvc;
     return model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, namespace_name, name) &&
-                   core_object(api->host.core(api->host.context), model_key_format(&key, text),
-                               &pvc)
+                   core_object(api->host.core, model_key_format(&key, text), &pvc)
                ? model_claim_modes(pvc.body)
                : 0;
 }

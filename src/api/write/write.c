@@ -111,7 +111,7 @@ static void respond_dry_run(struct write *write)
 {
     struct api *api = write->connection->api;
     struct core_object view = {.created_wall_ms = api->host.now(api->host.context).wall_ms};
-    bool exists = core_raw_object(api->host.core(api->host.context), write->key, &view);
+    bool exists = core_raw_object(api->host.core, write->key, &view);
     struct bytes body = {write->body.data, write->body.size_bytes};
     bool same = exists && view.body.size_bytes == body.size_bytes &&
                 memcmp(view.body.data, body.data, body.size_bytes) == 0;
@@ -174,7 +174,7 @@ static void submit(struct api_connection *connection, const struct model_kind_in
     write->present = present;
     ASSERT(strlen(request->key) < sizeof(write->key));
     memcpy(write->key, request->key, strlen(request->key) + 1);
-    write->existed = core_raw_object(api->host.core(api->host.context), request->key, &current);
+    write->existed = core_raw_object(api->host.core, request->key, &current);
     write->hlc_before = write->existed ? current.version.hlc : 0;
     write->replicas_before = write->existed && !quarantine_shows_raw(api, &current)
                                  ? recorder_replicas(kind, current.body)
@@ -231,7 +231,7 @@ static bool update_allowed(struct api_connection *connection, const char *key,
 {
     struct core_object current;
     struct model_issues issues = {.items = NULL};
-    if (!core_raw_object(connection->api->host.core(connection->api->host.context), key, &current))
+    if (!core_raw_object(connection->api->host.core, key, &current))
         return true;
     if (model_is_revision(key, current.body)) {
         struct model_owner owners[MODEL_OWNERS_MAX];
@@ -292,12 +292,11 @@ void write_checked(struct api_connection *connection, const struct resource_path
     struct access_attrs create = access_attrs_of(&connection->request);
     create.verb = "create";
     if (request->verb == CORE_APPLY && !kind->implicit &&
-        !core_object(connection->api->host.core(connection->api->host.context), key, &current) &&
+        !core_object(connection->api->host.core, key, &current) &&
         !access_requires(connection, &create))
         return;
     if (kind->implicit && request->verb == CORE_REPLACE &&
-        !core_raw_object(connection->api->host.core(connection->api->host.context), key,
-                         &current)) {
+        !core_raw_object(connection->api->host.core, key, &current)) {
         request->verb = CORE_APPLY;
         request->precondition_hlc = 0;
     }
@@ -324,7 +323,7 @@ static bool complete_deletion(struct api_connection *connection, const struct re
     if (request->verb != CORE_REPLACE || path->name == NULL || !has_none ||
         !model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
                        path->name) ||
-        !core_object(host->core(host->context), model_key_format(&key, text), &current) ||
+        !core_object(host->core, model_key_format(&key, text), &current) ||
         !model_deletion_of(current.body).marked)
         return false;
     if (!body_preconditions(connection, json_object_get(json, "metadata"), &preconditions))
@@ -377,7 +376,7 @@ json_t *write_current(struct api_connection *connection, const struct resource_p
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     struct core_object object;
-    const struct core *core = connection->api->host.core(connection->api->host.context);
+    const struct core *core = connection->api->host.core;
     if (model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
                       path->name) &&
         core_raw_object(core, model_key_format(&key, text), &object))

@@ -10,7 +10,7 @@
     "the PVC already has a volume on %s. Use --replace to keep it as an orphaned volume, or "      \
     "use a new PVC"
 
-/* Describes how `api_host.volume_assign` attaches an orphaned or released volume to a PVC. */
+/* Describes how `api_host_volumes.assign` attaches an orphaned or released volume to a PVC. */
 struct api_volume_assignment {
     char volume[MODEL_NAME_CHARS_MAX + 1]; /* Current name. */
     char name[MODEL_NAME_CHARS_MAX + 1];   /* New name, which is the name of the PVC's volume. */

@@ -10,7 +10,7 @@
 
 #include <jansson.h>
 
-#include "api/api.h"
+#include "api/host.h"
 #include "model/kind.h"
 
 /* Appends the canonical object with its values sealed. `key` is the object's key. The output is

@@ -1,0 +1,105 @@
+#include "peer_tunnel.h"
+
+#include <string.h>
+
+#include "agent_internal.h"
+#include "base/memory.h"
+#include "transport/tunnel.h"
+
+struct peer {
+    struct net_tunnel *tunnel;
+    struct api_peer_callbacks callbacks;
+};
+
+static void peer_on_data(void *context, struct net_tunnel *tunnel, struct bytes data)
+{
+    struct peer *peer = context;
+    (void)tunnel;
+    peer->callbacks.on_data(peer->callbacks.context, data);
+}
+
+static void peer_on_writable(void *context, struct net_tunnel *tunnel)
+{
+    struct peer *peer = context;
+    (void)tunnel;
+    if (peer->callbacks.on_writable != NULL)
+        peer->callbacks.on_writable(peer->callbacks.context);
+}
+
+static void peer_on_eof(void *context, struct net_tunnel *tunnel)
+{
+    (void)context;
+    net_tunnel_shutdown(tunnel);
+}
+
+static void peer_on_closed(void *context, struct net_tunnel *tunnel, const struct error *error)
+{
+    struct peer *peer = context;
+    (void)tunnel;
+    struct api_peer_callbacks callbacks = peer->callbacks;
+    mem_free(peer);
+    callbacks.on_closed(callbacks.context, error);
+}
+
+static int host_peer_open(void *context, uint64_t node, const struct api_peer_callbacks *callbacks,
+                          void **ret_peer, struct error *error)
+{
+    struct agent *agent = context;
+    struct core_member member;
+    if (!core_member(agent->core, node, &member) || member.record == NULL)
+        return error_set(error, ERROR_NOT_FOUND, "unknown node %016llx", (unsigned long long)node);
+    struct address address = {.port = member.record->address.port};
+    memcpy(address.ip, member.record->address.ip, sizeof(address.ip));
+    struct peer *peer = MEM_NEW(struct peer);
+    peer->callbacks = *callbacks;
+    const struct net_tunnel_callbacks tunnel = {
+        .context = peer,
+        .on_data = peer_on_data,
+        .on_eof = peer_on_eof,
+        .on_writable = peer_on_writable,
+        .on_closed = peer_on_closed,
+    };
+    if (net_tunnel_open(agent->net, node, &address, &tunnel, &peer->tunnel, error) < 0) {
+        mem_free(peer);
+        return -1;
+    }
+    *ret_peer = peer;
+    return 0;
+}
+
+static int host_peer_write(void *context, void *peer, struct bytes data, struct error *error)
+{
+    (void)context;
+    return net_tunnel_write(((struct peer *)peer)->tunnel, data, error);
+}
+
+static bool host_peer_is_writable(void *context, void *peer)
+{
+    (void)context;
+    return net_tunnel_is_writable(((struct peer *)peer)->tunnel);
+}
+
+static void host_peer_pause(void *context, void *peer, bool paused)
+{
+    struct net_tunnel *tunnel = ((struct peer *)peer)->tunnel;
+    (void)context;
+    if (paused)
+        net_tunnel_pause(tunnel);
+    else
+        net_tunnel_resume(tunnel);
+}
+
+static void host_peer_close(void *context, void *peer)
+{
+    (void)context;
+    net_tunnel_close(((struct peer *)peer)->tunnel);
+    mem_free(peer);
+}
+
+const struct api_host_peers host_peers = {
+    .open = host_peer_open,
+    .write = host_peer_write,
+    .is_writable = host_peer_is_writable,
+    .pause = host_peer_pause,
+    .close = host_peer_close,
+};

@@ -1,0 +1,70 @@
+/* This node's image store. */
+#ifndef SHOAL_API_HOST_IMAGES_H
+#define SHOAL_API_HOST_IMAGES_H
+
+#include "api/host.h"
+
+/* A request for an image blob, identified by its digest. */
+struct api_blob_request {
+    const char *digest;    /* May also be an image name, to request its manifest. */
+    uint64_t offset_bytes; /* Where to start reading. */
+    /* If not NULL, a missing blob is pulled from the registry of this image. */
+    const char *image;
+    const char *secrets; /* Pull secrets for `image`, as "NAMESPACE/NAME,...", or NULL. */
+    uint64_t size_bytes; /* Expected size; used with `image`. */
+    /* Rejects a blob that is still downloading. Otherwise, nodes that fetch the same blob from each
+     * other would deadlock. */
+    bool complete;
+};
+
+struct api_image {
+    const char *id; /* "sha256:..." */
+    const char *manifest_digest;
+    const char *references; /* Space-separated; "" if there are none. */
+    uint64_t size_bytes;
+    uint64_t loaded_wall_ms;
+    uint32_t containers_count; /* Containers on this node that run the image. */
+};
+
+/* The progress of an image pull. */
+struct api_pull {
+    uint64_t done_bytes, total_bytes; /* The total is 0 until it is known. */
+    bool ended;
+    const struct error *error; /* Set if the pull failed. */
+};
+
+struct api_host_images {
+    /* Loads an image archive in pieces. If `load_write` returns -1, the load is over. After
+     * `load_finish`, `done` is called exactly once, from the event loop, with one reference per
+     * line and a NULL `error` on success. */
+    int (*load_begin)(void *context, void **ret_load, struct error *error);
+    int (*load_write)(void *context, void *load, struct bytes data, struct error *error);
+    void (*load_finish)(void *context, void *load,
+                        void (*done)(void *user, const char *references, const struct error *error),
+                        void *user);
+    void (*load_abort)(void *context, void *load);
+    void (*each)(void *context, void (*each)(void *user, const struct api_image *image),
+                 void *user);
+    /* Pulls an image to this node. The event loop calls `on_progress` several times per second
+     * until `pull_leave`, which must be called after the final progress report. */
+    int (*pull)(void *context, const char *image,
+                void (*on_progress)(void *user, const struct api_pull *state), void *user,
+                void **ret_pull, struct error *error);
+    void (*pull_leave)(void *context, void *pull);
+    /* Removes an image name, cluster-wide if the image was loaded manually. Without a name, deletes
+     * the images that no workload references and no local container runs. Calls `done` exactly
+     * once, from the event loop, with one name per line and a NULL `error` on success. */
+    void (*remove)(void *context, const char *name,
+                   void (*done)(void *user, const char *names, uint64_t freed_bytes,
+                                const struct error *error),
+                   void *user);
+    /* Opens an image blob for a peer; it is read like a log. Fails with ERROR_NOT_FOUND if this
+     * node does not have the blob. */
+    int (*blob_open)(void *context, const struct api_blob_request *request,
+                     void (*on_more)(void *user), void *user, void **ret_blob, struct error *error);
+    int (*blob_read)(void *context, void *blob, struct buf *out, size_t size_bytes_max,
+                     enum api_log_state *ret_state, struct error *error);
+    void (*blob_close)(void *context, void *blob);
+};
+
+#endif

@@ -1,0 +1,23 @@
+/* Operations on this node as a member of the cluster. */
+#ifndef SHOAL_API_HOST_NODE_H
+#define SHOAL_API_HOST_NODE_H
+
+#include <jansson.h>
+
+#include "api/host.h"
+
+struct api_host_node {
+    /* Persistently sets this node's labels, taints and cordon state from `node`, a validated Node
+     * object. */
+    void (*set_metadata)(void *context, const json_t *node);
+    /* Appends the cluster's CA certificate as base64-encoded PEM, the kubeconfig format. Returns
+     * false if there is none yet. */
+    bool (*authority)(void *context, struct buf *text);
+    /* Probes the network connectivity of this node. Calls `done` exactly once, from the event loop,
+     * and passes it ownership of the array. */
+    void (*net_check)(void *context, void (*done)(void *user, json_t *probes), void *user);
+    /* Signals that this node has left the cluster. The agent exits after the response is sent. */
+    void (*left)(void *context);
+};
+
+#endif

@@ -1,0 +1,46 @@
+/* The data of the PersistentVolumeClaims on this node. */
+#ifndef SHOAL_API_HOST_VOLUMES_H
+#define SHOAL_API_HOST_VOLUMES_H
+
+#include <jansson.h>
+
+#include "api/host.h"
+
+/* Identifies a volume and the node to copy it from. Strings are copied. */
+struct api_volume_copy {
+    const char *pvc; /* Key of the PVC. */
+    const uint8_t *pvc_uid;
+    const char *volume;
+    uint64_t from;
+};
+
+struct api_volume_assignment; /* See api/adopt.h. */
+
+struct api_host_volumes {
+    /* Measures the disk usage of the PVC volumes on this node. Calls `done` exactly once, from the
+     * event loop, and passes it ownership of this object: {"node", "volumes": [{"name", "claim",
+     * "size", "bytes", "incomplete", "state", "reason", "reclaimPolicy"}], "discarded": [...
+     * "since"], "availableBytes"}. */
+    void (*measure)(void *context, void (*done)(void *user, json_t *volumes), void *user);
+    /* Opens the data of a PVC that is moving to node `to` as a directory tree stream, which is read
+     * like a log. Fails with ERROR_UNAVAILABLE while a pod uses the volume or this node does not
+     * know about the move yet. */
+    int (*open)(void *context, const char *pvc, uint64_t to, void (*on_more)(void *user),
+                void *user, void **ret_volume, struct error *error);
+    int (*read)(void *context, void *volume, struct buf *out, size_t size_bytes_max,
+                enum api_log_state *ret_state, struct error *error);
+    void (*close)(void *context, void *volume);
+    /* Copies a volume to this node. Fails with ERROR_LIMIT if another copy is in progress. Calls
+     * `done` exactly once, from the event loop, unless `copy_cancel` is called first. If
+     * `error` is NULL, the data is on disk and matches the sender's `digest`. */
+    int (*copy)(void *context, const struct api_volume_copy *wanted,
+                void (*done)(void *user, uint64_t digest, const struct error *error), void *user,
+                void **ret_copy, struct error *error);
+    uint64_t (*copied_bytes)(void *context, void *copy);
+    void (*copy_cancel)(void *context, void *copy);
+    /* Calls `done` exactly once, possibly before returning, with a NULL `error` on success. */
+    void (*assign)(void *context, const struct api_volume_assignment *assignment,
+                   void (*done)(void *user, const struct error *error), void *user);
+};
+
+#endif
