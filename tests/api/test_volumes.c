@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "api/adopt.h"
-#include "api_internal.h"
 #include "client.h"
 #include "volumes/bindings.h"
 #include "volumes/review.h"

@@ -3,13 +3,13 @@
 #include <string.h>
 
 #include "agent_internal.h"
-#include "api_internal.h"
 #include "base/assert.h"
 #include "control_internal.h"
 #include "model/decode/network_policy.h"
 #include "model/decode/workload.h"
 #include "pods/podspec.h"
 #include "pods/usage.h"
+#include "server/server.h"
 
 #define WRAP(name) __typeof__(name) __real_##name, __wrap_##name
 WRAP(route);

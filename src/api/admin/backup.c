@@ -1,6 +1,6 @@
 /* /shoal/v1/backup[?keys=true]: streams a backup of this node's state. */
 #include "api/host/backup.h"
-#include "api_internal.h"
+#include "admin.h"
 #include "base/memory.h"
 
 #define READ_BYTES ((size_t)64 << 10)

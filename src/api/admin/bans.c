@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api_internal.h"
+#include "admin.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_parser.h"

@@ -2,6 +2,7 @@
  * image archives. If a response is truncated, the peer requests the rest from another node. */
 #include <stdlib.h>
 
+#include "admin.h"
 #include "api/host/images.h"
 #include "server/outflow.h"
 

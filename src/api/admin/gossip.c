@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "admin.h"
 #include "api/host/keys.h"
 #include "api/host/metrics.h"
 #include "kinds/kinds.h"

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "admin.h"
 #include "api/host/images.h"
-#include "api_internal.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
 

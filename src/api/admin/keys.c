@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "admin.h"
 #include "api/host/keys.h"
-#include "api_internal.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
 

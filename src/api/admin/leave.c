@@ -2,10 +2,10 @@
  * that leaving would strand. */
 #include <stdlib.h>
 
+#include "admin.h"
 #include "api/host/ingress.h"
 #include "api/host/node.h"
 #include "api/host/volumes.h"
-#include "api_internal.h"
 #include "base/memory.h"
 #include "volumes/stranded.h"
 

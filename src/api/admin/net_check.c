@@ -1,8 +1,8 @@
 /* /shoal/v1/nodes/NAME/net: runs a network connectivity check on the named node. */
 #include <string.h>
 
+#include "admin.h"
 #include "api/host/node.h"
-#include "api_internal.h"
 #include "base/memory.h"
 
 struct checking {

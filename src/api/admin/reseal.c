@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "admin.h"
 #include "api/host/keys.h"
 #include "api/vault.h"
-#include "api_internal.h"
 #include "base/memory.h"
 #include "model/encoding/json_parser.h"
 

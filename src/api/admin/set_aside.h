@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_ADMIN_SET_ASIDE_H
 #define SHOAL_API_ADMIN_SET_ASIDE_H
 
-#include "api_internal.h"
+#include "server/server.h"
 
 void set_aside_list(struct api_connection *connection);
 void set_aside_restore(struct api_connection *connection);

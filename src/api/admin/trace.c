@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api_internal.h"
+#include "admin.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
 

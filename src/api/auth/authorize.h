@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_AUTH_AUTHORIZE_H
 #define SHOAL_API_AUTH_AUTHORIZE_H
 
-#include "api_internal.h"
+#include "server/server.h"
 
 /* Key prefix of credential objects, followed by the name. Their body is {"by": "root", "namespace":
  * "", "role": "view", "tokens": [{"ends": wall ms, "hash": hex}], "ttl": seconds}. */

@@ -12,6 +12,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/object/revision.h"
 #include "rbac.h"
+#include "streams/streams.h"
 
 /* ---- Service accounts */
 

@@ -5,7 +5,7 @@
 #ifndef SHOAL_API_AUTH_RBAC_H
 #define SHOAL_API_AUTH_RBAC_H
 
-#include "api_internal.h"
+#include "read/read.h"
 
 /* Returns true if a binding permits the action. O(bindings). */
 bool rbac_permits(struct api *api, const struct access_user *user,

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api_internal.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"

@@ -5,10 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api_internal.h"
 #include "base/memory.h"
 #include "event_ring.h"
+#include "events.h"
 #include "model/encoding/json_field.h"
+#include "read/read.h"
 #include "server/gather.h"
 
 #define EVENTS_SHOWN_MAX   1000 /* Limit across all nodes; the newest are kept. */

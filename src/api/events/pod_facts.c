@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api_internal.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "kinds/kinds.h"

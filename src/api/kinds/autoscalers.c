@@ -1,5 +1,4 @@
 /* Presents autoscaler decisions in the target's replica count and in the autoscaler's status. */
-#include "api_internal.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/object/scale_decision.h"

@@ -6,7 +6,6 @@
 
 #include "api/host/ingress.h"
 #include "api/vault.h"
-#include "api_internal.h"
 #include "base/address.h"
 #include "base/base64.h"
 #include "base/json_text.h"

@@ -3,10 +3,12 @@
 
 #include "auth/authorize.h"
 #include "auth/rbac.h"
+#include "events/events.h"
 #include "events/recorder.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/object/revision.h"
+#include "write/write.h"
 
 /* Adds the revision annotation. Clients roll back by replacing all annotations, so the map must
  * exist. */

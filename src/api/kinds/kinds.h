@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_KINDS_H
 #define SHOAL_API_KINDS_H
 
-#include "api_internal.h"
+#include "read/read.h"
 
 /* ---- read/present.c, pod_status.c, pods.c, nodes.c. JSON results are new references. */
 /* `spec` is the spec of the version that the pod runs. */
@@ -167,5 +167,9 @@ bool endpoints_choose(struct api_connection *connection, const struct resource_p
                       json_t *json);
 bool endpointslices_choose(struct api_connection *connection, const struct resource_path *path,
                            json_t *json);
+
+/* ---- leases.c */
+void leases_handle(struct api_connection *connection);
+void roster_reset_handle(struct api_connection *connection);
 
 #endif

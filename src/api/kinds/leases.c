@@ -9,7 +9,6 @@
 #include <time.h>
 
 #include "api/volumes.h"
-#include "api_internal.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "kinds.h"

@@ -1,7 +1,6 @@
 /* Serves Namespaces. The four standard Kubernetes namespaces exist implicitly. */
 #include <string.h>
 
-#include "api_internal.h"
 #include "kinds.h"
 
 static const char *const builtin[NAMESPACES_BUILTIN_COUNT] = {

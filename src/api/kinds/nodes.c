@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api_internal.h"
 #include "base/json_text.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"

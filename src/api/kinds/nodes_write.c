@@ -8,6 +8,7 @@
 #include "kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/validation/node.h"
+#include "write/write.h"
 
 /* Applies the request to `*node`. Sends an error response and returns false on failure. */
 static bool apply_change(struct api_connection *connection, json_t **node)

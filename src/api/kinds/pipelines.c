@@ -6,6 +6,7 @@
 
 #include "kinds.h"
 #include "model/encoding/json_field.h"
+#include "write/write.h"
 
 /* Applies LimitRange defaults to each step, as for a Job. */
 static void complete_steps(struct api *api, const struct resource_path *path, const json_t *json)

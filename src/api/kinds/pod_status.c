@@ -1,7 +1,6 @@
 /* Builds a pod's status from its assignment. */
 #include <string.h>
 
-#include "api_internal.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "kinds.h"

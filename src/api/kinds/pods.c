@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api_internal.h"
 #include "base/memory.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"
@@ -12,6 +11,7 @@
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/object/revision.h"
+#include "streams/streams.h"
 
 static bool is_text(struct bytes bytes, const char *text)
 {

@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api_internal.h"
 #include "kinds.h"
 #include "model/decode/priority.h"
 

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api_internal.h"
 #include "base/address.h"
 #include "base/json_text.h"
 #include "kinds.h"

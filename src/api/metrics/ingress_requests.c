@@ -1,7 +1,7 @@
 /* /shoal/v1/requests: Ingress request statistics of each node since its agent started.
  * /shoal/v1/requests/here returns those of one node. */
 #include "api/host/ingress.h"
-#include "api_internal.h"
+#include "metrics.h"
 #include "server/gather.h"
 
 /* ---- This node */

@@ -3,11 +3,22 @@
 #ifndef SHOAL_API_METRICS_H
 #define SHOAL_API_METRICS_H
 
-#include "api_internal.h"
+#include "server/server.h"
 
 /* Appends a label value in quotes. */
 void metrics_quote(struct buf *out, const char *text);
 void metrics_put_pods(const struct api_host *host, struct buf *out);
 void metrics_put_requests(const struct api_host *host, struct buf *out);
+
+/* ---- metrics.c */
+void metrics_handle(struct api_connection *connection);
+
+/* ---- ingress_requests.c: Ingress request statistics for all nodes, or for this node */
+void requests_list(struct api_connection *connection);
+void requests_local(struct api_connection *connection);
+
+/* ---- usage.c: resource usage of this node's pods, or of all pods */
+void usage_handle(struct api_connection *connection);
+void usage_all_handle(struct api_connection *connection);
 
 #endif

@@ -9,6 +9,7 @@
 #include "api/host/metrics.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
+#include "metrics.h"
 #include "model/encoding/json_field.h"
 #include "server/gather.h"
 

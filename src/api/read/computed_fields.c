@@ -1,6 +1,5 @@
 /* Adds and removes the server-computed fields that distinguish a presented object from the stored
  * one. */
-#include "api_internal.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 

@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "api_internal.h"
 #include "kinds/kinds.h"
 
 struct history {

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api_internal.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
 #include "write/quarantine.h"

@@ -6,6 +6,7 @@
 #include "kinds/kinds.h"
 #include "write/delete.h"
 #include "write/quarantine.h"
+#include "write/write.h"
 
 json_t *object_find(struct api *api, const struct resource_path *path)
 {

@@ -1,6 +1,6 @@
 /* The plan subresource, a Shoal extension: shows how writing the workload in the request body would
  * affect its pods. */
-#include "api_internal.h"
+#include "read.h"
 
 void plan_handle(struct api_connection *connection, const struct resource_path *path)
 {

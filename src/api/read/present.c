@@ -5,7 +5,6 @@
 #include <time.h>
 
 #include "api/vault.h"
-#include "api_internal.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"

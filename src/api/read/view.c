@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api_internal.h"
 #include "model/encoding/json_field.h"
 #include "model/table/column.h"
+#include "read.h"
 #include "write/quarantine.h"
 
 /* Returns true if the first supported media type in an Accept header is a Table, as in

@@ -5,11 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api_internal.h"
 #include "base/hash.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "keyset.h"
+#include "read.h"
 
 /* Bounds for the pause between rounds, which is nine times the duration of the last round. */
 #define GAP_MS_MIN 20

@@ -1,6 +1,5 @@
 /* The why subresource, a Shoal extension: explains the placement of a pod or of a workload's
  * pods. */
-#include "api_internal.h"
 #include "kinds/kinds.h"
 
 static void respond_placement(struct api_connection *connection,

@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "api_internal.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
@@ -10,6 +9,7 @@
 #include "model/encoding/protobuf.h"
 #include "model/encoding/yaml_reader.h"
 #include "model/schema/limits.h"
+#include "write/write.h"
 
 /* ---- Errors and warnings */
 

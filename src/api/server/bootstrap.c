@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "admin/admin.h"
 #include "route.h"
 
 /* Returns true for routes that describe this node or the membership. New routes are excluded by

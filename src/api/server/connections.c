@@ -2,11 +2,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "admin/admin.h"
 #include "auth/authorize.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "events/event_ring.h"
 #include "events/recorder.h"
+#include "read/read.h"
 #include "volumes/review.h"
 
 _Static_assert(API_HEADERS_BYTES_MAX == HTTP1_HEAD_BYTES_MAX, "the parser enforces the limit");

@@ -4,7 +4,7 @@
 #define SHOAL_API_SERVER_GATHER_H
 
 #include "api/peer_target.h"
-#include "api_internal.h"
+#include "server.h"
 
 struct gather_handler {
     /* Receives the response of one node, including this one. The JSON is borrowed. */

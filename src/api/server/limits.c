@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "api/token.h"
-#include "api_internal.h"
 #include "auth/authorize.h"
 #include "base/assert.h"
 

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_SERVER_OUTFLOW_H
 #define SHOAL_API_SERVER_OUTFLOW_H
 
-#include "api_internal.h"
+#include "server.h"
 
 /* Callbacks from `struct api_host`, such as `blob_read` and `blob_close`. */
 struct outflow_source {

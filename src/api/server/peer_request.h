@@ -6,7 +6,7 @@
 
 #include "api/host/peers.h"
 #include "api/peer_target.h"
-#include "api_internal.h"
+#include "server.h"
 
 struct peer_request {
     const struct peer_target *target;

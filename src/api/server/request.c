@@ -2,8 +2,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "api_internal.h"
 #include "base/memory.h"
+#include "server.h"
 #include "wire/codec.h"
 
 void request_clear(struct request *request)

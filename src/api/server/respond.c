@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api_internal.h"
 #include "base/assert.h"
 #include "kinds/kinds.h"
 

@@ -1,17 +1,23 @@
 /* Routes requests to their handlers. */
 #include <string.h>
 
+#include "admin/admin.h"
 #include "admin/set_aside.h"
 #include "auth/authorize.h"
 #include "bootstrap.h"
+#include "events/events.h"
 #include "kinds/kinds.h"
+#include "metrics/metrics.h"
 #include "model/schema/unsupported_kinds.h"
 #include "model/validation/name.h"
 #include "route.h"
+#include "streams/streams.h"
 #include "volumes/adopt.h"
+#include "volumes/disk_usage.h"
 #include "volumes/move.h"
 #include "write/delete.h"
 #include "write/quarantine.h"
+#include "write/write.h"
 
 static const struct route routes[] = {
     {HTTP1_GET, "/healthz", health_handle, NULL, RULE_PUBLIC},

@@ -6,7 +6,7 @@
 #ifndef SHOAL_API_SERVER_ROUTE_H
 #define SHOAL_API_SERVER_ROUTE_H
 
-#include "api_internal.h"
+#include "server.h"
 
 struct route {
     enum http1_method method;

@@ -1,6 +1,6 @@
 /* Cooperative scheduling of long requests. The agent has a single event loop that must keep
  * responding to peers, so lists and initial watch events run in short slices across iterations. */
-#include "api_internal.h"
+#include "server.h"
 
 /* Time budget per event loop iteration for all requests. Watches get the same budget again. */
 #define BUDGET_US 2000

@@ -5,12 +5,13 @@
 #include <string.h>
 
 #include "api/host/exec.h"
-#include "api_internal.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "streams.h"
 #include "upgrade.h"
+#include "write/write.h"
 
 struct addition {
     struct api_connection *connection; /* NULL if the client has disconnected. */

@@ -7,6 +7,7 @@
 #include "auth/authorize.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
+#include "streams.h"
 #include "upgrade.h"
 
 #define SIZE_BYTES_MAX 128

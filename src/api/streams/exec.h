@@ -4,7 +4,7 @@
 #define SHOAL_API_STREAMS_EXEC_H
 
 #include "api/host/exec.h"
-#include "api_internal.h"
+#include "server/server.h"
 
 /* Channel numbers of the WebSocket subprotocols v4 and v5.channel.k8s.io (KEP 4006). */
 enum exec_channel {

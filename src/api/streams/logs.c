@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "api/host/logs.h"
-#include "api_internal.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
 #include "model/units/timestamp.h"
+#include "streams.h"
 
 #define READ_BYTES ((size_t)32 << 10)
 

@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "api/host/logs.h"
-#include "api_internal.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
 #include "server/gather.h"
+#include "streams.h"
 
 struct search {
     uint64_t node;

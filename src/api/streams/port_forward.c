@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "port_forward.h"
 #include "spdy_link.h"
+#include "streams.h"
 
 #define CONNECTIONS_MAX 256
 #define ID_CHARS_MAX    16

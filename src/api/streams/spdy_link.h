@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_STREAMS_SPDY_LINK_H
 #define SHOAL_API_STREAMS_SPDY_LINK_H
 
-#include "api_internal.h"
+#include "server/server.h"
 #include "spdy/spdy.h"
 #include "websocket/websocket.h"
 

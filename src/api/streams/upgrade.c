@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "auth/authorize.h"
+#include "streams.h"
 #include "websocket/websocket.h"
 
 enum upgrade_kind upgrade_kind(const struct request *request)

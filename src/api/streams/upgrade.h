@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_STREAMS_UPGRADE_H
 #define SHOAL_API_STREAMS_UPGRADE_H
 
-#include "api_internal.h"
+#include "server/server.h"
 
 enum upgrade_kind { UPGRADE_NONE, UPGRADE_WEBSOCKET, UPGRADE_SPDY };
 

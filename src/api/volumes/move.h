@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_VOLUMES_MOVE_H
 #define SHOAL_API_VOLUMES_MOVE_H
 
-#include "api_internal.h"
+#include "server/server.h"
 
 void volumes_move_check(struct api_connection *connection);
 void volumes_move(struct api_connection *connection);

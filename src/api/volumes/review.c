@@ -8,6 +8,7 @@
 
 #include "base/memory.h"
 #include "bindings.h"
+#include "server/server.h"
 #include "shoal/problems.h"
 #include "shoal/quarantine.h"
 #include "shoal/volume_moves.h"

@@ -2,7 +2,6 @@
  * (model/object/volume.h). */
 #include <string.h>
 
-#include "api_internal.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api_internal.h"
+#include "write.h"
 
 /* By default, a write waits until it is visible on all live nodes, so that the next request can go
  * to any node. A slow or unreachable node delays the response by at most this long. */

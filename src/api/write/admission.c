@@ -11,6 +11,7 @@
 #include "model/encoding/json_slice.h"
 #include "port_conflicts.h"
 #include "shared_volume_warning.h"
+#include "write.h"
 
 /* Limits on the workloads that are checked, and reported, when a namespace's level becomes
  * stricter. */

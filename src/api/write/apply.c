@@ -3,12 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api_internal.h"
 #include "base/json_text.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_parser.h"
 #include "model/patch/managed_fields.h"
 #include "model/patch/patch.h"
+#include "write.h"
 
 /* ---- Field manager */
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "model/encoding/json_field.h"
+#include "write.h"
 
 /* ---- DeleteOptions */
 

@@ -5,6 +5,8 @@
 #include "base/memory.h"
 #include "delete.h"
 #include "model/encoding/json_field.h"
+#include "read/read.h"
+#include "write.h"
 
 #define BATCH_COUNT 16 /* Concurrent deletions. */
 

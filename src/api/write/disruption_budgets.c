@@ -8,6 +8,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "shoal/quarantine.h"
+#include "write.h"
 
 /* Kubernetes' DeletionTimeout and MaxDisruptedPodSize. An eviction that never reaches the pod's
  * node is forgotten after the timeout. */

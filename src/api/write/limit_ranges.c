@@ -4,9 +4,10 @@
 
 #include <string.h>
 
-#include "api_internal.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "read/read.h"
+#include "write.h"
 
 struct visit {
     const struct model_kind_info *info;

@@ -5,6 +5,7 @@
 #include "api/ingress.h"
 #include "model/decode/workload.h"
 #include "service/ingress.h"
+#include "write.h"
 
 struct write_check {
     struct api_connection *connection;

@@ -2,7 +2,7 @@
 #ifndef SHOAL_API_WRITE_PORT_CONFLICTS_H
 #define SHOAL_API_WRITE_PORT_CONFLICTS_H
 
-#include "api_internal.h"
+#include "server/server.h"
 
 /* Checks the hosts and the budget of an Ingress, the ports of a LoadBalancer Service, and the host
  * ports of a workload. Returns false if it has responded. */

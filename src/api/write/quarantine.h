@@ -3,7 +3,7 @@
 #ifndef SHOAL_API_WRITE_QUARANTINE_H
 #define SHOAL_API_WRITE_QUARANTINE_H
 
-#include "api_internal.h"
+#include "server/server.h"
 #include "shoal/quarantine.h"
 
 /* Serve GET /shoal/v1/quarantines and DELETE /shoal/v1/quarantines/{name}. */

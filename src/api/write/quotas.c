@@ -7,10 +7,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api_internal.h"
 #include "base/json_text.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "read/read.h"
+#include "write.h"
 
 /* Limit for the PVCs counted per workload. The store cannot hold more objects than this. */
 #define PVCS_COUNTED_MAX 20000

@@ -1,8 +1,8 @@
 /* The scale subresource (autoscaling/v1), which reads and sets a workload's replica count. */
 #include <string.h>
 
-#include "api_internal.h"
 #include "model/encoding/json_field.h"
+#include "write.h"
 
 /* Formats the selector as a string, such as "app=web,tier=a". */
 static void put_selector(const json_t *workload, struct buf *text)

@@ -15,6 +15,7 @@
 #include "model/patch/patch.h"
 #include "model/validation/canonical.h"
 #include "quarantine.h"
+#include "write.h"
 
 /* ---- Writes in progress */
 

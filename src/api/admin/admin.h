@@ -1,0 +1,55 @@
+/* The handlers of the cluster operations under /shoal/v1. */
+#ifndef SHOAL_API_ADMIN_ADMIN_H
+#define SHOAL_API_ADMIN_ADMIN_H
+
+#include "server/server.h"
+
+/* ---- net_check.c */
+void net_handle(struct api_connection *connection);
+
+/* ---- leave.c */
+void leave_check(struct api_connection *connection);
+void leave_handle(struct api_connection *connection);
+
+/* ---- images.c */
+void images_list(struct api_connection *connection);
+void images_load_begin(struct api_connection *connection);
+void images_pull(struct api_connection *connection);
+/* Remove the image named in the request, or all unused images. */
+void images_remove(struct api_connection *connection);
+void images_remove_unused(struct api_connection *connection);
+
+/* ---- blobs.c */
+void blobs_handle(struct api_connection *connection);
+
+/* ---- gossip.c */
+void gossip_handle(struct api_connection *connection);
+
+/* ---- trace.c */
+void trace_handle(struct api_connection *connection);
+void traces_tick(struct api *api);
+boot_ms_t traces_deadline(const struct api *api);
+
+/* ---- keys.c */
+void keys_list(struct api_connection *connection);
+void keys_step(struct api_connection *connection);
+
+/* ---- bans.c */
+void bans_list(struct api_connection *connection);
+void bans_put(struct api_connection *connection);
+void bans_delete(struct api_connection *connection);
+
+/* ---- backup.c */
+void backup_handle(struct api_connection *connection);
+
+/* ---- reseal.c */
+/* The next step in rotating the data key. */
+enum reseal_step {
+    RESEAL_DONE,
+    RESEAL_INSTALL, /* Install the new key `ret_key`. */
+    RESEAL_WAIT,    /* Nodes or Secret writes are pending; call again. */
+    RESEAL_REMOVE,  /* Remove `ret_key`, which is no longer used. */
+};
+enum reseal_step reseal_next(struct api *api, struct wire_ring_key *ret_key);
+
+#endif

@@ -1,0 +1,114 @@
+/* Get, list, watch and discovery. */
+#ifndef SHOAL_API_READ_READ_H
+#define SHOAL_API_READ_READ_H
+
+#include "model/object/selectors.h"
+#include "server/server.h"
+
+/* ---- objects.c */
+void objects_handle(struct api_connection *connection, const struct resource_path *path);
+json_t *object_find(struct api *api, const struct resource_path *path); /* NULL if not found. */
+/* Returns a new reference to the object as stored, plus its resourceVersion, or NULL if not
+ * found. */
+json_t *object_stored(struct api *api, const char *key);
+
+/* ---- computed_fields.c: fields that the server adds when it returns an object, such as a
+ * pod's node */
+/* Removes server-computed fields from `json`, the replacement for the object at `path`, so that
+ * clients can write back what they read. */
+void computed_fields_remove(struct api *api, const struct resource_path *path, json_t *json);
+/* Adds the computed fields of the current object to `json`, the result of a proposed write. */
+void computed_fields_add(struct api *api, const struct resource_path *path, json_t *json);
+
+/* ---- view.c */
+struct view {
+    const struct model_kind_info *kind;
+    struct model_query query;
+    bool table;      /* Return Table rows instead of objects. */
+    bool objects;    /* Include whole objects in the rows. */
+    bool no_objects; /* Omit even the metadata from the rows. */
+    /* The client's older API version, or NULL for the current one. */
+    const struct model_legacy_version *old_version;
+};
+/* Parses the request's selectors and output format. Sends an error response and returns false if
+ * they are invalid. */
+bool view_parse(struct api_connection *connection, const struct model_kind_info *kind,
+                struct view *ret_view);
+void view_fini(struct view *view);
+/* Returns the older API version in the URL, or NULL if the URL uses the current one. */
+const struct model_legacy_version *view_old_version(const struct request *request,
+                                                    const struct model_kind_info *kind);
+/* Converts `item` to that version. Consumes one reference to `item`, which may be shared. */
+json_t *view_in_version(const struct model_legacy_version *old_version, json_t *item);
+json_t *view_columns(const struct view *view);
+/* Format `item` as a list element, or as a standalone response or event. Both take ownership of
+ * it. */
+json_t *view_item(const struct view *view, struct api *api, json_t *item);
+json_t *view_standalone(const struct view *view, struct api *api, json_t *item, bool columns);
+/* Narrows `path` to a single object if the field selector names one. */
+void view_narrow(const struct view *view, struct resource_path *path);
+
+/* ---- list.c: iteration over the objects at a path */
+/* A list position. Iteration resumes after the last key, even if that object was deleted. A zeroed
+ * cursor starts at the beginning. */
+struct list_cursor {
+    unsigned part; /* Index of the source in a composite list, 0 to 9. */
+    char after[MODEL_KEY_TEXT_BYTES_MAX];
+};
+/* Receives ownership of `item`, which is NULL for a scanned object that is not part of the list.
+ * Returns false to pause; the list then resumes with the same item. */
+typedef bool (*list_item)(void *context, json_t *item);
+/* Returns false if `add` paused the iteration, and leaves the position in `*cursor`. */
+bool list_each(struct api *api, const struct resource_path *path, struct list_cursor *cursor,
+               list_item add, void *context);
+/* Visits the stored objects of a kind, as clients see them. */
+bool objects_each(struct api *api, const struct model_kind_info *kind, const char *namespace_name,
+                  struct list_cursor *cursor, list_item add, void *context);
+/* Responds with the list, or starts a watch. */
+void list_handle(struct api_connection *connection, const struct resource_path *path);
+
+/* ---- watch.c */
+/* Takes ownership of the contents of `view`. */
+void watch_handle(struct api_connection *connection, const struct resource_path *path,
+                  const struct view *view);
+void watches_tick(struct api *api);
+boot_ms_t watches_deadline(const struct api *api);
+
+/* ---- changes.c. JSON results are new references. */
+/* Returns the revision for a list or bookmark created now. */
+uint64_t revision_now(struct api *api);
+uint64_t revision_peer(struct api *api);
+json_t *revision_json(uint64_t revision);
+json_t *revision_of_object(struct api *api, const struct core_object *object);
+/* Records a change to `key`. For a deletion, `last` is the final state from EFFECT_NOTIFY. */
+struct journal_entry *change_note(struct api *api, const char *key, enum effect_change change,
+                                  struct bytes last);
+/* Returns the final state of the deleted object at `path`. Never returns NULL. */
+json_t *change_last_state(struct api *api, const struct resource_path *path,
+                          const struct journal_entry *entry);
+
+/* ---- history.c */
+void history_handle(struct api_connection *connection, const struct resource_path *path);
+
+/* ---- plan.c */
+void plan_handle(struct api_connection *connection, const struct resource_path *path);
+
+/* ---- why.c */
+void why_handle(struct api_connection *connection, const struct resource_path *path);
+
+/* ---- discovery.c */
+void health_handle(struct api_connection *connection);
+void version_handle(struct api_connection *connection);
+void core_versions_handle(struct api_connection *connection);
+void groups_handle(struct api_connection *connection);
+void group_handle(struct api_connection *connection);
+void resources_handle(struct api_connection *connection);
+
+/* ---- openapi.c */
+void openapi_handle(struct api_connection *connection);
+
+/* ---- openapi_v3.c */
+void openapi_v3_list(struct api_connection *connection);
+void openapi_v3_document(struct api_connection *connection);
+
+#endif

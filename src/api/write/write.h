@@ -1,0 +1,82 @@
+/* Writes, deletions and admission control. */
+#ifndef SHOAL_API_WRITE_WRITE_H
+#define SHOAL_API_WRITE_WRITE_H
+
+#include "server/server.h"
+
+/* ---- ack.c */
+/* Maximum ackTimeout. It must be shorter than REQUEST_TIMEOUT_MS. */
+#define ACK_TIMEOUT_S_MAX 25
+/* Parses the ack parameters. A timeout of 0 selects the default. Sends an error
+ * response and returns false if they are invalid. */
+bool ack_parse(struct api_connection *connection, enum core_ack *ret_ack, uint32_t *ret_timeout_ms);
+
+/* ---- limit_ranges.c */
+/* Applies the defaults of the namespace's LimitRanges to a document before validation. */
+void limitranges_complete(struct api *api, const struct resource_path *path, json_t *json);
+/* Checks the object against the LimitRanges. Sends an error response and returns false if it
+ * fails. */
+bool limitranges_allow(struct api_connection *connection, const struct model_object *object);
+
+/* ---- quotas.c */
+/* Checks the object against the ResourceQuotas of its namespace. Sends an error response and
+ * returns false if it does not fit. */
+bool quotas_allow(struct api_connection *connection, const char *key,
+                  const struct model_object *object);
+json_t *quota_status(struct api *api, const struct core_object *object);
+
+/* ---- disruption_budgets.c */
+json_t *budget_status(struct api *api, const struct core_object *object);
+
+/* ---- admission.c */
+/* Runs the admission checks. Sends an error response and returns false on
+ * denial. */
+bool admission_allows(struct api_connection *connection, const char *key,
+                      const struct model_object *object);
+
+/* ---- write.c */
+/* Copies dryRun and ack from the URL into `request`. Sends an error response and returns false if
+ * they are invalid. */
+bool write_begin(struct api_connection *connection, const struct model_kind_info *kind,
+                 struct core_request *request);
+/* Submits the write and responds with the object. If `present` is not NULL, it takes ownership of
+ * the object and returns the response body. */
+void write_submit(struct api_connection *connection, const struct model_kind_info *kind,
+                  const struct core_request *request, json_t *(*present)(json_t *object));
+/* Validates the document and stores its preconditions in `request`, which then points into
+ * `preconditions`. Sends an error response and returns false on failure. This is the first half of
+ * `write_document`. */
+bool write_check(struct api_connection *connection, const struct resource_path *path, json_t *json,
+                 struct core_request *request, struct preconditions *preconditions,
+                 struct model_object *ret_object);
+/* Runs admission and submits the write. This is the second half of `write_document`. */
+void write_checked(struct api_connection *connection, const struct resource_path *path,
+                   const struct model_object *object, struct core_request *request,
+                   json_t *(*present)(json_t *object));
+/* Validates and writes the document. `request` must have its verb set and have been passed to
+ * `write_begin`. */
+void write_document(struct api_connection *connection, const struct resource_path *path,
+                    json_t *json, struct core_request *request, json_t *(*present)(json_t *object));
+void write_object(struct api_connection *connection, const struct resource_path *path,
+                  enum core_verb verb);
+/* Returns a new reference to the stored object at `path`, as clients see it. Sends an error
+ * response and returns NULL on failure. */
+json_t *write_current(struct api_connection *connection, const struct resource_path *path);
+bool write_patch(struct api_connection *connection, json_t **document,
+                 const struct model_schema_object *schema);
+void patch_object(struct api_connection *connection, const struct resource_path *path);
+
+/* ---- delete.c */
+void delete_object(struct api_connection *connection, const struct resource_path *path);
+
+/* ---- scale.c */
+void scale_handle(struct api_connection *connection, const struct resource_path *path);
+
+/* ---- apply.c */
+void apply_object(struct api_connection *connection, const struct resource_path *path);
+/* Updates managedFields in `object` for the fields that differ from the stored object. `document`
+ * is the client's unvalidated input. */
+void managed_update(struct api_connection *connection, const struct resource_path *path,
+                    const json_t *document, struct model_object *object);
+
+#endif
