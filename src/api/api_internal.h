@@ -69,8 +69,8 @@ struct api {
     bool changed;              /* There are changes that watches have not received. */
     boot_ms_t watches_boot_ms; /* Earliest time to update the watches. */
     struct works work;
-    uint64_t turn, turn_began_us; /* The loop iteration, and when work first ran in it. */
-    json_t *rights;               /* Roles and bindings by key (auth/rbac.c); NULL until needed. */
+    uint64_t iteration, iteration_began_us; /* The loop iteration, and when work first ran in it. */
+    json_t *rights; /* Roles and bindings by key (auth/rbac.c); NULL until needed. */
 };
 
 #endif

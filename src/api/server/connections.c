@@ -88,7 +88,7 @@ struct api_connection *api_connection_new(struct api *api, const struct api_tran
     buf_init(&connection->waiting, PIPELINE_BYTES_MAX);
     request_clear(&connection->request);
     /* A new connection is expected to send a request promptly. */
-    limits_enter(connection, TURN_HEAD);
+    limits_enter(connection, PHASE_HEAD);
     return connection;
 }
 
@@ -119,7 +119,7 @@ void connection_close(struct api_connection *connection)
     if (connection->closing)
         return;
     connection->closing = true;
-    limits_enter(connection, TURN_IDLE);
+    limits_enter(connection, PHASE_IDLE);
     connection->transport.close(connection->transport.context);
 }
 
@@ -148,7 +148,7 @@ static void pass_input(struct api_connection *connection)
 static void end_request(struct api_connection *connection)
 {
     connection->busy = true; /* The next request waits for this response. */
-    limits_enter(connection, TURN_RESPONSE);
+    limits_enter(connection, PHASE_RESPONSE);
     if (connection->pending.body_end != NULL)
         connection->pending.body_end(connection->pending.state);
     else
@@ -163,7 +163,7 @@ static void begin_request(struct api_connection *connection, bool expects_contin
     static const char proceed[] = "HTTP/1.1 100 Continue\r\n\r\n";
     connection->busy_since_boot_ms =
         connection->api->host.now(connection->api->host.context).boot_ms;
-    limits_enter(connection, TURN_BODY);
+    limits_enter(connection, PHASE_BODY);
     access_authenticate(connection);
     if (connection->transport.needs_auth && connection->user.role == ACCESS_NOBODY) {
         connection->request.keep_alive = connection->request.keep_alive && connection->body.done;
@@ -179,7 +179,7 @@ static void begin_request(struct api_connection *connection, bool expects_contin
         return;
     }
     route_headers(connection);
-    if (connection->body.done && connection->turn == TURN_BODY)
+    if (connection->body.done && connection->phase == PHASE_BODY)
         end_request(connection);
 }
 
@@ -189,8 +189,8 @@ static bool read_head(struct api_connection *connection)
     struct buf *input = &connection->waiting;
     struct http1_head head;
     unsigned status = 400;
-    if (connection->turn == TURN_IDLE)
-        limits_enter(connection, TURN_HEAD);
+    if (connection->phase == PHASE_IDLE)
+        limits_enter(connection, PHASE_HEAD);
     if (input->size_bytes >= 2 && memcmp(input->data, "\r\n", 2) == 0) /* RFC 9112 2.2 */
         buf_consume(input, 2);
     enum http1_verdict verdict = http1_read_request_as_server(
@@ -231,7 +231,7 @@ static void read_body(struct api_connection *connection)
         connection->pending.body(connection->pending.state,
                                  (struct bytes){piece.data, piece.size_bytes});
     buf_fini(&piece);
-    if (connection->body.done && connection->turn == TURN_BODY)
+    if (connection->body.done && connection->phase == PHASE_BODY)
         end_request(connection);
 }
 
@@ -242,7 +242,7 @@ void connection_feed(struct api_connection *connection)
         return;
     connection->in_parser = true;
     while (!connection->busy && !connection->closing && connection->waiting.size_bytes > 0) {
-        if (connection->turn == TURN_BODY)
+        if (connection->phase == PHASE_BODY)
             read_body(connection);
         else if (!read_head(connection))
             break;
@@ -361,7 +361,7 @@ boot_ms_t api_deadline(const struct api *api)
 /* Responds with 408 to a partially received request, and aborts any other connection. */
 static void time_out(struct api_connection *connection)
 {
-    bool half_sent = connection->turn == TURN_HEAD || connection->turn == TURN_BODY;
+    bool half_sent = connection->phase == PHASE_HEAD || connection->phase == PHASE_BODY;
     if (half_sent && connection->received_bytes > 0 && !connection->closing)
         reject(connection, 408, "Timeout", "the request did not arrive in time");
     else

@@ -47,9 +47,9 @@ static void record_progress(struct api_connection *connection)
     connection->checked_bytes = moved_bytes(connection);
 }
 
-void limits_enter(struct api_connection *connection, enum turn turn)
+void limits_enter(struct api_connection *connection, enum phase phase)
 {
-    connection->turn = turn;
+    connection->phase = phase;
     record_progress(connection);
 }
 
@@ -70,14 +70,14 @@ static uint64_t limit_ms(const struct api_connection *connection)
         return UNREAD_MS_MAX;
     if (connection->closing)
         return HEAD_MS_MAX; /* Time for the client to disconnect. */
-    switch (connection->turn) {
-    case TURN_IDLE:
+    switch (connection->phase) {
+    case PHASE_IDLE:
         return IDLE_MS_MAX;
-    case TURN_HEAD:
+    case PHASE_HEAD:
         return HEAD_MS_MAX;
-    case TURN_BODY:
+    case PHASE_BODY:
         return BODY_MS_MAX;
-    case TURN_RESPONSE:
+    case PHASE_RESPONSE:
         return 0;
     }
     UNREACHABLE();
@@ -92,9 +92,9 @@ boot_ms_t limits_due(const struct api_connection *connection)
 bool limits_expired(struct api_connection *connection)
 {
     uint64_t advance_bytes = moved_bytes(connection) - connection->checked_bytes;
-    uint64_t wanted_bytes = queued_bytes(connection) > 0    ? 1
-                            : connection->turn == TURN_BODY ? BODY_BYTES_MIN
-                                                            : UINT64_MAX;
+    uint64_t wanted_bytes = queued_bytes(connection) > 0      ? 1
+                            : connection->phase == PHASE_BODY ? BODY_BYTES_MIN
+                                                              : UINT64_MAX;
     if (now_of(connection) < limits_due(connection))
         return false;
     if (advance_bytes < wanted_bytes)

@@ -63,7 +63,7 @@ static void finish(struct api_connection *connection)
     request_clear(&connection->request);
     connection->busy = false;
     connection->chunked = false;
-    limits_enter(connection, TURN_IDLE);
+    limits_enter(connection, PHASE_IDLE);
     if (!keep_alive)
         connection_close(connection);
     else

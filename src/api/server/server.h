@@ -83,11 +83,11 @@ struct pending {
 };
 
 /* What a connection is waiting for. See server/limits.c. */
-enum turn {
-    TURN_IDLE,     /* The next request. */
-    TURN_HEAD,     /* The rest of the headers. */
-    TURN_BODY,     /* The rest of the body. */
-    TURN_RESPONSE, /* The server's response. */
+enum phase {
+    PHASE_IDLE,     /* The next request. */
+    PHASE_HEAD,     /* The rest of the headers. */
+    PHASE_BODY,     /* The rest of the body. */
+    PHASE_RESPONSE, /* The server's response. */
 };
 
 struct api_connection {
@@ -99,7 +99,7 @@ struct api_connection {
     bool busy;                 /* True from the end of a request to the end of its response. */
     bool chunked;              /* The current response uses chunked encoding. */
     bool in_parser;            /* `connection_feed` is on the stack. */
-    struct http1_framing body; /* Framing of the request body during TURN_BODY. */
+    struct http1_framing body; /* Framing of the request body during PHASE_BODY. */
     struct request request;
     struct access_user user; /* The authenticated user. */
     bool impersonating;      /* `user` is impersonated by the client. */
@@ -107,7 +107,7 @@ struct api_connection {
     struct buf warnings;     /* Warning headers for the response. */
     struct pending pending;
     boot_ms_t busy_since_boot_ms;
-    enum turn turn;
+    enum phase phase;
     uint64_t received_bytes, written_bytes;
     boot_ms_t checked_boot_ms; /* Time and byte count of the client's last progress. */
     uint64_t checked_bytes;
@@ -137,7 +137,7 @@ void connection_feed(struct api_connection *connection);
 void connection_close(struct api_connection *connection);
 
 /* ---- limits.c */
-void limits_enter(struct api_connection *connection, enum turn turn);
+void limits_enter(struct api_connection *connection, enum phase phase);
 /* Sends data to the client. All output goes through this function. */
 void connection_send(struct api_connection *connection, struct bytes data);
 /* Returns the client's deadline for progress, or BOOT_MS_NEVER if the server is not waiting for

@@ -13,19 +13,19 @@ static uint64_t now_us(const struct api *api)
 
 bool work_has_budget(struct api *api)
 {
-    uint64_t turn = api->host.iteration(api->host.context);
-    if (turn != api->turn) {
-        api->turn = turn;
-        api->turn_began_us = now_us(api);
+    uint64_t iteration = api->host.iteration(api->host.context);
+    if (iteration != api->iteration) {
+        api->iteration = iteration;
+        api->iteration_began_us = now_us(api);
         return true;
     }
-    return now_us(api) - api->turn_began_us < BUDGET_US;
+    return now_us(api) - api->iteration_began_us < BUDGET_US;
 }
 
 void work_reset_budget(struct api *api)
 {
-    api->turn = api->host.iteration(api->host.context);
-    api->turn_began_us = now_us(api);
+    api->iteration = api->host.iteration(api->host.context);
+    api->iteration_began_us = now_us(api);
 }
 
 void work_later(struct api *api, struct work *work)
