@@ -75,7 +75,7 @@ enum auth_verdict dashboard_authenticate(const struct http1_head *head, const ch
 /* Forwards the request to the agent. */
 void relay_begin(struct browser *browser, const struct http1_head *head);
 /* Serves "/watch/pods,nodes": streams all objects of these kinds and their changes as lines of
- * "INDEX {event}", where INDEX is the kind's position in the list. */
+ * "INDEX {event}", where INDEX is the kind's position in the list. Pods get a "summary". */
 void feed_begin(struct browser *browser, const struct http1_head *head);
 /* Serves "/run": runs the shoal command in {"command": ["scale", ...], "input": "..."} and responds
  * with {"code": 0, "output": "..."}. */

@@ -1,11 +1,13 @@
 /* Multiplexes several watches into one response, because browsers limit connections per server. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/memory.h"
 #include "client/resource.h"
 #include "dashboard.h"
 #include "http/response.h"
+#include "model/pod/status.h"
 
 #define KINDS_MAX        24
 #define QUEUED_BYTES_MAX ((size_t)64 << 20)
@@ -14,6 +16,7 @@ struct feed;
 
 struct watched {
     struct feed *feed;
+    const struct model_kind_info *kind;
     size_t position;
     void *stream; /* NULL once closed. */
     struct http_response http;
@@ -39,11 +42,38 @@ static void on_end(struct browser *browser)
     mem_free(feed);
 }
 
+/* Adds "summary" to the pod in the current line: its state as `shoal get pods` shows it. */
+static void add_pod_summary(struct watched *watched)
+{
+    static const char *const tones[] = {
+        [TONE_DIM] = "dim", [TONE_GOOD] = "good", [TONE_WARN] = "warn", [TONE_BAD] = "bad"};
+    json_t *event = json_loadb((const char *)watched->line.data, watched->line.size_bytes, 0, NULL);
+    json_t *pod = json_object_get(event, "object");
+    struct pod_state state;
+    pod_state_of(pod, watched->feed->browser->dashboard->cli->io.now_wall_ms(), &state);
+    (void)json_object_set_new(pod, "summary",
+                              json_pack("{s:s, s:s, s:s, s:I, s:I, s:I, s:b, s:b}", "status",
+                                        state.status, "message", pod_state_message(pod), "tone",
+                                        tones[state.tone], "ready", (json_int_t)state.ready_count,
+                                        "containers", (json_int_t)state.containers_count,
+                                        "restarts", (json_int_t)state.restarts, "done",
+                                        (int)state.done, "healthy", (int)state.healthy));
+    char *text = json_dumps(event, JSON_COMPACT);
+    if (text != NULL) {
+        buf_clear(&watched->line);
+        buf_printf(&watched->line, "%s\n", text);
+    }
+    free(text);
+    json_decref(event);
+}
+
 static void send_line(struct watched *watched)
 {
     struct browser *browser = watched->feed->browser;
     char position[16];
     int chars = snprintf(position, sizeof(position), "%zu ", watched->position);
+    if (watched->kind == &model_kind_pod)
+        add_pod_summary(watched);
     browser_write(browser, (struct bytes){(const uint8_t *)position, (size_t)chars});
     browser_write(browser, (struct bytes){watched->line.data, watched->line.size_bytes});
     buf_clear(&watched->line);
@@ -103,6 +133,7 @@ static bool watch(struct feed *feed, const struct model_kind_info *kind, struct 
     if (feed->transport->open(feed->transport->context, &callbacks, &watched->stream, error) < 0)
         return false;
     watched->feed = feed;
+    watched->kind = kind;
     watched->position = feed->count++;
     http_response_init(&watched->http);
     watched->http.on_body = on_body;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "model/encoding/json_field.h"
 #include "output/output.h"
 
 /* Subjects listed per line; the rest are counted. */
@@ -35,21 +36,27 @@ static struct problem *find(struct problems *problems, const char *cause)
     if (problems->count == PROBLEMS_MAX)
         return NULL;
     struct problem *problem = &problems->items[problems->count++];
-    *problem = (struct problem){.subjects_count = 0};
+    *problem = (struct problem){.objects = json_array()};
     buf_append_text(&problem->cause, cause);
     return problem;
 }
 
-void problems_add(struct problems *problems, const char *subject, const char *cause)
+void problems_add(struct problems *problems, const json_t *object, const char *subject,
+                  const char *cause)
 {
     struct problem *problem = find(problems, cause);
     if (problem == NULL) {
         problems->more_count++;
         return;
     }
-    if (problem->subjects_count++ < SUBJECTS_SHOWN_MAX)
-        buf_printf(&problem->subjects, "%s%s", problem->subjects.size_bytes > 0 ? ", " : "",
-                   subject);
+    if (problem->subjects_count++ >= SUBJECTS_SHOWN_MAX)
+        return;
+    buf_printf(&problem->subjects, "%s%s", problem->subjects.size_bytes > 0 ? ", " : "", subject);
+    (void)json_array_append_new(problem->objects,
+                                json_pack("{s:s, s:O*, s:O*, s:O*}", "label", subject, "kind",
+                                          field_at(object, "kind"), "namespace",
+                                          field_at(object, "metadata.namespace"), "name",
+                                          field_at(object, "metadata.name")));
 }
 
 void problems_print(const struct problems *problems, const struct cli *cli)
@@ -76,8 +83,9 @@ json_t *problems_json(const struct problems *problems)
     json_t *list = json_array();
     for (size_t i = 0; i < problems->count; i++) {
         const struct problem *problem = &problems->items[i];
-        (void)json_array_append_new(list, json_pack("{s:s, s:I, s:s}", "subjects",
-                                                    buf_text(&problem->subjects), "count",
+        (void)json_array_append_new(list, json_pack("{s:s, s:O, s:I, s:s}", "subjects",
+                                                    buf_text(&problem->subjects), "objects",
+                                                    problem->objects, "count",
                                                     (json_int_t)problem->subjects_count, "cause",
                                                     buf_text(&problem->cause)));
     }
@@ -89,6 +97,7 @@ void problems_fini(struct problems *problems)
     for (size_t i = 0; i < problems->count; i++) {
         buf_fini(&problems->items[i].cause);
         buf_fini(&problems->items[i].subjects);
+        json_decref(problems->items[i].objects);
     }
     *problems = (struct problems){.count = 0};
 }

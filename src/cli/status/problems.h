@@ -13,6 +13,7 @@
 struct problem {
     struct buf cause;
     struct buf subjects; /* Such as "pod/a on m1, pod/b on m2". */
+    json_t *objects;     /* The same subjects as {"label", "kind", "namespace", "name"}. */
     size_t subjects_count;
 };
 
@@ -22,10 +23,12 @@ struct problems {
     size_t more_count;
 };
 
-/* Records that `subject` is affected by `cause`. */
-void problems_add(struct problems *problems, const char *subject, const char *cause);
+/* Records that `subject` is affected by `cause`. `object` is the API object that `subject` names,
+ * or NULL. */
+void problems_add(struct problems *problems, const json_t *object, const char *subject,
+                  const char *cause);
 void problems_print(const struct problems *problems, const struct cli *cli);
-/* Returns a new array of {"subjects", "count", "cause"}. */
+/* Returns a new array of {"subjects", "objects", "count", "cause"}. */
 json_t *problems_json(const struct problems *problems);
 void problems_fini(struct problems *problems);
 

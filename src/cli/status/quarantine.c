@@ -44,12 +44,12 @@ void quarantine_add_problems(const json_t *items, struct problems *problems)
                    field_text(item, "object.name"), namespace_name[0] != '\0' ? " in " : "",
                    namespace_name);
         if (field_true(item, "current"))
-            problems_add(problems, buf_text(&subject),
+            problems_add(problems, NULL, buf_text(&subject),
                          "quarantined because it crashed an agent; edit or delete it");
         buf_clear(&subject);
         buf_printf(&subject, "namespace %s", namespace_name);
         if (field_true(item, "blocksNamespace") && is_first_of_namespace(items, i))
-            problems_add(problems, buf_text(&subject),
+            problems_add(problems, NULL, buf_text(&subject),
                          "blocked because its objects crashed agents repeatedly; see `shoal "
                          "quarantine list`");
     }

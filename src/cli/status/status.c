@@ -19,6 +19,7 @@
 
 static const struct cli_option options[] = {
     {.name = "check", .help = "Exit with status 1 if there is a problem or a warning"},
+    {.name = "problems", .help = "Show only problems, warnings and notes"},
     {.name = "output",
      .letter = 'o',
      .value = "json",
@@ -220,7 +221,7 @@ static void show_section(const struct status *status, enum tone tone, const char
     problems_print(problems, status->cli);
 }
 
-static void show(struct status *status)
+static void show_cluster(struct status *status)
 {
     const json_t *objects = field_at(status->gossip, "limits.objects");
     show_headline(status);
@@ -230,6 +231,12 @@ static void show(struct status *status)
         (void)fprintf(status->cli->io.out, "\nStored objects: %lld of %lld\n",
                       (long long)field_number(objects, "used", 0),
                       (long long)field_number(objects, "max", 0));
+}
+
+static void show(struct status *status, bool problems_only)
+{
+    if (!problems_only)
+        show_cluster(status);
     if (status->problems.count > 0)
         show_section(status, TONE_BAD, "Problems", &status->problems);
     if (status->warnings.count > 0)
@@ -240,14 +247,19 @@ static void show(struct status *status)
         show_section(status, TONE_NONE, "Notes", &status->notes);
 }
 
-static int show_json(const struct status *status)
+static int show_json(const struct status *status, bool problems_only)
 {
     json_t *json =
-        json_pack("{s:O, s:O, s:O, s:O, s:b, s:o, s:o}", "gossip", status->gossip, "nodes",
-                  status->nodes, "pods", status->pods, "quarantines", status->quarantines,
-                  "healthy", (int)is_healthy(status), "problems", problems_json(&status->problems),
-                  "warnings", problems_json(&status->warnings));
-    (void)json_object_update(json, status->lists);
+        json_pack("{s:b, s:o, s:o, s:o}", "healthy", (int)is_healthy(status), "problems",
+                  problems_json(&status->problems), "warnings", problems_json(&status->warnings),
+                  "notes", problems_json(&status->notes));
+    if (!problems_only) {
+        (void)json_object_update_new(json,
+                                     json_pack("{s:O, s:O, s:O, s:O}", "gossip", status->gossip,
+                                               "nodes", status->nodes, "pods", status->pods,
+                                               "quarantines", status->quarantines));
+        (void)json_object_update(json, status->lists);
+    }
     char *text = json_dumps(json, JSON_INDENT(2) | JSON_SORT_KEYS);
     if (text != NULL)
         (void)fprintf(status->cli->io.out, "%s\n", text);
@@ -286,11 +298,12 @@ static int read_cluster(struct client *client, struct status *status, struct err
 static int report(struct status *status, const struct cli_arguments *arguments)
 {
     int code = CLI_OK;
+    bool problems_only = cli_flag(arguments, "problems", false);
     status_diagnose(status);
     if (cli_value(arguments, "output") != NULL)
-        code = show_json(status);
+        code = show_json(status, problems_only);
     else
-        show(status);
+        show(status, problems_only);
     return cli_flag(arguments, "check", false) && !is_healthy(status) ? CLI_FAILURE : code;
 }
 

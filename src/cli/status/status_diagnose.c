@@ -1,4 +1,5 @@
-/* Finds the problems that `shoal status` reports. */
+/* Finds the problems that `shoal status` and the dashboard report. This runs in the client, on
+ * objects that were read with the user's own permissions, so it needs no authorization rules. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,36 +11,37 @@
 #include "quarantine.h"
 #include "status.h"
 
-static void add(struct problems *problems, const char *subject, const char *summary,
-                const char *detail)
+static void add(struct problems *problems, const json_t *node, const char *subject,
+                const char *summary, const char *detail)
 {
     struct buf cause = BUF_INIT;
     buf_printf(&cause, "%s%s", summary, detail);
-    problems_add(problems, subject, buf_text(&cause));
+    problems_add(problems, node, subject, buf_text(&cause));
     buf_fini(&cause);
 }
 
 /* ---- nodes */
 
 /* Any true condition other than Ready is a problem, even if this client does not know its type. */
-static void diagnose_condition(struct status *status, const char *subject, const json_t *condition)
+static void diagnose_condition(struct status *status, const json_t *node, const char *subject,
+                               const json_t *condition)
 {
     const char *type = field_text(condition, "type");
     const char *message = field_text(condition, "message");
     if (strcmp(type, "Ready") == 0 || strcmp(field_text(condition, "status"), "True") != 0)
         return;
     if (strcmp(type, "DiskPressure") == 0)
-        add(&status->problems, subject, "takes no new pods: ", message);
+        add(&status->problems, node, subject, "takes no new pods: ", message);
     else if (strcmp(type, "SafeMode") == 0)
-        add(&status->problems, subject, "manages no pods: ", message);
+        add(&status->problems, node, subject, "manages no pods: ", message);
     else if (strcmp(type, "NetworkUnavailable") == 0)
-        add(&status->problems, subject, "its pods cannot reach other nodes: ", message);
+        add(&status->problems, node, subject, "its pods cannot reach other nodes: ", message);
     else if (strcmp(type, "RouteOverlap") == 0)
-        add(&status->notes, subject, "some addresses may be unreachable: ", message);
+        add(&status->notes, node, subject, "some addresses may be unreachable: ", message);
     else if (strcmp(field_text(condition, "reason"), "Warning") == 0)
-        problems_add(&status->warnings, subject, message);
+        problems_add(&status->warnings, node, subject, message);
     else
-        problems_add(&status->problems, subject, message);
+        problems_add(&status->problems, node, subject, message);
 }
 
 /* Returns true if a live node has this dead node's name, meaning that the host was reinstalled. The
@@ -63,14 +65,14 @@ static void diagnose_node(struct status *status, const json_t *node)
     buf_printf(&subject, "node %s", field_text(node, "metadata.name"));
     if (strcmp(state, "alive") == 0) {
         for (size_t i = 0; i < json_array_size(conditions); i++)
-            diagnose_condition(status, buf_text(&subject), json_array_get(conditions, i));
+            diagnose_condition(status, node, buf_text(&subject), json_array_get(conditions, i));
     } else if (strcmp(state, "left") != 0 && !is_replaced(status, node)) {
         char duration[TIMESTAMP_TEXT_BYTES_MAX];
         int64_t for_ms = field_number(node, "status.shoal.forMs", 0);
         struct buf cause = BUF_INIT;
         (void)duration_format(for_ms > 0 ? (uint64_t)for_ms : 0, duration);
         buf_printf(&cause, "%s for %s", state, duration);
-        problems_add(&status->problems, buf_text(&subject), buf_text(&cause));
+        problems_add(&status->problems, node, buf_text(&subject), buf_text(&cause));
         buf_fini(&cause);
     }
     buf_fini(&subject);
@@ -135,7 +137,7 @@ static void slot_problems(struct status *status, const json_t *deployment, const
             buf_printf(&subject, "%s%lld", slots_count++ > 0 ? "," : "", ordinal);
         }
         if (!printed && slots_count > 0)
-            problems_add(&status->problems, buf_text(&subject), reason);
+            problems_add(&status->problems, deployment, buf_text(&subject), reason);
         buf_fini(&subject);
     }
 }
@@ -147,7 +149,7 @@ static void node_problems(struct status *status, const json_t *daemonset, const 
     for (size_t i = 0; i < json_array_size(pending); i++) {
         const json_t *item = json_array_get(pending, i);
         if (!field_true(item, "placed"))
-            problems_add(&status->problems, title, field_text(item, "reason"));
+            problems_add(&status->problems, daemonset, title, field_text(item, "reason"));
     }
 }
 
@@ -158,7 +160,7 @@ static void rollout_problem(struct status *status, const json_t *workload, const
     struct buf cause = BUF_INIT;
     buf_printf(&cause, "the rollout failed: %s", field_text(progressing, "message"));
     if (strcmp(field_text(progressing, "reason"), "ProgressDeadlineExceeded") == 0)
-        problems_add(&status->problems, title, buf_text(&cause));
+        problems_add(&status->problems, workload, title, buf_text(&cause));
     buf_fini(&cause);
 }
 
@@ -183,7 +185,7 @@ static void diagnose_shortage(struct status *status, const struct model_kind_inf
     resource_title(kind, field_text(workload, "metadata.name"), &title);
     if (field_at(workload, "metadata.deletionTimestamp") == NULL &&
         status_ready_count(kind, workload) < status_desired_count(kind, workload))
-        problems_add(&status->problems, buf_text(&title),
+        problems_add(&status->problems, workload, buf_text(&title),
                      "not all pods are ready; see `shoal why`");
     buf_fini(&title);
 }
@@ -215,7 +217,7 @@ static void pod_problem(struct status *status, const json_t *pod)
                node[0] != '\0' ? " on " : "", node);
     buf_printf(&cause, "%s%s%s", runs ? "not ready" : state.status, message[0] != '\0' ? ": " : "",
                message);
-    problems_add(&status->problems, buf_text(&subject), buf_text(&cause));
+    problems_add(&status->problems, pod, buf_text(&subject), buf_text(&cause));
     buf_fini(&subject);
     buf_fini(&cause);
 }
@@ -235,7 +237,7 @@ static void diagnose_pvc(struct status *status, const json_t *pvc)
     buf_printf(&subject, "pvc/%s in %s", field_text(pvc, "metadata.name"),
                field_text(pvc, "metadata.namespace"));
     if (strcmp(field_text(pvc, "status.phase"), "Lost") == 0)
-        problems_add(&status->problems, buf_text(&subject),
+        problems_add(&status->problems, pvc, buf_text(&subject),
                      "its volume is lost; see `shoal volume list`");
     buf_fini(&subject);
 }
@@ -252,9 +254,9 @@ static void diagnose_service(struct status *status, const json_t *service)
         const json_t *condition = json_array_get(conditions, i);
         const char *message = field_text(condition, "message");
         if (strcmp(field_text(condition, "reason"), "NoEndpoints") != 0)
-            problems_add(&status->problems, buf_text(&subject), message);
+            problems_add(&status->problems, service, buf_text(&subject), message);
         else if (status->problems.count == 0)
-            problems_add(&status->notes, buf_text(&subject), message);
+            problems_add(&status->notes, service, buf_text(&subject), message);
     }
     buf_fini(&subject);
 }
@@ -271,7 +273,7 @@ static void ingress_problems(struct status *status, const json_t *ingress)
     for (size_t i = 0; i < json_array_size(problems); i++) {
         const char *problem = json_string_value(json_array_get(problems, i));
         if (problem != NULL)
-            problems_add(&status->problems, buf_text(&subject), problem);
+            problems_add(&status->problems, ingress, buf_text(&subject), problem);
     }
     buf_fini(&subject);
 }
@@ -295,10 +297,10 @@ void status_diagnose(struct status *status)
     each(status, status->pods, pod_problem);
     each(status, json_object_get(status->lists, "ingresses"), ingress_problems);
     if (field_true(status->gossip, renamed_key(status->gossip, "failoverPaused")))
-        problems_add(&status->problems, "failover is paused",
+        problems_add(&status->problems, NULL, "failover is paused",
                      "many nodes disappeared at once, which may be a network partition");
     if (json_is_false(field_at(status->gossip, "synced")))
-        problems_add(&status->warnings, "this node",
+        problems_add(&status->warnings, NULL, "this node",
                      "it is still catching up with its peers, so this report may be incomplete");
     if (status->problems.count == 0)
         each_workload(status, STATUS_WORKLOAD_KINDS_COUNT, diagnose_shortage);

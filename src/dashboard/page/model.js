@@ -46,38 +46,6 @@ export function machineRoom(node, use) {
   ];
 }
 
-// ---- pods
-
-// As kubectl's column STATUS has it, and why. Objects do not change, so each is looked at once.
-const known = new WeakMap();
-export function podState(pod) {
-  if (!known.has(pod)) known.set(pod, lookAt(pod));
-  return known.get(pod);
-}
-
-function lookAt(pod) {
-  const status = pod.status ?? {};
-  const main = status.containerStatuses ?? [];
-  const ready = main.filter((container) => container.ready).length;
-  const total = pod.spec?.containers?.length ?? main.length;
-  const restarts = main.reduce((sum, container) => sum + (container.restartCount ?? 0), 0);
-  const stuck = [...(status.initContainerStatuses ?? []), ...main].find((container) =>
-    container.state?.waiting?.reason && !['ContainerCreating', 'PodInitializing'].includes(container.state.waiting.reason));
-  const ended = main.find((container) => container.state?.terminated && container.state.terminated.exitCode !== 0);
-  const notReady = conditionOf(pod, 'Ready');
-  let text = status.reason || status.phase || 'Pending';
-  let message = status.message || '';
-  if (stuck) [text, message] = [stuck.state.waiting.reason, stuck.state.waiting.message || message];
-  else if (ended) [text, message] = [ended.state.terminated.reason, ended.state.terminated.message || `exit code ${ended.state.terminated.exitCode}`];
-  if (pod.metadata.deletionTimestamp) text = 'Terminating';
-  const done = status.phase === 'Succeeded';
-  const well = done || (status.phase === 'Running' && ready === total && !stuck);
-  if (text === 'Running' && !well) message ||= notReady?.message ?? '';
-  const starting = text === 'Pending' || text === 'ContainerCreating' || text === 'PodInitializing' || text === 'Terminating' || text === 'Running';
-  return { text: done ? 'Completed' : text, message, ready, total, restarts, done, well,
-    tone: done ? 'dim' : well ? 'good' : starting ? 'warn' : 'bad' };
-}
-
 // ---- workloads
 
 const counts = {
@@ -130,72 +98,14 @@ export function runState(run, jobOf = () => undefined) {
     ended: steps.filter(({ phase }) => phase !== 'Waiting' && phase !== 'Running').length };
 }
 
-// ---- what is not well
+// ---- links
 
-// What to do about it, where the message does not say so itself.
-const ADVICE = [
-  [/ImagePull|InvalidImageName/, 'Check the name of the image, and whether the machines may pull it.'],
-  [/CrashLoopBackOff|^Error|backoff limit|^step /, 'Its logs say why it ends.'],
-  [/OOMKilled/, 'It needs more memory than its limit.'],
-  [/not enough/, 'Ask for less, or add a machine.'],
-  [/takes no new pods/, 'Make room on its disk: shoal image prune.'],
-  [/machine (dead|suspect)/, 'Its work has moved to others. Start its agent again, or ban the machine.'],
-];
+export const WORKLOAD_RESOURCES = { Deployment: 'deployments', DaemonSet: 'daemonsets', StatefulSet: 'statefulsets', ReplicaSet: 'replicasets', Job: 'jobs' };
 
-// "back-off 10 s ..." and "back-off 20 s ..." are one cause.
-const causeOf = (text) => text.replace(/back-off \d+ ?\w+/, 'back-off');
-
-// Of runs that belong together, the last one counts.
-function lastOnes(items) {
-  const last = new Map();
-  for (const item of items) {
-    const owner = item.metadata.ownerReferences?.[0]?.uid ?? item.metadata.uid;
-    const other = last.get(owner);
-    if (!other || other.metadata.creationTimestamp <= item.metadata.creationTimestamp) last.set(owner, item);
-  }
-  return [...last.values()];
-}
-
-export function troubles({ nodes, workloads, jobs, runs, pods }) {
-  const found = new Map();
-  const add = (link, name, cause) => {
-    const key = causeOf(cause);
-    if (!found.has(key)) found.set(key, { cause, advice: ADVICE.find(([pattern]) => pattern.test(cause))?.[1] ?? '', subjects: new Map() });
-    const { subjects } = found.get(key);
-    subjects.set(link, { link, name, count: (subjects.get(link)?.count ?? 0) + 1 });
-  };
-  for (const node of nodes) {
-    const { state } = machineState(node);
-    const link = `#/machine/${node.metadata.name}`;
-    if (state !== 'alive' && state !== 'left') add(link, node.metadata.name, `machine ${state}`);
-    const full = conditionOf(node, 'DiskPressure');
-    const cut = conditionOf(node, 'NetworkUnavailable');
-    if (state === 'alive' && full?.status === 'True') add(link, node.metadata.name, `takes no new pods: ${full.message}`);
-    if (state === 'alive' && cut?.status === 'True') add(link, node.metadata.name, `its pods do not reach other machines: ${cut.message}`);
-    for (const { status, reason, message } of state === 'alive' ? node.status?.conditions ?? [] : [])
-      if (status === 'True' && ['Error', 'Warning', 'AgentInSafeMode'].includes(reason)) add(link, node.metadata.name, message);
-  }
-  const ended = new Set(jobs.filter((job) => workloadState(job).ended).map((job) => job.metadata.uid));
-  for (const workload of [...workloads, ...jobs.filter((job) => !ended.has(job.metadata.uid))])
-    for (const slot of workload.status?.pendingSlots ?? [])
-      if (!slot.placed) add(linkTo(workload), workload.metadata.name, slot.reason);
-  for (const job of lastOnes(jobs.filter((one) => one.metadata.ownerReferences?.[0]?.kind !== 'PipelineRun')))
-    if (workloadState(job).failed) add(linkTo(job), job.metadata.name, `Job failed: ${conditionOf(job, 'Failed').message}`);
-  for (const run of lastOnes(runs)) if (run.status?.phase === 'Failed') add(linkTo(run), run.metadata.name, run.status.message);
-  for (const pod of pods) {
-    const state = podState(pod);
-    if (state.well || pod.metadata.ownerReferences?.some((owner) => ended.has(owner.uid))) continue;
-    const young = Date.now() - Date.parse(pod.metadata.creationTimestamp) < 5000;
-    if (state.text !== 'Terminating' && !(young && state.tone === 'warn'))
-      add(linkTo(pod), pod.metadata.name, state.message ? `${state.text}: ${state.message}` : state.text === 'Running' ? 'not ready' : state.text);
-  }
-  return [...found.values()].map((trouble) => ({ ...trouble, subjects: [...trouble.subjects.values()] }))
-    .sort((a, b) => b.subjects.length - a.subjects.length);
-}
-
-// The page about an object.
-export function linkTo({ kind, metadata }) {
-  const place = `${metadata.namespace ?? 'default'}/${metadata.name}`;
-  if (kind === 'PipelineRun') return `#/run/${place}`;
-  return kind === 'Pod' || !kind ? `#/pod/${place}` : `#/workload/${kind}/${place}`;
+// Returns the URL of an object's page, or undefined if its kind has none.
+export function linkTo({ kind, metadata: { namespace, name } }) {
+  if (kind === 'Node') return `#/machine/${name}`;
+  if (kind === 'Pod') return `#/pod/${namespace}/${name}`;
+  if (kind === 'PipelineRun') return `#/run/${namespace}/${name}`;
+  return kind in WORKLOAD_RESOURCES ? `#/workload/${kind}/${namespace}/${name}` : undefined;
 }

@@ -1,6 +1,7 @@
 // What is not well, the machines, and what runs on them.
 import { useState } from 'preact/hooks';
-import { images, linkTo, machineRoom, machineState, podState, runState, troubles, workloadState } from './model.js';
+import { Health } from './health.js';
+import { images, linkTo, machineRoom, machineState, runState, workloadState } from './model.js';
 import { Bar, Empty, Mark, Panel, Search, html } from './parts.js';
 import { all, podsOf, podsOn } from './store.js';
 import { Table } from './table.js';
@@ -15,18 +16,11 @@ const workloads = () => [...['deployments', 'statefulsets', 'daemonsets'].flatMa
 function Machine({ node }) {
   const { state, tone, cordoned } = machineState(node);
   const name = node.metadata.name;
-  const count = podsOn(name).filter((pod) => !podState(pod).done).length;
+  const count = podsOn(name).filter((pod) => !pod.summary.done).length;
   return html`<a class="card" href=${`#/machine/${name}`}>
     <header><strong>${name}</strong><${Mark} tone=${cordoned && tone === 'good' ? 'warn' : tone}>${cordoned ? 'takes no new pods' : state}<//></header>
     ${machineRoom(node, useOf('nodes', node)).map((bar) => html`<${Bar} ...${bar} />`)}
     <footer>${count} ${count === 1 ? 'pod' : 'pods'}</footer></a>`;
-}
-
-function Trouble({ cause, advice, subjects }) {
-  const more = subjects.length - 3;
-  return html`<li><div>${subjects.slice(0, 3).map(({ link, name, count }, at) =>
-    html`${at > 0 ? ', ' : ''}<a href=${link}>${name}</a>${count > 1 ? ` ×${count}` : ''}`)}
-    ${more > 0 ? ` and ${more} more` : ''}</div><p>${cause}</p>${advice ? html`<p class="advice">${advice}</p>` : ''}</li>`;
 }
 
 // How many pods it has on which machine: "m1 ×2".
@@ -58,7 +52,7 @@ function Doors({ nodes }) {
 
 // One that nobody looks after.
 const podRow = (pod) => ({ key: pod.metadata.uid, cells: [html`<a href=${linkTo(pod)}>${pod.metadata.name}</a> <small>Pod</small>`,
-  pod.metadata.namespace, html`<${Mark} tone=${podState(pod).tone}>${podState(pod).text}<//>`, pod.spec?.nodeName,
+  pod.metadata.namespace, html`<${Mark} tone=${pod.summary.tone}>${pod.summary.status}<//>`, pod.spec?.nodeName,
   html`<code>${pod.spec.containers.map((container) => container.image).join(', ')}</code>`] });
 
 function row(workload) {
@@ -90,21 +84,15 @@ function Busy() {
     ${items.length > 5 ? html` and <a href="#/jobs">${items.length - 5} more</a>` : ''}</p>`;
 }
 
-function Health({ nodes, list, pods }) {
-  const bad = troubles({ nodes, workloads: list, jobs: all('jobs'), runs: all('pipelineruns'), pods });
-  return html`<section class=${`health ${bad.length ? 'bad' : 'good'}`} aria-live="polite">
-    <h1>${bad.length ? `${bad.length} ${bad.length === 1 ? 'thing needs' : 'things need'} attention` : 'All is well'}</h1>
-    <p>${nodes.filter((node) => machineState(node).state === 'alive').length} of ${nodes.length} machines alive,
-      ${' '}${pods.filter((pod) => podState(pod).well && !podState(pod).done).length} pods running</p><${Busy} />
-    ${bad.length ? html`<ul>${bad.slice(0, 20).map((trouble) => html`<${Trouble} key=${trouble.cause} ...${trouble} />`)}</ul>` : ''}</section>`;
-}
+const Totals = ({ nodes, pods }) => html`<p>${nodes.filter((node) => machineState(node).state === 'alive').length} of ${nodes.length} machines alive,
+  ${' '}${pods.filter(({ summary }) => summary.healthy && !summary.done).length} pods running</p>`;
 
 export function Overview() {
   const nodes = [...all('nodes')].sort(byName);
   const pods = all('pods');
   const list = workloads().sort(byName);
   const alone = pods.filter((pod) => !pod.metadata.ownerReferences?.length);
-  return html`<${Health} nodes=${nodes} list=${list} pods=${pods} />
+  return html`<${Health}><${Totals} nodes=${nodes} pods=${pods} /><${Busy} /><//>
     <${Panel} title="Machines" count=${nodes.length}><div class="cards">${nodes.map((node) => html`<${Machine} key=${node.metadata.uid ?? node.metadata.name} node=${node} />`)}</div><//>
     <${Workloads} list=${[...list, ...alone]} />
     <${Doors} nodes=${nodes} />`;

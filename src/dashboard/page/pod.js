@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import { Use } from './chart.js';
 import { Button } from './commands.js';
 import { Logs } from './logs.js';
-import { linkTo, podState } from './model.js';
+import { linkTo } from './model.js';
 import { Mark, Panel, html } from './parts.js';
 import { all, find } from './store.js';
 import { Table } from './table.js';
@@ -31,14 +31,14 @@ export function Pod({ namespace, name }) {
   const [shell, setShell] = useState(null);
   const pod = find('pods', namespace, name);
   if (!pod) return html`<${Gone} what=${`Pod ${name}`} />`;
-  const state = podState(pod);
+  const state = pod.summary;
   const openShell = async (container) => {
     const { Shell } = await import('./shell.js');
     setShell({ Shell, container });
   };
   const isMine = ({ involvedObject: object }) => object?.kind === 'Pod' && object.name === name && object.namespace === namespace;
   return html`<header class="title"><h1>${name}</h1><small>Pod in ${namespace}<${Owner} pod=${pod} />, on <a href=${`#/machine/${pod.spec?.nodeName}`}>${pod.spec?.nodeName}</a>${pod.status?.podIP ? `, ${pod.status.podIP}` : ''}</small>
-      <${Mark} tone=${state.tone}>${state.text}<//> ${state.well ? '' : state.message}
+      <${Mark} tone=${state.tone}>${state.status}<//> ${state.healthy ? '' : state.message}
       <div class="tools"><${Button} words=${['delete', '-n', namespace, `pod/${name}`]} ask=${pod.metadata.ownerReferences?.length ? `Delete ${name}? Its workload starts another.` : `Delete ${name}?`}>Delete<//></div></header>
     <${Panel} title="Containers"><${Containers} pod=${pod} onShell=${openShell} /><//>
     ${shell ? html`<${Panel} title=${`Shell in ${shell.container}`}><${shell.Shell} key=${shell.container} namespace=${namespace} name=${name} container=${shell.container} /><//>` : ''}

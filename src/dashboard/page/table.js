@@ -2,7 +2,7 @@
 // height, and empty space stands for the others.
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { Age, Empty, Mark, html, now } from './parts.js';
-import { duration, podState } from './model.js';
+import { duration, linkTo } from './model.js';
 
 const LONG = 100;
 const STEP = 10; // rows that are drawn at once when somebody scrolls, and ahead
@@ -47,20 +47,20 @@ export function Table({ columns, items, row }) {
 // ---- pods
 
 const RANK = { bad: 0, warn: 1, good: 2, dim: 3 };
-const byNeed = (a, b) => RANK[podState(a).tone] - RANK[podState(b).tone] || (a.metadata.name < b.metadata.name ? -1 : 1);
+const byNeed = (a, b) => RANK[a.summary.tone] - RANK[b.summary.tone] || (a.metadata.name < b.metadata.name ? -1 : 1);
 
 // Those that need somebody come first.
 export function PodTable({ pods, wanted = '', withMachine = true }) {
   const word = wanted.toLowerCase();
-  const has = (pod) => `${pod.metadata.name} ${podState(pod).text} ${pod.spec?.nodeName}`.toLowerCase().includes(word);
+  const has = (pod) => `${pod.metadata.name} ${pod.summary.status} ${pod.spec?.nodeName}`.toLowerCase().includes(word);
   const items = (word ? pods.filter(has) : [...pods]).sort(byNeed);
   if (items.length === 0) return html`<${Empty}>${word ? 'No pod is like that.' : 'No pods.'}<//>`;
   const row = (pod) => {
-    const state = podState(pod);
+    const state = pod.summary;
     return { key: pod.metadata.uid, cells: [
-      html`<a href=${`#/pod/${pod.metadata.namespace}/${pod.metadata.name}`}>${pod.metadata.name}</a>`,
-      html`<${Mark} tone=${state.tone}>${state.text}<//>${state.well ? '' : html` <span class="why" title=${state.message}>${state.message}</span>`}`,
-      `${state.ready}/${state.total}`, state.restarts,
+      html`<a href=${linkTo(pod)}>${pod.metadata.name}</a>`,
+      html`<${Mark} tone=${state.tone}>${state.status}<//>${state.healthy ? '' : html` <span class="why" title=${state.message}>${state.message}</span>`}`,
+      `${state.ready}/${state.containers}`, state.restarts,
       ...(withMachine ? [html`<a href=${`#/machine/${pod.spec?.nodeName}`}>${pod.spec?.nodeName}</a>`] : []),
       html`<${Age} time=${pod.metadata.creationTimestamp} />`] };
   };
@@ -71,12 +71,11 @@ export function PodTable({ pods, wanted = '', withMachine = true }) {
 // ---- events
 
 export const timeOf = (event) => event.lastTimestamp ?? event.eventTime ?? event.metadata.creationTimestamp;
-const aboutPage = { Pod: 'pod', Node: 'machine' };
 
-function Subject({ object }) {
-  const text = `${object?.kind?.toLowerCase()}/${object?.name}`;
-  const page = aboutPage[object?.kind];
-  return page ? html`<a href=${`#/${page}/${page === 'pod' ? `${object.namespace}/` : ''}${object.name}`}>${text}</a>` : text;
+function Subject({ object = {} }) {
+  const text = `${object.kind?.toLowerCase()}/${object.name}`;
+  const link = linkTo({ kind: object.kind, metadata: object });
+  return link ? html`<a href=${link}>${text}</a>` : text;
 }
 
 // The events as dots from the oldest to now.

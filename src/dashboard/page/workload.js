@@ -3,12 +3,11 @@ import { useEffect, useState } from 'preact/hooks';
 import { Requests, Use } from './chart.js';
 import { Button } from './commands.js';
 import { LogsOf } from './logs.js';
-import { command, images, newestHash, versionHash, podState, workloadState } from './model.js';
+import { WORKLOAD_RESOURCES, command, images, linkTo, newestHash, versionHash, workloadState } from './model.js';
 import { Age, Empty, Mark, Panel, Search, html } from './parts.js';
 import { all, find, getJson, podsOf } from './store.js';
 import { EventTable, PodTable, Table, Timeline } from './table.js';
 
-const plural = { Deployment: 'deployments', DaemonSet: 'daemonsets', StatefulSet: 'statefulsets', ReplicaSet: 'replicasets', Job: 'jobs' };
 const SEARCHED = 12; // so many pods are seen at a glance
 const MANY = 200; // whose spots are small
 
@@ -38,8 +37,8 @@ function Spots({ workload, pods }) {
   const isOld = (pod) => newest !== '' && versionHash(pod) !== newest;
   return html`<ul class="places">${[...places].sort().map(([name, mine]) => {
     return html`<li key=${name}><a href=${`#/machine/${name}`}>${name}</a>
-      <span class=${pods.length > MANY ? 'spots many' : 'spots'} aria-hidden="true">${mine.map((pod) => html`<a key=${pod.metadata.uid} tabindex="-1" href=${`#/pod/${pod.metadata.namespace}/${pod.metadata.name}`}
-        class=${`${podState(pod).tone}${isOld(pod) ? ' old' : ''}`} title=${`${pod.metadata.name}: ${podState(pod).text}${isOld(pod) ? ', older version' : ''}`}></a>`)}</span></li>`;
+      <span class=${pods.length > MANY ? 'spots many' : 'spots'} aria-hidden="true">${mine.map((pod) => html`<a key=${pod.metadata.uid} tabindex="-1" href=${linkTo(pod)}
+        class=${`${pod.summary.tone}${isOld(pod) ? ' old' : ''}`} title=${`${pod.metadata.name}: ${pod.summary.status}${isOld(pod) ? ', older version' : ''}`}></a>`)}</span></li>`;
   })}</ul>${pods.some(isOld) ? html`<p class="about">Hollow: still the version before.</p>` : ''}`;
 }
 
@@ -91,7 +90,7 @@ const servicesOf = ({ metadata, spec }) => all('services').filter((service) => s
   Object.entries(service.spec.selector).every(([key, value]) => spec.template?.metadata?.labels?.[key] === value));
 
 export function Workload({ kind, namespace, name }) {
-  const workload = find(plural[kind], namespace, name);
+  const workload = find(WORKLOAD_RESOURCES[kind], namespace, name);
   if (!workload) return html`<${Gone} what=${`${kind} ${name}`} />`;
   const state = workloadState(workload);
   const pods = podsOf(workload);
