@@ -5,14 +5,14 @@ import { Output } from './commands.js';
 import { Events } from './events.js';
 import { Gossip } from './gossip.js';
 import { Jobs } from './jobs.js';
-import { Machine } from './machine.js';
+import { Machine } from './node.js';
 import { Overview } from './overview.js';
-import { html } from './parts.js';
+import { html } from './components.js';
 import { Pipelines } from './pipelines.js';
 import { Pod } from './pod.js';
-import { Run } from './run.js';
+import { Run } from './pipeline_run.js';
 import { connection, follow } from './store.js';
-import { meter } from './use.js';
+import { meter } from './usage.js';
 import { Workload } from './workload.js';
 
 // '#/pod/default/web-0'

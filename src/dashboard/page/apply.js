@@ -1,7 +1,7 @@
 import { signal } from '@preact/signals';
 import { useEffect, useState } from 'preact/hooks';
 import { ask, run } from './commands.js';
-import { Panel, html } from './parts.js';
+import { Panel, html } from './components.js';
 
 const EXAMPLE = `apiVersion: apps/v1
 kind: Deployment

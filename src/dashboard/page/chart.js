@@ -2,8 +2,8 @@ import uPlot from 'uplot';
 import { signal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import { bytes, cores } from './model.js';
-import { Empty, Panel, html } from './parts.js';
-import { recall, total, useOf } from './use.js';
+import { Empty, Panel, html } from './components.js';
+import { recall, total, useOf } from './usage.js';
 
 const WINDOW_S = 300; // at least
 const HEIGHT_PX = 150;

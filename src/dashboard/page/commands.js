@@ -1,6 +1,6 @@
 // Buttons do what shoal's commands do, and show which.
 import { signal } from '@preact/signals';
-import { html } from './parts.js';
+import { html } from './components.js';
 
 export const shown = signal(null); // { text, output, code }
 

@@ -1,6 +1,6 @@
 // What happened lately, in the whole cluster.
 import { useState } from 'preact/hooks';
-import { Panel, Search, html } from './parts.js';
+import { Panel, Search, html } from './components.js';
 import { all } from './store.js';
 import { EventTable } from './table.js';
 

@@ -1,7 +1,7 @@
 // Who of the machines doubts whom, as one of them sees it.
 import { useEffect, useState } from 'preact/hooks';
 import { duration } from './model.js';
-import { Empty, Mark, Panel, html } from './parts.js';
+import { Empty, Mark, Panel, html } from './components.js';
 import { getJson } from './store.js';
 import { Table } from './table.js';
 

@@ -3,7 +3,7 @@ import { signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { ask } from './commands.js';
 import { linkTo } from './model.js';
-import { html } from './parts.js';
+import { html } from './components.js';
 
 // The command lists all pods, so the page polls less often when it is slow, as in a large cluster.
 const POLL_MS_MIN = 2000, POLL_MS_MAX = 15000;

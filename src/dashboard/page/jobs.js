@@ -1,7 +1,7 @@
 // Jobs, and what starts them at set times.
 import { Button } from './commands.js';
 import { linkTo, workloadState } from './model.js';
-import { Age, Empty, Mark, Panel, Took, html } from './parts.js';
+import { Age, Empty, Mark, Panel, Took, html } from './components.js';
 import { all } from './store.js';
 import { Table } from './table.js';
 

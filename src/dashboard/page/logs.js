@@ -1,7 +1,7 @@
 // Logs of one pod, or of all pods of a workload together, as they are written.
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { stream } from './commands.js';
-import { Empty, Panel, Search, html } from './parts.js';
+import { Empty, Panel, Search, html } from './components.js';
 
 const LINES_MAX = 5000;
 const BLOCK_LINES = 200; // lines are drawn in blocks, so that a new line does not lay out all others anew

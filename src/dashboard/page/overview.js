@@ -2,10 +2,10 @@
 import { useState } from 'preact/hooks';
 import { Health } from './health.js';
 import { images, linkTo, machineRoom, machineState, runState, workloadState } from './model.js';
-import { Bar, Empty, Mark, Panel, Search, html } from './parts.js';
+import { Bar, Empty, Mark, Panel, Search, html } from './components.js';
 import { all, podsOf, podsOn } from './store.js';
 import { Table } from './table.js';
-import { useOf } from './use.js';
+import { useOf } from './usage.js';
 
 const byName = (a, b) => (a.metadata.name < b.metadata.name ? -1 : 1);
 

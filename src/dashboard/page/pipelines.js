@@ -2,7 +2,7 @@
 import { useState } from 'preact/hooks';
 import { Button, run as runCommand } from './commands.js';
 import { linkTo, runState } from './model.js';
-import { Age, Empty, Mark, Panel, Took, html } from './parts.js';
+import { Age, Empty, Mark, Panel, Took, html } from './components.js';
 import { all } from './store.js';
 import { Table } from './table.js';
 

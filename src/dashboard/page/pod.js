@@ -4,7 +4,7 @@ import { Use } from './chart.js';
 import { Button } from './commands.js';
 import { Logs } from './logs.js';
 import { linkTo } from './model.js';
-import { Mark, Panel, html } from './parts.js';
+import { Mark, Panel, html } from './components.js';
 import { all, find } from './store.js';
 import { Table } from './table.js';
 import { Events, Gone } from './workload.js';

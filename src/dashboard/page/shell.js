@@ -2,7 +2,7 @@
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
 import { useEffect, useRef } from 'preact/hooks';
-import { html } from './parts.js';
+import { html } from './components.js';
 
 const INPUT = 0, ERROR = 3, RESIZE = 4;
 const SHELL = 'if command -v bash >/dev/null; then exec bash; else exec sh; fi';

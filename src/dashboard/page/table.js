@@ -1,7 +1,7 @@
 // Tables. A long one scrolls in a box of its own, and only the rows near what is seen are drawn: all rows of it have one
 // height, and empty space stands for the others.
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { Age, Empty, Mark, html, now } from './parts.js';
+import { Age, Empty, Mark, html, now } from './components.js';
 import { duration, linkTo } from './model.js';
 
 const LONG = 100;

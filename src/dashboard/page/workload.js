@@ -4,7 +4,7 @@ import { Requests, Use } from './chart.js';
 import { Button } from './commands.js';
 import { LogsOf } from './logs.js';
 import { WORKLOAD_RESOURCES, command, images, linkTo, newestHash, versionHash, workloadState } from './model.js';
-import { Age, Empty, Mark, Panel, Search, html } from './parts.js';
+import { Age, Empty, Mark, Panel, Search, html } from './components.js';
 import { all, find, getJson, podsOf } from './store.js';
 import { EventTable, PodTable, Table, Timeline } from './table.js';
 

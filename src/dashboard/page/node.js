@@ -2,9 +2,9 @@
 import { Use } from './chart.js';
 import { Button } from './commands.js';
 import { machineRoom, machineState } from './model.js';
-import { Bar, Mark, Panel, html } from './parts.js';
+import { Bar, Mark, Panel, html } from './components.js';
 import { all, find, podsOn } from './store.js';
-import { useOf } from './use.js';
+import { useOf } from './usage.js';
 import { Events, Gone, Pods } from './workload.js';
 
 export function Machine({ name }) {

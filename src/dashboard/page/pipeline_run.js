@@ -3,7 +3,7 @@ import { Button } from './commands.js';
 import { layOut } from './graph.js';
 import { LogsOf } from './logs.js';
 import { linkTo, runState } from './model.js';
-import { Empty, Mark, Panel, Took, html } from './parts.js';
+import { Empty, Mark, Panel, Took, html } from './components.js';
 import { parametersOf, Values } from './pipelines.js';
 import { find, podsOf } from './store.js';
 import { PodTable, Table } from './table.js';
