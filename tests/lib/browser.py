@@ -41,9 +41,9 @@ def click(browser, title):
 def apply_and_look_inside(browser, page):
     """A manifest is pasted, shown as a plan, and applied; then a shell runs in its pod."""
     browser.get(f"{page}#/apply")
-    await_text(browser, "Apply a file")
+    await_text(browser, "Apply a manifest")
     browser.find_element("tag name", "textarea").send_keys(MANIFEST)
-    click(browser, "Show what would change")
+    click(browser, "Preview changes")
     await_text(browser, "1 pod starts on")
     await_text(browser, "+kind: Pod")
     click(browser, "Apply")
@@ -59,14 +59,14 @@ def apply_and_look_inside(browser, page):
 def run_by_keyboard(browser, page):
     """A run is started with a parameter of its own; its steps are a list of links, each of which says all that its box shows."""
     browser.get(f"{page}#/pipelines")
-    await_text(browser, "Past runs")
+    await_text(browser, "Recent runs")
     click(browser, "Run…")
     field = browser.find_element("xpath", "//label[contains(., 'least')]/input")
     field.send_keys(Keys.CONTROL, "a")
     field.send_keys("2", Keys.ENTER)
     await_text(browser, "least 2")
     browser.get(f"{page}#/run/default/first")
-    await_text(browser, "3 of 3 have ended")
+    await_text(browser, "3 of 3 finished")
     steps = browser.find_elements("css selector", "ol a")
     said = " ".join(steps[1].get_attribute("textContent").split())
     if not ("test" in said and "Succeeded" in said and "after train" in said and "accuracy" in said):
@@ -82,21 +82,21 @@ def main():
     pods = json.loads(shoal("get", "pods", "-l", "app=site", "-o", "json"))["items"]
     pod = next(item["metadata"]["name"] for item in pods if "deletionTimestamp" not in item["metadata"])
     pages = {
-        "overview": ("", "Machines"),
-        "workload": ("workload/Deployment/default/site", "Versions"),
+        "overview": ("", "Nodes"),
+        "workload": ("workload/Deployment/default/site", "Revisions"),
         "pod": (f"pod/default/{pod}", "Containers"),
-        "machine": ("machine/m1", "Room"),
-        "jobs": ("jobs", "Schedules"),
-        "pipelines": ("pipelines", "Past runs"),
+        "node": ("node/m1", "Capacity"),
+        "jobs": ("jobs", "CronJobs"),
+        "pipelines": ("pipelines", "Recent runs"),
         "run": ("run/default/first", "Step deploy"),
         "events": ("events", "Scheduled"),
-        "gossip": ("gossip", "Doubted by"),
-        "apply": ("apply", "Apply a file"),
+        "gossip": ("gossip", "Suspected by"),
+        "apply": ("apply", "Apply a manifest"),
     }
     browser = open_browser()
     try:
         browser.get(link)
-        await_text(browser, "Machines")
+        await_text(browser, "Nodes")
         for name, (place, word) in pages.items():
             browser.get(f"{page}#/{place}")
             await_text(browser, word)

@@ -40,7 +40,7 @@ probe.frames = (ms, step, done) => {
 };
 """
 # As fast as a finger throws a page. A long table scrolls by itself.
-SCROLL = "probe.frames(3000, (ms) => (document.querySelector('.long') ?? document.documentElement).scrollTo(0, ms * 6), arguments[0])"
+SCROLL = "probe.frames(3000, (ms) => (document.querySelector('.virtual') ?? document.documentElement).scrollTo(0, ms * 6), arguments[0])"
 CROWD = "workload/Deployment/default/crowd"
 STAY = "probe.frames(6000, () => {}, arguments[0])"
 
@@ -106,9 +106,9 @@ def see_changes(visit, count):
     one, two = (f"new-{time.time_ns() // 1000000 + i}" for i in range(2))  # nothing has told of them yet
     visit.sees("workload", CROWD, f"/{count - 1} ready", lambda: scale(count - 1))
     visit.sees("overview", "", one, lambda: shoal("apply", "-f", "-", given=pod(one)))
-    visit.sees("pod", f"pod/default/{one}", "not there", lambda: shoal("delete", "pod", one))
+    visit.sees("pod", f"pod/default/{one}", "not found", lambda: shoal("delete", "pod", one))
     visit.sees("events", "events", two, lambda: shoal("apply", "-f", "-", given=pod(two)))
-    visit.sees("machine", "machine/m2", "takes no new pods", lambda: shoal("cordon", "m2"))
+    visit.sees("node", "node/m2", "cordoned", lambda: shoal("cordon", "m2"))
     shoal("uncordon", "m2")
     visit.sees("jobs", "jobs", one, lambda: shoal("create", "job", one, "--image=shoal.example/busybox:1", "--", "true"))
     visit.sees("pipelines", "pipelines", one, lambda: shoal("pipeline", "run", "prices", "--name", one))
@@ -122,13 +122,13 @@ def main():
     try:
         since = time.monotonic()
         browser.get(link)
-        await_text(browser, "Machines", 60)
+        await_text(browser, "Nodes", 60)
         browser.execute_script(PROBE)
         visit = Visit(browser, link)
         print(f"figures: first page after {time.monotonic() - since:.2f} s")
         count = int(shoal("get", "deployment", "crowd", "-o", "jsonpath={.spec.replicas}"))
         see_changes(visit, count)
-        for title, place in {"overview": "", "workload": CROWD, "machine": "machine/m1", "events": "events"}.items():
+        for title, place in {"overview": "", "workload": CROWD, "node": "node/m1", "events": "events"}.items():
             visit.open(place)
             visit.moves(f"{title}, scrolled", SCROLL)
         for title, place in {"overview": "", "workload": CROWD}.items():

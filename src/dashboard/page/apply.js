@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals';
 import { useEffect, useState } from 'preact/hooks';
-import { ask, run } from './commands.js';
+import { execute, run } from './commands.js';
 import { Panel, html } from './components.js';
 
 const EXAMPLE = `apiVersion: apps/v1
@@ -24,53 +24,53 @@ kind: Service
 metadata:
   name: hello
 spec:
-  type: LoadBalancer       # every machine answers at this port
+  type: LoadBalancer       # Every node listens on this port.
   selector: {app: hello}
   ports:
   - port: 80
 `;
 
-// Files may be dropped on any page.
-const dropped = signal(null);
+// Files can be droppedFiles on any page.
+const droppedFiles = signal(null);
 addEventListener('dragover', (event) => event.preventDefault());
 addEventListener('drop', (event) => {
   event.preventDefault();
-  dropped.value = event.dataTransfer.files;
+  droppedFiles.value = event.dataTransfer.files;
   location.hash = '#/apply';
 });
 
-const toneOf = (line) => (line[0] === '+' ? 'plus' : line[0] === '-' ? 'minus' : '');
+const diffClass = (line) => (line[0] === '+' ? 'added' : line[0] === '-' ? 'removed' : '');
 
-// Which pods would start and stop, and where; and the objects line by line.
+// Shows which pods would start and stop on which nodes, and a diff of the objects.
 function Plan({ plan, diff }) {
-  if (plan.code !== 0 || diff.code > 1) return html`<pre class="wrong">${plan.code !== 0 ? plan.output : diff.output}</pre>`;
+  if (plan.code !== 0 || diff.code > 1) return html`<pre class="error">${plan.code !== 0 ? plan.output : diff.output}</pre>`;
   return html`<pre class="plan">${plan.output}</pre>
-    ${diff.output ? html`<details open><summary>Line by line</summary><pre class="diff">${diff.output.split('\n').map((line) =>
-      html`<span class=${toneOf(line)}>${line + '\n'}</span>`)}</pre></details>` : ''}`;
+    ${diff.output ? html`<details open><summary>Diff</summary><pre class="diff">${diff.output.split('\n').map((line) =>
+      html`<span class=${diffClass(line)}>${line + '\n'}</span>`)}</pre></details>` : ''}`;
 }
 
-// A file is shown with what it would change before it does.
+// Previews the changes that a manifest would make, and then applies it.
 export function Apply() {
   const [text, setText] = useState('');
-  const [looked, setLooked] = useState(null);
-  const look = async (input) => {
+  const [preview, setPreview] = useState(null);
+  const loadPreview = async (input) => {
     setText(input);
-    setLooked(null);
+    setPreview(null);
     if (!input.trim()) return;
-    const [plan, diff] = await Promise.all([ask(['plan', '-f', '-'], input), ask(['diff', '-f', '-'], input)]);
-    setLooked({ plan, diff, input });
+    const [plan, diff] = await Promise.all([execute(['plan', '-f', '-'], input), execute(['diff', '-f', '-'], input)]);
+    setPreview({ plan, diff, input });
   };
-  const read = async (files) => look((await Promise.all([...files].map((file) => file.text()))).join('\n---\n'));
+  const readFiles = async (files) => loadPreview((await Promise.all([...files].map((file) => file.text()))).join('\n---\n'));
   useEffect(() => {
-    if (dropped.value?.length) read(dropped.value);
-    dropped.value = null;
-  }, [dropped.value]);
-  return html`<${Panel} title="Apply a file" about="Kubernetes YAML says what is to run. You see what would change before anything does."
-      tools=${html`<button type="button" onClick=${() => look(EXAMPLE)}>Take an example</button>
-        <label class="button">Choose files<input type="file" multiple accept=".yaml,.yml,.json" onChange=${(event) => read(event.target.files)} /></label>`}>
-    <textarea class="manifest" aria-label="Manifest" placeholder="Drop YAML files here, or paste them." value=${text} spellcheck=${false}
-      onInput=${(event) => { setText(event.target.value); setLooked(null); }}></textarea>
-    <div class="tools"><button type="button" disabled=${!text.trim()} onClick=${() => look(text)}>Show what would change</button>
-      <button type="button" class="main" disabled=${looked?.plan.code !== 0} onClick=${() => run(['apply', '-f', '-'], looked.input)}>Apply</button></div>
-    ${looked ? html`<${Plan} ...${looked} />` : ''}<//>`;
+    if (droppedFiles.value?.length) readFiles(droppedFiles.value);
+    droppedFiles.value = null;
+  }, [droppedFiles.value]);
+  return html`<${Panel} title="Apply a manifest" description="Create or update objects from Kubernetes YAML. You can preview the changes before you apply them."
+      actions=${html`<button type="button" onClick=${() => loadPreview(EXAMPLE)}>Load example</button>
+        <label class="button">Choose files<input type="file" multiple accept=".yaml,.yml,.json" onChange=${(event) => readFiles(event.target.files)} /></label>`}>
+    <textarea class="manifest" aria-label="Manifest" placeholder="Paste YAML or drop files here." value=${text} spellcheck=${false}
+      onInput=${(event) => { setText(event.target.value); setPreview(null); }}></textarea>
+    <div class="actions"><button type="button" disabled=${!text.trim()} onClick=${() => loadPreview(text)}>Preview changes</button>
+      <button type="button" class="primary" disabled=${preview?.plan.code !== 0} onClick=${() => run(['apply', '-f', '-'], preview.input)}>Apply</button></div>
+    ${preview ? html`<${Plan} ...${preview} />` : ''}<//>`;
 }

@@ -1,67 +1,67 @@
 import uPlot from 'uplot';
 import { signal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
-import { bytes, cores } from './model.js';
 import { Empty, Panel, html } from './components.js';
-import { recall, total, useOf } from './usage.js';
+import { bytes, cores } from './model.js';
+import { loadHistory, samplesOf, total } from './usage.js';
 
-const WINDOW_S = 300; // at least
+const WINDOW_S = 300; // The minimum time range of a chart.
 const HEIGHT_PX = 150;
 const dark = matchMedia('(prefers-color-scheme: dark)');
 const scheme = signal(dark.matches);
 dark.addEventListener('change', () => { scheme.value = dark.matches; });
 
-const clock = (seconds) => new Date(seconds * 1000).toTimeString().slice(0, 5);
+const formatTime = (seconds) => new Date(seconds * 1000).toTimeString().slice(0, 5);
 
-// Powers of two, for bytes.
-const BINARY = Array.from({ length: 50 }, (_, at) => 2 ** at);
+// Axis increments for bytes: powers of two.
+const BYTE_INCREMENTS = Array.from({ length: 50 }, (_, index) => 2 ** index);
 
-function options(box, show) {
-  const style = getComputedStyle(box);
+function options(container, format) {
+  const style = getComputedStyle(container);
   const color = style.getPropertyValue('--accent');
-  const grid = { stroke: style.getPropertyValue('--line'), width: 1 };
-  const axis = { stroke: style.getPropertyValue('--soft'), grid, ticks: { show: false } };
+  const grid = { stroke: style.getPropertyValue('--border'), width: 1 };
+  const axis = { stroke: style.getPropertyValue('--muted'), grid, ticks: { show: false } };
   return {
-    width: box.clientWidth, height: HEIGHT_PX, legend: { show: false }, cursor: { y: false },
+    width: container.clientWidth, height: HEIGHT_PX, legend: { show: false }, cursor: { y: false },
     scales: { x: { range: ({ data: [times] }) => [Math.min(times[0] ?? Infinity, (times.at(-1) ?? Date.now() / 1000) - WINDOW_S), times.at(-1) ?? Date.now() / 1000] },
       y: { range: (_, low, high) => [0, Math.max(high * 1.1, 0.01)] } },
-    axes: [{ ...axis, size: 26, values: (_, ticks) => ticks.map(clock) }, { ...axis, size: 76, space: 36, ...(show === bytes ? { incrs: BINARY } : {}), values: (_, ticks) => ticks.map(show) }],
+    axes: [{ ...axis, size: 26, values: (_, ticks) => ticks.map(formatTime) }, { ...axis, size: 76, space: 36, ...(format === bytes ? { incrs: BYTE_INCREMENTS } : {}), values: (_, ticks) => ticks.map(format) }],
     series: [{}, { stroke: color, width: 2, fill: `${color}22`, points: { show: ({ data: [times] }) => times.length < 2 } }],
   };
 }
 
-// One line over time. `points`: [seconds, value].
-function Chart({ title, points, show }) {
-  const box = useRef(null);
+// A time series. `points` is an array of [seconds, value].
+function Chart({ title, points, format }) {
+  const container = useRef(null);
   const plot = useRef(null);
   const data = [points.map(([time]) => time), points.map(([, value]) => value)];
   useEffect(() => {
-    plot.current = new uPlot(options(box.current, show), data, box.current);
-    const resize = new ResizeObserver(() => plot.current.setSize({ width: box.current.clientWidth, height: HEIGHT_PX }));
-    resize.observe(box.current);
+    plot.current = new uPlot(options(container.current, format), data, container.current);
+    const resize = new ResizeObserver(() => plot.current.setSize({ width: container.current.clientWidth, height: HEIGHT_PX }));
+    resize.observe(container.current);
     return () => { resize.disconnect(); plot.current.destroy(); };
   }, [scheme.value]);
   useEffect(() => { plot.current.setData(data); }, [points.length, points.at(-1)?.[0]]);
   const last = points.at(-1);
-  return html`<figure class="chart"><figcaption>${title} <b>${last ? show(last[1]) : ''}</b></figcaption><div ref=${box} aria-hidden="true"></div></figure>`;
+  return html`<figure class="chart"><figcaption>${title} <b>${last ? format(last[1]) : ''}</b></figcaption><div ref=${container} aria-hidden="true"></div></figure>`;
 }
 
-// What pods or machines use, together. Of more than `RECALLED` pods the past is not asked for: each would be a request.
-const RECALLED = 10;
-export function Use({ kind, objects, children }) {
-  const measured = objects.filter((object) => useOf(kind, object).length > 0);
-  const names = measured.length > RECALLED ? '' : measured.map(({ metadata }) => metadata.name).sort().join();
-  useEffect(() => { if (names) for (const object of measured) recall(kind, object).catch(() => {}); }, [names]);
-  const rings = measured.map((object) => useOf(kind, object));
-  if (rings.length === 0) return html`<${Panel} title="Use"><${Empty}>Nothing was measured yet. It is every 15 seconds, while something runs.<//><//>`;
-  return html`<${Panel} title="Use"><div class="charts">
-    <${Chart} title="Processor cores" points=${total(rings, 1)} show=${cores} />
-    <${Chart} title="Memory" points=${total(rings, 2)} show=${bytes} />${children}</div><//>`;
+// Charts the total usage of pods or nodes. History takes one request per object, so it is loaded only for a few objects.
+const HISTORY_OBJECTS_MAX = 10;
+export function Usage({ kind, objects, children }) {
+  const measured = objects.filter((object) => samplesOf(kind, object).length > 0);
+  const names = measured.length > HISTORY_OBJECTS_MAX ? '' : measured.map(({ metadata }) => metadata.name).sort().join();
+  useEffect(() => { if (names) for (const object of measured) loadHistory(kind, object).catch(() => {}); }, [names]);
+  const series = measured.map((object) => samplesOf(kind, object));
+  if (series.length === 0) return html`<${Panel} title="Usage"><${Empty}>No metrics yet. They are sampled every 15 seconds.<//><//>`;
+  return html`<${Panel} title="Usage"><div class="charts">
+    <${Chart} title="CPU (cores)" points=${total(series, 1)} format=${cores} />
+    <${Chart} title="Memory" points=${total(series, 2)} format=${bytes} />${children}</div><//>`;
 }
 
-// What comes to Services by Ingresses.
+// Charts the requests that Services receive through Ingresses.
 export function Requests({ services }) {
-  const rings = services.map((service) => useOf('services', service)).filter((ring) => ring.length > 0);
-  return rings.length === 0 ? '' : html`<${Chart} title="Requests a second" points=${total(rings, 1)} show=${cores} />
-    ${rings.length === 1 ? html`<${Chart} title="Milliseconds until answered" points=${total(rings, 2)} show=${cores} />` : ''}`;
+  const series = services.map((service) => samplesOf('services', service)).filter((samples) => samples.length > 0);
+  return series.length === 0 ? '' : html`<${Chart} title="Requests per second" points=${total(series, 1)} format=${cores} />
+    ${series.length === 1 ? html`<${Chart} title="Response time (ms)" points=${total(series, 2)} format=${cores} />` : ''}`;
 }

@@ -1,4 +1,4 @@
-// Pieces that all pages are made of.
+// Components shared by all pages.
 import { h } from 'preact';
 import htm from 'htm';
 import { signal } from '@preact/signals';
@@ -6,33 +6,33 @@ import { duration } from './model.js';
 
 export const html = htm.bind(h);
 
-// Ages grow by themselves.
+// The current time. Components that read it update every second.
 export const now = signal(Date.now());
 setInterval(() => { now.value = Date.now(); }, 1000);
 export const Age = ({ time }) => time
   ? html`<time datetime=${time} title=${new Date(time).toLocaleString()}>${duration(now.value - Date.parse(time))}</time>` : '';
 
-// How long something took, or takes until now.
-export const Took = ({ from, to }) => (from ? duration((to ? Date.parse(to) : now.value) - Date.parse(from)) : '');
+// The time between two timestamps, or since `from` if there is no `to`.
+export const Duration = ({ from, to }) => (from ? duration((to ? Date.parse(to) : now.value) - Date.parse(from)) : '');
 
-export const Mark = ({ tone, children }) => html`<span class=${`mark ${tone}`}>${children}</span>`;
+export const Status = ({ tone, children }) => html`<span class=${`status ${tone}`}>${children}</span>`;
 
-// What is used, on top of what is asked for, of the whole.
-export function Bar({ name, used, asked, whole, show }) {
-  const part = (value) => `${whole > 0 ? Math.min(100, (100 * value) / whole) : 0}%`;
-  const label = `${show(used || asked)} of ${show(whole)}`;
-  return html`<div class="bar" title=${`${name}: ${show(used)} used, ${show(asked)} requested, of ${show(whole)}`}>
-    <span>${name}</span><span class="figure">${label}</span>
-    <div role="meter" aria-label=${name} aria-valuenow=${used || asked} aria-valuemax=${whole} aria-valuetext=${label}>
-      <i class="asked" style=${{ width: part(asked) }}></i><i class="used" style=${{ width: part(used) }}></i></div></div>`;
+// A meter that shows usage and requests as fractions of capacity.
+export function Bar({ name, used, requested, capacity, format }) {
+  const percent = (value) => `${capacity > 0 ? Math.min(100, (100 * value) / capacity) : 0}%`;
+  const label = `${format(used || requested)} of ${format(capacity)}`;
+  return html`<div class="bar" title=${`${name}: ${format(used)} used, ${format(requested)} requested, ${format(capacity)} allocatable`}>
+    <span>${name}</span><span class="amount">${label}</span>
+    <div role="meter" aria-label=${name} aria-valuenow=${used || requested} aria-valuemax=${capacity} aria-valuetext=${label}>
+      <i class="requested" style=${{ width: percent(requested) }}></i><i class="used" style=${{ width: percent(used) }}></i></div></div>`;
 }
 
 export const Empty = ({ children }) => html`<p class="empty">${children}</p>`;
 
-// `about`: one sentence for who sees such a thing for the first time.
-export const Panel = ({ title, count, about, tools, children }) => html`<section class="panel">
-  <header><h2>${title}${count !== undefined ? html` <small>${count}</small>` : ''}</h2><div class="tools">${tools}</div></header>
-  ${about ? html`<p class="about">${about}</p>` : ''}${children}</section>`;
+// `description` is a short explanation for new users.
+export const Panel = ({ title, count, description, actions, children }) => html`<section class="panel">
+  <header><h2>${title}${count !== undefined ? html` <small>${count}</small>` : ''}</h2><div class="actions">${actions}</div></header>
+  ${description ? html`<p class="description">${description}</p>` : ''}${children}</section>`;
 
-export const Search = ({ label, value, onText }) => html`<input type="search" placeholder=${label} aria-label=${label} value=${value}
-  onInput=${(event) => onText(event.target.value)} />`;
+export const Search = ({ label, value, onChange }) => html`<input type="search" placeholder=${label} aria-label=${label} value=${value}
+  onInput=${(event) => onChange(event.target.value)} />`;

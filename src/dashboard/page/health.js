@@ -1,9 +1,9 @@
 // The cluster's problems. `shoal status` finds them, so the dashboard and the CLI report the same ones.
 import { signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import { ask } from './commands.js';
-import { linkTo } from './model.js';
+import { execute } from './commands.js';
 import { html } from './components.js';
+import { linkTo } from './model.js';
 
 // The command lists all pods, so the page polls less often when it is slow, as in a large cluster.
 const POLL_MS_MIN = 2000, POLL_MS_MAX = 15000;
@@ -23,7 +23,7 @@ const HINTS = [
 const report = signal(null);
 
 async function readReport() {
-  const { output } = await ask(['status', '--problems', '-o', 'json']).catch(({ message }) => ({ output: message }));
+  const { output } = await execute(['status', '--problems', '-o', 'json']).catch(({ message }) => ({ output: message }));
   try {
     return JSON.parse(output);
   } catch {

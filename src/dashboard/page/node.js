@@ -1,26 +1,26 @@
-// One machine: its room, what it runs, and what happened there.
-import { Use } from './chart.js';
+// Details of a node: capacity, usage, pods, labels and events.
+import { Usage } from './chart.js';
 import { Button } from './commands.js';
-import { machineRoom, machineState } from './model.js';
-import { Bar, Mark, Panel, html } from './components.js';
+import { Bar, Panel, Status, html } from './components.js';
+import { nodeCapacity, nodeState } from './model.js';
 import { all, find, podsOn } from './store.js';
-import { useOf } from './usage.js';
-import { Events, Gone, Pods } from './workload.js';
+import { samplesOf } from './usage.js';
+import { Events, NotFound, Pods } from './workload.js';
 
-export function Machine({ name }) {
+export function NodeDetails({ name }) {
   const node = find('nodes', '', name);
-  if (!node) return html`<${Gone} what=${`Machine ${name}`} />`;
-  const { state, tone, cordoned } = machineState(node);
+  if (!node) return html`<${NotFound} subject=${`Node ${name}`} />`;
+  const { state, tone, cordoned } = nodeState(node);
   const labels = Object.entries(node.metadata.labels ?? {});
-  const isHere = (event) => event.involvedObject?.name === name || event.source?.host === name;
-  return html`<header class="title"><h1>${name}</h1><small>Machine, ${node.status?.addresses?.[0]?.address}</small><${Mark} tone=${tone}>${state}<//>
-      ${cordoned ? html`<${Mark} tone="warn">takes no new pods<//>` : ''}
-      <div class="tools">${cordoned ? html`<${Button} words=${['uncordon', name]}>Uncordon<//>` : html`<${Button} words=${['cordon', name]}>Cordon<//>`}
-        <${Button} words=${['drain', name, '--ignore-daemonsets', '--delete-emptydir-data']} ask=${`Move all pods of ${name} to other machines?`}>Drain<//></div></header>
-    <${Panel} title="Room" about="Full colour: in use. Pale: asked for by its pods, and kept free for them.">
-      ${machineRoom(node, useOf('nodes', node)).map((bar) => html`<${Bar} ...${bar} />`)}<//>
-    <${Use} kind="nodes" objects=${[node]} />
-    <${Pods} pods=${podsOn(name)} withMachine=${false} />
-    <${Panel} title="Labels" about="Pods choose machines by them."><p class="labels">${labels.map(([key, value]) => html`<code>${key}=${value}</code> `)}</p><//>
-    <${Events} events=${all('events').filter(isHere)} />`;
+  const isRelated = (event) => event.involvedObject?.name === name || event.source?.host === name;
+  return html`<header class="title"><h1>${name}</h1><small>Node, ${node.status?.addresses?.[0]?.address}</small><${Status} tone=${tone}>${state}<//>
+      ${cordoned ? html`<${Status} tone="warn">cordoned<//>` : ''}
+      <div class="actions">${cordoned ? html`<${Button} args=${['uncordon', name]}>Uncordon<//>` : html`<${Button} args=${['cordon', name]}>Cordon<//>`}
+        <${Button} args=${['drain', name, '--ignore-daemonsets', '--delete-emptydir-data']} confirmation=${`Drain ${name}? Its pods will be evicted and their emptyDir data deleted.`}>Drain<//></div></header>
+    <${Panel} title="Capacity" description="The solid bar shows current usage. The light bar shows what pods have requested.">
+      ${nodeCapacity(node, samplesOf('nodes', node)).map((bar) => html`<${Bar} ...${bar} />`)}<//>
+    <${Usage} kind="nodes" objects=${[node]} />
+    <${Pods} pods=${podsOn(name)} showNode=${false} />
+    <${Panel} title="Labels" description="Pods can select nodes by label."><p class="labels">${labels.map(([key, value]) => html`<code>${key}=${value}</code> `)}</p><//>
+    <${Events} events=${all('events').filter(isRelated)} />`;
 }

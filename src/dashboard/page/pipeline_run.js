@@ -1,85 +1,85 @@
-// One run of a pipeline: its steps as a list that is drawn as a graph, and the one that was chosen.
+// Details of a pipeline run. The steps are an ordered list, which is displayed as a graph.
 import { Button } from './commands.js';
-import { layOut } from './graph.js';
-import { LogsOf } from './logs.js';
+import { Duration, Empty, Panel, Status, html } from './components.js';
+import { layout } from './graph.js';
+import { WorkloadLogs } from './logs.js';
 import { linkTo, runState } from './model.js';
-import { Empty, Mark, Panel, Took, html } from './components.js';
-import { parametersOf, Values } from './pipelines.js';
+import { Values, parametersOf } from './pipelines.js';
 import { find, podsOf } from './store.js';
 import { PodTable, Table } from './table.js';
-import { Gone } from './workload.js';
+import { NotFound } from './workload.js';
 
-// As app.css has them: a step, and from one to the next.
-const WIDE = 168, TALL = 82, OVER = 202, DOWN = 98;
+// The size of a step, and the distance between the origins of adjacent steps, in pixels. These must match app.css.
+const STEP_WIDTH = 168, STEP_HEIGHT = 82, COLUMN_PITCH = 202, ROW_PITCH = 98;
 
-const middle = ({ row }) => row * DOWN + TALL / 2;
+const centerY = ({ row }) => row * ROW_PITCH + STEP_HEIGHT / 2;
 
-// From the right of a step to the left of the next, level where it passes others.
-function path(places) {
-  return places.slice(1).reduce((text, place, at) => {
-    const from = places[at];
-    const x = from.column * OVER + WIDE;
-    const to = place.column * OVER;
+// Returns the SVG path of an edge: curves between columns, and a horizontal line through each waypoint.
+function path(positions) {
+  return positions.slice(1).reduce((text, position, index) => {
+    const from = positions[index];
+    const x = from.column * COLUMN_PITCH + STEP_WIDTH;
+    const to = position.column * COLUMN_PITCH;
     const bend = (to - x) / 2;
-    return `${text} C${x + bend} ${middle(from)} ${to - bend} ${middle(place)} ${to} ${middle(place)}${place.passes ? ` H${to + WIDE}` : ''}`;
-  }, `M${places[0].column * OVER + WIDE} ${middle(places[0])}`);
+    return `${text} C${x + bend} ${centerY(from)} ${to - bend} ${centerY(position)} ${to} ${centerY(position)}${position.isWaypoint ? ` H${to + STEP_WIDTH}` : ''}`;
+  }, `M${positions[0].column * COLUMN_PITCH + STEP_WIDTH} ${centerY(positions[0])}`);
 }
 
-function Step({ run, step, place, chosen }) {
+function Step({ run, step, position, selected }) {
   const attempts = step.attempts > 1 ? `, attempt ${step.attempts}` : '';
-  return html`<li style=${{ gridColumn: place.column + 1, gridRow: place.row + 1 }}><a class=${`step ${step.tone}`} href=${`${linkTo(run)}/${step.name}`}
-      aria-current=${chosen ? 'true' : undefined}>
+  return html`<li style=${{ gridColumn: position.column + 1, gridRow: position.row + 1 }}><a class=${`step ${step.tone}`} href=${`${linkTo(run)}/${step.name}`}
+      aria-current=${selected ? 'true' : undefined}>
     <strong>${step.name}</strong>
-    <span><${Mark} tone=${step.tone}>${step.phase}<//> <small><${Took} from=${step.startTime} to=${step.completionTime} />${attempts}</small></span>
-    <small class="after">${step.after.length ? `after ${step.after.join(', ')}` : 'at the beginning'}</small>
-    ${step.outputs.length ? html`<${Values} values=${step.outputs.slice(0, 3)} />` : html`<small class="why">${step.message}</small>`}</a></li>`;
+    <span><${Status} tone=${step.tone}>${step.phase}<//> <small><${Duration} from=${step.startTime} to=${step.completionTime} />${attempts}</small></span>
+    <small class="after">${step.after.length ? `after ${step.after.join(', ')}` : 'no dependencies'}</small>
+    ${step.outputs.length ? html`<${Values} values=${step.outputs.slice(0, 3)} />` : html`<small class="message">${step.message}</small>`}</a></li>`;
 }
 
-function Graph({ run, steps, chosen }) {
-  const { places, lines, columns, rows } = layOut(steps);
+function Graph({ run, steps, selected }) {
+  const { positions, edges, columns, rows } = layout(steps);
   const toneOf = (name) => steps.find((step) => step.name === name).tone;
-  const size = { width: `${columns * OVER - OVER + WIDE}px`, height: `${rows * DOWN - DOWN + TALL}px` };
+  const size = { width: `${columns * COLUMN_PITCH - COLUMN_PITCH + STEP_WIDTH}px`, height: `${rows * ROW_PITCH - ROW_PITCH + STEP_HEIGHT}px` };
   return html`<div class="graph" tabindex="0" role="group" aria-label="Steps"><div style=${{ minWidth: size.width }}>
-    <svg style=${size} aria-hidden="true">${lines.map(({ from, to, places: along }) => html`<path key=${`${from} ${to}`} class=${toneOf(from)} d=${path(along)} />`)}</svg>
-    <ol>${steps.map((step) => html`<${Step} key=${step.name} run=${run} step=${step} place=${places.get(step.name)} chosen=${step.name === chosen} />`)}</ol></div></div>`;
+    <svg style=${size} aria-hidden="true">${edges.map(({ from, to, positions: points }) => html`<path key=${`${from} ${to}`} class=${toneOf(from)} d=${path(points)} />`)}</svg>
+    <ol>${steps.map((step) => html`<${Step} key=${step.name} run=${run} step=${step} position=${positions.get(step.name)} selected=${step.name === selected} />`)}</ol></div></div>`;
 }
 
-// What a grid has tried, the columns being all names in it. The best one is what the step hands on.
+// The results of a grid search, one row per combination. The best row provides the step's outputs.
 function Results({ results, outputs }) {
   const names = [...new Set(results.flatMap(Object.keys))];
   const isBest = (result) => outputs.length > 0 && outputs.every(([name, value]) => result[name] === value);
-  const row = (result) => ({ key: result.at, cells: names.map((name) => (isBest(result) ? html`<b>${result[name]}</b>` : result[name] ?? '')) });
-  return html`<${Panel} title="Combinations" count=${results.length} about=${`The step ran once for each.${outputs.length ? ' The best one is handed on.' : ''}`}>
-    <div class="named"><${Table} columns=${names.map((name) => [name])} items=${results.map((result, at) => ({ ...result, at }))} row=${row} /></div><//>`;
+  const row = (result) => ({ key: result.index, cells: names.map((name) => (isBest(result) ? html`<b>${result[name]}</b>` : result[name] ?? '')) });
+  return html`<${Panel} title="Grid results" count=${results.length} description=${`The step ran once for each combination of parameters.${outputs.length ? ' The best result provides its outputs.' : ''}`}>
+    <div class="labeled"><${Table} columns=${names.map((name) => [name])} items=${results.map((result, index) => ({ ...result, index }))} row=${row} /></div><//>`;
 }
 
-function Details({ run, step }) {
+function StepDetails({ run, step }) {
   const namespace = run.metadata.namespace;
   const job = find('jobs', namespace, step.job);
   const pods = job ? podsOf(job) : [];
-  return html`<${Panel} title=${`Step ${step.name}`} tools=${html`<${Mark} tone=${step.tone}>${step.phase}<//>`}>
-      <dl>${step.message ? html`<dt>Why</dt><dd>${step.message}</dd>` : ''}
-        <dt>Waits for</dt><dd>${step.after.length ? step.after.map((name, at) => html`${at ? ', ' : ''}<a href=${`${linkTo(run)}/${name}`}>${name}</a>`) : 'nothing'}</dd>
-        ${step.when ? html`<dt>Runs only if</dt><dd><code>${step.when}</code></dd>` : ''}
-        ${step.outputs.length ? html`<dt>Results</dt><dd><${Values} values=${step.outputs} /></dd>` : ''}
+  return html`<${Panel} title=${`Step ${step.name}`} actions=${html`<${Status} tone=${step.tone}>${step.phase}<//>`}>
+      <dl>${step.message ? html`<dt>Message</dt><dd>${step.message}</dd>` : ''}
+        <dt>Depends on</dt><dd>${step.after.length ? step.after.map((name, index) => html`${index ? ', ' : ''}<a href=${`${linkTo(run)}/${name}`}>${name}</a>`) : 'None'}</dd>
+        ${step.when ? html`<dt>Condition</dt><dd><code>${step.when}</code></dd>` : ''}
+        ${step.outputs.length ? html`<dt>Outputs</dt><dd><${Values} values=${step.outputs} /></dd>` : ''}
         <dt>Image</dt><dd><code>${step.images.join(', ')}</code></dd></dl>
       ${pods.length ? html`<${PodTable} pods=${pods} />` : ''}<//>
     ${step.results.length ? html`<${Results} ...${step} />` : ''}
-    ${step.job ? html`<${LogsOf} key=${step.job} pods=${pods} namespace=${namespace} words=${[`job/${step.job}`]} />` : ''}`;
+    ${step.job ? html`<${WorkloadLogs} key=${step.job} pods=${pods} namespace=${namespace} args=${[`job/${step.job}`]} />` : ''}`;
 }
 
-export function Run({ namespace, name, chosen }) {
+export function PipelineRun({ namespace, name, selected }) {
   const run = find('pipelineruns', namespace, name);
-  if (!run) return html`<${Gone} what=${`Run ${name}`} />`;
+  if (!run) return html`<${NotFound} subject=${`Run ${name}`} />`;
   const state = runState(run, (step) => find('jobs', namespace, step.job));
-  const step = state.steps.find((one) => one.name === chosen) ?? state.steps.find(({ phase }) => phase === 'Failed' || phase === 'Running') ?? state.steps.at(-1);
+  const step = state.steps.find((candidate) => candidate.name === selected) ?? state.steps.find(({ phase }) => phase === 'Failed' || phase === 'Running') ?? state.steps.at(-1);
   const parameters = parametersOf(run);
-  return html`<header class="title"><h1>${name}</h1><small>Run of <a href="#/pipelines">${run.spec.pipeline ?? 'its own steps'}</a> in ${namespace}</small>
-      <${Mark} tone=${state.tone}>${state.text}<//> <${Took} from=${run.status?.startTime} to=${run.status?.completionTime} />
-      <div class="tools"><${Button} words=${['delete', '-n', namespace, `pipelinerun/${name}`]}
-        ask=${state.done ? `Delete ${name} with its logs and results?` : `Stop ${name}, and delete it?`}>${state.done ? 'Delete' : 'Stop'}<//></div></header>
-    <${Panel} title="Steps" count=${`${state.ended} of ${state.steps.length} have ended`}>
-      ${parameters.length ? html`<p class="about">With <${Values} values=${parameters} /></p>` : ''}
-      ${state.steps.length ? html`<${Graph} run=${run} steps=${state.steps} chosen=${step.name} />` : html`<${Empty}>It has no steps.<//>`}<//>
-    ${step ? html`<${Details} run=${run} step=${step} />` : ''}`;
+  return html`<header class="title"><h1>${name}</h1><small>Run of <a href="#/pipelines">${run.spec.pipeline ?? 'an inline pipeline'}</a> in ${namespace}</small>
+      <${Status} tone=${state.tone}>${state.status}<//> <${Duration} from=${run.status?.startTime} to=${run.status?.completionTime} />
+      <div class="actions"><${Button} args=${['delete', '-n', namespace, `pipelinerun/${name}`]}
+        confirmation=${state.done ? `Delete ${name} and its logs and outputs?` : `Stop and delete ${name}?`}>${state.done ? 'Delete' : 'Stop'}<//></div></header>
+    <${Panel} title="Steps" count=${`${state.finished} of ${state.steps.length} finished`}>
+      ${parameters.length ? html`<p class="description">Parameters: <${Values} values=${parameters} /></p>` : ''}
+      ${state.steps.length ? html`<${Graph} run=${run} steps=${state.steps} selected=${step.name} />` : html`<${Empty}>This run has no steps.<//>`}<//>
+    ${step ? html`<${StepDetails} run=${run} step=${step} />` : ''}`;
 }

@@ -1,10 +1,10 @@
-// A terminal in a container, by the WebSocket that kubectl uses (v4.channel.k8s.io). Loaded when somebody wants it.
+// A terminal in a container, over the WebSocket protocol that kubectl uses (v4.channel.k8s.io). Loaded on demand.
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
 import { useEffect, useRef } from 'preact/hooks';
 import { html } from './components.js';
 
-const INPUT = 0, ERROR = 3, RESIZE = 4;
+const STDIN = 0, ERROR = 3, RESIZE = 4;
 const SHELL = 'if command -v bash >/dev/null; then exec bash; else exec sh; fi';
 
 function connect({ namespace, name, container }, terminal) {
@@ -23,25 +23,25 @@ function connect({ namespace, name, container }, terminal) {
     else if (JSON.parse(new TextDecoder().decode(message.subarray(1))).status !== 'Success')
       terminal.write(`\r\n${JSON.parse(new TextDecoder().decode(message.subarray(1))).message}\r\n`);
   };
-  socket.onclose = () => terminal.write('\r\n[ended]\r\n');
-  terminal.onData((text) => send(INPUT, text));
+  socket.onclose = () => terminal.write('\r\n[session closed]\r\n');
+  terminal.onData((text) => send(STDIN, text));
   terminal.onResize(resize);
   return socket;
 }
 
-export function Shell(place) {
-  const box = useRef(null);
+export function Shell(target) {
+  const element = useRef(null);
   useEffect(() => {
-    const terminal = new Terminal({ fontSize: 13, fontFamily: getComputedStyle(box.current).getPropertyValue('--mono'), cursorBlink: true });
+    const terminal = new Terminal({ fontSize: 13, fontFamily: getComputedStyle(element.current).getPropertyValue('--mono'), cursorBlink: true });
     const fit = new FitAddon();
     terminal.loadAddon(fit);
-    terminal.open(box.current);
+    terminal.open(element.current);
     fit.fit();
     terminal.focus();
-    const socket = connect(place, terminal);
-    const watch = new ResizeObserver(() => fit.fit());
-    watch.observe(box.current);
-    return () => { watch.disconnect(); socket.close(); terminal.dispose(); };
+    const socket = connect(target, terminal);
+    const observer = new ResizeObserver(() => fit.fit());
+    observer.observe(element.current);
+    return () => { observer.disconnect(); socket.close(); terminal.dispose(); };
   }, []);
-  return html`<div class="shell" ref=${box}></div>`;
+  return html`<div class="shell" ref=${element}></div>`;
 }

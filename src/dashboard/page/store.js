@@ -1,4 +1,4 @@
-// What the cluster has, as one watch over all kinds tells it.
+// The cluster's objects, kept current by a single watch that covers all kinds.
 import { batch, computed, signal } from '@preact/signals';
 
 export const KINDS = ['nodes', 'pods', 'deployments', 'statefulsets', 'daemonsets', 'replicasets', 'jobs', 'cronjobs', 'services', 'ingresses',
@@ -6,23 +6,24 @@ export const KINDS = ['nodes', 'pods', 'deployments', 'statefulsets', 'daemonset
 
 const keyOf = ({ metadata }) => `${metadata.namespace ?? ''}/${metadata.name}/${metadata.uid ?? ''}`;
 
-// Of each kind: its objects by key, a count that rises when they change, and lists made of them once a change.
+// For each kind: its objects by key, a version that increases when they change, and views derived once per version.
+// `seen` holds the keys received during the initial sync, and is null afterward.
 const tables = new Map(KINDS.map((kind) => {
   const objects = new Map();
   const version = signal(0);
   const list = computed(() => (version.value, [...objects.values()]));
-  const named = computed(() => new Map(list.value.map((object) => [`${object.metadata.namespace ?? ''}/${object.metadata.name}`, object])));
-  return [kind, { objects, version, list, named, heard: null }];
+  const byName = computed(() => new Map(list.value.map((object) => [`${object.metadata.namespace ?? ''}/${object.metadata.name}`, object])));
+  return [kind, { objects, version, list, byName, seen: null }];
 }));
 
-// 'joining', 'live', 'lost', 'ended': the command that serves this page, or its key, is gone.
-export const connection = signal('joining');
+// 'connecting', 'connected', 'disconnected' or 'expired'. The session expires when `shoal dashboard` restarts.
+export const connection = signal('connecting');
 
-// All objects of a kind, not to be changed. Whoever reads them is drawn again when they change.
+// Returns all objects of a kind as a read-only array. Components that call it render again when the objects change.
 export const all = (kind) => tables.get(kind).list.value;
-export const find = (kind, namespace, name) => tables.get(kind)?.named.value.get(`${namespace ?? ''}/${name}`);
+export const find = (kind, namespace, name) => tables.get(kind)?.byName.value.get(`${namespace ?? ''}/${name}`);
 
-// ---- pods by what people ask for
+// ---- pod indexes
 
 const grouped = (keysOf) => computed(() => {
   const groups = new Map();
@@ -35,16 +36,16 @@ const grouped = (keysOf) => computed(() => {
   return groups;
 });
 const byOwner = grouped((pod) => (pod.metadata.ownerReferences ?? []).map((owner) => owner.uid));
-const byMachine = grouped((pod) => [pod.spec?.nodeName ?? '']);
+const byNode = grouped((pod) => [pod.spec?.nodeName ?? '']);
 const NONE = [];
 export const podsOf = (workload) => byOwner.value.get(workload.metadata.uid) ?? NONE;
-export const podsOn = (machine) => byMachine.value.get(machine) ?? NONE;
+export const podsOn = (node) => byNode.value.get(node) ?? NONE;
 
 // ---- the watch
 
-// Nobody tells when an event is forgotten. They stand in the order in which they came.
+// The watch does not report expired events, so drop the oldest ones. A Map iterates in insertion order.
 const EVENTS_MAX = 2000;
-function forgetEvents() {
+function trimEvents() {
   const { objects } = tables.get('events');
   for (const key of objects.keys()) {
     if (objects.size <= EVENTS_MAX) return;
@@ -52,82 +53,82 @@ function forgetEvents() {
   }
 }
 
-// Changes are drawn together, because a thousand pods may change at once: the first at once, the others after `DRAW_MS`.
-const DRAW_MS = 100;
+// Changes are batched, because a thousand pods may change at once. The page renders at most once per `RENDER_MS`.
+const RENDER_MS = 100;
 const changed = new Set();
-let drawn = 0;
-function draw() {
+let lastRender = 0;
+function flush() {
   const kinds = [...changed];
-  forgetEvents();
+  trimEvents();
   changed.clear();
-  drawn = performance.now();
+  lastRender = performance.now();
   batch(() => { for (const kind of kinds) tables.get(kind).version.value++; });
 }
-function touch(kind) {
-  if (changed.size === 0) setTimeout(draw, Math.max(0, drawn + DRAW_MS - performance.now()));
+function markChanged(kind) {
+  if (changed.size === 0) setTimeout(flush, Math.max(0, lastRender + RENDER_MS - performance.now()));
   changed.add(kind);
 }
 
-// All objects of the kind have been told: what was not among them went while nobody listened.
-function settle(table) {
-  for (const key of table.objects.keys()) if (!table.heard.has(key)) table.objects.delete(key);
-  table.heard = null;
-  // Events are gathered from all machines, which takes longest.
-  if ([...tables].every(([kind, { heard }]) => heard === null || kind === 'events')) connection.value = 'live';
+// Ends the initial sync of a kind. Objects that it did not include were deleted while the page was disconnected.
+function finishSync(table) {
+  for (const key of table.objects.keys()) if (!table.seen.has(key)) table.objects.delete(key);
+  table.seen = null;
+  // Do not wait for events, which are slow because they are collected from all nodes.
+  if ([...tables].every(([kind, { seen }]) => seen === null || kind === 'events')) connection.value = 'connected';
 }
 
-function take(line) {
+function handleLine(line) {
   const space = line.indexOf(' ');
   const kind = KINDS[Number(line.slice(0, space))];
   const table = tables.get(kind);
   const { type, object } = JSON.parse(line.slice(space + 1));
-  if (type === 'BOOKMARK' || !object?.metadata?.name) { // or a Status: these may not be seen
-    if (table.heard) settle(table);
+  if (type === 'BOOKMARK' || !object?.metadata?.name) { // A Status means that the watch was rejected.
+    if (table.seen) finishSync(table);
   } else {
     const key = keyOf(object);
-    table.heard?.add(key);
+    table.seen?.add(key);
     if (type === 'DELETED') table.objects.delete(key);
     else table.objects.set(key, object);
   }
-  touch(kind);
+  markChanged(kind);
 }
 
-// Lines are taken for some milliseconds at a time: the page answers while thousands come.
-const TURN_MS = 8;
-async function takeAll(lines) {
+// Yields to the browser every few milliseconds, so that the page stays responsive during a large sync.
+const YIELD_MS = 8;
+async function handleLines(lines) {
   let since = performance.now();
   for (const line of lines) {
-    take(line);
-    if (performance.now() - since < TURN_MS) continue;
+    handleLine(line);
+    if (performance.now() - since < YIELD_MS) continue;
     await new Promise((resolve) => setTimeout(resolve));
     since = performance.now();
   }
 }
 
 async function readWatch() {
-  const answer = await fetch('/watch/' + KINDS.join(','));
-  if (answer.status === 403) return 'ended';
-  if (!answer.ok) throw new Error(await answer.text());
-  for (const table of tables.values()) table.heard = new Set();
-  const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
+  const response = await fetch('/watch/' + KINDS.join(','));
+  if (response.status === 403) return 'expired';
+  if (!response.ok) throw new Error(await response.text());
+  for (const table of tables.values()) table.seen = new Set();
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   for (let rest = '';;) {
     const { value, done } = await reader.read();
-    if (done) return 'lost';
+    if (done) return 'disconnected';
     const lines = (rest + value).split('\n');
     rest = lines.pop();
-    await takeAll(lines);
+    await handleLines(lines);
   }
 }
 
-export async function follow() {
-  while (connection.value !== 'ended') {
-    connection.value = await readWatch().catch(() => 'lost');
+export async function watchCluster() {
+  while (connection.value !== 'expired') {
+    connection.value = await readWatch().catch(() => 'disconnected');
     await new Promise((resolve) => setTimeout(resolve, 1000));
   }
 }
 
 export async function getJson(path) {
-  const answer = await fetch(path);
-  if (!answer.ok) throw new Error((await answer.json().catch(() => ({}))).message ?? answer.statusText);
-  return answer.json();
+  const response = await fetch(path);
+  if (!response.ok) throw new Error((await response.json().catch(() => ({}))).message ?? response.statusText);
+  return response.json();
 }

@@ -1,89 +1,89 @@
-// A Deployment, StatefulSet, DaemonSet, ReplicaSet or Job: its pods by machine, versions, use, logs and events.
+// Details of a Deployment, StatefulSet, DaemonSet, ReplicaSet or Job: pods by node, revisions, usage, logs and events.
 import { useEffect, useState } from 'preact/hooks';
-import { Requests, Use } from './chart.js';
+import { Requests, Usage } from './chart.js';
 import { Button } from './commands.js';
-import { LogsOf } from './logs.js';
-import { WORKLOAD_RESOURCES, command, images, linkTo, newestHash, versionHash, workloadState } from './model.js';
-import { Age, Empty, Mark, Panel, Search, html } from './components.js';
+import { Age, Empty, Panel, Search, Status, html } from './components.js';
+import { WorkloadLogs } from './logs.js';
+import { WORKLOAD_RESOURCES, currentRevisionHash, images, linkTo, resourceName, revisionHash, workloadState } from './model.js';
 import { all, find, getJson, podsOf } from './store.js';
 import { EventTable, PodTable, Table, Timeline } from './table.js';
 
-const SEARCHED = 12; // so many pods are seen at a glance
-const MANY = 200; // whose spots are small
+const SEARCH_THRESHOLD = 12; // Longer lists get a filter box.
+const COMPACT_THRESHOLD = 200; // With more pods, the tiles are smaller.
 
-export const Gone = ({ what }) => html`<${Empty}>${what} is not there (any more). <a href="#/">Back to the overview</a><//>`;
+export const NotFound = ({ subject }) => html`<${Empty}>${subject} was not found. It may have been deleted. <a href="#/">Back to the overview</a><//>`;
 
 const EVENTS_SHOWN = 20;
-export const Events = ({ events }) => html`<${Panel} title="Events" tools=${html`<a href="#/events">All</a>`}>
+export const Events = ({ events }) => html`<${Panel} title="Events" actions=${html`<a href="#/events">View all</a>`}>
   <${Timeline} events=${events} />
   <${EventTable} limit=${EVENTS_SHOWN} events=${events} /><//>`;
 
-export function Pods({ pods, withMachine, children }) {
-  const [wanted, setWanted] = useState('');
-  const search = pods.length > SEARCHED ? html`<${Search} label="Find a pod" value=${wanted} onText=${setWanted} />` : '';
-  return html`<${Panel} title="Pods" count=${pods.length} tools=${search}>${children}
-    <${PodTable} pods=${pods} wanted=${wanted} withMachine=${withMachine} /><//>`;
+export function Pods({ pods, showNode, children }) {
+  const [query, setQuery] = useState('');
+  const search = pods.length > SEARCH_THRESHOLD ? html`<${Search} label="Filter pods" value=${query} onChange=${setQuery} />` : '';
+  return html`<${Panel} title="Pods" count=${pods.length} actions=${search}>${children}
+    <${PodTable} pods=${pods} query=${query} showNode=${showNode} /><//>`;
 }
 
-// ---- where its pods are: a spot for each, hollow while it has an older version
+// ---- placement: one tile per pod, outlined if the pod runs an old revision
 
-function Spots({ workload, pods }) {
-  const newest = newestHash(workload, all('replicasets'));
-  const places = new Map();
+function Tiles({ workload, pods }) {
+  const currentHash = currentRevisionHash(workload, all('replicasets'));
+  const podsByNode = new Map();
   for (const pod of pods) {
-    const name = pod.spec?.nodeName ?? 'not placed yet';
-    places.set(name, [...(places.get(name) ?? []), pod]);
+    const name = pod.spec?.nodeName ?? 'unscheduled';
+    podsByNode.set(name, [...(podsByNode.get(name) ?? []), pod]);
   }
-  const isOld = (pod) => newest !== '' && versionHash(pod) !== newest;
-  return html`<ul class="places">${[...places].sort().map(([name, mine]) => {
-    return html`<li key=${name}><a href=${`#/machine/${name}`}>${name}</a>
-      <span class=${pods.length > MANY ? 'spots many' : 'spots'} aria-hidden="true">${mine.map((pod) => html`<a key=${pod.metadata.uid} tabindex="-1" href=${linkTo(pod)}
-        class=${`${pod.summary.tone}${isOld(pod) ? ' old' : ''}`} title=${`${pod.metadata.name}: ${pod.summary.status}${isOld(pod) ? ', older version' : ''}`}></a>`)}</span></li>`;
-  })}</ul>${pods.some(isOld) ? html`<p class="about">Hollow: still the version before.</p>` : ''}`;
+  const isOld = (pod) => currentHash !== '' && revisionHash(pod) !== currentHash;
+  return html`<ul class="node-tiles">${[...podsByNode].sort().map(([name, nodePods]) => {
+    return html`<li key=${name}><a href=${`#/node/${name}`}>${name}</a>
+      <span class=${pods.length > COMPACT_THRESHOLD ? 'tiles compact' : 'tiles'} aria-hidden="true">${nodePods.map((pod) => html`<a key=${pod.metadata.uid} tabindex="-1" href=${linkTo(pod)}
+        class=${`${pod.summary.tone}${isOld(pod) ? ' old' : ''}`} title=${`${pod.metadata.name}: ${pod.summary.status}${isOld(pod) ? ', old revision' : ''}`}></a>`)}</span></li>`;
+  })}</ul>${pods.some(isOld) ? html`<p class="description">Outlined pods still run an old revision.</p>` : ''}`;
 }
 
-// ---- versions
+// ---- revisions
 
-// Of Deployments they are ReplicaSets, which are watched; those of the others are read when they change.
+// A Deployment's revisions are ReplicaSets, which are watched. ControllerRevisions are fetched when the workload changes.
 function useRevisions(workload) {
-  const [read, setRead] = useState([]);
+  const [fetched, setFetched] = useState([]);
   const { namespace, uid, generation } = workload.metadata;
   const watched = workload.kind === 'Deployment';
   const revision = workload.status?.updateRevision;
   useEffect(() => {
-    if (!watched) getJson(`/apis/apps/v1/namespaces/${namespace}/controllerrevisions`).then(({ items }) => setRead(items)).catch(() => {});
+    if (!watched) getJson(`/apis/apps/v1/namespaces/${namespace}/controllerrevisions`).then(({ items }) => setFetched(items)).catch(() => {});
   }, [watched, namespace, generation, revision]);
-  return (watched ? all('replicasets') : read).filter((item) => item.metadata.ownerReferences?.some((owner) => owner.uid === uid))
+  return (watched ? all('replicasets') : fetched).filter((item) => item.metadata.ownerReferences?.some((owner) => owner.uid === uid))
     .map((item) => ({ number: Number(item.revision ?? item.metadata.annotations?.['deployment.kubernetes.io/revision'] ?? 0),
       images: images(item.spec?.template ? item : item.data ?? {}), time: item.metadata.creationTimestamp }))
     .sort((a, b) => b.number - a.number);
 }
 
-function Versions({ workload }) {
+function Revisions({ workload }) {
   const revisions = useRevisions(workload);
   if (revisions.length < 2) return '';
-  const undo = (number) => ['rollout', 'undo', '-n', workload.metadata.namespace, command(workload), '--to-revision', String(number)];
+  const undo = (number) => ['rollout', 'undo', '-n', workload.metadata.namespace, resourceName(workload), '--to-revision', String(number)];
   const row = (revision) => ({ key: revision.number, cells: [html`<code>${revision.images.join(', ')}</code>`, revision.number,
-    html`<${Age} time=${revision.time} />`, revision === revisions[0] ? 'in use'
-      : html`<${Button} words=${undo(revision.number)} ask=${`Go back to version ${revision.number}?`}>Go back<//>`] });
-  return html`<${Panel} title="Versions" count=${revisions.length}>
-    <${Table} columns=${[['Image', 5], ['>Version'], ['>Age'], ['>', 1.5]]} items=${revisions} row=${row} /><//>`;
+    html`<${Age} time=${revision.time} />`, revision === revisions[0] ? 'Current'
+      : html`<${Button} args=${undo(revision.number)} confirmation=${`Roll back to revision ${revision.number}?`}>Roll back<//>`] });
+  return html`<${Panel} title="Revisions" count=${revisions.length}>
+    <${Table} columns=${[['Image', 5], ['>Revision'], ['>Age'], ['>', 1.5]]} items=${revisions} row=${row} /><//>`;
 }
 
-// ---- all of it
+// ---- the page
 
-function Scale({ workload, wanted }) {
-  const words = (count) => ['scale', '-n', workload.metadata.namespace, command(workload), '--replicas', String(count)];
-  return html`<span class="scale" role="group" aria-label="Replicas"><${Button} label="One less" words=${words(Math.max(0, wanted - 1))}>−<//>
-    <span class="count">${wanted}</span><${Button} label="One more" words=${words(wanted + 1)}>+<//></span>`;
+function Scale({ workload, desired }) {
+  const args = (count) => ['scale', '-n', workload.metadata.namespace, resourceName(workload), '--replicas', String(count)];
+  return html`<span class="scale" role="group" aria-label="Replicas"><${Button} label="Scale down" args=${args(Math.max(0, desired - 1))}>−<//>
+    <span class="count">${desired}</span><${Button} label="Scale up" args=${args(desired + 1)}>+<//></span>`;
 }
 
-function Tools({ workload, wanted }) {
+function Actions({ workload, desired }) {
   const { kind, metadata: { name, namespace } } = workload;
-  const place = ['-n', namespace, command(workload)];
-  return html`<div class="tools">${['Deployment', 'StatefulSet', 'ReplicaSet'].includes(kind) ? html`<${Scale} workload=${workload} wanted=${wanted} />` : ''}
-    ${!['Job', 'ReplicaSet'].includes(kind) ? html`<${Button} words=${['rollout', 'restart', ...place]} ask=${`Restart all pods of ${name}, some at a time?`}>Restart<//>` : ''}
-    <${Button} words=${['delete', ...place]} ask=${`Delete ${name} and its pods?`}>Delete<//></div>`;
+  const target = ['-n', namespace, resourceName(workload)];
+  return html`<div class="actions">${['Deployment', 'StatefulSet', 'ReplicaSet'].includes(kind) ? html`<${Scale} workload=${workload} desired=${desired} />` : ''}
+    ${!['Job', 'ReplicaSet'].includes(kind) ? html`<${Button} args=${['rollout', 'restart', ...target]} confirmation=${`Start a rolling restart of ${name}?`}>Restart<//>` : ''}
+    <${Button} args=${['delete', ...target]} confirmation=${`Delete ${name} and its pods?`}>Delete<//></div>`;
 }
 
 const servicesOf = ({ metadata, spec }) => all('services').filter((service) => service.metadata.namespace === metadata.namespace && service.spec.selector &&
@@ -91,18 +91,18 @@ const servicesOf = ({ metadata, spec }) => all('services').filter((service) => s
 
 export function Workload({ kind, namespace, name }) {
   const workload = find(WORKLOAD_RESOURCES[kind], namespace, name);
-  if (!workload) return html`<${Gone} what=${`${kind} ${name}`} />`;
+  if (!workload) return html`<${NotFound} subject=${`${kind} ${name}`} />`;
   const state = workloadState(workload);
   const pods = podsOf(workload);
-  const isMine = ({ involvedObject: object, related }) => [object, related].some((one) =>
-    one?.kind === kind && one.name === name && one.namespace === namespace);
-  const progress = state.rolling ? html`<progress value=${state.updated} max=${state.wanted} aria-label="Update"></progress> ${state.updated} of ${state.wanted} updated` : '';
+  const isRelated = ({ involvedObject: object, related }) => [object, related].some((reference) =>
+    reference?.kind === kind && reference.name === name && reference.namespace === namespace);
+  const progress = state.rolling ? html`<progress value=${state.updated} max=${state.desired} aria-label="Rollout progress"></progress> ${state.updated} of ${state.desired} updated` : '';
   return html`<header class="title"><h1>${name}</h1><small>${kind} in ${namespace}</small>
-      <${Mark} tone=${state.tone}>${state.ready}/${state.wanted} ${kind === 'Job' ? 'done' : 'ready'}<//>${progress}
-      <${Tools} workload=${workload} wanted=${state.wanted} /></header>
-    <${Pods} pods=${pods}>${pods.length > 1 ? html`<${Spots} workload=${workload} pods=${pods} />` : ''}<//>
-    ${pods.length ? html`<${Use} kind="pods" objects=${pods}><${Requests} services=${servicesOf(workload)} /><//>` : ''}
-    <${Versions} workload=${workload} />
-    ${pods.length ? html`<${LogsOf} pods=${pods} namespace=${namespace} words=${[command(workload)]} />` : ''}
-    <${Events} events=${all('events').filter(isMine)} />`;
+      <${Status} tone=${state.tone}>${state.ready}/${state.desired} ${kind === 'Job' ? 'completed' : 'ready'}<//>${progress}
+      <${Actions} workload=${workload} desired=${state.desired} /></header>
+    <${Pods} pods=${pods}>${pods.length > 1 ? html`<${Tiles} workload=${workload} pods=${pods} />` : ''}<//>
+    ${pods.length ? html`<${Usage} kind="pods" objects=${pods}><${Requests} services=${servicesOf(workload)} /><//>` : ''}
+    <${Revisions} workload=${workload} />
+    ${pods.length ? html`<${WorkloadLogs} pods=${pods} namespace=${namespace} args=${[resourceName(workload)]} />` : ''}
+    <${Events} events=${all('events').filter(isRelated)} />`;
 }
