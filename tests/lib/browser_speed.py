@@ -1,14 +1,14 @@
-"""The dashboard beside a thousand pods of a Deployment `crowd`: browser_speed.py LINK. On each page: how long until a change is
-seen, and how evenly it moves while somebody scrolls and while a hundred pods come and go."""
+"""Measures the dashboard with about 1,000 pods in the Deployment `crowd`: browser_speed.py LINK. For each page, checks how soon
+a change appears, and the frame times while scrolling and while 100 pods start or stop."""
 import json
 import sys
 import time
 
-from chromium import await_text, complaints, open_browser, shoal
+from chromium import await_text, console_errors, open_browser, shoal
 
 SEEN_S_MAX = 1
-FRAME_MS_MAX = 50  # of 95 in 100; a frame of the screen is 17 ms
-TASK_MS_MAX = 200  # for so long at most the page answers nobody
+FRAME_MS_MAX = 50  # The 95th percentile. One frame at 60 Hz is 17 ms.
+TASK_MS_MAX = 200  # The longest time that the page may be unresponsive.
 
 PROBE = """
 window.probe = { seen: 0, tasks: [] };
@@ -24,7 +24,7 @@ probe.expect = (word) => {
   const watch = new MutationObserver(look);
   watch.observe(document.body, { subtree: true, childList: true, characterData: true });
 };
-// Calls `step` with the time since it began, once a frame for `ms`, and then `done` with how long frames took.
+// Calls `step` with the elapsed time on every frame for `ms`, then `done` with the frame times.
 probe.frames = (ms, step, done) => {
   const frames = [];
   let begin, before;
@@ -39,7 +39,7 @@ probe.frames = (ms, step, done) => {
   requestAnimationFrame(next);
 };
 """
-# As fast as a finger throws a page. A long table scrolls by itself.
+# Scrolls at the speed of a fast swipe. A long table has its own scroll container.
 SCROLL = "probe.frames(3000, (ms) => (document.querySelector('.virtual') ?? document.documentElement).scrollTo(0, ms * 6), arguments[0])"
 CROWD = "workload/Deployment/default/crowd"
 STAY = "probe.frames(6000, () => {}, arguments[0])"
@@ -52,13 +52,13 @@ def pod(name):
 
 
 class Visit:
-    """A page, and what was wrong with it."""
+    """A browser session, and the limits that it exceeded."""
 
     def __init__(self, browser, link):
         self.browser, self.page, self.faults = browser, link.split("?")[0], []
 
-    def open(self, place):
-        self.browser.get(f"{self.page}#/{place}")
+    def open(self, route):
+        self.browser.get(f"{self.page}#/{route}")
         time.sleep(1.5)
 
     def judge(self, what, value, unit, limit):
@@ -66,15 +66,15 @@ class Visit:
         if value > limit:
             self.faults.append(f"{what}: {value:.2f} {unit}, more than {limit}")
 
-    def sees(self, title, place, word, change):
-        """From before the command is given until the word is drawn; the command's own time is not held against the page.
-        `change` may return the time from which to count."""
-        self.open(place)
+    def sees(self, title, route, word, change):
+        """Measures the time from calling `change` until `word` is rendered. The limit excludes the time that `change` takes.
+        `change` may return a different start time."""
+        self.open(route)
         self.browser.execute_script("probe.expect(arguments[0])", word)
         begin = time.time()
-        told = change()
+        changed_at = change()
         ended = time.time()
-        since = told if isinstance(told, float) else begin
+        since = changed_at if isinstance(changed_at, float) else begin
         while not (seen := self.browser.execute_script("return probe.seen")):
             if time.time() - ended > 15:
                 sys.exit(f"{title}: {word!r} is not seen")
@@ -85,17 +85,17 @@ class Visit:
         self.browser.execute_script("probe.tasks = []; scrollTo(0, 0)")
         frames = sorted(self.browser.execute_async_script(script))
         tasks = self.browser.execute_script("return probe.tasks")
-        self.judge(f"{title}: 95 of 100 frames within", frames[int(0.95 * len(frames))], "ms", FRAME_MS_MAX)
-        self.judge(f"{title}: busy at a stretch", max(tasks, default=0), "ms", TASK_MS_MAX)
+        self.judge(f"{title}: p95 frame time", frames[int(0.95 * len(frames))], "ms", FRAME_MS_MAX)
+        self.judge(f"{title}: longest task", max(tasks, default=0), "ms", TASK_MS_MAX)
 
 
 def scale(count):
     shoal("scale", "deployment/crowd", "--replicas", str(count))
 
 
-def await_doubt():
-    """Asks the test for a machine that falls silent. What counts is when the agent doubts it."""
-    with open("/run/doubt", "w", encoding="ascii"):
+def await_suspicion():
+    """Asks the test script to pause a node. Returns the time at which the agent suspects that node."""
+    with open("/run/pause-node", "w", encoding="ascii"):
         pass
     while "suspect" not in shoal("gossip", "status"):
         pass
@@ -103,7 +103,7 @@ def await_doubt():
 
 
 def see_changes(visit, count):
-    one, two = (f"new-{time.time_ns() // 1000000 + i}" for i in range(2))  # nothing has told of them yet
+    one, two = (f"new-{time.time_ns() // 1000000 + i}" for i in range(2))  # Names that no page shows yet.
     visit.sees("workload", CROWD, f"/{count - 1} ready", lambda: scale(count - 1))
     visit.sees("overview", "", one, lambda: shoal("apply", "-f", "-", given=pod(one)))
     visit.sees("pod", f"pod/default/{one}", "not found", lambda: shoal("delete", "pod", one))
@@ -128,18 +128,18 @@ def main():
         print(f"figures: first page after {time.monotonic() - since:.2f} s")
         count = int(shoal("get", "deployment", "crowd", "-o", "jsonpath={.spec.replicas}"))
         see_changes(visit, count)
-        for title, place in {"overview": "", "workload": CROWD, "node": "node/m1", "events": "events"}.items():
-            visit.open(place)
+        for title, route in {"overview": "", "workload": CROWD, "node": "node/m1", "events": "events"}.items():
+            visit.open(route)
             visit.moves(f"{title}, scrolled", SCROLL)
-        for title, place in {"overview": "", "workload": CROWD}.items():
-            visit.open(place)
+        for title, route in {"overview": "", "workload": CROWD}.items():
+            visit.open(route)
             scale(count - 100)
-            visit.moves(f"{title}, while pods go", STAY)
+            visit.moves(f"{title}, while pods stop", STAY)
             scale(count)
-            visit.moves(f"{title}, while pods come", STAY)
-        visit.sees("gossip", "gossip", "suspect", await_doubt)
-        # What a machine's pods use is missing (404) while it is too busy to answer.
-        visit.faults += [entry for entry in complaints(browser) if "/metrics.k8s.io/" not in entry]
+            visit.moves(f"{title}, while pods start", STAY)
+        visit.sees("gossip", "gossip", "suspect", await_suspicion)
+        # Pod metrics return 404 while their node is too busy to respond.
+        visit.faults += [entry for entry in console_errors(browser) if "/metrics.k8s.io/" not in entry]
     finally:
         browser.quit()
     if visit.faults:

@@ -1,4 +1,4 @@
-"""A headless Chromium that looks at the dashboard, for browser.py and browser_speed.py."""
+"""Headless Chromium helpers for browser.py and browser_speed.py."""
 import subprocess
 import sys
 import time
@@ -12,7 +12,7 @@ FLAGS = ("--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-u
 
 def open_browser():
     options = webdriver.ChromeOptions()
-    options.binary_location = "/usr/lib/chromium/chromium"  # /usr/bin/chromium wants files in /etc
+    options.binary_location = "/usr/lib/chromium/chromium"  # /usr/bin/chromium needs files in /etc
     for flag in FLAGS:
         options.add_argument(flag)
     options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
@@ -38,5 +38,5 @@ def shoal(*words, given=None):
     return subprocess.run(["shoal", *words], check=True, capture_output=True, text=True, input=given).stdout
 
 
-def complaints(browser):
+def console_errors(browser):
     return [entry["message"] for entry in browser.get_log("browser") if entry["level"] == "SEVERE"]
