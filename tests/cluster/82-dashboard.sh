@@ -78,6 +78,7 @@ YAML
     _dashboard_start
     browsed "$link"
     expect_soon 10 "the pods agree" eval '[[ $(_dashboard_pods) == "$expected" ]]'
+    expect_equal "the CLI's pods" "$expected" "$(_cli_pods)"
     expect_match "the CLI's problems" "pod/init-no-image on m.: Init:ErrImageNeverPull.*pod/no-image on m.: ErrImageNeverPull" "$(_cli_problems)"
     expect_equal "problems" "$(_cli_problems)" "$(_dashboard_problems)"
     expect_equal "a problem's link" "Pod default init-no-image" \
