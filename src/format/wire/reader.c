@@ -3,24 +3,7 @@
 #include <string.h>
 
 #include "rules.h"
-
-/* The header of a MessagePack value. */
-enum head_kind {
-    HEAD_UNSIGNED,
-    HEAD_NEGATIVE,
-    HEAD_BOOL,
-    HEAD_TEXT,
-    HEAD_BYTES,
-    HEAD_ARRAY,
-    HEAD_MAP,
-    HEAD_OTHER, /* nil, float or ext, which can only be skipped. */
-};
-
-struct head {
-    enum head_kind kind;
-    uint64_t value; /* The number (two's complement), item count, or body size. */
-    bool shortest;
-};
+#include "wire/scan.h"
 
 static void fail(struct wire_reader *reader, enum wire_verdict verdict)
 {
@@ -57,16 +40,16 @@ static uint64_t take_number(struct wire_reader *reader, unsigned size_bytes)
 }
 
 /* Reads a value of 1 << `width` bytes, which is in its shortest form if it is at least `least`. */
-static bool head_of(struct wire_reader *reader, struct head *head, enum head_kind kind,
+static bool head_of(struct wire_reader *reader, struct wire_head *head, enum wire_head_kind kind,
                     unsigned width, uint64_t least)
 {
     uint64_t value = take_number(reader, 1U << width);
-    *head = (struct head){kind, value, value >= least};
+    *head = (struct wire_head){kind, value, value >= least};
     return reader->verdict == WIRE_OK;
 }
 
 /* Reads 0xd0..0xd3, which are canonical only for negative numbers that need this width. */
-static bool head_of_signed(struct wire_reader *reader, struct head *head, unsigned width)
+static bool head_of_signed(struct wire_reader *reader, struct wire_head *head, unsigned width)
 {
     static const int64_t highest[] = {-33, INT8_MIN - 1, INT16_MIN - 1, (int64_t)INT32_MIN - 1};
     unsigned unused_bits = 64 - (8U << width);
@@ -74,29 +57,29 @@ static bool head_of_signed(struct wire_reader *reader, struct head *head, unsign
     uint64_t sign = UINT64_C(1) << (63 - unused_bits);
     value = (value ^ sign) - sign;
     bool negative = value >> 63 != 0;
-    *head = (struct head){negative ? HEAD_NEGATIVE : HEAD_UNSIGNED, value,
-                          negative && (int64_t)value <= highest[width]};
+    *head = (struct wire_head){negative ? WIRE_HEAD_NEGATIVE : WIRE_HEAD_UNSIGNED, value,
+                               negative && (int64_t)value <= highest[width]};
     return reader->verdict == WIRE_OK;
 }
 
 /* Decodes the single-byte headers. */
-static bool head_of_fix(uint8_t byte, struct head *head)
+static bool head_of_fix(uint8_t byte, struct wire_head *head)
 {
     if (byte <= 0x7f)
-        *head = (struct head){HEAD_UNSIGNED, byte, true};
+        *head = (struct wire_head){WIRE_HEAD_UNSIGNED, byte, true};
     else if (byte <= 0x8f)
-        *head = (struct head){HEAD_MAP, byte & 0x0fU, true};
+        *head = (struct wire_head){WIRE_HEAD_MAP, byte & 0x0fU, true};
     else if (byte <= 0x9f)
-        *head = (struct head){HEAD_ARRAY, byte & 0x0fU, true};
+        *head = (struct wire_head){WIRE_HEAD_ARRAY, byte & 0x0fU, true};
     else if (byte <= 0xbf)
-        *head = (struct head){HEAD_TEXT, byte & 0x1fU, true};
+        *head = (struct wire_head){WIRE_HEAD_TEXT, byte & 0x1fU, true};
     else
-        *head = (struct head){HEAD_NEGATIVE, UINT64_MAX - (0xffU - byte), true};
+        *head = (struct wire_head){WIRE_HEAD_NEGATIVE, UINT64_MAX - (0xffU - byte), true};
     return true;
 }
 
 /* https://github.com/msgpack/msgpack/blob/master/spec.md, "Formats" */
-static bool read_head(struct wire_reader *reader, struct head *head)
+static bool read_head(struct wire_reader *reader, struct wire_head *head)
 {
     static const uint64_t number_least[] = {0x80, 0x100, 0x10000, UINT64_C(0x100000000)};
     static const uint64_t text_least[] = {32, 0x100, 0x10000};
@@ -108,22 +91,22 @@ static bool read_head(struct wire_reader *reader, struct head *head)
     uint8_t byte = *at;
     if (byte < 0xc0 || byte >= 0xe0)
         return head_of_fix(byte, head);
-    *head = (struct head){HEAD_OTHER, 0, true};
+    *head = (struct wire_head){WIRE_HEAD_OTHER, 0, true};
     switch (byte) {
     case 0xc0: /* nil */
         return true;
     case 0xc2:
     case 0xc3:
-        *head = (struct head){HEAD_BOOL, byte & 1U, true};
+        *head = (struct wire_head){WIRE_HEAD_BOOL, byte & 1U, true};
         return true;
     case 0xc4:
     case 0xc5:
     case 0xc6:
-        return head_of(reader, head, HEAD_BYTES, byte - 0xc4U, bytes_least[byte - 0xc4]);
+        return head_of(reader, head, WIRE_HEAD_BYTES, byte - 0xc4U, bytes_least[byte - 0xc4]);
     case 0xc7: /* ext: a type byte follows the size */
     case 0xc8:
     case 0xc9:
-        if (!head_of(reader, head, HEAD_OTHER, byte - 0xc7U, 0))
+        if (!head_of(reader, head, WIRE_HEAD_OTHER, byte - 0xc7U, 0))
             return false;
         head->value++;
         return true;
@@ -135,7 +118,7 @@ static bool read_head(struct wire_reader *reader, struct head *head)
     case 0xcd:
     case 0xce:
     case 0xcf:
-        return head_of(reader, head, HEAD_UNSIGNED, byte - 0xccU, number_least[byte - 0xcc]);
+        return head_of(reader, head, WIRE_HEAD_UNSIGNED, byte - 0xccU, number_least[byte - 0xcc]);
     case 0xd0:
     case 0xd1:
     case 0xd2:
@@ -151,13 +134,13 @@ static bool read_head(struct wire_reader *reader, struct head *head)
     case 0xd9:
     case 0xda:
     case 0xdb:
-        return head_of(reader, head, HEAD_TEXT, byte - 0xd9U, text_least[byte - 0xd9]);
+        return head_of(reader, head, WIRE_HEAD_TEXT, byte - 0xd9U, text_least[byte - 0xd9]);
     case 0xdc:
     case 0xdd:
-        return head_of(reader, head, HEAD_ARRAY, byte - 0xdbU, items_least[byte - 0xdb]);
+        return head_of(reader, head, WIRE_HEAD_ARRAY, byte - 0xdbU, items_least[byte - 0xdb]);
     case 0xde:
     case 0xdf:
-        return head_of(reader, head, HEAD_MAP, byte - 0xddU, items_least[byte - 0xdd]);
+        return head_of(reader, head, WIRE_HEAD_MAP, byte - 0xddU, items_least[byte - 0xdd]);
     default: /* 0xc1 is reserved. */
         fail(reader, WIRE_BAD_TYPE);
         return false;
@@ -165,7 +148,7 @@ static bool read_head(struct wire_reader *reader, struct head *head)
 }
 
 /* Reads a header, which must be of `kind` and in its shortest form. */
-static bool expect(struct wire_reader *reader, enum head_kind kind, struct head *head)
+static bool expect(struct wire_reader *reader, enum wire_head_kind kind, struct wire_head *head)
 {
     if (!read_head(reader, head))
         return false;
@@ -181,7 +164,7 @@ static void skip(struct wire_reader *reader)
 {
     uint64_t items_left[WIRE_DEPTH_MAX + 1] = {1};
     size_t depth = 0;
-    struct head head;
+    struct wire_head head;
 
     for (;;) {
         while (items_left[depth] == 0) {
@@ -192,13 +175,14 @@ static void skip(struct wire_reader *reader)
         items_left[depth]--;
         if (!read_head(reader, &head))
             return;
-        if (head.kind == HEAD_ARRAY || head.kind == HEAD_MAP) {
+        if (head.kind == WIRE_HEAD_ARRAY || head.kind == WIRE_HEAD_MAP) {
             if (depth == WIRE_DEPTH_MAX) {
                 fail(reader, WIRE_TOO_DEEP);
                 return;
             }
-            items_left[++depth] = head.kind == HEAD_MAP ? head.value * 2 : head.value;
-        } else if (head.kind == HEAD_TEXT || head.kind == HEAD_BYTES || head.kind == HEAD_OTHER) {
+            items_left[++depth] = head.kind == WIRE_HEAD_MAP ? head.value * 2 : head.value;
+        } else if (head.kind == WIRE_HEAD_TEXT || head.kind == WIRE_HEAD_BYTES ||
+                   head.kind == WIRE_HEAD_OTHER) {
             (void)take(reader, head.value);
         }
     }
@@ -211,6 +195,27 @@ void wire_reader_init(struct wire_reader *reader, struct bytes in, struct wire_a
     *reader = (struct wire_reader){.at = data, .end = data + in.size_bytes, .arena = arena};
 }
 
+bool wire_scan_head(struct bytes *in, struct wire_head *ret_head)
+{
+    struct wire_reader reader;
+    wire_reader_init(&reader, *in, NULL);
+    bool is_valid = read_head(&reader, ret_head);
+    *in = (struct bytes){reader.at, left_bytes(&reader)};
+    return is_valid;
+}
+
+struct bytes wire_scan_value(struct bytes *in)
+{
+    struct wire_reader reader;
+    wire_reader_init(&reader, *in, NULL);
+    skip(&reader);
+    if (reader.verdict != WIRE_OK)
+        return (struct bytes){NULL, 0};
+    struct bytes value = {in->data, in->size_bytes - left_bytes(&reader)};
+    *in = (struct bytes){reader.at, left_bytes(&reader)};
+    return value;
+}
+
 void wire_read_end(struct wire_reader *reader)
 {
     if (reader->at != reader->end)
@@ -219,8 +224,8 @@ void wire_read_end(struct wire_reader *reader)
 
 uint32_t wire_read_message(struct wire_reader *reader)
 {
-    struct head head;
-    if (!expect(reader, HEAD_ARRAY, &head))
+    struct wire_head head;
+    if (!expect(reader, WIRE_HEAD_ARRAY, &head))
         return 0;
     if (head.value != 2)
         fail(reader, WIRE_BAD_TYPE);
@@ -230,8 +235,8 @@ uint32_t wire_read_message(struct wire_reader *reader)
 void wire_read_unknown_message(struct wire_reader *reader)
 {
     const uint8_t *map = reader->at;
-    struct head head;
-    if (!expect(reader, HEAD_MAP, &head))
+    struct wire_head head;
+    if (!expect(reader, WIRE_HEAD_MAP, &head))
         return;
     reader->at = map;
     skip(reader);
@@ -240,9 +245,9 @@ void wire_read_unknown_message(struct wire_reader *reader)
 
 void wire_read_map(struct wire_reader *reader, struct wire_map *ret_map)
 {
-    struct head head;
+    struct wire_head head;
     *ret_map = (struct wire_map){0};
-    if (!expect(reader, HEAD_MAP, &head))
+    if (!expect(reader, WIRE_HEAD_MAP, &head))
         return;
     if (head.value > left_bytes(reader) / 2)
         fail(reader, WIRE_TRUNCATED);
@@ -304,14 +309,14 @@ void wire_read_unknown(struct wire_reader *reader, const struct wire_map *map,
 
 bool wire_read_bool(struct wire_reader *reader)
 {
-    struct head head;
-    return expect(reader, HEAD_BOOL, &head) && head.value != 0;
+    struct wire_head head;
+    return expect(reader, WIRE_HEAD_BOOL, &head) && head.value != 0;
 }
 
 uint64_t wire_read_unsigned(struct wire_reader *reader, uint64_t min, uint64_t max)
 {
-    struct head head;
-    if (!expect(reader, HEAD_UNSIGNED, &head))
+    struct wire_head head;
+    if (!expect(reader, WIRE_HEAD_UNSIGNED, &head))
         return 0;
     if (head.value < min || head.value > max)
         fail(reader, WIRE_OUT_OF_RANGE);
@@ -320,14 +325,14 @@ uint64_t wire_read_unsigned(struct wire_reader *reader, uint64_t min, uint64_t m
 
 int64_t wire_read_signed(struct wire_reader *reader, int64_t min, int64_t max)
 {
-    struct head head;
+    struct wire_head head;
     if (!read_head(reader, &head))
         return 0;
-    if (head.kind != HEAD_UNSIGNED && head.kind != HEAD_NEGATIVE)
+    if (head.kind != WIRE_HEAD_UNSIGNED && head.kind != WIRE_HEAD_NEGATIVE)
         fail(reader, WIRE_BAD_TYPE);
     else if (!head.shortest)
         fail(reader, WIRE_NOT_CANONICAL);
-    else if (head.kind == HEAD_UNSIGNED && head.value > INT64_MAX)
+    else if (head.kind == WIRE_HEAD_UNSIGNED && head.value > INT64_MAX)
         fail(reader, WIRE_OUT_OF_RANGE);
     else
         return wire_check_signed((int64_t)head.value, min, max) == WIRE_OK
@@ -345,10 +350,10 @@ uint32_t wire_read_enum(struct wire_reader *reader, bool (*known)(uint64_t value
 }
 
 /* Reads a string or bytes value. */
-static struct bytes read_run(struct wire_reader *reader, enum head_kind kind, size_t min_bytes,
+static struct bytes read_run(struct wire_reader *reader, enum wire_head_kind kind, size_t min_bytes,
                              size_t max_bytes)
 {
-    struct head head;
+    struct wire_head head;
     if (!expect(reader, kind, &head))
         return (struct bytes){NULL, 0};
     if (head.value > max_bytes)
@@ -361,7 +366,7 @@ static struct bytes read_run(struct wire_reader *reader, enum head_kind kind, si
 
 struct bytes wire_read_text(struct wire_reader *reader, size_t min_bytes, size_t max_bytes)
 {
-    struct bytes text = read_run(reader, HEAD_TEXT, min_bytes, max_bytes);
+    struct bytes text = read_run(reader, WIRE_HEAD_TEXT, min_bytes, max_bytes);
     if (!wire_is_text(text))
         fail(reader, WIRE_BAD_UTF8);
     return text;
@@ -369,12 +374,12 @@ struct bytes wire_read_text(struct wire_reader *reader, size_t min_bytes, size_t
 
 struct bytes wire_read_bytes(struct wire_reader *reader, size_t min_bytes, size_t max_bytes)
 {
-    return read_run(reader, HEAD_BYTES, min_bytes, max_bytes);
+    return read_run(reader, WIRE_HEAD_BYTES, min_bytes, max_bytes);
 }
 
 void wire_read_fixed(struct wire_reader *reader, uint8_t *ret, size_t size_bytes)
 {
-    struct bytes run = read_run(reader, HEAD_BYTES, size_bytes, size_bytes);
+    struct bytes run = read_run(reader, WIRE_HEAD_BYTES, size_bytes, size_bytes);
     if (run.size_bytes == size_bytes)
         memcpy(ret, run.data, size_bytes);
 }
@@ -382,9 +387,9 @@ void wire_read_fixed(struct wire_reader *reader, uint8_t *ret, size_t size_bytes
 void *wire_read_list(struct wire_reader *reader, size_t min_count, size_t max_count,
                      size_t element_min_bytes, size_t element_size_bytes, size_t *ret_count)
 {
-    struct head head;
+    struct wire_head head;
     *ret_count = 0;
-    if (!expect(reader, HEAD_ARRAY, &head))
+    if (!expect(reader, WIRE_HEAD_ARRAY, &head))
         return NULL;
     if (head.value > max_count)
         fail(reader, WIRE_TOO_LARGE);

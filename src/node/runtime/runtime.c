@@ -489,9 +489,7 @@ void runtime_check_quit(struct runtime *runtime)
     if (!runtime->quitting || runtime->pods_count > 0 || runtime->link_running)
         return;
     if (runtime->client != NULL) {
-        struct shim_call call;
-        shim_call_begin(runtime->client, &call, SHIM_QUIT);
-        shim_call_send(runtime->client, &call, NULL, NULL);
+        shim_call(runtime->client, &(struct shim_message){.type = SHIM_QUIT}, NULL, NULL);
         return;
     }
     struct quit_job *job = MEM_NEW(struct quit_job);

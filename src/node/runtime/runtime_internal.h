@@ -311,8 +311,9 @@ int seccomp_cache_get(struct seccomp_cache *cache, const struct runtime_containe
                       uint64_t caps_mask, const uint8_t **ret_bpf, size_t *ret_size_bytes,
                       struct error *error);
 
-/* Decodes a container's exit status from a shim reply or pod list. */
-void calls_read_exit(const struct decoded *from, uint32_t wall_key, struct container_exit *ret_end);
+/* Converts the exit status in a shim event or pod list. */
+void calls_read_exit(int wait_status, wall_ms_t wall_ms, const struct shim_failure *failure,
+                     struct container_exit *ret_end);
 /* calls.c: requests to the shim. They do nothing while no shim is connected. */
 void call_start_pod(struct managed_pod *pod);
 void call_start_container(struct managed_container *container, const struct buf *launch);
@@ -321,7 +322,7 @@ void call_signal(struct managed_container *container, int signal);
 void call_limit_pod(const struct managed_pod *pod);
 void call_stop_pod(struct managed_pod *pod);
 void call_forget(struct managed_container *container, uint32_t attempt);
-void calls_on_event(void *user, uint64_t type, const struct decoded *event);
+void calls_on_event(void *user, const struct shim_message *event);
 struct managed_container *managed_pod_find_container(struct managed_pod *pod, const char *name);
 
 /* lifecycle/adopt.c */
@@ -344,7 +345,7 @@ struct action_run *action_start(struct managed_container *container, const char 
                                 action_done_fn *done, void *user);
 /* Cancels `run`, which may be NULL, without calling its callback. */
 void action_cancel(struct action_run *run);
-void action_on_exec_exited(struct runtime *runtime, const struct decoded *event);
+void action_on_exec_exited(struct runtime *runtime, const struct shim_message *event);
 /* exec/exec_job.c */
 void job_exec(struct action_run *run);
 void exec_prepared(struct action_run *run, struct buf *launch, const struct error *error);

@@ -7,6 +7,10 @@ foreach name : ['device_rules', 'disk', 'grpc_health', 'link', 'policy', 'profil
     include_directories: runtime_test_inc, dependencies: runtime_test_deps), suite: 'unit')
 endforeach
 
+test('runtime_codec', executable('runtime_codec', 'test_codec.c', runtime_codecs[0],
+  c_args: runtime_test_args + ['-DVECTORS_PATH="' + meson.current_source_dir() / 'codec_vectors.txt' + '"'],
+  include_directories: runtime_test_inc, dependencies: runtime_test_deps), suite: 'unit')
+
 # What runs in a container that is looked at from inside: static, without sanitizers.
 reach_exe = executable('reach', 'reach.c', c_args: gnu_source, link_args: ['-static'],
   override_options: ['b_sanitize=none', 'b_coverage=false'])

@@ -10,7 +10,6 @@
 #include <sys/un.h>
 #include <sys/wait.h>
 
-#include "common/codec.h"
 #include "common/fs.h"
 #include "remove_dir.h"
 #include "shim/protocol.h"
@@ -19,23 +18,13 @@
 static char dir[64];
 static pid_t shim;
 
-static void say(int fd, uint64_t type)
+static void say(int fd, enum shim_message_type type)
 {
-    struct buf frame = BUF_INIT;
-    struct encoder encoder;
-    buf_append(&frame, (const uint8_t[SHIM_HEADER_BYTES]){0}, SHIM_HEADER_BYTES);
-    encoder_init(&encoder, &frame);
-    encode_map_begin(&encoder);
-    encode_u64(&encoder, SHIM_TYPE, type);
-    if (type == SHIM_REPLY) {
-        encode_u64(&encoder, SHIM_PROTOCOL_NUMBER, SHIM_PROTOCOL);
-        encode_u64(&encoder, SHIM_PID, (uint64_t)getpid());
-        encode_u64(&encoder, SHIM_COUNT, 1);
-    } else {
-        encode_text(&encoder, SHIM_POD, "p1");
-    }
-    encode_end(&encoder);
-    frame.data[3] = (uint8_t)(frame.size_bytes - SHIM_HEADER_BYTES);
+    const struct shim_message reply = {
+        .type = type, .protocol = SHIM_PROTOCOL, .pid = getpid(), .in_use_count = 1};
+    const struct shim_message event = {.type = type, .pod_id = "p1"};
+    struct buf frame;
+    shim_frame_encode(type == SHIM_REPLY ? &reply : &event, &frame);
     if (write(fd, frame.data, frame.size_bytes) != (ssize_t)frame.size_bytes)
         _exit(1);
     buf_fini(&frame);

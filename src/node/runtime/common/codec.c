@@ -2,440 +2,285 @@
 
 #include <string.h>
 
+#include <msgpack/pack.h>
+
 #include "base/assert.h"
+#include "wire/scan.h"
 
-static int append_bytes(void *user, const char *data, size_t size_bytes)
-{
-    buf_append(user, data, size_bytes);
-    return 0;
-}
+#define FIELDS_MAX 64 /* Enforced by the generator. */
 
-static msgpack_packer packer_of(struct encoder *encoder)
-{
-    msgpack_packer packer;
-    msgpack_packer_init(&packer, encoder->out, append_bytes);
-    return packer;
-}
+/* Access the member of C type `type` at `offset`. The generated tables check the types. */
+#define GET(type, base, offset) (*(type const *)(const void *)((const char *)(base) + (offset)))
+#define SET(type, base, offset) (*(type *)(void *)((char *)(base) + (offset)))
 
-void encoder_init(struct encoder *encoder, struct buf *out)
+/* Returns false if a `when` or `unless` condition excludes the field. */
+static bool applies(const struct codec_field *field, const void *owner)
 {
-    *encoder = (struct encoder){.out = out};
-}
-
-/* Writes a map32 or array32 header whose count encode_end() fills in (msgpack spec, "map format
- * family"). */
-static void begin(struct encoder *encoder, bool is_array)
-{
-    ASSERT(encoder->depth < CODEC_DEPTH_MAX);
-    const uint8_t header[5] = {is_array ? 0xdd : 0xdf};
-    buf_append(encoder->out, header, sizeof(header));
-    encoder->open[encoder->depth].count_at = encoder->out->size_bytes - 4;
-    encoder->open[encoder->depth].count = 0;
-    encoder->open[encoder->depth].is_array = is_array;
-    encoder->depth++;
-}
-
-static void count_element(struct encoder *encoder)
-{
-    ASSERT(encoder->depth > 0);
-    encoder->open[encoder->depth - 1].count++;
-}
-
-static void put_key(struct encoder *encoder, uint32_t key)
-{
-    count_element(encoder);
-    ASSERT(!encoder->open[encoder->depth - 1].is_array);
-    msgpack_packer packer = packer_of(encoder);
-    msgpack_pack_uint32(&packer, key);
-}
-
-void encode_map_begin(struct encoder *encoder)
-{
-    if (encoder->depth > 0) {
-        count_element(encoder);
-        ASSERT(encoder->open[encoder->depth - 1].is_array);
-    }
-    begin(encoder, false);
-}
-
-void encode_map_key_begin(struct encoder *encoder, uint32_t key)
-{
-    put_key(encoder, key);
-    begin(encoder, false);
-}
-
-void encode_array_begin(struct encoder *encoder, uint32_t key)
-{
-    put_key(encoder, key);
-    begin(encoder, true);
-}
-
-void encode_end(struct encoder *encoder)
-{
-    ASSERT(encoder->depth > 0);
-    encoder->depth--;
-    if (encoder->out->overflowed)
-        return;
-    uint32_t count = encoder->open[encoder->depth].count;
-    uint8_t *at = encoder->out->data + encoder->open[encoder->depth].count_at;
-    for (int i = 0; i < 4; i++)
-        at[i] = (uint8_t)(count >> (24 - 8 * i));
-}
-
-void encode_u64(struct encoder *encoder, uint32_t key, uint64_t value)
-{
-    if (value == 0)
-        return;
-    put_key(encoder, key);
-    msgpack_packer packer = packer_of(encoder);
-    msgpack_pack_uint64(&packer, value);
-}
-
-void encode_i64(struct encoder *encoder, uint32_t key, int64_t value)
-{
-    if (value == 0)
-        return;
-    put_key(encoder, key);
-    msgpack_packer packer = packer_of(encoder);
-    msgpack_pack_int64(&packer, value);
-}
-
-void encode_bool(struct encoder *encoder, uint32_t key, bool value)
-{
-    encode_u64(encoder, key, value ? 1 : 0);
-}
-
-static void put_text(struct encoder *encoder, const char *text)
-{
-    size_t size_bytes = strlen(text);
-    msgpack_packer packer = packer_of(encoder);
-    msgpack_pack_str(&packer, size_bytes);
-    msgpack_pack_str_body(&packer, text, size_bytes);
-}
-
-void encode_text(struct encoder *encoder, uint32_t key, const char *text)
-{
-    if (text == NULL)
-        return;
-    put_key(encoder, key);
-    put_text(encoder, text);
-}
-
-void encode_bytes(struct encoder *encoder, uint32_t key, const void *data, size_t size_bytes)
-{
-    if (size_bytes == 0)
-        return;
-    put_key(encoder, key);
-    msgpack_packer packer = packer_of(encoder);
-    msgpack_pack_bin(&packer, size_bytes);
-    msgpack_pack_bin_body(&packer, data, size_bytes);
-}
-
-void encode_texts(struct encoder *encoder, uint32_t key, const char *const *texts, size_t count)
-{
-    if (count == 0)
-        return;
-    encode_array_begin(encoder, key);
-    for (size_t i = 0; i < count; i++) {
-        count_element(encoder);
-        put_text(encoder, texts[i]);
-    }
-    encode_end(encoder);
-}
-
-void encode_u32s(struct encoder *encoder, uint32_t key, const uint32_t *values, size_t count)
-{
-    if (count == 0)
-        return;
-    encode_array_begin(encoder, key);
-    for (size_t i = 0; i < count; i++) {
-        count_element(encoder);
-        msgpack_packer packer = packer_of(encoder);
-        msgpack_pack_uint32(&packer, values[i]);
-    }
-    encode_end(encoder);
-}
-
-void encode_raw(struct encoder *encoder, uint32_t key, const struct buf *value)
-{
-    put_key(encoder, key);
-    buf_append(encoder->out, value->data, value->size_bytes);
-}
-
-/* Reads a big-endian number of `width` bytes. */
-static uint64_t number_at(const uint8_t *data, size_t width)
-{
-    uint64_t value = 0;
-    for (size_t i = 0; i < width; i++)
-        value = value << 8 | data[i];
-    return value;
-}
-
-/* Parses an item's header (msgpack spec, "Overview") into header size, payload size and number of
- * nested items. Returns false if the header is truncated. */
-static bool read_head(const uint8_t *data, size_t size_bytes, size_t *ret_head,
-                      uint64_t *ret_contents, uint64_t *ret_items)
-{
-    static const uint8_t fixed[] = {
-        /* c0 */ 0,     0, 0, 0, /* bin */ 0, 0, 0, /* ext */ 0, 0, 0,
-        /* ca */ 4,     8, 1, 2, 4,           8, 1, 2,           4, 8,
-        /* fixext */ 2, 3, 5, 9, 17};
-    uint8_t first = data[0];
-    size_t width = 0;
-    *ret_contents = *ret_items = 0;
-    *ret_head = 1;
-    if (first < 0x80 || first >= 0xe0)
+    if (field->condition != CODEC_WHEN && field->condition != CODEC_UNLESS)
         return true;
-    if (first < 0xc0) {
-        *ret_items = first < 0x90 ? 2 * (first & 15u) : first < 0xa0 ? first & 15u : 0;
-        *ret_contents = first >= 0xa0 ? first & 31u : 0;
-        return true;
-    }
-    if (first <= 0xd8)
-        *ret_contents = fixed[first - 0xc0];
-    if (first >= 0xc4 && first <= 0xc9)
-        width = (size_t)1 << ((first - 0xc4) % 3);
-    else if (first >= 0xd9 && first <= 0xdb)
-        width = (size_t)1 << (first - 0xd9);
-    else if (first >= 0xdc)
-        width = first & 1 ? 4 : 2;
-    if (size_bytes < 1 + width)
+    return (GET(uint32_t, owner, field->condition_offset) != 0) == (field->condition == CODEC_WHEN);
+}
+
+/* ---- Encoding */
+
+static uint64_t load_number(const struct codec_field *field, const void *member)
+{
+    uint64_t number = field->size_bytes == 1   ? GET(uint8_t, member, 0)
+                      : field->size_bytes == 2 ? GET(uint16_t, member, 0)
+                      : field->size_bytes == 4 ? GET(uint32_t, member, 0)
+                                               : GET(uint64_t, member, 0);
+    return number + (field->plus_one ? 1 : 0);
+}
+
+static bool is_present(const struct codec_field *field, const void *owner)
+{
+    const char *member = (const char *)owner + field->offset;
+    if (!applies(field, owner))
         return false;
-    uint64_t count = number_at(data + 1, width);
-    *ret_head = 1 + width;
-    if (first >= 0xde)
-        *ret_items = 2 * count;
-    else if (first >= 0xdc)
-        *ret_items = count;
-    else if (width > 0)
-        *ret_contents = count + (first >= 0xc7 && first <= 0xc9 ? 1 : 0);
-    return true;
+    if (field->condition == CODEC_FLAG)
+        return GET(bool, owner, field->condition_offset);
+    if (field->max_items > 0 || field->kind == CODEC_BYTES)
+        return GET(size_t, owner, field->count_offset) > 0;
+    switch (field->kind) {
+    case CODEC_TEXT:
+        return GET(const char *, member, 0) != NULL;
+    case CODEC_CHARS:
+        return true;
+    case CODEC_FIXED:
+        for (size_t i = 0; i < field->size_bytes; i++)
+            if (member[i] != 0)
+                return true;
+        return false;
+    case CODEC_ENCODED:
+        return GET(struct bytes, member, 0).size_bytes > 0;
+    case CODEC_STRUCT:
+        for (size_t i = 0; i < field->type->fields_count; i++)
+            if (is_present(&field->type->fields[i], member))
+                return true;
+        return false;
+    default:
+        return load_number(field, member) != 0;
+    }
 }
 
-/* Checks that all declared lengths fit in the data, because msgpack-c allocates them before it
- * validates them. O(size). */
-static bool lengths_fit(const uint8_t *data, size_t size_bytes)
+static int append(void *out, const char *data, size_t size_bytes)
 {
-    uint64_t pending = 1; /* Remaining items, each at least one byte long. */
-    size_t at = 0;
-    while (pending > 0) {
-        size_t head;
-        uint64_t contents;
-        uint64_t items;
-        if (at >= size_bytes || !read_head(data + at, size_bytes - at, &head, &contents, &items))
-            return false;
-        at += head;
-        if (contents > size_bytes - at || items > size_bytes - at)
-            return false;
-        at += (size_t)contents;
-        pending += items - 1;
-        if (pending > size_bytes - at)
-            return false;
-    }
-    return true;
-}
-
-int decoder_init(struct decoder *decoder, struct arena *arena, const void *data, size_t size_bytes,
-                 struct decoded *ret_root, struct error *error)
-{
-    size_t offset = 0;
-    if (!lengths_fit(data, size_bytes))
-        return error_set(error, ERROR_CORRUPT, "data is not a valid msgpack map (%zu bytes)",
-                         size_bytes);
-    msgpack_unpacked_init(&decoder->unpacked);
-    decoder->arena = arena;
-    decoder->bad = false;
-    msgpack_unpack_return verdict =
-        msgpack_unpack_next(&decoder->unpacked, data, size_bytes, &offset);
-    if (verdict != MSGPACK_UNPACK_SUCCESS || offset != size_bytes ||
-        decoder->unpacked.data.type != MSGPACK_OBJECT_MAP) {
-        msgpack_unpacked_destroy(&decoder->unpacked);
-        return error_set(error, ERROR_CORRUPT, "data is not a valid msgpack map (%zu bytes)",
-                         size_bytes);
-    }
-    *ret_root = (struct decoded){decoder, &decoder->unpacked.data};
+    buf_append(out, data, size_bytes);
     return 0;
 }
 
-void decoder_fini(struct decoder *decoder)
+/* Encodes `member`, which is the field of `owner` or one element of it. */
+static void encode_value(msgpack_packer *packer, const struct codec_field *field, const void *owner,
+                         const void *member)
 {
-    msgpack_unpacked_destroy(&decoder->unpacked);
-}
-
-static const msgpack_object *find(const struct decoded *from, uint32_t key)
-{
-    if (from->map == NULL)
-        return NULL;
-    const msgpack_object_map *map = &from->map->via.map;
-    for (uint32_t i = 0; i < map->size; i++)
-        if (map->ptr[i].key.type == MSGPACK_OBJECT_POSITIVE_INTEGER &&
-            map->ptr[i].key.via.u64 == key)
-            return &map->ptr[i].val;
-    return NULL;
-}
-
-/* Like find(), but sets `bad` and returns NULL if the value has another type. */
-static const msgpack_object *find_typed(const struct decoded *from, uint32_t key,
-                                        msgpack_object_type type)
-{
-    const msgpack_object *value = find(from, key);
-    if (value != NULL && value->type != type) {
-        from->decoder->bad = true;
-        return NULL;
-    }
-    return value;
-}
-
-uint64_t decode_u64(const struct decoded *from, uint32_t key, uint64_t max)
-{
-    const msgpack_object *value = find_typed(from, key, MSGPACK_OBJECT_POSITIVE_INTEGER);
-    if (value == NULL)
-        return 0;
-    if (value->via.u64 > max) {
-        from->decoder->bad = true;
-        return 0;
-    }
-    return value->via.u64;
-}
-
-int64_t decode_i64(const struct decoded *from, uint32_t key, int64_t min, int64_t max)
-{
-    const msgpack_object *value = find(from, key);
-    if (value == NULL)
-        return 0;
-    bool fits = (value->type == MSGPACK_OBJECT_POSITIVE_INTEGER && value->via.u64 <= INT64_MAX) ||
-                value->type == MSGPACK_OBJECT_NEGATIVE_INTEGER;
-    if (!fits || value->via.i64 < min || value->via.i64 > max) {
-        from->decoder->bad = true;
-        return 0;
-    }
-    return value->via.i64;
-}
-
-bool decode_bool(const struct decoded *from, uint32_t key)
-{
-    return decode_u64(from, key, 1) != 0;
-}
-
-static const char *text_of(const struct decoded *from, const msgpack_object *value)
-{
-    if (value->type != MSGPACK_OBJECT_STR ||
-        (value->via.str.size > 0 && memchr(value->via.str.ptr, 0, value->via.str.size) != NULL)) {
-        from->decoder->bad = true;
-        return NULL;
-    }
-    return arena_text_n(from->decoder->arena, value->via.str.ptr, value->via.str.size);
-}
-
-const char *decode_text(const struct decoded *from, uint32_t key)
-{
-    const msgpack_object *value = find_typed(from, key, MSGPACK_OBJECT_STR);
-    return value == NULL ? NULL : text_of(from, value);
-}
-
-void decode_text_into(const struct decoded *from, uint32_t key, char *text, size_t size_bytes)
-{
-    ASSERT(size_bytes > 0);
-    text[0] = 0;
-    const msgpack_object *value = find_typed(from, key, MSGPACK_OBJECT_STR);
-    if (value == NULL || value->via.str.size == 0)
+    switch (field->kind) {
+    case CODEC_UINT:
+    case CODEC_BOOL:
+        msgpack_pack_uint64(packer, load_number(field, member));
         return;
-    size_t length_bytes = value->via.str.size < size_bytes ? value->via.str.size : size_bytes - 1;
-    memcpy(text, value->via.str.ptr, length_bytes);
-    text[length_bytes] = 0;
-}
-
-const uint8_t *decode_bytes(const struct decoded *from, uint32_t key, size_t size_bytes_max,
-                            size_t *ret_size_bytes)
-{
-    *ret_size_bytes = 0;
-    const msgpack_object *value = find_typed(from, key, MSGPACK_OBJECT_BIN);
-    if (value == NULL)
-        return NULL;
-    if (value->via.bin.size > size_bytes_max) {
-        from->decoder->bad = true;
-        return NULL;
+    case CODEC_INT:
+        msgpack_pack_int32(packer, GET(int32_t, member, 0));
+        return;
+    case CODEC_TEXT:
+    case CODEC_CHARS: {
+        const char *text = field->kind == CODEC_TEXT ? GET(const char *, member, 0) : member;
+        msgpack_pack_str_with_body(packer, text, strlen(text));
+        return;
     }
-    uint8_t *copy = arena_alloc(from->decoder->arena, value->via.bin.size, 1);
-    if (value->via.bin.size > 0)
-        memcpy(copy, value->via.bin.ptr, value->via.bin.size);
-    *ret_size_bytes = value->via.bin.size;
-    return copy;
-}
-
-/* Returns the array at `key`, or NULL if it is absent. A wrong type or excess length also sets
- * `bad`. */
-static const msgpack_object_array *find_array(const struct decoded *from, uint32_t key,
-                                              size_t count_max)
-{
-    const msgpack_object *value = find_typed(from, key, MSGPACK_OBJECT_ARRAY);
-    if (value == NULL)
-        return NULL;
-    if (value->via.array.size > count_max) {
-        from->decoder->bad = true;
-        return NULL;
+    case CODEC_BYTES:
+        msgpack_pack_bin_with_body(packer, GET(const uint8_t *, member, 0),
+                                   GET(size_t, owner, field->count_offset));
+        return;
+    case CODEC_FIXED:
+        msgpack_pack_bin_with_body(packer, member, field->size_bytes);
+        return;
+    case CODEC_ENCODED:
+        buf_append(packer->data, GET(struct bytes, member, 0).data,
+                   GET(struct bytes, member, 0).size_bytes);
+        return;
+    case CODEC_STRUCT:
+        codec_encode(field->type, member, packer->data);
+        return;
     }
-    return &value->via.array;
 }
 
-const char *const *decode_texts(const struct decoded *from, uint32_t key, size_t count_max,
-                                size_t *ret_count)
+void codec_encode(const struct codec_type *type, const void *value, struct buf *out)
 {
-    *ret_count = 0;
-    const msgpack_object_array *array = find_array(from, key, count_max);
-    if (array == NULL)
-        return NULL;
-    const char **texts = ARENA_NEW_ARRAY(from->decoder->arena, const char *, array->size + 1);
-    for (uint32_t i = 0; i < array->size; i++) {
-        texts[i] = text_of(from, &array->ptr[i]);
-        if (texts[i] == NULL)
-            return NULL;
-    }
-    *ret_count = array->size;
-    return texts;
-}
-
-const uint32_t *decode_u32s(const struct decoded *from, uint32_t key, size_t count_max,
-                            size_t *ret_count)
-{
-    *ret_count = 0;
-    const msgpack_object_array *array = find_array(from, key, count_max);
-    if (array == NULL)
-        return NULL;
-    uint32_t *values = ARENA_NEW_ARRAY(from->decoder->arena, uint32_t, array->size);
-    for (uint32_t i = 0; i < array->size; i++) {
-        const msgpack_object *value = &array->ptr[i];
-        if (value->type != MSGPACK_OBJECT_POSITIVE_INTEGER || value->via.u64 > UINT32_MAX) {
-            from->decoder->bad = true;
-            return NULL;
+    const struct codec_field *end = type->fields + type->fields_count;
+    msgpack_packer packer;
+    size_t present_count = 0;
+    for (const struct codec_field *field = type->fields; field < end; field++)
+        present_count += is_present(field, value);
+    msgpack_packer_init(&packer, out, append);
+    msgpack_pack_map(&packer, present_count);
+    for (const struct codec_field *field = type->fields; field < end; field++) {
+        if (!is_present(field, value))
+            continue;
+        msgpack_pack_uint16(&packer, field->key);
+        if (field->max_items == 0) {
+            encode_value(&packer, field, value, (const char *)value + field->offset);
+            continue;
         }
-        values[i] = (uint32_t)value->via.u64;
+        const char *items;
+        size_t count = GET(size_t, value, field->count_offset);
+        memcpy(&items, (const char *)value + field->offset, sizeof(items));
+        msgpack_pack_array(&packer, count);
+        for (size_t i = 0; i < count; i++)
+            encode_value(&packer, field, value, items + i * field->size_bytes);
     }
-    *ret_count = array->size;
-    return values;
 }
 
-size_t decode_array_count(const struct decoded *from, uint32_t key, size_t count_max)
+/* ---- Decoding. codec_decode() checks all lengths first, so each `in` is one complete value. The
+ * functions return false if it does not match the schema. */
+
+static bool decode_struct(const struct codec_type *type, struct bytes in, struct arena *arena,
+                          void *value);
+
+static struct wire_head take_head(struct bytes *in)
 {
-    const msgpack_object_array *array = find_array(from, key, count_max);
-    if (array == NULL)
-        return 0;
-    for (uint32_t i = 0; i < array->size; i++)
-        if (array->ptr[i].type != MSGPACK_OBJECT_MAP) {
-            from->decoder->bad = true;
-            return 0;
-        }
-    return array->size;
+    struct wire_head head;
+    bool is_valid = wire_scan_head(in, &head);
+    ASSERT(is_valid);
+    return head;
 }
 
-struct decoded decode_array_at(const struct decoded *from, uint32_t key, size_t index)
+static void store_number(const struct codec_field *field, void *member, uint64_t number)
 {
-    const msgpack_object_array *array = find_array(from, key, SIZE_MAX);
-    ASSERT(array != NULL && index < array->size);
-    return (struct decoded){from->decoder, &array->ptr[index]};
+    number -= field->plus_one ? 1 : 0;
+    if (field->size_bytes == 1)
+        SET(uint8_t, member, 0) = (uint8_t)number;
+    else if (field->size_bytes == 2)
+        SET(uint16_t, member, 0) = (uint16_t)number;
+    else if (field->size_bytes == 4)
+        SET(uint32_t, member, 0) = (uint32_t)number;
+    else
+        SET(uint64_t, member, 0) = number;
 }
 
-struct decoded decode_map(const struct decoded *from, uint32_t key)
+/* Returns true if the header has the field's type and is within its limits. */
+static bool matches(const struct codec_field *field, struct wire_head head)
 {
-    return (struct decoded){from->decoder, find_typed(from, key, MSGPACK_OBJECT_MAP)};
+    switch (field->kind) {
+    case CODEC_TEXT:
+    case CODEC_CHARS:
+        return head.kind == WIRE_HEAD_TEXT;
+    case CODEC_BYTES:
+        return head.kind == WIRE_HEAD_BYTES && head.value <= field->max;
+    case CODEC_FIXED:
+        return head.kind == WIRE_HEAD_BYTES && head.value == field->size_bytes;
+    case CODEC_ENCODED:
+    case CODEC_STRUCT:
+        return true;
+    default:
+        return head.kind == WIRE_HEAD_NEGATIVE
+                   ? (int64_t)head.value >= field->min
+                   : head.kind == WIRE_HEAD_UNSIGNED && head.value <= field->max;
+    }
+}
+
+static bool decode_value(const struct codec_field *field, struct bytes in, struct arena *arena,
+                         void *owner, void *member)
+{
+    struct bytes body = in;
+    struct wire_head head = take_head(&body);
+    if (!matches(field, head))
+        return false;
+    switch (field->kind) {
+    case CODEC_TEXT:
+        if (memchr(body.data, 0, body.size_bytes) != NULL)
+            return false;
+        SET(const char *, member, 0) =
+            (const char *)arena_copy(arena, body.data, body.size_bytes).data;
+        return true;
+    case CODEC_CHARS:
+        memcpy(member, body.data,
+               body.size_bytes < field->size_bytes ? body.size_bytes : field->size_bytes - 1);
+        return true;
+    case CODEC_BYTES:
+        SET(const uint8_t *, member, 0) = arena_copy(arena, body.data, body.size_bytes).data;
+        SET(size_t, owner, field->count_offset) = body.size_bytes;
+        return true;
+    case CODEC_FIXED:
+        memcpy(member, body.data, body.size_bytes);
+        return true;
+    case CODEC_ENCODED:
+        SET(struct bytes, member, 0) = in;
+        return true;
+    case CODEC_STRUCT:
+        return decode_struct(field->type, in, arena, member);
+    default:
+        store_number(field, member, head.value);
+        return true;
+    }
+}
+
+/* `in` is empty if the field is absent. An absent list gets a valid pointer too. */
+static bool decode_list(const struct codec_field *field, struct bytes in, struct arena *arena,
+                        void *owner)
+{
+    struct wire_head head = {.kind = WIRE_HEAD_ARRAY};
+    if (in.size_bytes > 0)
+        head = take_head(&in);
+    if (head.kind != WIRE_HEAD_ARRAY || head.value > field->max_items)
+        return false;
+    size_t count = (size_t)head.value;
+    char *items = arena_alloc(arena, count + (field->kind == CODEC_TEXT), field->size_bytes);
+    bool is_valid = count > 0 || !field->required;
+    for (size_t i = 0; i < count; i++)
+        is_valid &=
+            decode_value(field, wire_scan_value(&in), arena, owner, items + i * field->size_bytes);
+    memcpy((char *)owner + field->offset, &items, sizeof(items));
+    SET(size_t, owner, field->count_offset) = count;
+    return is_valid;
+}
+
+/* `in` is empty if the field is absent. */
+static bool decode_field(const struct codec_field *field, struct bytes in, struct arena *arena,
+                         void *owner)
+{
+    void *member = (char *)owner + field->offset;
+    if (field->max_items > 0)
+        return decode_list(field, in, arena, owner);
+    if (field->condition == CODEC_FLAG)
+        SET(bool, owner, field->condition_offset) = in.size_bytes > 0;
+    if (in.size_bytes > 0)
+        return decode_value(field, in, arena, owner, member);
+    if (field->plus_one && field->condition != CODEC_FLAG)
+        store_number(field, member, 0);
+    return !field->required;
+}
+
+/* Finds all values first and then decodes them in schema order, which conditions rely on. */
+static bool decode_struct(const struct codec_type *type, struct bytes in, struct arena *arena,
+                          void *value)
+{
+    struct bytes found[FIELDS_MAX] = {{NULL, 0}};
+    struct wire_head map = take_head(&in);
+    ASSERT(type->fields_count <= FIELDS_MAX);
+    if (map.kind != WIRE_HEAD_MAP)
+        return false;
+    for (uint64_t pair = 0; pair < map.value; pair++) {
+        struct bytes encoded_key = wire_scan_value(&in);
+        struct bytes encoded = wire_scan_value(&in);
+        struct wire_head key = take_head(&encoded_key);
+        for (size_t i = 0; key.kind == WIRE_HEAD_UNSIGNED && i < type->fields_count; i++)
+            if (type->fields[i].key == key.value && found[i].size_bytes == 0)
+                found[i] = encoded;
+    }
+    bool is_valid = true;
+    for (size_t i = 0; i < type->fields_count; i++)
+        if (applies(&type->fields[i], value))
+            is_valid &= decode_field(&type->fields[i], found[i], arena, value);
+    return is_valid;
+}
+
+enum codec_result codec_decode(const struct codec_type *type, struct bytes in, struct arena *arena,
+                               void *ret_value)
+{
+    struct bytes rest = in;
+    struct bytes map = wire_scan_value(&rest);
+    memset(ret_value, 0, type->size_bytes);
+    if (map.size_bytes == 0 || rest.size_bytes > 0 || take_head(&map).kind != WIRE_HEAD_MAP)
+        return CODEC_MALFORMED;
+    return decode_struct(type, in, arena, ret_value) ? CODEC_OK : CODEC_BAD_FIELD;
 }

@@ -149,7 +149,7 @@ struct action_run *action_start(struct managed_container *container, const char 
     return run;
 }
 
-static void on_exec_reply(void *user, const struct decoded *reply, const struct error *error)
+static void on_exec_reply(void *user, const struct shim_message *reply, const struct error *error)
 {
     struct action_run *run = user;
     (void)reply; /* The exec was accepted. Its exit arrives as an event. */
@@ -160,7 +160,6 @@ static void on_exec_reply(void *user, const struct decoded *reply, const struct 
 void exec_prepared(struct action_run *run, struct buf *launch, const struct error *error)
 {
     struct shim_client *client = runtime_of(run)->client;
-    struct shim_call call;
     run->exec_preparing = false;
     if (run->cancelled) {
         action_free(run);
@@ -170,11 +169,11 @@ void exec_prepared(struct action_run *run, struct buf *launch, const struct erro
         action_finish(run, false, error ? error->message : "lost the connection to the shim");
         return;
     }
-    shim_call_begin(client, &call, SHIM_EXEC);
-    encode_raw(&call.encoder, SHIM_BODY, launch);
+    const struct shim_message call = {.type = SHIM_EXEC,
+                                      .body = {launch->data, launch->size_bytes}};
     int channel_fd = run->channel_fd;
     run->channel_fd = -1;
-    run->exec_call_id = shim_call_send_with(client, &call, channel_fd, on_exec_reply, run);
+    run->exec_call_id = shim_call_with(client, &call, channel_fd, on_exec_reply, run);
 }
 
 struct action_run *action_attach(struct managed_container *container, bool input, int channel_fd,
@@ -182,36 +181,33 @@ struct action_run *action_attach(struct managed_container *container, bool input
 {
     struct action_run *run = new_run(container, "attach", NULL, done, user);
     struct shim_client *client = runtime_of(run)->client;
-    struct shim_call call;
     run->action = &run->session_action;
-    shim_call_begin(client, &call, SHIM_ATTACH);
-    encode_text(&call.encoder, SHIM_POD, container->pod->spec.id);
-    encode_text(&call.encoder, SHIM_NAME, container_spec(container)->name);
-    encode_u64(&call.encoder, SHIM_ATTEMPT, container_record(container)->attempt);
-    encode_bool(&call.encoder, SHIM_INPUT, input);
-    run->exec_call_id = shim_call_send_with(client, &call, channel_fd, on_exec_reply, run);
+    const struct shim_message call = {.type = SHIM_ATTACH,
+                                      .pod_id = container->pod->spec.id,
+                                      .name = container_spec(container)->name,
+                                      .attempt = container_record(container)->attempt,
+                                      .input = input};
+    run->exec_call_id = shim_call_with(client, &call, channel_fd, on_exec_reply, run);
     return run;
 }
 
-static void describe_exit(const struct decoded *event, int wait_status, char *message,
+static void describe_exit(const struct shim_message *event, int wait_status, char *message,
                           size_t size_bytes)
 {
-    size_t output_bytes;
-    const uint8_t *output = decode_bytes(event, SHIM_OUTPUT, SIZE_MAX, &output_bytes);
     int chars;
     if (WIFSIGNALED(wait_status))
         chars = snprintf(message, size_bytes, "command killed by signal %d", WTERMSIG(wait_status));
     else
         chars =
             snprintf(message, size_bytes, "command exited with code %d", WEXITSTATUS(wait_status));
-    if (output_bytes > 0)
-        snprintf(message + chars, size_bytes - (size_t)chars, ": %.*s", (int)output_bytes,
-                 (const char *)output);
+    if (event->output_bytes > 0)
+        snprintf(message + chars, size_bytes - (size_t)chars, ": %.*s", (int)event->output_bytes,
+                 (const char *)event->output);
 }
 
-void action_on_exec_exited(struct runtime *runtime, const struct decoded *event)
+void action_on_exec_exited(struct runtime *runtime, const struct shim_message *event)
 {
-    uint64_t call_id = decode_u64(event, SHIM_CALL_ID, UINT64_MAX);
+    uint64_t call_id = event->call_id;
     struct action_run *run;
     LIST_FOREACH (run, &runtime->actions, in_runtime)
         if (run->exec_call_id == call_id && call_id != 0)
@@ -219,11 +215,10 @@ void action_on_exec_exited(struct runtime *runtime, const struct decoded *event)
     if (run == NULL)
         return;
     char message[RUNTIME_MESSAGE_BYTES_MAX];
-    int wait_status = (int)decode_u64(event, SHIM_STATUS, INT32_MAX);
-    if (decode_u64(event, SHIM_STEP, UINT32_MAX) != 0) {
-        decode_text_into(event, SHIM_TEXT, message, sizeof(message));
-        action_finish(run, false, message);
-    } else if (decode_bool(event, SHIM_TIMED_OUT)) {
+    int wait_status = event->wait_status;
+    if (event->failure.step != 0) {
+        action_finish(run, false, event->failure.text != NULL ? event->failure.text : "");
+    } else if (event->timed_out) {
         action_finish(run, false, "the command timed out");
     } else {
         describe_exit(event, wait_status, message, sizeof(message));

@@ -4,6 +4,7 @@
 
 #include "action_internal.h"
 #include "base/memory.h"
+#include "codecs.h"
 #include "launch/launch_build.h"
 
 struct exec_job {
@@ -40,7 +41,6 @@ static void run_exec(struct worker_job *worker_job)
     struct exec_job *job = WORKER_JOB_OWNER(worker_job, struct exec_job);
     const struct runtime *runtime = job->pod->runtime;
     struct arena arena;
-    struct encoder encoder;
     char leaf[RUNTIME_NAME_CHARS_MAX + 16];
     struct launch_exec launch = {.pod_id = job->pod->spec.id,
                                  .container_name = job->container->name,
@@ -83,10 +83,7 @@ static void run_exec(struct worker_job *worker_job)
     if (launch.streams.wanted)
         launch.own_cgroup = NULL;
     if (!job->failed) {
-        encoder_init(&encoder, &job->launch);
-        encode_map_begin(&encoder);
-        launch_exec_encode(&launch, &encoder);
-        encode_end(&encoder);
+        launch_exec_encode(&launch, &job->launch);
         job->failed = launch_check_size(&job->launch, &job->error) < 0;
     }
     arena_fini(&arena);

@@ -8,7 +8,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/codec.h"
 #include "runtime/pod.h"
 
 #define LAUNCH_CGROUP_DIRS_MAX 16
@@ -145,18 +144,5 @@ struct launch_ingress_proxy {
     uint32_t dns_ip;                /* IPv4 in host byte order; 0 disables DNS. */
     uint16_t http_port, https_port; /* 0 disables the listener. */
 };
-
-void launch_pod_encode(const struct launch_pod *launch, struct encoder *encoder);
-void launch_container_encode(const struct launch_container *launch, struct encoder *encoder);
-void launch_exec_encode(const struct launch_exec *launch, struct encoder *encoder);
-void launch_ingress_proxy_encode(const struct launch_ingress_proxy *launch,
-                                 struct encoder *encoder);
-
-/* Decode a launch spec from a map. A missing or invalid field sets the decoder's `bad` flag. */
-void launch_pod_decode(const struct decoded *from, struct launch_pod *ret_launch);
-void launch_container_decode(const struct decoded *from, struct launch_container *ret_launch);
-void launch_exec_decode(const struct decoded *from, struct launch_exec *ret_launch);
-void launch_ingress_proxy_decode(const struct decoded *from,
-                                 struct launch_ingress_proxy *ret_launch);
 
 #endif

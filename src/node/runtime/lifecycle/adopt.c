@@ -8,10 +8,9 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "pod/pod_codec.h"
+#include "codecs.h"
 #include "pod/pod_store.h"
 #include "runtime_internal.h"
-#include "shim/protocol.h"
 #include "shim_client/connect.h"
 
 #define LINK_RETRY_MS 1000
@@ -56,7 +55,7 @@ static int read_spec(struct runtime *runtime, const char *pod_id, struct managed
     if (result == 0)
         decrypt_spec(runtime, pod_id, &bytes);
     if (result == 0)
-        result = pod_decode(bytes.data, bytes.size_bytes, &arena, &spec, error);
+        result = pod_spec_decode(&bytes, &arena, &spec, error);
     if (result == 0 && strcmp(spec.id, pod_id) != 0)
         result = error_set(error, ERROR_CORRUPT, "the stored spec belongs to pod %s", spec.id);
     if (result == 0 && (*ret_pod = managed_pod_new(runtime, &spec)) == NULL)
@@ -72,7 +71,7 @@ static int read_record(struct managed_pod *pod, struct error *error)
     buf_init(&bytes, RUNTIME_POD_BYTES_MAX);
     int result = pod_store_read(pod->runtime->data_dir, pod->spec.id, "record", &bytes, error);
     if (result == 0)
-        result = record_decode(bytes.data, bytes.size_bytes, &pod->record, error);
+        result = pod_record_restore(&bytes, &pod->record, error);
     buf_fini(&bytes);
     return result;
 }
@@ -139,12 +138,12 @@ static void resume_backoff(struct managed_container *container)
     deadline_set(&container->pod->runtime->deadlines, &container->timer, left_ms);
 }
 
-/* `from` is the shim's entry for the container, or a NULL map. */
-static void adopt_container(struct managed_container *container, const struct decoded *from)
+/* `from` is the shim's entry for the container, or NULL. */
+static void adopt_container(struct managed_container *container,
+                            const struct shim_container_entry *from)
 {
     struct container_record *record = container_record(container);
-    bool known = from->map != NULL &&
-                 decode_u64(from, SHIM_ATTEMPT, UINT32_MAX) == record->attempt && record->begun;
+    bool known = from != NULL && from->attempt == record->attempt && record->begun;
     if (container->stage == CONTAINER_DONE || container->stage == CONTAINER_WAIT ||
         container->stage == CONTAINER_FINISH || container->stage == CONTAINER_PREPARE)
         return;
@@ -160,37 +159,33 @@ static void adopt_container(struct managed_container *container, const struct de
         container->stage = CONTAINER_WAIT;
         return;
     }
-    pid_t pid = (pid_t)decode_u64(from, SHIM_PID, INT32_MAX);
-    wall_ms_t started_wall_ms = decode_u64(from, SHIM_WALL, UINT64_MAX);
-    container->started_wall_ms = started_wall_ms;
-    if (decode_bool(from, SHIM_HAS_EXITED)) {
+    container->started_wall_ms = from->started_wall_ms;
+    if (from->has_exited) {
         struct container_exit end;
-        calls_read_exit(from, SHIM_END_WALL, &end);
+        calls_read_exit(from->wait_status, from->exited_wall_ms, &from->failure, &end);
         container_on_exited(container, &end);
-    } else if (decode_bool(from, SHIM_READY)) {
-        container_set_running(container, pid, started_wall_ms);
+    } else if (from->ready) {
+        container_set_running(container, from->pid, from->started_wall_ms);
         container_stop_again(container);
     }
 }
 
-static void adopt_pod(struct managed_pod *pod, const struct decoded *from)
+static void adopt_pod(struct managed_pod *pod, const struct shim_pod_entry *from)
 {
-    size_t count = decode_array_count(from, SHIM_CONTAINERS, RUNTIME_CONTAINERS_MAX);
-    pod->pause_pid = (pid_t)decode_u64(from, SHIM_PID, INT32_MAX);
+    pod->pause_pid = from->pid;
     pod->pause_started = true;
     pod->network_done = true;
     pod->stage = POD_UP;
     if (pod->until_boot_ms == 0) /* Keep the previous agent's deadline. */
-        pod->until_boot_ms = decode_u64(from, SHIM_UNTIL, UINT64_MAX);
+        pod->until_boot_ms = from->until_boot_ms;
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
-        struct decoded map = {from->decoder, NULL};
-        for (size_t j = 0; j < count; j++) {
-            struct decoded candidate = decode_array_at(from, SHIM_CONTAINERS, j);
-            const char *name = decode_text(&candidate, SHIM_NAME);
+        const struct shim_container_entry *entry = NULL;
+        for (size_t j = 0; j < from->containers_count; j++) {
+            const char *name = from->containers[j].name;
             if (name != NULL && strcmp(name, pod->spec.containers[i].name) == 0)
-                map = candidate;
+                entry = &from->containers[j];
         }
-        adopt_container(&pod->containers[i], &map);
+        adopt_container(&pod->containers[i], entry);
     }
     if (pod->record.stopping)
         for (size_t i = 0; i < pod->spec.containers_count; i++)
@@ -202,9 +197,9 @@ static void adopt_pod(struct managed_pod *pod, const struct decoded *from)
 }
 
 /* Advances a pod after a reconnect, depending on whether the shim still has it. */
-static void reconcile(struct managed_pod *pod, const struct decoded *from)
+static void reconcile(struct managed_pod *pod, const struct shim_pod_entry *from)
 {
-    bool held = from->map != NULL && decode_bool(from, SHIM_READY);
+    bool held = from != NULL && from->ready;
     switch (pod->stage) {
     case POD_PREPARE:
     case POD_RETRY:
@@ -241,29 +236,21 @@ static void report_adoption(struct managed_pod *pod, bool lost)
         runtime->callbacks.on_adopted(runtime->callbacks.user, &status, lost);
 }
 
-static struct decoded find_listed(const struct decoded *root, size_t count, const char *pod_id)
+static const struct shim_pod_entry *find_listed(const struct shim_message *list, const char *pod_id)
 {
-    for (size_t i = 0; i < count; i++) {
-        struct decoded map = decode_array_at(root, SHIM_PODS, i);
-        const char *id = decode_text(&map, SHIM_POD);
-        if (id != NULL && strcmp(id, pod_id) == 0)
-            return map;
-    }
-    return (struct decoded){root->decoder, NULL};
+    for (size_t i = 0; i < list->pods_count; i++)
+        if (list->pods[i].pod_id != NULL && strcmp(list->pods[i].pod_id, pod_id) == 0)
+            return &list->pods[i];
+    return NULL;
 }
 
 /* Stops the shim's pods that have no record. */
-static void stop_unknown_pods(struct runtime *runtime, const struct decoded *root, size_t count)
+static void stop_unknown_pods(struct runtime *runtime, const struct shim_message *list)
 {
-    for (size_t i = 0; i < count; i++) {
-        struct decoded map = decode_array_at(root, SHIM_PODS, i);
-        const char *id = decode_text(&map, SHIM_POD);
-        struct shim_call call;
-        if (id == NULL || runtime_find(runtime, id) != NULL)
-            continue;
-        shim_call_begin(runtime->client, &call, SHIM_STOP_POD);
-        encode_text(&call.encoder, SHIM_POD, id);
-        shim_call_send(runtime->client, &call, NULL, NULL);
+    for (size_t i = 0; i < list->pods_count; i++) {
+        const struct shim_message call = {.type = SHIM_STOP_POD, .pod_id = list->pods[i].pod_id};
+        if (call.pod_id != NULL && runtime_find(runtime, call.pod_id) == NULL)
+            shim_call(runtime->client, &call, NULL, NULL);
     }
 }
 
@@ -283,11 +270,11 @@ static void adopt_missing(struct managed_pod *pod)
     managed_pod_clear(pod);
 }
 
-static void resume(struct managed_pod *pod, const struct decoded *from)
+static void resume(struct managed_pod *pod, const struct shim_pod_entry *from)
 {
     if (!pod->adopting) {
         reconcile(pod, from);
-    } else if (from->map != NULL && decode_bool(from, SHIM_READY)) {
+    } else if (from != NULL && from->ready) {
         adopt_pod(pod, from);
         pod->adopting = false;
         report_adoption(pod, false);
@@ -297,37 +284,29 @@ static void resume(struct managed_pod *pod, const struct decoded *from)
     managed_pod_mark_dirty(pod);
 }
 
-static void resume_all(struct runtime *runtime, const struct decoded *root, size_t count)
+static void resume_all(struct runtime *runtime, const struct shim_message *list)
 {
     struct managed_pod *pod;
     struct managed_pod *next;
-    RB_FOREACH_SAFE (pod, pod_tree, &runtime->pods, next) {
-        struct decoded from = find_listed(root, count, pod->spec.id);
-        resume(pod, &from);
-    }
+    RB_FOREACH_SAFE (pod, pod_tree, &runtime->pods, next)
+        resume(pod, find_listed(list, pod->spec.id));
 }
 
 /* Reconciles all pods with the shim's list, which is empty if there is no shim. */
-static void reconcile_list(struct runtime *runtime, const struct buf *list)
+static void reconcile_list(struct runtime *runtime, const struct buf *encoded)
 {
     struct arena arena;
-    struct decoder decoder;
-    struct decoded root;
+    struct shim_message list = {.pods_count = 0};
     struct error error;
-    if (list->size_bytes == 0) {
-        resume_all(runtime, &(struct decoded){NULL, NULL}, 0);
-        return;
-    }
     arena_init(&arena, 0);
-    if (decoder_init(&decoder, &arena, list->data, list->size_bytes, &root, &error) < 0) {
+    if (encoded->size_bytes == 0 ||
+        shim_frame_decode((struct bytes){encoded->data, encoded->size_bytes}, &arena, &list)) {
+        resume_all(runtime, &list);
+        stop_unknown_pods(runtime, &list);
+    } else {
+        error_set(&error, ERROR_CORRUPT, "malformed message from the shim");
         runtime_problem(runtime, NULL, &error);
-        arena_fini(&arena);
-        return;
     }
-    size_t count = decode_array_count(&root, SHIM_PODS, RUNTIME_PODS_MAX);
-    resume_all(runtime, &root, count);
-    stop_unknown_pods(runtime, &root, count);
-    decoder_fini(&decoder);
     arena_fini(&arena);
 }
 

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "pod/pod_codec.h"
+#include "codecs.h"
 #include "runtime_internal.h"
 
 static size_t count_ephemeral(const struct managed_pod *pod)
@@ -36,22 +36,14 @@ static int copy(struct arena *arena, const struct runtime_container *from,
                 struct runtime_container *to, struct error *error)
 {
     struct buf bytes;
-    struct encoder encoder;
-    struct decoder decoder;
-    struct decoded root;
+    int result = 0;
     buf_init(&bytes, RUNTIME_POD_BYTES_MAX);
-    encoder_init(&encoder, &bytes);
-    encode_map_begin(&encoder);
-    container_encode(from, &encoder);
-    encode_end(&encoder);
-    int result = bytes.overflowed
-                     ? error_set(error, ERROR_LIMIT, "the container is too large")
-                     : decoder_init(&decoder, arena, bytes.data, bytes.size_bytes, &root, error);
-    if (result == 0) {
-        container_decode(&root, to);
-        result = decoder.bad ? error_set(error, ERROR_INVALID, "the container spec is invalid") : 0;
-        decoder_fini(&decoder);
-    }
+    runtime_container_encode(from, &bytes);
+    if (bytes.overflowed)
+        result = error_set(error, ERROR_LIMIT, "the container is too large");
+    else if (runtime_container_decode((struct bytes){bytes.data, bytes.size_bytes}, arena, to) !=
+             CODEC_OK)
+        result = error_set(error, ERROR_INVALID, "the container spec is invalid");
     buf_fini(&bytes);
     return result;
 }
@@ -71,7 +63,7 @@ static int check_extended(const struct runtime_pod *pod, const struct runtime_co
     buf_init(&bytes, RUNTIME_POD_BYTES_MAX);
     int result = runtime_pod_validate(&next, error);
     if (result == 0)
-        pod_encode(&next, &bytes);
+        runtime_pod_encode(&next, &bytes);
     if (bytes.overflowed)
         result = error_set(error, ERROR_LIMIT, "pod %s would be larger than %zu bytes", pod->name,
                            RUNTIME_POD_BYTES_MAX);

@@ -5,7 +5,8 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "pod/pod_codec.h"
+#include "codecs.h"
+#include "pod/pod_store.h"
 #include "policy/pod_phase.h"
 #include "runtime_internal.h"
 
@@ -35,10 +36,9 @@ struct managed_pod *managed_pod_new(struct runtime *runtime, const struct runtim
     struct error error;
     buf_init(&bytes, RUNTIME_POD_BYTES_MAX);
     arena_init(&managed->arena, SIZE_MAX); /* Bounded by the encoded size. */
-    pod_encode(pod, &bytes);
-    int result = bytes.overflowed ? -1
-                                  : pod_decode(bytes.data, bytes.size_bytes, &managed->arena,
-                                               &managed->spec, &error);
+    runtime_pod_encode(pod, &bytes);
+    int result =
+        bytes.overflowed ? -1 : pod_spec_decode(&bytes, &managed->arena, &managed->spec, &error);
     buf_fini(&bytes);
     if (result < 0) {
         arena_fini(&managed->arena);

@@ -11,11 +11,11 @@
 #include <sys/stat.h>
 
 #include "base/memory.h"
+#include "codecs.h"
 #include "common/fs.h"
 #include "common/ip.h"
 #include "common/netns.h"
 #include "launch/launch_build.h"
-#include "pod/pod_codec.h"
 #include "pod/pod_store.h"
 #include "runtime_internal.h"
 #include "storage/volumes.h"
@@ -101,7 +101,7 @@ static void encode_spec(struct managed_pod *pod, struct buf *out)
     spec.tag_bytes = pod->tag.size_bytes;
     buf_init(out, RUNTIME_POD_BYTES_MAX);
     buf_init(&plain, RUNTIME_POD_BYTES_MAX);
-    pod_encode(&spec, cipher->seal != NULL ? &plain : out);
+    runtime_pod_encode(&spec, cipher->seal != NULL ? &plain : out);
     if (plain.overflowed)
         out->overflowed = true; /* pod_store_write() reports the error. */
     else if (cipher->seal != NULL)
@@ -117,7 +117,7 @@ void job_prepare_pod(struct managed_pod *pod)
     job->epoch = pod->epoch;
     if (!pod->stored)
         encode_spec(pod, &job->encoded_spec);
-    record_encode(&pod->record, &job->record);
+    pod_record_encode(&pod->record, &job->record);
     worker_post(&pod->runtime->worker, &job->job);
 }
 
@@ -254,7 +254,6 @@ static int build_launch(struct prepare_container_job *job, struct error *error)
     const struct runtime_container *container = container_spec(job->container);
     struct filter filter;
     struct launch_container launch;
-    struct encoder encoder;
     struct arena arena;
     if (filter_choose(pod, container, FILTER_START, &filter, error) < 0) {
         filter_fini(&filter);
@@ -262,10 +261,7 @@ static int build_launch(struct prepare_container_job *job, struct error *error)
     }
     arena_init(&arena, 0);
     launch_build_container(pod, job->container->index, job->attempt, &filter, &arena, &launch);
-    encoder_init(&encoder, &job->launch);
-    encode_map_begin(&encoder);
-    launch_container_encode(&launch, &encoder);
-    encode_end(&encoder);
+    launch_container_encode(&launch, &job->launch);
     arena_fini(&arena);
     filter_fini(&filter);
     return launch_check_size(&job->launch, error);
@@ -310,7 +306,7 @@ void job_prepare_container(struct managed_container *container)
     job->epoch = container->epoch;
     job->attempt = container_record(container)->attempt;
     buf_init(&job->launch, LAUNCH_BYTES_MAX);
-    record_encode(&container->pod->record, &job->record);
+    pod_record_encode(&container->pod->record, &job->record);
     worker_post(&container->pod->runtime->worker, &job->job);
 }
 
@@ -355,7 +351,7 @@ void job_save_record(struct managed_pod *pod, struct managed_container *ended)
     struct save_job *job = save_job_new(pod, "record");
     job->ended = ended;
     job->attempt = ended ? container_record(ended)->attempt : 0;
-    record_encode(&pod->record, &job->contents);
+    pod_record_encode(&pod->record, &job->contents);
     worker_post(&pod->runtime->worker, &job->job);
 }
 

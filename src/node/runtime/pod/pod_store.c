@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 
 #include "base/hash.h"
+#include "codecs.h"
 #include "common/fs.h"
 #include "dirtree/dirtree.h"
 #include "runtime/pod.h"
@@ -233,4 +234,41 @@ int pod_store_open(const char *data_dir, struct error *error)
         return error_set_errno(error, errnum, "cannot lock %s", path);
     }
     return fd;
+}
+
+int pod_spec_decode(const struct buf *contents, struct arena *arena, struct runtime_pod *ret_pod,
+                    struct error *error)
+{
+    struct runtime_pod pod;
+    if (runtime_pod_decode((struct bytes){contents->data, contents->size_bytes}, arena, &pod) !=
+        CODEC_OK)
+        return error_set(error, ERROR_CORRUPT, "the pod spec is malformed");
+    if (runtime_pod_validate(&pod, error) < 0) {
+        error->code = ERROR_CORRUPT;
+        return -1;
+    }
+    *ret_pod = pod;
+    return 0;
+}
+
+int pod_record_restore(const struct buf *contents, struct pod_record *record, struct error *error)
+{
+    struct arena arena;
+    struct pod_record stored;
+    arena_init(&arena, 0);
+    /* The spec may have gained an ephemeral container since the record was written. */
+    bool is_valid = pod_record_decode((struct bytes){contents->data, contents->size_bytes}, &arena,
+                                      &stored) == CODEC_OK &&
+                    stored.containers_count <= record->containers_count;
+    if (is_valid) {
+        for (size_t i = 0; i < record->containers_count; i++)
+            record->containers[i] =
+                i < stored.containers_count ? stored.containers[i] : (struct container_record){0};
+        stored.containers = record->containers;
+        stored.containers_count = record->containers_count;
+        *record = stored;
+    }
+    arena_fini(&arena);
+    return is_valid ? 0
+                    : error_set(error, ERROR_CORRUPT, "the pod record does not match the pod spec");
 }

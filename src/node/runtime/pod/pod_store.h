@@ -36,4 +36,14 @@ int pod_store_each(const char *data_dir, void (*each)(void *user, const char *po
  * ERROR_UNAVAILABLE if another process holds it. */
 int pod_store_open(const char *data_dir, struct error *error);
 
+struct arena;
+struct pod_record;
+struct runtime_pod;
+/* Decodes and validates a pod spec, allocating from `arena`. Fails with ERROR_CORRUPT. */
+int pod_spec_decode(const struct buf *contents, struct arena *arena, struct runtime_pod *ret_pod,
+                    struct error *error);
+/* Decodes into `record`, whose containers must be allocated to match the spec. Fails with
+ * ERROR_CORRUPT and leaves `record` unchanged. */
+int pod_record_restore(const struct buf *contents, struct pod_record *record, struct error *error);
+
 #endif

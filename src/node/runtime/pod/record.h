@@ -8,7 +8,6 @@
 #include <stdint.h>
 
 #include "base/address.h"
-#include "common/codec.h"
 #include "runtime/pod.h"
 
 /* `ended` implies `begun` and `has_last`. `final` implies `ended`, unless the container will never
@@ -37,11 +36,5 @@ struct pod_record {
     struct container_record *containers;     /* Freed by the record's owner. */
     size_t containers_count;
 };
-
-void record_encode(const struct pod_record *record, struct buf *out);
-/* Decodes into `record`, whose containers must be allocated to match the spec. Fails with
- * ERROR_CORRUPT and leaves `record` unchanged. */
-int record_decode(const void *data, size_t size_bytes, struct pod_record *record,
-                  struct error *error);
 
 #endif

@@ -86,14 +86,10 @@ static void update_backpressure(struct shim *shim, struct instance *instance)
 static void attachment_finish(struct shim *shim, struct attachment *attachment, const char *why)
 {
     struct instance *instance = attachment->instance;
-    struct frame frame;
-    frame_begin(&frame, SHIM_EXEC_EXITED, 0);
-    encode_u64(&frame.encoder, SHIM_CALL_ID, attachment->call_id);
-    if (why != NULL) {
-        encode_u64(&frame.encoder, SHIM_STEP, STEP_LOG);
-        encode_text(&frame.encoder, SHIM_TEXT, why);
-    }
-    frame_send(shim, &frame);
+    const struct shim_failure failure = {.step = why != NULL ? STEP_LOG : STEP_NONE, .text = why};
+    serve_send(shim, &(struct shim_message){.type = SHIM_EXEC_EXITED,
+                                            .call_id = attachment->call_id,
+                                            .failure = failure});
     attachment_free(shim, attachment);
     update_backpressure(shim, instance);
 }
@@ -273,7 +269,6 @@ static int connect_streams(struct shim *shim, struct attachment *attachment, boo
 
 static void attach_to(struct shim *shim, uint64_t call_id, struct instance *instance, bool input)
 {
-    struct frame frame;
     struct attachment *attachment = MEM_NEW(struct attachment);
     *attachment = (struct attachment){.instance = instance,
                                       .call_id = call_id,
@@ -292,8 +287,7 @@ static void attach_to(struct shim *shim, uint64_t call_id, struct instance *inst
         attachment_free(shim, attachment);
         return;
     }
-    frame_begin(&frame, SHIM_REPLY, call_id);
-    frame_send(shim, &frame);
+    serve_send(shim, &(struct shim_message){.type = SHIM_REPLY, .id = call_id});
     for (int i = 0; i < 2 && instance->keeps_early; i++) {
         buf_append(&attachment->left[i], instance->early[i].data, instance->early[i].size_bytes);
         buf_fini(&instance->early[i]);
@@ -302,18 +296,17 @@ static void attach_to(struct shim *shim, uint64_t call_id, struct instance *inst
     push(shim, attachment);
 }
 
-void attach_begin(struct shim *shim, uint64_t call_id, const struct decoded *call)
+void attach_begin(struct shim *shim, const struct shim_message *call)
 {
-    struct pod *pod = shim_find_pod(shim, decode_text(call, SHIM_POD));
-    struct instance *instance =
-        pod != NULL ? shim_find_instance(pod, decode_text(call, SHIM_NAME)) : NULL;
+    struct pod *pod = shim_find_pod(shim, call->pod_id);
+    struct instance *instance = pod != NULL ? shim_find_instance(pod, call->name) : NULL;
     if (shim->passed_fd < 0)
-        reply_error(shim, call_id, ERROR_INVALID, "malformed request to the shim");
+        reply_error(shim, call->id, ERROR_INVALID, "malformed request to the shim");
     else if (instance == NULL || instance->process.pid == 0 || !instance->process.ready ||
-             instance->attempt != decode_u64(call, SHIM_ATTEMPT, UINT32_MAX))
-        reply_error(shim, call_id, ERROR_NOT_FOUND, "the container is not running");
+             instance->attempt != call->attempt)
+        reply_error(shim, call->id, ERROR_NOT_FOUND, "the container is not running");
     else if (shim->attachments_count >= SHIM_EXECS_MAX)
-        reply_error(shim, call_id, ERROR_LIMIT, "too many attach sessions on this node");
+        reply_error(shim, call->id, ERROR_LIMIT, "too many attach sessions on this node");
     else
-        attach_to(shim, call_id, instance, decode_bool(call, SHIM_INPUT));
+        attach_to(shim, call->id, instance, call->input);
 }

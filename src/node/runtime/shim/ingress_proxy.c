@@ -15,8 +15,8 @@
 
 #include "child/step.h"
 #include "child/sys.h"
+#include "codecs.h"
 #include "common/unix_socket.h"
-#include "launch/launch.h"
 #include "protocol.h"
 #include "shim_internal.h"
 
@@ -209,21 +209,21 @@ void ingress_proxy_fini(struct shim *shim)
 
 static void reply_serving(struct shim *shim, uint64_t call_id, const struct buf *problem)
 {
-    struct frame frame;
-    frame_begin(&frame, SHIM_REPLY, call_id);
-    encode_u64(&frame.encoder, SHIM_PID, (uint64_t)shim->ingress_proxy.process.pid);
-    if (problem->size_bytes > 0)
-        encode_text(&frame.encoder, SHIM_TEXT, buf_text(problem));
-    frame_send(shim, &frame);
+    const char *text = problem->size_bytes > 0 ? buf_text(problem) : NULL;
+    serve_send(shim, &(struct shim_message){.type = SHIM_REPLY,
+                                            .id = call_id,
+                                            .pid = shim->ingress_proxy.process.pid,
+                                            .failure.text = text});
 }
 
-void ingress_proxy_serve(struct shim *shim, uint64_t call_id, const struct decoded *body)
+void ingress_proxy_serve(struct shim *shim, uint64_t call_id, struct bytes body,
+                         struct arena *arena)
 {
     struct ingress_proxy *ingress_proxy = &shim->ingress_proxy;
     struct launch_ingress_proxy launch;
     struct buf problem = BUF_INIT;
-    launch_ingress_proxy_decode(body, &launch);
-    if (body->decoder->bad || strlen(launch.build) >= sizeof(ingress_proxy->build)) {
+    if (launch_ingress_proxy_decode(body, arena, &launch) != CODEC_OK ||
+        strlen(launch.build) >= sizeof(ingress_proxy->build)) {
         reply_error(shim, call_id, ERROR_INVALID, "malformed request to the shim");
         return;
     }

@@ -141,24 +141,20 @@ static void instance_exited(struct shim *shim, struct instance *instance)
     attach_leave(shim, instance);
     logger_close(&instance->logger);
     struct process *process = &instance->process;
-    struct frame frame;
-    frame_begin(&frame, SHIM_EXITED, 0);
-    encode_text(&frame.encoder, SHIM_POD, instance->pod->id);
-    encode_text(&frame.encoder, SHIM_NAME, instance->name);
-    encode_u64(&frame.encoder, SHIM_ATTEMPT, instance->attempt);
-    encode_u64(&frame.encoder, SHIM_STATUS, (uint64_t)process->wait_status);
-    encode_u64(&frame.encoder, SHIM_WALL, process->exited_wall_ms);
-    shim_explain_start(process, &frame.encoder);
-    frame_send(shim, &frame);
+    serve_send(shim, &(struct shim_message){.type = SHIM_EXITED,
+                                            .pod_id = instance->pod->id,
+                                            .name = instance->name,
+                                            .attempt = instance->attempt,
+                                            .wait_status = process->wait_status,
+                                            .wall_ms = process->exited_wall_ms,
+                                            .failure = shim_explain_start(process)});
 }
 
 static void pod_exited(struct shim *shim, struct pod *pod)
 {
-    struct frame frame;
-    frame_begin(&frame, SHIM_POD_EXITED, 0);
-    encode_text(&frame.encoder, SHIM_POD, pod->id);
-    shim_explain_start(&pod->process, &frame.encoder);
-    frame_send(shim, &frame);
+    serve_send(shim, &(struct shim_message){.type = SHIM_POD_EXITED,
+                                            .pod_id = pod->id,
+                                            .failure = shim_explain_start(&pod->process)});
     shim_pod_free(shim, pod);
 }
 
@@ -167,14 +163,13 @@ static void exec_exited(struct shim *shim, struct exec *exec)
     for (int i = 0; i < 2; i++)
         for (int reads = 0; exec->output[i].fd >= 0 && reads < DRAIN_READS_MAX; reads++)
             exec->output[i].ready(shim, &exec->output[i]);
-    struct frame frame;
-    frame_begin(&frame, SHIM_EXEC_EXITED, 0);
-    encode_u64(&frame.encoder, SHIM_CALL_ID, exec->call_id);
-    encode_u64(&frame.encoder, SHIM_STATUS, (uint64_t)exec->process.wait_status);
-    encode_bool(&frame.encoder, SHIM_TIMED_OUT, exec->timed_out);
-    encode_bytes(&frame.encoder, SHIM_OUTPUT, exec->text.data, exec->text.size_bytes);
-    shim_explain_start(&exec->process, &frame.encoder);
-    frame_send(shim, &frame);
+    serve_send(shim, &(struct shim_message){.type = SHIM_EXEC_EXITED,
+                                            .call_id = exec->call_id,
+                                            .wait_status = exec->process.wait_status,
+                                            .timed_out = exec->timed_out,
+                                            .output = exec->text.data,
+                                            .output_bytes = exec->text.size_bytes,
+                                            .failure = shim_explain_start(&exec->process)});
     exec_free(shim, exec);
 }
 

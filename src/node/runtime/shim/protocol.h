@@ -1,73 +1,111 @@
 /* The protocol between the agent and the shim. Each frame is a 4-byte big-endian length and one
- * msgpack map (common/codec.h). A reply repeats the ID of its call, and events have no ID. Never
- * renumber, because a shim also serves newer agents. */
+ * `struct shim_message` (proto/runtime/shim.toml). A reply repeats the ID of its call, and events
+ * have no ID. Never renumber, because a shim also serves newer agents. */
 #ifndef SHOAL_RUNTIME_SHIM_PROTOCOL_H
 #define SHOAL_RUNTIME_SHIM_PROTOCOL_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
+
+#include "base/arena.h"
+#include "base/buf.h"
 
 #define SHIM_PROTOCOL        1
+#define SHIM_PODS_MAX        4096
 #define SHIM_FRAME_BYTES_MAX ((size_t)4 << 20)
 #define SHIM_HEADER_BYTES    4
 /* An agent that falls this far behind is disconnected. It resynchronizes with LIST. */
 #define SHIM_QUEUE_BYTES_MAX ((size_t)16 << 20)
 
-enum shim_message {
-    SHIM_HELLO = 1,       /* -> PROTOCOL, BUILD, PID, COUNT (number of pods) */
-    SHIM_LIST,            /* -> PODS */
-    SHIM_START_POD,       /* BODY (launch_pod) -> PID, WALL; then POD_STARTED or POD_EXITED */
-    SHIM_START_CONTAINER, /* BODY (launch_container) -> PID, WALL; then STARTED, EXITED */
-    SHIM_EXEC,            /* BODY (launch_exec) -> PID; then EXEC_EXITED with CALL_ID = this id */
-    SHIM_SIGNAL,          /* POD, NAME, SIGNAL */
-    SHIM_STOP_POD,        /* POD. Kills and forgets the pod. */
-    SHIM_FORGET,          /* POD, NAME, ATTEMPT. The exit status is now on disk. */
+/* The comments list the fields of each message, and after "->" those of its reply. */
+enum shim_message_type {
+    SHIM_HELLO = 1,       /* -> protocol, build, pid, in_use_count */
+    SHIM_LIST,            /* -> pods */
+    SHIM_START_POD,       /* body (launch_pod) -> pid, wall_ms; then POD_STARTED or POD_EXITED */
+    SHIM_START_CONTAINER, /* body (launch_container) -> pid, wall_ms; then STARTED, EXITED */
+    SHIM_EXEC,            /* body (launch_exec) -> pid; then EXEC_EXITED */
+    SHIM_SIGNAL,          /* pod_id, name, signal */
+    SHIM_STOP_POD,        /* pod_id. Kills and forgets the pod. */
+    SHIM_FORGET,          /* pod_id, name, attempt. The exit status is now on disk. */
     SHIM_QUIT,            /* Rejected while the shim has pods. */
-    SHIM_INGRESS_PROXY,   /* BODY (launch_ingress_proxy) -> PID, TEXT (listen errors) */
-    /* POD, NAME, ATTEMPT, INPUT, plus a socket for returning the streams; then EXEC_EXITED with
-     * CALL_ID = this ID */
+    SHIM_INGRESS_PROXY,   /* body (launch_ingress_proxy) -> pid, failure.text (listen errors) */
+    /* pod_id, name, attempt, input, plus a socket for returning the streams; then EXEC_EXITED */
     SHIM_ATTACH,
-    SHIM_LIMIT, /* POD, UNTIL. Sets or extends the pod's kill deadline. */
+    SHIM_LIMIT, /* pod_id, until_boot_ms. Sets or extends the pod's kill deadline. */
     /* START_POD with a user namespace. A separate number makes older shims reject the pod. */
     SHIM_START_USERNS_POD,
 
-    SHIM_REPLY = 100,
-    SHIM_EXITED,      /* POD, NAME, ATTEMPT, STATUS, WALL; plus STEP, ERRNO, TEXT if setup failed */
-    SHIM_POD_EXITED,  /* POD, plus any setup failure. The pause process exited unexpectedly. */
-    SHIM_EXEC_EXITED, /* CALL_ID, STATUS, TIMED_OUT, OUTPUT, plus any setup failure */
-    SHIM_STARTED,     /* POD, NAME, ATTEMPT. The container reached execve(). */
-    SHIM_POD_STARTED, /* POD. The sandbox is ready. */
+    SHIM_REPLY = 100, /* error_code and failure, if the call failed */
+    SHIM_EXITED,      /* pod_id, name, attempt, wait_status, wall_ms, failure */
+    SHIM_POD_EXITED,  /* pod_id, failure. The pause process exited unexpectedly. */
+    SHIM_EXEC_EXITED, /* call_id, wait_status, timed_out, output, failure */
+    SHIM_STARTED,     /* pod_id, name, attempt. The container reached execve(). */
+    SHIM_POD_STARTED, /* pod_id. The sandbox is ready. */
 };
 
-enum shim_field {
-    SHIM_TYPE = 1,
-    SHIM_ID,
-    SHIM_CALL_ID,
-    SHIM_BODY,
-    SHIM_POD,
-    SHIM_NAME,
-    SHIM_ATTEMPT,
-    SHIM_STATUS, /* A waitpid(2) status. */
-    SHIM_WALL,   /* Start time in a list or reply, exit time in an event (ms). */
-    SHIM_END_WALL,
-    SHIM_PID,
-    SHIM_SIGNAL_NUMBER,
-    SHIM_PROTOCOL_NUMBER,
-    SHIM_BUILD,
-    SHIM_COUNT,
-    SHIM_PODS,
-    SHIM_CONTAINERS,
-    SHIM_HAS_EXITED, /* In a list: 1 if the process has exited. */
-    SHIM_READY,      /* In a list: 1 if the process reached execve(). */
-    SHIM_TIMED_OUT,
-    SHIM_OUTPUT,
-    /* Fields of error replies. */
-    SHIM_ERROR, /* An `enum error_code`; absent on success. */
-    SHIM_ERRNO,
-    SHIM_STEP,
-    SHIM_TEXT,
-    SHIM_INPUT, /* The attaching client wants stdin. */
-    SHIM_UNTIL, /* Kill deadline in CLOCK_BOOTTIME milliseconds; also in a list. */
+/* Why a call failed, or why a process exited before execve(). All zero if neither happened. */
+struct shim_failure {
+    uint32_t step; /* An `enum step`. */
+    int errnum;
+    const char *text;
 };
+
+struct shim_container_entry {
+    const char *name;
+    uint32_t attempt;
+    pid_t pid;
+    bool ready; /* The process reached execve(). */
+    bool has_exited;
+    int wait_status;
+    uint64_t started_wall_ms, exited_wall_ms;
+    struct shim_failure failure;
+};
+
+struct shim_pod_entry {
+    const char *pod_id;
+    pid_t pid;  /* The pause process. */
+    bool ready; /* The sandbox is ready. */
+    uint64_t started_wall_ms;
+    uint64_t until_boot_ms; /* 0 if the pod has no kill deadline. */
+    const struct shim_container_entry *containers;
+    size_t containers_count;
+};
+
+/* Any string may be NULL in a received message. */
+struct shim_message {
+    uint32_t type; /* An `enum shim_message_type`. */
+    uint64_t id;
+    uint64_t call_id;  /* The ID of the EXEC or ATTACH call that has finished. */
+    struct bytes body; /* An encoded launch spec. */
+    const char *pod_id;
+    const char *name; /* The container's name. */
+    uint32_t attempt;
+    pid_t pid;
+    int signal;
+    int wait_status;        /* A waitpid(2) status. */
+    uint64_t wall_ms;       /* The start time in a reply, the exit time in an event. */
+    uint64_t until_boot_ms; /* The kill deadline, in CLOCK_BOOTTIME. */
+    bool input;             /* The attaching client wants stdin. */
+    bool timed_out;
+    const uint8_t *output;
+    size_t output_bytes;
+    uint32_t protocol;
+    const char *build;
+    uint32_t in_use_count; /* If nonzero, an agent must not replace this shim. */
+    const struct shim_pod_entry *pods;
+    size_t pods_count;
+    uint32_t error_code; /* An `enum error_code`. */
+    struct shim_failure failure;
+};
+
+/* Initializes `ret_frame` with the encoded message, which must fit in one frame. */
+void shim_frame_encode(const struct shim_message *message, struct buf *ret_frame);
+/* Returns the size of the payload that follows a header. */
+size_t shim_frame_size(const uint8_t header[static SHIM_HEADER_BYTES]);
+/* Decodes a payload, which must outlive the message. Returns false if it is malformed. An invalid
+ * field counts as absent, so that one bad value cannot break the connection. */
+bool shim_frame_decode(struct bytes payload, struct arena *arena, struct shim_message *ret_message);
 
 #endif

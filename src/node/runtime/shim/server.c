@@ -7,50 +7,33 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
-#include "base/assert.h"
 #include "protocol.h"
 #include "shim_internal.h"
 
 #define READ_BYTES ((size_t)64 << 10)
 
-void frame_begin(struct frame *frame, uint64_t type, uint64_t id)
+void serve_send(struct shim *shim, const struct shim_message *message)
 {
-    buf_init(&frame->bytes, SHIM_FRAME_BYTES_MAX);
-    buf_append(&frame->bytes, (const uint8_t[SHIM_HEADER_BYTES]){0}, SHIM_HEADER_BYTES);
-    encoder_init(&frame->encoder, &frame->bytes);
-    encode_map_begin(&frame->encoder);
-    encode_u64(&frame->encoder, SHIM_TYPE, type);
-    encode_u64(&frame->encoder, SHIM_ID, id);
+    struct buf frame;
+    if (shim->connection.fd < 0)
+        return;
+    shim_frame_encode(message, &frame);
+    /* Overflow is sticky. serve_flush() disconnects the agent later, when no handler is running. */
+    buf_append(&shim->output, frame.data, frame.size_bytes);
+    buf_fini(&frame);
 }
 
-void frame_send(struct shim *shim, struct frame *frame)
-{
-    encode_end(&frame->encoder);
-    ASSERT(!frame->bytes.overflowed);
-    if (shim->connection.fd >= 0) {
-        size_t body_bytes = frame->bytes.size_bytes - SHIM_HEADER_BYTES;
-        for (int i = 0; i < SHIM_HEADER_BYTES; i++)
-            frame->bytes.data[i] = (uint8_t)(body_bytes >> (24 - 8 * i));
-        /* Overflow is sticky. serve_flush() disconnects the agent later, when no handler is
-         * running. */
-        buf_append(&shim->output, frame->bytes.data, frame->bytes.size_bytes);
-    }
-    buf_fini(&frame->bytes);
-}
-
-void reply_failure(struct shim *shim, uint64_t id, uint64_t error_code,
+void reply_failure(struct shim *shim, uint64_t id, enum error_code error_code,
                    const struct step_failure *failure)
 {
-    struct frame frame;
-    frame_begin(&frame, SHIM_REPLY, id);
-    encode_u64(&frame.encoder, SHIM_ERROR, error_code);
-    encode_u64(&frame.encoder, SHIM_ERRNO, (uint64_t)failure->errnum);
-    encode_u64(&frame.encoder, SHIM_STEP, failure->step);
-    encode_text(&frame.encoder, SHIM_TEXT, failure->text);
-    frame_send(shim, &frame);
+    serve_send(shim,
+               &(struct shim_message){.type = SHIM_REPLY,
+                                      .id = id,
+                                      .error_code = error_code,
+                                      .failure = {failure->step, failure->errnum, failure->text}});
 }
 
-void reply_error(struct shim *shim, uint64_t id, uint64_t error_code, const char *text)
+void reply_error(struct shim *shim, uint64_t id, enum error_code error_code, const char *text)
 {
     struct step_failure failure;
     step_fail(&failure, STEP_NONE, 0, "%s", text);
@@ -59,104 +42,107 @@ void reply_error(struct shim *shim, uint64_t id, uint64_t error_code, const char
 
 static void reply_done(struct shim *shim, uint64_t id)
 {
-    struct frame frame;
-    frame_begin(&frame, SHIM_REPLY, id);
-    frame_send(shim, &frame);
+    serve_send(shim, &(struct shim_message){.type = SHIM_REPLY, .id = id});
 }
 
 static void call_hello(struct shim *shim, uint64_t id)
 {
-    struct frame frame;
-    frame_begin(&frame, SHIM_REPLY, id);
-    encode_u64(&frame.encoder, SHIM_PROTOCOL_NUMBER, SHIM_PROTOCOL);
-    encode_text(&frame.encoder, SHIM_BUILD, shim->build);
-    encode_u64(&frame.encoder, SHIM_PID, (uint64_t)getpid());
     /* Count a proxy that serves HTTP as a pod, so that a newer agent does not replace this shim. */
-    encode_u64(&frame.encoder, SHIM_COUNT,
-               shim->pods_count + (ingress_proxy_is_needed(&shim->ingress_proxy) ? 1u : 0u));
-    frame_send(shim, &frame);
+    unsigned count = shim->pods_count + (ingress_proxy_is_needed(&shim->ingress_proxy) ? 1u : 0u);
+    serve_send(shim, &(struct shim_message){.type = SHIM_REPLY,
+                                            .id = id,
+                                            .protocol = SHIM_PROTOCOL,
+                                            .build = shim->build,
+                                            .pid = getpid(),
+                                            .in_use_count = count});
 }
 
-static void list_instance(struct encoder *encoder, const struct instance *instance)
+/* Adds the entry's approximate encoded size to `*list_bytes`. */
+static struct shim_container_entry list_instance(struct instance *instance, size_t *list_bytes)
 {
-    const struct process *process = &instance->process;
-    encode_map_begin(encoder);
-    encode_text(encoder, SHIM_NAME, instance->name);
-    encode_u64(encoder, SHIM_ATTEMPT, instance->attempt);
-    encode_u64(encoder, SHIM_PID, (uint64_t)process->pid);
-    encode_u64(encoder, SHIM_WALL, process->started_wall_ms);
-    encode_bool(encoder, SHIM_READY, process->ready);
-    if (process->pid == 0) {
-        encode_bool(encoder, SHIM_HAS_EXITED, true);
-        encode_u64(encoder, SHIM_STATUS, (uint64_t)process->wait_status);
-        encode_u64(encoder, SHIM_END_WALL, process->exited_wall_ms);
-        /* The list must fit one frame even if every container failed with a long message. */
-        if (encoder->out->size_bytes < SHIM_FRAME_BYTES_MAX / 4)
-            shim_explain_start(process, encoder);
-    }
-    encode_end(encoder);
+    struct process *process = &instance->process;
+    struct shim_container_entry entry = {.name = instance->name,
+                                         .attempt = instance->attempt,
+                                         .pid = process->pid,
+                                         .started_wall_ms = process->started_wall_ms,
+                                         .ready = process->ready};
+    *list_bytes += sizeof(entry) + strlen(entry.name);
+    if (process->pid != 0)
+        return entry;
+    entry.has_exited = true;
+    entry.wait_status = process->wait_status;
+    entry.exited_wall_ms = process->exited_wall_ms;
+    /* The list must fit one frame even if every container failed with a long message. */
+    if (*list_bytes < SHIM_FRAME_BYTES_MAX / 4)
+        entry.failure = shim_explain_start(process);
+    if (entry.failure.text != NULL)
+        *list_bytes += strlen(entry.failure.text);
+    return entry;
 }
 
-static void call_list(struct shim *shim, uint64_t id)
+static struct shim_pod_entry list_pod(struct pod *pod, struct arena *arena, size_t *list_bytes)
 {
-    struct frame frame;
+    struct instance *instance;
+    size_t count = 0;
+    LIST_FOREACH (instance, &pod->instances, in_pod)
+        count++;
+    struct shim_container_entry *containers = arena_alloc(arena, count, sizeof(*containers));
+    count = 0;
+    LIST_FOREACH (instance, &pod->instances, in_pod)
+        containers[count++] = list_instance(instance, list_bytes);
+    return (struct shim_pod_entry){.pod_id = pod->id,
+                                   .pid = pod->process.pid,
+                                   .ready = pod->process.ready,
+                                   .started_wall_ms = pod->process.started_wall_ms,
+                                   .until_boot_ms = pod->until_ms != UINT64_MAX ? pod->until_ms : 0,
+                                   .containers = containers,
+                                   .containers_count = count};
+}
+
+static void call_list(struct shim *shim, uint64_t id, struct arena *arena)
+{
+    struct shim_pod_entry *pods = arena_alloc(arena, shim->pods_count, sizeof(*pods));
+    struct shim_message reply = {.type = SHIM_REPLY, .id = id, .pods = pods};
+    size_t list_bytes = 0;
     struct pod *pod;
-    frame_begin(&frame, SHIM_REPLY, id);
-    encode_array_begin(&frame.encoder, SHIM_PODS);
-    RB_FOREACH (pod, shim_pods, &shim->pods) {
-        encode_map_begin(&frame.encoder);
-        encode_text(&frame.encoder, SHIM_POD, pod->id);
-        encode_u64(&frame.encoder, SHIM_PID, (uint64_t)pod->process.pid);
-        encode_u64(&frame.encoder, SHIM_WALL, pod->process.started_wall_ms);
-        encode_bool(&frame.encoder, SHIM_READY, pod->process.ready);
-        if (pod->until_ms != UINT64_MAX)
-            encode_u64(&frame.encoder, SHIM_UNTIL, pod->until_ms);
-        encode_array_begin(&frame.encoder, SHIM_CONTAINERS);
-        struct instance *instance;
-        LIST_FOREACH (instance, &pod->instances, in_pod)
-            list_instance(&frame.encoder, instance);
-        encode_end(&frame.encoder);
-        encode_end(&frame.encoder);
-    }
-    encode_end(&frame.encoder);
-    frame_send(shim, &frame);
+    RB_FOREACH (pod, shim_pods, &shim->pods)
+        pods[reply.pods_count++] = list_pod(pod, arena, &list_bytes);
+    serve_send(shim, &reply);
 }
 
-static void call_signal(struct shim *shim, uint64_t id, const struct decoded *call)
+static void call_signal(struct shim *shim, uint64_t id, const struct shim_message *call)
 {
-    struct pod *pod = shim_find_pod(shim, decode_text(call, SHIM_POD));
-    struct instance *instance = pod ? shim_find_instance(pod, decode_text(call, SHIM_NAME)) : NULL;
-    uint64_t number = decode_u64(call, SHIM_SIGNAL_NUMBER, 64);
-    if (instance == NULL || instance->process.pid == 0 || number == 0) {
+    struct pod *pod = shim_find_pod(shim, call->pod_id);
+    struct instance *instance = pod ? shim_find_instance(pod, call->name) : NULL;
+    if (instance == NULL || instance->process.pid == 0 || call->signal == 0) {
         reply_error(shim, id, ERROR_NOT_FOUND, "the container is not running");
         return;
     }
-    process_kill(&instance->process, (int)number);
+    process_kill(&instance->process, call->signal);
     reply_done(shim, id);
 }
 
-static void call_stop_pod(struct shim *shim, uint64_t id, const struct decoded *call)
+static void call_stop_pod(struct shim *shim, uint64_t id, const struct shim_message *call)
 {
-    struct pod *pod = shim_find_pod(shim, decode_text(call, SHIM_POD));
+    struct pod *pod = shim_find_pod(shim, call->pod_id);
     if (pod != NULL)
         shim_pod_free(shim, pod);
     reply_done(shim, id);
 }
 
-static void call_limit(struct shim *shim, uint64_t id, const struct decoded *call)
+static void call_limit(struct shim *shim, uint64_t id, const struct shim_message *call)
 {
-    struct pod *pod = shim_find_pod(shim, decode_text(call, SHIM_POD));
+    struct pod *pod = shim_find_pod(shim, call->pod_id);
     if (pod != NULL)
-        limit_pod(shim, pod, decode_u64(call, SHIM_UNTIL, UINT64_MAX));
+        limit_pod(shim, pod, call->until_boot_ms);
     reply_done(shim, id);
 }
 
-static void call_forget(struct shim *shim, uint64_t id, const struct decoded *call)
+static void call_forget(struct shim *shim, uint64_t id, const struct shim_message *call)
 {
-    struct pod *pod = shim_find_pod(shim, decode_text(call, SHIM_POD));
-    struct instance *instance = pod ? shim_find_instance(pod, decode_text(call, SHIM_NAME)) : NULL;
-    if (instance != NULL && instance->process.pid == 0 &&
-        instance->attempt == decode_u64(call, SHIM_ATTEMPT, UINT32_MAX))
+    struct pod *pod = shim_find_pod(shim, call->pod_id);
+    struct instance *instance = pod ? shim_find_instance(pod, call->name) : NULL;
+    if (instance != NULL && instance->process.pid == 0 && instance->attempt == call->attempt)
         instance_free(shim, instance);
     reply_done(shim, id);
 }
@@ -171,27 +157,25 @@ static void call_quit(struct shim *shim, uint64_t id)
     reply_done(shim, id);
 }
 
-static void dispatch(struct shim *shim, const struct decoded *call)
+static void dispatch(struct shim *shim, const struct shim_message *call, struct arena *arena)
 {
-    uint64_t type = decode_u64(call, SHIM_TYPE, UINT32_MAX);
-    uint64_t id = decode_u64(call, SHIM_ID, UINT64_MAX);
-    struct decoded body = decode_map(call, SHIM_BODY);
-    switch (type) {
+    uint64_t id = call->id;
+    switch (call->type) {
     case SHIM_HELLO:
         call_hello(shim, id);
         return;
     case SHIM_LIST:
-        call_list(shim, id);
+        call_list(shim, id, arena);
         return;
     case SHIM_START_POD:
     case SHIM_START_USERNS_POD:
-        shim_start_pod(shim, id, &body);
+        shim_start_pod(shim, id, call->body, arena);
         return;
     case SHIM_START_CONTAINER:
-        shim_start_container(shim, id, &body);
+        shim_start_container(shim, id, call->body, arena);
         return;
     case SHIM_EXEC:
-        shim_start_exec(shim, id, &body);
+        shim_start_exec(shim, id, call->body, arena);
         return;
     case SHIM_SIGNAL:
         call_signal(shim, id, call);
@@ -206,10 +190,10 @@ static void dispatch(struct shim *shim, const struct decoded *call)
         call_quit(shim, id);
         return;
     case SHIM_ATTACH:
-        attach_begin(shim, id, call);
+        attach_begin(shim, call);
         return;
     case SHIM_INGRESS_PROXY:
-        ingress_proxy_serve(shim, id, &body);
+        ingress_proxy_serve(shim, id, call->body, arena);
         return;
     case SHIM_LIMIT:
         call_limit(shim, id, call);
@@ -223,15 +207,11 @@ static void dispatch(struct shim *shim, const struct decoded *call)
 static bool handle_frame(struct shim *shim, const uint8_t *data, size_t size_bytes)
 {
     struct arena arena;
-    struct decoder decoder;
-    struct decoded root;
-    struct error error;
+    struct shim_message call;
     arena_init(&arena, 0);
-    bool decoded = decoder_init(&decoder, &arena, data, size_bytes, &root, &error) == 0;
-    if (decoded) {
-        dispatch(shim, &root);
-        decoder_fini(&decoder);
-    }
+    bool decoded = shim_frame_decode((struct bytes){data, size_bytes}, &arena, &call);
+    if (decoded)
+        dispatch(shim, &call, &arena);
     arena_fini(&arena);
     return decoded;
 }
@@ -240,8 +220,7 @@ static void handle_input(struct shim *shim)
 {
     while (shim->connection.fd >= 0 && shim->input.size_bytes >= SHIM_HEADER_BYTES) {
         const uint8_t *data = shim->input.data;
-        size_t body_bytes =
-            (size_t)data[0] << 24 | (size_t)data[1] << 16 | (size_t)data[2] << 8 | (size_t)data[3];
+        size_t body_bytes = shim_frame_size(data);
         if (body_bytes > SHIM_FRAME_BYTES_MAX) {
             serve_disconnect(shim);
             return;

@@ -15,12 +15,12 @@
 #include <bsd/sys/tree.h>
 
 #include "base/buf.h"
+#include "base/error.h"
 #include "child/step.h"
-#include "common/codec.h"
 #include "logs/cri_format.h"
+#include "protocol.h"
 #include "runtime/pod.h"
 
-#define SHIM_PODS_MAX  4096
 #define SHIM_EXECS_MAX 1024
 
 struct shim;
@@ -211,17 +211,18 @@ void process_release(struct shim *shim, struct process *process);
 void shim_reap(struct shim *shim);
 void process_kill(const struct process *process, int signal);
 
-/* shim/start.c. `body` is the encoded launch spec. */
-void shim_start_pod(struct shim *shim, uint64_t call_id, const struct decoded *body);
-void shim_start_container(struct shim *shim, uint64_t call_id, const struct decoded *body);
-void shim_start_exec(struct shim *shim, uint64_t call_id, const struct decoded *body);
+/* shim/start.c. `body` is the encoded launch spec, and is decoded into `arena`. */
+void shim_start_pod(struct shim *shim, uint64_t call_id, struct bytes body, struct arena *arena);
+void shim_start_container(struct shim *shim, uint64_t call_id, struct bytes body,
+                          struct arena *arena);
+void shim_start_exec(struct shim *shim, uint64_t call_id, struct bytes body, struct arena *arena);
 /* Starts copying `fds` to the instance's log. `fds[1]` may be -1. */
 void shim_read_output(struct shim *shim, struct instance *instance, const int fds[static 2]);
 /* Drains the error pipe of a process that has exited. */
 void shim_finish_start(struct shim *shim, struct process *process);
-/* If the process exited before execve(), encodes the failure that it reported, or else its exit
- * status. */
-void shim_explain_start(const struct process *process, struct encoder *encoder);
+/* If the process exited before execve(), returns the failure that it reported, or else its exit
+ * status. The string points into `process`. */
+struct shim_failure shim_explain_start(struct process *process);
 /* Returns the `type` object that embeds `process`. */
 #define PROCESS_OWNER(process, type) ((type *)(void *)((char *)(process)-offsetof(type, process)))
 
@@ -273,7 +274,7 @@ void attach_expect(struct shim *shim, struct instance *instance, int channel_fd,
 /* Receives the streams if they have arrived. */
 void attach_take_streams(struct shim *shim, struct instance *instance);
 /* Handles SHIM_ATTACH. */
-void attach_begin(struct shim *shim, uint64_t call_id, const struct decoded *call);
+void attach_begin(struct shim *shim, const struct shim_message *call);
 /* Forwards container output to attached clients. */
 void attach_pass(struct shim *shim, struct instance *instance, enum log_stream stream,
                  const char *data, size_t size_bytes);
@@ -289,7 +290,8 @@ void ingress_proxy_init(struct ingress_proxy *ingress_proxy);
 void ingress_proxy_fini(struct shim *shim);
 /* Handles SHIM_INGRESS_PROXY. Keeps a running proxy that matches the request. Otherwise starts a
  * new one and lets the old one drain. */
-void ingress_proxy_serve(struct shim *shim, uint64_t call_id, const struct decoded *body);
+void ingress_proxy_serve(struct shim *shim, uint64_t call_id, struct bytes body,
+                         struct arena *arena);
 void ingress_proxy_exited(struct shim *shim);
 /* Restarts the proxy if a restart is due. Returns the scheduled time, or UINT64_MAX. */
 uint64_t ingress_proxy_resume(struct shim *shim, uint64_t now_ms);
@@ -300,15 +302,10 @@ bool ingress_proxy_is_needed(const struct ingress_proxy *ingress_proxy);
 void serve_accept(struct shim *shim, struct watch *watch);
 void serve_disconnect(struct shim *shim);
 void serve_flush(struct shim *shim);
-/* An outgoing frame. Sending drops it if no agent is connected. */
-struct frame {
-    struct buf bytes;
-    struct encoder encoder;
-};
-void frame_begin(struct frame *frame, uint64_t type, uint64_t id);
-void frame_send(struct shim *shim, struct frame *frame);
-void reply_failure(struct shim *shim, uint64_t id, uint64_t error_code,
+/* Queues a message, or drops it if no agent is connected. */
+void serve_send(struct shim *shim, const struct shim_message *message);
+void reply_failure(struct shim *shim, uint64_t id, enum error_code error_code,
                    const struct step_failure *failure);
-void reply_error(struct shim *shim, uint64_t id, uint64_t error_code, const char *text);
+void reply_error(struct shim *shim, uint64_t id, enum error_code error_code, const char *text);
 
 #endif

@@ -9,7 +9,7 @@
 
 #include "base/memory.h"
 #include "child/child.h"
-#include "launch/launch.h"
+#include "codecs.h"
 #include "protocol.h"
 #include "shim_internal.h"
 
@@ -24,52 +24,45 @@ static char read_buffer[READ_BYTES];
 #define OUTPUT_OWNER(watch, stream, type)                                                          \
     ((type *)(void *)((char *)((watch) - (stream)) - offsetof(type, output)))
 
-void shim_explain_start(const struct process *process, struct encoder *encoder)
+struct shim_failure shim_explain_start(struct process *process)
 {
     if (process->ready)
-        return;
-    struct step_failure failure = process->failure;
+        return (struct shim_failure){.step = STEP_NONE};
+    struct step_failure *failure = &process->failure;
     int status = process->wait_status;
     bool has_report = process->failure_bytes >= offsetof(struct step_failure, text);
-    failure.text[sizeof(failure.text) - 1] = 0;
-    if (has_report && failure.step == STEP_PROGRAM)
-        program_explain(&failure);
+    failure->text[sizeof(failure->text) - 1] = 0;
+    if (has_report && failure->step == STEP_PROGRAM)
+        program_explain(failure);
     else if (!has_report && WIFSIGNALED(status))
-        step_fail(&failure, STEP_FORK, 0, "killed by signal %d during startup%s", WTERMSIG(status),
+        step_fail(failure, STEP_FORK, 0, "killed by signal %d during startup%s", WTERMSIG(status),
                   WTERMSIG(status) == SIGKILL ? " (is the memory limit too small?)" : "");
     else if (!has_report)
-        step_fail(&failure, STEP_FORK, 0, "exited with code %d during startup",
-                  WEXITSTATUS(status));
-    encode_u64(encoder, SHIM_STEP, failure.step);
-    encode_u64(encoder, SHIM_ERRNO, (uint64_t)failure.errnum);
-    encode_text(encoder, SHIM_TEXT, failure.text);
+        step_fail(failure, STEP_FORK, 0, "exited with code %d during startup", WEXITSTATUS(status));
+    return (struct shim_failure){failure->step, failure->errnum, failure->text};
 }
 
 /* Reports that a pod or container reached execve(). Execs are reported only when they exit. */
 static void report_started(struct shim *shim, struct process *process)
 {
-    struct frame frame;
     if (process->kind == PROCESS_INSTANCE) {
         const struct instance *instance = PROCESS_OWNER(process, struct instance);
-        frame_begin(&frame, SHIM_STARTED, 0);
-        encode_text(&frame.encoder, SHIM_POD, instance->pod->id);
-        encode_text(&frame.encoder, SHIM_NAME, instance->name);
-        encode_u64(&frame.encoder, SHIM_ATTEMPT, instance->attempt);
-        frame_send(shim, &frame);
+        serve_send(shim, &(struct shim_message){.type = SHIM_STARTED,
+                                                .pod_id = instance->pod->id,
+                                                .name = instance->name,
+                                                .attempt = instance->attempt});
     } else if (process->kind == PROCESS_POD) {
-        frame_begin(&frame, SHIM_POD_STARTED, 0);
-        encode_text(&frame.encoder, SHIM_POD, PROCESS_OWNER(process, struct pod)->id);
-        frame_send(shim, &frame);
+        const struct pod *pod = PROCESS_OWNER(process, struct pod);
+        serve_send(shim, &(struct shim_message){.type = SHIM_POD_STARTED, .pod_id = pod->id});
     }
 }
 
 static void reply_accepted(struct shim *shim, uint64_t call_id, const struct process *process)
 {
-    struct frame frame;
-    frame_begin(&frame, SHIM_REPLY, call_id);
-    encode_u64(&frame.encoder, SHIM_PID, (uint64_t)process->pid);
-    encode_u64(&frame.encoder, SHIM_WALL, process->started_wall_ms);
-    frame_send(shim, &frame);
+    serve_send(shim, &(struct shim_message){.type = SHIM_REPLY,
+                                            .id = call_id,
+                                            .pid = process->pid,
+                                            .wall_ms = process->started_wall_ms});
 }
 
 /* Reads from the error pipe. Returns true at EOF. */
@@ -127,13 +120,13 @@ static void process_init(struct process *process, enum process_kind kind)
     *process = (struct process){.kind = kind, .pidfd = -1, .start.fd = -1};
 }
 
-void shim_start_pod(struct shim *shim, uint64_t call_id, const struct decoded *body)
+void shim_start_pod(struct shim *shim, uint64_t call_id, struct bytes body, struct arena *arena)
 {
     struct launch_pod launch;
     struct step_failure failure;
     struct spawn_fds fds;
-    launch_pod_decode(body, &launch);
-    if (body->decoder->bad || strlen(launch.pod_id) != RUNTIME_POD_ID_CHARS) {
+    if (launch_pod_decode(body, arena, &launch) != CODEC_OK ||
+        strlen(launch.pod_id) != RUNTIME_POD_ID_CHARS) {
         reply_error(shim, call_id, ERROR_INVALID, "malformed request to the shim");
         return;
     }
@@ -223,11 +216,13 @@ static void start_instance(struct shim *shim, uint64_t call_id, struct pod *pod,
     instance_free(shim, instance);
 }
 
-void shim_start_container(struct shim *shim, uint64_t call_id, const struct decoded *body)
+void shim_start_container(struct shim *shim, uint64_t call_id, struct bytes body,
+                          struct arena *arena)
 {
     struct launch_container launch;
-    launch_container_decode(body, &launch);
-    if (body->decoder->bad || strlen(launch.container.name) > RUNTIME_NAME_CHARS_MAX) {
+    if (launch_container_decode(body, arena, &launch) != CODEC_OK ||
+        launch.container.layers_count == 0 ||
+        strlen(launch.container.name) > RUNTIME_NAME_CHARS_MAX) {
         reply_error(shim, call_id, ERROR_INVALID, "malformed request to the shim");
         return;
     }
@@ -320,11 +315,11 @@ static void start_exec(struct shim *shim, uint64_t call_id, struct instance *ins
     (void)watch_add(shim, &exec->output[1], fds.output_fds[1], exec_stderr_ready);
 }
 
-void shim_start_exec(struct shim *shim, uint64_t call_id, const struct decoded *body)
+void shim_start_exec(struct shim *shim, uint64_t call_id, struct bytes body, struct arena *arena)
 {
     struct launch_exec launch;
-    launch_exec_decode(body, &launch);
-    if (body->decoder->bad || (launch.streams.wanted && shim->passed_fd < 0) ||
+    if (launch_exec_decode(body, arena, &launch) != CODEC_OK ||
+        (launch.streams.wanted && shim->passed_fd < 0) ||
         (launch.own_cgroup != NULL && strstr(launch.own_cgroup, launch.pod_id) == NULL)) {
         reply_error(shim, call_id, ERROR_INVALID, "malformed request to the shim");
         return;

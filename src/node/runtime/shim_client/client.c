@@ -1,12 +1,12 @@
 #include "client.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "child/step.h"
-#include "shim/protocol.h"
 
 #define READ_BYTES ((size_t)64 << 10)
 
@@ -41,8 +41,8 @@ struct write_request {
 
 static void lose(struct shim_client *client);
 
-static void deliver(struct shim_client *client, struct pending *pending,
-                    const struct decoded *reply, const struct error *error)
+static void deliver(struct pending *pending, const struct shim_message *reply,
+                    const struct error *error)
 {
     shim_reply_fn *on_reply = pending->on_reply;
     /* Cast away const, which exists only for shim_client_forget(). */
@@ -50,51 +50,43 @@ static void deliver(struct shim_client *client, struct pending *pending,
     memcpy(&user, &pending->user, sizeof(user));
     LIST_REMOVE(pending, next);
     mem_free(pending);
-    (void)client;
     if (on_reply != NULL)
         on_reply(user, reply, error);
 }
 
-static void handle_reply(struct shim_client *client, const struct decoded *root)
+static void handle_reply(struct shim_client *client, const struct shim_message *reply)
 {
-    uint64_t id = decode_u64(root, SHIM_ID, UINT64_MAX);
     struct pending *pending = LIST_FIRST(&client->pending);
-    while (pending != NULL && pending->id != id)
+    while (pending != NULL && pending->id != reply->id)
         pending = LIST_NEXT(pending, next);
     if (pending == NULL)
         return;
-    uint64_t code = decode_u64(root, SHIM_ERROR, UINT32_MAX);
+    uint32_t code = reply->error_code;
     if (code == 0) {
-        deliver(client, pending, root, NULL);
+        deliver(pending, reply, NULL);
         return;
     }
-    struct error error = {.code = code <= ERROR_INTERNAL ? (enum error_code)code : ERROR_IO};
-    error.errnum = (int)decode_u64(root, SHIM_ERRNO, INT32_MAX);
-    decode_text_into(root, SHIM_TEXT, error.message, sizeof(error.message));
-    uint32_t step = (uint32_t)decode_u64(root, SHIM_STEP, UINT32_MAX);
-    if (step != STEP_NONE)
-        error_prefix(&error, "%s", step_name(step));
-    deliver(client, pending, NULL, &error);
+    struct error error = {.code = code <= ERROR_INTERNAL ? (enum error_code)code : ERROR_IO,
+                          .errnum = reply->failure.errnum};
+    if (reply->failure.text != NULL)
+        snprintf(error.message, sizeof(error.message), "%s", reply->failure.text);
+    if (reply->failure.step != STEP_NONE)
+        error_prefix(&error, "%s", step_name(reply->failure.step));
+    deliver(pending, NULL, &error);
 }
 
 static bool handle_frame(struct shim_client *client, const uint8_t *data, size_t size_bytes)
 {
     struct arena arena;
-    struct decoder decoder;
-    struct decoded root;
-    struct error error;
+    struct shim_message message;
     arena_init(&arena, 0);
-    bool good = decoder_init(&decoder, &arena, data, size_bytes, &root, &error) == 0;
-    if (good) {
-        uint64_t type = decode_u64(&root, SHIM_TYPE, UINT32_MAX);
-        if (type == SHIM_REPLY)
-            handle_reply(client, &root);
-        else
-            client->callbacks.on_event(client->callbacks.user, type, &root);
-        decoder_fini(&decoder);
-    }
+    bool is_valid = shim_frame_decode((struct bytes){data, size_bytes}, &arena, &message);
+    if (is_valid && message.type == SHIM_REPLY)
+        handle_reply(client, &message);
+    else if (is_valid)
+        client->callbacks.on_event(client->callbacks.user, &message);
     arena_fini(&arena);
-    return good;
+    return is_valid;
 }
 
 /* Returns false if the input is malformed. */
@@ -102,8 +94,7 @@ static bool handle_input(struct shim_client *client)
 {
     while (client->input.size_bytes >= SHIM_HEADER_BYTES) {
         const uint8_t *data = client->input.data;
-        size_t body_bytes =
-            (size_t)data[0] << 24 | (size_t)data[1] << 16 | (size_t)data[2] << 8 | (size_t)data[3];
+        size_t body_bytes = shim_frame_size(data);
         if (body_bytes > SHIM_FRAME_BYTES_MAX)
             return false;
         if (client->input.size_bytes - SHIM_HEADER_BYTES < body_bytes)
@@ -161,7 +152,7 @@ static void fail_pending(struct shim_client *client)
     struct pending *pending;
     error_set(&error, ERROR_UNAVAILABLE, "lost the connection to the shim");
     while ((pending = LIST_FIRST(&client->pending)) != NULL)
-        deliver(client, pending, NULL, &error);
+        deliver(pending, NULL, &error);
 }
 
 static void lose(struct shim_client *client)
@@ -199,17 +190,6 @@ void shim_client_close(struct shim_client *client)
     uv_close((uv_handle_t *)&client->pipe, on_closed);
 }
 
-void shim_call_begin(struct shim_client *client, struct shim_call *call, uint64_t type)
-{
-    call->id = ++client->last_id;
-    buf_init(&call->frame, SHIM_FRAME_BYTES_MAX);
-    buf_append(&call->frame, (const uint8_t[SHIM_HEADER_BYTES]){0}, SHIM_HEADER_BYTES);
-    encoder_init(&call->encoder, &call->frame);
-    encode_map_begin(&call->encoder);
-    encode_u64(&call->encoder, SHIM_TYPE, type);
-    encode_u64(&call->encoder, SHIM_ID, call->id);
-}
-
 static void on_passed(uv_handle_t *handle)
 {
     struct write_request *write = handle->data;
@@ -240,14 +220,13 @@ static void pass(struct write_request *write, int fd)
     client->passing_count++;
 }
 
-static void send_frame(struct shim_client *client, struct shim_call *call, int fd)
+static void send_frame(struct shim_client *client, const struct shim_message *call, int fd)
 {
     struct write_request *write = MEM_NEW(struct write_request);
     size_t size_bytes;
-    size_t body_bytes = call->frame.size_bytes - SHIM_HEADER_BYTES;
-    for (int i = 0; i < SHIM_HEADER_BYTES; i++)
-        call->frame.data[i] = (uint8_t)(body_bytes >> (24 - 8 * i));
-    write->data = buf_take(&call->frame, &size_bytes);
+    struct buf frame;
+    shim_frame_encode(call, &frame);
+    write->data = buf_take(&frame, &size_bytes);
     write->request.data = write;
     write->client = client;
     if (fd >= 0)
@@ -259,22 +238,22 @@ static void send_frame(struct shim_client *client, struct shim_call *call, int f
         on_written(&write->request, UV_EPIPE);
 }
 
-uint64_t shim_call_send(struct shim_client *client, struct shim_call *call, shim_reply_fn *on_reply,
-                        void *user)
+uint64_t shim_call(struct shim_client *client, const struct shim_message *call,
+                   shim_reply_fn *on_reply, void *user)
 {
-    return shim_call_send_with(client, call, -1, on_reply, user);
+    return shim_call_with(client, call, -1, on_reply, user);
 }
 
-uint64_t shim_call_send_with(struct shim_client *client, struct shim_call *call, int fd,
-                             shim_reply_fn *on_reply, void *user)
+uint64_t shim_call_with(struct shim_client *client, const struct shim_message *call, int fd,
+                        shim_reply_fn *on_reply, void *user)
 {
     struct pending *pending = MEM_NEW(struct pending);
-    encode_end(&call->encoder);
-    ASSERT(!call->frame.overflowed); /* Callers check sizes that depend on the pod. */
-    *pending = (struct pending){.id = call->id, .on_reply = on_reply, .user = user};
+    struct shim_message numbered = *call;
+    numbered.id = ++client->last_id;
+    *pending = (struct pending){.id = numbered.id, .on_reply = on_reply, .user = user};
     LIST_INSERT_HEAD(&client->pending, pending, next);
-    send_frame(client, call, fd);
-    return call->id;
+    send_frame(client, &numbered, fd);
+    return numbered.id;
 }
 
 void shim_client_forget(struct shim_client *client, const void *user)

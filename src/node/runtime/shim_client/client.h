@@ -10,16 +10,16 @@
 
 #include "base/buf.h"
 #include "base/error.h"
-#include "common/codec.h"
+#include "shim/protocol.h"
 
 struct shim_client;
 
 /* On failure, `reply` is NULL and `error` is set. Both are valid only during the call. */
-typedef void shim_reply_fn(void *user, const struct decoded *reply, const struct error *error);
+typedef void shim_reply_fn(void *user, const struct shim_message *reply, const struct error *error);
 
 struct shim_client_callbacks {
     void *user;
-    void (*on_event)(void *user, uint64_t type, const struct decoded *event);
+    void (*on_event)(void *user, const struct shim_message *event);
     /* The shim disconnected or sent a malformed frame. All pending calls have already failed with
      * ERROR_UNAVAILABLE. */
     void (*on_lost)(void *user);
@@ -34,20 +34,13 @@ struct shim_client *shim_client_new(uv_loop_t *loop, int fd,
  * handle is closed. */
 void shim_client_close(struct shim_client *client);
 
-/* A call being built: begin it, encode its fields, then send it. Do not use a client that was
- * reported lost. */
-struct shim_call {
-    struct buf frame;
-    struct encoder encoder;
-    uint64_t id;
-};
-void shim_call_begin(struct shim_client *client, struct shim_call *call, uint64_t type);
-/* Sends the call and returns its ID. `on_reply` may be NULL. */
-uint64_t shim_call_send(struct shim_client *client, struct shim_call *call, shim_reply_fn *on_reply,
-                        void *user);
-/* Like shim_call_send(), but also passes `fd` (-1 for none) and takes ownership of it. */
-uint64_t shim_call_send_with(struct shim_client *client, struct shim_call *call, int fd,
-                             shim_reply_fn *on_reply, void *user);
+/* Sends a call with a new ID, and returns that ID. The call must fit in one frame. `on_reply` may
+ * be NULL. Do not use a client that was reported lost. */
+uint64_t shim_call(struct shim_client *client, const struct shim_message *call,
+                   shim_reply_fn *on_reply, void *user);
+/* Like shim_call(), but also passes `fd` (-1 for none) and takes ownership of it. */
+uint64_t shim_call_with(struct shim_client *client, const struct shim_message *call, int fd,
+                        shim_reply_fn *on_reply, void *user);
 /* Cancels the reply callbacks that were registered with `user`. */
 void shim_client_forget(struct shim_client *client, const void *user);
 

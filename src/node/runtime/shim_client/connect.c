@@ -14,7 +14,6 @@
 #include <sys/stat.h>
 
 #include "base/memory.h"
-#include "common/codec.h"
 #include "common/fs.h"
 #include "common/unix_socket.h"
 #include "shim/protocol.h"
@@ -28,7 +27,6 @@
 
 /* The shim's reply to HELLO. */
 struct hello {
-    uint64_t protocol;
     uint64_t pods_count;
     pid_t pid;
     char build[LINK_BUILD_CHARS + 1];
@@ -82,8 +80,7 @@ static int read_frame(int fd, int64_t deadline_ms, struct buf *ret_body, struct 
     uint8_t header[SHIM_HEADER_BYTES];
     if (read_exactly(fd, header, sizeof(header), deadline_ms, error) < 0)
         return -1;
-    size_t size_bytes = (size_t)header[0] << 24 | (size_t)header[1] << 16 | (size_t)header[2] << 8 |
-                        (size_t)header[3];
+    size_t size_bytes = shim_frame_size(header);
     if (size_bytes > SHIM_FRAME_BYTES_MAX)
         return error_set(error, ERROR_CORRUPT, "malformed message from the shim");
     buf_clear(ret_body);
@@ -98,30 +95,19 @@ static int read_frame(int fd, int64_t deadline_ms, struct buf *ret_body, struct 
 static bool is_reply(const struct buf *body)
 {
     struct arena arena;
-    struct decoder decoder;
-    struct decoded root;
-    struct error ignored;
-    /* Treat a malformed frame as the reply, so that the caller reports it. */
-    uint64_t type = SHIM_REPLY;
+    struct shim_message message;
     arena_init(&arena, 0);
-    if (decoder_init(&decoder, &arena, body->data, body->size_bytes, &root, &ignored) == 0) {
-        type = decode_u64(&root, SHIM_TYPE, UINT32_MAX);
-        decoder_fini(&decoder);
-    }
+    bool is_valid =
+        shim_frame_decode((struct bytes){body->data, body->size_bytes}, &arena, &message);
     arena_fini(&arena);
-    return type == SHIM_REPLY;
+    /* Treat a malformed frame as the reply, so that the caller reports it. */
+    return !is_valid || message.type == SHIM_REPLY;
 }
 
-static int send_call(int fd, uint64_t type, struct error *error)
+static int send_call(int fd, enum shim_message_type type, struct error *error)
 {
-    struct buf frame = BUF_INIT;
-    struct encoder encoder;
-    buf_append(&frame, (const uint8_t[SHIM_HEADER_BYTES]){0}, SHIM_HEADER_BYTES);
-    encoder_init(&encoder, &frame);
-    encode_map_begin(&encoder);
-    encode_u64(&encoder, SHIM_TYPE, type);
-    encode_end(&encoder);
-    frame.data[3] = (uint8_t)(frame.size_bytes - SHIM_HEADER_BYTES);
+    struct buf frame;
+    shim_frame_encode(&(struct shim_message){.type = type}, &frame);
     ssize_t sent = send(fd, frame.data, frame.size_bytes, MSG_NOSIGNAL);
     bool whole = sent == (ssize_t)frame.size_bytes;
     buf_fini(&frame);
@@ -130,7 +116,7 @@ static int send_call(int fd, uint64_t type, struct error *error)
 
 /* Sends a call without arguments and returns the reply's body. Skips events for the previous
  * agent's calls, because LIST reports the same state. */
-static int call(int fd, uint64_t type, struct buf *ret_body, struct error *error)
+static int call(int fd, enum shim_message_type type, struct buf *ret_body, struct error *error)
 {
     int64_t deadline_ms = now_ms() + RESPONSE_MS_MAX;
     int result = send_call(fd, type, error);
@@ -145,21 +131,16 @@ static int send_hello(int fd, struct hello *ret_hello, struct error *error)
 {
     struct buf body = BUF_INIT;
     struct arena arena;
-    struct decoder decoder;
-    struct decoded root;
+    struct shim_message reply = {.protocol = 0};
     arena_init(&arena, 0);
     int result = call(fd, SHIM_HELLO, &body, error);
-    if (result == 0)
-        result = decoder_init(&decoder, &arena, body.data, body.size_bytes, &root, error);
-    if (result == 0) {
-        ret_hello->protocol = decode_u64(&root, SHIM_PROTOCOL_NUMBER, UINT32_MAX);
-        ret_hello->pods_count = decode_u64(&root, SHIM_COUNT, UINT32_MAX);
-        ret_hello->pid = (pid_t)decode_u64(&root, SHIM_PID, INT32_MAX);
-        decode_text_into(&root, SHIM_BUILD, ret_hello->build, sizeof(ret_hello->build));
-        if (decoder.bad || ret_hello->protocol == 0)
-            result = error_set(error, ERROR_CORRUPT, "malformed message from the shim");
-        decoder_fini(&decoder);
-    }
+    if (result == 0 &&
+        (!shim_frame_decode((struct bytes){body.data, body.size_bytes}, &arena, &reply) ||
+         reply.protocol == 0))
+        result = error_set(error, ERROR_CORRUPT, "malformed message from the shim");
+    *ret_hello = (struct hello){.pods_count = reply.in_use_count, .pid = reply.pid};
+    if (reply.build != NULL)
+        snprintf(ret_hello->build, sizeof(ret_hello->build), "%s", reply.build);
     arena_fini(&arena);
     buf_fini(&body);
     return result;

@@ -5,19 +5,18 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "codecs.h"
 #include "common/ip.h"
 #include "common/unix_socket.h"
-#include "launch/launch.h"
 #include "runtime_internal.h"
-#include "shim/protocol.h"
 
 /* Retry interval, for example when another program is using the port. */
 #define RETRY_MS 30000
 
-static void on_reply(void *user, const struct decoded *reply, const struct error *error)
+static void on_reply(void *user, const struct shim_message *reply, const struct error *error)
 {
     struct runtime *runtime = user;
-    const char *problem = reply != NULL ? decode_text(reply, SHIM_TEXT) : error->message;
+    const char *problem = reply != NULL ? reply->failure.text : error->message;
     if (problem != NULL)
         deadline_set(&runtime->deadlines, &runtime->ingress_proxy_retry, RETRY_MS);
     if (runtime->callbacks.on_ingress_proxy != NULL)
@@ -27,7 +26,7 @@ static void on_reply(void *user, const struct decoded *reply, const struct error
 void ingress_proxy_send_config(void *user)
 {
     struct runtime *runtime = user;
-    struct shim_call call;
+    struct buf body = BUF_INIT;
     char exe[64];
     char dir[RUNTIME_PATH_BYTES_MAX + 16];
     if (runtime->client == NULL || !runtime->ingress_proxy_wanted || runtime->quitting)
@@ -42,11 +41,11 @@ void ingress_proxy_send_config(void *user)
         .http_port = runtime->ingress_proxy.http_port,
         .https_port = runtime->ingress_proxy.https_port,
     };
-    shim_call_begin(runtime->client, &call, SHIM_INGRESS_PROXY);
-    encode_map_key_begin(&call.encoder, SHIM_BODY);
-    launch_ingress_proxy_encode(&launch, &call.encoder);
-    encode_end(&call.encoder);
-    shim_call_send(runtime->client, &call, on_reply, runtime);
+    launch_ingress_proxy_encode(&launch, &body);
+    const struct shim_message call = {.type = SHIM_INGRESS_PROXY,
+                                      .body = {body.data, body.size_bytes}};
+    shim_call(runtime->client, &call, on_reply, runtime);
+    buf_fini(&body);
 }
 
 void runtime_start_ingress_proxy(struct runtime *runtime)

@@ -6,6 +6,7 @@ wire_schemas = files(
 wire_generator_files = files(
   '../../../../../scripts/wiregen/c_header.py',
   '../../../../../scripts/wiregen/c_source.py',
+  '../../../../../scripts/wiregen/c_tables.py',
   '../../../../../scripts/wiregen/c_text.py',
   '../../../../../scripts/wiregen/c_types.py',
   '../../../../../scripts/wiregen/golden.py',
