@@ -1,4 +1,4 @@
-#include "pack.h"
+#include "compressor.h"
 
 #include <dirent.h>
 #include <errno.h>

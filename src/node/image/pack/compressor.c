@@ -9,7 +9,7 @@
 #include "base/memory.h"
 #include "files.h"
 #include "image/digest.h"
-#include "pack.h"
+#include "compressor.h"
 
 #define PIECE_BYTES ((size_t)256 << 10)
 /* zstd's default: over 200 MB/s on one core, and a third smaller than gzip -1. */
