@@ -48,8 +48,10 @@ cares_dep = dependency('libcares', static: static_exe)
 nl_dep = [dependency('libnl-route-3.0', static: static_exe), dependency('libnl-genl-3.0', static: static_exe), dependency('libnl-3.0', static: static_exe)]
 zlib_dep = dependency('zlib', static: static_exe)
 zstd_dep = dependency('libzstd', static: static_exe)
-# pkg-config would pull libxml2 and ICU (35 MB) into a static link; only tar, gzip and zstd are used.
-archive_dep = static_exe ? cc.find_library('archive', static: true) : dependency('libarchive')
+# pkg-config would pull libxml2 and ICU (35 MB) into a static link, but only the tar format is used. The tar writer shares an
+# object file with the table of all formats, which --gc-sections discards together with its undefined references.
+archive_dep = static_exe ? declare_dependency(dependencies: cc.find_library('archive', static: true),
+  link_args: '-Wl,--gc-sections') : dependency('libarchive')
 check_dep = dependency('check')
 
 shoal_inc = include_directories('include')

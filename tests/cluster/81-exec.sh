@@ -148,7 +148,9 @@ YAML
     expect_equal "mode and owner" "750 1000" "$(machine_exec m3 shoal exec box -c main -- stat -c '%a %u' /data/site/run)"
     machine_exec m4 shoal cp box:/data/site "$folder/back" -c main
     expect_equal "there and back" "" "$(diff -r "$folder/site" "$folder/back" 2>&1)"
-    machine_exec m5 shoal cp box:/etc/passwd "$folder" -c other
+    # The copy would block on this FIFO if it read the container's iconv configuration (docs/adr/0072).
+    machine_exec m1 shoal exec box -c other -- sh -c 'mkdir -p "$0" && mkfifo "$0/gconv-modules"' "/usr/lib/$(uname -m)-linux-gnu/gconv"
+    machine_exec m5 timeout 30 shoal cp box:/etc/passwd "$folder" -c other
     expect_match "a file into a folder" "root" "$(cat "$folder/passwd")"
     expect_match "not there" "/none: No such file" "$(machine_exec m5 shoal cp box:/none "$folder" -c other 2>&1 || true)"
     expect_match "not allowed" "ermission denied" "$(machine_exec m5 shoal cp "$folder/passwd" box:/etc/passwd -c other 2>&1 || true)"

@@ -10,60 +10,28 @@
 #include "client/client.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
-
-/* The tar block size (POSIX.1-2017 pax, "ustar Interchange Format"). */
-#define BLOCK_BYTES ((size_t)512)
-/* The tar size field has eleven octal digits. */
-#define ENTRY_BYTES_MAX (((uint64_t)1 << 33) - 1)
+#include "tar/writer.h"
 
 struct archive {
     FILE *file;
+    struct tar_writer *writer;
     uint64_t left_bytes; /* Remaining in the current entry. */
     bool failed;
 };
 
-static void put(struct archive *archive, const void *data, size_t size_bytes)
+static int write_to_file(void *file, const void *data, size_t size_bytes)
 {
-    archive->failed = archive->failed || fwrite(data, 1, size_bytes, archive->file) != size_bytes;
+    return fwrite(data, 1, size_bytes, file) == size_bytes ? 0 : -1;
 }
-
-static void begin_entry(struct archive *archive, const char *name, uint64_t size_bytes)
-{
-    char header[BLOCK_BYTES] = "";
-    unsigned int sum = 0;
-    (void)snprintf(header, 100, "%s", name);
-    (void)snprintf(header + 100, 8, "%07o", 0644U);
-    (void)snprintf(header + 108, 8, "%07o", 0U);
-    (void)snprintf(header + 116, 8, "%07o", 0U);
-    (void)snprintf(header + 124, 12, "%011" PRIo64, size_bytes);
-    (void)snprintf(header + 136, 12, "%011o", 0U);
-    memset(header + 148, ' ', 8);
-    header[156] = '0';
-    memcpy(header + 257, "ustar\00000", 8);
-    for (size_t i = 0; i < sizeof(header); i++)
-        sum += (unsigned char)header[i];
-    (void)snprintf(header + 148, 7, "%06o", sum);
-    put(archive, header, sizeof(header));
-    archive->left_bytes = size_bytes;
-}
-
-static void end_entry(struct archive *archive, uint64_t size_bytes)
-{
-    static const char zeros[BLOCK_BYTES];
-    put(archive, zeros, (BLOCK_BYTES - size_bytes % BLOCK_BYTES) % BLOCK_BYTES);
-}
-
-/* ---- downloading from the agent */
 
 static bool on_blob(void *context, struct bytes data)
 {
     struct archive *archive = context;
-    if (data.size_bytes > archive->left_bytes) {
-        archive->failed = true;
-        return false;
-    }
-    archive->left_bytes -= data.size_bytes;
-    put(archive, data.data, data.size_bytes);
+    struct error ignored;
+    archive->failed = archive->failed || data.size_bytes > archive->left_bytes ||
+                      tar_writer_write(archive->writer, data.data, data.size_bytes, &ignored) < 0;
+    if (!archive->failed)
+        archive->left_bytes -= data.size_bytes;
     return !archive->failed;
 }
 
@@ -81,10 +49,14 @@ static int save_blob(struct client *client, const char *image, const json_t *des
     struct client_response response;
     struct buf path = BUF_INIT;
     int64_t size_bytes = field_number(descriptor, "size", -1);
-    if (size_bytes < 0 || (uint64_t)size_bytes > ENTRY_BYTES_MAX)
-        return error_set(error, ERROR_LIMIT, "a layer is too large for an archive");
+    if (size_bytes < 0)
+        return error_set(error, ERROR_INVALID, "the image's manifest has a blob without a size");
     name_entry(descriptor, ending, name);
-    begin_entry(archive, name, (uint64_t)size_bytes);
+    const struct tar_member member = {
+        .type = TAR_FILE, .path = name, .mode = 0644, .size_bytes = (uint64_t)size_bytes};
+    if (tar_writer_begin(archive->writer, &member, error) < 0)
+        return -1;
+    archive->left_bytes = member.size_bytes;
     buf_printf(&path,
                "/shoal/v1/blobs/%s?size=%" PRId64 "&image=", field_text(descriptor, "digest"),
                size_bytes);
@@ -99,7 +71,6 @@ static int save_blob(struct client *client, const char *image, const json_t *des
     buf_fini(&path);
     if (result == 0 && (archive->failed || archive->left_bytes > 0))
         result = error_set(error, ERROR_IO, "cannot write all of %s", name);
-    end_entry(archive, (uint64_t)size_bytes);
     return result;
 }
 
@@ -131,7 +102,6 @@ static char *list_text(const char *image, const json_t *manifest)
 static int save(struct client *client, const char *image, struct archive *archive,
                 struct error *error)
 {
-    static const char end[2 * BLOCK_BYTES];
     struct buf path = BUF_INIT;
     json_t *manifest = NULL;
     buf_append_text(&path, "/shoal/v1/blobs/manifest?of=");
@@ -145,13 +115,13 @@ static int save(struct client *client, const char *image, struct archive *archiv
     for (size_t i = 0; result == 0 && i < json_array_size(layers); i++)
         result = save_blob(client, image, json_array_get(layers, i), ".tar", archive, error);
     char *text = list_text(image, manifest);
-    begin_entry(archive, "manifest.json", strlen(text));
-    put(archive, text, strlen(text));
-    end_entry(archive, strlen(text));
-    put(archive, end, sizeof(end));
+    if (result == 0)
+        result = tar_writer_add_text(archive->writer, "manifest.json", text, error);
+    if (result == 0)
+        result = tar_writer_finish(archive->writer, error);
     free(text);
     json_decref(manifest);
-    if (result == 0 && (fflush(archive->file) != 0 || archive->failed))
+    if (result == 0 && fflush(archive->file) != 0)
         result = error_set_errno(error, errno, "cannot write the archive");
     return result;
 }
@@ -173,7 +143,9 @@ static int run_save(struct cli *cli, const struct cli_arguments *arguments)
         (void)error_set_errno(&error, errno, "%s", path);
         return cli_fail(cli, &error);
     }
+    archive.writer = tar_writer_new(write_to_file, archive.file);
     int result = save(client, cli_operand(arguments, 0), &archive, &error);
+    tar_writer_free(archive.writer);
     if (path != NULL) {
         (void)fclose(archive.file);
         if (result < 0)

@@ -1,12 +1,8 @@
 #include "header.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#define SIZE_OCTAL_MAX  077777777777 /* Eleven digits. */
-#define OWNER_OCTAL_MAX 07777777     /* Seven digits. */
 
 /* The fields of a ustar header. */
 struct ustar {
@@ -39,81 +35,24 @@ static unsigned checksum(const uint8_t *block)
     return sum;
 }
 
-/* ---- writing */
-
-/* Copies what fits. A full field has no NUL. */
-static void put_text(char *field, size_t size_bytes, const char *text)
+void tar_set_type(uint8_t block[static TAR_BLOCK_BYTES], enum tar_type type)
 {
-    size_t length = strlen(text);
-    memcpy(field, text, length < size_bytes ? length : size_bytes);
+    block[offsetof(struct ustar, type)] = (uint8_t)type;
+    (void)snprintf((char *)block + offsetof(struct ustar, checksum), 7, "%06o", checksum(block));
 }
 
-static void put_number(char *field, size_t size_bytes, uint64_t number)
-{
-    (void)snprintf(field, size_bytes, "%0*" PRIo64, (int)size_bytes - 1, number);
-}
-
-void tar_write_header(const struct tar_entry *entry, uint8_t block[static TAR_BLOCK_BYTES])
-{
-    struct ustar header = {.type = entry->type, .magic = "ustar"};
-    put_text(header.name, sizeof(header.name), entry->path);
-    put_text(header.link, sizeof(header.link), entry->link);
-    put_number(header.mode, sizeof(header.mode), entry->mode);
-    put_number(header.uid, sizeof(header.uid), entry->uid <= OWNER_OCTAL_MAX ? entry->uid : 0);
-    put_number(header.gid, sizeof(header.gid), entry->gid <= OWNER_OCTAL_MAX ? entry->gid : 0);
-    put_number(header.size, sizeof(header.size),
-               entry->size_bytes <= SIZE_OCTAL_MAX ? entry->size_bytes : 0);
-    put_number(header.mtime, sizeof(header.mtime),
-               entry->mtime_s > 0 && entry->mtime_s <= SIZE_OCTAL_MAX ? (uint64_t)entry->mtime_s
-                                                                      : 0);
-    header.magic[6] = header.magic[7] = '0';
-    memcpy(block, &header, sizeof(header));
-    (void)snprintf((char *)block + offsetof(struct ustar, checksum), sizeof(header.checksum),
-                   "%06o", checksum(block));
-    block[offsetof(struct ustar, checksum) + 7] = ' ';
-}
-
-/* "LENGTH KEY=VALUE\n", where the length counts itself. */
-static size_t put_record(char *records, size_t at, const char *key, const char *value)
-{
-    size_t rest = strlen(key) + strlen(value) + 3;
-    size_t length = rest + 1;
-    for (size_t power = 10; power <= length; power *= 10)
-        if (++length < power)
-            break;
-    return at + (size_t)snprintf(records + at, TAR_RECORDS_BYTES_MAX - at, "%zu %s=%s\n", length,
-                                 key, value);
-}
-
-static size_t put_number_record(char *records, size_t at, const char *key, uint64_t number)
-{
-    char text[24];
-    (void)snprintf(text, sizeof(text), "%" PRIu64, number);
-    return put_record(records, at, key, text);
-}
-
-size_t tar_write_records(const struct tar_entry *entry, char records[static TAR_RECORDS_BYTES_MAX])
-{
-    size_t at = 0;
-    if (strlen(entry->path) > sizeof(((struct ustar *)0)->name))
-        at = put_record(records, at, "path", entry->path);
-    if (strlen(entry->link) > sizeof(((struct ustar *)0)->link))
-        at = put_record(records, at, "linkpath", entry->link);
-    if (entry->size_bytes > SIZE_OCTAL_MAX)
-        at = put_number_record(records, at, "size", entry->size_bytes);
-    if (entry->uid > OWNER_OCTAL_MAX)
-        at = put_number_record(records, at, "uid", entry->uid);
-    if (entry->gid > OWNER_OCTAL_MAX)
-        at = put_number_record(records, at, "gid", entry->gid);
-    return at;
-}
-
-/* ---- reading */
-
+/* Reads an octal number, or a big-endian one after the byte 0x80 (GNU tar's form for large values).
+ */
 static bool take_number(const char *field, size_t size_bytes, uint64_t *ret_number)
 {
     uint64_t number = 0;
     size_t i = 0;
+    if ((uint8_t)field[0] == 0x80) {
+        for (i = 1; i < size_bytes && number <= INT64_MAX >> 8; i++)
+            number = number << 8 | (uint8_t)field[i];
+        *ret_number = number;
+        return i == size_bytes;
+    }
     while (i < size_bytes && field[i] == ' ')
         i++;
     for (; i < size_bytes && field[i] >= '0' && field[i] <= '7'; i++)

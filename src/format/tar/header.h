@@ -1,4 +1,4 @@
-/* Reads and writes the 512-byte header of each archive member, and the pax records before it
+/* Reads the 512-byte header of each archive member, and the pax records before it
  * (pax(1), "ustar Interchange Format"). */
 #ifndef SHOAL_TAR_HEADER_H
 #define SHOAL_TAR_HEADER_H
@@ -7,11 +7,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "tar/writer.h"
+
 #define TAR_BLOCK_BYTES       512
 #define TAR_PATH_BYTES_MAX    4096 /* PATH_MAX */
 #define TAR_RECORDS_BYTES_MAX (3 * TAR_PATH_BYTES_MAX)
-
-enum tar_type { TAR_FILE = '0', TAR_LINK = '2', TAR_DIRECTORY = '5', TAR_RECORDS = 'x' };
+#define TAR_RECORDS           'x' /* The type of a member that holds pax records. */
 
 struct tar_entry {
     char type; /* An `enum tar_type`, or another writer's type. */
@@ -26,10 +27,8 @@ struct tar_entry {
 /* Returns the padding from the end of a member to the next block. */
 size_t tar_padding_bytes(uint64_t size_bytes);
 
-/* Writes only the header. Values that do not fit must precede it as records. */
-void tar_write_header(const struct tar_entry *entry, uint8_t block[static TAR_BLOCK_BYTES]);
-/* Writes the records that the entry needs and returns their length, which may be 0. */
-size_t tar_write_records(const struct tar_entry *entry, char records[static TAR_RECORDS_BYTES_MAX]);
+/* Changes the type in a header and updates its checksum. */
+void tar_set_type(uint8_t block[static TAR_BLOCK_BYTES], enum tar_type type);
 
 /* Returns false if the block is not a header. A block of zeros yields type 0. */
 bool tar_read_header(const uint8_t block[static TAR_BLOCK_BYTES], struct tar_entry *ret_entry);

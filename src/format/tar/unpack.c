@@ -77,17 +77,6 @@ static int skip_padding(struct unpacker *unpacker, uint64_t size_bytes)
     return get(unpacker, unpacker->bytes, tar_padding_bytes(size_bytes));
 }
 
-static int put(struct unpacker *unpacker, int fd, size_t size_bytes)
-{
-    for (size_t at = 0; at < size_bytes;) {
-        ssize_t count = write(fd, unpacker->bytes + at, size_bytes - at);
-        if (count < 0 && errno != EINTR)
-            return -1;
-        at += count > 0 ? (size_t)count : 0;
-    }
-    return 0;
-}
-
 /* Copies the entry's data to `fd`, or discards it if `fd` is -1. */
 static int copy(struct unpacker *unpacker, int fd)
 {
@@ -95,7 +84,7 @@ static int copy(struct unpacker *unpacker, int fd)
         size_t size_bytes = left < COPY_BYTES ? (size_t)left : COPY_BYTES;
         if (get(unpacker, unpacker->bytes, size_bytes) < 0)
             return -1;
-        if (fd >= 0 && put(unpacker, fd, size_bytes) < 0)
+        if (fd >= 0 && tar_sink_fd(&fd, unpacker->bytes, size_bytes) < 0)
             return error_set_errno(unpacker->error, errno, "%s", unpacker->entry.path);
         left -= size_bytes;
     }

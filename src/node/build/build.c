@@ -299,7 +299,6 @@ int build_image(const struct build_options *options, struct error *error)
         .work_dir = join(options->data_dir, "build"),
         .work_fd = -1,
         .lock_fd = -1,
-        .archive = {.fd = -1},
     };
     arena_init(&build.arena, ARENA_BYTES_MAX);
     int result = prepare(&build, error);

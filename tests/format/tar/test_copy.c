@@ -1,6 +1,7 @@
 /* Tests that unpacking reproduces the packed tree, and that no stream can write outside the
  * destination. */
 #include <check.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -152,22 +153,54 @@ END_TEST
 
 /* ---- crafted streams */
 
-static void add(int fd, enum tar_type type, const char *path, const char *text)
+static void add(struct tar_writer *writer, enum tar_type type, const char *path, const char *text)
 {
-    uint8_t block[TAR_BLOCK_BYTES];
-    struct tar_entry entry = {.type = (char)type, .mode = 0755};
-    (void)snprintf(entry.path, sizeof(entry.path), "%s", path);
-    if (type == TAR_LINK)
-        (void)snprintf(entry.link, sizeof(entry.link), "%s", text);
-    entry.size_bytes = type == TAR_FILE ? strlen(text) : 0;
-    tar_write_header(&entry, block);
-    ck_assert_int_eq(write(fd, block, sizeof(block)), sizeof(block));
-    if (type != TAR_FILE)
-        return;
-    memset(block, 0, sizeof(block));
-    memcpy(block, text, strlen(text));
-    ck_assert_int_eq(write(fd, block, sizeof(block)), sizeof(block));
+    struct error error;
+    const struct tar_member member = {.type = type, .path = path, .link = text, .mode = 0755};
+    ck_assert_int_eq(type == TAR_FILE ? tar_writer_add_text(writer, path, text, &error)
+                                      : tar_writer_begin(writer, &member, &error),
+                     0);
 }
+
+/* Version 0.1.0 rejects a directory whose name ends with a slash. */
+START_TEST(directory_names_have_no_slash)
+{
+    struct error error = ERROR_INIT;
+    shell("mkdir -p from/$(printf %0150d 7) from/$(printf '\\303\\244')");
+    int fd = open("archive", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    ck_assert_int_eq(tarball_pack(fd, "from", &notes, &error), 0);
+    close(fd);
+    shell("test $(tar --warning=no-unknown-keyword -tvf archive | grep -c '^d.*[^/]$') = 3");
+}
+END_TEST
+
+START_TEST(a_huge_size_survives)
+{
+    struct error error = ERROR_INIT;
+    static struct tar_entry entry;
+    uint8_t block[TAR_BLOCK_BYTES];
+    const struct tar_member member = {.type = TAR_FILE, .path = "x", .size_bytes = 1ULL << 40};
+    int fd = new_stream();
+    struct tar_writer *writer = tar_writer_new(tar_sink_fd, &fd);
+    ck_assert_int_eq(tar_writer_begin(writer, &member, &error), 0);
+    tar_writer_free(writer);
+    ck_assert_int_eq(lseek(fd, -TAR_BLOCK_BYTES, SEEK_END), 2 * TAR_BLOCK_BYTES);
+    ck_assert_int_eq(read(fd, block, sizeof(block)), sizeof(block));
+    ck_assert(tar_read_header(block, &entry));
+    ck_assert_uint_eq(entry.size_bytes, member.size_bytes);
+    close(fd);
+}
+END_TEST
+
+START_TEST(write_errors_are_reported)
+{
+    struct error error = ERROR_INIT;
+    int fd = open("/dev/full", O_WRONLY | O_CLOEXEC);
+    ck_assert_int_eq(tarball_pack(fd, ".", &notes, &error), -1);
+    ck_assert_int_eq(error.errnum, ENOSPC);
+    close(fd);
+}
+END_TEST
 
 START_TEST(nothing_leads_out)
 {
@@ -179,18 +212,19 @@ START_TEST(nothing_leads_out)
         "tree/sub/up/evil",
     };
     struct error error = ERROR_INIT;
-    const uint8_t end[2 * TAR_BLOCK_BYTES] = {0};
     int fd = new_stream();
-    add(fd, TAR_DIRECTORY, "tree", "");
-    add(fd, TAR_DIRECTORY, "tree/sub", "");
-    add(fd, TAR_LINK, "tree/out", "/dev/shm");
-    add(fd, TAR_LINK, "tree/up", "..");
-    add(fd, TAR_LINK, "tree/sub/up", "..");
-    add(fd, TAR_LINK, "tree/chain", "sub/up/..");
+    struct tar_writer *writer = tar_writer_new(tar_sink_fd, &fd);
+    add(writer, TAR_DIRECTORY, "tree", "");
+    add(writer, TAR_DIRECTORY, "tree/sub", "");
+    add(writer, TAR_LINK, "tree/out", "/dev/shm");
+    add(writer, TAR_LINK, "tree/up", "..");
+    add(writer, TAR_LINK, "tree/sub/up", "..");
+    add(writer, TAR_LINK, "tree/chain", "sub/up/..");
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-        add(fd, TAR_FILE, names[i], "evil");
-    add(fd, TAR_FILE, "tree/good", "good");
-    ck_assert_int_eq(write(fd, end, sizeof(end)), sizeof(end));
+        add(writer, TAR_FILE, names[i], "evil");
+    add(writer, TAR_FILE, "tree/good", "good");
+    ck_assert_int_eq(tar_writer_finish(writer, &error), 0);
+    tar_writer_free(writer);
     ck_assert_int_eq(mkdir("jail", 0700), 0);
     ck_assert_int_eq(unpack(fd, "jail/tree", false, &error), -1);
     expect_file("jail/tree/good", "good");
@@ -225,6 +259,9 @@ int main(void)
     tcase_add_test(tcase, it_is_a_tar_archive);
     tcase_add_test(tcase, names_are_as_cp_has_them);
     tcase_add_test(tcase, what_is_there_is_replaced);
+    tcase_add_test(tcase, directory_names_have_no_slash);
+    tcase_add_test(tcase, a_huge_size_survives);
+    tcase_add_test(tcase, write_errors_are_reported);
     tcase_add_test(tcase, nothing_leads_out);
     tcase_add_test(tcase, a_broken_stream_says_so);
     suite_add_tcase(suite, tcase);

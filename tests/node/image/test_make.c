@@ -131,6 +131,17 @@ START_TEST(what_overlayfs_keeps_elsewhere_is_rejected)
 }
 END_TEST
 
+START_TEST(an_attribute_name_is_never_altered)
+{
+    int fd = -1;
+    struct image_created_layer layer;
+    make_upper();
+    ck_assert_int_eq(setxattr(fixture_path("upper/new"), "user.a b", "", 0, 0), 0);
+    expect_error(make(&fd, &layer), ERROR_UNSUPPORTED, "/new: the name of an extended attribute");
+    (void)close(fd);
+}
+END_TEST
+
 START_TEST(other_files_are_no_archives)
 {
     int fd = memfd_create("text", MFD_CLOEXEC);
@@ -147,6 +158,7 @@ int main(void)
     tcase_add_test(cases, a_tree_survives);
     tcase_add_test(cases, the_same_tree_is_the_same_layer);
     tcase_add_test(cases, what_overlayfs_keeps_elsewhere_is_rejected);
+    tcase_add_test(cases, an_attribute_name_is_never_altered);
     tcase_add_test(cases, other_files_are_no_archives);
     return fixture_run(cases, "image make");
 }

@@ -8,65 +8,37 @@
 #include <unistd.h>
 
 #include "base/json_text.h"
+#include "files.h"
 #include "image/digest.h"
 #include "image/pack.h"
+#include "tar/writer.h"
 
 int image_archive_open(struct image_archive *archive, int dir_fd, struct error *error)
 {
     archive->manifests = json_array();
+    archive->writer = tar_writer_new(tar_sink_fd, &archive->fd);
     archive->fd = openat(dir_fd, ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
-    return archive->fd < 0 ? error_set_errno(error, errno, "cannot create a file") : 0;
+    archive->layer_fd = openat(dir_fd, ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
+    return archive->fd < 0 || archive->layer_fd < 0
+               ? error_set_errno(error, errno, "cannot create a file")
+               : 0;
 }
 
 void image_archive_close(struct image_archive *archive)
 {
-    if (archive->fd >= 0)
-        (void)close(archive->fd);
+    if (archive->writer == NULL) /* Never opened. */
+        return;
+    tar_writer_free(archive->writer);
+    files_close(archive->fd);
+    files_close(archive->layer_fd);
     json_decref(archive->manifests);
 }
 
 /* ---- entries */
 
-/* Skips space for the header. The caller then writes the contents to the descriptor. */
-static int begin_entry(struct image_archive *archive, struct error *error)
-{
-    archive->entry_offset_bytes = lseek(archive->fd, 0, SEEK_END);
-    return lseek(archive->fd, IMAGE_TAR_BLOCK_BYTES, SEEK_CUR) < 0
-               ? error_set_errno(error, errno, "seek")
-               : 0;
-}
-
-static int end_entry(struct image_archive *archive, const char *name, struct error *error)
-{
-    uint8_t header[IMAGE_TAR_BLOCK_BYTES];
-    off_t end = lseek(archive->fd, 0, SEEK_END);
-    uint64_t size_bytes = (uint64_t)(end - archive->entry_offset_bytes - IMAGE_TAR_BLOCK_BYTES);
-    const struct image_tar_entry entry = {
-        .type = '0', .path = name, .mode = 0644, .size_bytes = size_bytes};
-    image_tar_header(&entry, header);
-    off_t padded = end + (off_t)((IMAGE_TAR_BLOCK_BYTES - size_bytes % IMAGE_TAR_BLOCK_BYTES) %
-                                 IMAGE_TAR_BLOCK_BYTES);
-    if (pwrite(archive->fd, header, sizeof(header), archive->entry_offset_bytes) !=
-            sizeof(header) ||
-        ftruncate(archive->fd, padded) < 0)
-        return error_set_errno(error, errno, "cannot write the image");
-    return 0;
-}
-
 static void blob_name(const char *digest, char name[static 100])
 {
     (void)snprintf(name, 100, "blobs/sha256/%s", digest + strlen("sha256:"));
-}
-
-static int add_text(struct image_archive *archive, const char *name, const char *text,
-                    struct error *error)
-{
-    size_t size_bytes = strlen(text);
-    if (begin_entry(archive, error) < 0)
-        return -1;
-    if (write(archive->fd, text, size_bytes) != (ssize_t)size_bytes)
-        return error_set_errno(error, errno, "cannot write the image");
-    return end_entry(archive, name, error);
 }
 
 /* Adds a JSON document as a blob and returns its descriptor in `ret_descriptor`. */
@@ -78,7 +50,7 @@ static int add_document(struct image_archive *archive, const json_t *document,
     char *text = json_dumps(document, JSON_COMPACT | JSON_SORT_KEYS);
     digest_of(text, strlen(text), digest);
     blob_name(digest, name);
-    int result = add_text(archive, name, text, error);
+    int result = tar_writer_add_text(archive->writer, name, text, error);
     if (result == 0)
         *ret_descriptor = json_pack("{s:s, s:s, s:I}", "mediaType", media_type, "digest", digest,
                                     "size", (json_int_t)strlen(text));
@@ -96,15 +68,22 @@ int image_archive_add_layer(struct image_archive *archive, const char *directory
     int dir_fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (dir_fd < 0)
         return error_set_errno(error, errno, "%s", directory);
-    int result = begin_entry(archive, error);
-    if (result == 0)
-        result = image_create_layer(dir_fd, archive->fd, &layer, error);
+    int result = image_create_layer(dir_fd, archive->layer_fd, &layer, error);
     (void)close(dir_fd);
     if (result < 0)
         return -1;
     blob_name(layer.digest, name);
     *ret_layer = layer;
-    return end_entry(archive, name, error);
+    const struct tar_member member = {
+        .type = TAR_FILE, .path = name, .mode = 0644, .size_bytes = layer.size_bytes};
+    if (lseek(archive->layer_fd, 0, SEEK_SET) < 0)
+        return error_set_errno(error, errno, "seek");
+    if (tar_writer_begin(archive->writer, &member, error) < 0 ||
+        tar_writer_copy(archive->writer, archive->layer_fd, error) < 0)
+        return -1;
+    if (ftruncate(archive->layer_fd, 0) < 0 || lseek(archive->layer_fd, 0, SEEK_SET) < 0)
+        return error_set_errno(error, errno, "cannot truncate a temporary file");
+    return 0;
 }
 
 int image_archive_add_image(struct image_archive *archive, const json_t *config,
@@ -133,17 +112,17 @@ int image_archive_add_image(struct image_archive *archive, const json_t *config,
 
 int image_archive_finish(struct image_archive *archive, struct error *error)
 {
-    static const char end[2 * IMAGE_TAR_BLOCK_BYTES];
     json_t *index = json_pack("{s:i, s:O}", "schemaVersion", 2, "manifests", archive->manifests);
     char *text = json_dumps(index, JSON_COMPACT);
-    int result = add_text(archive, "oci-layout", "{\"imageLayoutVersion\":\"1.0.0\"}", error);
+    int result = tar_writer_add_text(archive->writer, "oci-layout",
+                                     "{\"imageLayoutVersion\":\"1.0.0\"}", error);
     if (result == 0)
-        result = add_text(archive, "index.json", text, error);
+        result = tar_writer_add_text(archive->writer, "index.json", text, error);
     free(text);
     json_decref(index);
-    if (result == 0 && (lseek(archive->fd, 0, SEEK_END) < 0 ||
-                        write(archive->fd, end, sizeof(end)) != sizeof(end) ||
-                        lseek(archive->fd, 0, SEEK_SET) < 0))
+    if (result == 0)
+        result = tar_writer_finish(archive->writer, error);
+    if (result == 0 && lseek(archive->fd, 0, SEEK_SET) < 0)
         result = error_set_errno(error, errno, "cannot write the image");
     return result;
 }

@@ -1,10 +1,9 @@
-#include "compressor.h"
+#include "image/pack.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <linux/limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -14,10 +13,12 @@
 
 #include "base/memory.h"
 #include "base/tree.h"
+#include "compressor.h"
 #include "files.h"
 #include "image/digest.h"
 #include "layer/layer_internal.h"
 #include "store/store_internal.h"
+#include "tar/writer.h"
 
 /* The depth that image_store_load() accepts. */
 #define DEPTH_MAX 256
@@ -56,7 +57,6 @@ struct level {
 
 struct packer {
     struct tar_writer *writer;
-    struct buf records; /* pax records for the next entry. */
     struct linked_tree linked;
     char path[PATH_MAX]; /* The current entry; "" for the root. */
     struct level levels[DEPTH_MAX];
@@ -78,7 +78,6 @@ static int count_name(struct packer *packer, const char *name, struct error *err
 /* Adds the extended attributes of `path`, which has the form "/proc/self/fd/N". */
 static int add_attributes(struct packer *packer, const char *path, struct error *error)
 {
-    char keyword[XATTR_NAME_MAX + sizeof("SCHILY.xattr.")];
     char names[4096];
     ssize_t names_bytes = listxattr(path, names, sizeof(names));
     if (names_bytes < 0)
@@ -95,36 +94,24 @@ static int add_attributes(struct packer *packer, const char *path, struct error 
         ssize_t value_bytes = getxattr(path, name, packer->value, sizeof(packer->value));
         if (value_bytes < 0)
             return error_set_errno(error, errno, "cannot read extended attribute %s", name);
-        (void)snprintf(keyword, sizeof(keyword), "SCHILY.xattr.%s", name);
-        tar_add_record(&packer->records, keyword, packer->value, (size_t)value_bytes);
+        if (tar_writer_add_xattr(packer->writer, name, packer->value, (size_t)value_bytes, error) <
+            0)
+            return -1;
     }
     return 0;
 }
 
-static struct image_tar_entry entry_of(char type, const char *path, const struct stat *status)
+static struct tar_member entry_of(enum tar_type type, const char *path, const struct stat *status)
 {
-    return (struct image_tar_entry){
+    return (struct tar_member){
         .type = type,
         .path = path,
         .mode = status->st_mode,
         .uid = status->st_uid,
         .gid = status->st_gid,
-        .time_s = status->st_mtime,
-        .size_bytes = type == '0' ? (uint64_t)status->st_size : 0,
+        .mtime_s = status->st_mtime,
+        .size_bytes = type == TAR_FILE ? (uint64_t)status->st_size : 0,
     };
-}
-
-/* Writes an entry together with the pending pax records. */
-static int add(struct packer *packer, const struct image_tar_entry *entry, int contents_fd,
-               struct error *error)
-{
-    if (strlen(entry->path) > 100)
-        tar_add_record(&packer->records, "path", entry->path, strlen(entry->path));
-    if (entry->link != NULL && strlen(entry->link) > 100)
-        tar_add_record(&packer->records, "linkpath", entry->link, strlen(entry->link));
-    int result = tar_writer_add(packer->writer, entry, &packer->records, contents_fd, error);
-    buf_clear(&packer->records);
-    return result;
 }
 
 /* Adds an empty file named ".wh.<name>" to `directory`. */
@@ -135,8 +122,8 @@ static int add_whiteout(struct packer *packer, const char *directory, size_t dir
     const struct stat status = {.st_mode = S_IFREG | 0644};
     (void)snprintf(path, sizeof(path), "%.*s%s.wh.%s", (int)directory_bytes, directory,
                    directory_bytes > 0 ? "/" : "", name);
-    const struct image_tar_entry entry = entry_of('0', path, &status);
-    return add(packer, &entry, -1, error);
+    const struct tar_member entry = entry_of(TAR_FILE, path, &status);
+    return tar_writer_begin(packer->writer, &entry, error);
 }
 
 /* Returns the path under which this file was already written, or NULL if it is new. */
@@ -160,10 +147,11 @@ static int add_file(struct packer *packer, int dir_fd, const char *name, const s
 {
     char path[64];
     const char *linked = find_linked(packer, status);
-    struct image_tar_entry entry = entry_of(linked != NULL ? '1' : '0', packer->path, status);
+    struct tar_member entry =
+        entry_of(linked != NULL ? TAR_HARD_LINK : TAR_FILE, packer->path, status);
     if (linked != NULL) {
         entry.link = linked;
-        return add(packer, &entry, -1, error);
+        return tar_writer_begin(packer->writer, &entry, error);
     }
     if (status->st_nlink > 1 && count_name(packer, packer->path, error) < 0)
         return -1;
@@ -172,7 +160,9 @@ static int add_file(struct packer *packer, int dir_fd, const char *name, const s
     int result =
         fd < 0 ? error_set_errno(error, errno, "open") : add_attributes(packer, path, error);
     if (result == 0)
-        result = add(packer, &entry, fd, error);
+        result = tar_writer_begin(packer->writer, &entry, error);
+    if (result == 0)
+        result = tar_writer_copy(packer->writer, fd, error);
     files_close(fd);
     return result;
 }
@@ -185,9 +175,9 @@ static int add_symlink(struct packer *packer, int dir_fd, const char *name,
     if (target_bytes < 0)
         return error_set_errno(error, errno, "cannot read the link");
     target[target_bytes] = '\0';
-    struct image_tar_entry entry = entry_of('2', packer->path, status);
+    struct tar_member entry = entry_of(TAR_LINK, packer->path, status);
     entry.link = target;
-    return add(packer, &entry, -1, error);
+    return tar_writer_begin(packer->writer, &entry, error);
 }
 
 /* ---- a directory */
@@ -235,10 +225,11 @@ static int enter_directory(struct packer *packer, int dir_fd, const char *name, 
     *level = (struct level){.fd = fd, .path_bytes = strlen(packer->path)};
     if (fd < 0 || fstat(fd, &status) < 0)
         return error_set_errno(error, errno, "open");
-    const struct image_tar_entry entry =
-        entry_of('5', packer->path[0] != '\0' ? packer->path : "./", &status);
+    const struct tar_member entry =
+        entry_of(TAR_DIRECTORY, packer->path[0] != '\0' ? packer->path : "./", &status);
     (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-    if (add_attributes(packer, path, error) < 0 || add(packer, &entry, -1, error) < 0)
+    if (add_attributes(packer, path, error) < 0 ||
+        tar_writer_begin(packer->writer, &entry, error) < 0)
         return -1;
     if (is_opaque(fd) &&
         add_whiteout(packer, packer->path, level->path_bytes, ".wh..opq", error) < 0)
@@ -267,8 +258,8 @@ static int add_one(struct packer *packer, int dir_fd, const char *name, struct e
     if (S_ISLNK(status.st_mode))
         return add_symlink(packer, dir_fd, name, &status, error);
     if (S_ISFIFO(status.st_mode)) {
-        const struct image_tar_entry entry = entry_of('6', packer->path, &status);
-        return add(packer, &entry, -1, error);
+        const struct tar_member entry = entry_of(TAR_FIFO, packer->path, &status);
+        return tar_writer_begin(packer->writer, &entry, error);
     }
     return S_ISDIR(status.st_mode) ? enter_directory(packer, dir_fd, name, error) : 0;
 }
@@ -298,20 +289,23 @@ int image_create_layer(int dir_fd, int out_fd, struct image_created_layer *ret_l
 {
     char quoted[QUOTED_BYTES_MAX];
     struct packer *packer = MEM_NEW(struct packer);
-    packer->writer = tar_writer_new(out_fd);
+    struct compressor *compressor = compressor_new(out_fd);
+    packer->writer = tar_writer_new(compressor_sink, compressor);
     int result = add_tree(packer, dir_fd, error);
     if (result < 0)
         (void)error_prefix(error, "/%s", text_quote(packer->path, quoted));
     else
-        result = tar_writer_finish(packer->writer, ret_layer, error);
+        result = tar_writer_finish(packer->writer, error);
+    if (result == 0)
+        result = compressor_finish(compressor, ret_layer, error);
     struct linked *linked = NULL;
     while ((linked = RB_ROOT(&packer->linked)) != NULL) {
         (void)RB_REMOVE(linked_tree, &packer->linked, linked);
         mem_free(linked->path);
         mem_free(linked);
     }
-    buf_fini(&packer->records);
     tar_writer_free(packer->writer);
+    compressor_free(compressor);
     mem_free(packer);
     return result;
 }

@@ -16,6 +16,7 @@
 
 #include "setup.h"
 #include "sys.h"
+#include "tar/writer.h"
 #include "user_namespace.h"
 
 static _Noreturn void exit_with_failure(int error_fd, const struct step_failure *failure)
@@ -229,6 +230,8 @@ void child_exec(const struct launch_exec *launch, const struct child_fds *fds)
     if (begin(&launch->cgroups, fds, &failure) < 0 ||
         setup_oom_score(launch->container.oom_score_adj, &failure) < 0)
         exit_with_failure(fds->error_fd, &failure);
+    if (launch->copy_out != NULL)
+        tar_writer_preload();
     if (setns(fds->target_pidfd, namespaces) < 0) {
         step_fail(&failure, STEP_NAMESPACES, errno, "cannot enter the container's namespaces");
         exit_with_failure(fds->error_fd, &failure);

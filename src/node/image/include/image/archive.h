@@ -4,16 +4,17 @@
 #define SHOAL_IMAGE_ARCHIVE_H
 
 #include <jansson.h>
-#include <sys/types.h>
 
 #include "base/error.h"
 #include "image/pack.h"
 #include "image/reference.h"
 
+/* Must not move while it is open. */
 struct image_archive {
     int fd;
-    json_t *manifests;        /* The entries of index.json. */
-    off_t entry_offset_bytes; /* Offset of the entry being written. */
+    int layer_fd; /* Holds a new layer until its size and digest are known. */
+    struct tar_writer *writer;
+    json_t *manifests; /* The entries of index.json. */
 };
 
 /* Creates the archive as an unnamed file in `dir_fd`. Close it even after a failure. */

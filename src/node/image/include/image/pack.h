@@ -26,23 +26,6 @@ struct image_created_layer {
 int image_create_layer(int dir_fd, int out_fd, struct image_created_layer *ret_layer,
                        struct error *error);
 
-#define IMAGE_TAR_BLOCK_BYTES 512
-
-/* A tar entry. */
-struct image_tar_entry {
-    char type;        /* '0' file, '1' hard link, '2' symbolic link, '5' directory, '6' pipe */
-    const char *path; /* The header holds only 100 bytes each of `path` and `link`. */
-    const char *link; /* Link target, or NULL. */
-    uint32_t mode, uid, gid;
-    int64_t time_s;
-    uint64_t size_bytes;
-};
-
-/* Formats an entry's header (POSIX.1-2017 pax, "ustar Interchange Format"). Numbers that do not fit
- * use GNU tar's binary encoding. */
-void image_tar_header(const struct image_tar_entry *entry,
-                      uint8_t header[static IMAGE_TAR_BLOCK_BYTES]);
-
 /* Returns true if the file starts like a tar, either plain or compressed with gzip or zstd. */
 bool image_is_archive(int fd);
 /* Unpacks an archive into the empty directory `dir_fd`, with the same safety checks as for a
