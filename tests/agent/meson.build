@@ -5,7 +5,7 @@ test('agent/accepted', executable('test_agent_accepted', 'test_accepted.c', 'gen
   include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'property', timeout: 120)
 test('agent/ranking', executable('test_agent_ranking', 'test_ranking.c',
   include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'unit', timeout: 60)
-test('agent/edge', executable('test_agent_edge', 'test_edge.c',
+test('agent/ingress_proxy', executable('test_agent_ingress_proxy', 'test_ingress_proxy.c',
   include_directories: agent_test_inc, dependencies: [agent_test_deps, api_dep, ingress_dep, dns_dep, service_values_dep]), suite: 'unit', timeout: 60)
 foreach name : ['limits', 'walkers']
   test('agent/' + name, executable('test_agent_' + name, 'test_' + name + '.c', c_args: gnu_source,
@@ -13,7 +13,7 @@ foreach name : ['limits', 'walkers']
     dependencies: [agent_test_deps, api_dep, build_dep, dirtree_dep, disk_dep, dockerfile_dep, transport_dep, network_dep, seal_dep, tar_dep]),
     suite: 'unit', timeout: 120)
 endforeach
-test('agent/imagescope', executable('test_agent_imagescope', 'test_imagescope.c', c_args: gnu_source,
+test('agent/image_scope', executable('test_agent_image_scope', 'test_image_scope.c', c_args: gnu_source,
   include_directories: agent_test_inc, dependencies: [agent_test_deps, dirtree_dep]), suite: 'unit', timeout: 60)
 test('agent/crashes', executable('test_agent_crashes', 'test_crashes.c',
   include_directories: agent_test_inc, dependencies: agent_test_deps, c_args: gnu_source), suite: 'unit', timeout: 60)

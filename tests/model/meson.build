@@ -1,22 +1,22 @@
-model_test_lib = static_library('spec_test', 'support.c', dependencies: [model_dep, check_dep], c_args: gnu_source)
+model_test_lib = static_library('model_test', 'support.c', dependencies: [model_dep, check_dep], c_args: gnu_source)
 model_test_dep = declare_dependency(link_with: model_test_lib, dependencies: [model_dep, check_dep],
   compile_args: gnu_source + [
     '-DMANIFESTS="' + meson.current_source_dir() / 'manifests' + '"',
-    '-DTABLE="' + meson.project_source_root() / 'src' / 'spec' / 'fields.md' + '"',
+    '-DTABLE="' + meson.project_source_root() / 'src' / 'model' / 'fields.md' + '"',
     '-DEXAMPLES="' + meson.project_source_root() / 'examples' + '"'])
 foreach name, suite : {
     'bounds': 'unit',
-    'budget': 'unit',
+    'disruption_budget': 'unit',
     'canary': 'unit',
     'config': 'unit',
     'document': 'unit',
     'ingress': 'unit',
-    'managed': 'unit',
+    'managed_fields': 'unit',
     'mlflow': 'unit',
     'manifests': 'golden',
     'patch': 'unit',
     'pipeline': 'unit',
-    'podsecurity': 'unit',
+    'pod_security': 'unit',
     'property': 'property',
     'protobuf': 'unit',
     'qos': 'unit',
@@ -24,8 +24,8 @@ foreach name, suite : {
     'schedule': 'unit',
     'schema': 'unit',
     'slice': 'property',
-    'stored': 'property',
-    'typed': 'unit',
+    'fast_parser': 'property',
+    'decode': 'unit',
     'values': 'unit',
   }
   test('model/' + name, executable('test_model_' + name, 'test_' + name + '.c', dependencies: model_test_dep),

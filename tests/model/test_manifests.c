@@ -12,7 +12,7 @@ static void compare_or_write(const char *yaml_path, const struct buf *descriptio
     struct buf path = BUF_INIT;
     buf_append(&path, yaml_path, strlen(yaml_path) - strlen(".yaml"));
     buf_append_text(&path, ".expect");
-    if (getenv("SPEC_GOLDEN_UPDATE") != NULL) {
+    if (getenv("SHOAL_UPDATE_GOLDEN") != NULL) {
         FILE *file = fopen(buf_text(&path), "wb");
         ck_assert_ptr_nonnull(file);
         ck_assert_uint_eq(fwrite(buf_text(description), 1, description->size_bytes, file),

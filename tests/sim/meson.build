@@ -8,10 +8,10 @@ foreach nodes : ['1', '2', '3']
 endforeach
 test('sim/cron', sim_run, args: ['--nodes', '1', '--cron-runs', '120', '--cron-forbids', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/registers', sim_run, args: ['--registers', '--histories', '300', '--quiet'], suite: 'sim', timeout: 600)
-test('sim/linear', executable('test_sim_linear', 'test_linear.c', dependencies: [sim_dep, check_dep],
+test('sim/linearizability', executable('test_sim_linearizability', 'test_linearizability.c', dependencies: [sim_dep, check_dep],
     include_directories: include_directories('../../src/sim')), suite: 'property', timeout: 120)
 test('sim/script', executable('test_sim_script', 'test_script.c', dependencies: [sim_dep, check_dep],
     include_directories: include_directories('../../src/sim'), c_args: gnu_source), suite: 'unit', timeout: 120)
-foreach name : ['absences', 'mass-start', 'kill-silent', 'kill-refused', 'kill-restart', 'full-restart', 'partition-60s', 'partition-one-way', 'loss', 'healing', 'sleepers']
+foreach name : ['absences', 'full-restart', 'healing', 'kill-refused', 'kill-restart', 'kill-silent', 'loss', 'mass-start', 'partition-60s', 'partition-one-way', 'sleepers']
   test('sim/scenario-' + name, sim_run, args: ['--quiet', '--scenario', files('scenarios/' + name + '.sim')], suite: 'sim', timeout: 600)
 endforeach

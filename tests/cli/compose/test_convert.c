@@ -1,5 +1,5 @@
 /* Tests the conversion of Compose files. `shop.yaml` covers the most common features; set
- * COMPOSEFILE_GOLDEN_UPDATE=1 to regenerate its expected output. Every generated manifest must be
+ * SHOAL_UPDATE_GOLDEN=1 to regenerate its expected output. Every generated manifest must be
  * valid for `shoal apply`. */
 #include <check.h>
 #include <stdio.h>
@@ -125,7 +125,7 @@ START_TEST(shop)
         ck_assert_int_eq(model_yaml_write(json_array_get(objects, i), &made, &error), 0);
     buf_printf(&made, "---\n# %s", "What it says:\n");
     buf_append_text(&made, buf_text(&said));
-    if (getenv("COMPOSEFILE_GOLDEN_UPDATE") != NULL) {
+    if (getenv("SHOAL_UPDATE_GOLDEN") != NULL) {
         FILE *file = fopen(FOLDER "/shop.expected", "we");
         ck_assert_ptr_nonnull(file);
         (void)fwrite(made.data, 1, made.size_bytes, file);

@@ -1,20 +1,23 @@
-member_cluster = static_library('member_cluster', 'cluster.c', 'cluster_network.c', 'cluster_wait.c', dependencies: [membership_dep, gossip_dep, effect_dep, seal_dep], c_args: core_args)
-member_cluster_dep = declare_dependency(link_with: member_cluster,
+membership_test_lib = static_library('membership_test', 'cluster.c', 'cluster_network.c', 'cluster_wait.c',
+  dependencies: [membership_dep, gossip_dep, effect_dep, seal_dep], c_args: core_args)
+membership_test_dep = declare_dependency(link_with: membership_test_lib,
   dependencies: [membership_dep, gossip_dep, effect_dep, seal_dep, check_dep])
-foreach t : [
-    ['member_edge_identity', 'test_edge_identity.c', 'unit', 120],
-    ['member_edge_network', 'test_edge_network.c', 'unit', 300],
-    ['member_signed', 'test_signed.c', 'unit', 300],
-    ['member_edge_time', 'test_edge_time.c', 'unit', 300],
-    ['member_rules', 'test_rules.c', 'unit', 120],
-    ['member_heal', 'test_heal.c', 'unit', 120],
-    ['member_watch', 'test_watch.c', 'unit', 300],
-    ['member_laws', 'test_laws.c', 'property', 600],
-    ['member_detection', 'test_detection.c', 'property', 300],
+membership_internals_dep = [membership_private_dep, check_dep]
+
+# Each row is: name, dependencies, suite, timeout.
+foreach row : [
+    ['detection', membership_test_dep, 'property', 300],
+    ['identity', membership_test_dep, 'unit', 120],
+    ['internals', membership_internals_dep, 'unit', 60],
+    ['network_faults', membership_test_dep, 'unit', 300],
+    ['property', membership_test_dep, 'property', 600],
+    ['rejoin', membership_test_dep, 'unit', 120],
+    ['rules', membership_test_dep, 'unit', 120],
+    ['signed', membership_test_dep, 'unit', 300],
+    ['time', membership_test_dep, 'unit', 300],
+    ['vivaldi', membership_internals_dep, 'property', 60],
+    ['watch', membership_test_dep, 'unit', 300],
   ]
-  test(t[0], executable('test_' + t[0], t[1], dependencies: member_cluster_dep), suite: t[2], timeout: t[3])
+  test('core/membership/' + row[0], executable('test_membership_' + row[0], 'test_' + row[0] + '.c', dependencies: row[1]),
+    suite: row[2], timeout: row[3])
 endforeach
-test('member_parts', executable('test_membership_parts', 'test_parts.c', dependencies: [membership_private_dep, check_dep]),
-  suite: 'unit', timeout: 60)
-test('member_coordinate', executable('test_membership_coordinate', 'test_coordinate.c', dependencies: [membership_private_dep, check_dep]),
-  suite: 'property', timeout: 60)

@@ -1,5 +1,5 @@
-foreach name : ['chain', 'eligible', 'ledger', 'topology', 'victims']
+foreach name : ['allocator', 'eligibility', 'preemption', 'preference_list', 'topology']
   test('core/placement/' + name,
     executable('test_placement_' + name, 'test_' + name + '.c', dependencies: [placement_dep, check_dep, cc.find_library('m')]),
-    suite: name == 'eligible' ? 'unit' : 'property', timeout: 120)
+    suite: name == 'eligibility' ? 'unit' : 'property', timeout: 120)
 endforeach

@@ -6,14 +6,14 @@ test('core/step/imports-finds', check_imports, suite: 'unit',
   args: ['--expect', 'time', '--expect', 'rand', '--expect', 'puts', '--expect', 'impure_calls_count',
          '--expect', 'impure_started', static_library('impure', 'impure.c'), core_libs])
 
-step_test_lib = static_library('brain_test', files('cluster.c'), dependencies: [step_dep, check_dep])
-foreach name : ['acks', 'autoscaler', 'bootstrap', 'bindings', 'bulk', 'capacity', 'claimtemplates', 'clocks', 'duplicates', 'edge', 'garbage', 'leaving', 'life', 'once', 'problems', 'quarantine', 'remote', 'rollout']
+step_test_lib = static_library('step_test', files('cluster.c'), dependencies: [step_dep, check_dep])
+foreach name : ['acks', 'autoscaler', 'bad_peers', 'bindings', 'bootstrap', 'bulk', 'capacity', 'claim_templates', 'clocks', 'duplicates', 'garbage_collection', 'leave', 'lifecycle', 'problems', 'quarantine', 'remote_volumes', 'rollout', 'run_once']
   test('core/step/' + name, executable('test_step_' + name, 'test_' + name + '.c', link_with: step_test_lib,
       dependencies: [step_dep, check_dep]), suite: 'unit', timeout: 180)
 endforeach
-step_town = static_library('step_town', 'town.c', dependencies: [step_dep, check_dep])
+step_key_cluster = static_library('step_key_cluster', 'key_cluster.c', dependencies: [step_dep, check_dep])
 foreach name : ['bans', 'keys']
-  test('core/step/' + name, executable('test_step_' + name, 'test_' + name + '.c', link_with: step_town,
+  test('core/step/' + name, executable('test_step_' + name, 'test_' + name + '.c', link_with: step_key_cluster,
       include_directories: include_directories('../../../src'), dependencies: [step_dep, check_dep]),
     suite: 'unit', timeout: 300)
 endforeach

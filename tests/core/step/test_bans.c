@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "town.h"
+#include "key_cluster.h"
 
 #define SOON_MS 3000
 

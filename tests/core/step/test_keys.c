@@ -5,7 +5,7 @@
 
 #include "base/prng.h"
 #include "core/step/keys/ring.h"
-#include "town.h"
+#include "key_cluster.h"
 
 /* Enough time for a few gossip rounds and one key ring check. */
 #define SOON_MS 3000

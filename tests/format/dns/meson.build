@@ -1,4 +1,4 @@
-test('dns-resolve', executable('test_dns_resolve', 'test_resolve.c', dependencies: [dns_dep, check_dep], c_args: gnu_source),
+test('format/dns/resolve', executable('test_dns_resolve', 'test_resolve.c', dependencies: [dns_dep, check_dep], c_args: gnu_source),
   suite: 'unit')
-test('dns-config', executable('test_dns_config', 'test_config.c', dependencies: [dns_dep, check_dep], c_args: gnu_source),
+test('format/dns/config', executable('test_dns_config', 'test_config.c', dependencies: [dns_dep, check_dep], c_args: gnu_source),
   suite: 'unit')

@@ -1,8 +1,8 @@
 foreach name : ['response', 'url']
-  test('http-' + name,
+  test('node/http/' + name,
     executable('test_http_' + name, 'test_' + name + '.c', dependencies: [http_dep, check_dep], c_args: gnu_source),
     suite: 'unit', timeout: 60)
 endforeach
-test('http-tls',
+test('node/http/tls',
   executable('test_http_tls', 'test_tls.c', dependencies: [http_dep, http_private_dep, check_dep], c_args: gnu_source),
   suite: 'integration', timeout: 60)

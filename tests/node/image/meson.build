@@ -1,10 +1,10 @@
 image_test_deps = [image_dep, image_private_dep, dirtree_dep, crypto_dep, check_dep]
 image_fixture = static_library('image_fixture', 'image_fixture.c', dependencies: image_test_deps, c_args: gnu_source)
 # name, suite: those that mount or trace a process of their own are 'integration'
-foreach row : [['reference', 'unit'], ['stream', 'unit'], ['layer', 'unit'], ['load', 'unit'], ['make', 'unit'], ['pull', 'unit'], ['hostile', 'unit'],
+foreach row : [['reference', 'unit'], ['decompress', 'unit'], ['layer', 'unit'], ['load', 'unit'], ['pack', 'unit'], ['pull', 'unit'], ['hostile', 'unit'],
                ['store', 'unit'], ['user', 'unit'], ['crash', 'integration'], ['full', 'integration'],
                ['overlay', 'integration'], ['tools', 'integration']]
-  test('image-' + row[0],
+  test('node/image/' + row[0],
     executable('test_image_' + row[0], 'test_' + row[0] + '.c', dependencies: image_test_deps,
       link_with: image_fixture, c_args: gnu_source),
     suite: row[1], timeout: 180)

@@ -1,16 +1,8 @@
-test('podnet_pool', executable('podnet_pool', 'test_pool.c', c_args: gnu_source,
-  include_directories: include_directories('../../../src/node/network'), dependencies: [network_dep, check_dep]), suite: 'unit')
-test('podnet', executable('podnet_test', 'test_podnet.c', 'place.c', c_args: gnu_source, dependencies: [network_dep, check_dep]),
-  suite: 'integration', timeout: 120)
-test('podnet_rules', executable('podnet_rules', 'test_rules.c', 'place.c', c_args: gnu_source, dependencies: [network_dep, check_dep]),
-  suite: 'integration', timeout: 120)
-test('podnet_watch', executable('podnet_watch', 'test_watch.c', 'place.c', c_args: gnu_source, dependencies: [network_dep, check_dep]),
-  suite: 'integration', timeout: 120)
-test('podnet_fences', executable('podnet_fences', 'test_fences.c', 'place.c', c_args: gnu_source, dependencies: [network_dep, check_dep]),
-  suite: 'integration', timeout: 120)
-test('podnet_frontends', executable('podnet_frontends', 'test_frontends.c', 'place.c', c_args: gnu_source, dependencies: [network_dep, check_dep]),
-  suite: 'integration', timeout: 120)
-test('podnet_tunnel', executable('podnet_tunnel', 'test_tunnel.c', 'place.c', c_args: gnu_source, dependencies: [network_dep, check_dep]),
-  suite: 'integration', timeout: 120)
-test('podnet_routes', executable('podnet_routes', 'test_routes.c', 'place.c', c_args: gnu_source, dependencies: [network_dep, check_dep]),
-  suite: 'integration', timeout: 120)
+network_test_deps = [network_dep, check_dep]
+test('node/network/ip_pool', executable('test_network_ip_pool', 'test_ip_pool.c', c_args: gnu_source,
+  include_directories: include_directories('../../../src/node/network'), dependencies: network_test_deps), suite: 'unit')
+foreach name : ['network_policy', 'pod_rules', 'podnet', 'reconcile', 'route_overlaps', 'service_rules', 'tunnel']
+  test('node/network/' + name,
+    executable('test_network_' + name, 'test_' + name + '.c', 'netns.c', c_args: gnu_source, dependencies: network_test_deps),
+    suite: 'integration', timeout: 120)
+endforeach

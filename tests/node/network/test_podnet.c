@@ -9,7 +9,7 @@
 
 #include <net/if.h>
 
-#include "place.h"
+#include "netns.h"
 
 /* Creates a namespace and enters it. */
 static int enter_new(void)

@@ -1,5 +1,5 @@
 /* Tests that the pods of two nodes separated by a router reach each other over VXLAN, or over
- * WireGuard if the kernel has it (`podnet_tunnel wireguard`; see tests/vm/test). Both nodes are
+ * WireGuard if the kernel has it (`test_network_tunnel wireguard`; see tests/vm/test). Both nodes are
  * attached to the router like pods. */
 #include <check.h>
 #include <errno.h>
@@ -13,7 +13,7 @@
 #include <netlink/route/link/veth.h>
 #include <sys/socket.h>
 
-#include "place.h"
+#include "netns.h"
 
 /* Larger than any packet, so that MTU problems stall the transfer. */
 #define TRANSFER_BYTES 200000

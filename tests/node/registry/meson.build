@@ -1,6 +1,6 @@
 registry_test_deps = [registry_dep, registry_private_dep, check_dep]
 foreach name : ['challenge', 'registry']
-  test('registry-' + name,
+  test('node/registry/' + name,
     executable('test_registry_' + name, 'test_' + name + '.c', dependencies: registry_test_deps, c_args: gnu_source),
     suite: 'unit', timeout: 60)
 endforeach

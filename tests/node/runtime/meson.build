@@ -2,8 +2,8 @@ runtime_test_inc = include_directories('../../../src/node/runtime')
 runtime_test_deps = [runtime_dep, dirtree_dep, network_dep, check_dep, cgroup_dep]
 runtime_test_args = gnu_source
 
-foreach name : ['device_rules', 'disk', 'grpc_health', 'link', 'policy', 'profiles', 'root', 'seccomp']
-  test('runtime_' + name, executable('runtime_' + name, 'test_' + name + '.c', c_args: runtime_test_args,
+foreach name : ['device_rules', 'disk', 'grpc_health', 'policy', 'root_path', 'seccomp', 'seccomp_profiles', 'shim_client']
+  test('node/runtime/' + name, executable('test_runtime_' + name, 'test_' + name + '.c', c_args: runtime_test_args,
     include_directories: runtime_test_inc, dependencies: runtime_test_deps), suite: 'unit')
 endforeach
 
@@ -17,11 +17,11 @@ reach_exe = executable('reach', 'reach.c', c_args: gnu_source, link_args: ['-sta
 
 # Root, namespaces, cgroups; each also runs alone in a virtual machine: tests/vm/boot build/tests/runtime/runtime_run
 reach_args = ['-DREACH_PROGRAM="' + reach_exe.full_path() + '"']
-foreach name : ['attach', 'confined', 'exec', 'failures', 'life', 'logs', 'network', 'run', 'security', 'users', 'volumes']
-  test('runtime_' + name, executable('runtime_' + name, 'test_' + name + '.c', 'rig.c',
+foreach name : ['attach', 'exec', 'failures', 'lifecycle', 'localhost_profile', 'logs', 'network', 'run', 'security', 'user_namespaces', 'volumes']
+  test('node/runtime/' + name, executable('test_runtime_' + name, 'test_' + name + '.c', 'rig.c',
     c_args: runtime_test_args + reach_args, include_directories: runtime_test_inc, dependencies: runtime_test_deps,
     link_depends: reach_exe), suite: 'integration', timeout: 300)
 endforeach
 
-test('runtime_device_filter', executable('runtime_device_filter', 'test_device_filter.c', c_args: runtime_test_args,
+test('node/runtime/device_filter', executable('test_runtime_device_filter', 'test_device_filter.c', c_args: runtime_test_args,
   include_directories: runtime_test_inc, dependencies: runtime_test_deps), suite: 'integration')

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "place.h"
+#include "netns.h"
 
 /* Commands to run on the host. %s is the host side of the pod's interface. */
 static const char *const blows[] = {

@@ -10,7 +10,7 @@
 #include <netinet/in.h>
 #include <poll.h>
 
-#include "place.h"
+#include "netns.h"
 
 struct scene {
     int world, node, pod, other;

@@ -9,7 +9,7 @@
 
 #include <netinet/in.h>
 
-#include "place.h"
+#include "netns.h"
 
 #define VIRTUAL_IP 0x0a600001u /* 10.96.0.1 */
 #define PODS_COUNT 2

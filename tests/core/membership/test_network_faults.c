@@ -1,5 +1,5 @@
 /* Tests edge cases of the network and of startup. See docs/development/edge-cases.md and the
- * comment at the top of test_edge_identity.c. */
+ * comment at the top of test_identity.c. */
 #include "cluster.h"
 
 #include "base/memory.h"

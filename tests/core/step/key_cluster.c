@@ -1,4 +1,4 @@
-#include "town.h"
+#include "key_cluster.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -5,7 +5,7 @@
 #include <arpa/inet.h>
 #include <check.h>
 
-#include "place.h"
+#include "netns.h"
 
 enum { SERVER, FRIEND, STRANGER, PODS_COUNT };
 

@@ -1,4 +1,4 @@
-#include "place.h"
+#include "netns.h"
 
 #include <check.h>
 #include <errno.h>

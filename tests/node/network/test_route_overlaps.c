@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "place.h"
+#include "netns.h"
 
 #define OWN_SUBNET  "10.200.1.0/24"
 #define PEER_SUBNET "10.200.2.0/24"

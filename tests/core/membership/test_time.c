@@ -1,5 +1,5 @@
 /* Tests edge cases of time. See docs/development/edge-cases.md and the comment at the top of
- * test_edge_identity.c. */
+ * test_identity.c. */
 #include "cluster.h"
 
 #include <check.h>
