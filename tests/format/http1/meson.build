@@ -1,0 +1,2 @@
+test('format/http1', executable('test_http1', 'test_http1.c', dependencies: [http1_dep, check_dep], c_args: gnu_source),
+  suite: 'unit')
