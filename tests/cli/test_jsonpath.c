@@ -84,7 +84,7 @@ static const struct {
     {"{range .a}x", "expected {end}"},
     {"x{end}", "expected {range ...}"},
     {"{range .a}{range .a}{range .a}{range .a}{range .a}{range .a}{range .a}{range .a}{range .a}",
-     "expected fewer ranges"},
+     "expected fewer nested ranges"},
 };
 
 START_TEST(a_mistake_is_named)

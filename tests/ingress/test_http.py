@@ -429,10 +429,12 @@ class Http(unittest.TestCase):
         threads = [threading.Thread(target=keep_asking, args=(method,)) for method in ("GET", "POST") * 3]
         for thread in threads:
             thread.start()
-        for number in range(60):
+        for number in range(6000):
+            if number >= 60 and len(statuses) > 100:
+                break
             pod = self.pods[number % 2]
             self.edge.feed(backend("web", pod.address), routes("default/web", ("", "/", False, "web"), order=number))
-            if number % 20 == 19:
+            if number in (19, 39, 59):
                 replaced.append(self.edge.replace())
                 self.feed_web()
             time.sleep(0.02)

@@ -191,7 +191,8 @@ START_TEST(the_published_table_is_what_the_schema_says)
         "behavior.\n"
         "- `ignored`: the field is stored with a warning, but has no effect.\n"
         "- `dropped`: the field is managed by the cluster and removed from input.\n\n"
-        "`tests/model/test_schema.c` generates this page from the schema tables. Do not edit it.\n");
+        "`tests/model/test_schema.c` generates this page from the schema tables. Do not edit "
+        "it.\n");
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         const struct model_schema_object *root = model_kind_info((enum model_kind)kind)->schema;
         if (root == NULL)
@@ -205,7 +206,7 @@ START_TEST(the_published_table_is_what_the_schema_says)
             buf_append_text(&table, "\n`spec.template` has the metadata and spec of a Pod; "
                                     "`restartPolicy` is Always.\n");
     }
-    if (getenv("SHOAL_UPDATE_GOLDEN") != NULL) {
+    if (getenv("SPEC_GOLDEN_UPDATE") != NULL) {
         FILE *file = fopen(TABLE, "wb");
         ck_assert_ptr_nonnull(file);
         ck_assert_uint_eq(fwrite(table.data, 1, table.size_bytes, file), table.size_bytes);
@@ -214,7 +215,7 @@ START_TEST(the_published_table_is_what_the_schema_says)
     size_t size_bytes;
     char *published = read_file(TABLE, &size_bytes);
     ck_assert_msg(strcmp(published, buf_text(&table)) == 0,
-                  "%s is out of date; SHOAL_UPDATE_GOLDEN=1 regenerates it", TABLE);
+                  "%s is old; SPEC_GOLDEN_UPDATE=1 writes it anew", TABLE);
     mem_free(published);
     buf_fini(&table);
 }

@@ -167,7 +167,7 @@ START_TEST(conditions_decide)
     apply(steps);
     end_step("train", "Complete", "accuracy=0.89\n");
     expect_jobs("r-train ");
-    expect_status("Succeeded: ; train Succeeded () deploy Skipped (not "
+    expect_status("Succeeded: ; train Succeeded () deploy Skipped (condition is false: "
                   "$(steps.train.outputs.accuracy) >= $(params.least))");
     peers_delete(KEY);
     peers_pass(SECOND);

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Proves that the pure core imports no I/O, clock, randomness or global mutable state (design 2, src/README.md).
+"""Proves that the pure core imports no I/O, clock, randomness or global mutable state (src/README.md).
 
     check_imports.py [--expect SYMBOL]... ARCHIVE...
 
@@ -19,7 +19,7 @@ EVERYWHERE = None
 ALLOWED = [
     ("memchr memcmp memcpy memmove memset strchr strcmp strcspn strlen strncat strncmp strrchr", EVERYWHERE,
      "work on memory that is handed in"),
-    ("strcasecmp strcspn strncasecmp strpbrk strspn strstr", {"spec", "base/podrules"}, "the same, for text from users"),
+    ("strcasecmp strcspn strncasecmp strpbrk strspn strstr", {"model", "base/pod_rules"}, "the same, for text from users"),
     ("snprintf vsnprintf", EVERYWHERE,
      "format into memory; the core sets no locale and prints no floating point"),
     ("bsearch qsort", EVERYWHERE, "every comparison is a total order, so the result does not depend on the algorithm"),
@@ -27,16 +27,16 @@ ALLOWED = [
     ("abort fprintf stderr", {"base/panic"}, "the end itself"),
     ("calloc realloc malloc free", {"base/memory", "base/hash"},
      "memory through base/memory only (docs/adr/0003); xxhash's header brings allocators for streaming, which is unused"),
-    ("strcasecmp strncasecmp", {"spec"}, "kinds as people type them; the core sets no locale"),
+    ("strcasecmp strncasecmp", {"model"}, "kinds as people type them; the core sets no locale"),
     ("inet_ntop inet_pton", {"base/address"}, "text to bytes and back, no socket"),
     ("ntohl ntohs", {"wire", "wire_runtime"}, "byte order of msgpack"),
     ("strerror", {"base/error"}, "words for a failed system call of a shell; the core itself makes none"),
-    ("strtoul", {"base/address", "spec"}, "digits to a number"),
-    ("strtod strtol strtoull __errno_location", {"spec"}, "digits to a number, with its range error"),
-    ("json_*", {"spec", "control"}, "jansson on memory; model/encoding/json/json.c fixes the seed of its tables"),
+    ("strtoul", {"base/address", "model"}, "digits to a number"),
+    ("strtod strtol strtoull __errno_location", {"model"}, "digits to a number, with its range error"),
+    ("json_*", {"model", "controllers"}, "jansson on memory; model/encoding/json/json.c fixes the seed of its tables"),
     ("json_load_file json_loadf json_loadfd json_load_callback json_dump_file json_dumpf json_dumpfd", set(),
      "jansson on files"),
-    ("yaml_*", {"spec"}, "libyaml on memory"),
+    ("yaml_*", {"model"}, "libyaml on memory"),
     ("yaml_parser_set_input_file yaml_emitter_set_output_file", set(), "libyaml on files"),
     ("msgpack_*", {"wire", "wire_runtime"}, "msgpack-c on memory"),
 ]

@@ -10,7 +10,7 @@ import os
 import sys
 import tomllib
 
-PROTO = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "proto")
+PROTO = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "proto")
 UNKNOWN_MAX, DEPTH_MAX, KEY_MAX = 4096, 16, 65535
 NUMBERS = {"u8": (0, 2**8 - 1), "u16": (0, 2**16 - 1), "u32": (0, 2**32 - 1), "u64": (0, 2**64 - 1),
            "i64": (-2**63, 2**63 - 1)}

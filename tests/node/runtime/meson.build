@@ -15,7 +15,7 @@ test('runtime_codec', executable('runtime_codec', 'test_codec.c', runtime_codecs
 reach_exe = executable('reach', 'reach.c', c_args: gnu_source, link_args: ['-static'],
   override_options: ['b_sanitize=none', 'b_coverage=false'])
 
-# Root, namespaces, cgroups; each also runs alone in a virtual machine: tests/vm/boot build/tests/runtime/runtime_run
+# Root, namespaces, cgroups; each also runs alone in a virtual machine: tests/vm/boot build/tests/node/runtime/runtime_run
 reach_args = ['-DREACH_PROGRAM="' + reach_exe.full_path() + '"']
 foreach name : ['attach', 'exec', 'failures', 'lifecycle', 'localhost_profile', 'logs', 'network', 'run', 'security', 'user_namespaces', 'volumes']
   test('node/runtime/' + name, executable('test_runtime_' + name, 'test_' + name + '.c', 'rig.c',
