@@ -154,7 +154,7 @@ static void update_dependents(struct agent *agent, const char *text)
     if (dependents->pull_credentials)
         pulls_secret_changed(agent, strchr(text, '/') + 1);
     if (dependents->pod_files)
-        configs_changed(agent, key.namespace_name);
+        configs_refresh(agent);
     if (dependents->clones)
         volume_clone_check_soon(agent);
     if (dependents->volumes)

@@ -20,7 +20,6 @@
 #include "pod_table.h"
 #include "pods.h"
 #include "pods_internal.h"
-#include "reloader.h"
 #include "runtime/runtime.h"
 #include "secret_dir.h"
 #include "service_account.h"
@@ -391,16 +390,6 @@ static bool refresh_some(struct agent *agent)
     return pod != NULL;
 }
 
-/* Returns true if there may be more to do. */
-static bool check_reloader(struct agent *agent)
-{
-    boot_ms_t began_boot_ms = agent_now().boot_ms;
-    while (reloader_check_next(agent))
-        if (agent_now().boot_ms - began_boot_ms >= REFRESH_MS_MAX)
-            return true;
-    return false;
-}
-
 static void on_renewal(uv_timer_t *timer)
 {
     configs_refresh(timer->data);
@@ -411,18 +400,14 @@ static void on_timer(uv_timer_t *timer)
     struct agent *agent = timer->data;
     struct agent_pod *pod = NULL;
     if (agent->pods->configs_changed) {
-        char namespace_name[sizeof(agent->pods->configs_namespace)];
-        memcpy(namespace_name, agent->pods->configs_namespace, sizeof(namespace_name));
         agent->pods->configs_changed = false;
         while ((pod = pods_next(agent, pod)) != NULL)
             pod->configs_stale = true;
         pods_try_waiting(agent);
-        reloader_enqueue(agent, namespace_name);
     }
     uint64_t began_us = iterations_cpu_us();
     bool has_more = refresh_some(agent);
-    has_more = check_reloader(agent) || has_more;
-    /* After an expensive pod or workload, leave at least half of the time to everything else. */
+    /* After an expensive pod, leave at least half of the time to everything else. */
     uint64_t pause_ms = REFRESH_PAUSE_MS + (iterations_cpu_us() - began_us) / 1000;
     uv_update_time(agent->loop);
     if (has_more || agent->pods->configs_changed)
@@ -431,19 +416,9 @@ static void on_timer(uv_timer_t *timer)
         (void)uv_timer_start(timer, on_renewal, SERVICE_ACCOUNT_RENEW_MS, 0);
 }
 
-void configs_changed(struct agent *agent, const char *namespace_name)
-{
-    if (!agent->pods->configs_changed) {
-        (void)snprintf(agent->pods->configs_namespace, sizeof(agent->pods->configs_namespace), "%s",
-                       namespace_name);
-        (void)uv_timer_start(&agent->pods->configs_timer, on_timer, REFRESH_DELAY_MS, 0);
-    } else if (strcmp(agent->pods->configs_namespace, namespace_name) != 0) {
-        agent->pods->configs_namespace[0] = '\0';
-    }
-    agent->pods->configs_changed = true;
-}
-
 void configs_refresh(struct agent *agent)
 {
-    configs_changed(agent, "");
+    if (!agent->pods->configs_changed)
+        (void)uv_timer_start(&agent->pods->configs_timer, on_timer, REFRESH_DELAY_MS, 0);
+    agent->pods->configs_changed = true;
 }

@@ -25,11 +25,8 @@ int configs_write(struct agent *agent, struct agent_pod *pod, struct podspec **p
                   struct error *error);
 void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16]);
 
-/* Schedules a retry of waiting pods and an update of files after a change in this namespace. The
+/* Schedules a retry of waiting pods and an update of files after an object or key changed. The
  * work is spread over several loop iterations if necessary. */
-void configs_changed(struct agent *agent, const char *namespace_name);
-
-/* Schedules the same work for all namespaces. */
 void configs_refresh(struct agent *agent);
 
 #endif

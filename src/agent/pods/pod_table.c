@@ -134,6 +134,5 @@ void pod_table_init(struct agent *agent)
 void pod_table_free(struct agent *agent)
 {
     devices_close(agent);
-    json_decref(agent->pods->reloader);
     mem_free(agent->pods);
 }

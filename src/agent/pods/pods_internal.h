@@ -7,7 +7,6 @@
 
 #include "base/time.h"
 #include "base/tree.h"
-#include "model/kind.h"
 
 struct agent_pod;
 struct agent;
@@ -25,9 +24,7 @@ struct pods {
     uv_timer_t configs_timer;
     struct writing *configs_job; /* The job that is writing a pod's files, or NULL. */
     bool configs_changed;        /* Set if anything changed since `configs_timer` ran. */
-    /* Namespace of the changes, or "" for several. */
-    char configs_namespace[MODEL_NAMESPACE_CHARS_MAX + 1];
-    json_t *reloader; /* Keys of workloads that pods/reloader.c has yet to check, or NULL. */
+
     uv_timer_t usage_timer;
     boot_ms_t usage_boot_ms; /* When pod usage was last reported. */
 };

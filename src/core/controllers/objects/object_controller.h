@@ -4,8 +4,8 @@
  * second later, and finds nothing to do unless the coordinator is dead. A controller must therefore
  * write only the difference between actual and desired state, and be idempotent.
  *
- * A controller writes only objects that it created, except for rollbacks. Their UIDs derive from
- * the owner and the name, so two nodes that act at once create the same object. */
+ * A controller writes only objects that it created, except for rollbacks and restarts. Their UIDs
+ * derive from the owner and the name, so two nodes that act at once create the same object. */
 #ifndef SHOAL_CONTROLLERS_OBJECTS_OBJECT_CONTROLLER_H
 #define SHOAL_CONTROLLERS_OBJECTS_OBJECT_CONTROLLER_H
 
@@ -89,7 +89,7 @@ extern const struct object_controller object_controller_garbage, object_controll
     object_controller_autoscaler, object_controller_job, object_controller_cronjob,
     object_controller_pipeline, object_controller_pipelinerun, object_controller_volumes,
     object_controller_claim_templates, object_controller_rollout, object_controller_canary,
-    object_controller_duplicates;
+    object_controller_duplicates, object_controller_reloader;
 
 /* Visits the keys of the StatefulSets, existing or not, that could have created this PVC. "a-b-c-0"
  * is template "a" of set "b-c", or template "a-b" of set "c". */

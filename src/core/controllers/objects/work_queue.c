@@ -25,6 +25,8 @@
 #define RANK_MAX 10
 /* Retry delay after a failed write, because this node's clock is ahead or the store is full. */
 #define RETRY_MS 5000
+/* ConfigMaps and Secrets that change within this time cause a single restart. */
+#define RELOAD_DELAY_MS 200
 
 static const struct object_controller *const controllers[] = {
     &object_controller_garbage,         &object_controller_revisions,
@@ -32,7 +34,8 @@ static const struct object_controller *const controllers[] = {
     &object_controller_cronjob,         &object_controller_pipeline,
     &object_controller_pipelinerun,     &object_controller_volumes,
     &object_controller_claim_templates, &object_controller_rollout,
-    &object_controller_canary,          &object_controller_duplicates};
+    &object_controller_canary,          &object_controller_duplicates,
+    &object_controller_reloader};
 #define CONTROLLERS_COUNT (sizeof(controllers) / sizeof(controllers[0]))
 
 /* An object that is queued for reconciliation. */
@@ -41,7 +44,8 @@ struct object_task {
     RB_ENTRY(object_task) by_due;
     const char *key;
     boot_ms_t due_boot_ms;
-    bool waited; /* The delay for this node's rank has passed. */
+    bool waited;  /* The delay for this node's rank has passed. */
+    bool at_once; /* This node does not wait for its turn. */
     char text[];
 };
 
@@ -76,8 +80,9 @@ static void task_due(struct object_tasks *tasks, const char *key, boot_ms_t due_
     struct object_task probe = {.key = key};
     struct object_task *task = RB_FIND(tasks_by_key, &tasks->by_key, &probe);
     if (task != NULL) {
+        task->at_once = task->at_once || at_once;
         plan(tasks, task, due_boot_ms < task->due_boot_ms ? due_boot_ms : task->due_boot_ms,
-             at_once || (task->waited && due_boot_ms >= task->due_boot_ms));
+             task->at_once || (task->waited && due_boot_ms >= task->due_boot_ms));
         return;
     }
     size_t key_bytes = strlen(key) + 1;
@@ -85,7 +90,7 @@ static void task_due(struct object_tasks *tasks, const char *key, boot_ms_t due_
     memcpy(task->text, key, key_bytes);
     task->key = task->text;
     task->due_boot_ms = due_boot_ms;
-    task->waited = at_once;
+    task->waited = task->at_once = at_once;
     RB_INSERT(tasks_by_key, &tasks->by_key, task);
     RB_INSERT(tasks_by_due, &tasks->by_due, task);
 }
@@ -170,6 +175,30 @@ static void mark_contents(struct marking *marking, const char *namespace_name)
     }
 }
 
+static bool mark_reloaded(void *context, const struct store_object *object)
+{
+    const struct marking *marking = context;
+    if (object_controller_reloader.concerns(&(struct object_view){.object = object}))
+        task_due(&marking->control->tasks, object->key, marking->now.boot_ms + RELOAD_DELAY_MS,
+                 true);
+    return true;
+}
+
+/* Queues the workloads that a change to this ConfigMap or Secret may restart. */
+static void mark_config_users(struct marking *marking, const char *config_key)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    if (!model_key_parse(config_key, &key))
+        return;
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+        if (info->has_rollouts)
+            store_each_object(marking->store, model_key_prefix(info, key.namespace_name, prefix),
+                              mark_reloaded, marking);
+    }
+}
+
 static void mark_owners(const struct marking *marking, const struct store_object *object)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
@@ -215,6 +244,8 @@ void control_object_written(struct control *control, const struct store *store, 
         mark_key(&marking, target);
     if (kind != NULL && kind->affects_placement)
         workloads_schedule_unsettled(control, now.boot_ms);
+    if (here && object != NULL && kind != NULL && kind->holds_data)
+        mark_config_users(&marking, key);
     if (object != NULL) {
         wake_owners(&marking, object);
         mark(&marking, object);

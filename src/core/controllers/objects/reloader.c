@@ -1,0 +1,96 @@
+/* Starts a rolling restart of a workload that opts in, when a ConfigMap or Secret that its pods use
+ * changes. It compares versions only, so it never needs the contents of a sealed Secret.
+ *
+ * Only the node that accepted the change acts. A client often updates the workload on that node at
+ * the same time, and another node could overwrite the update before receiving it. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "control_internal.h"
+#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
+#include "model/pod/config_refs.h"
+#include "object_controller.h"
+
+#define RESTART_ANNOTATION "shoal.dev/restart-on-change"
+/* The template's annotation with the version of the change that caused the last restart. */
+#define CHANGED_ANNOTATION "shoal.dev/configs-changed"
+/* A write to the workload this soon after a change may have raced with the restart. A later one,
+ * such as a rollback or opting in, is deliberate and ends the change's effect. */
+#define RACE_MS 5000
+
+static bool concerns(const struct object_view *view)
+{
+    const struct model_kind_info *kind = model_key_kind(view->object->key);
+    char text[sizeof("true")];
+    return kind != NULL && kind->has_rollouts &&
+           slice_text(slice_annotation(view->object->body, RESTART_ANNOTATION), text,
+                      sizeof(text)) &&
+           strcmp(text, "true") == 0;
+}
+
+/* Returns the version of the newest ConfigMap or Secret that the pods use. */
+static struct wire_version newest_config(const struct object_view *view)
+{
+    struct wire_version newest = {.hlc = 0};
+    struct model_pod pod;
+    struct error ignored = ERROR_INIT;
+    if (model_pod_decode(view->object->body, &pod, &ignored) < 0)
+        return newest;
+    json_t *names = model_config_names(&pod);
+    for (void *at = json_object_iter(names); at != NULL; at = json_object_iter_next(names, at)) {
+        char text[MODEL_KEY_TEXT_BYTES_MAX];
+        struct model_key key;
+        if (!model_config_object(&pod, json_object_iter_key(at), &key))
+            continue;
+        const struct store_object *config = store_object(view->store, model_key_format(&key, text));
+        if (config != NULL && config->version.hlc > newest.hlc)
+            newest = config->version;
+    }
+    json_decref(names);
+    model_pod_fini(&pod);
+    return newest;
+}
+
+/* Returns the HLC time of the change that last restarted the workload, or of its creation. */
+static uint64_t restarted_hlc(const struct store_object *workload)
+{
+    struct bytes template = workload->body;
+    char text[sizeof("18446744073709551615")];
+    uint64_t hlc = 0;
+    for (const char *const *key = model_key_kind(workload->key)->pod_keys; *key != NULL; key++)
+        template = slice_member(template, *key);
+    if (!slice_text(slice_annotation(template, CHANGED_ANNOTATION), text, sizeof(text)))
+        return hlc_from_wall_ms(workload->created_wall_ms);
+    for (const char *digit = text; *digit >= '0' && *digit <= '9'; digit++)
+        hlc = hlc * 10 + (uint64_t)(*digit - '0');
+    return hlc;
+}
+
+static json_t *ensure_member(json_t *object, const char *name)
+{
+    if (json_object_get(object, name) == NULL)
+        (void)json_object_set_new(object, name, json_object());
+    return json_object_get(object, name);
+}
+
+static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
+{
+    const struct store_object *workload = view->object;
+    const struct wire_version change = newest_config(view);
+    if (change.node != view->control->config.node || change.hlc <= restarted_hlc(workload) ||
+        hlc_wall_ms(workload->version.hlc) > hlc_wall_ms(change.hlc) + RACE_MS)
+        return BOOT_MS_NEVER;
+    json_t *root = model_stored_parse(workload->body.data, workload->body.size_bytes);
+    json_t *template = root;
+    for (const char *const *key = model_key_kind(workload->key)->pod_keys; *key != NULL; key++)
+        template = json_object_get(template, *key);
+    (void)json_object_set_new(ensure_member(ensure_member(template, "metadata"), "annotations"),
+                              CHANGED_ANNOTATION, json_sprintf("%" PRIu64, change.hlc));
+    object_report(writer, "restarting the pods: a ConfigMap or Secret that they use has changed");
+    object_change(writer, root);
+    return BOOT_MS_NEVER;
+}
+
+const struct object_controller object_controller_reloader = {.concerns = concerns,
+                                                             .reconcile = reconcile};
