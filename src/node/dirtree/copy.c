@@ -232,11 +232,14 @@ int dirtree_copy(const struct dirtree_copy_options *options)
     const struct tree_visitor visitor = {
         .visit = visit, .enter = enter, .leave = leave, .context = &copy};
     struct stat status;
-    int fd = fcntl(options->from_fd, F_DUPFD_CLOEXEC, 0);
-    if (copy.to_fd < 0 || fd < 0 || fstat(fd, &status) < 0)
+    if (copy.to_fd < 0)
         return -1;
     copy.piece = mem_alloc(1, PIECE_BYTES);
-    if (!tree_walk(fd, UINT64_MAX, &visitor) && copy.errnum == 0)
+    int fd =
+        fstat(options->from_fd, &status) < 0 ? -1 : fcntl(options->from_fd, F_DUPFD_CLOEXEC, 0);
+    if (fd < 0)
+        (void)fail(&copy);
+    else if (!tree_walk(fd, UINT64_MAX, &visitor) && copy.errnum == 0)
         copy.errnum = EBUSY;
     if (copy.errnum == 0)
         (void)copy_meta(&copy, options->from_fd, options->to_fd, &status);

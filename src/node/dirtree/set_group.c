@@ -44,8 +44,8 @@ int dirtree_set_group(int dir_fd, gid_t group)
     struct group_change group_change = {.group = group};
     const struct tree_visitor visitor = {.visit = visit_entry, .context = &group_change};
     struct stat status;
-    int fd = fcntl(dir_fd, F_DUPFD_CLOEXEC, 0);
-    if (fd < 0 || fstat(dir_fd, &status) < 0)
+    int fd = fstat(dir_fd, &status) < 0 ? -1 : fcntl(dir_fd, F_DUPFD_CLOEXEC, 0);
+    if (fd < 0)
         return -1;
     if (!tree_walk(fd, UINT64_MAX, &visitor) && group_change.errnum == 0)
         group_change.errnum = EBUSY;

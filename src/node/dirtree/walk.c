@@ -96,8 +96,11 @@ static bool go_up(struct walk *walk)
         walk->visitor->leave(walk->visitor->context, dirfd(walk->dir));
     const struct level *level = &walk->levels[--walk->levels_count];
     int fd = openat(dirfd(walk->dir), "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0 || fstat(fd, &status) < 0 || status.st_dev != level->device ||
-        status.st_ino != level->inode || !enter(walk, fd)) {
+    bool is_parent = fd >= 0 && fstat(fd, &status) == 0 && status.st_dev == level->device &&
+                     status.st_ino == level->inode;
+    if (fd >= 0 && !is_parent)
+        (void)close(fd);
+    if (!is_parent || !enter(walk, fd)) {
         walk->is_incomplete = true;
         return false;
     }

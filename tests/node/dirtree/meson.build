@@ -1,4 +1,4 @@
 foreach name : ['copy', 'measure', 'remove', 'stream']
   test('node/dirtree/' + name, executable('test_dirtree_' + name, 'test_' + name + '.c', dependencies: [dirtree_dep, check_dep],
-    c_args: gnu_source), suite: 'unit', timeout: 60)
+    include_directories: include_directories('../../../src/node/dirtree'), c_args: gnu_source), suite: 'unit', timeout: 60)
 endforeach

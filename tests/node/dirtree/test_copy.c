@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "dirtree/dirtree.h"
+#include "walk.h"
 
 #define MIB ((off_t)1 << 20)
 
@@ -155,6 +156,44 @@ START_TEST(it_can_be_cancelled)
 }
 END_TEST
 
+/* Counts the open descriptors among the first few, where a leaked one would be. */
+static int open_count(void)
+{
+    int count = 0;
+    for (int fd = 0; fd < 256; fd++)
+        count += fcntl(fd, F_GETFD) >= 0;
+    return count;
+}
+
+START_TEST(a_bad_descriptor_leaks_no_other)
+{
+    const struct dirtree_copy_options options = {
+        .from_fd = _i == 0 ? -1 : from_fd, .to_fd = _i == 1 ? -1 : to_fd, .links_fd = links_fd};
+    int before_count = open_count();
+    ck_assert_int_eq(dirtree_copy(&options), -1);
+    ck_assert_int_eq(errno, EBADF);
+    ck_assert_int_eq(open_count(), before_count);
+}
+END_TEST
+
+static bool move_parent(void *context, int dir_fd, const char *name, const struct stat *status)
+{
+    (void)context, (void)dir_fd, (void)status;
+    if (strcmp(name, "file") == 0)
+        ck_assert_int_eq(renameat(from_fd, "sub", to_fd, "sub"), 0);
+    return true;
+}
+
+START_TEST(a_directory_moved_during_the_walk_leaks_no_descriptor)
+{
+    ck_assert_int_eq(mkdirat(from_fd, "sub", 0700), 0);
+    write_at(from_fd, "sub/file", 0, "text");
+    int before_count = open_count();
+    ck_assert(!tree_walk(dup(from_fd), UINT64_MAX, &(struct tree_visitor){.visit = move_parent}));
+    ck_assert_int_eq(open_count(), before_count);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("copy");
@@ -163,6 +202,8 @@ int main(void)
     tcase_add_test(tcase, everything_is_the_same);
     tcase_add_test(tcase, the_disk_keeps_room);
     tcase_add_test(tcase, it_can_be_cancelled);
+    tcase_add_loop_test(tcase, a_bad_descriptor_leaks_no_other, 0, 2);
+    tcase_add_test(tcase, a_directory_moved_during_the_walk_leaks_no_descriptor);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
