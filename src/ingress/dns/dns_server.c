@@ -28,7 +28,6 @@ struct dns_server {
     struct dns_tcp *tcp;
     struct buf reply; /* The reply to the current query. */
     size_t waiting_count;
-    struct dns_server_counts counts;
 };
 
 /* A query that is waiting for upstream servers. */
@@ -73,12 +72,10 @@ static void follow(struct waiting *waiting)
         if (!dns_cache_get(dns_server->cache, name, waiting->query.type, uv_now(dns_server->loop),
                            &kept)) {
             buf_fini(&kept);
-            dns_server->counts.forwarded++;
             upstream_query(dns_server->upstream, name, waiting->query.type, on_answer, waiting);
             return;
         }
         buf_clear(&dns_server->reply);
-        dns_server->counts.from_cache++;
         if (dns_resume(&dns_server->domains, &waiting->query, &waiting->plan,
                        (struct bytes){kept.data, kept.size_bytes}, waiting->bytes_max,
                        &dns_server->reply))
@@ -94,7 +91,6 @@ static void on_answer(void *user, struct bytes answer)
     struct dns_server *dns_server = waiting->dns_server;
     const struct dns_name *name = &waiting->plan.names[waiting->plan.next];
     dns_cache_put(dns_server->cache, name, waiting->query.type, uv_now(dns_server->loop), answer);
-    dns_server->counts.failed += answer.size_bytes == 0;
     buf_clear(&dns_server->reply);
     if (dns_resume(&dns_server->domains, &waiting->query, &waiting->plan, answer,
                    waiting->bytes_max, &dns_server->reply))
@@ -124,7 +120,6 @@ static void take_query(void *context, const struct dns_requester *requester, str
     enum dns_code code = dns_query_read(packet, &query, &is_query);
     if (!is_query)
         return;
-    dns_server->counts.queries++;
     buf_clear(&dns_server->reply);
     size_t bytes_max = requester->client != NULL ? DNS_MESSAGE_BYTES_MAX : query.reply_bytes_max;
     if (code == DNS_CODE_OK && !dns_server->has_domain)
@@ -135,12 +130,10 @@ static void take_query(void *context, const struct dns_requester *requester, str
         return;
     }
     if (dns_resolve(dns_server->zone, &dns_server->domains, &query, bytes_max, &dns_server->reply,
-                    &plan)) {
-        dns_server->counts.from_zone++;
+                    &plan))
         send_reply(dns_server, requester);
-    } else {
+    else
         forward_query(dns_server, requester, &query, &plan, bytes_max);
-    }
 }
 
 static void on_datagrams(uv_poll_t *poll, int status, int events)
@@ -220,9 +213,4 @@ void dns_server_stop(struct dns_server *dns_server)
 size_t dns_server_pending_count(const struct dns_server *dns_server)
 {
     return dns_server->waiting_count;
-}
-
-const struct dns_server_counts *dns_server_counts(const struct dns_server *dns_server)
-{
-    return &dns_server->counts;
 }

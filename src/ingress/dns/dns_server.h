@@ -22,9 +22,4 @@ void dns_server_stop(struct dns_server *dns_server);
 /* Returns the number of pending queries. */
 size_t dns_server_pending_count(const struct dns_server *dns_server);
 
-struct dns_server_counts {
-    uint64_t queries, from_zone, from_cache, forwarded, failed;
-};
-const struct dns_server_counts *dns_server_counts(const struct dns_server *dns_server);
-
 #endif

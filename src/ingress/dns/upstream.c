@@ -154,18 +154,6 @@ struct upstream *upstream_new(uv_loop_t *loop)
     return upstream;
 }
 
-static void on_tick_closed(uv_handle_t *handle)
-{
-    mem_free(handle->data);
-}
-
-void upstream_free(struct upstream *upstream)
-{
-    close_channel(upstream);
-    buf_fini(&upstream->servers);
-    uv_close((uv_handle_t *)&upstream->tick, on_tick_closed);
-}
-
 static void on_answer(void *context, int status, int timeouts, unsigned char *answer, int length)
 {
     struct question *question = context;

@@ -10,7 +10,6 @@
 struct upstream;
 
 struct upstream *upstream_new(uv_loop_t *loop);
-void upstream_free(struct upstream *upstream);
 
 /* Receives the answer, which is empty on failure. Called once, possibly from within
  * `upstream_query`. */

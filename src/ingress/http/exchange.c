@@ -1,5 +1,6 @@
-/* Forwards a request to a pod and relays the response. If a pod rejects the connection or closes a
- * reused one, it has not seen the request, which is then retried on another pod. */
+/* Forwards a request to a pod and relays the response. If a pod rejects the connection, the request
+ * is retried on another pod. If it closes the connection without a response, only a GET, HEAD or
+ * OPTIONS request is retried, because the pod may have acted on it. */
 #include <string.h>
 
 #include "api_dispatch.h"
@@ -158,7 +159,7 @@ static struct pod *choose_pod(struct downstream *client)
     return backend_choose(backends, client->backend, client->request);
 }
 
-static void try_pod(struct downstream *client)
+void exchange_begin(struct downstream *client)
 {
     struct backends *backends = client->http->backends;
     const struct stream_events events = events_of(client);
@@ -180,11 +181,6 @@ static void try_pod(struct downstream *client)
     }
     client->upstream = pod_connect(backends, client->pod, client->target->pods_speak_h2, &events);
     client->deadline_ms = now_ms(client) + CONNECT_MS;
-}
-
-void exchange_begin(struct downstream *client)
-{
-    try_pod(client);
 }
 
 void exchange_attach(struct downstream *client, int fd)
@@ -388,7 +384,7 @@ static void try_another(struct downstream *client, bool connect_failed)
     if (connect_failed)
         pod_connect_failed(client->http->backends, client->pod);
     leave_pod(client, false);
-    try_pod(client);
+    exchange_begin(client);
 }
 
 static void on_ended(void *user)
