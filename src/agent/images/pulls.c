@@ -200,13 +200,23 @@ void pulls_leave(struct agent_pod *pod)
     pod->pulls_count = 0;
 }
 
+static bool uses_secret(const struct pull *pull, const char *secret)
+{
+    size_t size_bytes = strlen(secret);
+    for (const char *at = pull->secrets; (at = strstr(at, secret)) != NULL; at++)
+        if ((at == pull->secrets || at[-1] == ',') &&
+            (at[size_bytes] == ',' || at[size_bytes] == '\0'))
+            return true;
+    return false;
+}
+
 void pulls_secret_changed(struct agent *agent, const char *secret)
 {
     struct pull *pull = NULL;
     if (agent->images->pulls == NULL)
         return;
     TAILQ_FOREACH (pull, &agent->images->pulls->list, entry)
-        if (pull->state == PULL_FAILED && strstr(pull->secrets, secret) != NULL)
+        if (pull->state == PULL_FAILED && uses_secret(pull, secret))
             pull->next_boot_ms = 0; /* The next tick queues the pull. */
 }
 

@@ -163,7 +163,7 @@ static void link_names(int volume_fd, const char *generation)
     while (before != NULL && (entry = readdir(before)) != NULL) {
         struct stat status;
         bool own = strncmp(entry->d_name, "..", 2) == 0 || strcmp(entry->d_name, ".") == 0;
-        if (own && entry->d_name[2] != '\0' && strcmp(entry->d_name, ".") != 0 &&
+        if (own && strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
             strcmp(entry->d_name, DATA_LINK) != 0 && strcmp(entry->d_name, generation) != 0)
             (void)dirtree_remove(volume_fd, entry->d_name);
         else if (!own && fstatat(volume_fd, entry->d_name, &status, 0) < 0)

@@ -214,7 +214,6 @@ void pods_stop(struct agent *agent, const struct effect *effect)
     if (runtime_stop_pod(agent->runtime, id, grace_ms, (const char *)effect->text.data, &error) ==
         0) {
         pod->in_runtime = true;
-        pod->stop_requested = true;
         return;
     }
     (void)defer_status(agent, pod, WIRE_ASSIGNMENT_STATE_RELEASED, "", "");
