@@ -308,8 +308,8 @@ static void close_all(struct agent *agent)
 
 static void free_all(struct agent *agent)
 {
-    volumes_free(agent);
     listeners_free(agent);
+    volumes_free(agent);
     network_free(agent);
     ingress_proxy_free(agent);
     images_free(agent);
