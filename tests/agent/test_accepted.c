@@ -156,7 +156,7 @@ static bool try_document(json_t *document, json_t *seen)
     return false;
 }
 
-START_TEST(what_is_accepted_is_not_rejected_by_the_runtime)
+START_TEST(valid_manifests_pass_the_runtime_check)
 {
     static const enum model_kind kinds[] = {MODEL_KIND_POD, MODEL_KIND_DEPLOYMENT};
     json_t *seen = json_object();
@@ -186,7 +186,7 @@ static json_t *many(size_t count, const char *text)
 
 /* Uses the longest lists that the schema allows. The object size limit permits only one of env,
  * command and args at a time. */
-START_TEST(the_longest_lists_run)
+START_TEST(maximum_length_lists_pass_the_runtime_check)
 {
     json_t *env = json_array(), *mounts = json_array(), *volumes = json_array();
     for (int i = 0; i < (_i == 0 ? 3000 : 1); i++)
@@ -215,11 +215,11 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("loop/accepted");
+    Suite *suite = suite_create("agent/accepted");
     TCase *tcase = tcase_create("accepted");
     tcase_set_timeout(tcase, 60);
-    tcase_add_test(tcase, what_is_accepted_is_not_rejected_by_the_runtime);
-    tcase_add_loop_test(tcase, the_longest_lists_run, 0, 3);
+    tcase_add_test(tcase, valid_manifests_pass_the_runtime_check);
+    tcase_add_loop_test(tcase, maximum_length_lists_pass_the_runtime_check, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

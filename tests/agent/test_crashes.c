@@ -166,7 +166,7 @@ static const struct {
     {crashes_between_objects, ""},
 };
 
-START_TEST(the_second_failure_names_the_culprit)
+START_TEST(the_second_crash_identifies_the_object)
 {
     run_agent(failures[_i].failure, 2);
     expect_culprit("", false);
@@ -191,7 +191,7 @@ static void crashes_in_another_namespace_during_a_request(void)
     UNREACHABLE();
 }
 
-START_TEST(a_request_counts_at_once_but_only_for_its_own_namespace)
+START_TEST(a_crash_in_a_request_is_limited_to_its_namespace)
 {
     run_agent(crashes_in_another_namespace_during_a_request, 2);
     expect_culprit("", false);
@@ -221,13 +221,13 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("crashes");
+    Suite *suite = suite_create("agent/crashes");
     TCase *tcase = tcase_create("attribution");
     tcase_set_timeout(tcase, 30);
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, the_second_failure_names_the_culprit, 0,
+    tcase_add_loop_test(tcase, the_second_crash_identifies_the_object, 0,
                         sizeof(failures) / sizeof(failures[0]));
-    tcase_add_test(tcase, a_request_counts_at_once_but_only_for_its_own_namespace);
+    tcase_add_test(tcase, a_crash_in_a_request_is_limited_to_its_namespace);
     tcase_add_test(tcase, versions_are_counted_separately);
     tcase_add_test(tcase, a_damaged_file_counts_as_empty);
     suite_add_tcase(suite, tcase);

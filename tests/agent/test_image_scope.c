@@ -38,7 +38,7 @@ START_TEST(pipeline_files_belong_to_their_namespace)
 }
 END_TEST
 
-START_TEST(a_private_image_is_for_the_namespaces_that_pulled_it)
+START_TEST(a_private_image_is_limited_to_namespaces_that_pulled_it)
 {
     char dir[] = "/tmp/shoal-imagescope-XXXXXX", path[200];
     struct image_known image = {.id = "sha256:" HEX64, .is_pulled = true};
@@ -74,11 +74,11 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("loop: image scope");
+    Suite *suite = suite_create("agent/image_scope");
     TCase *tcase = tcase_create("imagescope");
     tcase_add_loop_test(tcase, pipeline_files_belong_to_their_namespace, 0,
                         sizeof(images) / sizeof(images[0]));
-    tcase_add_test(tcase, a_private_image_is_for_the_namespaces_that_pulled_it);
+    tcase_add_test(tcase, a_private_image_is_limited_to_namespaces_that_pulled_it);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

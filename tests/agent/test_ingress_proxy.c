@@ -142,7 +142,7 @@ END_TEST
 
 /* TCP and UDP ports with the same number count as one server. A port that the pod lacks is
  * skipped. */
-START_TEST(names_each_server_once)
+START_TEST(each_server_gets_one_record)
 {
     static const struct model_service_port unnamed[] = {
         {.name = "", .protocol = MODEL_PROTOCOL_TCP, .port = 53},
@@ -198,7 +198,7 @@ static void expect_same(const struct buf *a, const struct buf *b)
     ck_assert_int_eq(memcmp(a->data, b->data, a->size_bytes), 0);
 }
 
-START_TEST(mirror_tells_changes_and_repeats_all)
+START_TEST(table_cache_reports_changes_and_replays_all)
 {
     struct table_cache *mirror = table_cache_new();
     struct buf frames = BUF_INIT, changes = BUF_INIT, expected = BUF_INIT;
@@ -249,7 +249,7 @@ static bool set_large(struct table_cache *mirror, const char *object, uint8_t mi
     return fits;
 }
 
-START_TEST(each_namespace_has_a_budget_in_the_mirror)
+START_TEST(table_cache_has_a_budget_per_namespace)
 {
     struct table_cache *mirror = table_cache_new();
     ck_assert(set_large(mirror, "s/a/one", 15));
@@ -352,7 +352,7 @@ static bool judge(void *user, const char *ingress, uint64_t requests_count, uint
     return judgement->too_many;
 }
 
-START_TEST(judges_the_last_requests)
+START_TEST(error_rate_covers_recent_requests)
 {
     static const struct {
         uint64_t good_count, failed_count; /* Totals since the process started. */
@@ -377,18 +377,18 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("edge");
+    Suite *suite = suite_create("agent/ingress_proxy");
     TCase *cases = tcase_create("names");
     tcase_add_loop_test(cases, writes_resolv_conf, 0,
                         (int)(sizeof(resolvers) / sizeof(resolvers[0])));
     tcase_add_test(cases, names_pods_of_a_headless_service);
     tcase_add_test(cases, names_the_address_of_a_service);
-    tcase_add_test(cases, names_each_server_once);
+    tcase_add_test(cases, each_server_gets_one_record);
     tcase_add_test(cases, pods_with_one_hostname_share_its_entry);
-    tcase_add_test(cases, mirror_tells_changes_and_repeats_all);
-    tcase_add_test(cases, each_namespace_has_a_budget_in_the_mirror);
+    tcase_add_test(cases, table_cache_reports_changes_and_replays_all);
+    tcase_add_test(cases, table_cache_has_a_budget_per_namespace);
     tcase_add_test(cases, services_share_the_reverse_name_of_a_pod);
-    tcase_add_test(cases, judges_the_last_requests);
+    tcase_add_test(cases, error_rate_covers_recent_requests);
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -115,7 +115,7 @@ START_TEST(a_long_sub_path_in_every_mount)
 }
 END_TEST
 
-START_TEST(more_volumes_than_there_is_room_for)
+START_TEST(too_many_volumes)
 {
     json_t *volume = json_pack("{s:s, s:{}}", "name", "v", "emptyDir");
     ck_assert_ptr_null(make_pod(json_object(), 1, repeat(volume, POD_VOLUMES_MAX + 1), NULL));
@@ -177,13 +177,13 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("limits");
+    Suite *suite = suite_create("agent/limits");
     TCase *tcase = tcase_create("limits");
     tcase_set_timeout(tcase, 30);
     tcase_add_test(tcase, env_from_one_config_map_many_times);
     tcase_add_test(tcase, an_image_with_megabytes_of_variables);
     tcase_add_test(tcase, a_long_sub_path_in_every_mount);
-    tcase_add_test(tcase, more_volumes_than_there_is_room_for);
+    tcase_add_test(tcase, too_many_volumes);
     tcase_add_loop_test(tcase, one_config_map_mounted_many_times, 0, 4);
     tcase_add_test(tcase, a_token_is_not_an_object);
     tcase_add_loop_test(tcase, a_malformed_files_annotation, 0,

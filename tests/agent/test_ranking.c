@@ -22,7 +22,7 @@ static struct ranking rank(const char *digest, size_t first, size_t without)
     return ranking;
 }
 
-START_TEST(turns_are_stable)
+START_TEST(ranking_is_stable)
 {
     size_t turns_of[NODES_COUNT + 1] = {0};
     for (int i = 0; i < 500; i++) {
@@ -45,7 +45,7 @@ START_TEST(turns_are_stable)
 }
 END_TEST
 
-START_TEST(only_members_that_can_run_it_are_asked)
+START_TEST(only_compatible_nodes_are_ranked)
 {
     static const struct {
         const char *wanted, *label;
@@ -71,10 +71,10 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("loop ranking");
+    Suite *suite = suite_create("agent/ranking");
     TCase *tcase = tcase_create("all");
-    tcase_add_test(tcase, turns_are_stable);
-    tcase_add_test(tcase, only_members_that_can_run_it_are_asked);
+    tcase_add_test(tcase, ranking_is_stable);
+    tcase_add_test(tcase, only_compatible_nodes_are_ranked);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -355,7 +355,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("walkers");
+    Suite *suite = suite_create("agent/walkers");
     TCase *tcase = tcase_create("walkers");
     tcase_set_timeout(tcase, 30);
     tcase_add_checked_fixture(tcase, setup, teardown);

@@ -46,7 +46,7 @@ static void give(const char *name, const char *role, const char *namespace_name,
     memcpy(token, at(&response, "token"), 65);
 }
 
-START_TEST(without_an_access_nothing_but_health_and_version_responses)
+START_TEST(anonymous_clients_get_only_health_and_version)
 {
     static const struct {
         const char *method, *url;
@@ -96,7 +96,7 @@ START_TEST(tenants_cannot_hold_all_connections)
 }
 END_TEST
 
-START_TEST(roles_hold_at_every_path)
+START_TEST(roles_are_enforced_on_every_path)
 {
     static const struct {
         const char *method, *url, *body;
@@ -208,7 +208,7 @@ static const char *const rooted[] = {
     CONTAINER("\"securityContext\":{\"capabilities\":{\"add\":[\"SYS_ADMIN\"]}}"),
 };
 
-START_TEST(edit_gets_no_pod_that_is_root_on_a_node)
+START_TEST(edit_role_cannot_create_privileged_pods)
 {
     char edit[65], admin[65], shop[65];
     give("edit", "edit", "", edit);
@@ -287,7 +287,7 @@ static const struct {
     {"GET", PODS, "Impersonate-Group: system:masters\r\n", NULL},
 };
 
-START_TEST(edit_finds_no_detour_to_root)
+START_TEST(edit_role_cannot_escalate_indirectly)
 {
     char edit[65];
     give("edit", "edit", "", edit);
@@ -324,7 +324,7 @@ END_TEST
 
 /* ---- credential lifecycle */
 
-START_TEST(a_revoked_or_ended_access_is_rejected_and_its_watches_end)
+START_TEST(a_revoked_or_expired_credential_is_rejected_and_its_watches_close)
 {
     char first[65], second[65], header[200];
     struct rig_connection watch;
@@ -354,7 +354,7 @@ START_TEST(a_revoked_or_ended_access_is_rejected_and_its_watches_end)
 }
 END_TEST
 
-START_TEST(accesses_are_listed_without_their_secrets)
+START_TEST(credentials_are_listed_without_their_secrets)
 {
     char token[65];
     give("eve", "edit", "shop", token);
@@ -387,7 +387,7 @@ static const char *const nonsense[] = {
     "\"view\"}",
 };
 
-START_TEST(nonsense_is_rejected)
+START_TEST(invalid_requests_are_rejected)
 {
     again("POST", ACCESS, nonsense[_i], 400);
     again("DELETE", ACCESS "/nobody", NULL, 404);
@@ -395,7 +395,7 @@ START_TEST(nonsense_is_rejected)
 }
 END_TEST
 
-START_TEST(the_administrator_of_a_namespace_gives_access_to_it_only)
+START_TEST(a_namespace_admin_grants_access_only_to_that_namespace)
 {
     char shop[65], other[65];
     give("boss", "admin", "shop", shop);
@@ -448,7 +448,7 @@ END_TEST
 
 /* ---- impersonation and self reviews */
 
-START_TEST(a_member_that_passes_a_request_on_says_whose_it_is)
+START_TEST(a_forwarding_peer_identifies_the_user)
 {
     static const struct {
         const char *header;
@@ -473,7 +473,7 @@ START_TEST(a_member_that_passes_a_request_on_says_whose_it_is)
 }
 END_TEST
 
-START_TEST(clients_can_ask_what_they_may)
+START_TEST(self_subject_access_review)
 {
     static const struct {
         const char *attributes;
@@ -506,7 +506,7 @@ START_TEST(clients_can_ask_what_they_may)
 }
 END_TEST
 
-START_TEST(writes_are_logged_with_who_made_them)
+START_TEST(writes_are_logged_with_their_user)
 {
     char token[65];
     give("carol", "edit", "", token);
@@ -517,26 +517,27 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api: access");
+    Suite *suite = suite_create("api/credentials");
     TCase *tcase = tcase_create("access");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, without_an_access_nothing_but_health_and_version_responses);
-    tcase_add_test(tcase, roles_hold_at_every_path);
+    tcase_add_test(tcase, anonymous_clients_get_only_health_and_version);
+    tcase_add_test(tcase, roles_are_enforced_on_every_path);
     tcase_add_test(tcase, tenants_cannot_hold_all_connections);
     tcase_add_test(tcase, rejections_are_worded_as_in_kubernetes);
-    tcase_add_loop_test(tcase, edit_gets_no_pod_that_is_root_on_a_node, 0,
+    tcase_add_loop_test(tcase, edit_role_cannot_create_privileged_pods, 0,
                         sizeof(rooted) / sizeof(rooted[0]));
-    tcase_add_loop_test(tcase, edit_finds_no_detour_to_root, 0,
+    tcase_add_loop_test(tcase, edit_role_cannot_escalate_indirectly, 0,
                         sizeof(detours) / sizeof(detours[0]));
     tcase_add_test(tcase, edit_may_publish_a_port);
-    tcase_add_test(tcase, a_revoked_or_ended_access_is_rejected_and_its_watches_end);
-    tcase_add_test(tcase, accesses_are_listed_without_their_secrets);
-    tcase_add_loop_test(tcase, nonsense_is_rejected, 0, sizeof(nonsense) / sizeof(nonsense[0]));
+    tcase_add_test(tcase, a_revoked_or_expired_credential_is_rejected_and_its_watches_close);
+    tcase_add_test(tcase, credentials_are_listed_without_their_secrets);
+    tcase_add_loop_test(tcase, invalid_requests_are_rejected, 0,
+                        sizeof(nonsense) / sizeof(nonsense[0]));
     tcase_add_test(tcase, a_role_does_not_reach_beyond_its_namespace);
-    tcase_add_test(tcase, the_administrator_of_a_namespace_gives_access_to_it_only);
-    tcase_add_test(tcase, a_member_that_passes_a_request_on_says_whose_it_is);
-    tcase_add_test(tcase, clients_can_ask_what_they_may);
-    tcase_add_test(tcase, writes_are_logged_with_who_made_them);
+    tcase_add_test(tcase, a_namespace_admin_grants_access_only_to_that_namespace);
+    tcase_add_test(tcase, a_forwarding_peer_identifies_the_user);
+    tcase_add_test(tcase, self_subject_access_review);
+    tcase_add_test(tcase, writes_are_logged_with_their_user);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -35,7 +35,7 @@ static size_t count(const char *url)
     return json_array_size(json_object_get(response.json, "items"));
 }
 
-START_TEST(a_collection_goes_as_its_selectors_say)
+START_TEST(collection_delete_honors_selectors)
 {
     char body[200];
     for (int i = 0; i < 40; i++) { /* More than one batch. */
@@ -53,7 +53,7 @@ START_TEST(a_collection_goes_as_its_selectors_say)
 }
 END_TEST
 
-START_TEST(a_pod_has_as_long_to_end_as_the_client_says)
+START_TEST(delete_honors_the_requested_grace_period)
 {
     static const struct {
         const char *query, *body;
@@ -102,7 +102,7 @@ START_TEST(wrong_options_are_rejected)
 }
 END_TEST
 
-START_TEST(an_eviction_ends_a_pod)
+START_TEST(an_eviction_terminates_a_pod)
 {
     static const char pod[] = "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"containers\":[{\"name\":"
                               "\"main\",\"image\":\"web:1\"}]}}";
@@ -123,7 +123,7 @@ END_TEST
 
 /* An older version may have stored an object that is invalid today, so the rest of this write is
  * not validated. */
-START_TEST(the_last_finalizer_comes_off_whatever_else_is_wrong)
+START_TEST(the_last_finalizer_can_be_removed_from_an_invalid_object)
 {
     static const char wrong[] =
         "{\"metadata\":{\"name\":\"c\",\"annotations\":{\"shoal.dev/files\":\"7\"}}}";
@@ -155,14 +155,14 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api: delete");
+    Suite *suite = suite_create("api/delete");
     TCase *tcase = tcase_create("delete");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, a_collection_goes_as_its_selectors_say);
-    tcase_add_test(tcase, a_pod_has_as_long_to_end_as_the_client_says);
+    tcase_add_test(tcase, collection_delete_honors_selectors);
+    tcase_add_test(tcase, delete_honors_the_requested_grace_period);
     tcase_add_test(tcase, wrong_options_are_rejected);
-    tcase_add_test(tcase, an_eviction_ends_a_pod);
-    tcase_add_test(tcase, the_last_finalizer_comes_off_whatever_else_is_wrong);
+    tcase_add_test(tcase, an_eviction_terminates_a_pod);
+    tcase_add_test(tcase, the_last_finalizer_can_be_removed_from_an_invalid_object);
     tcase_add_test(tcase, an_object_that_owns_itself_does_not_wait_for_itself);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

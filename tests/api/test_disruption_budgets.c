@@ -62,7 +62,7 @@ static void evict(bool ready, const char *query, int status)
     again("POST", url, EVICTION, status);
 }
 
-START_TEST(a_budget_says_what_may_go)
+START_TEST(status_reports_allowed_disruptions)
 {
     given_pods();
     again("POST", BUDGETS, BUDGET("b", "\"minAvailable\":\"50%\""), 201);
@@ -97,7 +97,7 @@ START_TEST(an_eviction_waits_for_the_budget)
 }
 END_TEST
 
-START_TEST(a_pod_has_one_budget)
+START_TEST(eviction_fails_with_multiple_budgets)
 {
     given_pods();
     again("POST", BUDGETS, BUDGET("a", "\"maxUnavailable\":1"), 201);
@@ -108,7 +108,7 @@ START_TEST(a_pod_has_one_budget)
 END_TEST
 
 /* The new coordinator does not know yet which evictions its predecessor allowed. */
-START_TEST(a_member_that_has_just_started_waits)
+START_TEST(a_new_coordinator_waits_before_allowing_evictions)
 {
     again("POST", DEPLOYMENTS, DEPLOYMENT("web", 3), 201);
     rig_turn(&rig, 100);
@@ -122,13 +122,13 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api: budgets");
+    Suite *suite = suite_create("api/disruption_budgets");
     TCase *tcase = tcase_create("budgets");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, a_budget_says_what_may_go);
+    tcase_add_test(tcase, status_reports_allowed_disruptions);
     tcase_add_test(tcase, an_eviction_waits_for_the_budget);
-    tcase_add_test(tcase, a_pod_has_one_budget);
-    tcase_add_test(tcase, a_member_that_has_just_started_waits);
+    tcase_add_test(tcase, eviction_fails_with_multiple_budgets);
+    tcase_add_test(tcase, a_new_coordinator_waits_before_allowing_evictions);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -86,7 +86,7 @@ static void mint(int way)
     buf_fini(&decoded);
 }
 
-START_TEST(a_later_binding_counts_in_the_namespace_only)
+START_TEST(a_later_binding_applies_only_in_the_namespace)
 {
 #define ALL NAMED("User", "carol") "," ROBOT "," NAMED("Group", "system:serviceaccounts:default")
     mint(_i);
@@ -107,7 +107,7 @@ END_TEST
 static const char *const outside[] = {RBAC "/clusterrolebindings",
                                       RBAC "/namespaces/kube-system/rolebindings"};
 
-START_TEST(an_account_with_rights_elsewhere_is_not_for_tenants)
+START_TEST(tenants_cannot_use_an_account_with_rights_elsewhere)
 {
     again("POST", RBAC "/namespaces/default/rolebindings", BINDING("b", ROBOT, "edit"), 201);
     ck_assert_int_eq(as(tenant, "POST", PODS, POD("before", AS_ROBOT)), 201);
@@ -130,7 +130,7 @@ START_TEST(an_account_with_rights_elsewhere_is_not_for_tenants)
 }
 END_TEST
 
-START_TEST(a_tenant_does_not_enter_a_pod_that_is_root_on_its_node)
+START_TEST(a_tenant_cannot_exec_into_a_privileged_pod)
 {
     again("POST", PODS, POD("root", "\"hostPID\":true,"), 201);
     again("POST", PODS, POD("plain", ""), 201);
@@ -141,7 +141,7 @@ START_TEST(a_tenant_does_not_enter_a_pod_that_is_root_on_its_node)
 }
 END_TEST
 
-START_TEST(a_tenant_does_not_take_the_name_of_the_default_access)
+START_TEST(a_tenant_cannot_take_the_default_credential_name)
 {
     ck_assert_int_eq(as(tenant, "POST", "/shoal/v1/access",
                         "{\"name\":\"admin\",\"role\":\"view\",\"namespace\":\"default\"}"),
@@ -149,7 +149,7 @@ START_TEST(a_tenant_does_not_take_the_name_of_the_default_access)
 }
 END_TEST
 
-START_TEST(a_tenant_does_not_pin_an_image_by_hand)
+START_TEST(a_tenant_cannot_pin_an_image_manually)
 {
 #define REPLICASETS "/apis/apps/v1/namespaces/default/replicasets"
 #define HEX16       "0123456789abcdef"
@@ -206,7 +206,7 @@ static void become(const char *rules)
 #define RULE(verbs, resources, more)                                                               \
     "{\"verbs\":[" verbs "],\"apiGroups\":[\"*\"],\"resources\":[" resources "]" more "}"
 
-START_TEST(binding_a_role_takes_the_verb_bind_on_that_role)
+START_TEST(binding_a_role_requires_the_bind_verb)
 {
     become(RULE("\"*\"", "\"clusterrolebindings\"", "") "," RULE(
         "\"create\",\"bind\"", "\"clusterroles\"", ",\"resourceNames\":[\"view\"]"));
@@ -215,7 +215,7 @@ START_TEST(binding_a_role_takes_the_verb_bind_on_that_role)
 }
 END_TEST
 
-START_TEST(writing_a_role_takes_the_verb_escalate)
+START_TEST(writing_a_role_requires_the_escalate_verb)
 {
     become(RULE("\"update\",\"bind\"", "\"clusterroles\"", ""));
     ck_assert_int_eq(
@@ -339,17 +339,17 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api: escalation");
+    Suite *suite = suite_create("api/escalation");
     TCase *tcase = tcase_create("escalation");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, a_later_binding_counts_in_the_namespace_only, 0, 3);
-    tcase_add_loop_test(tcase, an_account_with_rights_elsewhere_is_not_for_tenants, 0, 2);
-    tcase_add_test(tcase, a_tenant_does_not_enter_a_pod_that_is_root_on_its_node);
-    tcase_add_test(tcase, a_tenant_does_not_take_the_name_of_the_default_access);
-    tcase_add_test(tcase, a_tenant_does_not_pin_an_image_by_hand);
+    tcase_add_loop_test(tcase, a_later_binding_applies_only_in_the_namespace, 0, 3);
+    tcase_add_loop_test(tcase, tenants_cannot_use_an_account_with_rights_elsewhere, 0, 2);
+    tcase_add_test(tcase, a_tenant_cannot_exec_into_a_privileged_pod);
+    tcase_add_test(tcase, a_tenant_cannot_take_the_default_credential_name);
+    tcase_add_test(tcase, a_tenant_cannot_pin_an_image_manually);
     tcase_add_test(tcase, an_equal_hash_does_not_make_templates_equal);
-    tcase_add_test(tcase, binding_a_role_takes_the_verb_bind_on_that_role);
-    tcase_add_test(tcase, writing_a_role_takes_the_verb_escalate);
+    tcase_add_test(tcase, binding_a_role_requires_the_bind_verb);
+    tcase_add_test(tcase, writing_a_role_requires_the_escalate_verb);
     tcase_add_test(tcase, patch_does_not_create_and_status_shows_no_secret);
     tcase_add_loop_test(tcase, a_token_and_its_watches_expire_with_the_pod, 0, 2);
     tcase_add_test(tcase, the_token_of_a_replica_expires_with_it);

@@ -74,7 +74,7 @@ static void report_pod(const struct wire_container_status *status)
 
 /* ---- pods */
 
-START_TEST(a_pod_tells_of_its_life)
+START_TEST(pod_lifecycle_is_recorded)
 {
     container = (struct wire_container_status){.name = text_of("main")};
     report.state = WIRE_ASSIGNMENT_STATE_STARTING;
@@ -97,7 +97,7 @@ START_TEST(a_pod_tells_of_its_life)
 }
 END_TEST
 
-START_TEST(what_repeats_is_counted)
+START_TEST(repeated_events_are_counted)
 {
     struct wire_container_status waiting = {.reason = text_of("CrashLoopBackOff"),
                                             .message = text_of("back-off 10 s")};
@@ -116,7 +116,7 @@ START_TEST(what_repeats_is_counted)
 }
 END_TEST
 
-START_TEST(a_pod_that_fits_nowhere_says_so)
+START_TEST(an_unschedulable_pod_records_an_event)
 {
     static const char big[] = "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"containers\":[{\"name\":"
                               "\"main\",\"image\":\"web:1\",\"resources\":{\"requests\":{\"cpu\":"
@@ -133,7 +133,7 @@ END_TEST
 
 /* ---- workloads */
 
-START_TEST(a_workload_tells_how_it_was_scaled)
+START_TEST(scaling_is_recorded)
 {
     again("POST", DEPLOYMENTS, DEPLOYMENT("web", 2), 201);
     again("PUT", DEPLOYMENTS "/web", DEPLOYMENT("web", 1), 200);
@@ -144,7 +144,7 @@ START_TEST(a_workload_tells_how_it_was_scaled)
 }
 END_TEST
 
-START_TEST(a_cronjob_tells_of_its_jobs)
+START_TEST(a_cronjob_records_its_jobs)
 {
     static const char body[] =
         "{\"metadata\":{\"name\":\"c\"},\"spec\":{\"schedule\":\"* * * * *\",\"jobTemplate\":{"
@@ -185,7 +185,7 @@ START_TEST(events_are_read_like_objects)
 }
 END_TEST
 
-START_TEST(a_watch_tells_what_is_new)
+START_TEST(a_watch_reports_new_events)
 {
     struct rig_connection connection;
     static const char request[] =
@@ -207,7 +207,7 @@ START_TEST(a_watch_tells_what_is_new)
 END_TEST
 
 /* Creates more events than a watch fetches from a node in one request. */
-START_TEST(a_watch_misses_nothing_of_a_burst)
+START_TEST(a_watch_misses_no_event_in_a_burst)
 {
     struct rig_connection connection;
     static const char request[] = "GET " EVENTS "?watch=1 HTTP/1.1\r\nHost: x\r\n\r\n";
@@ -236,17 +236,17 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api: events");
+    Suite *suite = suite_create("api/events");
     TCase *tcase = tcase_create("events");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, a_pod_tells_of_its_life);
-    tcase_add_test(tcase, what_repeats_is_counted);
-    tcase_add_test(tcase, a_pod_that_fits_nowhere_says_so);
-    tcase_add_test(tcase, a_workload_tells_how_it_was_scaled);
-    tcase_add_test(tcase, a_cronjob_tells_of_its_jobs);
+    tcase_add_test(tcase, pod_lifecycle_is_recorded);
+    tcase_add_test(tcase, repeated_events_are_counted);
+    tcase_add_test(tcase, an_unschedulable_pod_records_an_event);
+    tcase_add_test(tcase, scaling_is_recorded);
+    tcase_add_test(tcase, a_cronjob_records_its_jobs);
     tcase_add_test(tcase, events_are_read_like_objects);
-    tcase_add_test(tcase, a_watch_tells_what_is_new);
-    tcase_add_test(tcase, a_watch_misses_nothing_of_a_burst);
+    tcase_add_test(tcase, a_watch_reports_new_events);
+    tcase_add_test(tcase, a_watch_misses_no_event_in_a_burst);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -30,7 +30,7 @@ static void put(const char *text)
     rig_put(&connection, text, strlen(text));
 }
 
-START_TEST(a_request_may_come_in_any_two_pieces)
+START_TEST(a_request_may_be_split_anywhere)
 {
     static const char request[] = "GET /version?a=%41+b HTTP/1.1\r\nHost: x\r\n\r\n";
     for (size_t i = 0; i <= strlen(request); i++) {
@@ -59,7 +59,7 @@ START_TEST(pipelined_requests_are_answered_in_order)
 }
 END_TEST
 
-START_TEST(a_write_holds_back_what_is_behind_it)
+START_TEST(a_write_blocks_pipelined_requests)
 {
     static const char body[] = DEPLOYMENT("a", 0);
     struct buf text = BUF_INIT;
@@ -81,7 +81,7 @@ START_TEST(a_write_holds_back_what_is_behind_it)
 }
 END_TEST
 
-START_TEST(a_disk_that_takes_too_long_is_told)
+START_TEST(a_slow_disk_is_reported)
 {
     static const char body[] = DEPLOYMENT("a", 0);
     struct buf text = BUF_INIT;
@@ -96,7 +96,7 @@ START_TEST(a_disk_that_takes_too_long_is_told)
 }
 END_TEST
 
-START_TEST(a_client_may_go_while_its_write_is_under_way)
+START_TEST(a_client_may_disconnect_during_its_write)
 {
     static const char body[] = DEPLOYMENT("a", 0);
     struct buf text = BUF_INIT;
@@ -125,7 +125,7 @@ START_TEST(keep_alive_and_close)
 }
 END_TEST
 
-START_TEST(chunked_bodies_are_joined)
+START_TEST(chunked_bodies_are_decoded)
 {
     static const char body[] = DEPLOYMENT("a", 0);
     struct buf text = BUF_INIT;
@@ -142,7 +142,7 @@ START_TEST(chunked_bodies_are_joined)
 }
 END_TEST
 
-START_TEST(an_authenticated_client_is_told_to_continue)
+START_TEST(an_authenticated_client_gets_100_continue)
 {
     put("POST " DEPLOYMENTS " HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n");
     ck_assert_str_eq(buf_text(&connection.output), "HTTP/1.1 100 Continue\r\n\r\n");
@@ -180,7 +180,7 @@ static const char *const noise[] = {
     "POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n0;x\r\n\r\n",
 };
 
-START_TEST(noise_is_rejected_and_the_connection_ends)
+START_TEST(malformed_requests_are_rejected_and_close_the_connection)
 {
     put(noise[_i]);
     take_response(&connection, &response);
@@ -219,7 +219,7 @@ START_TEST(bodies_have_a_limit)
 }
 END_TEST
 
-START_TEST(what_is_not_served_says_so)
+START_TEST(unsupported_requests_get_an_error)
 {
     static const struct {
         const char *method, *url;
@@ -260,7 +260,7 @@ END_TEST
 
 /* ---- image uploads */
 
-START_TEST(an_image_is_taken_as_it_comes)
+START_TEST(an_image_upload_is_streamed)
 {
     put("POST /shoal/v1/images HTTP/1.1\r\nContent-Length: 10\r\n\r\nabcde");
     rig_turn(&rig, 1);
@@ -272,7 +272,7 @@ START_TEST(an_image_is_taken_as_it_comes)
 }
 END_TEST
 
-START_TEST(a_rejected_image_is_told_at_its_end)
+START_TEST(a_rejected_image_is_reported_after_the_upload)
 {
     put("POST /shoal/v1/images HTTP/1.1\r\nContent-Length: 4\r\n\r\n!abc");
     take_response(&connection, &response);
@@ -282,7 +282,7 @@ START_TEST(a_rejected_image_is_told_at_its_end)
 END_TEST
 
 /* No upload may stay open, however it stops. The teardown checks this. */
-START_TEST(an_upload_that_breaks_is_given_up)
+START_TEST(an_interrupted_upload_is_aborted)
 {
     switch (_i) {
     case 0: /* The client disconnects during the upload. */
@@ -356,7 +356,7 @@ START_TEST(a_body_that_trickles_times_out)
 END_TEST
 
 /* A client may read an open-ended stream slowly, but it may not stall forever. */
-START_TEST(an_response_that_is_never_read_ends)
+START_TEST(an_unread_response_times_out)
 {
     put("GET /api/v1/namespaces?watch=true HTTP/1.1\r\n\r\n");
     later(1000000);
@@ -371,7 +371,7 @@ START_TEST(an_response_that_is_never_read_ends)
 }
 END_TEST
 
-START_TEST(who_holds_most_memory_is_cut_off)
+START_TEST(the_client_using_the_most_memory_is_disconnected)
 {
     struct rig_connection greedy;
     struct rig_connection modest;
@@ -387,7 +387,7 @@ START_TEST(who_holds_most_memory_is_cut_off)
 }
 END_TEST
 
-START_TEST(root_on_this_node_always_gets_in)
+START_TEST(local_root_can_always_connect)
 {
     static struct rig_connection crowd[API_CONNECTIONS_REMOTE_MAX];
     struct rig_connection local;
@@ -406,32 +406,32 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api: http");
+    Suite *suite = suite_create("api/http");
     TCase *tcase = tcase_create("http");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, a_request_may_come_in_any_two_pieces);
+    tcase_add_test(tcase, a_request_may_be_split_anywhere);
     tcase_add_test(tcase, pipelined_requests_are_answered_in_order);
-    tcase_add_test(tcase, a_write_holds_back_what_is_behind_it);
-    tcase_add_test(tcase, a_disk_that_takes_too_long_is_told);
-    tcase_add_test(tcase, a_client_may_go_while_its_write_is_under_way);
+    tcase_add_test(tcase, a_write_blocks_pipelined_requests);
+    tcase_add_test(tcase, a_slow_disk_is_reported);
+    tcase_add_test(tcase, a_client_may_disconnect_during_its_write);
     tcase_add_test(tcase, keep_alive_and_close);
-    tcase_add_test(tcase, chunked_bodies_are_joined);
-    tcase_add_test(tcase, an_authenticated_client_is_told_to_continue);
+    tcase_add_test(tcase, chunked_bodies_are_decoded);
+    tcase_add_test(tcase, an_authenticated_client_gets_100_continue);
     tcase_add_test(tcase, the_body_of_an_unauthenticated_request_is_not_awaited);
-    tcase_add_loop_test(tcase, noise_is_rejected_and_the_connection_ends, 0,
+    tcase_add_loop_test(tcase, malformed_requests_are_rejected_and_close_the_connection, 0,
                         (int)(sizeof(noise) / sizeof(noise[0])));
     tcase_add_test(tcase, headers_have_a_limit);
     tcase_add_test(tcase, bodies_have_a_limit);
-    tcase_add_test(tcase, what_is_not_served_says_so);
+    tcase_add_test(tcase, unsupported_requests_get_an_error);
     tcase_add_test(tcase, connections_have_a_limit);
-    tcase_add_test(tcase, an_image_is_taken_as_it_comes);
-    tcase_add_test(tcase, a_rejected_image_is_told_at_its_end);
-    tcase_add_loop_test(tcase, an_upload_that_breaks_is_given_up, 0, 4);
+    tcase_add_test(tcase, an_image_upload_is_streamed);
+    tcase_add_test(tcase, a_rejected_image_is_reported_after_the_upload);
+    tcase_add_loop_test(tcase, an_interrupted_upload_is_aborted, 0, 4);
     tcase_add_test(tcase, a_half_sent_request_times_out);
     tcase_add_test(tcase, a_body_that_trickles_times_out);
-    tcase_add_test(tcase, an_response_that_is_never_read_ends);
-    tcase_add_test(tcase, who_holds_most_memory_is_cut_off);
-    tcase_add_test(tcase, root_on_this_node_always_gets_in);
+    tcase_add_test(tcase, an_unread_response_times_out);
+    tcase_add_test(tcase, the_client_using_the_most_memory_is_disconnected);
+    tcase_add_test(tcase, local_root_can_always_connect);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -185,7 +185,7 @@ static void expect_out(const char *part, bool wanted)
                   buf_text(&connection.output));
 }
 
-START_TEST(test_trace_tells_messages_while_followed)
+START_TEST(test_trace_reports_messages_while_followed)
 {
     ping();
     expect_out("ping", false);
@@ -206,7 +206,7 @@ START_TEST(test_trace_tells_messages_while_followed)
 }
 END_TEST
 
-START_TEST(test_trace_counts_what_a_slow_reader_loses)
+START_TEST(test_trace_counts_messages_dropped_for_a_slow_reader)
 {
     (void)get("/shoal/v1/gossip/trace");
     connection.queued_bytes = (size_t)1 << 20;
@@ -219,7 +219,7 @@ START_TEST(test_trace_counts_what_a_slow_reader_loses)
 }
 END_TEST
 
-START_TEST(test_trace_of_a_stranger)
+START_TEST(test_trace_of_an_unknown_node)
 {
     (void)get("/shoal/v1/gossip/trace?node=m9");
     expect_out("HTTP/1.1 404", true);
@@ -257,7 +257,7 @@ static const struct {
      "20\n"},
 };
 
-START_TEST(requests_are_told_by_node)
+START_TEST(requests_are_reported_per_node)
 {
     struct response response;
     EXPECT(&rig, "GET", "/shoal/v1/requests", NULL, 200, &response);
@@ -274,7 +274,7 @@ START_TEST(requests_are_told_by_node)
 END_TEST
 
 /* Sends the requests that `kubectl top` and Prometheus send. */
-START_TEST(use_is_told)
+START_TEST(usage_is_reported)
 {
     static const char *const pods[] = {"a", "b"};
     struct response response;
@@ -289,16 +289,16 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api inspect");
+    Suite *suite = suite_create("api/introspection");
     TCase *tcase = tcase_create("inspect");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, test_metrics);
     tcase_add_test(tcase, test_gossip_status);
-    tcase_add_test(tcase, test_trace_tells_messages_while_followed);
-    tcase_add_test(tcase, test_trace_counts_what_a_slow_reader_loses);
-    tcase_add_test(tcase, test_trace_of_a_stranger);
-    tcase_add_test(tcase, requests_are_told_by_node);
-    tcase_add_loop_test(tcase, use_is_told, 0, sizeof(metered) / sizeof(metered[0]));
+    tcase_add_test(tcase, test_trace_reports_messages_while_followed);
+    tcase_add_test(tcase, test_trace_counts_messages_dropped_for_a_slow_reader);
+    tcase_add_test(tcase, test_trace_of_an_unknown_node);
+    tcase_add_test(tcase, requests_are_reported_per_node);
+    tcase_add_loop_test(tcase, usage_is_reported, 0, sizeof(metered) / sizeof(metered[0]));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

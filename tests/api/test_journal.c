@@ -97,7 +97,7 @@ static void change_one(struct world *world)
 }
 
 /* Fails if journal_note() leaves an updated entry at its old position. */
-START_TEST(who_follows_has_what_there_is)
+START_TEST(clients_converge_on_the_current_state)
 {
     struct world world = {.now = at_ms(0)};
     prng_seed(&world.prng, (uint64_t)_i);
@@ -122,7 +122,7 @@ END_TEST
 
 /* ---- resuming */
 
-START_TEST(a_revision_of_this_peer_resumes_where_it_was)
+START_TEST(a_local_revision_resumes_exactly)
 {
     struct journal *journal = journal_new(at_ms(0));
     uint64_t position = 0;
@@ -138,7 +138,7 @@ START_TEST(a_revision_of_this_peer_resumes_where_it_was)
 END_TEST
 
 /* For a revision from another peer, the journal cannot know which changes the client has seen. */
-START_TEST(a_revision_of_another_peer_resumes_a_minute_before)
+START_TEST(a_remote_revision_replays_the_last_minute)
 {
     struct journal *journal = journal_new(at_ms(0));
     uint64_t position = 0, elsewhere = at_ms(100000).wall_ms << 16;
@@ -160,7 +160,7 @@ START_TEST(a_revision_of_another_peer_resumes_a_minute_before)
 }
 END_TEST
 
-START_TEST(what_is_forgotten_is_not_resumed)
+START_TEST(an_expired_revision_is_not_resumed)
 {
     struct journal *journal = journal_new(at_ms(0));
     uint64_t position = 0, revision = journal_revision(journal, at_ms(100), PEER);
@@ -188,12 +188,12 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api: journal");
+    Suite *suite = suite_create("api/journal");
     TCase *tcase = tcase_create("journal");
-    tcase_add_loop_test(tcase, who_follows_has_what_there_is, 0, 50);
-    tcase_add_test(tcase, a_revision_of_this_peer_resumes_where_it_was);
-    tcase_add_test(tcase, a_revision_of_another_peer_resumes_a_minute_before);
-    tcase_add_test(tcase, what_is_forgotten_is_not_resumed);
+    tcase_add_loop_test(tcase, clients_converge_on_the_current_state, 0, 50);
+    tcase_add_test(tcase, a_local_revision_resumes_exactly);
+    tcase_add_test(tcase, a_remote_revision_replays_the_last_minute);
+    tcase_add_test(tcase, an_expired_revision_is_not_resumed);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -49,7 +49,7 @@ static void assert_no_secret(void)
         ck_assert_ptr_null(strstr(response.text, traces[i]));
 }
 
-START_TEST(a_rotation_goes_step_by_step)
+START_TEST(rotation_steps_are_enforced_in_order)
 {
     again("GET", KEYS, NULL, 200);
     ck_assert_str_eq(state_of(1), "sealing");
@@ -93,7 +93,7 @@ static const char *const nonsense[] = {
     "{\"action\":\"remove\",\"id\":1,\"force\":1}",
 };
 
-START_TEST(nonsense_is_rejected)
+START_TEST(invalid_requests_are_rejected)
 {
     again("POST", KEYS, nonsense[_i], 400);
     again("GET", KEYS, NULL, 200);
@@ -101,7 +101,7 @@ START_TEST(nonsense_is_rejected)
 }
 END_TEST
 
-START_TEST(bans_name_nodes_that_are_known)
+START_TEST(bans_require_a_known_node)
 {
     again("GET", BANS, NULL, 200);
     ck_assert_uint_eq(json_array_size(json_object_get(response.json, "items")), 0);
@@ -116,13 +116,14 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api: keys");
+    Suite *suite = suite_create("api/keys");
     TCase *tcase = tcase_create("keys");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, a_rotation_goes_step_by_step);
+    tcase_add_test(tcase, rotation_steps_are_enforced_in_order);
     tcase_add_test(tcase, the_authority_is_not_renewed_without_a_reason);
-    tcase_add_loop_test(tcase, nonsense_is_rejected, 0, sizeof(nonsense) / sizeof(nonsense[0]));
-    tcase_add_test(tcase, bans_name_nodes_that_are_known);
+    tcase_add_loop_test(tcase, invalid_requests_are_rejected, 0,
+                        sizeof(nonsense) / sizeof(nonsense[0]));
+    tcase_add_test(tcase, bans_require_a_known_node);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -89,7 +89,7 @@ END_TEST
     "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"name\":\"c\"},\"data\":{" data  \
     "}}"
 
-START_TEST(managers_apply_side_by_side)
+START_TEST(multiple_managers_can_apply)
 {
     patch(MAPS "/c?fieldManager=a", APPLY, MAP("\"x\":\"1\""), 201);
     patch(MAPS "/c?fieldManager=b", APPLY, MAP("\"y\":\"1\""), 200);
@@ -109,7 +109,7 @@ START_TEST(managers_apply_side_by_side)
 }
 END_TEST
 
-START_TEST(unknown_fields_are_treated_as_the_client_asks)
+START_TEST(field_validation_follows_the_request)
 {
     static const char body[] = "{\"metadata\":{\"name\":\"c\"},\"dada\":{}}";
     again("POST", MAPS, body, 400);
@@ -162,7 +162,7 @@ START_TEST(a_workload_is_scaled)
 }
 END_TEST
 
-START_TEST(lists_are_selected)
+START_TEST(lists_honor_selectors)
 {
     again("POST", DEPLOYMENTS, DEPLOYMENT("a", 1), 201);
     again("POST", DEPLOYMENTS, DEPLOYMENT("b", 2), 201);
@@ -220,7 +220,7 @@ START_TEST(lists_are_tables_for_kubectl)
 END_TEST
 
 /* client-go sends neither kind nor apiVersion, and may use generateName. */
-START_TEST(what_the_url_says_need_not_be_in_the_body)
+START_TEST(the_body_may_omit_fields_given_by_the_url)
 {
     again("POST", "/api/v1/namespaces", "{\"metadata\":{\"name\":\"lab\"}}", 201);
     ck_assert_str_eq(at(&response, "kind"), "Namespace");
@@ -251,7 +251,7 @@ END_TEST
 
 /* ---- nodes */
 
-START_TEST(nodes_are_marked_and_not_written)
+START_TEST(nodes_allow_only_label_and_taint_changes)
 {
     static const struct {
         const char *method, *url, *body;
@@ -358,18 +358,18 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api: kubernetes");
+    Suite *suite = suite_create("api/kubernetes");
     TCase *tcase = tcase_create("clients");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, an_object_is_patched);
-    tcase_add_test(tcase, nodes_are_marked_and_not_written);
+    tcase_add_test(tcase, nodes_allow_only_label_and_taint_changes);
     tcase_add_test(tcase, a_bad_patch_changes_nothing);
-    tcase_add_test(tcase, managers_apply_side_by_side);
-    tcase_add_test(tcase, unknown_fields_are_treated_as_the_client_asks);
+    tcase_add_test(tcase, multiple_managers_can_apply);
+    tcase_add_test(tcase, field_validation_follows_the_request);
     tcase_add_test(tcase, a_workload_is_scaled);
-    tcase_add_test(tcase, lists_are_selected);
+    tcase_add_test(tcase, lists_honor_selectors);
     tcase_add_test(tcase, lists_are_tables_for_kubectl);
-    tcase_add_test(tcase, what_the_url_says_need_not_be_in_the_body);
+    tcase_add_test(tcase, the_body_may_omit_fields_given_by_the_url);
     tcase_add_test(tcase, a_deletion_has_preconditions);
     tcase_add_test(tcase, an_older_version_is_translated);
     tcase_add_test(tcase, the_name_and_address_of_the_api_are_rejected);

@@ -44,7 +44,7 @@ static const char *token(void)
         json_object_get(json_object_get(metadata, "annotations"), "shoal.dev/fencing-token"));
 }
 
-START_TEST(a_lease_is_made_read_renewed_and_released)
+START_TEST(a_lease_is_created_read_renewed_and_released)
 {
     again("GET", LEASES "/a", NULL, 404);
     again("POST", LEASES, LEASE("a", "me", 15, ""), 201);
@@ -86,7 +86,7 @@ START_TEST(a_lease_can_be_created_in_protobuf)
 }
 END_TEST
 
-START_TEST(nobody_takes_what_is_held)
+START_TEST(a_held_lease_cannot_be_taken)
 {
     char first[32];
     again("POST", LEASES, LEASE("a", "me", 2, ""), 201);
@@ -99,7 +99,7 @@ START_TEST(nobody_takes_what_is_held)
 }
 END_TEST
 
-START_TEST(a_deleted_lease_is_gone_and_its_name_gets_higher_tokens)
+START_TEST(a_recreated_lease_gets_higher_tokens)
 {
     again("POST", LEASES, LEASE("a", "me", 15, ""), 201);
     uint64_t first = strtoull(token(), NULL, 10);
@@ -119,7 +119,7 @@ START_TEST(a_deleted_lease_is_gone_and_its_name_gets_higher_tokens)
 }
 END_TEST
 
-START_TEST(lists_say_who_votes)
+START_TEST(lists_include_the_voters)
 {
     again("POST", LEASES, LEASE("a", "me", 15, ""), 201);
     again("POST", "/apis/coordination.k8s.io/v1/namespaces/other/leases", LEASE("b", "me", 15, ""),
@@ -159,13 +159,13 @@ static const struct {
     {"POST", "/shoal/v1/roster/reset", NULL, 400},
 };
 
-START_TEST(what_makes_no_sense_is_rejected)
+START_TEST(invalid_requests_are_rejected)
 {
     again(rejected[_i].method, rejected[_i].url, rejected[_i].body, rejected[_i].status);
 }
 END_TEST
 
-START_TEST(without_the_disk_there_is_no_response_but_in_time_a_rejection)
+START_TEST(a_stuck_disk_causes_a_timeout)
 {
     struct rig_connection connection;
     static const char request[] =
@@ -200,18 +200,18 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api leases");
+    Suite *suite = suite_create("api/leases");
     TCase *tcase = tcase_create("leases");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 60);
-    tcase_add_test(tcase, a_lease_is_made_read_renewed_and_released);
+    tcase_add_test(tcase, a_lease_is_created_read_renewed_and_released);
     tcase_add_test(tcase, a_lease_can_be_created_in_protobuf);
-    tcase_add_test(tcase, nobody_takes_what_is_held);
-    tcase_add_test(tcase, a_deleted_lease_is_gone_and_its_name_gets_higher_tokens);
-    tcase_add_test(tcase, lists_say_who_votes);
-    tcase_add_loop_test(tcase, what_makes_no_sense_is_rejected, 0,
+    tcase_add_test(tcase, a_held_lease_cannot_be_taken);
+    tcase_add_test(tcase, a_recreated_lease_gets_higher_tokens);
+    tcase_add_test(tcase, lists_include_the_voters);
+    tcase_add_loop_test(tcase, invalid_requests_are_rejected, 0,
                         (int)(sizeof(rejected) / sizeof(rejected[0])));
-    tcase_add_test(tcase, without_the_disk_there_is_no_response_but_in_time_a_rejection);
+    tcase_add_test(tcase, a_stuck_disk_causes_a_timeout);
     tcase_add_test(tcase, a_roster_reset_reports_success);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -474,7 +474,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api: authorization matrix");
+    Suite *suite = suite_create("api/matrix");
     TCase *tcase = tcase_create("matrix");
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, NULL, teardown);

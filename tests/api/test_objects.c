@@ -114,7 +114,7 @@ START_TEST(a_dry_run_writes_nothing)
 }
 END_TEST
 
-START_TEST(bad_bodies_are_rejected_whole)
+START_TEST(invalid_bodies_are_rejected)
 {
     static const struct {
         const char *body;
@@ -197,7 +197,7 @@ START_TEST(pods_of_a_deployment_are_listed_and_can_be_deleted)
 }
 END_TEST
 
-START_TEST(a_namespace_takes_its_content_along)
+START_TEST(deleting_a_namespace_deletes_its_contents)
 {
     again("POST", "/apis/apps/v1/namespaces/lab/deployments", DEPLOYMENT("a", 1), 404);
     again("POST", "/api/v1/namespaces",
@@ -251,7 +251,7 @@ static void make_namespace(int number, const char *note)
 }
 
 /* A list that exceeds the write-ahead buffer arrives complete, in chunks. */
-START_TEST(a_long_list_comes_in_chunks)
+START_TEST(a_long_list_is_chunked)
 {
     enum { COUNT = 500, NOTE_BYTES = 700 };
     char note[NOTE_BYTES + 1];
@@ -269,7 +269,7 @@ START_TEST(a_long_list_comes_in_chunks)
 }
 END_TEST
 
-START_TEST(a_watch_tells_what_changes)
+START_TEST(a_watch_reports_changes)
 {
     struct rig_connection watch;
     again("POST", DEPLOYMENTS, DEPLOYMENT("a", 0), 201);
@@ -297,7 +297,7 @@ static bool name_pod(void *context, const struct wire_assignment *claim)
 
 /* Deleting a pod does not write its Deployment, but changes its status. Fails if the watch checks
  * only objects that were written. */
-START_TEST(a_watch_tells_what_pods_change)
+START_TEST(a_watch_reports_status_changes_caused_by_pods)
 {
     struct rig_connection watch;
     struct buf pod = BUF_INIT;
@@ -317,7 +317,7 @@ END_TEST
 
 /* As in Kubernetes, a deleted default namespace is recreated immediately, and a namespaced watch
  * does not report changes in other namespaces. */
-START_TEST(a_watch_tells_of_what_is_under_its_path)
+START_TEST(a_watch_reports_only_objects_under_its_path)
 {
     struct rig_connection lab, all, namespaces;
     make_namespace(1, "");
@@ -353,7 +353,7 @@ static double cpu_ms(void)
 
 /* Repeated writes to one object must not cost a watch time proportional to the number of objects.
  * Fails if the watch always compares all objects. */
-START_TEST(a_watch_looks_only_at_what_was_written)
+START_TEST(a_watch_checks_only_written_objects)
 {
     enum { COUNT = 1000, CHANGES = 30 };
     struct rig_connection watch;
@@ -379,7 +379,7 @@ END_TEST
 
 /* The author of a write that lost a conflict needs to find out. Fails if the core sends
  * notifications only for the visible version. */
-START_TEST(a_watch_tells_of_a_write_that_lost)
+START_TEST(a_watch_reports_a_lost_conflict)
 {
     static const char key[] = "namespaces//n1", body[] = "{\"metadata\":{\"name\":\"n1\"}}";
     struct rig_connection watch;
@@ -415,7 +415,7 @@ END_TEST
 
 /* Changes more objects at once than a watch tracks by name. Fails if the watch ignores that
  * overflow. */
-START_TEST(a_watch_misses_nothing_of_very_much)
+START_TEST(a_watch_misses_nothing_after_an_overflow)
 {
     enum { COUNT = 300 };
     struct rig_connection watch;
@@ -510,24 +510,24 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api: objects");
+    Suite *suite = suite_create("api/objects");
     TCase *tcase = tcase_create("objects");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 30);
     tcase_add_test(tcase, create_read_replace_delete);
     tcase_add_test(tcase, apply_creates_and_changes);
     tcase_add_test(tcase, a_dry_run_writes_nothing);
-    tcase_add_test(tcase, bad_bodies_are_rejected_whole);
+    tcase_add_test(tcase, invalid_bodies_are_rejected);
     tcase_add_test(tcase, causes_name_fields);
     tcase_add_test(tcase, pods_of_a_deployment_are_listed_and_can_be_deleted);
-    tcase_add_test(tcase, a_namespace_takes_its_content_along);
-    tcase_add_test(tcase, a_long_list_comes_in_chunks);
-    tcase_add_test(tcase, a_watch_tells_what_changes);
-    tcase_add_test(tcase, a_watch_tells_what_pods_change);
-    tcase_add_test(tcase, a_watch_tells_of_what_is_under_its_path);
-    tcase_add_test(tcase, a_watch_looks_only_at_what_was_written);
-    tcase_add_test(tcase, a_watch_misses_nothing_of_very_much);
-    tcase_add_test(tcase, a_watch_tells_of_a_write_that_lost);
+    tcase_add_test(tcase, deleting_a_namespace_deletes_its_contents);
+    tcase_add_test(tcase, a_long_list_is_chunked);
+    tcase_add_test(tcase, a_watch_reports_changes);
+    tcase_add_test(tcase, a_watch_reports_status_changes_caused_by_pods);
+    tcase_add_test(tcase, a_watch_reports_only_objects_under_its_path);
+    tcase_add_test(tcase, a_watch_checks_only_written_objects);
+    tcase_add_test(tcase, a_watch_misses_nothing_after_an_overflow);
+    tcase_add_test(tcase, a_watch_reports_a_lost_conflict);
     tcase_add_test(tcase, a_slow_watch_gets_the_difference_later);
     tcase_add_test(tcase, logs_are_read_to_their_end);
     tcase_add_test(tcase, logs_are_followed);

@@ -39,7 +39,7 @@ static void expect_text(const char *text)
     ck_assert_msg(strstr(response.text, text) != NULL, "no %s in\n%s", text, response.text);
 }
 
-START_TEST(a_run_keeps_what_it_began_with)
+START_TEST(a_run_keeps_its_initial_spec)
 {
     again("POST", PIPELINES, PIPELINE("3"), 201);
     again("POST", RUNS, RUN("r", DATA), 201);
@@ -54,7 +54,7 @@ START_TEST(a_run_keeps_what_it_began_with)
 }
 END_TEST
 
-START_TEST(parameters_must_fit)
+START_TEST(parameters_are_validated)
 {
     again("POST", RUNS, RUN("r", DATA), 422);
     expect_text("pipeline 'p' not found in this namespace");
@@ -83,11 +83,11 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api: pipelines");
+    Suite *suite = suite_create("api/pipelines");
     TCase *tcase = tcase_create("pipelines");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, a_run_keeps_what_it_began_with);
-    tcase_add_test(tcase, parameters_must_fit);
+    tcase_add_test(tcase, a_run_keeps_its_initial_spec);
+    tcase_add_test(tcase, parameters_are_validated);
     tcase_add_test(tcase, steps_get_the_defaults_of_the_namespace_and_obey_its_limits);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -80,7 +80,7 @@ static void given(enum wire_assignment_state state, const struct wire_container_
 /* ---- versions */
 
 /* During a stuck rollout, pods of both versions exist. */
-START_TEST(each_pod_is_shown_with_the_version_that_it_runs)
+START_TEST(each_pod_shows_the_version_it_runs)
 {
     static const char *const edited =
         "{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"a\"},"
@@ -130,7 +130,7 @@ END_TEST
 
 /* ---- containers and conditions */
 
-START_TEST(init_containers_are_told_apart)
+START_TEST(init_containers_are_reported_separately)
 {
     given(WIRE_ASSIGNMENT_STATE_RUNNING,
           &(struct wire_container_status){.state = WIRE_CONTAINER_STATE_RUNNING});
@@ -143,7 +143,7 @@ START_TEST(init_containers_are_told_apart)
 }
 END_TEST
 
-START_TEST(an_unready_pod_says_which_container_and_why)
+START_TEST(an_unready_pod_reports_the_container_and_reason)
 {
     given(WIRE_ASSIGNMENT_STATE_RUNNING,
           &(struct wire_container_status){.state = WIRE_CONTAINER_STATE_RUNNING,
@@ -175,7 +175,7 @@ static void expect_no_log(const char *expected)
                   at(&response, "message"));
 }
 
-START_TEST(a_pod_that_fits_nowhere_has_no_log_for_that_reason)
+START_TEST(logs_of_an_unschedulable_pod_explain_why)
 {
     again("POST", PODS, POD("p", ",\"resources\":{\"requests\":{\"memory\":\"100Ti\"}}"), 201);
     rig_turn(&rig, 2000);
@@ -184,7 +184,7 @@ START_TEST(a_pod_that_fits_nowhere_has_no_log_for_that_reason)
 }
 END_TEST
 
-START_TEST(a_container_that_never_ran_has_no_log_for_its_reason)
+START_TEST(logs_of_a_container_that_never_ran_explain_why)
 {
     rig.log_is_empty = true;
     given(WIRE_ASSIGNMENT_STATE_STARTING,
@@ -216,16 +216,16 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api pods");
+    Suite *suite = suite_create("api/pods");
     TCase *tcase = tcase_create("pods");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, each_pod_is_shown_with_the_version_that_it_runs);
+    tcase_add_test(tcase, each_pod_shows_the_version_it_runs);
     tcase_add_test(tcase, a_pod_can_be_written_back_as_it_was_read);
-    tcase_add_test(tcase, init_containers_are_told_apart);
-    tcase_add_test(tcase, an_unready_pod_says_which_container_and_why);
+    tcase_add_test(tcase, init_containers_are_reported_separately);
+    tcase_add_test(tcase, an_unready_pod_reports_the_container_and_reason);
     tcase_add_test(tcase, a_pod_whose_init_container_fails_is_pending);
-    tcase_add_test(tcase, a_pod_that_fits_nowhere_has_no_log_for_that_reason);
-    tcase_add_test(tcase, a_container_that_never_ran_has_no_log_for_its_reason);
+    tcase_add_test(tcase, logs_of_an_unschedulable_pod_explain_why);
+    tcase_add_test(tcase, logs_of_a_container_that_never_ran_explain_why);
     tcase_add_test(tcase, a_silent_container_has_an_empty_log);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

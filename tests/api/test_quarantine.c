@@ -69,7 +69,7 @@ static const char *quarantine(const char *key)
     return quarantine_version(key, object.version);
 }
 
-START_TEST(it_is_shown_as_stored_with_a_warning)
+START_TEST(a_quarantined_object_is_shown_with_a_warning)
 {
     again("POST", DEPLOYMENTS, DEPLOYMENT("web", 1), 201);
     (void)quarantine("deployments.apps/default/web");
@@ -178,10 +178,10 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("quarantine");
+    Suite *suite = suite_create("api/quarantine");
     TCase *tcase = tcase_create("api");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, it_is_shown_as_stored_with_a_warning);
+    tcase_add_test(tcase, a_quarantined_object_is_shown_with_a_warning);
     tcase_add_test(tcase, a_patch_keeps_its_other_fields_and_ends_the_quarantine);
     tcase_add_test(tcase, a_binding_grants_nothing);
     tcase_add_test(tcase, a_quota_fails_closed);

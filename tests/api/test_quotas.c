@@ -75,7 +75,7 @@ START_TEST(pods_outlive_a_change_of_the_defaults)
 }
 END_TEST
 
-START_TEST(what_passes_a_range_is_rejected_with_its_field)
+START_TEST(a_limit_range_violation_names_its_field)
 {
     again("POST", RANGES,
           RANGE("{\"type\":\"Container\",\"min\":{\"cpu\":\"200m\"},\"max\":{\"cpu\":\"800m\"}},"
@@ -94,7 +94,7 @@ START_TEST(what_passes_a_range_is_rejected_with_its_field)
 }
 END_TEST
 
-START_TEST(a_quota_counts_what_workloads_want)
+START_TEST(a_quota_counts_desired_replicas)
 {
     again("POST", QUOTAS, QUOTA("\"hard\":{\"requests.cpu\":\"500m\",\"pods\":\"4\"}"), 201);
     again("POST", PODS, POD("silent", ""), 403);
@@ -126,7 +126,7 @@ START_TEST(a_quota_counts_what_workloads_want)
 }
 END_TEST
 
-START_TEST(a_quota_counts_claims_that_are_still_to_be_made)
+START_TEST(a_quota_counts_claim_templates)
 {
 #define SETS "/apis/apps/v1/namespaces/default/statefulsets"
 #define SET(replicas)                                                                              \
@@ -148,7 +148,7 @@ START_TEST(a_quota_counts_claims_that_are_still_to_be_made)
 END_TEST
 
 /* An autoscaler's maximum counts up front, because a later scale-up has no client to reject. */
-START_TEST(a_quota_counts_what_an_autoscaler_may_want)
+START_TEST(a_quota_counts_the_autoscaler_maximum)
 {
 #define SCALER(most)                                                                               \
     "{\"apiVersion\":\"autoscaling/v2\",\"kind\":\"HorizontalPodAutoscaler\",\"metadata\":{"       \
@@ -163,7 +163,7 @@ START_TEST(a_quota_counts_what_an_autoscaler_may_want)
 }
 END_TEST
 
-START_TEST(quotas_count_objects_and_heed_scopes)
+START_TEST(quotas_count_objects_and_honor_scopes)
 {
     again("POST", QUOTAS,
           QUOTA("\"hard\":{\"configmaps\":\"1\",\"count/deployments.apps\":\"1\",\"pods\":\"0\"},"
@@ -212,7 +212,7 @@ START_TEST(a_namespace_cannot_use_up_the_node_ports)
 }
 END_TEST
 
-START_TEST(a_namespace_that_is_too_large_to_add_up_accepts_only_deletions)
+START_TEST(an_oversized_namespace_accepts_only_deletions)
 {
     char key[64];
     struct buf body = BUF_INIT;
@@ -233,19 +233,19 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api: quotas");
+    Suite *suite = suite_create("api/quotas");
     TCase *c = tcase_create("quotas");
     tcase_set_timeout(c, 60);
     tcase_add_checked_fixture(c, setup, teardown);
     tcase_add_test(c, containers_get_the_defaults_of_the_namespace);
     tcase_add_test(c, pods_outlive_a_change_of_the_defaults);
-    tcase_add_test(c, what_passes_a_range_is_rejected_with_its_field);
-    tcase_add_test(c, a_quota_counts_what_workloads_want);
-    tcase_add_test(c, a_quota_counts_what_an_autoscaler_may_want);
-    tcase_add_test(c, a_quota_counts_claims_that_are_still_to_be_made);
-    tcase_add_test(c, quotas_count_objects_and_heed_scopes);
+    tcase_add_test(c, a_limit_range_violation_names_its_field);
+    tcase_add_test(c, a_quota_counts_desired_replicas);
+    tcase_add_test(c, a_quota_counts_the_autoscaler_maximum);
+    tcase_add_test(c, a_quota_counts_claim_templates);
+    tcase_add_test(c, quotas_count_objects_and_honor_scopes);
     tcase_add_test(c, a_namespace_cannot_use_up_the_node_ports);
-    tcase_add_test(c, a_namespace_that_is_too_large_to_add_up_accepts_only_deletions);
+    tcase_add_test(c, an_oversized_namespace_accepts_only_deletions);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

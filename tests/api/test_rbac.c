@@ -102,7 +102,7 @@ static const struct {
      "GET", PODS "/x", 403},
 };
 
-START_TEST(a_role_permits_what_its_rules_say)
+START_TEST(a_role_permits_exactly_its_rules)
 {
     char body[400];
     (void)snprintf(body, sizeof(body), "{\"metadata\":{\"name\":\"r\"},\"rules\":[{%s}]}",
@@ -182,7 +182,7 @@ START_TEST(builtin_roles_are_shown_and_never_change)
 }
 END_TEST
 
-START_TEST(the_administrator_of_a_namespace_gives_out_its_roles)
+START_TEST(a_namespace_admin_can_bind_its_roles)
 {
     again("POST", RBAC "/namespaces/default/rolebindings",
           BINDING("b", USER("jane"), ROLE_REF("ClusterRole", "admin")), 201);
@@ -213,7 +213,7 @@ START_TEST(every_namespace_has_a_default_account_that_can_be_changed)
 }
 END_TEST
 
-START_TEST(a_token_is_its_account_until_it_ends_or_the_account_is_gone)
+START_TEST(a_token_is_valid_until_it_expires_or_the_account_is_deleted)
 {
     again("POST", ACCOUNTS, "{\"metadata\":{\"name\":\"ci\"}}", 201);
     again("POST", RBAC "/namespaces/default/rolebindings",
@@ -236,7 +236,7 @@ START_TEST(a_token_is_its_account_until_it_ends_or_the_account_is_gone)
 }
 END_TEST
 
-START_TEST(a_changed_token_is_nobody)
+START_TEST(a_modified_token_is_rejected)
 {
     char token[4096];
     (void)snprintf(token, sizeof(token), "%s", token_of("default"));
@@ -253,7 +253,7 @@ START_TEST(a_changed_token_is_nobody)
 }
 END_TEST
 
-START_TEST(a_watch_ends_with_the_binding_that_permits_it)
+START_TEST(a_watch_closes_when_its_binding_is_deleted)
 {
     struct rig_connection watch;
     struct buf header = BUF_INIT;
@@ -274,7 +274,7 @@ START_TEST(a_watch_ends_with_the_binding_that_permits_it)
 }
 END_TEST
 
-START_TEST(programs_can_ask_whose_token_it_is)
+START_TEST(token_review_identifies_the_user)
 {
     char body[4200];
     const char *token = token_of("default");
@@ -304,20 +304,20 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api: rights");
+    Suite *suite = suite_create("api/rbac");
     TCase *tcase = tcase_create("rights");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, a_role_permits_what_its_rules_say, 0,
+    tcase_add_loop_test(tcase, a_role_permits_exactly_its_rules, 0,
                         sizeof(rules) / sizeof(rules[0]));
     tcase_add_loop_test(tcase, a_binding_gives_its_role_to_its_subjects, 0,
                         sizeof(bindings) / sizeof(bindings[0]));
     tcase_add_test(tcase, builtin_roles_are_shown_and_never_change);
-    tcase_add_test(tcase, the_administrator_of_a_namespace_gives_out_its_roles);
+    tcase_add_test(tcase, a_namespace_admin_can_bind_its_roles);
     tcase_add_test(tcase, every_namespace_has_a_default_account_that_can_be_changed);
-    tcase_add_test(tcase, a_token_is_its_account_until_it_ends_or_the_account_is_gone);
-    tcase_add_test(tcase, a_changed_token_is_nobody);
-    tcase_add_test(tcase, a_watch_ends_with_the_binding_that_permits_it);
-    tcase_add_test(tcase, programs_can_ask_whose_token_it_is);
+    tcase_add_test(tcase, a_token_is_valid_until_it_expires_or_the_account_is_deleted);
+    tcase_add_test(tcase, a_modified_token_is_rejected);
+    tcase_add_test(tcase, a_watch_closes_when_its_binding_is_deleted);
+    tcase_add_test(tcase, token_review_identifies_the_user);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

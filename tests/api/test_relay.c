@@ -193,7 +193,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api: relay");
+    Suite *suite = suite_create("api/relay");
     TCase *tcase = tcase_create("relay");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_forwarded_request_is_rebuilt_and_names_its_user);

@@ -55,7 +55,7 @@ static void expect_sealed(void)
     ck_assert_ptr_nonnull(memmem(object.body.data, object.body.size_bytes, "password", 8));
 }
 
-START_TEST(values_are_stored_sealed_and_shown_plain)
+START_TEST(values_are_stored_sealed_and_returned_plain)
 {
     again("POST", SECRETS, SECRET(""), 201);
     ck_assert_str_eq(value_of("password"), VALUE);
@@ -69,7 +69,7 @@ START_TEST(values_are_stored_sealed_and_shown_plain)
 }
 END_TEST
 
-START_TEST(an_unchanged_write_is_no_new_version)
+START_TEST(an_unchanged_write_keeps_the_version)
 {
     again("POST", SECRETS, SECRET(""), 201);
     char *version = mem_strdup(at(&response, "metadata.resourceVersion"));
@@ -81,7 +81,7 @@ START_TEST(an_unchanged_write_is_no_new_version)
 }
 END_TEST
 
-START_TEST(apply_on_the_server_compares_plain_values)
+START_TEST(server_side_apply_compares_plain_values)
 {
     const char *config =
         "{\"apiVersion\":\"v1\",\"kind\":\"Secret\",\"metadata\":{\"name\":\"db\"},"
@@ -169,9 +169,9 @@ int main(void)
     Suite *suite = suite_create("api/secrets");
     TCase *tcase = tcase_create("all");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, values_are_stored_sealed_and_shown_plain);
-    tcase_add_test(tcase, an_unchanged_write_is_no_new_version);
-    tcase_add_test(tcase, apply_on_the_server_compares_plain_values);
+    tcase_add_test(tcase, values_are_stored_sealed_and_returned_plain);
+    tcase_add_test(tcase, an_unchanged_write_keeps_the_version);
+    tcase_add_test(tcase, server_side_apply_compares_plain_values);
     tcase_add_test(tcase, patches_see_the_plain_object);
     tcase_add_test(tcase, without_a_key_nothing_is_written_or_shown);
     tcase_add_test(tcase, a_secret_may_hold_a_token_of_an_account);

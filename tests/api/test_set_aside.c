@@ -51,7 +51,7 @@ static void teardown(void)
     rig_fini(&rig);
 }
 
-START_TEST(they_are_listed_reported_and_discarded)
+START_TEST(objects_are_listed_reported_and_discarded)
 {
     again("POST", CONFIGMAPS, "{\"metadata\":{\"name\":\"a\"}}", 201);
     again("POST", CONFIGMAPS, "{\"metadata\":{\"name\":\"b\"}}", 201);
@@ -103,10 +103,10 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("set-aside");
+    Suite *suite = suite_create("api/set_aside");
     TCase *tcase = tcase_create("api");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, they_are_listed_reported_and_discarded);
+    tcase_add_test(tcase, objects_are_listed_reported_and_discarded);
     tcase_add_test(tcase, a_restore_that_fails_keeps_the_copy);
     tcase_add_test(tcase, the_pods_of_a_workload_stop);
     suite_add_tcase(suite, tcase);

@@ -50,7 +50,7 @@ static const struct {
     {"", "\"emptyDir\":{}", false, NULL},
 };
 
-START_TEST(a_rolling_update_with_two_writers_is_warned_of)
+START_TEST(a_rolling_update_with_two_writers_gets_a_warning)
 {
     char body[1024];
     struct response response;
@@ -108,10 +108,10 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api: writers");
+    Suite *suite = suite_create("api/shared_volume_warning");
     TCase *c = tcase_create("writers");
     tcase_add_checked_fixture(c, NULL, teardown);
-    tcase_add_loop_test(c, a_rolling_update_with_two_writers_is_warned_of, 0,
+    tcase_add_loop_test(c, a_rolling_update_with_two_writers_gets_a_warning, 0,
                         sizeof(updates) / sizeof(updates[0]));
     tcase_add_test(c, a_node_without_state_serves_no_objects);
     suite_add_tcase(suite, c);

@@ -56,7 +56,7 @@ static void teardown(void)
     rig_fini(&rig);
 }
 
-START_TEST(an_error_that_ends_within_a_character_reaches_the_client)
+START_TEST(an_error_truncated_inside_a_character_reaches_the_client)
 {
     put_request(&client, "GET", PODS "/p/exec?command=sh&container=%C3%A9%C3%A9",
                 "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Key: a2V5\r\n"
@@ -118,10 +118,10 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api streams");
+    Suite *suite = suite_create("api/streams");
     TCase *tcase = tcase_create("streams");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, an_error_that_ends_within_a_character_reaches_the_client);
+    tcase_add_test(tcase, an_error_truncated_inside_a_character_reaches_the_client);
     tcase_add_test(tcase, a_request_id_has_one_connection_to_the_pod);
     tcase_add_test(tcase, a_ping_is_answered_when_spdy_is_tunneled_in_a_websocket);
     suite_add_tcase(suite, tcase);

@@ -196,7 +196,7 @@ static void measure(void *context, void (*done)(void *user, json_t *volumes), vo
                          "persistentvolumeclaims/shop/old", "name", "pvc-sent", "state", "Moved"));
 }
 
-START_TEST(the_agent_rejects_to_strand_volumes)
+START_TEST(the_agent_refuses_to_strand_volumes)
 {
     rig.host.volumes.measure = measure;
     bind_claim();
@@ -245,7 +245,7 @@ START_TEST(a_claim_that_awaits_adoption_gets_no_other_volume)
 }
 END_TEST
 
-START_TEST(data_is_replaced_only_on_request_and_all_at_once)
+START_TEST(data_is_replaced_only_on_request_and_atomically)
 {
     rig.host.volumes.assign = assign;
     bind_claim();
@@ -316,7 +316,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api volumes");
+    Suite *suite = suite_create("api/volumes");
     TCase *tcase = tcase_create("all");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_claim_moves_once_it_has_data);
@@ -325,9 +325,9 @@ int main(void)
     tcase_add_test(tcase, a_move_from_a_node_that_is_down_changes_nothing);
     tcase_add_loop_test(tcase, a_stale_register_does_not_undo_a_move, 0, 2);
     tcase_add_test(tcase, registers_are_restored_after_a_reset);
-    tcase_add_test(tcase, the_agent_rejects_to_strand_volumes);
+    tcase_add_test(tcase, the_agent_refuses_to_strand_volumes);
     tcase_add_test(tcase, a_claim_that_awaits_adoption_gets_no_other_volume);
-    tcase_add_test(tcase, data_is_replaced_only_on_request_and_all_at_once);
+    tcase_add_test(tcase, data_is_replaced_only_on_request_and_atomically);
     tcase_add_test(tcase, a_volume_is_recovered_only_from_the_node_that_has_it);
     tcase_add_test(tcase, a_volume_is_deleted_shortly_after_its_claim);
     tcase_add_test(tcase, a_volume_that_is_created_again_is_retained);

@@ -113,7 +113,7 @@ static char *revision_of_list(const char *url)
 
 /* ---- resuming */
 
-START_TEST(a_watch_goes_on_where_the_list_was)
+START_TEST(a_watch_resumes_from_a_list_revision)
 {
     struct rig_connection watch;
     struct events events = {.count = 0};
@@ -141,7 +141,7 @@ START_TEST(a_watch_goes_on_where_the_list_was)
 END_TEST
 
 /* Another peer delivers changes in a different order, so the watch replays the last minute. */
-START_TEST(a_watch_from_elsewhere_is_told_the_last_minute)
+START_TEST(a_watch_from_another_node_replays_the_last_minute)
 {
     struct rig_connection watch;
     struct events events = {.count = 0};
@@ -183,7 +183,7 @@ END_TEST
 
 /* ---- selectors, bookmarks and timeouts */
 
-START_TEST(what_a_change_brings_into_a_selection_is_added)
+START_TEST(an_object_that_enters_the_selection_is_added)
 {
     struct rig_connection watch;
     struct events events = {.count = 0};
@@ -208,7 +208,7 @@ START_TEST(what_a_change_brings_into_a_selection_is_added)
 }
 END_TEST
 
-START_TEST(a_selection_goes_on_where_the_list_was)
+START_TEST(a_selector_watch_resumes_from_a_list_revision)
 {
     struct rig_connection watch;
     struct events events = {.count = 0};
@@ -234,7 +234,7 @@ START_TEST(a_selection_goes_on_where_the_list_was)
 }
 END_TEST
 
-START_TEST(bookmarks_say_how_far_a_quiet_watch_is)
+START_TEST(bookmarks_advance_an_idle_watch)
 {
     struct rig_connection watch;
     struct events events = {.count = 0};
@@ -267,7 +267,7 @@ START_TEST(bookmarks_say_how_far_a_quiet_watch_is)
 END_TEST
 
 /* Both a later loop iteration and a writable connection resume a long run of initial events. */
-START_TEST(the_beginning_ends_once)
+START_TEST(initial_events_end_once)
 {
     static const char request[] = "GET " CONFIGS "?watch=1&sendInitialEvents=true HTTP/1.1\r\n\r\n";
     struct rig_connection watch;
@@ -297,7 +297,7 @@ END_TEST
 
 /* ---- pods, which are found by key and reported once more after deletion */
 
-START_TEST(a_watch_of_pods_tells_of_each)
+START_TEST(a_pod_watch_reports_each_pod)
 {
     struct rig_connection watch;
     struct events events = {.count = 0};
@@ -379,7 +379,7 @@ static json_t *items_by_name(const json_t *list)
 }
 
 /* Fails if the revision of a list is taken when the list completes. */
-START_TEST(what_changes_during_a_list_is_in_it_or_in_the_watch)
+START_TEST(changes_during_a_list_appear_in_the_list_or_the_watch)
 {
     static const char request[] = "GET " CONFIGS " HTTP/1.1\r\n\r\n";
     struct rig_connection reader, watch;
@@ -420,20 +420,20 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("api: watches");
+    Suite *suite = suite_create("api/watch");
     TCase *tcase = tcase_create("watches");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 30);
-    tcase_add_test(tcase, a_watch_goes_on_where_the_list_was);
-    tcase_add_test(tcase, a_watch_from_elsewhere_is_told_the_last_minute);
+    tcase_add_test(tcase, a_watch_resumes_from_a_list_revision);
+    tcase_add_test(tcase, a_watch_from_another_node_replays_the_last_minute);
     tcase_add_test(tcase, a_revision_that_is_too_old_has_expired);
-    tcase_add_test(tcase, what_a_change_brings_into_a_selection_is_added);
-    tcase_add_test(tcase, a_selection_goes_on_where_the_list_was);
-    tcase_add_test(tcase, bookmarks_say_how_far_a_quiet_watch_is);
-    tcase_add_test(tcase, the_beginning_ends_once);
-    tcase_add_test(tcase, a_watch_of_pods_tells_of_each);
+    tcase_add_test(tcase, an_object_that_enters_the_selection_is_added);
+    tcase_add_test(tcase, a_selector_watch_resumes_from_a_list_revision);
+    tcase_add_test(tcase, bookmarks_advance_an_idle_watch);
+    tcase_add_test(tcase, initial_events_end_once);
+    tcase_add_test(tcase, a_pod_watch_reports_each_pod);
     tcase_add_test(tcase, a_list_is_read_page_by_page);
-    tcase_add_test(tcase, what_changes_during_a_list_is_in_it_or_in_the_watch);
+    tcase_add_test(tcase, changes_during_a_list_appear_in_the_list_or_the_watch);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -40,7 +40,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("cidr");
+    Suite *suite = suite_create("base/cidr");
     TCase *tcase = tcase_create("cidr");
     tcase_add_loop_test(tcase, parses_and_contains, 0, sizeof(cases) / sizeof(cases[0]));
     suite_add_tcase(suite, tcase);

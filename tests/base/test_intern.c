@@ -13,7 +13,7 @@ static struct bytes key_of(const uint32_t *number)
     return (struct bytes){(const uint8_t *)number, sizeof(*number)};
 }
 
-START_TEST(equal_keys_share_a_block_until_the_last_holder_goes)
+START_TEST(equal_keys_share_a_block_until_the_last_release)
 {
     struct intern *intern = intern_new();
     uint32_t one = 1, two = 2;
@@ -36,7 +36,7 @@ START_TEST(equal_keys_share_a_block_until_the_last_holder_goes)
 }
 END_TEST
 
-START_TEST(without_a_table_every_block_is_its_own)
+START_TEST(without_a_table_blocks_are_not_shared)
 {
     uint32_t one = 1;
     bool is_new = false;
@@ -58,7 +58,7 @@ END_TEST
 #define KEYS 300
 
 /* Uses enough keys that the table grows several times while blocks are held. */
-START_TEST(as_many_blocks_as_held_keys)
+START_TEST(block_count_equals_held_keys)
 {
     struct intern *intern = intern_new();
     uint32_t holders[KEYS] = {0};
@@ -95,9 +95,9 @@ int main(void)
 {
     Suite *suite = suite_create("base/intern");
     TCase *tcase = tcase_create("intern");
-    tcase_add_test(tcase, equal_keys_share_a_block_until_the_last_holder_goes);
-    tcase_add_test(tcase, without_a_table_every_block_is_its_own);
-    tcase_add_test(tcase, as_many_blocks_as_held_keys);
+    tcase_add_test(tcase, equal_keys_share_a_block_until_the_last_release);
+    tcase_add_test(tcase, without_a_table_blocks_are_not_shared);
+    tcase_add_test(tcase, block_count_equals_held_keys);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -49,7 +49,7 @@ START_TEST(the_warning_begins_at_80_percent)
 }
 END_TEST
 
-START_TEST(a_share_shrinks_with_what_others_hold)
+START_TEST(a_share_shrinks_as_others_use_more)
 {
     ck_assert_uint_eq(limit_share(10, 10, 1000).max, 800);
     ck_assert_uint_eq(limit_share(10, 510, 1000).max, 400);
@@ -68,7 +68,7 @@ int main(int argc, char **argv)
     tcase_add_loop_test(tcase, every_limit_is_complete_and_documented, 0, LIMITS_COUNT);
     tcase_add_loop_test(tcase, the_warning_begins_at_80_percent, 0,
                         sizeof(warnings) / sizeof(warnings[0]));
-    tcase_add_test(tcase, a_share_shrinks_with_what_others_hold);
+    tcase_add_test(tcase, a_share_shrinks_as_others_use_more);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -13,7 +13,7 @@ static char *repeated(char c, size_t count, const char *before)
     return text;
 }
 
-START_TEST(texts_have_the_form_that_a_node_can_use)
+START_TEST(string_formats_are_validated)
 {
     static const struct {
         bool (*rule)(const char *text);
@@ -56,7 +56,7 @@ START_TEST(texts_have_the_form_that_a_node_can_use)
 }
 END_TEST
 
-START_TEST(texts_have_the_length_that_a_node_can_use)
+START_TEST(string_lengths_are_validated)
 {
     static const struct {
         bool (*rule)(const char *text);
@@ -80,10 +80,10 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("base/podrules");
+    Suite *suite = suite_create("base/pod_rules");
     TCase *tcase = tcase_create("podrules");
-    tcase_add_test(tcase, texts_have_the_form_that_a_node_can_use);
-    tcase_add_test(tcase, texts_have_the_length_that_a_node_can_use);
+    tcase_add_test(tcase, string_formats_are_validated);
+    tcase_add_test(tcase, string_lengths_are_validated);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -61,7 +61,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("ranges");
+    Suite *suite = suite_create("base/ranges");
     TCase *tcase = tcase_create("ranges");
     tcase_add_loop_test(tcase, subtraction_matches_a_bitmap, 0, 2);
     tcase_add_test(tcase, subnets_of_every_size);

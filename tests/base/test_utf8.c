@@ -19,7 +19,7 @@ static const struct {
     {"\xc0\xafx\xed\xa0\x80", 9, 0, "??x???"}, /* An overlong encoding and a surrogate. */
 };
 
-START_TEST(text_is_cut_or_repaired)
+START_TEST(strings_are_truncated_or_repaired)
 {
     char text[16];
     ck_assert_uint_eq(utf8_prefix(rows[_i].text, rows[_i].size_bytes_max).size_bytes,
@@ -34,7 +34,8 @@ int main(void)
 {
     Suite *suite = suite_create("base/utf8");
     TCase *tcase = tcase_create("utf8");
-    tcase_add_loop_test(tcase, text_is_cut_or_repaired, 0, sizeof(rows) / sizeof(rows[0]));
+    tcase_add_loop_test(tcase, strings_are_truncated_or_repaired, 0,
+                        sizeof(rows) / sizeof(rows[0]));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

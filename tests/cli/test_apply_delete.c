@@ -84,7 +84,7 @@ static const struct {
      "bad.yaml:7:5: spec.containers[0].imagee: "},
 };
 
-START_TEST(test_apply_rejects_what_is_wrong)
+START_TEST(test_apply_rejects_invalid_manifests)
 {
     const char *good = fake_file("good.yaml", POD_YAML("good"));
     const char *path = fake_file("bad.yaml", bad[_i].text);
@@ -127,7 +127,7 @@ START_TEST(test_apply_of_directories)
 }
 END_TEST
 
-START_TEST(test_apply_of_what_is_no_manifest)
+START_TEST(test_apply_rejects_non_manifests)
 {
     struct buf large = BUF_INIT;
     buf_append_text(&large, "a:\n");
@@ -177,7 +177,7 @@ START_TEST(test_delete_waits_for_the_pods)
 }
 END_TEST
 
-START_TEST(test_delete_does_not_wait_for_ever)
+START_TEST(test_delete_does_not_wait_forever)
 {
     static const struct fake_exchange script[] = {
         {.request = "DELETE " DEPLOYMENTS "/web", .status = 200, .body = DEPLOYMENT},
@@ -213,7 +213,7 @@ START_TEST(test_delete_does_not_wait_for_a_pod_that_it_could_not_delete)
 END_TEST
 
 /* Response latency counts toward the timeout. */
-START_TEST(test_delete_waits_no_longer_than_it_was_told)
+START_TEST(test_delete_honors_its_timeout)
 {
     static const struct fake_exchange script[] = {
         {.request = "DELETE " DEPLOYMENTS "/web", .status = 200, .body = DEPLOYMENT},
@@ -229,7 +229,7 @@ START_TEST(test_delete_waits_no_longer_than_it_was_told)
 }
 END_TEST
 
-START_TEST(test_delete_what_is_not_there)
+START_TEST(test_delete_of_a_missing_object)
 {
     static const struct fake_exchange script[] = {
         {.request = "GET " PODS "/x", .status = 404, .body = "{\"message\":\"no\"}"},
@@ -274,20 +274,21 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("cli change");
+    Suite *suite = suite_create("cli/apply_delete");
     TCase *tcase = tcase_create("all");
     tcase_set_timeout(tcase, 30);
     tcase_add_test(tcase, test_apply);
     tcase_add_test(tcase, test_apply_stops_at_a_rejection);
     tcase_add_test(tcase, test_apply_dry_run);
-    tcase_add_loop_test(tcase, test_apply_rejects_what_is_wrong, 0, sizeof(bad) / sizeof(bad[0]));
+    tcase_add_loop_test(tcase, test_apply_rejects_invalid_manifests, 0,
+                        sizeof(bad) / sizeof(bad[0]));
     tcase_add_test(tcase, test_apply_of_directories);
-    tcase_add_test(tcase, test_apply_of_what_is_no_manifest);
+    tcase_add_test(tcase, test_apply_rejects_non_manifests);
     tcase_add_test(tcase, test_delete_waits_for_the_pods);
-    tcase_add_test(tcase, test_delete_does_not_wait_for_ever);
+    tcase_add_test(tcase, test_delete_does_not_wait_forever);
     tcase_add_test(tcase, test_delete_does_not_wait_for_a_pod_that_it_could_not_delete);
-    tcase_add_test(tcase, test_delete_waits_no_longer_than_it_was_told);
-    tcase_add_test(tcase, test_delete_what_is_not_there);
+    tcase_add_test(tcase, test_delete_honors_its_timeout);
+    tcase_add_test(tcase, test_delete_of_a_missing_object);
     tcase_add_test(tcase, test_delete_files);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -56,7 +56,7 @@ static const struct misuse misuses[] = {
     {{"events", "deploy/web", "--for", "deploy/web"}, 2, "KIND/NAME and --for cannot"},
 };
 
-START_TEST(test_misuse)
+START_TEST(test_invalid_command_lines)
 {
     const struct misuse *misuse = &misuses[_i];
     struct fake_run run = fake_run_list(NULL, 0, misuse->arguments);
@@ -94,7 +94,7 @@ static const struct use uses[] = {
     {{"get", "pod", "-n", "a/b c"}, "GET /api/v1/namespaces/a%2Fb%20c/pods"},
 };
 
-START_TEST(test_use)
+START_TEST(test_equivalent_command_lines)
 {
     const struct fake_exchange script[] = {
         {.request = uses[_i].request, .status = 200, .body = "{\"items\":[]}"}};
@@ -106,7 +106,7 @@ START_TEST(test_use)
 }
 END_TEST
 
-START_TEST(test_help_is_on_stdout_when_asked_for)
+START_TEST(test_requested_help_goes_to_stdout)
 {
     static const char *const asked[][4] = {{"help"},
                                            {"--help"},
@@ -147,7 +147,7 @@ START_TEST(test_help_fits_a_terminal)
 }
 END_TEST
 
-START_TEST(test_color_only_where_it_is_wanted)
+START_TEST(test_color_only_when_enabled)
 {
     fake_terminal = true;
     struct fake_run run = FAKE_RUN_ALONE("help", "get");
@@ -189,13 +189,13 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("cli arguments");
+    Suite *suite = suite_create("cli/arguments");
     TCase *tcase = tcase_create("all");
-    tcase_add_loop_test(tcase, test_misuse, 0, sizeof(misuses) / sizeof(misuses[0]));
-    tcase_add_loop_test(tcase, test_use, 0, sizeof(uses) / sizeof(uses[0]));
-    tcase_add_test(tcase, test_help_is_on_stdout_when_asked_for);
+    tcase_add_loop_test(tcase, test_invalid_command_lines, 0, sizeof(misuses) / sizeof(misuses[0]));
+    tcase_add_loop_test(tcase, test_equivalent_command_lines, 0, sizeof(uses) / sizeof(uses[0]));
+    tcase_add_test(tcase, test_requested_help_goes_to_stdout);
     tcase_add_test(tcase, test_help_fits_a_terminal);
-    tcase_add_test(tcase, test_color_only_where_it_is_wanted);
+    tcase_add_test(tcase, test_color_only_when_enabled);
     tcase_add_test(tcase, test_server_from_the_environment);
     tcase_add_test(tcase, test_completion_knows_commands_options_and_kinds);
     suite_add_tcase(suite, tcase);

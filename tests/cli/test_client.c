@@ -53,7 +53,7 @@ START_TEST(test_the_connection_stays_open)
 END_TEST
 
 /* If the agent restarts between two requests, the client retries a GET. */
-START_TEST(test_a_get_is_repeated_once_on_a_stale_connection)
+START_TEST(test_a_get_is_retried_once_on_a_stale_connection)
 {
     static const struct fake_exchange script[] = {
         {.request = "GET /a", .status = 200, .body = "{}"},
@@ -77,7 +77,7 @@ START_TEST(test_a_get_is_repeated_once_on_a_stale_connection)
 }
 END_TEST
 
-START_TEST(test_a_first_get_is_not_repeated)
+START_TEST(test_a_first_get_is_not_retried)
 {
     static const struct fake_exchange script[] = {{.request = "GET /a", .hang_up = true}};
     struct error error = ERROR_INIT;
@@ -120,7 +120,7 @@ static const struct {
      "in the middle of the response"},
 };
 
-START_TEST(test_a_request_is_repeated_after_retry_after)
+START_TEST(test_a_request_is_retried_after_retry_after)
 {
     static const struct fake_exchange script[] = {
         {.request = "GET /a",
@@ -156,7 +156,7 @@ static bool take_two(void *context, struct bytes data)
     return *count < 2;
 }
 
-START_TEST(test_enough_is_no_failure_and_the_next_connection_is_new)
+START_TEST(test_stopping_early_succeeds_and_reconnects)
 {
     static const struct fake_exchange script[] = {
         {.request = "GET /a", .status = 200, .body = "abcdefgh", .chunked = true},
@@ -281,15 +281,15 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("cli client");
+    Suite *suite = suite_create("cli/client");
     TCase *tcase = tcase_create("all");
     tcase_set_timeout(tcase, 20);
     tcase_add_test(tcase, test_the_connection_stays_open);
-    tcase_add_test(tcase, test_a_get_is_repeated_once_on_a_stale_connection);
-    tcase_add_test(tcase, test_a_first_get_is_not_repeated);
-    tcase_add_test(tcase, test_a_request_is_repeated_after_retry_after);
+    tcase_add_test(tcase, test_a_get_is_retried_once_on_a_stale_connection);
+    tcase_add_test(tcase, test_a_first_get_is_not_retried);
+    tcase_add_test(tcase, test_a_request_is_retried_after_retry_after);
     tcase_add_loop_test(tcase, test_failures, 0, sizeof(failures) / sizeof(failures[0]));
-    tcase_add_test(tcase, test_enough_is_no_failure_and_the_next_connection_is_new);
+    tcase_add_test(tcase, test_stopping_early_succeeds_and_reconnects);
     tcase_add_test(tcase, test_the_body_of_a_failure_does_not_go_to_on_body);
     tcase_add_test(tcase, test_uploads);
     tcase_add_test(tcase, test_an_upload_that_is_rejected_early_stops);

@@ -41,7 +41,7 @@ START_TEST(test_diff)
 }
 END_TEST
 
-START_TEST(test_diff_of_what_is_equal_or_fails)
+START_TEST(test_diff_of_equal_objects_and_errors)
 {
     static const struct fake_exchange equal[] = {{.status = 200, .body = CONFIG("7", "red")},
                                                  {.status = 200, .body = CONFIG("8", "red")}};
@@ -292,10 +292,10 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("cli write");
+    Suite *suite = suite_create("cli/create_edit");
     TCase *tcase = tcase_create("all");
     tcase_add_test(tcase, test_diff);
-    tcase_add_test(tcase, test_diff_of_what_is_equal_or_fails);
+    tcase_add_test(tcase, test_diff_of_equal_objects_and_errors);
     tcase_add_test(tcase, test_wait);
     tcase_add_test(tcase, test_edit);
     tcase_add_test(tcase, test_explain);

@@ -45,7 +45,7 @@ static const struct {
     {"", "/", "localhost:8600", "Cookie: shoal-8600=" COOKIE "\r\nOrigin: null\r\n", AUTH_REJECTED},
 };
 
-START_TEST(only_its_own_page_may_ask)
+START_TEST(only_the_dashboard_page_is_authorized)
 {
     ck_assert_int_eq(judge(cases[_i].key, cases[_i].target, cases[_i].host, cases[_i].more),
                      cases[_i].verdict);
@@ -54,9 +54,9 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("dashboard");
+    Suite *suite = suite_create("cli/dashboard");
     TCase *gate = tcase_create("gate");
-    tcase_add_loop_test(gate, only_its_own_page_may_ask, 0,
+    tcase_add_loop_test(gate, only_the_dashboard_page_is_authorized, 0,
                         (int)(sizeof(cases) / sizeof(cases[0])));
     suite_add_tcase(suite, gate);
     SRunner *runner = srunner_create(suite);

@@ -87,7 +87,7 @@ END_TEST
     }
 
 /* No output is lost, even if the program exits just before the command attaches. */
-START_TEST(test_debug_of_what_ends_at_once)
+START_TEST(test_debug_of_a_program_that_exits_immediately)
 {
     static const struct fake_exchange alone[] = {
         {.request = "PATCH " PODS "/web-0/ephemeralcontainers", .status = 200, .body = "{}"},
@@ -653,13 +653,13 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("cli look");
+    Suite *suite = suite_create("cli/inspect");
     TCase *tcase = tcase_create("all");
     tcase_set_timeout(tcase, 30);
     tcase_add_test(tcase, test_describe_pod);
     tcase_add_test(tcase, test_describe_daemonset);
     tcase_add_test(tcase, test_describe_job);
-    tcase_add_test(tcase, test_debug_of_what_ends_at_once);
+    tcase_add_test(tcase, test_debug_of_a_program_that_exits_immediately);
     tcase_add_test(tcase, test_describe_deployment_and_node);
     tcase_add_test(tcase, test_status);
     tcase_add_test(tcase, test_status_groups_by_cause);

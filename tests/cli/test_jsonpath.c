@@ -87,7 +87,7 @@ static const struct {
      "expected fewer nested ranges"},
 };
 
-START_TEST(a_mistake_is_named)
+START_TEST(syntax_errors_are_reported)
 {
     struct error error = ERROR_INIT;
     struct jsonpath *jsonpath = NULL;
@@ -118,10 +118,11 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("cli: JSONPath");
+    Suite *suite = suite_create("cli/jsonpath");
     TCase *tcase = tcase_create("jsonpath");
     tcase_add_loop_test(tcase, a_template_prints, 0, sizeof(cases) / sizeof(cases[0]));
-    tcase_add_loop_test(tcase, a_mistake_is_named, 0, sizeof(mistakes) / sizeof(mistakes[0]));
+    tcase_add_loop_test(tcase, syntax_errors_are_reported, 0,
+                        sizeof(mistakes) / sizeof(mistakes[0]));
     tcase_add_test(tcase, a_single_path_needs_no_braces);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -38,7 +38,7 @@ START_TEST(list)
 }
 END_TEST
 
-START_TEST(list_everywhere_and_of_nothing)
+START_TEST(list_all_namespaces_and_empty_list)
 {
     static const struct fake_exchange all[] = {
         {.request = "GET /apis/coordination.k8s.io/v1/leases",
@@ -73,7 +73,7 @@ START_TEST(show)
 }
 END_TEST
 
-START_TEST(without_a_majority_it_says_so)
+START_TEST(a_missing_majority_is_reported)
 {
     static const struct fake_exchange script[] = {
         {.request = "GET " LEASES, .status = 503, .body = FEW}};
@@ -85,7 +85,7 @@ START_TEST(without_a_majority_it_says_so)
 }
 END_TEST
 
-START_TEST(reset_wants_to_hear_that_the_voters_are_lost)
+START_TEST(reset_requires_confirmation)
 {
     struct fake_run run = FAKE_RUN_ALONE("lease", "reset");
     ck_assert_int_eq(run.code, 1);
@@ -103,13 +103,13 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("cli lease");
+    Suite *suite = suite_create("cli/lease");
     TCase *tcase = tcase_create("all");
     tcase_add_test(tcase, list);
-    tcase_add_test(tcase, list_everywhere_and_of_nothing);
+    tcase_add_test(tcase, list_all_namespaces_and_empty_list);
     tcase_add_test(tcase, show);
-    tcase_add_test(tcase, without_a_majority_it_says_so);
-    tcase_add_test(tcase, reset_wants_to_hear_that_the_voters_are_lost);
+    tcase_add_test(tcase, a_missing_majority_is_reported);
+    tcase_add_test(tcase, reset_requires_confirmation);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

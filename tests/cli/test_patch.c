@@ -127,7 +127,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("cli: patch");
+    Suite *suite = suite_create("cli/patch");
     TCase *tcase = tcase_create("all");
     tcase_add_test(tcase, test_scale);
     tcase_add_test(tcase, test_label_and_annotate);

@@ -126,7 +126,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("cli pod state");
+    Suite *suite = suite_create("cli/pod_state");
     TCase *tcase = tcase_create("all");
     tcase_add_loop_test(tcase, test_state, 0, sizeof(cases) / sizeof(cases[0]));
     suite_add_tcase(suite, tcase);

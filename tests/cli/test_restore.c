@@ -64,7 +64,7 @@ START_TEST(a_listing_needs_no_agent)
 }
 END_TEST
 
-START_TEST(a_namespace_is_restored_without_what_would_run_again_or_be_empty)
+START_TEST(restore_skips_objects_that_would_rerun_or_be_empty)
 {
     static const struct fake_exchange script[] = {
         {.request = "GET /version", .status = 200, .body = "{}"},
@@ -127,7 +127,7 @@ START_TEST(an_existing_object_is_replaced_only_on_request)
 }
 END_TEST
 
-START_TEST(a_secret_that_does_not_open_is_not_written)
+START_TEST(a_secret_that_cannot_be_unsealed_is_not_written)
 {
     static const struct fake_exchange script[] = {
         {.request = "GET /version", .status = 200, .body = "{}"},
@@ -148,7 +148,7 @@ static const struct {
     {"--dry-run", "--force", "select objects"},
 };
 
-START_TEST(a_mistake_changes_nothing)
+START_TEST(invalid_arguments_change_nothing)
 {
     struct fake_run run =
         FAKE_RUN_ALONE("restore", "file", mistakes[_i].first, mistakes[_i].second);
@@ -160,15 +160,15 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("cli restore");
+    Suite *suite = suite_create("cli/restore");
     TCase *tcase = tcase_create("restore");
     tcase_add_checked_fixture(tcase, setup, NULL);
     tcase_add_test(tcase, a_listing_needs_no_agent);
-    tcase_add_test(tcase, a_namespace_is_restored_without_what_would_run_again_or_be_empty);
+    tcase_add_test(tcase, restore_skips_objects_that_would_rerun_or_be_empty);
     tcase_add_test(tcase, a_stateful_set_is_restored_only_with_its_claims);
     tcase_add_loop_test(tcase, an_existing_object_is_replaced_only_on_request, 0, 2);
-    tcase_add_test(tcase, a_secret_that_does_not_open_is_not_written);
-    tcase_add_loop_test(tcase, a_mistake_changes_nothing, 0,
+    tcase_add_test(tcase, a_secret_that_cannot_be_unsealed_is_not_written);
+    tcase_add_loop_test(tcase, invalid_arguments_change_nothing, 0,
                         sizeof(mistakes) / sizeof(mistakes[0]));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

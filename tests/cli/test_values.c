@@ -72,7 +72,7 @@ static const struct {
     {"36500d1s", UINT64_MAX},
 };
 
-START_TEST(test_typed_durations)
+START_TEST(test_parsed_durations)
 {
     struct error error = ERROR_INIT;
     uint64_t ms = 77;
@@ -157,7 +157,7 @@ static const struct {
     {"cpu", "a lot", "2", "?/2", 0},          {"memory", "1", "0", "1/0", 0},
 };
 
-START_TEST(test_used)
+START_TEST(test_usage)
 {
     char text[2 * MODEL_AMOUNT_TEXT_BYTES_MAX];
     uint64_t percent = 7;
@@ -270,7 +270,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("cli values");
+    Suite *suite = suite_create("cli/values");
     TCase *tcase = tcase_create("all");
     ADD(test_durations, durations);
     ADD(test_typed_durations, typed);

@@ -106,7 +106,7 @@ START_TEST(move_stops_the_pods_and_copies)
 }
 END_TEST
 
-START_TEST(move_that_fails_is_taken_back)
+START_TEST(a_failed_move_is_rolled_back)
 {
     static const struct fake_exchange script[] = {
         PLANNED,
@@ -178,7 +178,7 @@ END_TEST
 #define NAMED(name) "{\"metadata\":{\"name\":\"" name "\"}}"
 
 /* m4 has the most free space, but the pod cannot run there. */
-START_TEST(leave_moves_volumes_to_where_their_pods_can_run)
+START_TEST(leave_moves_volumes_to_nodes_where_their_pods_can_run)
 {
     static const struct fake_exchange script[] = {
         GET("/shoal/v1/leave", "{\"node\":\"m2\",\"refusal\":\"it has db\"}"),
@@ -203,7 +203,7 @@ START_TEST(leave_moves_volumes_to_where_their_pods_can_run)
 END_TEST
 
 /* No controller would restart the pod. */
-START_TEST(move_rejects_to_end_a_pod_for_good)
+START_TEST(move_refuses_to_stop_a_pod_without_a_controller)
 {
     static const struct fake_exchange script[] = {
         PLANNED,
@@ -222,7 +222,7 @@ END_TEST
 #define EVENT(uid) "{\"involvedObject\":{\"uid\":\"" uid "\"},\"message\":\"the disk is full\"}"
 
 /* A copy completed later would not match the time in its name. */
-START_TEST(a_copy_that_fails_is_taken_back)
+START_TEST(a_failed_copy_is_rolled_back)
 {
     static const struct fake_exchange script[] = {
         {.request = "GET " CLAIMS "/db", .status = 200, .body = CLAIM},
@@ -270,19 +270,19 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("cli volume");
+    Suite *suite = suite_create("cli/volume");
     TCase *tcase = tcase_create("all");
     tcase_add_test(tcase, claims_are_joined_with_nodes_and_pods);
     tcase_add_test(tcase, nodes_may_be_forbidden);
     tcase_add_test(tcase, move_stops_the_pods_and_copies);
-    tcase_add_test(tcase, move_that_fails_is_taken_back);
+    tcase_add_test(tcase, a_failed_move_is_rolled_back);
     tcase_add_test(tcase, move_waits_for_a_busy_target);
     tcase_add_test(tcase, move_whose_response_is_lost_has_succeeded);
     tcase_add_loop_test(tcase, move_that_cannot_start_writes_nothing, 0,
                         sizeof(obstacles) / sizeof(obstacles[0]));
-    tcase_add_test(tcase, leave_moves_volumes_to_where_their_pods_can_run);
-    tcase_add_test(tcase, move_rejects_to_end_a_pod_for_good);
-    tcase_add_test(tcase, a_copy_that_fails_is_taken_back);
+    tcase_add_test(tcase, leave_moves_volumes_to_nodes_where_their_pods_can_run);
+    tcase_add_test(tcase, move_refuses_to_stop_a_pod_without_a_controller);
+    tcase_add_test(tcase, a_failed_copy_is_rolled_back);
     tcase_add_test(tcase, an_ambiguous_volume_is_not_deleted);
     tcase_add_test(tcase, a_volume_is_deleted_out_of_reach_of_tenants);
     suite_add_tcase(suite, tcase);

@@ -127,7 +127,7 @@ START_TEST(test_agent_command_line)
 }
 END_TEST
 
-START_TEST(test_help_of_all)
+START_TEST(test_help_of_all_commands)
 {
     expect(RUN("help"), 0, "agent             Run the node agent\n", "");
     expect(RUN("help", "agent"), 0, "--token-file FILE", "");
@@ -138,11 +138,11 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("cmd commands");
+    Suite *suite = suite_create("cmd/commands");
     TCase *tcase = tcase_create("all");
     tcase_add_test(tcase, test_token);
     tcase_add_loop_test(tcase, test_agent_command_line, 0, sizeof(agents) / sizeof(agents[0]));
-    tcase_add_test(tcase, test_help_of_all);
+    tcase_add_test(tcase, test_help_of_all_commands);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

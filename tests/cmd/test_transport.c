@@ -193,7 +193,7 @@ static const char *path_of(const char *name, const char *prefix)
 
 /* ---- the local socket */
 
-START_TEST(test_unix_carries_much_both_ways)
+START_TEST(test_unix_socket_carries_large_transfers)
 {
     struct echo echo = {.reject = false};
     struct mine mine = {.to_write_bytes = LARGE_BYTES, .wanted_bytes = LARGE_BYTES};
@@ -208,7 +208,7 @@ START_TEST(test_unix_carries_much_both_ways)
 END_TEST
 
 /* If the agent rejects a request in the middle of an upload, its response still arrives. */
-START_TEST(test_unix_response_before_the_end_of_the_question)
+START_TEST(test_unix_response_before_the_end_of_the_request)
 {
     struct echo echo = {.reject = true};
     struct mine mine = {.to_write_bytes = LARGE_BYTES, .right = true};
@@ -221,7 +221,7 @@ START_TEST(test_unix_response_before_the_end_of_the_question)
 }
 END_TEST
 
-START_TEST(test_unix_nobody_there)
+START_TEST(test_unix_socket_without_a_listener)
 {
     struct mine mine = {.to_write_bytes = 10};
     talk(&mine, path_of("s", "unix:"), NULL);
@@ -367,13 +367,13 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("cmd transport");
+    Suite *suite = suite_create("cmd/transport");
     TCase *tcase = tcase_create("all");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 30);
-    tcase_add_test(tcase, test_unix_carries_much_both_ways);
-    tcase_add_test(tcase, test_unix_response_before_the_end_of_the_question);
-    tcase_add_test(tcase, test_unix_nobody_there);
+    tcase_add_test(tcase, test_unix_socket_carries_large_transfers);
+    tcase_add_test(tcase, test_unix_response_before_the_end_of_the_request);
+    tcase_add_test(tcase, test_unix_socket_without_a_listener);
     tcase_add_loop_test(tcase, test_bad_addresses, 0,
                         sizeof(bad_addresses) / sizeof(bad_addresses[0]));
     tcase_add_test(tcase, test_tunnel);

@@ -98,7 +98,7 @@ START_TEST(a_field_without_a_limit_has_the_default)
 }
 END_TEST
 
-START_TEST(lists_within_their_limits_can_make_too_large_an_object)
+START_TEST(lists_within_their_limits_can_exceed_the_object_limit)
 {
     json_t *document = job();
     json_object_set_new(container_of(document), "env", variables(3000));
@@ -119,7 +119,7 @@ START_TEST(lists_within_their_limits_can_make_too_large_an_object)
 }
 END_TEST
 
-START_TEST(rules_about_other_pods_are_limited_together)
+START_TEST(affinity_rules_share_one_limit)
 {
     json_t *document = job(), *values = json_array();
     for (int i = 0; i < 600; i++)
@@ -272,12 +272,12 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("bounds");
+    Suite *suite = suite_create("model/bounds");
     TCase *tcase = tcase_create("bounds");
     tcase_add_test(tcase, values_and_depth_are_counted_before_parsing);
     tcase_add_test(tcase, a_field_without_a_limit_has_the_default);
-    tcase_add_test(tcase, lists_within_their_limits_can_make_too_large_an_object);
-    tcase_add_test(tcase, rules_about_other_pods_are_limited_together);
+    tcase_add_test(tcase, lists_within_their_limits_can_exceed_the_object_limit);
+    tcase_add_test(tcase, affinity_rules_share_one_limit);
     tcase_add_test(tcase, checks_between_fields_wait_until_the_fields_are_valid);
     tcase_add_loop_test(tcase, annotations_are_validated_in_objects_and_templates, 0,
                         sizeof(annotations) / sizeof(annotations[0]));

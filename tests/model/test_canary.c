@@ -48,7 +48,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spec: canary");
+    Suite *suite = suite_create("model/canary");
     TCase *tcase = tcase_create("canary");
     tcase_add_test(tcase, steps_have_weights_and_pauses);
     tcase_add_test(tcase, wrong_steps_are_rejected);

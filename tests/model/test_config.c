@@ -83,7 +83,7 @@ static json_t *configs_of(const char *a, const char *s)
     return configs;
 }
 
-START_TEST(names_and_what_is_missing)
+START_TEST(references_and_missing_keys)
 {
     static const struct {
         const char *a, *s, *missing; /* `missing` is NULL if nothing is missing. */
@@ -145,7 +145,7 @@ START_TEST(files_of_volumes)
 END_TEST
 
 /* Many items can name the same key, so a small object could otherwise fill the disk. */
-START_TEST(files_have_a_limit_together)
+START_TEST(files_share_one_size_limit)
 {
     enum { ITEMS = 9, KEY_BYTES = 512 << 10 };
     struct model_volume_item items[ITEMS];
@@ -208,12 +208,12 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spec/config");
+    Suite *suite = suite_create("model/config");
     TCase *tcase = tcase_create("all");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, names_and_what_is_missing);
+    tcase_add_test(tcase, references_and_missing_keys);
     tcase_add_test(tcase, files_of_volumes);
-    tcase_add_test(tcase, files_have_a_limit_together);
+    tcase_add_test(tcase, files_share_one_size_limit);
     tcase_add_test(tcase, variables);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -189,7 +189,7 @@ START_TEST(host_ports_are_gathered)
 }
 END_TEST
 
-START_TEST(the_template_hash_follows_what_runs)
+START_TEST(the_template_hash_covers_the_pod_spec)
 {
     static const struct {
         const char *before, *after;
@@ -254,7 +254,7 @@ START_TEST(strategies_resolve_as_kubernetes_rounds)
 }
 END_TEST
 
-START_TEST(metadata_alone_makes_no_new_generation)
+START_TEST(metadata_changes_keep_the_generation)
 {
     static const struct {
         const char *before, *after;
@@ -393,7 +393,7 @@ static void check_hooks(const struct model_pod *pod)
     ck_assert_str_eq(helper->readiness.action.service, "shop.Stock");
 }
 
-START_TEST(a_pod_decodes_with_everything_in_it)
+START_TEST(a_pod_decodes_with_all_fields)
 {
     size_t size_bytes;
     char *text = read_file(MANIFESTS "/valid/pod-full.yaml", &size_bytes);
@@ -446,7 +446,7 @@ START_TEST(containers_inherit_the_pods_security)
 }
 END_TEST
 
-START_TEST(a_deployment_decodes_to_the_pod_it_makes)
+START_TEST(a_deployment_decodes_to_its_pod_template)
 {
     struct model_pod pod = pod_of(DEPLOYMENT(", labels: {own: x}", "", ", x: z", ONE));
     ck_assert_str_eq(pod.namespace_name, "default");
@@ -507,19 +507,19 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spec/typed");
+    Suite *suite = suite_create("model/decode");
     TCase *tcase = tcase_create("all");
     tcase_add_test(tcase, a_deployment_decodes_with_its_defaults);
     tcase_add_test(tcase, a_pod_decodes_as_one_replica);
     tcase_add_test(tcase, requests_are_counted_as_kubernetes_counts_them);
     tcase_add_test(tcase, devices_of_many_kinds_stay_sorted);
     tcase_add_test(tcase, host_ports_are_gathered);
-    tcase_add_test(tcase, the_template_hash_follows_what_runs);
-    tcase_add_test(tcase, metadata_alone_makes_no_new_generation);
+    tcase_add_test(tcase, the_template_hash_covers_the_pod_spec);
+    tcase_add_test(tcase, metadata_changes_keep_the_generation);
     tcase_add_test(tcase, strategies_resolve_as_kubernetes_rounds);
-    tcase_add_test(tcase, a_pod_decodes_with_everything_in_it);
+    tcase_add_test(tcase, a_pod_decodes_with_all_fields);
     tcase_add_test(tcase, containers_inherit_the_pods_security);
-    tcase_add_test(tcase, a_deployment_decodes_to_the_pod_it_makes);
+    tcase_add_test(tcase, a_deployment_decodes_to_its_pod_template);
     tcase_add_test(tcase, bytes_that_are_not_canonical_are_rejected);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -48,7 +48,7 @@ START_TEST(counts_as_kubernetes_does)
 END_TEST
 
 /* An unready pod may be evicted if enough others are healthy, or always if the policy allows it. */
-START_TEST(lets_unhealthy_pods_go)
+START_TEST(allows_evicting_unhealthy_pods)
 {
     static const struct {
         const char *spec;
@@ -97,10 +97,10 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spec: budget");
+    Suite *suite = suite_create("model/disruption_budget");
     TCase *tcase = tcase_create("budget");
     tcase_add_loop_test(tcase, counts_as_kubernetes_does, 0, sizeof(rows) / sizeof(rows[0]));
-    tcase_add_test(tcase, lets_unhealthy_pods_go);
+    tcase_add_test(tcase, allows_evicting_unhealthy_pods);
     tcase_add_test(tcase, selects_by_labels);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -23,7 +23,7 @@ static char *compact(json_t *json)
     return text;
 }
 
-START_TEST(plain_scalars_mean_what_kubernetes_tools_read)
+START_TEST(plain_scalars_match_kubernetes_tools)
 {
     static const struct {
         const char *yaml, *json;
@@ -200,7 +200,7 @@ START_TEST(errors_carry_line_and_column)
 }
 END_TEST
 
-START_TEST(yaml_that_is_written_reads_back)
+START_TEST(yaml_round_trips)
 {
     static const char *const texts[] = {
         "{}",
@@ -238,7 +238,7 @@ START_TEST(yaml_that_is_written_reads_back)
 }
 END_TEST
 
-START_TEST(yaml_is_written_as_people_write_it)
+START_TEST(yaml_output_is_idiomatic)
 {
     json_t *json = json_loads("{\"a\":[{\"b\":\"x\",\"c\":\"80\"}],\"l\":\"1\\n2\\n\"}", 0, NULL);
     struct buf yaml = BUF_INIT;
@@ -258,14 +258,14 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spec/document");
+    Suite *suite = suite_create("model/document");
     TCase *tcase = tcase_create("all");
-    tcase_add_test(tcase, plain_scalars_mean_what_kubernetes_tools_read);
+    tcase_add_test(tcase, plain_scalars_match_kubernetes_tools);
     tcase_add_test(tcase, documents_are_counted_and_lists_flattened);
     tcase_add_test(tcase, every_field_has_a_position);
     tcase_add_test(tcase, errors_carry_line_and_column);
-    tcase_add_test(tcase, yaml_that_is_written_reads_back);
-    tcase_add_test(tcase, yaml_is_written_as_people_write_it);
+    tcase_add_test(tcase, yaml_round_trips);
+    tcase_add_test(tcase, yaml_output_is_idiomatic);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -28,7 +28,7 @@ static void expect_same(const char *text, size_t size_bytes)
     mem_free(exact);
 }
 
-START_TEST(any_text_is_parsed_as_jansson_parses_it)
+START_TEST(any_input_parses_as_in_jansson)
 {
     static const char bytes[] = "\"\\{}[],:-0019.eEuFn \n\x01\x80\xc3\xff";
     struct prng prng;
@@ -62,9 +62,9 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("stored");
+    Suite *suite = suite_create("model/fast_parser");
     TCase *tcase = tcase_create("stored");
-    tcase_add_loop_test(tcase, any_text_is_parsed_as_jansson_parses_it, 0,
+    tcase_add_loop_test(tcase, any_input_parses_as_in_jansson, 0,
                         sizeof(samples) / sizeof(samples[0]));
     tcase_add_loop_test(tcase, deep_nesting_is_left_to_jansson, 0, 4);
     suite_add_tcase(suite, tcase);

@@ -63,7 +63,7 @@ static const struct {
     {NGINX "proxy-read-timeout: '2', " NGINX "proxy-send-timeout: '5'", 5000},
 };
 
-START_TEST(the_longer_timeout_counts)
+START_TEST(the_longer_timeout_wins)
 {
     struct model_ingress ingress = decode(timeouts[_i].annotations);
     ck_assert_uint_eq(ingress.idle_timeout_ms, timeouts[_i].silence_ms_max);
@@ -155,11 +155,10 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spec: ingress");
+    Suite *suite = suite_create("model/ingress");
     TCase *tcase = tcase_create("ingress");
     tcase_add_test(tcase, each_host_has_the_default_backend_and_is_listed_once);
-    tcase_add_loop_test(tcase, the_longer_timeout_counts, 0,
-                        sizeof(timeouts) / sizeof(timeouts[0]));
+    tcase_add_loop_test(tcase, the_longer_timeout_wins, 0, sizeof(timeouts) / sizeof(timeouts[0]));
     tcase_add_loop_test(tcase, tls_hosts_redirect_by_default, 0,
                         sizeof(redirects) / sizeof(redirects[0]));
     tcase_add_loop_test(tcase, recognizes_the_protection_of_other_controllers, 0,

@@ -270,7 +270,7 @@ START_TEST(many_updaters_become_one_entry)
 }
 END_TEST
 
-START_TEST(sets_of_clients_are_checked)
+START_TEST(client_field_sets_are_validated)
 {
     static const char *const bad[] = {
         "{'':{}}",   "{'x':{}}",     "{'f:spec':1}", "{'f:containers':{'x':{}}}",
@@ -293,12 +293,12 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spec: managed fields");
+    Suite *suite = suite_create("model/managed_fields");
     TCase *test = tcase_create("managed");
     tcase_add_loop_test(test, managers_share_an_object, 0, sizeof(cases) / sizeof(cases[0]));
     tcase_add_test(test, an_unchanged_apply_changes_nothing);
     tcase_add_test(test, many_updaters_become_one_entry);
-    tcase_add_test(test, sets_of_clients_are_checked);
+    tcase_add_test(test, client_field_sets_are_validated);
     suite_add_tcase(suite, test);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -50,14 +50,14 @@ static size_t check_directory(const char *name, size_t *ret_count)
     return good;
 }
 
-START_TEST(valid_manifests_load_and_say_what_is_ignored)
+START_TEST(valid_manifests_load_and_report_ignored_fields)
 {
     size_t count, good = check_directory("valid", &count);
     ck_assert_uint_eq(good, count);
 }
 END_TEST
 
-START_TEST(invalid_manifests_say_where_and_what_would_be_right)
+START_TEST(invalid_manifests_report_position_and_fix)
 {
     size_t count, good = check_directory("invalid", &count);
     ck_assert_uint_eq(good, 0);
@@ -176,7 +176,7 @@ START_TEST(a_file_too_large_is_rejected_by_its_size_alone)
 }
 END_TEST
 
-START_TEST(limits_are_limits)
+START_TEST(limits_are_enforced)
 {
     static const struct {
         const char *text;
@@ -216,7 +216,7 @@ START_TEST(limits_are_limits)
 }
 END_TEST
 
-START_TEST(the_default_namespace_is_the_callers)
+START_TEST(the_caller_sets_the_default_namespace)
 {
     struct model_objects objects;
     struct model_issues issues;
@@ -250,7 +250,7 @@ START_TEST(warnings_do_not_hide_errors)
 }
 END_TEST
 
-START_TEST(an_object_larger_than_the_wire_carries_is_rejected)
+START_TEST(an_object_over_the_wire_limit_is_rejected)
 {
     struct buf text = BUF_INIT;
     buf_append_text(&text, "{apiVersion: v1, kind: Pod, metadata: {name: a}, "
@@ -311,7 +311,7 @@ static int update(const char *before, const char *after, struct model_issues *is
 #define PRIORITY_CLASS(value)                                                                      \
     "{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: a}, value: " value "}"
 
-START_TEST(some_fields_never_change)
+START_TEST(immutable_fields_cannot_change)
 {
     static const struct {
         const char *before, *after;
@@ -349,19 +349,19 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spec/manifests");
+    Suite *suite = suite_create("model/manifests");
     TCase *tcase = tcase_create("all");
-    tcase_add_test(tcase, valid_manifests_load_and_say_what_is_ignored);
-    tcase_add_test(tcase, invalid_manifests_say_where_and_what_would_be_right);
+    tcase_add_test(tcase, valid_manifests_load_and_report_ignored_fields);
+    tcase_add_test(tcase, invalid_manifests_report_position_and_fix);
     tcase_add_test(tcase, fixing_the_reported_errors_reveals_the_others);
     tcase_add_test(tcase, the_examples_load_without_a_warning);
     tcase_add_test(tcase, a_file_too_large_is_rejected_by_its_size_alone);
-    tcase_add_test(tcase, limits_are_limits);
-    tcase_add_test(tcase, the_default_namespace_is_the_callers);
+    tcase_add_test(tcase, limits_are_enforced);
+    tcase_add_test(tcase, the_caller_sets_the_default_namespace);
     tcase_add_test(tcase, warnings_do_not_hide_errors);
-    tcase_add_test(tcase, an_object_larger_than_the_wire_carries_is_rejected);
+    tcase_add_test(tcase, an_object_over_the_wire_limit_is_rejected);
     tcase_add_test(tcase, json_documents_are_checked_the_same);
-    tcase_add_test(tcase, some_fields_never_change);
+    tcase_add_test(tcase, immutable_fields_cannot_change);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -65,7 +65,7 @@ START_TEST(a_run_becomes_requests)
 }
 END_TEST
 
-START_TEST(many_values_come_in_parts)
+START_TEST(many_values_are_batched)
 {
     json_t *outputs = field_at(json_array_get(json_object_get(status, "steps"), 0), "outputs");
     for (int i = 0; i < 150; i++) {
@@ -81,7 +81,7 @@ START_TEST(many_values_come_in_parts)
 }
 END_TEST
 
-START_TEST(a_server_that_does_not_response_is_given_up)
+START_TEST(an_unresponsive_server_is_abandoned)
 {
     static const uint64_t pauses_ms[] = {10000, 40000, 160000, 640000, 2560000};
     wall_ms_t now = NOW;
@@ -116,12 +116,12 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spec: mlflow");
+    Suite *suite = suite_create("model/mlflow");
     TCase *tcase = tcase_create("mlflow");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_run_becomes_requests);
-    tcase_add_test(tcase, many_values_come_in_parts);
-    tcase_add_test(tcase, a_server_that_does_not_response_is_given_up);
+    tcase_add_test(tcase, many_values_are_batched);
+    tcase_add_test(tcase, an_unresponsive_server_is_abandoned);
     tcase_add_test(tcase, a_run_is_sent_once);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -174,7 +174,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spec/patch");
+    Suite *suite = suite_create("model/patch");
     TCase *tcase = tcase_create("all");
     tcase_add_loop_test(tcase, json_patches, 0, COUNT(json_cases));
     tcase_add_test(tcase, copies_of_copies_are_limited);

@@ -58,13 +58,13 @@ static const struct {
     {"yes == ", "no"},
 };
 
-START_TEST(conditions_compare_numbers_exactly_and_other_texts_as_they_are)
+START_TEST(conditions_compare_numbers_exactly_and_strings_literally)
 {
     ck_assert_str_eq(decide(conditions[_i].when), conditions[_i].decision);
 }
 END_TEST
 
-START_TEST(outputs_are_lines_with_a_name)
+START_TEST(outputs_are_named_lines)
 {
     json_t *outputs = model_pipeline_outputs("epoch 1\naccuracy=0.9\n=x\nurl=a=b\nempty=\nlast=1");
     json_t *expected =
@@ -77,7 +77,7 @@ START_TEST(outputs_are_lines_with_a_name)
 }
 END_TEST
 
-START_TEST(a_line_that_was_cut_off_is_no_output)
+START_TEST(a_truncated_line_is_not_an_output)
 {
     char text[MODEL_OUTPUTS_BYTES_MAX + 1] = "a=1\nb=";
     memset(text + strlen(text), 'x', sizeof(text) - 1 - strlen(text));
@@ -142,12 +142,12 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spec: pipeline");
+    Suite *suite = suite_create("model/pipeline");
     TCase *tcase = tcase_create("pipeline");
-    tcase_add_loop_test(tcase, conditions_compare_numbers_exactly_and_other_texts_as_they_are, 0,
+    tcase_add_loop_test(tcase, conditions_compare_numbers_exactly_and_strings_literally, 0,
                         sizeof(conditions) / sizeof(conditions[0]));
-    tcase_add_test(tcase, outputs_are_lines_with_a_name);
-    tcase_add_test(tcase, a_line_that_was_cut_off_is_no_output);
+    tcase_add_test(tcase, outputs_are_named_lines);
+    tcase_add_test(tcase, a_truncated_line_is_not_an_output);
     tcase_add_test(tcase, a_run_takes_steps_and_defaults_from_its_pipeline);
     tcase_add_test(tcase, each_pod_of_a_grid_has_its_combination);
     suite_add_tcase(suite, tcase);

@@ -176,14 +176,14 @@ static void check_row(const struct row *row)
     mem_free(pod);
 }
 
-START_TEST(each_rule_rejects_what_it_names_and_nothing_else)
+START_TEST(each_rule_rejects_only_its_violations)
 {
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
         check_row(&rows[i]);
 }
 END_TEST
 
-START_TEST(a_template_is_checked_where_it_stands)
+START_TEST(a_template_is_checked_at_its_path)
 {
     char *deployment = quoted("{'apiVersion':'apps/v1','kind':'Deployment','spec':{'template':{",
                               "'metadata':{'annotations':{"
@@ -204,7 +204,7 @@ START_TEST(a_template_is_checked_where_it_stands)
 }
 END_TEST
 
-START_TEST(a_namespace_chooses_by_its_labels)
+START_TEST(namespace_labels_select_the_level)
 {
     char *namespace = quoted("{'apiVersion':'v1','kind':'Namespace','metadata':{'labels':{",
                              "'pod-security.kubernetes.io/enforce':'baseline',"
@@ -222,7 +222,7 @@ START_TEST(a_namespace_chooses_by_its_labels)
 END_TEST
 
 /* `shoal agent --forbid` is checked against this set. */
-START_TEST(a_workload_knows_its_privileges)
+START_TEST(a_workload_lists_its_privileges)
 {
     static const struct {
         const char *spec;
@@ -265,12 +265,12 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spec/podsecurity");
+    Suite *suite = suite_create("model/pod_security");
     TCase *tcase = tcase_create("podsecurity");
-    tcase_add_test(tcase, each_rule_rejects_what_it_names_and_nothing_else);
-    tcase_add_test(tcase, a_template_is_checked_where_it_stands);
-    tcase_add_test(tcase, a_namespace_chooses_by_its_labels);
-    tcase_add_test(tcase, a_workload_knows_its_privileges);
+    tcase_add_test(tcase, each_rule_rejects_only_its_violations);
+    tcase_add_test(tcase, a_template_is_checked_at_its_path);
+    tcase_add_test(tcase, namespace_labels_select_the_level);
+    tcase_add_test(tcase, a_workload_lists_its_privileges);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

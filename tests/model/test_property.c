@@ -139,7 +139,7 @@ static void check_shuffles(struct prng *prng, json_t *json)
     model_object_fini(&object);
 }
 
-START_TEST(the_order_of_keys_means_nothing)
+START_TEST(key_order_is_irrelevant)
 {
     for_each_document(check_shuffles);
 }
@@ -236,7 +236,7 @@ static void check_mutations(struct prng *prng, json_t *json)
     }
 }
 
-START_TEST(whatever_loads_obeys_the_laws)
+START_TEST(mutated_manifests_keep_the_properties)
 {
     for (int i = 0; i < 4; i++)
         for_each_document(check_mutations);
@@ -248,11 +248,11 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spec/property");
+    Suite *suite = suite_create("model/property");
     TCase *tcase = tcase_create("all");
     tcase_set_timeout(tcase, 110);
-    tcase_add_test(tcase, the_order_of_keys_means_nothing);
-    tcase_add_test(tcase, whatever_loads_obeys_the_laws);
+    tcase_add_test(tcase, key_order_is_irrelevant);
+    tcase_add_test(tcase, mutated_manifests_keep_the_properties);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

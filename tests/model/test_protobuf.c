@@ -55,7 +55,7 @@ START_TEST(kubectl_creates_a_deployment)
 END_TEST
 
 /* Every prefix is either rejected with a message or decodes as a different document. */
-START_TEST(a_body_that_breaks_off_is_rejected)
+START_TEST(a_truncated_body_is_rejected)
 {
     for (size_t size_bytes = 0; size_bytes < sizeof(deployment) - 1; size_bytes++) {
         struct error error = ERROR_INIT;
@@ -154,10 +154,10 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spec/protobuf");
+    Suite *suite = suite_create("model/protobuf");
     TCase *tcase = tcase_create("all");
     tcase_add_test(tcase, kubectl_creates_a_deployment);
-    tcase_add_test(tcase, a_body_that_breaks_off_is_rejected);
+    tcase_add_test(tcase, a_truncated_body_is_rejected);
     tcase_add_test(tcase, the_number_of_values_is_limited);
     tcase_add_loop_test(tcase, fields_are_found_by_number, 0, sizeof(cases) / sizeof(cases[0]));
     suite_add_tcase(suite, tcase);

@@ -49,7 +49,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spec/qos");
+    Suite *suite = suite_create("model/qos");
     TCase *cases = tcase_create("qos");
     tcase_add_loop_test(cases, follows_requests_and_limits, 0, sizeof(rows) / sizeof(rows[0]));
     suite_add_tcase(suite, cases);

@@ -66,7 +66,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spec/query");
+    Suite *suite = suite_create("model/query");
     TCase *tcase = tcase_create("all");
     tcase_add_loop_test(tcase, selectors, 0, (int)(sizeof(cases) / sizeof(cases[0])));
     suite_add_tcase(suite, tcase);

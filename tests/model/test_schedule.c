@@ -105,7 +105,7 @@ START_TEST(no_time_is_missed_in_a_year)
 }
 END_TEST
 
-START_TEST(what_is_no_schedule_is_rejected)
+START_TEST(invalid_schedules_are_rejected)
 {
     static const struct {
         const char *schedule, *message;
@@ -157,12 +157,12 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spec: schedule");
+    Suite *suite = suite_create("model/schedule");
     TCase *tcase = tcase_create("schedule");
     tcase_add_loop_test(tcase, a_schedule_has_known_dates, 0,
                         (int)(sizeof(dates) / sizeof(dates[0])));
     tcase_add_loop_test(tcase, no_time_is_missed_in_a_year, 0, 7);
-    tcase_add_test(tcase, what_is_no_schedule_is_rejected);
+    tcase_add_test(tcase, invalid_schedules_are_rejected);
     tcase_add_test(tcase, unknown_zones_are_rejected);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

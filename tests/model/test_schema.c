@@ -59,7 +59,7 @@ static void check_field(const struct model_schema_object *object,
                       "%s.%s: merge key %s", type, name, field->merge_key);
 }
 
-START_TEST(every_row_makes_sense)
+START_TEST(every_row_is_consistent)
 {
     gather_all();
     ck_assert_uint_gt(objects_count, 25);
@@ -126,7 +126,7 @@ static void compare_object(const struct model_schema_object *object,
                   "%s has a field that Kubernetes lacks", object->name);
 }
 
-START_TEST(every_field_of_kubernetes_is_in_a_class)
+START_TEST(every_kubernetes_field_is_classified)
 {
     size_t compared_count = 0;
     for (size_t i = 0; i < model_protobuf_messages_count; i++) {
@@ -178,7 +178,7 @@ static void write_rows(const struct model_schema_object *object, const char *pat
     }
 }
 
-START_TEST(the_published_table_is_what_the_schema_says)
+START_TEST(the_published_table_matches_the_schema)
 {
     struct buf table = BUF_INIT;
     buf_append_text(
@@ -223,11 +223,11 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spec/schema");
+    Suite *suite = suite_create("model/schema");
     TCase *tcase = tcase_create("all");
-    tcase_add_test(tcase, every_row_makes_sense);
-    tcase_add_test(tcase, the_published_table_is_what_the_schema_says);
-    tcase_add_test(tcase, every_field_of_kubernetes_is_in_a_class);
+    tcase_add_test(tcase, every_row_is_consistent);
+    tcase_add_test(tcase, the_published_table_matches_the_schema);
+    tcase_add_test(tcase, every_kubernetes_field_is_classified);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

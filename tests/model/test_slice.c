@@ -49,7 +49,7 @@ static void expect_same(struct bytes slice, const json_t *json)
     }
 }
 
-START_TEST(slices_are_what_a_parser_finds)
+START_TEST(slices_match_the_parser)
 {
     struct prng prng;
     prng_seed(&prng, 1);
@@ -78,7 +78,7 @@ static void expect_inside(struct bytes slice, struct bytes whole)
 }
 
 /* Each input has an exact-size allocation, so that a sanitizer detects overreads. */
-START_TEST(slices_stay_inside_of_broken_text)
+START_TEST(slices_stay_in_bounds_on_invalid_json)
 {
     static const char marks[] = "\"\\{}[],:";
     struct prng prng;
@@ -100,10 +100,10 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spec: slice");
+    Suite *suite = suite_create("model/slice");
     TCase *tcase = tcase_create("slice");
-    tcase_add_test(tcase, slices_are_what_a_parser_finds);
-    tcase_add_test(tcase, slices_stay_inside_of_broken_text);
+    tcase_add_test(tcase, slices_match_the_parser);
+    tcase_add_test(tcase, slices_stay_in_bounds_on_invalid_json);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

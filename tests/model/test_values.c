@@ -12,7 +12,7 @@
 
 /* ---- kinds */
 
-START_TEST(kinds_are_found_as_people_type_them)
+START_TEST(kinds_are_found_by_any_alias)
 {
     static const struct {
         const char *typed;
@@ -57,7 +57,7 @@ START_TEST(kinds_are_found_as_people_type_them)
 }
 END_TEST
 
-START_TEST(keys_are_written_and_read_in_one_form)
+START_TEST(keys_have_one_canonical_form)
 {
     static const struct {
         enum model_kind kind;
@@ -181,7 +181,7 @@ START_TEST(quantities_are_read_exactly)
 }
 END_TEST
 
-START_TEST(devices_are_whole)
+START_TEST(device_quantities_are_integers)
 {
     uint64_t count = 7;
     ck_assert_int_eq(model_quantity_parse_count("2", &count), MODEL_QUANTITY_OK);
@@ -193,7 +193,7 @@ START_TEST(devices_are_whole)
 }
 END_TEST
 
-START_TEST(quantities_are_written_in_one_way)
+START_TEST(quantities_have_one_canonical_form)
 {
     static const struct {
         uint64_t value;
@@ -220,7 +220,7 @@ START_TEST(quantities_are_written_in_one_way)
 }
 END_TEST
 
-START_TEST(what_is_written_reads_back_the_same)
+START_TEST(quantities_round_trip)
 {
     struct prng prng;
     prng_seed(&prng, 1);
@@ -248,7 +248,7 @@ END_TEST
 static const struct model_pair label_items[] = {{"app", "web"}, {"tier", "front"}, {"zone", ""}};
 static const struct model_pairs labels = {label_items, 3};
 
-START_TEST(selectors_match_as_kubernetes_has_it)
+START_TEST(selectors_match_as_in_kubernetes)
 {
     static const char *const front_back[] = {"front", "back"};
     static const char *const back[] = {"back"};
@@ -289,7 +289,7 @@ START_TEST(selectors_match_as_kubernetes_has_it)
 }
 END_TEST
 
-START_TEST(tolerations_match_as_kubernetes_has_it)
+START_TEST(tolerations_match_as_in_kubernetes)
 {
     static const struct {
         struct model_toleration toleration;
@@ -357,16 +357,16 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spec/values");
+    Suite *suite = suite_create("model/values");
     TCase *tcase = tcase_create("all");
-    tcase_add_test(tcase, kinds_are_found_as_people_type_them);
-    tcase_add_test(tcase, keys_are_written_and_read_in_one_form);
+    tcase_add_test(tcase, kinds_are_found_by_any_alias);
+    tcase_add_test(tcase, keys_have_one_canonical_form);
     tcase_add_test(tcase, quantities_are_read_exactly);
-    tcase_add_test(tcase, devices_are_whole);
-    tcase_add_test(tcase, quantities_are_written_in_one_way);
-    tcase_add_test(tcase, what_is_written_reads_back_the_same);
-    tcase_add_test(tcase, selectors_match_as_kubernetes_has_it);
-    tcase_add_test(tcase, tolerations_match_as_kubernetes_has_it);
+    tcase_add_test(tcase, device_quantities_are_integers);
+    tcase_add_test(tcase, quantities_have_one_canonical_form);
+    tcase_add_test(tcase, quantities_round_trip);
+    tcase_add_test(tcase, selectors_match_as_in_kubernetes);
+    tcase_add_test(tcase, tolerations_match_as_in_kubernetes);
     tcase_add_test(tcase, host_ports_conflict_on_one_address);
     tcase_add_test(tcase, variables_are_expanded_once);
     suite_add_tcase(suite, tcase);

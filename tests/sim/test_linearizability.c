@@ -111,7 +111,7 @@ static const struct {
      {MAYBE(0), MAYBE(0), READ(4, 5, 1, 12), READ(6, 7, 2, 12)}},
 };
 
-START_TEST(judges)
+START_TEST(classifies_example_histories)
 {
     ck_assert_msg(linear_check(cases[_i].operations, cases[_i].count) == cases[_i].verdict, "%s",
                   cases[_i].what);
@@ -144,7 +144,7 @@ static size_t make_history(struct prng *prng, struct linear_operation *operation
     return count;
 }
 
-START_TEST(accepts_what_happened_and_rejects_what_could_not)
+START_TEST(accepts_real_histories_and_rejects_stale_reads)
 {
     struct prng prng;
     prng_seed(&prng, (uint64_t)_i);
@@ -218,7 +218,7 @@ static size_t make_anything(struct prng *prng, struct linear_operation *operatio
     return count;
 }
 
-START_TEST(agrees_with_trying_every_order)
+START_TEST(agrees_with_brute_force)
 {
     for (uint64_t seed = 1; seed <= 5000; seed++) {
         struct prng prng;
@@ -233,7 +233,7 @@ START_TEST(agrees_with_trying_every_order)
 END_TEST
 
 /* Without treating lost writes as interchangeable, the search would cover 2^30 subsets. */
-START_TEST(decides_however_many_responses_were_lost)
+START_TEST(scales_with_many_lost_responses)
 {
     struct linear_operation operations[32];
     for (size_t i = 0; i < 30; i++)
@@ -248,12 +248,13 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("sim/linear");
+    Suite *suite = suite_create("sim/linearizability");
     TCase *tcase = tcase_create("linear");
-    tcase_add_loop_test(tcase, judges, 0, (int)(sizeof(cases) / sizeof(cases[0])));
-    tcase_add_loop_test(tcase, accepts_what_happened_and_rejects_what_could_not, 1, 201);
-    tcase_add_test(tcase, agrees_with_trying_every_order);
-    tcase_add_test(tcase, decides_however_many_responses_were_lost);
+    tcase_add_loop_test(tcase, classifies_example_histories, 0,
+                        (int)(sizeof(cases) / sizeof(cases[0])));
+    tcase_add_loop_test(tcase, accepts_real_histories_and_rejects_stale_reads, 1, 201);
+    tcase_add_test(tcase, agrees_with_brute_force);
+    tcase_add_test(tcase, scales_with_many_lost_responses);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -31,7 +31,7 @@ static void teardown(void)
     memcpy(path + strlen(path) - 6, "XXXXXX", 6);
 }
 
-START_TEST(every_statement_is_understood)
+START_TEST(every_statement_parses)
 {
     struct script *script = load(
         "# a comment\n\nnodes 20\nstart all\nloss 2.5%\nno-seeds\nkill m3 # another\n"
@@ -85,13 +85,13 @@ static const char *const wrong[] = {
     "repeat 1\nrepeat 1\nrepeat 1\nrepeat 1\nrepeat 1",
 };
 
-START_TEST(what_is_wrong_is_rejected)
+START_TEST(invalid_statements_are_rejected)
 {
     ck_assert_ptr_null(load(wrong[_i]));
 }
 END_TEST
 
-START_TEST(a_file_that_is_not_there_is_an_error)
+START_TEST(a_missing_file_is_an_error)
 {
     ck_assert_ptr_null(script_load("/nonexistent/scenario"));
 }
@@ -114,13 +114,13 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("sim: scenario files");
+    Suite *suite = suite_create("sim/script");
     TCase *tcase = tcase_create("script");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, every_statement_is_understood);
-    tcase_add_loop_test(tcase, what_is_wrong_is_rejected, 0,
+    tcase_add_test(tcase, every_statement_parses);
+    tcase_add_loop_test(tcase, invalid_statements_are_rejected, 0,
                         (int)(sizeof(wrong) / sizeof(wrong[0])));
-    tcase_add_test(tcase, a_file_that_is_not_there_is_an_error);
+    tcase_add_test(tcase, a_missing_file_is_an_error);
     tcase_add_test(tcase, a_median_above_its_limit_is_reported);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

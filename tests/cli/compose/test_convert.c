@@ -294,7 +294,7 @@ START_TEST(data_is_kept_and_has_one_writer)
 END_TEST
 
 /* Kubernetes would expand $(NAME), but Compose passes it through unchanged. */
-START_TEST(references_stay)
+START_TEST(variable_references_are_escaped)
 {
     json_t *objects = convert(SERVICE("    command: [sh, -c, 'echo $$(A) $$(date)']\n"
                                       "    environment: {A: 1}\n"));
@@ -308,7 +308,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("composefile");
+    Suite *suite = suite_create("cli/compose/convert");
     TCase *tcase = tcase_create("convert");
     tcase_add_test(tcase, shop);
     tcase_add_loop_test(tcase, fields, 0, sizeof(cases) / sizeof(cases[0]));
@@ -316,7 +316,7 @@ int main(void)
                         sizeof(bound_ports) / sizeof(bound_ports[0]));
     tcase_add_loop_test(tcase, data_is_kept_and_has_one_writer, 0,
                         sizeof(data_mounts) / sizeof(data_mounts[0]));
-    tcase_add_test(tcase, references_stay);
+    tcase_add_test(tcase, variable_references_are_escaped);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -7,8 +7,9 @@
 
 #define HOST "\"topologyKey\":\"kubernetes.io/hostname\""
 #define ZONE "\"topologyKey\":\"topology.kubernetes.io/zone\""
-#define ALL  "\"labelSelector\":{\"matchLabels\":{\"app\":\"w\"}}" /* Matches every workload here. \
-                                                                    */
+#define ALL                                                                                        \
+    "\"labelSelector\":{\"matchLabels\":{\"app\":\"w\"}}" /* Matches every workload here.          \
+                                                           */
 #define REQUIRE(kind, term)                                                                        \
     "\"affinity\":{\"" kind "\":{\"requiredDuringSchedulingIgnoredDuringExecution\":[{" term "}]}" \
     "},"
@@ -45,7 +46,7 @@ static uint32_t most_in_a_zone(int image)
 }
 
 /* An unschedulable pod waits with a reason, and is placed when another pod goes away. */
-START_TEST(pods_that_must_be_apart_are)
+START_TEST(required_anti_affinity_separates_pods)
 {
     char why[512];
     struct world_spec spec = {
@@ -80,7 +81,7 @@ START_TEST(pods_that_must_be_apart_are)
 END_TEST
 
 /* Anti-affinity is symmetric, regardless of which workload is created first. */
-START_TEST(one_rule_keeps_both_apart)
+START_TEST(anti_affinity_is_symmetric)
 {
     const struct world_spec with = {
         .replicas = 2, .image = 1, .pod = REQUIRE("podAntiAffinity", ALL "," ZONE)};
@@ -96,7 +97,7 @@ START_TEST(one_rule_keeps_both_apart)
 }
 END_TEST
 
-START_TEST(pods_go_where_those_are_that_they_must_be_near)
+START_TEST(required_affinity_colocates_pods)
 {
     world_apply_other(
         &world, 0, 2,
@@ -114,7 +115,7 @@ START_TEST(pods_go_where_those_are_that_they_must_be_near)
 }
 END_TEST
 
-START_TEST(what_prefers_is_heeded_and_rejects_nothing)
+START_TEST(preferred_rules_are_honored_but_reject_nothing)
 {
     world_apply_other(&world, 0, 1, &(struct world_spec){.replicas = 1, .image = 1});
     world_run(&world, 500);
@@ -137,7 +138,7 @@ START_TEST(what_prefers_is_heeded_and_rejects_nothing)
 END_TEST
 
 /* When a zone returns empty, pods move there one at a time, and each replacement starts first. */
-START_TEST(a_spread_that_is_broken_mends)
+START_TEST(a_violated_spread_is_repaired)
 {
     world_kill(&world, 4);
     world_kill(&world, 5);
@@ -161,7 +162,7 @@ START_TEST(a_spread_that_is_broken_mends)
 END_TEST
 
 /* Two peers concurrently place pods that conflict. Both start, and the newer one then moves. */
-START_TEST(pods_that_met_by_accident_part)
+START_TEST(concurrently_placed_conflicting_pods_separate)
 {
     static const char pod[] = REQUIRE("podAntiAffinity", ALL "," ZONE);
     for (size_t i = 2; i < 6; i++)
@@ -227,16 +228,16 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("neighbours");
+    Suite *suite = suite_create("core/controllers/affinity");
     TCase *tcase = tcase_create("rules about other pods");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 60);
-    tcase_add_test(tcase, pods_that_must_be_apart_are);
-    tcase_add_loop_test(tcase, one_rule_keeps_both_apart, 0, 2);
-    tcase_add_test(tcase, pods_go_where_those_are_that_they_must_be_near);
-    tcase_add_loop_test(tcase, what_prefers_is_heeded_and_rejects_nothing, 0, 2);
-    tcase_add_test(tcase, a_spread_that_is_broken_mends);
-    tcase_add_loop_test(tcase, pods_that_met_by_accident_part, 0, 2);
+    tcase_add_test(tcase, required_anti_affinity_separates_pods);
+    tcase_add_loop_test(tcase, anti_affinity_is_symmetric, 0, 2);
+    tcase_add_test(tcase, required_affinity_colocates_pods);
+    tcase_add_loop_test(tcase, preferred_rules_are_honored_but_reject_nothing, 0, 2);
+    tcase_add_test(tcase, a_violated_spread_is_repaired);
+    tcase_add_loop_test(tcase, concurrently_placed_conflicting_pods_separate, 0, 2);
     tcase_add_test(tcase, a_rollout_replaces_a_pod_that_was_to_move);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -48,7 +48,7 @@ static const struct {
     {"no work at all", {.used = 0, .measured_count = 3, .target = 100}, 3, 0},
 };
 
-START_TEST(a_load_needs_pods)
+START_TEST(load_determines_the_replica_count)
 {
     const struct scaling_spec spec = usual();
     ck_assert_msg(scaling_propose(&proposals[_i].load, proposals[_i].current, &spec) ==
@@ -57,7 +57,7 @@ START_TEST(a_load_needs_pods)
 }
 END_TEST
 
-START_TEST(it_grows_by_four_or_doubles)
+START_TEST(scale_up_adds_four_or_doubles)
 {
     static const uint32_t steps[] = {5, 10, 20, 20};
     const struct scaling_spec spec = usual();
@@ -70,7 +70,7 @@ START_TEST(it_grows_by_four_or_doubles)
 }
 END_TEST
 
-START_TEST(the_least_policy_and_none)
+START_TEST(min_and_disabled_policies)
 {
     struct scaling_spec spec = usual();
     struct scaling_history history = {.proposals_count = 0};
@@ -87,7 +87,7 @@ START_TEST(the_least_policy_and_none)
 END_TEST
 
 /* A load that oscillates every 30 seconds keeps a constant replica count, sized for its peaks. */
-START_TEST(it_does_not_flap)
+START_TEST(an_oscillating_load_does_not_flap)
 {
     const struct scaling_spec spec = usual();
     struct scaling_history history = {.proposals_count = 0};
@@ -101,7 +101,7 @@ START_TEST(it_does_not_flap)
 END_TEST
 
 /* Over an hour, the load rises from 1 to 10 CPUs and falls again. The target is 500m per pod. */
-START_TEST(it_follows_a_load)
+START_TEST(replicas_follow_the_load)
 {
     const struct scaling_spec spec = usual();
     struct scaling_history history = {.proposals_count = 0};
@@ -125,13 +125,14 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("control: scaling");
+    Suite *suite = suite_create("core/controllers/autoscaling");
     TCase *tcase = tcase_create("scaling");
-    tcase_add_loop_test(tcase, a_load_needs_pods, 0, sizeof(proposals) / sizeof(proposals[0]));
-    tcase_add_test(tcase, it_grows_by_four_or_doubles);
-    tcase_add_test(tcase, the_least_policy_and_none);
-    tcase_add_test(tcase, it_does_not_flap);
-    tcase_add_test(tcase, it_follows_a_load);
+    tcase_add_loop_test(tcase, load_determines_the_replica_count, 0,
+                        sizeof(proposals) / sizeof(proposals[0]));
+    tcase_add_test(tcase, scale_up_adds_four_or_doubles);
+    tcase_add_test(tcase, min_and_disabled_policies);
+    tcase_add_test(tcase, an_oscillating_load_does_not_flap);
+    tcase_add_test(tcase, replicas_follow_the_load);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

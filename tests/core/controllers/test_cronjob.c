@@ -75,7 +75,7 @@ static void delete_job(uint64_t minute)
 
 /* ---- tests */
 
-START_TEST(each_time_has_one_job)
+START_TEST(each_scheduled_time_has_one_job)
 {
     apply("*/5 * * * *", "");
     peers_pass(4 * MINUTE);
@@ -92,7 +92,7 @@ START_TEST(each_time_has_one_job)
 }
 END_TEST
 
-START_TEST(a_deleted_job_is_not_made_again)
+START_TEST(a_deleted_job_is_not_recreated)
 {
     apply("*/5 * * * *", "");
     peers_pass(6 * MINUTE);
@@ -103,7 +103,7 @@ START_TEST(a_deleted_job_is_not_made_again)
 }
 END_TEST
 
-START_TEST(both_sides_of_a_partition_make_the_same_job)
+START_TEST(both_sides_of_a_partition_create_the_same_job)
 {
     apply("*/5 * * * *", "");
     peers_pass(MINUTE);
@@ -120,7 +120,7 @@ START_TEST(both_sides_of_a_partition_make_the_same_job)
 }
 END_TEST
 
-START_TEST(of_what_was_missed_the_last_is_made_up_for)
+START_TEST(only_the_last_missed_run_is_started)
 {
     apply("*/5 * * * *", "\"suspend\":true,");
     peers_pass(17 * MINUTE);
@@ -131,7 +131,7 @@ START_TEST(of_what_was_missed_the_last_is_made_up_for)
 }
 END_TEST
 
-START_TEST(but_not_after_its_deadline)
+START_TEST(a_missed_run_is_skipped_after_its_deadline)
 {
     apply("*/5 * * * *", "\"suspend\":true,");
     peers_pass(17 * MINUTE);
@@ -170,7 +170,7 @@ START_TEST(jobs_may_forbid_or_replace_each_other)
 }
 END_TEST
 
-START_TEST(old_jobs_go)
+START_TEST(old_jobs_are_deleted)
 {
     apply("* * * * *", "\"successfulJobsHistoryLimit\":1,\"failedJobsHistoryLimit\":0,");
     peers_pass(4 * MINUTE + 5000);
@@ -185,17 +185,17 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("control: cronjob");
+    Suite *suite = suite_create("core/controllers/cronjob");
     TCase *tcase = tcase_create("cronjob");
     tcase_add_checked_fixture(tcase, peers_setup, peers_teardown);
-    tcase_add_test(tcase, each_time_has_one_job);
-    tcase_add_test(tcase, a_deleted_job_is_not_made_again);
-    tcase_add_test(tcase, both_sides_of_a_partition_make_the_same_job);
-    tcase_add_test(tcase, of_what_was_missed_the_last_is_made_up_for);
-    tcase_add_test(tcase, but_not_after_its_deadline);
+    tcase_add_test(tcase, each_scheduled_time_has_one_job);
+    tcase_add_test(tcase, a_deleted_job_is_not_recreated);
+    tcase_add_test(tcase, both_sides_of_a_partition_create_the_same_job);
+    tcase_add_test(tcase, only_the_last_missed_run_is_started);
+    tcase_add_test(tcase, a_missed_run_is_skipped_after_its_deadline);
     tcase_add_test(tcase, a_full_store_delays_a_job);
     tcase_add_test(tcase, jobs_may_forbid_or_replace_each_other);
-    tcase_add_test(tcase, old_jobs_go);
+    tcase_add_test(tcase, old_jobs_are_deleted);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -40,7 +40,7 @@ static json_int_t status(const char *name)
     return value;
 }
 
-START_TEST(each_node_has_one_also_one_that_comes_back)
+START_TEST(every_node_runs_one_pod_including_returning_nodes)
 {
     world_kill(&world, 3);
     world_apply_daemonset(&world, 0, 1, "", NULL);
@@ -73,7 +73,7 @@ static const struct {
                   {"{\"rollingUpdate\":{\"maxUnavailable\":\"21%\"}}", 3}};
 
 /* If `missing` did not count the old pods of earlier slots, all five would stop at once. */
-START_TEST(an_update_stops_no_more_than_it_may)
+START_TEST(an_update_respects_max_unavailable)
 {
     world_apply_daemonset(&world, 0, 1, "", NULL);
     world_run(&world, 1000);
@@ -128,7 +128,7 @@ START_TEST(a_bad_version_stops_one_pod_and_is_replaced_at_once)
 }
 END_TEST
 
-START_TEST(a_node_that_cannot_says_why_and_no_other_takes_its_place)
+START_TEST(an_ineligible_node_reports_why_and_is_not_replaced)
 {
     world.pressure[2] = "the disk is nearly full";
     world_apply_daemonset(&world, 0, 1, "", NULL);
@@ -173,15 +173,15 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("control: daemonset");
+    Suite *suite = suite_create("core/controllers/daemonset");
     TCase *tcase = tcase_create("daemonset");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, each_node_has_one_also_one_that_comes_back);
-    tcase_add_loop_test(tcase, an_update_stops_no_more_than_it_may, 0,
+    tcase_add_test(tcase, every_node_runs_one_pod_including_returning_nodes);
+    tcase_add_loop_test(tcase, an_update_respects_max_unavailable, 0,
                         sizeof(strategies) / sizeof(strategies[0]));
     tcase_add_test(tcase, with_a_surge_no_node_is_without_a_pod);
     tcase_add_test(tcase, a_bad_version_stops_one_pod_and_is_replaced_at_once);
-    tcase_add_test(tcase, a_node_that_cannot_says_why_and_no_other_takes_its_place);
+    tcase_add_test(tcase, an_ineligible_node_reports_why_and_is_not_replaced);
     tcase_add_test(tcase, a_cordoned_node_keeps_its_pod_and_one_that_leaves_does_not);
     tcase_add_test(tcase, labels_that_no_longer_match_stop_the_pod);
     suite_add_tcase(suite, tcase);

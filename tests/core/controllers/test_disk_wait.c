@@ -31,7 +31,7 @@ static void all_disks(bool stuck)
 }
 
 /* The assignment is published immediately. The pod starts as soon as the commit completes. */
-START_TEST(a_pod_starts_when_its_claim_is_on_the_disk)
+START_TEST(a_pod_starts_when_its_assignment_is_on_disk)
 {
     size_t holder = 0;
     all_disks(true);
@@ -82,7 +82,7 @@ START_TEST(a_rollout_waits_for_a_stuck_disk_without_loss)
 END_TEST
 
 /* With all disks stuck, no pod starts or stops. Scheduling resumes as soon as they recover. */
-START_TEST(what_was_declined_for_the_disk_is_taken_at_once_when_it_works)
+START_TEST(slots_declined_for_the_disk_are_accepted_when_it_recovers)
 {
     apply(4, 1);
     world_run(&world, 500);
@@ -101,7 +101,7 @@ END_TEST
 /* A node declines slots because of its disk. The disk recovers, and the nodes that took the slots
  * fail before the declines expire. The node must take the slots immediately. Fails if such declines
  * are never treated as outdated. */
-START_TEST(what_was_declined_for_the_disk_is_healed_at_once_when_it_works)
+START_TEST(slots_declined_for_the_disk_are_rescheduled_when_it_recovers)
 {
     for (size_t i = 1; i < 4; i++)
         world_kill(&world, i);
@@ -134,14 +134,14 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("control: durable");
+    Suite *suite = suite_create("core/controllers/disk_wait");
     TCase *tcase = tcase_create("durable");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, a_pod_starts_when_its_claim_is_on_the_disk);
+    tcase_add_test(tcase, a_pod_starts_when_its_assignment_is_on_disk);
     tcase_add_test(tcase, slots_do_not_wait_for_a_stuck_disk);
     tcase_add_test(tcase, a_rollout_waits_for_a_stuck_disk_without_loss);
-    tcase_add_test(tcase, what_was_declined_for_the_disk_is_taken_at_once_when_it_works);
-    tcase_add_test(tcase, what_was_declined_for_the_disk_is_healed_at_once_when_it_works);
+    tcase_add_test(tcase, slots_declined_for_the_disk_are_accepted_when_it_recovers);
+    tcase_add_test(tcase, slots_declined_for_the_disk_are_rescheduled_when_it_recovers);
     tcase_add_test(tcase, scaling_down_and_stopping_need_no_disk);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

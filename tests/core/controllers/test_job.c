@@ -65,7 +65,7 @@ static const char *reason(const char *type)
     return text;
 }
 
-START_TEST(as_many_run_as_parallelism_says_and_the_first_come_first)
+START_TEST(parallelism_is_respected_in_index_order)
 {
     expect_fill("ffww");
     slots[0].outcome.succeeded = true;
@@ -79,7 +79,7 @@ START_TEST(as_many_run_as_parallelism_says_and_the_first_come_first)
 }
 END_TEST
 
-START_TEST(after_a_failure_the_next_pod_waits_longer_each_time)
+START_TEST(failures_back_off_exponentially)
 {
     static const boot_ms_t pauses_ms[] = {10000, 20000, 40000, 80000, 160000, 320000};
     for (uint32_t i = 0; i < sizeof(pauses_ms) / sizeof(pauses_ms[0]); i++) {
@@ -93,7 +93,7 @@ START_TEST(after_a_failure_the_next_pod_waits_longer_each_time)
 }
 END_TEST
 
-START_TEST(failures_that_do_not_count_have_their_pauses_too)
+START_TEST(ignored_failures_back_off_too)
 {
     spec.run.retries = 0;
     slots[0].outcome = (struct slot_outcome){.ignored = 2, .failed_boot_ms = NOW};
@@ -103,7 +103,7 @@ START_TEST(failures_that_do_not_count_have_their_pauses_too)
 }
 END_TEST
 
-START_TEST(too_many_failures_end_it)
+START_TEST(the_backoff_limit_fails_the_job)
 {
     slots[0].outcome.failures = 4;
     slots[1].outcome.failures = 2;
@@ -120,7 +120,7 @@ START_TEST(too_many_failures_end_it)
 }
 END_TEST
 
-START_TEST(an_index_may_fail_without_the_others)
+START_TEST(an_index_can_fail_independently)
 {
     spec.run.retries = UINT32_MAX;
     spec.run.retries_per_index = 1;
@@ -137,7 +137,7 @@ START_TEST(an_index_may_fail_without_the_others)
 }
 END_TEST
 
-START_TEST(it_ends_at_its_deadline)
+START_TEST(the_deadline_fails_the_job)
 {
     spec.run.deadline_seconds = 60;
     view.progress.started_wall_ms = NOW;
@@ -147,7 +147,7 @@ START_TEST(it_ends_at_its_deadline)
 }
 END_TEST
 
-START_TEST(pods_that_share_their_work_end_with_the_first_success)
+START_TEST(a_work_queue_job_starts_no_pods_after_the_first_success)
 {
     spec.run.any_completes = true;
     spec.run.parallelism = SLOTS;
@@ -160,16 +160,16 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("control: job");
+    Suite *suite = suite_create("core/controllers/job");
     TCase *tcase = tcase_create("job");
     tcase_add_checked_fixture(tcase, setup, NULL);
-    tcase_add_test(tcase, as_many_run_as_parallelism_says_and_the_first_come_first);
-    tcase_add_test(tcase, after_a_failure_the_next_pod_waits_longer_each_time);
-    tcase_add_test(tcase, failures_that_do_not_count_have_their_pauses_too);
-    tcase_add_test(tcase, too_many_failures_end_it);
-    tcase_add_test(tcase, an_index_may_fail_without_the_others);
-    tcase_add_test(tcase, it_ends_at_its_deadline);
-    tcase_add_test(tcase, pods_that_share_their_work_end_with_the_first_success);
+    tcase_add_test(tcase, parallelism_is_respected_in_index_order);
+    tcase_add_test(tcase, failures_back_off_exponentially);
+    tcase_add_test(tcase, ignored_failures_back_off_too);
+    tcase_add_test(tcase, the_backoff_limit_fails_the_job);
+    tcase_add_test(tcase, an_index_can_fail_independently);
+    tcase_add_test(tcase, the_deadline_fails_the_job);
+    tcase_add_test(tcase, a_work_queue_job_starts_no_pods_after_the_first_success);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -101,7 +101,7 @@ static void expect_status(const char *expected)
     }
 }
 
-START_TEST(a_step_begins_when_those_before_it_have_succeeded)
+START_TEST(a_step_starts_when_its_dependencies_succeed)
 {
     apply(STEP("deploy", "after: [train, test],", "run") "," STEP("train", "", "a") "," STEP(
         "test", "after: [train],", "b") "," STEP("report", "", "c"));
@@ -121,7 +121,7 @@ END_TEST
 
 /* Otherwise a step's completion would have to reach another node before the next step could
  * start. */
-START_TEST(one_node_looks_after_a_run_and_its_jobs)
+START_TEST(one_node_coordinates_a_run_and_its_jobs)
 {
     struct control_member members[7];
     const struct control_view view = {
@@ -136,7 +136,7 @@ START_TEST(one_node_looks_after_a_run_and_its_jobs)
 }
 END_TEST
 
-START_TEST(values_are_handed_on)
+START_TEST(outputs_are_passed_to_later_steps)
 {
     apply(STEP("train", "", "--least=$(params.least)") "," STEP(
         "test", "after: [train],", "$(steps.train.outputs.model) $HOME $$(params.least)"));
@@ -147,7 +147,7 @@ START_TEST(values_are_handed_on)
 }
 END_TEST
 
-START_TEST(a_failure_stops_what_waits_for_it)
+START_TEST(a_failure_skips_dependent_steps)
 {
     apply(STEP("train", "", "a") "," STEP("test", "after: [train],", "b") "," STEP(
         "deploy", "after: [test],", "c") "," STEP("report", "", "d"));
@@ -160,7 +160,7 @@ START_TEST(a_failure_stops_what_waits_for_it)
 }
 END_TEST
 
-START_TEST(conditions_decide)
+START_TEST(conditions_select_steps)
 {
     static const char steps[] = STEP("train", "", "a") "," STEP(
         "deploy", "after: [train], when: $(steps.train.outputs.accuracy) >= $(params.least),", "b");
@@ -189,7 +189,7 @@ START_TEST(a_missing_value_fails_the_step)
 }
 END_TEST
 
-START_TEST(a_deleted_job_begins_anew_unless_it_had_ended)
+START_TEST(a_deleted_job_restarts_unless_it_had_finished)
 {
     apply(STEP("train", "", "a") "," STEP("test", "after: [train],", "b"));
     peers_delete(JOBS "r-train");
@@ -215,7 +215,7 @@ START_TEST(both_sides_of_a_partition_run_the_same_job)
 }
 END_TEST
 
-START_TEST(a_run_goes_when_its_time_is_over)
+START_TEST(a_run_is_deleted_after_its_ttl)
 {
     peers_apply(KEY, "{apiVersion: shoal.dev/v1, kind: PipelineRun, metadata: {name: r}, spec: "
                      "{ttlSecondsAfterFinished: 60, steps: [" STEP("a", "", "a") "]}}");
@@ -229,7 +229,7 @@ START_TEST(a_run_goes_when_its_time_is_over)
 }
 END_TEST
 
-START_TEST(a_status_of_somebody_who_knew_less_is_put_right)
+START_TEST(a_stale_status_is_corrected)
 {
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
@@ -263,7 +263,7 @@ START_TEST(a_full_store_delays_a_step)
 }
 END_TEST
 
-START_TEST(the_best_of_a_grid_is_handed_on)
+START_TEST(the_best_grid_result_is_passed_on)
 {
     apply(STEP("train",
                "grid: [{name: rate, values: ['1', '2']}, {name: depth, values: ['3', '4']}], "
@@ -317,7 +317,7 @@ START_TEST(an_unchanged_step_is_reused)
 }
 END_TEST
 
-START_TEST(what_has_failed_or_is_gone_is_not_reused)
+START_TEST(failed_or_deleted_steps_are_not_reused)
 {
     apply_reusing(KEY, "", "a");
     end_step("train", "BackoffLimitExceeded", "");
@@ -332,7 +332,7 @@ START_TEST(what_has_failed_or_is_gone_is_not_reused)
 }
 END_TEST
 
-START_TEST(files_are_handed_on_by_digest)
+START_TEST(files_are_passed_by_digest)
 {
     apply(STEP("make", "", "a") "," STEP("use", "after: [make], files: [make],", "b"));
     expect_in("r-make", "{\\\"to\\\":\\\"make\\\"}");
@@ -353,7 +353,7 @@ static json_t *owners_of(const char *key)
     return owners;
 }
 
-START_TEST(files_go_with_the_last_run_that_has_them)
+START_TEST(files_are_deleted_with_their_last_run)
 {
     static const char body[] = "{\"image\":\"i\",\"metadata\":{\"namespace\":\"default\"}}";
     char name[MODEL_FILES_IMAGE_BYTES_MAX], key[MODEL_KEY_TEXT_BYTES_MAX];
@@ -389,7 +389,7 @@ static size_t count_sendings(void)
     return count;
 }
 
-START_TEST(a_run_that_has_ended_is_sent_to_its_server)
+START_TEST(a_finished_run_is_sent_to_its_tracking_server)
 {
     peers_apply(KEY, "{apiVersion: shoal.dev/v1, kind: PipelineRun, metadata: {name: r}, spec: "
                      "{ttlSecondsAfterFinished: 1, mlflow: {uri: 'http://m'}, steps: [" STEP(
@@ -445,26 +445,26 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("control: pipeline");
+    Suite *suite = suite_create("core/controllers/pipeline");
     TCase *tcase = tcase_create("pipeline");
     tcase_add_checked_fixture(tcase, peers_setup, peers_teardown);
-    tcase_add_test(tcase, a_step_begins_when_those_before_it_have_succeeded);
-    tcase_add_test(tcase, one_node_looks_after_a_run_and_its_jobs);
-    tcase_add_test(tcase, values_are_handed_on);
-    tcase_add_test(tcase, a_failure_stops_what_waits_for_it);
-    tcase_add_test(tcase, conditions_decide);
+    tcase_add_test(tcase, a_step_starts_when_its_dependencies_succeed);
+    tcase_add_test(tcase, one_node_coordinates_a_run_and_its_jobs);
+    tcase_add_test(tcase, outputs_are_passed_to_later_steps);
+    tcase_add_test(tcase, a_failure_skips_dependent_steps);
+    tcase_add_test(tcase, conditions_select_steps);
     tcase_add_test(tcase, a_missing_value_fails_the_step);
-    tcase_add_test(tcase, a_deleted_job_begins_anew_unless_it_had_ended);
+    tcase_add_test(tcase, a_deleted_job_restarts_unless_it_had_finished);
     tcase_add_test(tcase, both_sides_of_a_partition_run_the_same_job);
-    tcase_add_test(tcase, a_run_goes_when_its_time_is_over);
-    tcase_add_test(tcase, a_status_of_somebody_who_knew_less_is_put_right);
+    tcase_add_test(tcase, a_run_is_deleted_after_its_ttl);
+    tcase_add_test(tcase, a_stale_status_is_corrected);
     tcase_add_test(tcase, a_full_store_delays_a_step);
-    tcase_add_test(tcase, the_best_of_a_grid_is_handed_on);
+    tcase_add_test(tcase, the_best_grid_result_is_passed_on);
     tcase_add_test(tcase, an_unchanged_step_is_reused);
-    tcase_add_test(tcase, what_has_failed_or_is_gone_is_not_reused);
-    tcase_add_test(tcase, files_are_handed_on_by_digest);
-    tcase_add_test(tcase, files_go_with_the_last_run_that_has_them);
-    tcase_add_test(tcase, a_run_that_has_ended_is_sent_to_its_server);
+    tcase_add_test(tcase, failed_or_deleted_steps_are_not_reused);
+    tcase_add_test(tcase, files_are_passed_by_digest);
+    tcase_add_test(tcase, files_are_deleted_with_their_last_run);
+    tcase_add_test(tcase, a_finished_run_is_sent_to_its_tracking_server);
     tcase_add_test(tcase, a_schedule_starts_runs);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -28,7 +28,7 @@ START_TEST(offers_fill_every_slot_once)
 }
 END_TEST
 
-START_TEST(a_second_look_starts_nothing)
+START_TEST(a_second_reconcile_starts_nothing)
 {
     const struct world_spec spec = {.replicas = 12, .image = 1};
     world_apply(&world, 0, &spec);
@@ -54,7 +54,7 @@ static uint32_t most_together(int count)
 
 /* One node is larger and emptier than the others. It would get nearly all pods if
  * place_sort_preference_list() ignored `replicas`. */
-START_TEST(replicas_go_to_different_nodes_when_placed_and_when_healed)
+START_TEST(replicas_are_spread_when_placed_and_rescheduled)
 {
     const struct wire_resources large = {
         .cpu_milli = 64000, .memory_bytes = (uint64_t)64 << 30, .pods = 50};
@@ -76,7 +76,7 @@ START_TEST(replicas_go_to_different_nodes_when_placed_and_when_healed)
 END_TEST
 
 /* Different successors fill several slots of one workload concurrently. */
-START_TEST(two_deaths_at_once_leave_no_two_replicas_together)
+START_TEST(two_concurrent_failures_do_not_colocate_replicas)
 {
     world_fini(&world);
     world_init(&world, 7);
@@ -105,7 +105,7 @@ static void ask_why(size_t node, uint32_t ordinal, char *ret_why, size_t why_byt
                       why_bytes_max);
 }
 
-START_TEST(the_allocator_is_the_limit_and_the_rest_waits)
+START_TEST(pods_beyond_capacity_stay_pending)
 {
     char why[256];
     world_apply(&world, 0, &(struct world_spec){.replicas = 6, .image = 1, .cpu = "3"});
@@ -133,7 +133,7 @@ END_TEST
 
 /* Nodes that declined get a new offer when their declines expire, however often the workload is
  * reconciled before then. Fails if each reconciliation postpones the retry. */
-START_TEST(who_declined_is_asked_again_however_often_one_looks)
+START_TEST(declining_nodes_are_retried_despite_frequent_reconciles)
 {
     char why[256];
     uint32_t waiting = 0, unanswered = 0;
@@ -154,7 +154,7 @@ START_TEST(who_declined_is_asked_again_however_often_one_looks)
 }
 END_TEST
 
-START_TEST(a_death_moves_only_its_own_slots)
+START_TEST(a_node_failure_moves_only_its_own_slots)
 {
     world_apply(&world, 0, &(struct world_spec){.replicas = 12, .image = 1});
     world_run(&world, 500);
@@ -170,7 +170,7 @@ END_TEST
 
 /* Membership changes are frequent, so they must not trigger a reconciliation of thousands of
  * healthy workloads. */
-START_TEST(what_has_all_its_pods_is_not_looked_at_for_each_member)
+START_TEST(membership_changes_do_not_reconcile_healthy_workloads)
 {
     struct control *control = world.nodes[0].control;
     world_apply(&world, 0, &(struct world_spec){.replicas = 6, .image = 1});
@@ -198,7 +198,7 @@ static bool spec_is_there(size_t node)
 /* Thousands of workloads may be idle, and their decoded specs would use too much memory. Fails if
  * specs are never evicted, or if version_current() or workload_refresh() does not decode them
  * again. */
-START_TEST(few_specs_are_in_memory_and_what_has_none_goes_on_as_if_it_had)
+START_TEST(idle_specs_are_evicted_and_decoded_on_demand)
 {
     const uint32_t crowd = SPECS_IDLE_MAX;
     world_apply(&world, 0, &(struct world_spec){.replicas = 12, .image = 1});
@@ -232,7 +232,7 @@ END_TEST
 
 /* When CPU-starved nodes are declared dead, thousands of workloads are pending and are reconciled
  * on each failure. Fails if their specs are evicted down to SPECS_IDLE_MAX. */
-START_TEST(what_waits_keeps_its_spec_however_many_wait)
+START_TEST(pending_workloads_keep_their_specs)
 {
     const uint32_t crowd = SPECS_IDLE_MAX + 50;
     world_crowd(&world, 0, crowd, 1);
@@ -263,7 +263,7 @@ START_TEST(scaling_down_stops_the_last_ordinals)
 END_TEST
 
 /* The pod's clients must learn of its termination before it stops. */
-START_TEST(a_pod_with_clients_goes_on_until_they_know)
+START_TEST(a_pod_with_clients_serves_until_they_are_notified)
 {
     size_t holder = 0;
     world.has_clients = true;
@@ -294,7 +294,7 @@ static const struct {
     {"\"terminationGracePeriodSeconds\":0,", 1000},
 };
 
-START_TEST(a_member_that_does_not_confirm_delays_a_stop_for_a_limited_time)
+START_TEST(an_unconfirmed_withdrawal_delays_a_stop_for_a_limited_time)
 {
     world.has_clients = world.nobody_confirms = true;
     world_apply(&world, 0, &(struct world_spec){.replicas = 2, .pod = unconfirmed[_i].pod});
@@ -324,7 +324,7 @@ START_TEST(pods_start_elsewhere_before_their_node_leaves)
 }
 END_TEST
 
-START_TEST(a_pod_that_ended_is_replaced)
+START_TEST(a_terminated_pod_is_replaced)
 {
     size_t holder = 0;
     world_apply(&world, 0, &(struct world_spec){.replicas = 3, .image = 1});
@@ -341,7 +341,7 @@ END_TEST
 
 /* An evicted pod of a Deployment remains visible for a while, and another node runs its slot. A
  * bare Pod is not replaced. Fails if slot_is_released() always returns false. */
-START_TEST(an_evicted_pod_is_replaced_elsewhere_and_stays_to_be_seen)
+START_TEST(an_evicted_pod_is_replaced_elsewhere_and_stays_visible)
 {
     size_t first = 0;
     size_t second = 0;
@@ -387,7 +387,7 @@ END_TEST
 
 /* No node can start the pod, so its slots move with exponential backoff. Fails if the backoff in
  * rejection_move() is too short. */
-START_TEST(what_no_node_can_start_costs_next_to_nothing)
+START_TEST(a_pod_that_no_node_can_start_backs_off)
 {
     char why[256];
     world.rejected_at[1] = 0xff;
@@ -407,7 +407,7 @@ START_TEST(what_no_node_can_start_costs_next_to_nothing)
 END_TEST
 
 /* Fails if rejection_move() does nothing. */
-START_TEST(what_one_node_can_start_gets_there)
+START_TEST(a_pod_reaches_the_only_node_that_can_start_it)
 {
     world.rejected_at[1] = 0xff & ~(1U << _i);
     world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1});
@@ -468,7 +468,7 @@ START_TEST(a_pod_that_kills_its_nodes_backs_off_everywhere)
 END_TEST
 
 /* In a power outage, the second failure is not caused by pods from the first. */
-START_TEST(nodes_that_die_together_delay_no_healing)
+START_TEST(simultaneous_node_failures_do_not_delay_rescheduling)
 {
     world_fini(&world);
     world_init(&world, 8);
@@ -483,7 +483,7 @@ END_TEST
 
 /* The Pod is deleted and recreated while the first one is still terminating. Fails if
  * workload_awaits_predecessor() always returns false. */
-START_TEST(a_pod_that_is_made_again_waits_until_nothing_is_left_of_the_first)
+START_TEST(a_recreated_pod_waits_for_its_predecessor_to_terminate)
 {
     world_apply_pod(&world, 0, 1);
     world_run(&world, 500);
@@ -503,7 +503,7 @@ START_TEST(a_pod_that_is_made_again_waits_until_nothing_is_left_of_the_first)
 END_TEST
 
 /* The node failed while the first pod was terminating, so there is nothing to wait for. */
-START_TEST(a_pod_that_is_made_again_does_not_wait_for_a_dead_node)
+START_TEST(a_recreated_pod_does_not_wait_for_a_dead_node)
 {
     size_t holder = 0;
     world_apply_pod(&world, 0, 1);
@@ -524,7 +524,7 @@ END_TEST
 
 /* Both sides of a partition run the same slots. After the merge, each slot has one pod, and no slot
  * was ever without a Ready pod. */
-START_TEST(surplus_yields_to_a_ready_winner)
+START_TEST(duplicate_pods_yield_to_a_ready_winner)
 {
     world_apply(&world, 0, &(struct world_spec){.replicas = 8, .image = 1});
     world_run(&world, 500);
@@ -567,7 +567,7 @@ static size_t first_successor(void)
 /* The second successor has a slow disk, has not heard from the first, and has a slow clock, so its
  * assignment appears older. It learns of the first before its pod starts. If pod_info_is_better()
  * did not prefer a started pod, a second pod would start and the first would be stopped. */
-START_TEST(what_runs_does_not_give_way_to_what_does_not)
+START_TEST(a_started_pod_does_not_yield_to_an_unstarted_one)
 {
     size_t holder = 0;
     world.broken[1] = true; /* Readiness would break the tie. */
@@ -595,7 +595,7 @@ START_TEST(what_runs_does_not_give_way_to_what_does_not)
 }
 END_TEST
 
-START_TEST(made_names_are_host_names_however_long_the_workload_s_name_is)
+START_TEST(generated_pod_names_are_valid_host_names)
 {
     static const struct {
         const struct controller *controller;
@@ -621,36 +621,36 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("control: placement");
+    Suite *suite = suite_create("core/controllers/placement");
     TCase *tcase = tcase_create("placement");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, offers_fill_every_slot_once);
-    tcase_add_test(tcase, a_second_look_starts_nothing);
-    tcase_add_loop_test(tcase, replicas_go_to_different_nodes_when_placed_and_when_healed, 0, 4);
-    tcase_add_test(tcase, two_deaths_at_once_leave_no_two_replicas_together);
-    tcase_add_test(tcase, the_allocator_is_the_limit_and_the_rest_waits);
-    tcase_add_test(tcase, who_declined_is_asked_again_however_often_one_looks);
-    tcase_add_test(tcase, a_death_moves_only_its_own_slots);
-    tcase_add_test(tcase, what_has_all_its_pods_is_not_looked_at_for_each_member);
-    tcase_add_test(tcase, what_waits_keeps_its_spec_however_many_wait);
-    tcase_add_test(tcase, few_specs_are_in_memory_and_what_has_none_goes_on_as_if_it_had);
+    tcase_add_test(tcase, a_second_reconcile_starts_nothing);
+    tcase_add_loop_test(tcase, replicas_are_spread_when_placed_and_rescheduled, 0, 4);
+    tcase_add_test(tcase, two_concurrent_failures_do_not_colocate_replicas);
+    tcase_add_test(tcase, pods_beyond_capacity_stay_pending);
+    tcase_add_test(tcase, declining_nodes_are_retried_despite_frequent_reconciles);
+    tcase_add_test(tcase, a_node_failure_moves_only_its_own_slots);
+    tcase_add_test(tcase, membership_changes_do_not_reconcile_healthy_workloads);
+    tcase_add_test(tcase, pending_workloads_keep_their_specs);
+    tcase_add_test(tcase, idle_specs_are_evicted_and_decoded_on_demand);
     tcase_add_test(tcase, scaling_down_stops_the_last_ordinals);
-    tcase_add_test(tcase, a_pod_with_clients_goes_on_until_they_know);
-    tcase_add_loop_test(tcase, a_member_that_does_not_confirm_delays_a_stop_for_a_limited_time, 0,
+    tcase_add_test(tcase, a_pod_with_clients_serves_until_they_are_notified);
+    tcase_add_loop_test(tcase, an_unconfirmed_withdrawal_delays_a_stop_for_a_limited_time, 0,
                         sizeof(unconfirmed) / sizeof(unconfirmed[0]));
     tcase_add_test(tcase, pods_start_elsewhere_before_their_node_leaves);
-    tcase_add_test(tcase, a_pod_that_ended_is_replaced);
-    tcase_add_test(tcase, an_evicted_pod_is_replaced_elsewhere_and_stays_to_be_seen);
+    tcase_add_test(tcase, a_terminated_pod_is_replaced);
+    tcase_add_test(tcase, an_evicted_pod_is_replaced_elsewhere_and_stays_visible);
     tcase_add_test(tcase, a_node_under_pressure_takes_no_new_pods);
-    tcase_add_test(tcase, what_no_node_can_start_costs_next_to_nothing);
-    tcase_add_loop_test(tcase, what_one_node_can_start_gets_there, 0, 4);
+    tcase_add_test(tcase, a_pod_that_no_node_can_start_backs_off);
+    tcase_add_loop_test(tcase, a_pod_reaches_the_only_node_that_can_start_it, 0, 4);
     tcase_add_test(tcase, a_pod_that_kills_its_nodes_backs_off_everywhere);
-    tcase_add_test(tcase, nodes_that_die_together_delay_no_healing);
-    tcase_add_test(tcase, a_pod_that_is_made_again_waits_until_nothing_is_left_of_the_first);
-    tcase_add_test(tcase, a_pod_that_is_made_again_does_not_wait_for_a_dead_node);
-    tcase_add_test(tcase, surplus_yields_to_a_ready_winner);
-    tcase_add_test(tcase, what_runs_does_not_give_way_to_what_does_not);
-    tcase_add_test(tcase, made_names_are_host_names_however_long_the_workload_s_name_is);
+    tcase_add_test(tcase, simultaneous_node_failures_do_not_delay_rescheduling);
+    tcase_add_test(tcase, a_recreated_pod_waits_for_its_predecessor_to_terminate);
+    tcase_add_test(tcase, a_recreated_pod_does_not_wait_for_a_dead_node);
+    tcase_add_test(tcase, duplicate_pods_yield_to_a_ready_winner);
+    tcase_add_test(tcase, a_started_pod_does_not_yield_to_an_unstarted_one);
+    tcase_add_test(tcase, generated_pod_names_are_valid_host_names);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

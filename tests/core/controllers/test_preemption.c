@@ -17,7 +17,7 @@ static void teardown(void)
 }
 
 /* Each node has capacity for one pod. */
-START_TEST(as_many_go_as_needed_and_come_back)
+START_TEST(preemption_evicts_only_as_needed_and_victims_return)
 {
     world_apply_other(&world, 0, 1, &(struct world_spec){.replicas = 4, .image = 1, .cpu = "3"});
     world_run(&world, 1000);
@@ -34,7 +34,7 @@ START_TEST(as_many_go_as_needed_and_come_back)
 }
 END_TEST
 
-START_TEST(nobody_goes_for_an_equal_or_while_there_is_room)
+START_TEST(no_preemption_at_equal_priority_or_with_free_capacity)
 {
     const char *pod = _i == 0 ? NULL : HIGH;
     world_apply_other(&world, 0, 1,
@@ -51,12 +51,12 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("preempt");
+    Suite *suite = suite_create("core/controllers/preemption");
     TCase *tcase = tcase_create("priorities");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 60);
-    tcase_add_test(tcase, as_many_go_as_needed_and_come_back);
-    tcase_add_loop_test(tcase, nobody_goes_for_an_equal_or_while_there_is_room, 0, 2);
+    tcase_add_test(tcase, preemption_evicts_only_as_needed_and_victims_return);
+    tcase_add_loop_test(tcase, no_preemption_at_equal_priority_or_with_free_capacity, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

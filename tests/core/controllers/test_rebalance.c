@@ -40,7 +40,7 @@ static void given_an_empty_node(const char *annotation, const char *pod, uint32_
     world_watch(&world);
 }
 
-START_TEST(who_comes_back_gets_its_share_and_nobody_stops_first)
+START_TEST(a_returning_node_gets_its_share_without_downtime)
 {
     given_an_empty_node(NULL, NULL, _i == 0 ? 5000 : 1500);
     world_run(&world, 10000);
@@ -56,7 +56,7 @@ START_TEST(who_comes_back_gets_its_share_and_nobody_stops_first)
 }
 END_TEST
 
-START_TEST(who_was_drained_gets_its_share_again)
+START_TEST(a_drained_node_gets_its_share_again)
 {
     world_run(&world, 10000);
     world_cordon(&world, 4, true);
@@ -74,7 +74,7 @@ START_TEST(who_was_drained_gets_its_share_again)
 }
 END_TEST
 
-START_TEST(what_shall_stay_or_has_data_stays)
+START_TEST(pinned_and_stateful_pods_do_not_move)
 {
     given_an_empty_node(_i == 0 ? NEVER : NULL,
                         _i == 1 ? "\"volumes\":[{\"name\":\"v\",\"emptyDir\":{}}]," : NULL, 5000);
@@ -95,7 +95,7 @@ static bool offers_are_lost(const struct world *seen, size_t to, const struct wi
     return true;
 }
 
-START_TEST(what_the_new_node_does_not_take_stays)
+START_TEST(pods_stay_if_the_new_node_declines)
 {
     given_an_empty_node(NULL, NULL, 5000);
     world.is_lost = offers_are_lost;
@@ -106,7 +106,7 @@ START_TEST(what_the_new_node_does_not_take_stays)
 END_TEST
 
 /* Four pods fit on a node. */
-START_TEST(what_packs_fills_one_node_after_another)
+START_TEST(packing_fills_one_node_after_another)
 {
     uint32_t used = 0, full = 0;
     world_apply(&world, 0,
@@ -124,15 +124,15 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("balance");
+    Suite *suite = suite_create("core/controllers/rebalance");
     TCase *tcase = tcase_create("balance");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 60);
-    tcase_add_loop_test(tcase, who_comes_back_gets_its_share_and_nobody_stops_first, 0, 2);
-    tcase_add_test(tcase, who_was_drained_gets_its_share_again);
-    tcase_add_loop_test(tcase, what_shall_stay_or_has_data_stays, 0, 2);
-    tcase_add_test(tcase, what_the_new_node_does_not_take_stays);
-    tcase_add_test(tcase, what_packs_fills_one_node_after_another);
+    tcase_add_loop_test(tcase, a_returning_node_gets_its_share_without_downtime, 0, 2);
+    tcase_add_test(tcase, a_drained_node_gets_its_share_again);
+    tcase_add_loop_test(tcase, pinned_and_stateful_pods_do_not_move, 0, 2);
+    tcase_add_test(tcase, pods_stay_if_the_new_node_declines);
+    tcase_add_test(tcase, packing_fills_one_node_after_another);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -41,7 +41,7 @@ START_TEST(own_slots_are_resumed_after_a_power_cut)
 END_TEST
 
 /* The allocator reserves the running pod's resources, not those of the new template. */
-START_TEST(adoption_books_by_the_version_that_runs)
+START_TEST(adoption_reserves_for_the_running_version)
 {
     size_t holder = 0;
     world_apply(&world, 0,
@@ -62,7 +62,7 @@ END_TEST
 /* The pod exits just before the restart. The vacant slot of a paused workload must get its previous
  * version, which only the disk records (docs/adr/0027). Deleting the workload removes that record.
  * Fails if history_persist(), control_restore_history() or history_delete() does nothing. */
-START_TEST(what_a_slot_ran_last_is_known_after_a_restart)
+START_TEST(slot_history_survives_a_restart)
 {
     const struct wire_resources small = {.cpu_milli = 100, .memory_bytes = 1 << 20, .pods = 50};
     struct world_spec spec = {.replicas = 1, .image = 1, .strategy = SURGE_1};
@@ -99,7 +99,7 @@ END_TEST
 
 /* A resumed assignment runs its original version with its original reservation, even if the
  * template has changed. */
-START_TEST(a_resumed_claim_starts_the_version_that_it_names)
+START_TEST(a_resumed_assignment_starts_its_own_version)
 {
     size_t holder = 0;
     world_apply(&world, 0,
@@ -119,7 +119,7 @@ START_TEST(a_resumed_claim_starts_the_version_that_it_names)
 END_TEST
 
 /* A node that failed with both the old and the new pod of a slot resumes only the new one. */
-START_TEST(of_two_resumed_claims_of_a_slot_the_current_starts)
+START_TEST(of_two_resumed_assignments_the_current_one_starts)
 {
     size_t holder = 0;
     world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1, .strategy = SURGE_1});
@@ -141,7 +141,7 @@ END_TEST
 
 /* Both assignments are on disk, because the older one's release was not persisted, and the template
  * has changed again. When the newer pod exits, the older one must not start. */
-START_TEST(of_two_resumed_claims_of_a_slot_the_older_never_starts)
+START_TEST(of_two_resumed_assignments_the_older_one_never_starts)
 {
     size_t holder = 0;
     world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1, .strategy = SURGE_1});
@@ -169,7 +169,7 @@ START_TEST(of_two_resumed_claims_of_a_slot_the_older_never_starts)
 END_TEST
 
 /* A slot never regresses. While the node was down, its slot moved to the new template elsewhere. */
-START_TEST(a_resumed_claim_yields_to_the_current_template_elsewhere)
+START_TEST(a_resumed_assignment_yields_to_the_current_template_elsewhere)
 {
     size_t holder = 0;
     size_t successor = 0;
@@ -191,7 +191,7 @@ START_TEST(a_resumed_claim_yields_to_the_current_template_elsewhere)
 END_TEST
 
 /* If no history has its version anymore, the slot gets the current version and its reservation. */
-START_TEST(a_version_that_is_forgotten_is_replaced_by_the_current)
+START_TEST(an_unknown_version_is_replaced_by_the_current_one)
 {
     size_t holder = 0;
     world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1, .cpu = "1"});
@@ -212,7 +212,7 @@ END_TEST
 
 /* A node that restarts with less capacity releases what no longer fits, so that other nodes can
  * take it. */
-START_TEST(a_claim_that_no_longer_fits_is_released)
+START_TEST(an_assignment_that_no_longer_fits_is_released)
 {
     const struct wire_resources less = {
         .cpu_milli = 500, .memory_bytes = (uint64_t)8 << 30, .pods = 50};
@@ -234,7 +234,7 @@ END_TEST
 
 /* Assignments record their devices, so that the devices are reserved even if the version is
  * unknown. */
-START_TEST(claims_carry_devices)
+START_TEST(assignments_carry_devices)
 {
     static struct wire_device_count device = {.name = {(const uint8_t *)"example.com/gpu", 15},
                                               .count = 2};
@@ -261,20 +261,20 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("control: restart");
+    Suite *suite = suite_create("core/controllers/restart");
     TCase *tcase = tcase_create("restart");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, adopted_pods_are_not_started_again);
     tcase_add_test(tcase, own_slots_are_resumed_after_a_power_cut);
-    tcase_add_test(tcase, adoption_books_by_the_version_that_runs);
-    tcase_add_test(tcase, what_a_slot_ran_last_is_known_after_a_restart);
-    tcase_add_test(tcase, a_resumed_claim_starts_the_version_that_it_names);
-    tcase_add_test(tcase, of_two_resumed_claims_of_a_slot_the_current_starts);
-    tcase_add_test(tcase, of_two_resumed_claims_of_a_slot_the_older_never_starts);
-    tcase_add_test(tcase, a_resumed_claim_yields_to_the_current_template_elsewhere);
-    tcase_add_test(tcase, a_version_that_is_forgotten_is_replaced_by_the_current);
-    tcase_add_test(tcase, a_claim_that_no_longer_fits_is_released);
-    tcase_add_test(tcase, claims_carry_devices);
+    tcase_add_test(tcase, adoption_reserves_for_the_running_version);
+    tcase_add_test(tcase, slot_history_survives_a_restart);
+    tcase_add_test(tcase, a_resumed_assignment_starts_its_own_version);
+    tcase_add_test(tcase, of_two_resumed_assignments_the_current_one_starts);
+    tcase_add_test(tcase, of_two_resumed_assignments_the_older_one_never_starts);
+    tcase_add_test(tcase, a_resumed_assignment_yields_to_the_current_template_elsewhere);
+    tcase_add_test(tcase, an_unknown_version_is_replaced_by_the_current_one);
+    tcase_add_test(tcase, an_assignment_that_no_longer_fits_is_released);
+    tcase_add_test(tcase, assignments_carry_devices);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

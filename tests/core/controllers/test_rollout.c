@@ -58,7 +58,7 @@ END_TEST
 /* Two pods never fit on one node. Without offer_elsewhere() the rollout stalls. Without
  * declines_retract() each slot waits DECLINE_HOLD_MS for the node that the previous slot
  * vacated. */
-START_TEST(without_room_beside_the_new_pod_starts_elsewhere)
+START_TEST(without_local_capacity_the_new_pod_starts_elsewhere)
 {
     world.grace_ms = 200;
     for (int image = 1; image <= 2; image++) {
@@ -107,7 +107,7 @@ END_TEST
 
 /* Capacity frees up next to the old pod before its node learns of the replacement that started
  * elsewhere. Fails if rollout_advance() does not call offer_is_outstanding(). */
-START_TEST(room_that_comes_while_an_offer_is_out_makes_no_second_pod)
+START_TEST(capacity_freed_during_an_offer_starts_no_second_pod)
 {
     struct world_spec spec = {.replicas = 11, .image = 1, .cpu = "1300m", .strategy = SURGE_1};
     size_t holder = 0;
@@ -140,7 +140,7 @@ static bool is_end(const struct world *unused, size_t to, const struct wire_mess
 
 /* Each assignment is a separate record, so the update that reports the old pod's termination may be
  * the only one lost. Fails if forget_stopped() does nothing. */
-START_TEST(a_pod_that_was_stopped_for_the_new_one_is_missing_without_news_of_its_end)
+START_TEST(a_replaced_pod_counts_as_stopped_without_its_update)
 {
     given_ten_ready(UNAVAILABLE_2);
     world.is_lost = is_end;
@@ -174,7 +174,7 @@ static struct world_pod *pod_beside_none(void)
  * misses that update, so it stops its pod once the first slot is done. The third slot's node knows
  * of the new pod, but must not stop its own pod at the same time. Fails if `serving_before` in
  * rollout_advance() omits a slot with a current pod, or if offer_is_outstanding() is not called. */
-START_TEST(an_old_pod_whose_holder_may_not_know_of_the_new_one_may_stop_just_now)
+START_TEST(an_old_pod_that_may_stop_at_any_time_counts_as_unavailable)
 {
     struct world_spec spec = {.replicas = 3, .image = 1, .cpu = "2500m", .strategy = SURGE_2};
     world_fini(&world);
@@ -212,7 +212,7 @@ END_TEST
 
 /* No node fits two pods, and a broken template occupies the only free node. If slot_has_failed()
  * always returned false, a SURGE_1 rollout would stall forever. */
-START_TEST(a_rollout_that_does_not_work_is_repaired_by_the_next)
+START_TEST(a_broken_rollout_is_repaired_by_the_next)
 {
     static const struct {
         const char *strategy;
@@ -239,7 +239,7 @@ START_TEST(a_rollout_that_does_not_work_is_repaired_by_the_next)
 }
 END_TEST
 
-START_TEST(without_room_anywhere_the_old_pods_serve_on)
+START_TEST(without_capacity_the_old_pods_keep_serving)
 {
     for (int image = 1; image <= 2; image++) {
         world_apply(&world, 0,
@@ -260,7 +260,7 @@ END_TEST
 
 /* A stop-first update counts pods that are unavailable for other reasons, in any slot. Here the
  * last slot is down, so no other pod may stop. */
-START_TEST(counts_what_is_missing_already)
+START_TEST(already_unavailable_pods_are_counted)
 {
     size_t holder = 0;
     given_ten_ready(UNAVAILABLE_1);
@@ -275,7 +275,7 @@ START_TEST(counts_what_is_missing_already)
 }
 END_TEST
 
-START_TEST(a_template_that_does_not_work_stops_the_rollout)
+START_TEST(a_broken_template_stalls_the_rollout)
 {
     given_ten_ready(BOTH_2);
     world.broken[2] = true;
@@ -294,7 +294,7 @@ END_TEST
 
 /* A stuck rollout does not spread through failures. Pods from a failed node are rescheduled with
  * the template that they ran. */
-START_TEST(healing_in_a_stuck_rollout_keeps_the_template)
+START_TEST(rescheduling_in_a_stuck_rollout_keeps_the_template)
 {
     given_ten_ready(SURGE_1);
     world.broken[2] = true;
@@ -319,7 +319,7 @@ END_TEST
 /* Rescheduling uses the newest version that has the old template, because that version may have run
  * on this node before and a slot's generation never decreases. Fails if assign_vacant_slot() uses
  * version_of(). */
-START_TEST(what_is_healed_with_the_old_template_is_of_its_newest_version)
+START_TEST(rescheduling_uses_the_newest_version_of_the_old_template)
 {
     size_t holders[10], holder = 0;
     given_ten_ready(SURGE_1);
@@ -348,7 +348,7 @@ START_TEST(what_is_healed_with_the_old_template_is_of_its_newest_version)
 END_TEST
 
 /* Old pods that are not Ready are replaced first, because that costs no availability. */
-START_TEST(what_is_broken_is_renewed_first)
+START_TEST(unready_pods_are_updated_first)
 {
     world.broken[1] = true;
     apply(1, UNAVAILABLE_1);
@@ -361,7 +361,7 @@ START_TEST(what_is_broken_is_renewed_first)
 }
 END_TEST
 
-START_TEST(paused_changes_nothing_and_heals_with_the_old)
+START_TEST(a_paused_rollout_reschedules_with_the_old_template)
 {
     given_ten_ready(SURGE_1);
     world_apply(
@@ -390,7 +390,7 @@ START_TEST(recreate_never_mixes_templates)
 END_TEST
 
 /* A node that receives updates late waits instead of exceeding the limits. */
-START_TEST(late_news_overshoot_nothing)
+START_TEST(late_updates_do_not_exceed_the_limits)
 {
     given_ten_ready(limits[_i].strategy);
     apply(2, limits[_i].strategy);
@@ -407,7 +407,7 @@ END_TEST
 
 /* Two writes can have the same timestamp. The writer's ID breaks the tie, and nodes that saw the
  * loser first must switch to the winner. */
-START_TEST(of_two_writes_with_one_clock_all_follow_the_same)
+START_TEST(all_nodes_agree_on_writes_with_equal_timestamps)
 {
     given_ten_ready(NULL);
     for (size_t i = 0; i < 4; i++)
@@ -424,28 +424,27 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("control: rollout");
+    Suite *suite = suite_create("core/controllers/rollout");
     TCase *tcase = tcase_create("rollout");
     const int count = (int)(sizeof(limits) / sizeof(limits[0]));
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, stays_within_surge_and_unavailable, 0, count);
-    tcase_add_test(tcase, without_room_beside_the_new_pod_starts_elsewhere);
+    tcase_add_test(tcase, without_local_capacity_the_new_pod_starts_elsewhere);
     tcase_add_test(tcase, the_next_slot_waits_for_the_old_pod_elsewhere);
-    tcase_add_test(tcase, room_that_comes_while_an_offer_is_out_makes_no_second_pod);
-    tcase_add_test(tcase,
-                   a_pod_that_was_stopped_for_the_new_one_is_missing_without_news_of_its_end);
-    tcase_add_test(tcase, an_old_pod_whose_holder_may_not_know_of_the_new_one_may_stop_just_now);
-    tcase_add_loop_test(tcase, a_rollout_that_does_not_work_is_repaired_by_the_next, 0, 20);
-    tcase_add_test(tcase, without_room_anywhere_the_old_pods_serve_on);
-    tcase_add_loop_test(tcase, late_news_overshoot_nothing, 0, count);
-    tcase_add_test(tcase, counts_what_is_missing_already);
-    tcase_add_test(tcase, a_template_that_does_not_work_stops_the_rollout);
-    tcase_add_test(tcase, healing_in_a_stuck_rollout_keeps_the_template);
-    tcase_add_test(tcase, what_is_healed_with_the_old_template_is_of_its_newest_version);
-    tcase_add_test(tcase, what_is_broken_is_renewed_first);
-    tcase_add_test(tcase, paused_changes_nothing_and_heals_with_the_old);
+    tcase_add_test(tcase, capacity_freed_during_an_offer_starts_no_second_pod);
+    tcase_add_test(tcase, a_replaced_pod_counts_as_stopped_without_its_update);
+    tcase_add_test(tcase, an_old_pod_that_may_stop_at_any_time_counts_as_unavailable);
+    tcase_add_loop_test(tcase, a_broken_rollout_is_repaired_by_the_next, 0, 20);
+    tcase_add_test(tcase, without_capacity_the_old_pods_keep_serving);
+    tcase_add_loop_test(tcase, late_updates_do_not_exceed_the_limits, 0, count);
+    tcase_add_test(tcase, already_unavailable_pods_are_counted);
+    tcase_add_test(tcase, a_broken_template_stalls_the_rollout);
+    tcase_add_test(tcase, rescheduling_in_a_stuck_rollout_keeps_the_template);
+    tcase_add_test(tcase, rescheduling_uses_the_newest_version_of_the_old_template);
+    tcase_add_test(tcase, unready_pods_are_updated_first);
+    tcase_add_test(tcase, a_paused_rollout_reschedules_with_the_old_template);
     tcase_add_test(tcase, recreate_never_mixes_templates);
-    tcase_add_test(tcase, of_two_writes_with_one_clock_all_follow_the_same);
+    tcase_add_test(tcase, all_nodes_agree_on_writes_with_equal_timestamps);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -51,7 +51,7 @@ static void await(uint32_t ready, uint64_t ms)
                   members().there, members().ready);
 }
 
-START_TEST(members_start_in_order_or_at_once)
+START_TEST(pods_start_in_order_or_in_parallel)
 {
     world_apply_statefulset(&world, 0, 1, 4,
                             _i == 0 ? "" : "\"podManagementPolicy\":\"Parallel\",");
@@ -67,7 +67,7 @@ START_TEST(members_start_in_order_or_at_once)
 }
 END_TEST
 
-START_TEST(the_last_member_stops_first)
+START_TEST(the_highest_ordinal_stops_first)
 {
     world.grace_ms = 100;
     world_apply_statefulset(&world, 0, 1, 4, "");
@@ -84,7 +84,7 @@ START_TEST(the_last_member_stops_first)
 }
 END_TEST
 
-START_TEST(names_begin_where_users_say)
+START_TEST(ordinals_honor_the_configured_start)
 {
     world_apply_statefulset(&world, 0, 1, 4, "");
     await(0xf, 5000);
@@ -98,7 +98,7 @@ START_TEST(names_begin_where_users_say)
 END_TEST
 
 /* If advance() did not increment `stopping`, all four pods would stop at once. */
-START_TEST(an_update_goes_from_the_last_to_the_first)
+START_TEST(an_update_proceeds_in_reverse_order)
 {
     world_apply_statefulset(&world, 0, 1, 4, "");
     await(0xf, 5000);
@@ -124,7 +124,7 @@ static const struct {
     {"\"updateStrategy\":{\"type\":\"OnDelete\"},", 0, 4},
 };
 
-START_TEST(an_update_goes_as_far_as_users_say)
+START_TEST(an_update_honors_its_strategy)
 {
     world_apply_statefulset(&world, 0, 1, 4, "");
     await(0xf, 5000);
@@ -171,7 +171,7 @@ START_TEST(the_successor_waits_until_the_name_is_free)
 END_TEST
 
 /* Otherwise the shim would stop the pod, and nothing would restart it. */
-START_TEST(a_member_of_an_earlier_version_keeps_its_lease_when_the_agent_restarts)
+START_TEST(an_old_version_pod_keeps_its_lease_when_the_agent_restarts)
 {
     static const char with_data[] =
         "\"updateStrategy\":{\"type\":\"OnDelete\"},\"volumeClaimTemplates\":[{\"metadata\":{"
@@ -190,7 +190,7 @@ START_TEST(a_member_of_an_earlier_version_keeps_its_lease_when_the_agent_restart
 }
 END_TEST
 
-START_TEST(without_a_majority_a_member_ends_in_time)
+START_TEST(without_a_majority_a_pod_stops_in_time)
 {
     world_apply_statefulset(&world, 0, 1, 1, "");
     await(1, 3000);
@@ -206,17 +206,17 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("control: statefulset");
+    Suite *suite = suite_create("core/controllers/statefulset");
     TCase *tcase = tcase_create("statefulset");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, members_start_in_order_or_at_once, 0, 2);
-    tcase_add_test(tcase, the_last_member_stops_first);
-    tcase_add_test(tcase, names_begin_where_users_say);
-    tcase_add_test(tcase, an_update_goes_from_the_last_to_the_first);
-    tcase_add_loop_test(tcase, an_update_goes_as_far_as_users_say, 0, 3);
+    tcase_add_loop_test(tcase, pods_start_in_order_or_in_parallel, 0, 2);
+    tcase_add_test(tcase, the_highest_ordinal_stops_first);
+    tcase_add_test(tcase, ordinals_honor_the_configured_start);
+    tcase_add_test(tcase, an_update_proceeds_in_reverse_order);
+    tcase_add_loop_test(tcase, an_update_honors_its_strategy, 0, 3);
     tcase_add_test(tcase, the_successor_waits_until_the_name_is_free);
-    tcase_add_test(tcase, a_member_of_an_earlier_version_keeps_its_lease_when_the_agent_restarts);
-    tcase_add_test(tcase, without_a_majority_a_member_ends_in_time);
+    tcase_add_test(tcase, an_old_version_pod_keeps_its_lease_when_the_agent_restarts);
+    tcase_add_test(tcase, without_a_majority_a_pod_stops_in_time);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

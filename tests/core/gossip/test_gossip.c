@@ -61,7 +61,7 @@ static size_t queued(const struct gossip *gossip)
     return stats.updates_count[0] + stats.updates_count[1];
 }
 
-START_TEST(test_a_update_is_told_so_often_and_then_forgotten)
+START_TEST(test_an_update_is_retransmitted_and_then_dropped)
 {
     static const struct {
         enum gossip_class class;
@@ -138,7 +138,7 @@ static struct telling telling_of(enum gossip_class class, uint64_t pause_ms, boo
 /* 200 updates per second are a storm and 50 are not. Membership updates, and updates that peers
  * cannot request, are always sent in full. Fails if becomes_hint() ignores either the storm or
  * `may_hint`. */
-START_TEST(test_in_a_storm_state_is_hinted_at)
+START_TEST(test_in_a_storm_state_is_sent_as_hints)
 {
     static const struct {
         enum gossip_class class;
@@ -165,7 +165,7 @@ START_TEST(test_in_a_storm_state_is_hinted_at)
 END_TEST
 
 /* Fails if becomes_hint() ignores the class. */
-START_TEST(test_in_a_storm_membership_is_told_in_full)
+START_TEST(test_in_a_storm_membership_is_sent_in_full)
 {
     struct gossip *gossip = queue_of(0, 0);
     struct buf packet = BUF_INIT;
@@ -193,7 +193,7 @@ START_TEST(test_in_a_storm_membership_is_told_in_full)
 }
 END_TEST
 
-START_TEST(test_newer_takes_the_place_of_older)
+START_TEST(test_a_newer_update_replaces_an_older_one)
 {
     struct gossip *gossip = queue_of(0, 0);
     say(gossip, GOSSIP_SYSTEM, 1, 10, 10, 50);
@@ -214,7 +214,7 @@ START_TEST(test_newer_takes_the_place_of_older)
 }
 END_TEST
 
-START_TEST(test_least_told_first)
+START_TEST(test_least_transmitted_updates_go_first)
 {
     struct gossip *gossip = queue_of(0, 0);
     struct buf packet = BUF_INIT;
@@ -258,7 +258,7 @@ START_TEST(test_packets_for_one_target_repeat_nothing)
 END_TEST
 
 /* Only the remaining space of a partly filled packet is used. */
-START_TEST(test_piggyback_fills_what_is_left)
+START_TEST(test_piggyback_fills_the_remaining_space)
 {
     struct gossip *gossip = queue_of(0, 0);
     struct buf packet = BUF_INIT;
@@ -322,7 +322,7 @@ END_TEST
 
 /* A node without peers must not accumulate updates. Fails if gossip_flushed() does not empty the
  * queue. */
-START_TEST(test_alone_nothing_is_kept_and_limits_hold)
+START_TEST(test_an_isolated_node_keeps_nothing_and_limits_hold)
 {
     struct gossip *gossip = queue_of(100, 20000);
     struct buf packet = BUF_INIT;
@@ -345,7 +345,7 @@ END_TEST
 
 /* A full queue drops the most transmitted update, not the newest, and one class cannot displace the
  * other. Fails without the victim selection in make_room(). */
-START_TEST(test_at_the_limit_the_most_told_is_dropped)
+START_TEST(test_a_full_queue_drops_the_most_transmitted_update)
 {
     struct gossip *gossip = queue_of(20, 1 << 20);
     struct buf packet = BUF_INIT;
@@ -609,7 +609,7 @@ END_TEST
 
 /* ---- duplicate cache */
 
-START_TEST(test_the_same_bytes_are_passed_over_while_fresh)
+START_TEST(test_recent_duplicates_are_skipped)
 {
     const char *message = "a record of thirty-eight bytes, v. 001";
     const char *packet = "a record of thirty-eight bytes, v. 001 and what follows it";
@@ -629,7 +629,7 @@ START_TEST(test_the_same_bytes_are_passed_over_while_fresh)
 }
 END_TEST
 
-START_TEST(test_other_bytes_are_not_passed_over)
+START_TEST(test_different_messages_are_not_skipped)
 {
     static const char *const others[] = {
         "a record of thirty-eight bytes, v. 002", /* Same prefix, different suffix. */
@@ -651,26 +651,26 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("gossip");
+    Suite *suite = suite_create("core/gossip");
     TCase *tcase = tcase_create("queue");
     tcase_set_timeout(tcase, 120);
-    tcase_add_test(tcase, test_a_update_is_told_so_often_and_then_forgotten);
-    tcase_add_test(tcase, test_in_a_storm_state_is_hinted_at);
-    tcase_add_test(tcase, test_in_a_storm_membership_is_told_in_full);
-    tcase_add_test(tcase, test_newer_takes_the_place_of_older);
-    tcase_add_test(tcase, test_least_told_first);
+    tcase_add_test(tcase, test_an_update_is_retransmitted_and_then_dropped);
+    tcase_add_test(tcase, test_in_a_storm_state_is_sent_as_hints);
+    tcase_add_test(tcase, test_in_a_storm_membership_is_sent_in_full);
+    tcase_add_test(tcase, test_a_newer_update_replaces_an_older_one);
+    tcase_add_test(tcase, test_least_transmitted_updates_go_first);
     tcase_add_test(tcase, test_packets_for_one_target_repeat_nothing);
-    tcase_add_test(tcase, test_piggyback_fills_what_is_left);
+    tcase_add_test(tcase, test_piggyback_fills_the_remaining_space);
     tcase_add_test(tcase, test_neither_class_starves_the_other);
     tcase_add_test(tcase, test_a_chatty_origin_does_not_delay_the_others);
-    tcase_add_test(tcase, test_alone_nothing_is_kept_and_limits_hold);
-    tcase_add_test(tcase, test_at_the_limit_the_most_told_is_dropped);
+    tcase_add_test(tcase, test_an_isolated_node_keeps_nothing_and_limits_hold);
+    tcase_add_test(tcase, test_a_full_queue_drops_the_most_transmitted_update);
     tcase_add_test(tcase, test_large_updates_go_by_stream_once);
     tcase_add_test(tcase, test_flush_times);
     tcase_add_test(tcase, test_one_update_reaches_all_of_sixty_four);
     tcase_add_test(tcase, test_a_storm_of_updates_reaches_nearly_all);
-    tcase_add_test(tcase, test_the_same_bytes_are_passed_over_while_fresh);
-    tcase_add_test(tcase, test_other_bytes_are_not_passed_over);
+    tcase_add_test(tcase, test_recent_duplicates_are_skipped);
+    tcase_add_test(tcase, test_different_messages_are_not_skipped);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

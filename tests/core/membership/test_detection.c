@@ -136,7 +136,7 @@ static uint64_t rejected_death_ms(size_t members, uint64_t seed, uint64_t *ret_f
 
 /* Any probe detects the failure. Each member receives two probes per second at any cluster size, so
  * the first probe occasionally takes a second. Detection then takes about 200 ms. */
-START_TEST(test_death_that_the_host_responses_for)
+START_TEST(test_death_with_refused_connections)
 {
     static const size_t sizes[] = {3, 5, 32, 64};
     for (size_t s = 0; s < sizeof(sizes) / sizeof(sizes[0]); s++) {
@@ -183,7 +183,7 @@ static uint64_t second_suspicion_ms(uint64_t seed)
 /* The first failed probe of such a member is ignored, and it is probed again in the next round,
  * even if that round would be skipped (4.7). Takes 1900 ms if verdict() does not advance the
  * round. */
-START_TEST(test_a_round_is_not_left_out_when_a_probe_has_failed)
+START_TEST(test_a_round_is_not_skipped_after_a_failed_probe)
 {
     uint64_t took[40];
     for (size_t i = 0; i < 40; i++)
@@ -195,14 +195,14 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("member detection");
+    Suite *suite = suite_create("core/membership/detection");
     TCase *tcase = tcase_create("times");
     tcase_set_timeout(tcase, 240);
     tcase_add_test(tcase, test_silent_death_of_one_of_five);
     tcase_add_test(tcase, test_silent_death_of_one_of_five_at_ten_percent_loss);
     tcase_add_test(tcase, test_silent_death_in_other_sizes);
-    tcase_add_test(tcase, test_death_that_the_host_responses_for);
-    tcase_add_test(tcase, test_a_round_is_not_left_out_when_a_probe_has_failed);
+    tcase_add_test(tcase, test_death_with_refused_connections);
+    tcase_add_test(tcase, test_a_round_is_not_skipped_after_a_failed_probe);
     suite_add_tcase(suite, tcase);
     TCase *large = tcase_create("large");
     tcase_set_tags(large, "large");

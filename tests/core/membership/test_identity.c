@@ -113,7 +113,7 @@ START_TEST(test_dead_at_10_over_dead_at_1_then_late_alive_at_2)
 END_TEST
 
 /* Fails without unknown_node_note() in accuse_receive(). */
-START_TEST(test_accusation_of_an_unknown_node_is_kept_and_the_node_asked_for)
+START_TEST(test_accusation_of_an_unknown_node_is_kept_and_its_record_requested)
 {
     struct cluster *cluster = cluster_new(3, 4);
     cluster->seeds_count = 0;
@@ -170,7 +170,7 @@ END_TEST
 
 /* After a forged record with the maximum generation, the node stops with a reason instead of
  * wrapping or aborting. Fails without stop_exhausted() in advance(). */
-START_TEST(test_generations_end_with_a_reason)
+START_TEST(test_exhausted_generations_stop_the_node_with_a_reason)
 {
     struct cluster *cluster = cluster_of_joined(3, 50);
     struct wire_member record = cluster_record(cluster, 0);
@@ -194,7 +194,7 @@ END_TEST
 /* A stale death record must be sent back to a restarted node, so that the node can refute it. Here
  * the disk was lost and the clock set back, so the new generation is lower too. Fails without
  * adopt_generation(), or if neither take_older() nor receive_ping() responds. */
-START_TEST(test_smaller_generation_after_a_lost_disk_rises_above_its_past)
+START_TEST(test_a_lower_generation_after_a_lost_disk_is_raised)
 {
     struct cluster *cluster = cluster_of_joined(4, 6);
     uint64_t past = cluster->hosts[3].generation;
@@ -358,7 +358,7 @@ END_TEST
 /* One member has forgotten a dead member that another still remembers. The record must not return,
  * either as alive or with a fresh retention period. Fails if push-pull omits the age
  * (set_age()). */
-START_TEST(test_reaped_members_do_not_return_by_late_infection)
+START_TEST(test_reaped_members_do_not_return_through_late_gossip)
 {
     struct cluster *cluster = cluster_new(45, 13);
     cluster->timing.dead_memory_ms = 120000;
@@ -392,7 +392,7 @@ END_TEST
 
 /* Two members that consider each other dead must not reply to each other forever. Fails without the
  * rate limit in echo_death(). */
-START_TEST(test_no_reply_loop_between_members_that_hold_each_other_dead)
+START_TEST(test_no_reply_loop_between_mutually_dead_members)
 {
     struct cluster *cluster = cluster_of_joined(2, 14);
     cluster_partition(cluster, 1);
@@ -555,16 +555,16 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("member identity");
+    Suite *suite = suite_create("core/membership/identity");
     TCase *tcase = tcase_create("edge cases");
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, test_restart_before_detection_is_seen_by_all_within_a_second);
     tcase_add_test(tcase, test_stale_accusation_changes_nothing_and_its_author_is_corrected);
     tcase_add_test(tcase, test_dead_at_10_over_dead_at_1_then_late_alive_at_2);
-    tcase_add_test(tcase, test_accusation_of_an_unknown_node_is_kept_and_the_node_asked_for);
+    tcase_add_test(tcase, test_accusation_of_an_unknown_node_is_kept_and_its_record_requested);
     tcase_add_test(tcase, test_incarnation_can_be_neither_poisoned_nor_wrapped);
-    tcase_add_test(tcase, test_generations_end_with_a_reason);
-    tcase_add_test(tcase, test_smaller_generation_after_a_lost_disk_rises_above_its_past);
+    tcase_add_test(tcase, test_exhausted_generations_stop_the_node_with_a_reason);
+    tcase_add_test(tcase, test_a_lower_generation_after_a_lost_disk_is_raised);
     tcase_add_test(tcase, test_ping_for_an_old_identity_is_not_answered);
     tcase_add_test(tcase, test_same_address_new_id_replaces_the_old_quickly);
     tcase_add_test(tcase, test_a_restarted_member_does_not_wait_for_a_replaced_id);
@@ -572,8 +572,8 @@ int main(void)
     tcase_add_test(tcase, test_one_key_on_two_hosts_stops_the_older);
     tcase_add_test(tcase, test_lost_leave_ends_as_a_death);
     tcase_add_test(tcase, test_leave_is_not_a_failure_and_rejoin_in_the_same_process_works);
-    tcase_add_test(tcase, test_reaped_members_do_not_return_by_late_infection);
-    tcase_add_test(tcase, test_no_reply_loop_between_members_that_hold_each_other_dead);
+    tcase_add_test(tcase, test_reaped_members_do_not_return_through_late_gossip);
+    tcase_add_test(tcase, test_no_reply_loop_between_mutually_dead_members);
     tcase_add_test(tcase, test_unknown_fields_of_a_newer_version_survive);
     tcase_add_test(tcase, test_record_larger_than_a_datagram);
     tcase_add_test(tcase, test_replay_of_every_captured_message_changes_nothing);

@@ -105,7 +105,7 @@ END_TEST
 
 /* Given the same view, each member is probed by exactly one peer per round, and by every peer in
  * turn (proto/gossip.md 4.1). */
-START_TEST(test_each_round_probes_everybody_once)
+START_TEST(test_each_round_probes_every_member_once)
 {
     enum { MEMBERS = 23 };
     struct prng prng;
@@ -140,7 +140,7 @@ START_TEST(test_each_round_probes_everybody_once)
 }
 END_TEST
 
-START_TEST(test_nobody_to_probe)
+START_TEST(test_no_probe_target)
 {
     struct prng prng;
     struct roster roster;
@@ -160,7 +160,7 @@ START_TEST(test_nobody_to_probe)
 END_TEST
 
 /* Covers IDs that are uniformly spread, clustered, or at the ends of the range. */
-START_TEST(test_ids_are_found_wherever_they_stand)
+START_TEST(test_ids_are_found_in_any_distribution)
 {
     static const uint64_t firsts[] = {0, UINT64_MAX - 600, UINT64_C(1) << 40};
     struct prng prng;
@@ -187,7 +187,7 @@ END_TEST
 
 /* A member that was never contacted uses only its entry, and counts as last heard when it became
  * alive. */
-START_TEST(test_a_peer_is_made_when_it_is_needed)
+START_TEST(test_peer_state_is_allocated_on_demand)
 {
     struct prng prng;
     struct roster roster;
@@ -266,7 +266,7 @@ START_TEST(test_record_is_a_deep_copy)
 }
 END_TEST
 
-START_TEST(test_records_that_make_no_sense)
+START_TEST(test_invalid_records)
 {
     struct wire_member good = {.node = 1, .generation = 1};
     good.name = (struct bytes){(const uint8_t *)"a", 1};
@@ -295,20 +295,20 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("member parts");
+    Suite *suite = suite_create("core/membership/internals");
     TCase *tcase = tcase_create("parts");
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, test_window_follows_lifeguard);
     tcase_add_test(tcase, test_window_grows_with_the_cluster);
     tcase_add_test(tcase, test_round_trip_estimate);
     tcase_add_test(tcase, test_roster_keeps_its_invariant);
-    tcase_add_test(tcase, test_each_round_probes_everybody_once);
-    tcase_add_test(tcase, test_nobody_to_probe);
-    tcase_add_test(tcase, test_ids_are_found_wherever_they_stand);
-    tcase_add_test(tcase, test_a_peer_is_made_when_it_is_needed);
+    tcase_add_test(tcase, test_each_round_probes_every_member_once);
+    tcase_add_test(tcase, test_no_probe_target);
+    tcase_add_test(tcase, test_ids_are_found_in_any_distribution);
+    tcase_add_test(tcase, test_peer_state_is_allocated_on_demand);
     tcase_add_test(tcase, test_lookup_by_address_and_name);
     tcase_add_test(tcase, test_record_is_a_deep_copy);
-    tcase_add_test(tcase, test_records_that_make_no_sense);
+    tcase_add_test(tcase, test_invalid_records);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

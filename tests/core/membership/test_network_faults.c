@@ -72,7 +72,7 @@ END_TEST
 /* When three of five fail at once, no member is evicted until the isolation guard expires. Fails if
  * guard_blocks_until() ignores suspects, because the first death would be acted on before the
  * others are declared. */
-START_TEST(test_mass_loss_is_held_from_the_first_death_on)
+START_TEST(test_mass_failure_pauses_eviction_from_the_first_death)
 {
     for (uint64_t seed = 0; seed < 10; seed++) {
         struct cluster *cluster = cluster_of_joined(5, 40 + seed);
@@ -91,7 +91,7 @@ END_TEST
 
 /* A packet filter makes sendto() fail with EPERM, a partition that memberlist 0.2.2 did not detect.
  * Both sides must notice it. Fails if timers start only after a successful send. */
-START_TEST(test_sendto_that_fails_is_a_failed_probe)
+START_TEST(test_failed_sendto_is_a_failed_probe)
 {
     struct cluster *cluster = cluster_of_joined(5, 4);
     cluster->send_fails[4] = true;
@@ -131,7 +131,7 @@ static bool lose_pings_to_1(struct cluster *cluster, size_t from, size_t to, str
 
 /* If the kernel reports that a ping was not sent (EPERM, ENETUNREACH, ENOBUFS), there is no reason
  * to wait for an ack. Fails if member_unreachable() does not advance the probe immediately. */
-START_TEST(test_sendto_that_fails_goes_other_ways_at_once)
+START_TEST(test_failed_sendto_tries_indirect_probes_immediately)
 {
     struct cluster *cluster = cluster_of_joined(4, 19);
     struct host *host = &cluster->hosts[0];
@@ -153,7 +153,7 @@ START_TEST(test_sendto_that_fails_goes_other_ways_at_once)
 END_TEST
 
 /* A brief ENOBUFS does not count as a failure. */
-START_TEST(test_sendto_that_fails_for_a_moment_kills_nobody)
+START_TEST(test_brief_sendto_failures_kill_no_member)
 {
     struct cluster *cluster = cluster_of_joined(5, 5);
     for (int round = 0; round < 10; round++) {
@@ -182,7 +182,7 @@ END_TEST
 
 /* A and B cannot reach each other, but the others reach both. Fails without the ping requests in
  * probe_step(). */
-START_TEST(test_link_between_two_members_is_cut)
+START_TEST(test_link_between_two_members_is_down)
 {
     struct cluster *cluster = cluster_of_joined(5, 6);
     cluster_block(cluster, 0, 1, true);
@@ -198,7 +198,7 @@ END_TEST
 /* A member that can send but not receive has unreachable pods too. All peers declare it dead, and
  * its status does not flap (see the Rapid paper). Fails without the exception for dead members in
  * note_alive(). */
-START_TEST(test_deaf_member_is_found_and_does_not_oscillate)
+START_TEST(test_a_member_that_cannot_receive_is_detected_and_does_not_flap)
 {
     struct cluster *cluster = cluster_of_joined(5, 7);
     for (size_t i = 0; i < 4; i++)
@@ -230,7 +230,7 @@ END_TEST
 
 /* A member receives nothing and accuses all peers. Fails unless accusations are verified first
  * (verify_open()). */
-START_TEST(test_half_isolated_accuser_evicts_nobody)
+START_TEST(test_half_isolated_accuser_evicts_no_member)
 {
     struct cluster *cluster = cluster_of_joined(6, 9);
     for (size_t i = 1; i < 6; i++)
@@ -252,7 +252,7 @@ END_TEST
 /* One member constantly reports all peers as dead and names other accusers. No member is evicted
  * and few are suspected, even with 10% packet loss. Fails unless accusations are verified first
  * (verify_open()). */
-START_TEST(test_lying_observer_evicts_nobody)
+START_TEST(test_lying_observer_evicts_no_member)
 {
     struct cluster *cluster = cluster_of_joined(6, 10);
     cluster->loss_ppm = 100000;
@@ -460,7 +460,7 @@ END_TEST
 
 /* Detection takes at most 1 s on average if the host refuses connections to the stopped agent.
  * Fails without is_refused_by_enough(). */
-START_TEST(test_rejected_by_the_host_skips_the_window)
+START_TEST(test_refused_connections_skip_the_suspicion_window)
 {
     static const size_t sizes[] = {2, 3, 5, 48};
     for (size_t i = 0; i < 4; i++) {
@@ -483,7 +483,7 @@ END_TEST
 
 /* Secondhand reports do not make an unresponsive member alive. Fails without contact_open() in
  * take_new(). */
-START_TEST(test_no_tombstones)
+START_TEST(test_secondhand_records_do_not_make_a_member_alive)
 {
     struct cluster *cluster = cluster_new(5, 16);
     for (size_t i = 0; i < 4; i++)
@@ -526,7 +526,7 @@ END_TEST
 
 /* A full table rejects a new member until a dead one can be dropped. Fails without the limit in
  * make_room(). */
-START_TEST(test_limit_of_members)
+START_TEST(test_member_limit)
 {
     struct cluster *cluster = cluster_new(5, 17);
     cluster->members_max = 4;
@@ -546,22 +546,22 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("member network");
+    Suite *suite = suite_create("core/membership/network_faults");
     TCase *tcase = tcase_create("edge cases");
     tcase_set_timeout(tcase, 120);
     tcase_add_test(tcase, test_one_member_alone);
     tcase_add_test(tcase, test_two_members);
     tcase_add_test(tcase, test_three_members_lose_two);
-    tcase_add_test(tcase, test_mass_loss_is_held_from_the_first_death_on);
-    tcase_add_test(tcase, test_sendto_that_fails_is_a_failed_probe);
-    tcase_add_test(tcase, test_sendto_that_fails_goes_other_ways_at_once);
-    tcase_add_test(tcase, test_sendto_that_fails_for_a_moment_kills_nobody);
+    tcase_add_test(tcase, test_mass_failure_pauses_eviction_from_the_first_death);
+    tcase_add_test(tcase, test_failed_sendto_is_a_failed_probe);
+    tcase_add_test(tcase, test_failed_sendto_tries_indirect_probes_immediately);
+    tcase_add_test(tcase, test_brief_sendto_failures_kill_no_member);
     tcase_add_test(tcase, test_one_way_loss_between_two_members);
-    tcase_add_test(tcase, test_link_between_two_members_is_cut);
-    tcase_add_test(tcase, test_deaf_member_is_found_and_does_not_oscillate);
+    tcase_add_test(tcase, test_link_between_two_members_is_down);
+    tcase_add_test(tcase, test_a_member_that_cannot_receive_is_detected_and_does_not_flap);
     tcase_add_test(tcase, test_tcp_works_but_udp_does_not);
-    tcase_add_test(tcase, test_half_isolated_accuser_evicts_nobody);
-    tcase_add_test(tcase, test_lying_observer_evicts_nobody);
+    tcase_add_test(tcase, test_half_isolated_accuser_evicts_no_member);
+    tcase_add_test(tcase, test_lying_observer_evicts_no_member);
     tcase_add_test(tcase, test_partition_heals_by_itself);
     tcase_add_test(tcase, test_partition_longer_than_dead_memory_heals);
     tcase_add_test(tcase, test_full_restart_with_every_peer_down_at_the_first_try);
@@ -569,10 +569,10 @@ int main(void)
     tcase_add_test(tcase, test_mass_join_losing_one_update);
     tcase_add_test(tcase, test_last_copy_lost_at_five);
     tcase_add_test(tcase, test_mass_start_of_sixty_four);
-    tcase_add_test(tcase, test_rejected_by_the_host_skips_the_window);
-    tcase_add_test(tcase, test_no_tombstones);
+    tcase_add_test(tcase, test_refused_connections_skip_the_suspicion_window);
+    tcase_add_test(tcase, test_secondhand_records_do_not_make_a_member_alive);
     tcase_add_test(tcase, test_the_distance_of_any_two_is_estimated);
-    tcase_add_test(tcase, test_limit_of_members);
+    tcase_add_test(tcase, test_member_limit);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -72,7 +72,7 @@ static void repair_everything(struct cluster *cluster)
     }
 }
 
-START_TEST(test_after_any_faults_all_agree)
+START_TEST(test_all_members_agree_after_any_faults)
 {
     uint64_t worst_ms = 0;
     uint64_t seeds = seeds_count(60);
@@ -185,7 +185,7 @@ static void try_stalls(size_t members, size_t sick, struct rhythm rhythm, uint64
     cluster_free(cluster);
 }
 
-START_TEST(test_no_false_deaths_beside_members_that_stall)
+START_TEST(test_no_false_deaths_with_stalling_peers)
 {
     static const struct rhythm rhythms[] = {{8000, 1000}, {2000, 200}, {1000, 50}, {150, 50}};
     for (size_t i = 0; i < 4; i++) {
@@ -264,12 +264,12 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("member laws");
+    Suite *suite = suite_create("core/membership/property");
     TCase *tcase = tcase_create("laws");
     tcase_set_timeout(tcase, 600);
-    tcase_add_test(tcase, test_after_any_faults_all_agree);
+    tcase_add_test(tcase, test_all_members_agree_after_any_faults);
     tcase_add_test(tcase, test_no_false_deaths_under_loss);
-    tcase_add_test(tcase, test_no_false_deaths_beside_members_that_stall);
+    tcase_add_test(tcase, test_no_false_deaths_with_stalling_peers);
     tcase_add_test(tcase, test_no_false_deaths_when_all_starve);
     tcase_add_test(tcase, test_same_seed_same_trace);
     tcase_add_test(tcase, test_idle_traffic);

@@ -27,7 +27,7 @@ static uint64_t refutations(const struct cluster *cluster, size_t host)
 }
 
 /* Fails if is_accused() applies the old accusation to a dead member's renewed record. */
-START_TEST(test_a_partition_costs_everybody_few_refutations)
+START_TEST(test_a_healed_partition_causes_few_refutations)
 {
     struct cluster *cluster = cluster_of_joined(24, 1);
     cluster_partition(cluster, 12);
@@ -56,7 +56,7 @@ static struct cluster *given_dead_to_the_first(struct wire_member *ret_record)
 }
 
 /* Fails if contact_now() does not restart a pending attempt when a newer record arrives. */
-START_TEST(test_news_of_a_dead_one_is_followed_at_once)
+START_TEST(test_a_newer_record_of_a_dead_member_triggers_contact)
 {
     struct wire_member record;
     struct cluster *cluster = given_dead_to_the_first(&record);
@@ -75,7 +75,7 @@ END_TEST
 
 /* A member that sends its own renewed record needs no verification. Fails if take_equal() does not
  * call change_revived(). */
-START_TEST(test_a_dead_one_that_sends_what_others_told_is_back)
+START_TEST(test_a_dead_member_that_sends_its_own_record_is_revived)
 {
     struct wire_member record;
     struct cluster *cluster = given_dead_to_the_first(&record);
@@ -94,7 +94,7 @@ END_TEST
 
 /* Peers report that the new incarnation is dead too. Fails if accuse_receive() does not clear
  * `renewed`. */
-START_TEST(test_a_dead_one_can_die_again_before_we_met)
+START_TEST(test_a_dead_member_can_die_again_before_contact)
 {
     struct wire_member record;
     struct cluster *cluster = given_dead_to_the_first(&record);
@@ -117,7 +117,7 @@ END_TEST
 
 /* A restart that is first reported by a third member is announced and persisted like any other
  * restart. Fails if change_revived() always reports a refutation. */
-START_TEST(test_a_restart_told_by_others_is_one)
+START_TEST(test_a_restart_reported_by_others_counts_as_a_restart)
 {
     struct cluster *cluster = cluster_of_joined(3, 3);
     cluster_kill_host(cluster, 2);
@@ -135,13 +135,13 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("member: healing");
+    Suite *suite = suite_create("core/membership/rejoin");
     TCase *tcase = tcase_create("heal");
-    tcase_add_test(tcase, test_a_partition_costs_everybody_few_refutations);
-    tcase_add_test(tcase, test_news_of_a_dead_one_is_followed_at_once);
-    tcase_add_test(tcase, test_a_dead_one_that_sends_what_others_told_is_back);
-    tcase_add_test(tcase, test_a_dead_one_can_die_again_before_we_met);
-    tcase_add_test(tcase, test_a_restart_told_by_others_is_one);
+    tcase_add_test(tcase, test_a_healed_partition_causes_few_refutations);
+    tcase_add_test(tcase, test_a_newer_record_of_a_dead_member_triggers_contact);
+    tcase_add_test(tcase, test_a_dead_member_that_sends_its_own_record_is_revived);
+    tcase_add_test(tcase, test_a_dead_member_can_die_again_before_contact);
+    tcase_add_test(tcase, test_a_restart_reported_by_others_counts_as_a_restart);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -14,7 +14,7 @@ static enum member_verdict accuse(struct cluster *cluster, size_t from, size_t t
 }
 
 /* Of two records with the same age, the larger encoding wins in either order of arrival (3.1). */
-START_TEST(test_of_two_records_of_one_age_all_keep_the_same)
+START_TEST(test_ties_between_records_resolve_identically)
 {
     for (int first = 0; first < 2; first++) {
         struct cluster *cluster = cluster_of_joined(3, 1);
@@ -62,7 +62,7 @@ END_TEST
 
 /* When peers report that a departed member is back, it is pinged, and becomes alive once it
  * responds. */
-START_TEST(test_who_left_is_back_when_it_responses)
+START_TEST(test_a_departed_member_rejoins_when_it_responds)
 {
     struct cluster *cluster = cluster_of_joined(3, 3);
     cluster_leave(cluster, 2);
@@ -83,7 +83,7 @@ START_TEST(test_who_left_is_back_when_it_responses)
 END_TEST
 
 /* Covers records that no valid member can publish (3.2). */
-START_TEST(test_records_that_make_no_sense_are_rejected)
+START_TEST(test_invalid_records_are_rejected)
 {
     struct cluster *cluster = cluster_of_joined(2, 4);
     struct wire_member good = cluster_record(cluster, 1);
@@ -110,7 +110,7 @@ START_TEST(test_records_that_make_no_sense_are_rejected)
 END_TEST
 
 /* Covers accusations that are invalid under 4.4 and 4.5. */
-START_TEST(test_accusations_that_do_not_count)
+START_TEST(test_invalid_accusations_are_ignored)
 {
     struct cluster *cluster = cluster_of_joined(4, 5);
     struct wire_accuse value = {.subject = cluster->hosts[3].id,
@@ -146,7 +146,7 @@ END_TEST
 
 /* A record with our ID, a higher generation and an unresponsive address is from our previous run,
  * so we move to a higher generation (3.4, 4.9). */
-START_TEST(test_a_twin_that_does_not_response_was_our_past)
+START_TEST(test_an_unresponsive_duplicate_is_our_previous_run)
 {
     struct cluster *cluster = cluster_of_joined(3, 6);
     struct wire_member past = cluster_record(cluster, 0);
@@ -178,7 +178,7 @@ static struct member_table *new_table(struct cluster *cluster, size_t members_ma
     return member_table_new(&config, cluster_instant(cluster));
 }
 
-START_TEST(test_what_the_disk_holds)
+START_TEST(test_restore_from_disk)
 {
     struct cluster *cluster = cluster_new(4, 7);
     struct member_table *table = new_table(cluster, 3);
@@ -245,7 +245,7 @@ START_TEST(test_nothing_happens_before_the_start)
 END_TEST
 
 /* An isolated member immediately tries seeds whose names resolved late (5.3). */
-START_TEST(test_new_seeds_are_tried_at_once)
+START_TEST(test_new_seeds_are_tried_immediately)
 {
     struct cluster *cluster = cluster_new(2, 9);
     cluster->seeds_count = 0;
@@ -267,7 +267,7 @@ static bool is_even(void *context, const struct member_view *view)
 }
 
 /* Small and large tables use different sampling methods with the same rules. */
-START_TEST(test_picking)
+START_TEST(test_random_sampling)
 {
     static const size_t sizes[] = {12, 70};
     for (size_t i = 0; i < 2; i++) {
@@ -291,7 +291,7 @@ START_TEST(test_picking)
 END_TEST
 
 /* The member that has been gone longest is dropped, not the first one found. */
-START_TEST(test_the_longest_gone_makes_room)
+START_TEST(test_the_longest_dead_member_is_dropped_first)
 {
     struct cluster *cluster = cluster_new(6, 11);
     cluster->members_max = 4;
@@ -320,20 +320,20 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("member rules");
+    Suite *suite = suite_create("core/membership/rules");
     TCase *tcase = tcase_create("rules");
     tcase_set_timeout(tcase, 60);
-    tcase_add_test(tcase, test_of_two_records_of_one_age_all_keep_the_same);
+    tcase_add_test(tcase, test_ties_between_records_resolve_identically);
     tcase_add_test(tcase, test_left_outranks_alive_of_the_same_age);
-    tcase_add_test(tcase, test_who_left_is_back_when_it_responses);
-    tcase_add_test(tcase, test_records_that_make_no_sense_are_rejected);
-    tcase_add_test(tcase, test_accusations_that_do_not_count);
-    tcase_add_test(tcase, test_a_twin_that_does_not_response_was_our_past);
-    tcase_add_test(tcase, test_what_the_disk_holds);
+    tcase_add_test(tcase, test_a_departed_member_rejoins_when_it_responds);
+    tcase_add_test(tcase, test_invalid_records_are_rejected);
+    tcase_add_test(tcase, test_invalid_accusations_are_ignored);
+    tcase_add_test(tcase, test_an_unresponsive_duplicate_is_our_previous_run);
+    tcase_add_test(tcase, test_restore_from_disk);
     tcase_add_test(tcase, test_nothing_happens_before_the_start);
-    tcase_add_test(tcase, test_new_seeds_are_tried_at_once);
-    tcase_add_test(tcase, test_picking);
-    tcase_add_test(tcase, test_the_longest_gone_makes_room);
+    tcase_add_test(tcase, test_new_seeds_are_tried_immediately);
+    tcase_add_test(tcase, test_random_sampling);
+    tcase_add_test(tcase, test_the_longest_dead_member_is_dropped_first);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -132,7 +132,7 @@ START_TEST(test_records_of_others_cannot_be_forged)
 END_TEST
 
 /* Fails unless the signature covers every field of the record. */
-START_TEST(test_no_field_of_a_record_can_be_changed_on_the_way)
+START_TEST(test_no_field_of_a_record_can_be_changed_in_transit)
 {
     struct cluster *cluster = cluster_of_signed(3, 3);
     struct wire_taint taint = {.name = {(const uint8_t *)"x", 1},
@@ -162,7 +162,7 @@ END_TEST
 
 /* A forged record cannot drive up a member's incarnation or generation. Fails without
  * record_is_authentic() in self_record(). */
-START_TEST(test_huge_counters_in_our_name_do_not_move_us)
+START_TEST(test_forged_counters_do_not_change_our_record)
 {
     struct cluster *cluster = cluster_of_signed(4, 4);
     struct forgery forgery;
@@ -209,7 +209,7 @@ static bool verify_counted(const void *context, uint64_t node, struct bytes publ
 }
 
 /* Fails without is_news() in record_receive(). */
-START_TEST(test_a_record_is_verified_once_however_often_it_comes)
+START_TEST(test_a_record_is_verified_only_once)
 {
     static struct counting counting[8];
     struct cluster *cluster = cluster_new(8, 5);
@@ -238,7 +238,7 @@ END_TEST
 
 /* Each member verifies an accusation with its own ping, and all subjects respond (proto/gossip.md
  * 4.4). */
-START_TEST(test_a_member_that_accuses_everybody_kills_nobody)
+START_TEST(test_accusing_every_member_kills_none)
 {
     struct cluster *cluster = cluster_of_signed(8, 6);
     for (int round = 0; round < 200; round++) {
@@ -276,7 +276,7 @@ END_TEST
 /* Any holder of the cluster key can seal a datagram with our ID and a later boot time. Only a
  * record signed with our own key proves that a duplicate is running. Fails without
  * duplicate_signed(). */
-START_TEST(test_only_a_signed_record_of_a_twin_stops_a_member)
+START_TEST(test_only_a_signed_duplicate_record_stops_a_member)
 {
     struct cluster *cluster = cluster_of_signed(3, 7);
     struct host *host = &cluster->hosts[0];
@@ -342,7 +342,7 @@ static bool response_for_it(struct cluster *cluster, size_t from, size_t to, str
 }
 
 /* Fails without is_proven() in take_relayed(). */
-START_TEST(test_nobody_responses_for_the_dead)
+START_TEST(test_acks_for_dead_members_cannot_be_forged)
 {
     struct cluster *cluster = cluster_of_signed(5, 6);
     cluster->on_datagram = response_for_it;
@@ -354,7 +354,7 @@ START_TEST(test_nobody_responses_for_the_dead)
 END_TEST
 
 /* Fails without sign_ack(). */
-START_TEST(test_relays_prove_that_it_answered)
+START_TEST(test_relayed_acks_carry_proof)
 {
     struct cluster *cluster = cluster_of_signed(5, 7);
     cluster_block(cluster, 0, SUBJECT, true);
@@ -369,20 +369,20 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("member_signed");
+    Suite *suite = suite_create("core/membership/signed");
     TCase *tcase = tcase_create("signed");
     if (sodium_init() < 0)
         return 1;
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, test_every_record_in_every_view_is_signed_by_its_subject);
     tcase_add_test(tcase, test_records_of_others_cannot_be_forged);
-    tcase_add_test(tcase, test_no_field_of_a_record_can_be_changed_on_the_way);
-    tcase_add_test(tcase, test_huge_counters_in_our_name_do_not_move_us);
-    tcase_add_test(tcase, test_a_record_is_verified_once_however_often_it_comes);
-    tcase_add_test(tcase, test_a_member_that_accuses_everybody_kills_nobody);
-    tcase_add_test(tcase, test_only_a_signed_record_of_a_twin_stops_a_member);
-    tcase_add_test(tcase, test_nobody_responses_for_the_dead);
-    tcase_add_test(tcase, test_relays_prove_that_it_answered);
+    tcase_add_test(tcase, test_no_field_of_a_record_can_be_changed_in_transit);
+    tcase_add_test(tcase, test_forged_counters_do_not_change_our_record);
+    tcase_add_test(tcase, test_a_record_is_verified_only_once);
+    tcase_add_test(tcase, test_accusing_every_member_kills_none);
+    tcase_add_test(tcase, test_only_a_signed_duplicate_record_stops_a_member);
+    tcase_add_test(tcase, test_acks_for_dead_members_cannot_be_forged);
+    tcase_add_test(tcase, test_relayed_acks_carry_proof);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -13,7 +13,7 @@ static uint64_t gaps_of(struct cluster *cluster, size_t host)
 
 /* A stopped process accuses no peer when it resumes, although its timers are overdue and the acks
  * are still unread. Fails without the gap handling in clock_enter(). */
-START_TEST(test_own_scheduling_gap_accuses_nobody)
+START_TEST(test_a_local_scheduling_gap_causes_no_accusations)
 {
     static const uint64_t stops_ms[] = {100, 300, 700, 1500, 4000};
     for (size_t i = 0; i < 5; i++) {
@@ -77,7 +77,7 @@ END_TEST
 
 /* The wall clock only seeds the generation, which is never compared with a clock. (Scylla rejects
  * generations after a year or a clock step.) */
-START_TEST(test_generations_years_ahead_or_behind_live_together)
+START_TEST(test_generations_years_apart_coexist)
 {
     struct cluster *cluster = cluster_new(4, 32);
     static const uint64_t generations[] = {1, 1700000000, 4000000000, UINT64_MAX / 2};
@@ -134,7 +134,7 @@ END_TEST
 
 /* Downtime does not age peer records, so a member that was off for a week still knows its peers.
  * Fails without `settled_ms` in member_restore(), because all peers would be reaped. */
-START_TEST(test_time_off_does_not_age_peers)
+START_TEST(test_downtime_does_not_age_peers)
 {
     struct cluster *cluster = cluster_of_joined(3, 35);
     cluster->seeds_count = 0;
@@ -158,7 +158,7 @@ END_TEST
 
 /* The suspicion window does not expire while the observer is suspended. Fails without the gap
  * handling in clock_enter(). */
-START_TEST(test_window_stands_still_while_we_sleep)
+START_TEST(test_suspicion_window_pauses_during_suspend)
 {
     struct cluster *cluster = cluster_of_joined(2, 36);
     cluster_stop(cluster, 1); /* Unresponsive, but not dead. */
@@ -194,17 +194,17 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("member time");
+    Suite *suite = suite_create("core/membership/time");
     TCase *tcase = tcase_create("edge cases");
     tcase_set_timeout(tcase, 120);
-    tcase_add_test(tcase, test_own_scheduling_gap_accuses_nobody);
+    tcase_add_test(tcase, test_a_local_scheduling_gap_causes_no_accusations);
     tcase_add_test(tcase, test_suspend_of_hours);
     tcase_add_test(tcase, test_clock_backwards);
-    tcase_add_test(tcase, test_generations_years_ahead_or_behind_live_together);
+    tcase_add_test(tcase, test_generations_years_apart_coexist);
     tcase_add_test(tcase, test_a_year_of_uptime);
     tcase_add_test(tcase, test_time_underflow_just_after_boot);
-    tcase_add_test(tcase, test_time_off_does_not_age_peers);
-    tcase_add_test(tcase, test_window_stands_still_while_we_sleep);
+    tcase_add_test(tcase, test_downtime_does_not_age_peers);
+    tcase_add_test(tcase, test_suspicion_window_pauses_during_suspend);
     tcase_add_test(tcase, test_deadline_advances);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

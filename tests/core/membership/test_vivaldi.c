@@ -88,7 +88,7 @@ static uint64_t median_error(const struct map *map, size_t first)
     return errors[count / 2];
 }
 
-START_TEST(test_a_map_is_learned)
+START_TEST(test_a_topology_is_learned)
 {
     static const struct {
         size_t nodes;
@@ -113,7 +113,7 @@ START_TEST(test_a_map_is_learned)
 END_TEST
 
 /* Half of the nodes move an ocean away. */
-START_TEST(test_a_changed_map_is_learned_anew)
+START_TEST(test_a_changed_topology_is_relearned)
 {
     struct map *map = map_new(24, 20000, 500, 7);
     map_probe(map, 300, 5);
@@ -126,7 +126,7 @@ START_TEST(test_a_changed_map_is_learned_anew)
 END_TEST
 
 /* Fails without gravitate(), because all coordinates would drift over days. */
-START_TEST(test_the_whole_stays_near_the_origin)
+START_TEST(test_coordinates_stay_near_the_origin)
 {
     struct map *map = map_new(16, 60000, 500, 8);
     for (size_t i = 0; i < 16; i++) {
@@ -146,7 +146,7 @@ END_TEST
 
 /* One of twelve nodes reports a different position each time, with full confidence and as far away
  * as the wire format allows. Fails without the bound on `missing` in move(). */
-START_TEST(test_a_liar_spoils_little)
+START_TEST(test_a_lying_node_causes_little_error)
 {
     struct map *map = map_new(12, 80000, 1000, 9);
     for (int round = 0; round < 800; round++) {
@@ -207,12 +207,12 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("member coordinates");
+    Suite *suite = suite_create("core/membership/vivaldi");
     TCase *tcase = tcase_create("coordinates");
-    tcase_add_test(tcase, test_a_map_is_learned);
-    tcase_add_test(tcase, test_a_changed_map_is_learned_anew);
-    tcase_add_test(tcase, test_the_whole_stays_near_the_origin);
-    tcase_add_test(tcase, test_a_liar_spoils_little);
+    tcase_add_test(tcase, test_a_topology_is_learned);
+    tcase_add_test(tcase, test_a_changed_topology_is_relearned);
+    tcase_add_test(tcase, test_coordinates_stay_near_the_origin);
+    tcase_add_test(tcase, test_a_lying_node_causes_little_error);
     tcase_add_test(tcase, test_extremes_stay_in_bounds);
     tcase_add_test(tcase, test_median_of_three);
     suite_add_tcase(suite, tcase);

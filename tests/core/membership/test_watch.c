@@ -53,7 +53,7 @@ static uint64_t death_ms(size_t members, uint64_t seed)
 
 /* Without watches, detection takes one to three seconds (see test_detection.c). Fails if
  * member_watch_lost() does not start a verification. */
-START_TEST(test_a_process_that_ends_is_known_to_be_dead_at_once)
+START_TEST(test_a_process_exit_is_detected_immediately)
 {
     static const size_t sizes[] = {2, 3, 5, 32, 64};
     for (size_t s = 0; s < sizeof(sizes) / sizeof(sizes[0]); s++)
@@ -64,7 +64,7 @@ END_TEST
 
 /* Fails if watch_run() connects only once, ignores a restart of the watched node, or always watches
  * the first live member. */
-START_TEST(test_everybody_watches_the_next)
+START_TEST(test_every_member_watches_the_next)
 {
     struct cluster *cluster = cluster_that_watches(9, 5);
     ck_assert(all_watch_their_next(cluster));
@@ -92,7 +92,7 @@ START_TEST(test_everybody_watches_the_next)
 END_TEST
 
 /* Fails if member_watch_lost() treats a lost connection as a failed probe. */
-START_TEST(test_a_connection_that_breaks_is_no_death)
+START_TEST(test_a_broken_connection_is_not_a_death)
 {
     struct cluster *cluster = cluster_that_watches(5, 6);
     struct member_stats stats;
@@ -112,7 +112,7 @@ END_TEST
 
 /* If a firewall resets every connection, retries back off to about twelve per hour. Fails if
  * next_pause_ms() always returns the minimum. */
-START_TEST(test_one_that_never_lasts_is_tried_less_and_less)
+START_TEST(test_failing_connections_back_off)
 {
     struct cluster *cluster = cluster_that_watches(3, 7);
     struct host *host = &cluster->hosts[1];
@@ -136,7 +136,7 @@ START_TEST(test_one_that_never_lasts_is_tried_less_and_less)
 END_TEST
 
 /* The watch stops when no other live member is left. */
-START_TEST(test_who_is_alone_watches_nobody)
+START_TEST(test_an_isolated_member_has_no_watch)
 {
     struct cluster *cluster = cluster_that_watches(2, 8);
     ck_assert_uint_eq(cluster->hosts[0].watched, 1);
@@ -150,14 +150,14 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("member watch");
+    Suite *suite = suite_create("core/membership/watch");
     TCase *tcase = tcase_create("watch");
     tcase_set_timeout(tcase, 240);
-    tcase_add_test(tcase, test_a_process_that_ends_is_known_to_be_dead_at_once);
-    tcase_add_test(tcase, test_everybody_watches_the_next);
-    tcase_add_test(tcase, test_a_connection_that_breaks_is_no_death);
-    tcase_add_test(tcase, test_one_that_never_lasts_is_tried_less_and_less);
-    tcase_add_test(tcase, test_who_is_alone_watches_nobody);
+    tcase_add_test(tcase, test_a_process_exit_is_detected_immediately);
+    tcase_add_test(tcase, test_every_member_watches_the_next);
+    tcase_add_test(tcase, test_a_broken_connection_is_not_a_death);
+    tcase_add_test(tcase, test_failing_connections_back_off);
+    tcase_add_test(tcase, test_an_isolated_member_has_no_watch);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

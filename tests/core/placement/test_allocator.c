@@ -84,7 +84,7 @@ static const struct {
      "host port 80 is in use"},
 };
 
-START_TEST(each_dimension_is_counted)
+START_TEST(each_resource_is_counted)
 {
     ck_assert(admit(1, &dimensions[_i].all, false));
     ck_assert_str_eq(reason, "");
@@ -99,7 +99,7 @@ START_TEST(each_dimension_is_counted)
 }
 END_TEST
 
-START_TEST(what_the_node_forbids_is_rejected_but_kept_when_it_runs)
+START_TEST(forbidden_privileges_are_rejected_unless_already_running)
 {
     const struct model_workload hosts = {.privileges = model_privilege_find("hostPath")};
     const struct model_workload plain = {.host_network = false};
@@ -111,7 +111,7 @@ START_TEST(what_the_node_forbids_is_rejected_but_kept_when_it_runs)
 }
 END_TEST
 
-START_TEST(users_of_its_own_are_rejected_with_the_reason)
+START_TEST(unsupported_user_namespaces_are_rejected_with_a_reason)
 {
     const struct model_workload own = {.user_namespace = true};
     ck_assert(admit(1, &own, false));
@@ -135,7 +135,7 @@ START_TEST(pods_are_counted)
 }
 END_TEST
 
-START_TEST(a_device_the_node_has_not)
+START_TEST(a_missing_device_is_rejected)
 {
     struct model_workload workload = {.requests = {.extended = &strange_1, .extended_count = 1}};
     ck_assert(!admit(1, &workload, false));
@@ -154,7 +154,7 @@ START_TEST(huge_requests_do_not_wrap)
 }
 END_TEST
 
-START_TEST(who_is_booked_stays_booked)
+START_TEST(reserving_is_idempotent)
 {
     struct model_workload small = {.requests = {.cpu_milli = 100}};
     struct model_workload large = {.requests = {.cpu_milli = 9000}};
@@ -169,7 +169,7 @@ START_TEST(who_is_booked_stays_booked)
 }
 END_TEST
 
-START_TEST(what_runs_is_booked_by_force)
+START_TEST(running_pods_are_reserved_unconditionally)
 {
     struct model_workload large = {.requests = {.cpu_milli = 3000, .memory_bytes = 2000}};
     ck_assert(admit(1, &large, true));
@@ -225,7 +225,7 @@ START_TEST(host_ports)
 }
 END_TEST
 
-START_TEST(allocated_lists_what_is_in_use)
+START_TEST(allocated_lists_used_resources)
 {
     struct wire_resources allocated;
     struct wire_device_count out[PLACE_DEVICES_MAX];
@@ -372,20 +372,20 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("place/ledger");
+    Suite *suite = suite_create("core/placement/allocator");
     TCase *tcase = tcase_create("all");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, each_dimension_is_counted, 0,
+    tcase_add_loop_test(tcase, each_resource_is_counted, 0,
                         (int)(sizeof(dimensions) / sizeof(dimensions[0])));
-    tcase_add_test(tcase, what_the_node_forbids_is_rejected_but_kept_when_it_runs);
-    tcase_add_test(tcase, users_of_its_own_are_rejected_with_the_reason);
+    tcase_add_test(tcase, forbidden_privileges_are_rejected_unless_already_running);
+    tcase_add_test(tcase, unsupported_user_namespaces_are_rejected_with_a_reason);
     tcase_add_test(tcase, pods_are_counted);
-    tcase_add_test(tcase, a_device_the_node_has_not);
+    tcase_add_test(tcase, a_missing_device_is_rejected);
     tcase_add_test(tcase, huge_requests_do_not_wrap);
-    tcase_add_test(tcase, who_is_booked_stays_booked);
-    tcase_add_test(tcase, what_runs_is_booked_by_force);
+    tcase_add_test(tcase, reserving_is_idempotent);
+    tcase_add_test(tcase, running_pods_are_reserved_unconditionally);
     tcase_add_loop_test(tcase, host_ports, 0, (int)(sizeof(ports) / sizeof(ports[0])));
-    tcase_add_test(tcase, allocated_lists_what_is_in_use);
+    tcase_add_test(tcase, allocated_lists_used_resources);
     tcase_add_test(tcase, long_names_fit_the_reason);
     suite_add_tcase(suite, tcase);
     TCase *laws = tcase_create("laws");

@@ -276,7 +276,7 @@ static const struct {
 };
 
 /* A node must match all requirements of at least one term. */
-START_TEST(affinity_looks_at_labels)
+START_TEST(affinity_matches_labels)
 {
     struct wire_member member = member_of(&(const struct node){.name = "n1"});
     const struct model_node_requirement both[] = {{"zone", MODEL_NODE_IN, VALUES("a"), 0},
@@ -289,7 +289,7 @@ START_TEST(affinity_looks_at_labels)
 }
 END_TEST
 
-START_TEST(a_node_for_no_pods_takes_none)
+START_TEST(a_node_with_no_pod_capacity_is_ineligible)
 {
     struct wire_member member = member_of(&(const struct node){.name = "n1"});
     struct model_workload workload = {.node_name = ""};
@@ -309,7 +309,7 @@ static const struct {
      "not enough ephemeral storage: the pod requests 2001, the node has 2000"},
 };
 
-START_TEST(a_shortage_names_the_resource_and_the_figures)
+START_TEST(a_shortage_names_the_resource_and_amounts)
 {
     char reason[PLACE_REASON_BYTES];
     struct wire_member member = member_of(&(const struct node){.name = "n1"});
@@ -321,13 +321,13 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("place/eligible");
+    Suite *suite = suite_create("core/placement/eligibility");
     TCase *tcase = tcase_create("all");
     tcase_add_loop_test(tcase, verdicts, 0, (int)(sizeof(cases) / sizeof(cases[0])));
-    tcase_add_loop_test(tcase, affinity_looks_at_labels, 0,
+    tcase_add_loop_test(tcase, affinity_matches_labels, 0,
                         (int)(sizeof(requirements) / sizeof(requirements[0])));
-    tcase_add_test(tcase, a_node_for_no_pods_takes_none);
-    tcase_add_loop_test(tcase, a_shortage_names_the_resource_and_the_figures, 0,
+    tcase_add_test(tcase, a_node_with_no_pod_capacity_is_ineligible);
+    tcase_add_loop_test(tcase, a_shortage_names_the_resource_and_amounts, 0,
                         (int)(sizeof(shortages) / sizeof(shortages[0])));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

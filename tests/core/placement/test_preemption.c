@@ -25,7 +25,7 @@ static const struct victims_case cases[] = {
     {"0:9", 1, 11, NULL},                                     /* Larger than the node. */
 };
 
-START_TEST(the_least_important_go_and_no_more)
+START_TEST(victims_are_minimal_and_lowest_priority)
 {
     const struct victims_case *test = &cases[_i];
     struct place_occupant occupants[8] = {{.amounts = {0}}};
@@ -56,9 +56,9 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("victims");
+    Suite *suite = suite_create("core/placement/preemption");
     TCase *tcase = tcase_create("victims");
-    tcase_add_loop_test(tcase, the_least_important_go_and_no_more, 0,
+    tcase_add_loop_test(tcase, victims_are_minimal_and_lowest_priority, 0,
                         sizeof(cases) / sizeof(cases[0]));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -35,14 +35,14 @@ START_TEST(logarithm_is_exact)
 }
 END_TEST
 
-START_TEST(logarithm_of_a_power_of_two_is_whole)
+START_TEST(logarithm_of_a_power_of_two_is_an_integer)
 {
     for (unsigned int power = 0; power < 64; power++)
         ck_assert_uint_eq(place_neg_log2(((uint64_t)1 << power) - 1), (uint64_t)(64 - power) << 32);
 }
 END_TEST
 
-START_TEST(logarithm_only_falls)
+START_TEST(logarithm_is_monotonic)
 {
     struct prng prng;
     prng_seed(&prng, 1);
@@ -93,14 +93,14 @@ static const struct {
     {0, 1, UINT64_MAX, 18513696115},
 };
 
-START_TEST(scores_are_those_of_the_protocol)
+START_TEST(scores_match_the_protocol)
 {
     ck_assert_uint_eq(place_score(uid, golden[_i].ordinal, golden[_i].node, golden[_i].weight),
                       golden[_i].score);
 }
 END_TEST
 
-START_TEST(chains_are_those_of_the_protocol)
+START_TEST(preference_lists_match_the_protocol)
 {
     static const uint64_t expected[4][5] = {
         {0x4444, 0x3333, 0x5555, 0x2222, 0x1111},
@@ -139,7 +139,7 @@ START_TEST(ties_go_to_the_smaller_id)
 }
 END_TEST
 
-START_TEST(short_chains)
+START_TEST(short_preference_lists)
 {
     struct place_candidate one = {.node = 7, .weight = 1000};
     place_sort_preference_list(uid, 0, NULL, 0);
@@ -181,7 +181,7 @@ static void slot_of(uint32_t index, uint8_t workload[static 16], uint32_t *ret_o
     *ret_ordinal = index % 20;
 }
 
-START_TEST(leadership_is_proportional_to_weight)
+START_TEST(first_place_is_proportional_to_weight)
 {
     size_t led[NODES] = {0};
     uint64_t weight_sum = 0;
@@ -231,7 +231,7 @@ START_TEST(a_node_that_leaves_changes_nothing_else)
 }
 END_TEST
 
-START_TEST(more_weight_only_attracts)
+START_TEST(more_weight_only_attracts_slots)
 {
     for (uint32_t slot = 0; slot < SLOTS / 10; slot++) {
         struct place_candidate before[NODES + 1];
@@ -252,26 +252,26 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("place/chain");
+    Suite *suite = suite_create("core/placement/preference_list");
     TCase *logarithm = tcase_create("logarithm");
     tcase_add_loop_test(logarithm, logarithm_is_exact, 0,
                         (int)(sizeof(logarithms) / sizeof(logarithms[0])));
-    tcase_add_test(logarithm, logarithm_of_a_power_of_two_is_whole);
-    tcase_add_test(logarithm, logarithm_only_falls);
+    tcase_add_test(logarithm, logarithm_of_a_power_of_two_is_an_integer);
+    tcase_add_test(logarithm, logarithm_is_monotonic);
     tcase_add_test(logarithm, logarithm_agrees_with_the_library);
     suite_add_tcase(suite, logarithm);
     TCase *chain = tcase_create("chain");
-    tcase_add_loop_test(chain, scores_are_those_of_the_protocol, 0,
+    tcase_add_loop_test(chain, scores_match_the_protocol, 0,
                         (int)(sizeof(golden) / sizeof(golden[0])));
-    tcase_add_test(chain, chains_are_those_of_the_protocol);
+    tcase_add_test(chain, preference_lists_match_the_protocol);
     tcase_add_test(chain, ties_go_to_the_smaller_id);
-    tcase_add_test(chain, short_chains);
+    tcase_add_test(chain, short_preference_lists);
     suite_add_tcase(suite, chain);
     TCase *laws = tcase_create("laws");
     tcase_set_timeout(laws, 60);
-    tcase_add_test(laws, leadership_is_proportional_to_weight);
+    tcase_add_test(laws, first_place_is_proportional_to_weight);
     tcase_add_test(laws, a_node_that_leaves_changes_nothing_else);
-    tcase_add_test(laws, more_weight_only_attracts);
+    tcase_add_test(laws, more_weight_only_attracts_slots);
     suite_add_tcase(suite, laws);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -52,14 +52,14 @@ static const struct model_pod_rule spread = {.kind = MODEL_RULE_SPREAD,
                                              .domains_min = 1};
 
 /* Counting per node instead of per domain would allow node 1. */
-START_TEST(apart_means_the_domain_and_a_node_without_one_is_apart)
+START_TEST(anti_affinity_applies_per_domain)
 {
     given("10000", ALL);
     ck_assert_str_eq(allowed(&apart, true), "00111");
 }
 END_TEST
 
-START_TEST(near_means_a_domain_that_has_one)
+START_TEST(affinity_requires_a_domain_with_a_match)
 {
     given("00100", ALL);
     ck_assert_str_eq(allowed(&near, true), "00100");
@@ -73,7 +73,7 @@ START_TEST(near_means_a_domain_that_has_one)
 }
 END_TEST
 
-START_TEST(spread_keeps_the_skew)
+START_TEST(spread_respects_max_skew)
 {
     struct model_pod_rule rule = spread;
     given("10000", ALL);
@@ -94,7 +94,7 @@ START_TEST(spread_keeps_the_skew)
 }
 END_TEST
 
-START_TEST(preferences_forbid_nothing_and_are_worth_their_weight)
+START_TEST(preferences_add_weight_and_forbid_nothing)
 {
     static const struct {
         enum model_pod_rule_kind kind;
@@ -115,12 +115,12 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("topology");
+    Suite *suite = suite_create("core/placement/topology");
     TCase *cases = tcase_create("rules");
-    tcase_add_test(cases, apart_means_the_domain_and_a_node_without_one_is_apart);
-    tcase_add_test(cases, near_means_a_domain_that_has_one);
-    tcase_add_test(cases, spread_keeps_the_skew);
-    tcase_add_loop_test(cases, preferences_forbid_nothing_and_are_worth_their_weight, 0, 3);
+    tcase_add_test(cases, anti_affinity_applies_per_domain);
+    tcase_add_test(cases, affinity_requires_a_domain_with_a_match);
+    tcase_add_test(cases, spread_respects_max_skew);
+    tcase_add_loop_test(cases, preferences_add_weight_and_forbid_nothing, 0, 3);
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

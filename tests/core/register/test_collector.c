@@ -26,7 +26,7 @@ static bool always(void *context, const struct register_idle *idle)
     return true;
 }
 
-START_TEST(a_deleted_name_takes_no_room_and_its_numbers_keep_rising)
+START_TEST(a_deleted_register_is_freed_and_its_sequence_keeps_increasing)
 {
     struct group *group = group_new(4, 3);
     uint64_t token = 0, sequence = 0;
@@ -132,7 +132,7 @@ START_TEST(a_voter_that_missed_a_whole_change_drops_its_records)
 }
 END_TEST
 
-START_TEST(voters_that_were_given_up_revive_nothing)
+START_TEST(abandoned_voters_revive_nothing)
 {
     struct group *group = group_new(3, 3);
     ck_outcome(group_acquire(group, 0, "leases/a/b", "me", 5000), REGISTER_DONE);
@@ -152,7 +152,7 @@ START_TEST(voters_that_were_given_up_revive_nothing)
 }
 END_TEST
 
-START_TEST(outdated_agents_stop_the_freeing_and_get_no_vote_after_it)
+START_TEST(outdated_agents_block_freeing_and_cannot_vote_after_it)
 {
     struct group *group = group_new(4, 3);
     group->nodes[3].outdated = true;
@@ -218,16 +218,16 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("collector");
+    Suite *suite = suite_create("core/register/collector");
     TCase *tcase = tcase_create("collector");
     tcase_set_timeout(tcase, 120);
-    tcase_add_test(tcase, a_deleted_name_takes_no_room_and_its_numbers_keep_rising);
+    tcase_add_test(tcase, a_deleted_register_is_freed_and_its_sequence_keeps_increasing);
     tcase_add_test(tcase, a_tombstone_stays_until_every_voter_has_it);
     tcase_add_test(tcase, a_delayed_write_does_not_revive_a_freed_register);
     tcase_add_test(tcase, a_voter_that_returns_does_not_revive_what_was_freed_without_it);
     tcase_add_test(tcase, a_voter_that_missed_a_whole_change_drops_its_records);
-    tcase_add_test(tcase, voters_that_were_given_up_revive_nothing);
-    tcase_add_test(tcase, outdated_agents_stop_the_freeing_and_get_no_vote_after_it);
+    tcase_add_test(tcase, abandoned_voters_revive_nothing);
+    tcase_add_test(tcase, outdated_agents_block_freeing_and_cannot_vote_after_it);
     tcase_add_test(tcase, a_lease_is_only_obsolete_once_it_has_expired);
     tcase_add_test(tcase, an_undecided_value_does_not_expire_the_decided_one);
     suite_add_tcase(suite, tcase);

@@ -21,7 +21,7 @@ START_TEST(every_node_reads_what_one_wrote)
 }
 END_TEST
 
-START_TEST(compare_and_set_wants_the_version_that_is_there)
+START_TEST(compare_and_set_requires_the_current_version)
 {
     struct group *group = group_new(3, 3);
     ck_outcome(group_write(group, 0, "r/a", "one", 0), REGISTER_DONE);
@@ -35,7 +35,7 @@ START_TEST(compare_and_set_wants_the_version_that_is_there)
 }
 END_TEST
 
-START_TEST(a_minority_may_be_away_a_majority_may_not)
+START_TEST(operations_require_a_majority)
 {
     struct group *group = group_new(3, 3);
     group->nodes[2].cut = true;
@@ -53,7 +53,7 @@ START_TEST(a_minority_may_be_away_a_majority_may_not)
 }
 END_TEST
 
-START_TEST(two_nodes_have_one_voter_and_say_what_would_help)
+START_TEST(two_nodes_have_one_voter_and_errors_suggest_a_fix)
 {
     struct group *group = group_new(2, 1);
     group->nodes[1].cut = true;
@@ -66,7 +66,7 @@ START_TEST(two_nodes_have_one_voter_and_say_what_would_help)
 }
 END_TEST
 
-START_TEST(nothing_is_answered_before_it_is_on_disk)
+START_TEST(no_response_before_the_write_is_on_disk)
 {
     struct group *group = group_new(1, 1);
     group->nodes[0].slow_disk = true;
@@ -154,7 +154,7 @@ END_TEST
 
 /* ---- leases */
 
-START_TEST(a_lease_has_one_holder_until_it_lets_go)
+START_TEST(a_lease_has_one_holder_until_it_is_released)
 {
     struct group *group = group_new(3, 3);
     ck_outcome(group_acquire(group, 0, "l/a", "me", 5000), REGISTER_DONE);
@@ -173,7 +173,7 @@ START_TEST(a_lease_has_one_holder_until_it_lets_go)
 }
 END_TEST
 
-START_TEST(a_lease_ends_for_its_holder_before_others_may_have_it)
+START_TEST(a_lease_expires_for_its_holder_before_others_can_take_it)
 {
     struct group *group = group_new(3, 3);
     uint64_t asked_ms = group->now_ms;
@@ -190,7 +190,7 @@ START_TEST(a_lease_ends_for_its_holder_before_others_may_have_it)
 }
 END_TEST
 
-START_TEST(a_restart_of_all_voters_makes_no_lease_older)
+START_TEST(restarting_all_voters_does_not_age_a_lease)
 {
     struct group *group = group_new(3, 3);
     ck_outcome(group_acquire(group, 0, "l/a", "me", 5000), REGISTER_DONE);
@@ -206,7 +206,7 @@ START_TEST(a_restart_of_all_voters_makes_no_lease_older)
 }
 END_TEST
 
-START_TEST(looking_at_a_lease_keeps_nobody_waiting)
+START_TEST(reading_a_lease_does_not_extend_it)
 {
     struct group *group = group_new(3, 3);
     ck_outcome(group_acquire(group, 0, "l/a", "me", 2000), REGISTER_DONE);
@@ -320,7 +320,7 @@ END_TEST
 
 /* The last page of an earlier attempt arrives just after a new attempt starts. It says nothing
  * about earlier keys, and accepting it would make a roster change lose them. */
-START_TEST(a_late_last_page_ends_no_later_list)
+START_TEST(a_late_last_page_does_not_end_a_later_list)
 {
     struct group *group = group_new(3, 3);
     group->nodes[0].cut = true;
@@ -345,7 +345,7 @@ START_TEST(a_late_last_page_ends_no_later_list)
 }
 END_TEST
 
-START_TEST(what_breaks_a_limit_is_rejected)
+START_TEST(requests_over_a_limit_are_rejected)
 {
     struct group *group = group_new(1, 1);
     char large[700];
@@ -367,7 +367,7 @@ END_TEST
 
 /* ---- rosters */
 
-START_TEST(one_node_founds_and_the_roster_grows)
+START_TEST(one_node_creates_the_roster_and_it_grows)
 {
     struct group *group = group_new(5, 0);
     group->nodes[3].gone = group->nodes[4].gone = true;
@@ -388,7 +388,7 @@ START_TEST(one_node_founds_and_the_roster_grows)
 }
 END_TEST
 
-START_TEST(who_has_no_vote_writes_only_the_first_roster)
+START_TEST(a_non_voter_persists_only_the_first_roster)
 {
     struct group *group = group_new(6, 0);
     group->nodes[4].gone = group->nodes[5].gone = true;
@@ -419,7 +419,7 @@ END_TEST
 
 /* Two non-voters restart while no voter is reachable. They must not create their own roster, or a
  * lease could have two holders. Fails if only voters persist the roster. */
-START_TEST(who_has_no_vote_founds_no_other_roster)
+START_TEST(non_voters_never_create_a_second_roster)
 {
     struct group *group = group_new(6, 0);
     group->nodes[4].gone = group->nodes[5].gone = true;
@@ -472,7 +472,7 @@ START_TEST(a_lost_voter_is_replaced_by_the_others)
 }
 END_TEST
 
-START_TEST(a_joint_roster_that_gets_nowhere_is_given_up)
+START_TEST(a_stalled_joint_roster_is_abandoned)
 {
     struct group *group = group_new(3, 1);
     ck_outcome(group_write(group, 0, "r/a", "one", -1), REGISTER_DONE);
@@ -490,7 +490,7 @@ START_TEST(a_joint_roster_that_gets_nowhere_is_given_up)
 }
 END_TEST
 
-START_TEST(an_operator_may_give_the_others_up)
+START_TEST(an_operator_can_reset_the_roster)
 {
     struct group *group = group_new(3, 3);
     ck_outcome(group_write(group, 0, "r/a", "one", -1), REGISTER_DONE);
@@ -511,7 +511,7 @@ END_TEST
 /* ---- hostile peers */
 
 /* Arbitrary messages cause no crash and no unauthorized change. */
-START_TEST(any_message_is_survived)
+START_TEST(arbitrary_messages_are_harmless)
 {
     struct prng prng;
     struct group *group = group_new(3, 3);
@@ -584,7 +584,7 @@ END_TEST
 
 /* The losing cluster is notified once. A roster with the same origin is not reported
  * (proto/registers.md 4.5). */
-START_TEST(a_cluster_that_was_founded_apart_is_reported)
+START_TEST(a_separately_created_cluster_is_reported)
 {
     struct group *group = group_new(3, 1);
     struct buf payload = BUF_INIT;
@@ -632,7 +632,7 @@ START_TEST(a_namespace_cannot_use_up_the_registers)
 }
 END_TEST
 
-START_TEST(clients_leave_operations_for_the_leases_of_pods)
+START_TEST(operations_are_reserved_for_pod_leases)
 {
     struct group *group = group_new(3, 3);
     group->nodes[0].cut = true;
@@ -651,37 +651,37 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("register");
+    Suite *suite = suite_create("core/register");
     TCase *tcase = tcase_create("register");
     tcase_set_timeout(tcase, 120);
-    tcase_add_test(tcase, a_cluster_that_was_founded_apart_is_reported);
+    tcase_add_test(tcase, a_separately_created_cluster_is_reported);
     tcase_add_test(tcase, every_node_reads_what_one_wrote);
-    tcase_add_test(tcase, compare_and_set_wants_the_version_that_is_there);
-    tcase_add_test(tcase, a_minority_may_be_away_a_majority_may_not);
-    tcase_add_test(tcase, two_nodes_have_one_voter_and_say_what_would_help);
-    tcase_add_test(tcase, nothing_is_answered_before_it_is_on_disk);
+    tcase_add_test(tcase, compare_and_set_requires_the_current_version);
+    tcase_add_test(tcase, operations_require_a_majority);
+    tcase_add_test(tcase, two_nodes_have_one_voter_and_errors_suggest_a_fix);
+    tcase_add_test(tcase, no_response_before_the_write_is_on_disk);
     tcase_add_test(tcase, a_promise_outlives_a_restart);
     tcase_add_test(tcase, an_acceptor_promises_only_higher_ballots_of_its_epoch);
-    tcase_add_test(tcase, a_lease_has_one_holder_until_it_lets_go);
-    tcase_add_test(tcase, a_lease_ends_for_its_holder_before_others_may_have_it);
-    tcase_add_test(tcase, a_restart_of_all_voters_makes_no_lease_older);
-    tcase_add_test(tcase, looking_at_a_lease_keeps_nobody_waiting);
+    tcase_add_test(tcase, a_lease_has_one_holder_until_it_is_released);
+    tcase_add_test(tcase, a_lease_expires_for_its_holder_before_others_can_take_it);
+    tcase_add_test(tcase, restarting_all_voters_does_not_age_a_lease);
+    tcase_add_test(tcase, reading_a_lease_does_not_extend_it);
     tcase_add_test(tcase, the_same_holder_gets_a_new_token_and_no_shorter_lease);
     tcase_add_test(tcase, leases_and_plain_registers_do_not_mix);
     tcase_add_test(tcase, replacing_a_lease_renews_takes_or_releases_it);
     tcase_add_test(tcase, a_list_has_all_keys_in_order);
-    tcase_add_test(tcase, a_late_last_page_ends_no_later_list);
-    tcase_add_test(tcase, what_breaks_a_limit_is_rejected);
+    tcase_add_test(tcase, a_late_last_page_does_not_end_a_later_list);
+    tcase_add_test(tcase, requests_over_a_limit_are_rejected);
     tcase_add_test(tcase, a_namespace_cannot_use_up_the_registers);
-    tcase_add_test(tcase, clients_leave_operations_for_the_leases_of_pods);
-    tcase_add_test(tcase, one_node_founds_and_the_roster_grows);
-    tcase_add_test(tcase, who_has_no_vote_writes_only_the_first_roster);
-    tcase_add_test(tcase, who_has_no_vote_founds_no_other_roster);
+    tcase_add_test(tcase, operations_are_reserved_for_pod_leases);
+    tcase_add_test(tcase, one_node_creates_the_roster_and_it_grows);
+    tcase_add_test(tcase, a_non_voter_persists_only_the_first_roster);
+    tcase_add_test(tcase, non_voters_never_create_a_second_roster);
     tcase_add_test(tcase, a_minority_never_changes_the_roster);
     tcase_add_test(tcase, a_lost_voter_is_replaced_by_the_others);
-    tcase_add_test(tcase, a_joint_roster_that_gets_nowhere_is_given_up);
-    tcase_add_test(tcase, an_operator_may_give_the_others_up);
-    tcase_add_loop_test(tcase, any_message_is_survived, 0, 3);
+    tcase_add_test(tcase, a_stalled_joint_roster_is_abandoned);
+    tcase_add_test(tcase, an_operator_can_reset_the_roster);
+    tcase_add_loop_test(tcase, arbitrary_messages_are_harmless, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -58,7 +58,7 @@ END_TEST
 
 /* Safety depends on this property: any two quorums of a roster intersect, and a quorum of a joint
  * roster intersects any quorum of either half. */
-START_TEST(any_two_quorums_meet)
+START_TEST(any_two_quorums_intersect)
 {
     struct prng prng;
     prng_seed(&prng, (uint64_t)_i + 1);
@@ -120,7 +120,7 @@ START_TEST(the_newer_roster_wins)
 }
 END_TEST
 
-START_TEST(what_is_no_roster_is_rejected)
+START_TEST(invalid_rosters_are_rejected)
 {
     uint64_t bad[][3] = {{1, 1, 2}, {2, 1, 3}, {0, 1, 2}};
     for (size_t i = 0; i < 3; i++) {
@@ -158,7 +158,7 @@ static const struct {
         {"abc", "-a-b-c", 3, "abc"}, /* No replacement is available. */
 };
 
-START_TEST(plans_who_should_vote)
+START_TEST(plans_the_voters)
 {
     struct register_roster roster = make(plans[_i].voters, "");
     struct register_member members[16];
@@ -190,7 +190,7 @@ START_TEST(plans_who_should_vote)
 }
 END_TEST
 
-START_TEST(zones_get_votes_before_second_ones_do)
+START_TEST(voters_are_spread_across_zones)
 {
     struct register_roster roster = make("a", "");
     struct register_member members[] = {
@@ -208,14 +208,14 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("register/roster");
+    Suite *suite = suite_create("core/register/roster");
     TCase *tcase = tcase_create("roster");
     tcase_add_loop_test(tcase, counts_majorities, 0, (int)(sizeof(quorums) / sizeof(quorums[0])));
-    tcase_add_loop_test(tcase, any_two_quorums_meet, 0, 50);
+    tcase_add_loop_test(tcase, any_two_quorums_intersect, 0, 50);
     tcase_add_test(tcase, the_newer_roster_wins);
-    tcase_add_test(tcase, what_is_no_roster_is_rejected);
-    tcase_add_loop_test(tcase, plans_who_should_vote, 0, (int)(sizeof(plans) / sizeof(plans[0])));
-    tcase_add_test(tcase, zones_get_votes_before_second_ones_do);
+    tcase_add_test(tcase, invalid_rosters_are_rejected);
+    tcase_add_loop_test(tcase, plans_the_voters, 0, (int)(sizeof(plans) / sizeof(plans[0])));
+    tcase_add_test(tcase, voters_are_spread_across_zones);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -126,7 +126,7 @@ static void count_key(void *context, const char *key)
     ++*(int *)context;
 }
 
-START_TEST(the_oldest_ingress_decides_in_any_order_of_arrival)
+START_TEST(the_oldest_ingress_wins_in_any_order_of_arrival)
 {
     const struct ingress all[] = {
         {.namespace_name = "b", .name = "x", .host = "h.org", .created_ms = 1},
@@ -223,11 +223,11 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("ingresses");
+    Suite *suite = suite_create("core/service/ingresses");
     TCase *tcase = tcase_create("ingresses");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 30);
-    tcase_add_loop_test(tcase, the_oldest_ingress_decides_in_any_order_of_arrival, 0, 6);
+    tcase_add_loop_test(tcase, the_oldest_ingress_wins_in_any_order_of_arrival, 0, 6);
     tcase_add_loop_test(tcase, an_older_ingress_cannot_add_a_host_of_another_namespace, 0,
                         COUNT(writes));
     tcase_add_test(tcase, a_namespace_exhausts_only_its_own_budget);

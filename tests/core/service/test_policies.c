@@ -210,7 +210,7 @@ static const struct {
     {"'podSelector':{'matchLabels':{'app':'nobody'}},'policyTypes':['Ingress']", ""},
 };
 
-START_TEST(policies_come_to_addresses)
+START_TEST(policies_compile_to_addresses)
 {
     struct world world = begin();
     ck_assert_str_eq(tell(&world), "");
@@ -220,7 +220,7 @@ START_TEST(policies_come_to_addresses)
 }
 END_TEST
 
-START_TEST(what_one_allows_is_allowed_and_changes_are_seen)
+START_TEST(policies_are_additive_and_changes_are_detected)
 {
     struct world world = begin();
     put_policy(&world, "deny", "'podSelector':{},'policyTypes':['Ingress']");
@@ -239,7 +239,7 @@ START_TEST(what_one_allows_is_allowed_and_changes_are_seen)
 END_TEST
 
 /* The pod is terminating after its Deployment was deleted. */
-START_TEST(who_is_ending_keeps_its_rules)
+START_TEST(a_terminating_pod_keeps_its_rules)
 {
     struct world world = begin();
     put_policy(&world, "web",
@@ -423,11 +423,11 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("policies");
+    Suite *suite = suite_create("core/service/policies");
     TCase *tcase = tcase_create("policies");
-    tcase_add_loop_test(tcase, policies_come_to_addresses, 0, sizeof(rows) / sizeof(rows[0]));
-    tcase_add_test(tcase, what_one_allows_is_allowed_and_changes_are_seen);
-    tcase_add_test(tcase, who_is_ending_keeps_its_rules);
+    tcase_add_loop_test(tcase, policies_compile_to_addresses, 0, sizeof(rows) / sizeof(rows[0]));
+    tcase_add_test(tcase, policies_are_additive_and_changes_are_detected);
+    tcase_add_test(tcase, a_terminating_pod_keeps_its_rules);
     tcase_add_loop_test(tcase, a_namespace_over_budget_is_isolated_alone, 0,
                         sizeof(floods) / sizeof(floods[0]));
     tcase_add_test(tcase, a_policy_elsewhere_makes_new_pods_wait);

@@ -142,7 +142,7 @@ START_TEST(endpoints_follow_pods)
 END_TEST
 
 /* The replacement's readiness may be reported after the old pod's termination. */
-START_TEST(the_last_one_serves_until_it_is_gone)
+START_TEST(the_last_endpoint_serves_until_it_is_gone)
 {
     struct world world = begin();
     put_service(&world, "web", 1, 1, "'selector':{'app':'web'},'ports':[{'port':80}]");
@@ -155,7 +155,7 @@ START_TEST(the_last_one_serves_until_it_is_gone)
 }
 END_TEST
 
-START_TEST(selectors_tell_versions_apart)
+START_TEST(selectors_distinguish_versions)
 {
     struct world world = begin();
     put_service(&world, "new", 1, 1, "'selector':{'v':'2','app':'web'},'ports':[{'port':80}]");
@@ -178,7 +178,7 @@ static bool append_name(void *context, const struct service *service)
     return true;
 }
 
-START_TEST(changes_are_told_once)
+START_TEST(changes_are_reported_once)
 {
     struct world world = begin();
     char text[200] = "";
@@ -346,7 +346,7 @@ START_TEST(an_ingress_of_another_controller_has_no_port)
 }
 END_TEST
 
-START_TEST(free_addresses_are_the_same_for_a_name)
+START_TEST(address_allocation_is_deterministic_per_name)
 {
     struct world world = begin();
     char spec[200];
@@ -381,7 +381,7 @@ static const char *why(struct world *world, const char *name)
     return text;
 }
 
-START_TEST(it_says_why_nobody_responses)
+START_TEST(missing_endpoints_are_explained)
 {
     static const struct {
         const char *selector, *port, *why;
@@ -424,7 +424,7 @@ static void put_written(struct world *world, const char *key, uint8_t uid, uint6
     services_object_changed(world->services, key);
 }
 
-START_TEST(addresses_that_users_wrote)
+START_TEST(manual_endpoints)
 {
     static const char endpoints[] = "endpoints/default/db";
     static const char slice[] = "endpointslices.discovery.k8s.io/default/x";
@@ -457,7 +457,7 @@ START_TEST(addresses_that_users_wrote)
 END_TEST
 
 /* A selector overrides Endpoints of the same name, but EndpointSlices add to its pods. */
-START_TEST(addresses_beside_pods)
+START_TEST(manual_endpoints_alongside_pods)
 {
     struct world world = begin();
     put_pod(&world, 1, 1, WIRE_ASSIGNMENT_STATE_RUNNING, true);
@@ -513,7 +513,7 @@ static void put_wide_service(struct world *world, const char *space, unsigned nu
     buf_fini(&body);
 }
 
-START_TEST(a_namespace_has_a_budget_of_its_own)
+START_TEST(each_namespace_has_its_own_budget)
 {
     struct world world = begin();
     struct buf why = BUF_INIT;
@@ -536,14 +536,14 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("services");
+    Suite *suite = suite_create("core/service/services");
     TCase *tcase = tcase_create("services");
     tcase_add_test(tcase, endpoints_follow_pods);
-    tcase_add_test(tcase, the_last_one_serves_until_it_is_gone);
-    tcase_add_test(tcase, selectors_tell_versions_apart);
-    tcase_add_test(tcase, addresses_that_users_wrote);
-    tcase_add_test(tcase, addresses_beside_pods);
-    tcase_add_test(tcase, changes_are_told_once);
+    tcase_add_test(tcase, the_last_endpoint_serves_until_it_is_gone);
+    tcase_add_test(tcase, selectors_distinguish_versions);
+    tcase_add_test(tcase, manual_endpoints);
+    tcase_add_test(tcase, manual_endpoints_alongside_pods);
+    tcase_add_test(tcase, changes_are_reported_once);
     tcase_add_test(tcase, older_service_keeps_address_and_port);
     tcase_add_test(tcase, no_service_gets_the_address_of_the_api);
     tcase_add_test(tcase, no_service_gets_the_name_of_the_api);
@@ -551,9 +551,9 @@ int main(void)
     tcase_add_loop_test(tcase, the_agents_keep_their_ports, 0,
                         (int)(sizeof(agent_ports) / sizeof(agent_ports[0])));
     tcase_add_test(tcase, an_ingress_of_another_controller_has_no_port);
-    tcase_add_test(tcase, it_says_why_nobody_responses);
-    tcase_add_test(tcase, free_addresses_are_the_same_for_a_name);
-    tcase_add_test(tcase, a_namespace_has_a_budget_of_its_own);
+    tcase_add_test(tcase, missing_endpoints_are_explained);
+    tcase_add_test(tcase, address_allocation_is_deterministic_per_name);
+    tcase_add_test(tcase, each_namespace_has_its_own_budget);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

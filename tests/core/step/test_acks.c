@@ -39,7 +39,7 @@ static void expect_response(uint64_t request, enum error_code code)
                   response->text);
 }
 
-START_TEST(local_waits_for_the_own_disk_only)
+START_TEST(local_waits_only_for_the_local_disk)
 {
     start(3);
     for (size_t i = 1; i < 3; i++)
@@ -70,7 +70,7 @@ START_TEST(majority_waits_for_disks_not_for_messages)
 }
 END_TEST
 
-START_TEST(majority_takes_milliseconds_when_all_is_well)
+START_TEST(majority_takes_milliseconds_in_a_healthy_cluster)
 {
     start(5);
     uint64_t request = apply(CORE_ACK_MAJORITY);
@@ -83,7 +83,7 @@ START_TEST(majority_takes_milliseconds_when_all_is_well)
 END_TEST
 
 /* A majority does not need to include the local disk. */
-START_TEST(a_stuck_disk_of_our_own_does_not_count)
+START_TEST(majority_does_not_need_the_local_disk)
 {
     start(3);
     c.peers[0].disk_stuck = true;
@@ -98,7 +98,7 @@ START_TEST(a_stuck_disk_of_our_own_does_not_count)
 END_TEST
 
 /* Fails if counts() includes only live members. */
-START_TEST(the_dead_are_counted)
+START_TEST(dead_members_are_counted)
 {
     start(5);
     for (size_t i = 2; i < 5; i++)
@@ -121,7 +121,7 @@ START_TEST(the_dead_are_counted)
 }
 END_TEST
 
-START_TEST(who_left_is_not_counted)
+START_TEST(departed_members_are_not_counted)
 {
     start(4);
     for (size_t i = 2; i < 4; i++) {
@@ -162,7 +162,7 @@ START_TEST(no_majority_on_either_side_of_an_even_split)
 END_TEST
 
 /* Fails if ack queries are not retried. */
-START_TEST(what_was_lost_is_asked_again)
+START_TEST(lost_queries_are_retried)
 {
     start(3);
     for (size_t i = 1; i < 3; i++)
@@ -177,7 +177,7 @@ START_TEST(what_was_lost_is_asked_again)
 }
 END_TEST
 
-START_TEST(all_waits_for_each_living_member)
+START_TEST(all_waits_for_each_live_member)
 {
     start(4);
     c.peers[3].disk_stuck = true;
@@ -207,7 +207,7 @@ END_TEST
 
 /* A node that restarts without its peers' records and reaches no peer must not count itself as a
  * majority. Fails if is_enough() ignores that state. */
-START_TEST(who_has_met_nobody_yet_is_no_majority)
+START_TEST(an_isolated_node_is_not_a_majority)
 {
     cluster_init(&c, 3, 1000);
     for (size_t i = 1; i < 3; i++)
@@ -268,7 +268,7 @@ static void run_while_it_counts(size_t peer, uint32_t known, uint64_t duration_m
 
 /* A node that has met only part of the cluster must use the larger member count that a peer
  * reports, taking the latest report. Fails if sure_count() ignores those counts. */
-START_TEST(whoever_knows_of_more_members_does_not_make_a_majority_of_fewer)
+START_TEST(a_larger_member_count_from_a_peer_raises_the_majority)
 {
     start(3);
     cluster_cut(&c, 0, 2, true);
@@ -285,7 +285,7 @@ START_TEST(whoever_knows_of_more_members_does_not_make_a_majority_of_fewer)
 END_TEST
 
 /* Fails if the majority is based on the largest count that any peer reports. */
-START_TEST(one_that_lies_about_its_count_voids_its_own_word_only)
+START_TEST(a_false_member_count_invalidates_only_that_ack)
 {
     start(5);
     cluster_kill(&c, 4);
@@ -307,23 +307,23 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("acks");
+    Suite *suite = suite_create("core/step/acks");
     TCase *tcase = tcase_create("acks");
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, NULL, end);
-    tcase_add_test(tcase, local_waits_for_the_own_disk_only);
+    tcase_add_test(tcase, local_waits_only_for_the_local_disk);
     tcase_add_test(tcase, majority_waits_for_disks_not_for_messages);
-    tcase_add_test(tcase, majority_takes_milliseconds_when_all_is_well);
-    tcase_add_test(tcase, a_stuck_disk_of_our_own_does_not_count);
-    tcase_add_test(tcase, the_dead_are_counted);
-    tcase_add_test(tcase, who_left_is_not_counted);
+    tcase_add_test(tcase, majority_takes_milliseconds_in_a_healthy_cluster);
+    tcase_add_test(tcase, majority_does_not_need_the_local_disk);
+    tcase_add_test(tcase, dead_members_are_counted);
+    tcase_add_test(tcase, departed_members_are_not_counted);
     tcase_add_test(tcase, no_majority_on_either_side_of_an_even_split);
-    tcase_add_test(tcase, what_was_lost_is_asked_again);
-    tcase_add_test(tcase, all_waits_for_each_living_member);
+    tcase_add_test(tcase, lost_queries_are_retried);
+    tcase_add_test(tcase, all_waits_for_each_live_member);
     tcase_add_test(tcase, large_records_go_by_stream);
-    tcase_add_test(tcase, who_has_met_nobody_yet_is_no_majority);
-    tcase_add_test(tcase, whoever_knows_of_more_members_does_not_make_a_majority_of_fewer);
-    tcase_add_test(tcase, one_that_lies_about_its_count_voids_its_own_word_only);
+    tcase_add_test(tcase, an_isolated_node_is_not_a_majority);
+    tcase_add_test(tcase, a_larger_member_count_from_a_peer_raises_the_majority);
+    tcase_add_test(tcase, a_false_member_count_invalidates_only_that_ack);
     tcase_add_test(tcase, a_lone_member_is_its_own_majority);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -132,7 +132,7 @@ static unsigned run(uint32_t milli, unsigned steps)
     return changes;
 }
 
-START_TEST(it_follows_the_load)
+START_TEST(replicas_follow_cpu_usage)
 {
     ck_assert_uint_eq(pods_count(), 2);
     ck_assert_uint_eq(run(100, 4), 0); /* 50m per pod, which is the target. */
@@ -150,7 +150,7 @@ START_TEST(it_follows_the_load)
 END_TEST
 
 /* All nodes receive requests, and the autoscaler uses their sum. */
-START_TEST(it_follows_requests)
+START_TEST(replicas_follow_the_request_rate)
 {
     put(INGRESS, "{\"apiVersion\":\"networking.k8s.io/v1\",\"kind\":\"Ingress\",\"metadata\":{"
                  "\"name\":\"web\"},\"spec\":{\"defaultBackend\":{\"service\":{\"name\":\"web\","
@@ -172,7 +172,7 @@ START_TEST(it_follows_requests)
 END_TEST
 
 /* Without a seeded first recommendation, the new coordinator would scale down immediately. */
-START_TEST(the_next_node_goes_on)
+START_TEST(the_next_coordinator_takes_over)
 {
     for (size_t victim = 0; victim < 2; victim++) { /* One of the two is the coordinator. */
         (void)run(290, 6);
@@ -187,7 +187,7 @@ START_TEST(the_next_node_goes_on)
 }
 END_TEST
 
-START_TEST(who_scales_to_none_gets_none)
+START_TEST(scaling_to_zero_disables_autoscaling)
 {
     (void)run(290, 6);
     put_deployment(0);
@@ -205,14 +205,14 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("brain: autoscaler");
+    Suite *suite = suite_create("core/step/autoscaler");
     TCase *tcase = tcase_create("autoscaler");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 120);
-    tcase_add_test(tcase, it_follows_the_load);
-    tcase_add_test(tcase, it_follows_requests);
-    tcase_add_test(tcase, the_next_node_goes_on);
-    tcase_add_test(tcase, who_scales_to_none_gets_none);
+    tcase_add_test(tcase, replicas_follow_cpu_usage);
+    tcase_add_test(tcase, replicas_follow_the_request_rate);
+    tcase_add_test(tcase, the_next_coordinator_takes_over);
+    tcase_add_test(tcase, scaling_to_zero_disables_autoscaling);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

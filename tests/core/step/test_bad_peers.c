@@ -82,7 +82,7 @@ END_TEST
 
 /* A newer peer sends an unknown message type. Fails without the exception for unknown types in
  * receive_payload(). */
-START_TEST(an_unknown_message_is_skipped_and_the_next_counts)
+START_TEST(an_unknown_message_is_skipped)
 {
     /* Message type 999. */
     static const uint8_t unknown[] = {0x92, 0xcd, 0x03, 0xe7, 0x81, 0x01, 0xa1, 'x'};
@@ -115,7 +115,7 @@ static const char web[] =
 
 /* A joining node has the workload but not yet its assignment, and must not treat the slot as
  * vacant. Fails without `synced` in swim_may_heal(). */
-START_TEST(in_the_middle_of_a_sync_nothing_is_healed)
+START_TEST(nothing_is_rescheduled_during_a_sync)
 {
     struct core_object object;
     struct buf bytes = BUF_INIT;
@@ -241,7 +241,7 @@ static uint64_t bytes_of_the_honest(void)
 /* A member sends every kind of accusation and extreme counters for 20 seconds. The others stay
  * alive, keep their clocks, and do not amplify the traffic. Fails unless unknown_node_met() waits
  * for a record that settles the accusation. */
-START_TEST(a_lying_member_harms_nobody)
+START_TEST(a_malicious_member_does_no_harm)
 {
     start(5);
     (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
@@ -281,13 +281,13 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("brain edge");
+    Suite *suite = suite_create("core/step/bad_peers");
     TCase *tcase = tcase_create("edge cases");
     tcase_set_timeout(tcase, 120);
     tcase_add_test(tcase, a_malformed_message_ends_its_payload);
-    tcase_add_test(tcase, an_unknown_message_is_skipped_and_the_next_counts);
-    tcase_add_test(tcase, in_the_middle_of_a_sync_nothing_is_healed);
-    tcase_add_test(tcase, a_lying_member_harms_nobody);
+    tcase_add_test(tcase, an_unknown_message_is_skipped);
+    tcase_add_test(tcase, nothing_is_rescheduled_during_a_sync);
+    tcase_add_test(tcase, a_malicious_member_does_no_harm);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

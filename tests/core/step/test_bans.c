@@ -33,7 +33,7 @@ static struct core_stats stats_of(const struct town *town, size_t house)
 }
 
 /* Fails without member_expel() in bans_apply(). */
-START_TEST(test_a_banned_node_is_out_on_all_members)
+START_TEST(test_a_banned_node_is_expelled_by_all_members)
 {
     struct town *town = town_new(5, 11);
     ck_assert_int_eq(town_ban(town, 0, 4), ERROR_NONE);
@@ -52,7 +52,7 @@ START_TEST(test_a_banned_node_is_out_on_all_members)
 END_TEST
 
 /* Fails without bans_apply() at EVENT_START. */
-START_TEST(test_a_ban_survives_restarts_of_both)
+START_TEST(test_a_ban_survives_restarts)
 {
     struct town *town = town_new(4, 12);
     ck_assert_int_eq(town_ban(town, 1, 3), ERROR_NONE);
@@ -70,7 +70,7 @@ END_TEST
 
 /* A banned node's records are dropped even when other peers relay them. Fails without
  * bans_should_drop(). */
-START_TEST(test_records_of_a_banned_node_are_void_whoever_brings_them)
+START_TEST(test_relayed_records_of_a_banned_node_are_dropped)
 {
     struct town *town = town_new(3, 13);
     ck_assert_int_eq(town_ban(town, 0, 2), ERROR_NONE);
@@ -99,7 +99,7 @@ START_TEST(test_records_of_a_banned_node_are_void_whoever_brings_them)
 }
 END_TEST
 
-START_TEST(test_an_unbanned_node_comes_back_by_itself)
+START_TEST(test_an_unbanned_node_rejoins_automatically)
 {
     struct town *town = town_new(4, 14);
     ck_assert_int_eq(town_ban(town, 0, 3), ERROR_NONE);
@@ -133,7 +133,7 @@ START_TEST(test_a_rotation_leaves_a_banned_node_without_a_key)
 }
 END_TEST
 
-START_TEST(test_keys_of_bans_name_a_node_exactly)
+START_TEST(test_ban_keys_identify_exactly_one_node)
 {
     ck_assert_uint_eq(core_ban_node("bans.shoal.dev//00000000000000ab"), 0xab);
     ck_assert_uint_eq(core_ban_node("bans.shoal.dev//0000000000000ab"), 0);
@@ -146,15 +146,15 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("brain_bans");
+    Suite *suite = suite_create("core/step/bans");
     TCase *tcase = tcase_create("bans");
     tcase_set_timeout(tcase, 120);
-    tcase_add_test(tcase, test_a_banned_node_is_out_on_all_members);
-    tcase_add_test(tcase, test_a_ban_survives_restarts_of_both);
-    tcase_add_test(tcase, test_records_of_a_banned_node_are_void_whoever_brings_them);
-    tcase_add_test(tcase, test_an_unbanned_node_comes_back_by_itself);
+    tcase_add_test(tcase, test_a_banned_node_is_expelled_by_all_members);
+    tcase_add_test(tcase, test_a_ban_survives_restarts);
+    tcase_add_test(tcase, test_relayed_records_of_a_banned_node_are_dropped);
+    tcase_add_test(tcase, test_an_unbanned_node_rejoins_automatically);
     tcase_add_test(tcase, test_a_rotation_leaves_a_banned_node_without_a_key);
-    tcase_add_test(tcase, test_keys_of_bans_name_a_node_exactly);
+    tcase_add_test(tcase, test_ban_keys_identify_exactly_one_node);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

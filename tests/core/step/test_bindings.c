@@ -93,7 +93,7 @@ START_TEST(keys_contain_the_namespace)
 }
 END_TEST
 
-START_TEST(a_binding_of_an_earlier_build_stays_in_force)
+START_TEST(a_binding_from_an_earlier_build_stays_valid)
 {
     write_object(CORE_CREATE, DATA);
     ck_assert_int_eq(bind(keys_of(DATA).legacy, DATA, 0), ERROR_NONE);
@@ -169,12 +169,12 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("bindings");
+    Suite *suite = suite_create("core/step/bindings");
     TCase *tcase = tcase_create("bindings");
     tcase_set_timeout(tcase, 120);
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, keys_contain_the_namespace);
-    tcase_add_test(tcase, a_binding_of_an_earlier_build_stays_in_force);
+    tcase_add_test(tcase, a_binding_from_an_earlier_build_stays_valid);
     tcase_add_test(tcase, a_claim_whose_hash_collides_leaves_the_other_binding_alone);
     tcase_add_test(tcase, a_binding_is_freed_by_its_claims_tombstone_and_not_by_absence);
     tcase_add_test(tcase, expired_leases_of_pods_and_of_deleted_namespaces_are_freed);

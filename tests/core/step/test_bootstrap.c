@@ -45,7 +45,7 @@ START_TEST(a_founder_is_synchronized)
 }
 END_TEST
 
-START_TEST(newcomers_wait_for_a_synchronized_peer)
+START_TEST(new_nodes_wait_for_a_synchronized_peer)
 {
     ck_assert_int_eq(write_at(0, KEY), ERROR_NONE);
     cluster_run(&c, 40000);
@@ -64,7 +64,7 @@ START_TEST(newcomers_wait_for_a_synchronized_peer)
 }
 END_TEST
 
-START_TEST(constant_writes_do_not_keep_a_newcomer_waiting)
+START_TEST(constant_writes_do_not_block_a_new_node)
 {
     cluster_cut(&c, 0, 1, false);
     for (int i = 0; i < 30000 && !core_has_synchronized(c.peers[1].core); i++) {
@@ -90,7 +90,7 @@ static const struct {
     {.has_mark = true}, /* Starting without --join does not make it a founder. */
 };
 
-START_TEST(the_disk_decides_after_a_restart)
+START_TEST(the_disk_state_applies_after_a_restart)
 {
     size_t peer = starts[_i].joins ? 1 : 0;
     for (size_t i = 0; i < 3; i++)
@@ -105,14 +105,14 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("brain/bootstrap");
+    Suite *suite = suite_create("core/step/bootstrap");
     TCase *tcase = tcase_create("bootstrap");
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_founder_is_synchronized);
-    tcase_add_test(tcase, newcomers_wait_for_a_synchronized_peer);
-    tcase_add_test(tcase, constant_writes_do_not_keep_a_newcomer_waiting);
-    tcase_add_loop_test(tcase, the_disk_decides_after_a_restart, 0,
+    tcase_add_test(tcase, new_nodes_wait_for_a_synchronized_peer);
+    tcase_add_test(tcase, constant_writes_do_not_block_a_new_node);
+    tcase_add_loop_test(tcase, the_disk_state_applies_after_a_restart, 0,
                         sizeof(starts) / sizeof(starts[0]));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -85,7 +85,7 @@ static void end(void)
 }
 
 /* A new node receives a large state in time, and each record is transferred once. */
-START_TEST(a_newcomer_has_everything_soon)
+START_TEST(a_new_node_synchronizes_quickly)
 {
     start(2);
     fill(0, OBJECTS_COUNT, CLAIMS_COUNT);
@@ -105,7 +105,7 @@ END_TEST
 
 /* Six peers have the state, but only one at a time sends it: 8 MB from that peer, and 1 MB from
  * each of the others before they stop. Fails if has_other_sync_source() always returns false. */
-START_TEST(a_newcomer_is_given_most_things_once)
+START_TEST(a_new_node_receives_most_records_once)
 {
     start(7);
     for (size_t i = 1; i < 6; i++)
@@ -125,7 +125,7 @@ END_TEST
 
 /* One peer has 2,000 new records. As gossip, each would be sent at least four times per peer. Fails
  * if `spread_left` is unlimited for streams. */
-START_TEST(what_comes_in_bulk_is_no_news)
+START_TEST(bulk_records_are_not_gossiped)
 {
     start(5);
     for (size_t i = 1; i < 5; i++)
@@ -143,7 +143,7 @@ START_TEST(what_comes_in_bulk_is_no_news)
 END_TEST
 
 /* A small number of records found by anti-entropy is gossiped immediately. */
-START_TEST(a_little_that_was_missed_is_told_on)
+START_TEST(a_few_missed_records_are_gossiped)
 {
     start(5);
     for (size_t i = 1; i < 5; i++)
@@ -156,7 +156,7 @@ START_TEST(a_little_that_was_missed_is_told_on)
 END_TEST
 
 /* Two halves that wrote independently converge within 5 s of regaining contact. */
-START_TEST(halves_agree_soon_after_a_partition)
+START_TEST(partition_halves_converge_quickly)
 {
     start(6);
     for (size_t i = 1; i < 6; i++)
@@ -232,7 +232,7 @@ static uint64_t put_and_hash(struct buf *out, uint8_t number, size_t body_bytes)
 
 /* The response uses as many datagrams as needed, and a stream only for a record that fits in none.
  * Fails if send_hinted() has no limit, sends a single datagram, or uses streams. */
-START_TEST(what_was_hinted_at_is_given_by_datagram)
+START_TEST(hinted_records_are_sent_by_datagram)
 {
     struct buf bytes = BUF_INIT;
     uint64_t hashes[WANTED_COUNT + 2];
@@ -269,21 +269,21 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("bulk");
+    Suite *suite = suite_create("core/step/bulk");
     TCase *tcase = tcase_create("bulk");
     tcase_set_timeout(tcase, 120);
     tcase_add_checked_fixture(tcase, NULL, end);
-    tcase_add_test(tcase, what_comes_in_bulk_is_no_news);
-    tcase_add_test(tcase, a_little_that_was_missed_is_told_on);
-    tcase_add_test(tcase, what_was_hinted_at_is_given_by_datagram);
+    tcase_add_test(tcase, bulk_records_are_not_gossiped);
+    tcase_add_test(tcase, a_few_missed_records_are_gossiped);
+    tcase_add_test(tcase, hinted_records_are_sent_by_datagram);
     suite_add_tcase(suite, tcase);
     TCase *large = tcase_create("large");
     tcase_set_tags(large, "large");
     tcase_set_timeout(large, 120);
     tcase_add_checked_fixture(large, NULL, end);
-    tcase_add_test(large, a_newcomer_has_everything_soon);
-    tcase_add_test(large, a_newcomer_is_given_most_things_once);
-    tcase_add_test(large, halves_agree_soon_after_a_partition);
+    tcase_add_test(large, a_new_node_synchronizes_quickly);
+    tcase_add_test(large, a_new_node_receives_most_records_once);
+    tcase_add_test(large, partition_halves_converge_quickly);
     suite_add_tcase(suite, large);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -66,7 +66,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("capacity");
+    Suite *suite = suite_create("core/step/capacity");
     TCase *tcase = tcase_create("capacity");
     tcase_set_timeout(tcase, 120);
     tcase_add_test(tcase, the_smallest_limit_applies_and_a_node_that_is_too_small_is_reported);

@@ -86,7 +86,7 @@ static void uid_of(const char *key, uint8_t ret_uid[static 16])
     memcpy(ret_uid, object.uid, 16);
 }
 
-START_TEST(claims_outlive_members_and_their_set)
+START_TEST(claims_outlive_replicas_and_their_statefulset)
 {
     uint8_t first[16], later[16];
     put_set(0, 2, "");
@@ -107,7 +107,7 @@ START_TEST(claims_outlive_members_and_their_set)
 }
 END_TEST
 
-START_TEST(claims_go_with_the_set_if_users_say_so)
+START_TEST(when_deleted_policy_deletes_claims)
 {
     put_set(0, 2, "\"whenDeleted\":\"Delete\"");
     expect_claims("db-0 db-1 ");
@@ -124,7 +124,7 @@ START_TEST(claims_go_with_the_set_if_users_say_so)
 }
 END_TEST
 
-START_TEST(claims_go_with_members_if_users_say_so)
+START_TEST(when_scaled_policy_deletes_claims)
 {
     put(0, CLAIM("db-7"), "{\"metadata\":{\"name\":\"data-db-7\",\"namespace\":\"default\"}}");
     put_set(0, 3, "\"whenScaled\":\"Delete\"");
@@ -146,7 +146,7 @@ START_TEST(a_clock_that_was_ahead_delays_no_claims)
 }
 END_TEST
 
-START_TEST(claims_that_users_bring_stay)
+START_TEST(user_created_claims_are_kept)
 {
     uint8_t first[16], later[16];
     put(1, CLAIM("db-0"), "{\"metadata\":{\"name\":\"data-db-0\",\"namespace\":\"default\"}}");
@@ -181,14 +181,14 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("brain: claim templates");
+    Suite *suite = suite_create("core/step/claim_templates");
     TCase *tcase = tcase_create("claim templates");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, claims_outlive_members_and_their_set);
-    tcase_add_test(tcase, claims_go_with_the_set_if_users_say_so);
-    tcase_add_test(tcase, claims_go_with_members_if_users_say_so);
+    tcase_add_test(tcase, claims_outlive_replicas_and_their_statefulset);
+    tcase_add_test(tcase, when_deleted_policy_deletes_claims);
+    tcase_add_test(tcase, when_scaled_policy_deletes_claims);
     tcase_add_test(tcase, a_clock_that_was_ahead_delays_no_claims);
-    tcase_add_test(tcase, claims_that_users_bring_stay);
+    tcase_add_test(tcase, user_created_claims_are_kept);
     tcase_add_test(tcase, keys_with_the_same_hash_get_different_uids);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -86,7 +86,7 @@ static const struct {
 
 /* In even iterations the clock changes while the node runs. In odd iterations the node starts with
  * it. */
-START_TEST(a_wrong_clock_is_overridden_and_reported_until_it_is_set)
+START_TEST(a_wrong_clock_is_overridden_and_reported_until_corrected)
 {
     size_t row = (size_t)_i / 2;
     start(errors[row].nodes, 1000);
@@ -141,7 +141,7 @@ START_TEST(a_jump_of_days_is_followed_when_the_only_peer_is_off)
 }
 END_TEST
 
-START_TEST(a_lone_node_believes_a_jump_of_years_only_if_it_lasts)
+START_TEST(a_lone_node_accepts_a_jump_of_years_only_if_it_persists)
 {
     start(1, 1000);
     join_all();
@@ -163,7 +163,7 @@ START_TEST(a_lone_node_believes_a_jump_of_years_only_if_it_lasts)
 }
 END_TEST
 
-START_TEST(a_refuted_clock_is_not_believed_when_the_peers_are_gone)
+START_TEST(a_refuted_clock_is_not_trusted_when_the_peers_are_gone)
 {
     start(2, 1000);
     join_all();
@@ -269,16 +269,16 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("clocks");
+    Suite *suite = suite_create("core/step/clocks");
     TCase *tcase = tcase_create("clocks");
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, NULL, end);
-    tcase_add_loop_test(tcase, a_wrong_clock_is_overridden_and_reported_until_it_is_set, 0,
+    tcase_add_loop_test(tcase, a_wrong_clock_is_overridden_and_reported_until_corrected, 0,
                         2 * sizeof(errors) / sizeof(errors[0]));
     tcase_add_loop_test(tcase, clocks_that_jump_one_after_the_other_are_followed, 1, 6);
     tcase_add_test(tcase, a_jump_of_days_is_followed_when_the_only_peer_is_off);
-    tcase_add_test(tcase, a_lone_node_believes_a_jump_of_years_only_if_it_lasts);
-    tcase_add_test(tcase, a_refuted_clock_is_not_believed_when_the_peers_are_gone);
+    tcase_add_test(tcase, a_lone_node_accepts_a_jump_of_years_only_if_it_persists);
+    tcase_add_test(tcase, a_refuted_clock_is_not_trusted_when_the_peers_are_gone);
     tcase_add_test(tcase, a_lone_node_reports_a_clock_that_was_never_set);
     tcase_add_test(tcase, small_differences_are_tolerated);
     tcase_add_test(tcase, a_clock_set_back_keeps_the_order);

@@ -120,7 +120,7 @@ START_TEST(the_bound_claim_wins_after_a_partition)
 }
 END_TEST
 
-START_TEST(a_claim_that_was_deleted_begins_again)
+START_TEST(a_recreated_claim_gets_a_new_volume)
 {
     describes_volume = _i == 1;
     for (size_t i = 0; i < PEERS; i++)
@@ -139,7 +139,7 @@ START_TEST(a_claim_that_was_deleted_begins_again)
 END_TEST
 
 /* The claim arrives before the namespace that it was created in. */
-START_TEST(a_claim_is_not_deleted_for_a_namespace_that_is_on_its_way)
+START_TEST(a_claim_is_not_deleted_before_its_namespace_arrives)
 {
     put(0, "namespaces//default", "{\"metadata\":{\"name\":\"default\"}}");
     put(0, "namespaces//default", "");
@@ -152,13 +152,13 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("brain/duplicates");
+    Suite *suite = suite_create("core/step/duplicates");
     TCase *tcase = tcase_create("duplicates");
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, the_bound_claim_wins_after_a_partition, 0, 4);
-    tcase_add_loop_test(tcase, a_claim_that_was_deleted_begins_again, 0, 2);
-    tcase_add_test(tcase, a_claim_is_not_deleted_for_a_namespace_that_is_on_its_way);
+    tcase_add_loop_test(tcase, a_recreated_claim_gets_a_new_volume, 0, 2);
+    tcase_add_test(tcase, a_claim_is_not_deleted_before_its_namespace_arrives);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -64,7 +64,7 @@ static void fill(size_t peer)
 }
 
 /* Without RANK_MS in tasks_run(), only the coordinator would collect. */
-START_TEST(a_namespace_is_emptied_although_the_peer_that_took_the_deletion_dies)
+START_TEST(a_namespace_is_emptied_even_if_the_deleting_peer_fails)
 {
     fill(0);
     ck_assert_uint_eq(contents(2), MANY);
@@ -77,7 +77,7 @@ START_TEST(a_namespace_is_emptied_although_the_peer_that_took_the_deletion_dies)
 }
 END_TEST
 
-START_TEST(what_was_made_elsewhere_at_the_same_time_goes_too)
+START_TEST(concurrently_created_objects_are_deleted_too)
 {
     put(0, NAMESPACE, NAMESPACE_BODY);
     cluster_cut(&c, 2, 0, true);
@@ -94,7 +94,7 @@ START_TEST(what_was_made_elsewhere_at_the_same_time_goes_too)
 }
 END_TEST
 
-START_TEST(a_namespace_that_is_made_again_keeps_what_is_new)
+START_TEST(a_recreated_namespace_keeps_new_objects)
 {
     fill(0);
     delete (0, NAMESPACE);
@@ -108,7 +108,7 @@ START_TEST(a_namespace_that_is_made_again_keeps_what_is_new)
 END_TEST
 
 /* The deletion's version is then later than the creation time of everything new. */
-START_TEST(a_namespace_that_is_made_again_after_clocks_were_ahead_keeps_what_is_new)
+START_TEST(a_recreated_namespace_keeps_new_objects_after_clocks_were_ahead)
 {
     for (size_t i = 0; i < 3; i++)
         c.peers[i].wall_ahead_ms = INT64_C(365) * 86400000;
@@ -152,7 +152,7 @@ static void expect_child(bool there)
         ck_assert_int_eq(cluster_has(&c, i, "configmaps/default/child"), there);
 }
 
-START_TEST(what_is_owned_goes_with_its_owner_and_not_before)
+START_TEST(dependents_are_deleted_with_their_owner)
 {
     put_owner_and_child();
     expect_child(true);
@@ -164,7 +164,7 @@ START_TEST(what_is_owned_goes_with_its_owner_and_not_before)
 }
 END_TEST
 
-START_TEST(an_owner_that_nobody_knows_deletes_nothing)
+START_TEST(an_unknown_owner_deletes_nothing)
 {
     put_child("configmaps/default/child", "00000000-0000-4000-8000-000000000001");
     expect_child(true);
@@ -190,15 +190,15 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("brain: garbage");
+    Suite *suite = suite_create("core/step/garbage_collection");
     TCase *tcase = tcase_create("garbage");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, a_namespace_is_emptied_although_the_peer_that_took_the_deletion_dies);
-    tcase_add_test(tcase, what_was_made_elsewhere_at_the_same_time_goes_too);
-    tcase_add_test(tcase, a_namespace_that_is_made_again_keeps_what_is_new);
-    tcase_add_test(tcase, a_namespace_that_is_made_again_after_clocks_were_ahead_keeps_what_is_new);
-    tcase_add_test(tcase, what_is_owned_goes_with_its_owner_and_not_before);
-    tcase_add_test(tcase, an_owner_that_nobody_knows_deletes_nothing);
+    tcase_add_test(tcase, a_namespace_is_emptied_even_if_the_deleting_peer_fails);
+    tcase_add_test(tcase, concurrently_created_objects_are_deleted_too);
+    tcase_add_test(tcase, a_recreated_namespace_keeps_new_objects);
+    tcase_add_test(tcase, a_recreated_namespace_keeps_new_objects_after_clocks_were_ahead);
+    tcase_add_test(tcase, dependents_are_deleted_with_their_owner);
+    tcase_add_test(tcase, an_unknown_owner_deletes_nothing);
     tcase_add_test(tcase, orphans_stay_without_an_owner);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -18,7 +18,7 @@ static void assert_no_deaths(const struct town *town)
 
 /* ---- rotation */
 
-START_TEST(test_a_rotation_reaches_everybody_and_loses_nobody)
+START_TEST(test_a_rotation_reaches_all_members_without_failures)
 {
     struct town *town = town_new(9, 1);
     ck_assert_int_eq(town_install(town, 3, 2), ERROR_NONE);
@@ -39,7 +39,7 @@ START_TEST(test_a_rotation_reaches_everybody_and_loses_nobody)
 END_TEST
 
 /* Fails without may_use() and may_remove(). */
-START_TEST(test_a_step_waits_until_all_living_members_are_ready_for_it)
+START_TEST(test_a_rotation_step_waits_for_all_live_members)
 {
     struct town *town = town_new(4, 2);
     town->houses[2].side = 1; /* Partitioned, but not yet detected. */
@@ -62,7 +62,7 @@ START_TEST(test_a_step_waits_until_all_living_members_are_ready_for_it)
 END_TEST
 
 /* Each phase is persisted before it is confirmed, so it survives a power loss. */
-START_TEST(test_what_was_confirmed_survives_a_restart)
+START_TEST(test_confirmed_steps_survive_a_restart)
 {
     struct town *town = town_new(3, 3);
     ck_assert_int_eq(town_install(town, 0, 2), ERROR_NONE);
@@ -81,7 +81,7 @@ END_TEST
 /* ---- offline members */
 
 /* Fails without keys_note_peer_key(), which makes replies use the key that the peer has. */
-START_TEST(test_a_member_that_was_away_learns_the_new_key_while_the_old_one_opens)
+START_TEST(test_a_returning_member_learns_the_new_key_under_the_old_one)
 {
     struct town *town = town_new(5, 4);
     town_stop(town, 4);
@@ -106,7 +106,7 @@ END_TEST
 
 /* A node that was offline when its key was removed can neither send nor receive, and the others are
  * unaffected. */
-START_TEST(test_a_key_removed_while_a_member_is_away_locks_it_out)
+START_TEST(test_removing_a_key_locks_out_an_offline_member)
 {
     struct town *town = town_new(4, 5);
     town_stop(town, 3);
@@ -134,7 +134,7 @@ START_TEST(test_a_key_removed_while_a_member_is_away_locks_it_out)
 END_TEST
 
 /* Fails without contact_unreachable(). */
-START_TEST(test_both_sides_of_a_partition_rotate_and_find_together)
+START_TEST(test_both_sides_of_a_partition_rotate_and_converge)
 {
     struct town *town = town_new(6, 6);
     for (size_t i = 3; i < 6; i++)
@@ -162,7 +162,7 @@ END_TEST
 /* ---- authorization */
 
 /* Fails without the sender checks for key ring messages, including those in keys_take(). */
-START_TEST(test_a_ring_counts_only_from_a_member_over_a_stream)
+START_TEST(test_a_ring_is_accepted_only_from_a_member_over_a_stream)
 {
     struct town *town = town_new(3, 7);
     struct wire_ring_key key = {
@@ -237,7 +237,7 @@ static void assert_data_keys(const struct town *town, size_t count, uint64_t cou
     }
 }
 
-START_TEST(test_a_key_with_another_purpose_reaches_everybody_and_seals_nothing)
+START_TEST(test_a_data_key_reaches_all_members_and_seals_no_packets)
 {
     struct town *town = town_new(9, 9);
     ck_assert_int_eq(install_other(town, 3, 77, false), ERROR_NONE);
@@ -265,7 +265,7 @@ START_TEST(test_a_key_with_another_purpose_reaches_everybody_and_seals_nothing)
 END_TEST
 
 /* Fails without `other_keys` in differs(), for nodes that miss the first messages. */
-START_TEST(test_two_keys_made_at_once_are_both_kept_and_all_choose_the_same)
+START_TEST(test_concurrent_keys_are_both_kept_and_all_choose_the_same)
 {
     struct town *town = town_new(4, 10);
     for (size_t i = 0; i < 2; i++)
@@ -313,7 +313,7 @@ static bool same(const struct ring *a, const struct ring *b)
 }
 
 /* Merging is commutative, associative and idempotent, as long as no key is rejected. */
-START_TEST(test_joining_rings_is_a_join)
+START_TEST(test_merging_rings_is_a_semilattice_join)
 {
     struct prng prng;
     size_t joined_count = 0;
@@ -384,19 +384,19 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("brain_keys");
+    Suite *suite = suite_create("core/step/keys");
     TCase *tcase = tcase_create("keys");
     tcase_set_timeout(tcase, 120);
-    tcase_add_test(tcase, test_a_rotation_reaches_everybody_and_loses_nobody);
-    tcase_add_test(tcase, test_a_step_waits_until_all_living_members_are_ready_for_it);
-    tcase_add_test(tcase, test_what_was_confirmed_survives_a_restart);
-    tcase_add_test(tcase, test_a_member_that_was_away_learns_the_new_key_while_the_old_one_opens);
-    tcase_add_test(tcase, test_a_key_removed_while_a_member_is_away_locks_it_out);
-    tcase_add_test(tcase, test_both_sides_of_a_partition_rotate_and_find_together);
-    tcase_add_test(tcase, test_a_ring_counts_only_from_a_member_over_a_stream);
-    tcase_add_test(tcase, test_a_key_with_another_purpose_reaches_everybody_and_seals_nothing);
-    tcase_add_test(tcase, test_two_keys_made_at_once_are_both_kept_and_all_choose_the_same);
-    tcase_add_test(tcase, test_joining_rings_is_a_join);
+    tcase_add_test(tcase, test_a_rotation_reaches_all_members_without_failures);
+    tcase_add_test(tcase, test_a_rotation_step_waits_for_all_live_members);
+    tcase_add_test(tcase, test_confirmed_steps_survive_a_restart);
+    tcase_add_test(tcase, test_a_returning_member_learns_the_new_key_under_the_old_one);
+    tcase_add_test(tcase, test_removing_a_key_locks_out_an_offline_member);
+    tcase_add_test(tcase, test_both_sides_of_a_partition_rotate_and_converge);
+    tcase_add_test(tcase, test_a_ring_is_accepted_only_from_a_member_over_a_stream);
+    tcase_add_test(tcase, test_a_data_key_reaches_all_members_and_seals_no_packets);
+    tcase_add_test(tcase, test_concurrent_keys_are_both_kept_and_all_choose_the_same);
+    tcase_add_test(tcase, test_merging_rings_is_a_semilattice_join);
     tcase_add_test(tcase, test_a_ring_has_limits);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -131,7 +131,7 @@ static void run_with_a_cut(struct prng *prng, uint64_t requests[static PEERS_MAX
 
 /* Whichever nodes leave, and however their departures overlap, the remaining nodes keep a majority
  * and every value. `_i` is the seed. */
-START_TEST(no_departure_takes_the_registers_along)
+START_TEST(no_departure_loses_registers)
 {
     struct prng prng;
     uint64_t requests[PEERS_MAX] = {0};
@@ -158,7 +158,7 @@ static size_t taints_of(size_t peer)
 }
 
 /* If `_i` is set, the other node is known to be down. Otherwise it has only just failed. */
-START_TEST(the_only_voter_stays_if_nobody_can_take_over)
+START_TEST(the_only_voter_stays_without_a_successor)
 {
     start(2);
     size_t voter = core_is_voter(c.peers[0].core) ? 0 : 1;
@@ -221,24 +221,24 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("brain leaving");
+    Suite *suite = suite_create("core/step/leave");
     TCase *tcase = tcase_create("all");
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, NULL, end);
     tcase_add_loop_test(tcase, a_cluster_shrinks_to_one_node, 0, 6);
     tcase_add_loop_test(tcase, a_majority_leaves_at_once, 0, 3);
-    tcase_add_loop_test(tcase, the_only_voter_stays_if_nobody_can_take_over, 0, 2);
+    tcase_add_loop_test(tcase, the_only_voter_stays_without_a_successor, 0, 2);
     tcase_add_test(tcase, reinstalling_one_node_after_another_keeps_the_majority);
     tcase_add_test(tcase, a_lost_majority_is_a_problem_until_it_returns);
     tcase_add_test(tcase, a_node_without_a_vote_needs_no_majority);
     tcase_add_test(tcase, a_voter_stays_until_its_successor_knows);
-    tcase_add_loop_test(tcase, no_departure_takes_the_registers_along, 0, 3);
+    tcase_add_loop_test(tcase, no_departure_loses_registers, 0, 3);
     suite_add_tcase(suite, tcase);
     TCase *large = tcase_create("large");
     tcase_set_tags(large, "large");
     tcase_set_timeout(large, 60);
     tcase_add_checked_fixture(large, NULL, end);
-    tcase_add_loop_test(large, no_departure_takes_the_registers_along, 3, 200);
+    tcase_add_loop_test(large, no_departure_loses_registers, 3, 200);
     suite_add_tcase(suite, large);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

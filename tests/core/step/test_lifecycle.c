@@ -41,7 +41,7 @@ static enum core_member_status status_of(size_t observer, size_t subject)
 }
 
 /* Each profile evicts a failed node within its time limit, and faster profiles do so sooner. */
-START_TEST(profiles_differ_in_how_soon_the_dead_are_found)
+START_TEST(profiles_differ_in_detection_time)
 {
     static const struct {
         enum core_profile profile;
@@ -76,7 +76,7 @@ START_TEST(profiles_differ_in_how_soon_the_dead_are_found)
 END_TEST
 
 /* A node restarts and is now cordoned. */
-START_TEST(what_a_node_held_before_its_restart_is_placed_elsewhere)
+START_TEST(assignments_from_before_a_restart_are_rescheduled)
 {
     start(3, CORE_PROFILE_LAN);
     (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
@@ -100,7 +100,7 @@ END_TEST
 /* Assignments from a previous incarnation become stale once the new one reports that its list is
  * complete. Peers then reschedule those slots without waiting for the node to release them. Fails
  * if mark_before() does nothing. */
-START_TEST(who_says_complete_makes_others_look_at_what_it_held)
+START_TEST(a_complete_status_triggers_a_reconcile_of_stale_assignments)
 {
     struct core_stats before, after;
     struct core_member member;
@@ -144,7 +144,7 @@ END_TEST
  * other work may add its own. Eight members probe twice a second and skip every eighth round. Fails
  * if probe_woken() does nothing, if may_skip_next_round() returns false, if rounds_deadline() or
  * heal_deadline() returns its exact due time, or if the registers' PATIENCE_MS is 0. */
-START_TEST(who_is_at_rest_is_seldom_woken)
+START_TEST(an_idle_core_rarely_wakes_up)
 {
     const uint64_t seconds = 60;
     uint64_t wakes = 0;
@@ -165,7 +165,7 @@ END_TEST
 
 /* An agent admits clients and reschedules pods only once it is synchronized. If rounds_sync_with()
  * did not ask, an up-to-date node would wait over 5 s for a peer to start a sync. */
-START_TEST(who_has_come_and_has_everything_is_told_so)
+START_TEST(an_up_to_date_node_learns_that_it_is_synchronized)
 {
     uint64_t longest_ms = 0;
     start(PEERS_MAX, CORE_PROFILE_LAN);
@@ -188,7 +188,7 @@ END_TEST
 
 /* Suspicions are frequent on bad networks, so they must not reconcile thousands of pending
  * workloads. Fails if is_suspicion_change() returns false. */
-START_TEST(a_doubt_makes_nobody_look_at_workloads_and_a_death_does)
+START_TEST(deaths_trigger_reconciles_and_suspicions_do_not)
 {
     struct core_stats before, after;
     char picky[sizeof(web) + 64];
@@ -226,7 +226,7 @@ END_TEST
 /* Under constant membership churn, the reconcile interval grows with the number of pending slots.
  * 4,000 slots are reconciled every 200 ms while a member restarts every 100 ms. Fails if
  * MEMBERS_SLOTS_PER_MS is 4,000. */
-START_TEST(the_more_waits_the_less_often_it_is_looked_at)
+START_TEST(reconcile_interval_grows_with_pending_slots)
 {
     struct core_stats before, after;
     char many[sizeof(web) + 64];
@@ -250,7 +250,7 @@ START_TEST(the_more_waits_the_less_often_it_is_looked_at)
 }
 END_TEST
 
-START_TEST(a_good_bye_is_answered_and_seen)
+START_TEST(a_departure_is_acknowledged_and_observed)
 {
     start(3, CORE_PROFILE_LAN);
     (void)cluster_write(&c, 0, CORE_APPLY, WEB, web, CORE_ACK_LOCAL, 0);
@@ -365,7 +365,7 @@ END_TEST
 
 /* ---- message tracing */
 
-START_TEST(every_message_is_told_to_who_watches_and_to_nobody_else)
+START_TEST(messages_are_traced_only_while_watched)
 {
     static const uint8_t garbage[] = {0xc1};
     start(2, CORE_PROFILE_LAN);
@@ -416,7 +416,7 @@ END_TEST
 
 /* Checks docs/adr/0023 with complete cores, both on the node that accepts the write and on those
  * that get offers. */
-START_TEST(nothing_starts_before_the_disk_has_it)
+START_TEST(nothing_starts_before_it_is_on_disk)
 {
     uint64_t started = 0;
     start(3, CORE_PROFILE_LAN);
@@ -439,7 +439,7 @@ START_TEST(nothing_starts_before_the_disk_has_it)
 END_TEST
 
 /* The pod requests more CPU than any node has, and every node can explain why it is pending. */
-START_TEST(a_slot_that_nobody_can_take_has_a_reason)
+START_TEST(an_unschedulable_slot_has_a_reason)
 {
     static char body[2048];
     const char *container = strstr(web, "\"name\":\"web\"}],");
@@ -477,7 +477,7 @@ static bool note_first(void *context, const struct wire_assignment *claim)
 }
 
 /* The runtime's status is truncated to fit an assignment, and reaches all peers. */
-START_TEST(a_pod_says_why_it_waits)
+START_TEST(a_waiting_pod_reports_its_reason)
 {
     static char reason[1000], message[2000];
     struct first_claim first = {.found = false};
@@ -528,7 +528,7 @@ END_TEST
 
 /* A peer holds an assignment for this node that the node does not know, so the node releases it
  * cluster-wide. */
-START_TEST(a_claim_that_we_do_not_know_is_released)
+START_TEST(an_unknown_local_assignment_is_released)
 {
     struct buf bytes = BUF_INIT;
     struct core_member member;
@@ -565,7 +565,7 @@ START_TEST(a_claim_that_we_do_not_know_is_released)
 END_TEST
 
 /* Neither re-resolved seeds nor a packet with the node's own ID stop the core. */
-START_TEST(seeds_and_twins_are_taken)
+START_TEST(new_seeds_and_duplicate_identities_are_handled)
 {
     struct address seed = {.ip = {[10] = 0xff, [11] = 0xff, [12] = 10, [15] = 2}, .port = 7600};
     start(2, CORE_PROFILE_LAN);
@@ -577,7 +577,7 @@ START_TEST(seeds_and_twins_are_taken)
 }
 END_TEST
 
-START_TEST(another_address_is_told)
+START_TEST(an_address_change_is_announced)
 {
     const struct address new = {.ip = {[10] = 0xff, [11] = 0xff, [12] = 10, [15] = 77},
                                 .port = 7600};
@@ -595,29 +595,29 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("brain life");
+    Suite *suite = suite_create("core/step/lifecycle");
     TCase *tcase = tcase_create("life");
     tcase_set_timeout(tcase, 120);
-    tcase_add_test(tcase, profiles_differ_in_how_soon_the_dead_are_found);
-    tcase_add_test(tcase, what_a_node_held_before_its_restart_is_placed_elsewhere);
-    tcase_add_test(tcase, who_says_complete_makes_others_look_at_what_it_held);
-    tcase_add_test(tcase, who_is_at_rest_is_seldom_woken);
-    tcase_add_test(tcase, who_has_come_and_has_everything_is_told_so);
-    tcase_add_test(tcase, a_doubt_makes_nobody_look_at_workloads_and_a_death_does);
-    tcase_add_test(tcase, the_more_waits_the_less_often_it_is_looked_at);
-    tcase_add_test(tcase, a_good_bye_is_answered_and_seen);
+    tcase_add_test(tcase, profiles_differ_in_detection_time);
+    tcase_add_test(tcase, assignments_from_before_a_restart_are_rescheduled);
+    tcase_add_test(tcase, a_complete_status_triggers_a_reconcile_of_stale_assignments);
+    tcase_add_test(tcase, an_idle_core_rarely_wakes_up);
+    tcase_add_test(tcase, an_up_to_date_node_learns_that_it_is_synchronized);
+    tcase_add_test(tcase, deaths_trigger_reconciles_and_suspicions_do_not);
+    tcase_add_test(tcase, reconcile_interval_grows_with_pending_slots);
+    tcase_add_test(tcase, a_departure_is_acknowledged_and_observed);
     tcase_add_test(tcase, a_damaged_disk_is_rejected_in_every_table);
     tcase_add_test(tcase, a_pod_with_a_foreign_tag_is_stopped);
     tcase_add_test(tcase, one_pod_is_deleted_wherever_it_runs);
-    tcase_add_test(tcase, every_message_is_told_to_who_watches_and_to_nobody_else);
+    tcase_add_test(tcase, messages_are_traced_only_while_watched);
     tcase_add_test(tcase, distances_are_learned);
-    tcase_add_test(tcase, nothing_starts_before_the_disk_has_it);
-    tcase_add_test(tcase, a_slot_that_nobody_can_take_has_a_reason);
-    tcase_add_test(tcase, a_pod_says_why_it_waits);
+    tcase_add_test(tcase, nothing_starts_before_it_is_on_disk);
+    tcase_add_test(tcase, an_unschedulable_slot_has_a_reason);
+    tcase_add_test(tcase, a_waiting_pod_reports_its_reason);
     tcase_add_test(tcase, a_large_workload_is_offered_by_stream);
-    tcase_add_test(tcase, a_claim_that_we_do_not_know_is_released);
-    tcase_add_test(tcase, seeds_and_twins_are_taken);
-    tcase_add_test(tcase, another_address_is_told);
+    tcase_add_test(tcase, an_unknown_local_assignment_is_released);
+    tcase_add_test(tcase, new_seeds_and_duplicate_identities_are_handled);
+    tcase_add_test(tcase, an_address_change_is_announced);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -83,7 +83,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("brain/problems");
+    Suite *suite = suite_create("core/step/problems");
     TCase *tcase = tcase_create("problems");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_problem_spreads_changes_and_clears);

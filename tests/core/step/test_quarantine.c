@@ -252,7 +252,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("quarantine");
+    Suite *suite = suite_create("core/step/quarantine");
     TCase *tcase = tcase_create("cluster");
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, teardown);

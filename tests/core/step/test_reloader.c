@@ -174,7 +174,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("reloader");
+    Suite *suite = suite_create("core/step/reloader");
     TCase *tcase = tcase_create("all");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 60);

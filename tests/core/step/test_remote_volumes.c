@@ -84,7 +84,7 @@ END_TEST
 
 /* Only a lease prevents a second pod of the same name from starting on another node that reaches
  * the server. */
-START_TEST(a_lasting_name_needs_a_lease)
+START_TEST(a_stable_name_needs_a_lease)
 {
     bool remote = _i == 1;
     size_t holder = 0;
@@ -127,11 +127,11 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("volumes on servers");
+    Suite *suite = suite_create("core/step/remote_volumes");
     TCase *tcase = tcase_create("all");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, pods_run_on_all_nodes, 0, 2);
-    tcase_add_loop_test(tcase, a_lasting_name_needs_a_lease, 0, 2);
+    tcase_add_loop_test(tcase, a_stable_name_needs_a_lease, 0, 2);
     tcase_add_loop_test(tcase, a_used_volume_stays_in_its_namespace, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -79,7 +79,7 @@ static void expect_image(const char *image)
     json_decref(json);
 }
 
-START_TEST(one_that_works_is_complete_for_good)
+START_TEST(a_successful_rollout_stays_complete)
 {
     expect_progress("NewReplicaSetAvailable");
     put(2, true);
@@ -94,7 +94,7 @@ START_TEST(one_that_works_is_complete_for_good)
 }
 END_TEST
 
-START_TEST(one_that_fails_is_told)
+START_TEST(a_failed_rollout_is_reported)
 {
     c.pods_run = false;
     put(2, false);
@@ -110,7 +110,7 @@ START_TEST(one_that_fails_is_told)
 }
 END_TEST
 
-START_TEST(one_that_fails_is_undone)
+START_TEST(a_failed_rollout_is_rolled_back)
 {
     c.pods_run = false;
     put(2, true);
@@ -129,7 +129,7 @@ START_TEST(one_that_fails_is_undone)
 END_TEST
 
 /* The coordinator is dead, so another node performs the rollback. */
-START_TEST(any_node_undoes_it)
+START_TEST(any_node_can_roll_back)
 {
     c.pods_run = false;
     put(2, true);
@@ -142,14 +142,14 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("rollout");
+    Suite *suite = suite_create("core/step/rollout");
     TCase *tcase = tcase_create("results");
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, one_that_works_is_complete_for_good);
-    tcase_add_test(tcase, one_that_fails_is_told);
-    tcase_add_test(tcase, one_that_fails_is_undone);
-    tcase_add_loop_test(tcase, any_node_undoes_it, 0, 2);
+    tcase_add_test(tcase, a_successful_rollout_stays_complete);
+    tcase_add_test(tcase, a_failed_rollout_is_reported);
+    tcase_add_test(tcase, a_failed_rollout_is_rolled_back);
+    tcase_add_loop_test(tcase, any_node_can_roll_back, 0, 2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

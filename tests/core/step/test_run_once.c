@@ -295,7 +295,7 @@ static size_t problems_count(size_t peer)
     return self.problems_count;
 }
 
-START_TEST(a_cronjob_that_forbids_needs_a_majority)
+START_TEST(a_cronjob_with_forbid_policy_needs_a_majority)
 {
     start(3, false);
     cluster_cut(&c, 2, 0, true);
@@ -321,7 +321,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("brain: run-once work");
+    Suite *suite = suite_create("core/step/run_once");
     TCase *tcase = tcase_create("once");
     tcase_set_timeout(tcase, 120);
     tcase_add_checked_fixture(tcase, NULL, end);
@@ -336,7 +336,7 @@ int main(void)
     tcase_add_test(tcase, a_pod_needs_no_majority);
     tcase_add_loop_test(tcase, an_edit_replaces_only_a_pod_that_never_ran, 0, 2);
     tcase_add_test(tcase, a_finished_job_does_not_run_again);
-    tcase_add_test(tcase, a_cronjob_that_forbids_needs_a_majority);
+    tcase_add_test(tcase, a_cronjob_with_forbid_policy_needs_a_majority);
     suite_add_tcase(suite, tcase);
     SRunner *tests = srunner_create(suite);
     srunner_run_all(tests, CK_NORMAL);

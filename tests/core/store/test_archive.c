@@ -154,7 +154,7 @@ START_TEST(a_returning_node_sets_aside_what_was_deleted)
 END_TEST
 
 /* Node 1 forgets a write of its own: it is restored from a backup, cloned, or rolled back. */
-START_TEST(absence_is_no_proof)
+START_TEST(absence_does_not_prove_deletion)
 {
     struct store *original = small_store(1, 1), *away = small_store(2, 1);
     struct store *restored = make_store_with((struct store_config){.node = 1,
@@ -278,7 +278,7 @@ START_TEST(ranges_hold_exactly_the_serials_that_were_added)
 }
 END_TEST
 
-START_TEST(the_gauge_of_copies_counts_their_bytes)
+START_TEST(the_set_aside_gauge_counts_bytes)
 {
     struct store *store = make_store_with((struct store_config){.node = 1});
     struct limits limits = {.of = {{0}}};
@@ -329,17 +329,17 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("store/archive");
+    Suite *suite = suite_create("core/store/archive");
     TCase *tcase = tcase_create("archive");
     tcase_set_timeout(tcase, 60);
     suite_add_tcase(suite, tcase);
     tcase_add_loop_test(tcase, a_returning_node_sets_aside_what_was_deleted, 0, VARIANTS_COUNT);
-    tcase_add_loop_test(tcase, absence_is_no_proof, 0, 3);
+    tcase_add_loop_test(tcase, absence_does_not_prove_deletion, 0, 3);
     tcase_add_test(tcase, a_dropped_tombstone_spares_a_later_creation_with_its_uid);
     tcase_add_test(tcase, a_burst_of_deletions_takes_bounded_space_and_blocks_nothing);
     tcase_add_test(tcase, a_large_archive_is_copied_in_pages);
     tcase_add_loop_test(tcase, ranges_hold_exactly_the_serials_that_were_added, 0, 10);
-    tcase_add_test(tcase, the_gauge_of_copies_counts_their_bytes);
+    tcase_add_test(tcase, the_set_aside_gauge_counts_bytes);
     tcase_add_test(tcase, ranges_and_copies_are_bounded);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

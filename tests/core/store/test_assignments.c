@@ -84,7 +84,7 @@ static const struct {
      true},
 };
 
-START_TEST(newest_stands)
+START_TEST(the_newest_record_wins)
 {
     for (size_t i = 0; scenarios[_i].steps[i].seq != 0; i++) {
         const struct step *step = &scenarios[_i].steps[i];
@@ -98,7 +98,7 @@ START_TEST(newest_stands)
 END_TEST
 
 /* Fails without the first check in note_newest(). */
-START_TEST(the_newest_number_of_a_life_is_known)
+START_TEST(the_newest_sequence_of_a_generation_is_tracked)
 {
     ck_assert_uint_eq(store_node_seq(store, 2, 5), 0);
     claim_arrives(2, 5, 7, false);
@@ -111,7 +111,7 @@ START_TEST(the_newest_number_of_a_life_is_known)
 END_TEST
 
 /* Fails without the loop in raise_floor(), or if check_generation() ignores the floor. */
-START_TEST(a_complete_generation_ends_older_claims)
+START_TEST(a_complete_generation_ends_older_assignments)
 {
     claim_arrives(2, 5, 7, false);
     struct wire_node_status status = make_status(2, 6, 1, false);
@@ -144,7 +144,7 @@ static bool takes_more(uint64_t node)
 
 /* A node that has only a status uses no extra memory, even if it once had assignments, was stale or
  * was ahead of its status. Fails if record_node_release() keeps `more`. */
-START_TEST(a_node_with_a_status_only_takes_no_more)
+START_TEST(a_node_with_only_a_status_uses_no_extra_memory)
 {
     struct wire_node_status first = make_status(2, 5, 5, true), next = make_status(2, 6, 2, false),
                             complete = make_status(2, 6, 3, true);
@@ -197,7 +197,7 @@ START_TEST(the_newest_complete_status_is_not_lost)
 }
 END_TEST
 
-START_TEST(void_claims_are_held_but_not_shown)
+START_TEST(stale_assignments_are_stored_but_hidden)
 {
     claim_arrives(2, 5, 1, false);
     uint64_t root = store_digest(store, NULL);
@@ -227,7 +227,7 @@ START_TEST(void_claims_are_held_but_not_shown)
 END_TEST
 
 /* Fails if is_stale() ignores `complete`. */
-START_TEST(finished_claims_outlive_their_node)
+START_TEST(finished_assignments_outlive_their_node)
 {
     struct wire_assignment claim = make_claim(2, 5, 1, 1, 9, 0);
     store_set_node_stale(store, 2, 5);
@@ -249,7 +249,7 @@ END_TEST
 /* ---- revisions, which increase with a workload's assignments and identify the version that was
  * read */
 
-START_TEST(claims_raise_the_revision_of_their_workload)
+START_TEST(assignments_raise_the_revision_of_their_workload)
 {
     struct wire_object object = make_object("deployments.apps/default/a", 10, 2, 0, 9, "{}");
     struct wire_assignment claim = make_claim(2, 5, hlc_at(500), 1, 9, 0);
@@ -293,7 +293,7 @@ static bool take_some(void *context, const struct wire_assignment *claim)
     return ++names->count % names->max != 0;
 }
 
-START_TEST(claims_are_visited_in_pieces)
+START_TEST(assignments_are_visited_in_pages)
 {
     for (uint8_t i = 0; i < 10; i++) {
         struct wire_assignment claim = make_claim(2, 5, 1 + i, 1 + i, 9 + i % 3, i);
@@ -308,7 +308,7 @@ START_TEST(claims_are_visited_in_pieces)
 }
 END_TEST
 
-START_TEST(claims_are_found_by_the_name_of_their_pod)
+START_TEST(assignments_are_found_by_pod_name)
 {
     struct wire_assignment claim = make_claim(2, 5, 1, 1, 9, 0);
     struct names names = {.max = 10};
@@ -326,7 +326,7 @@ END_TEST
 
 /* ---- the local node's assignments */
 
-START_TEST(own_claims_from_elsewhere)
+START_TEST(local_assignments_received_from_peers)
 {
     struct wire_assignment claim = make_claim(0, 0, 0, 1, 9, 0);
     struct store_change change;
@@ -357,7 +357,7 @@ START_TEST(own_claims_from_elsewhere)
 }
 END_TEST
 
-START_TEST(own_claims_go_to_disk_and_leave_it)
+START_TEST(local_assignments_are_persisted_and_erased)
 {
     struct wire_assignment claim = make_claim(0, 0, 0, 1, 9, 0);
     struct store_change change;
@@ -384,7 +384,7 @@ START_TEST(own_claims_go_to_disk_and_leave_it)
 }
 END_TEST
 
-START_TEST(own_status_from_elsewhere)
+START_TEST(local_status_received_from_peers)
 {
     struct wire_node_status old = make_status(1, 99, 5, true), same = make_status(1, 100, 9, false);
     ck_verdict(put_status(store, &old), STORE_NEW);
@@ -398,7 +398,7 @@ START_TEST(own_status_from_elsewhere)
 END_TEST
 
 /* An assignment read from the store can be changed and written back. */
-START_TEST(claims_handed_out_can_be_written)
+START_TEST(returned_assignments_can_be_written_back)
 {
     struct wire_assignment claim = make_claim(0, 0, 0, 1, 9, 0);
     struct store_change change;
@@ -436,7 +436,7 @@ static size_t declines_at(uint64_t ms)
 }
 
 /* If expire_decline() dropped the record, the last two calls would return STORE_NEW. */
-START_TEST(declines_stand_for_their_time_only)
+START_TEST(declines_expire)
 {
     struct wire_decline decline = make_decline(2, 5, 1, 9, 0, 1000);
     ck_verdict(put_decline(store, 0, &decline), STORE_NEW);
@@ -467,7 +467,7 @@ START_TEST(declines_stand_for_their_time_only)
 }
 END_TEST
 
-START_TEST(declines_of_an_earlier_life_end)
+START_TEST(declines_of_an_earlier_generation_are_dropped)
 {
     struct wire_decline decline = make_decline(2, 5, 1, 9, 0, 100000);
     put_decline(store, 0, &decline);
@@ -485,7 +485,7 @@ END_TEST
 
 /* ---- forgetting nodes */
 
-START_TEST(a_forgotten_node_does_not_come_back_by_itself)
+START_TEST(a_forgotten_node_does_not_reappear)
 {
     uint64_t root = store_digest(store, NULL);
     struct wire_node_status status = make_status(2, 5, 3, true);
@@ -508,28 +508,28 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("store/claims");
+    Suite *suite = suite_create("core/store/assignments");
     TCase *tcase = tcase_create("claims");
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, teardown);
     suite_add_tcase(suite, tcase);
-    tcase_add_loop_test(tcase, newest_stands, 0, sizeof(scenarios) / sizeof(scenarios[0]));
-    tcase_add_test(tcase, the_newest_number_of_a_life_is_known);
-    tcase_add_test(tcase, a_complete_generation_ends_older_claims);
-    tcase_add_test(tcase, a_node_with_a_status_only_takes_no_more);
+    tcase_add_loop_test(tcase, the_newest_record_wins, 0, sizeof(scenarios) / sizeof(scenarios[0]));
+    tcase_add_test(tcase, the_newest_sequence_of_a_generation_is_tracked);
+    tcase_add_test(tcase, a_complete_generation_ends_older_assignments);
+    tcase_add_test(tcase, a_node_with_only_a_status_uses_no_extra_memory);
     tcase_add_test(tcase, the_newest_complete_status_is_not_lost);
-    tcase_add_test(tcase, void_claims_are_held_but_not_shown);
-    tcase_add_test(tcase, finished_claims_outlive_their_node);
-    tcase_add_test(tcase, claims_raise_the_revision_of_their_workload);
-    tcase_add_test(tcase, claims_are_visited_in_pieces);
-    tcase_add_test(tcase, claims_are_found_by_the_name_of_their_pod);
-    tcase_add_test(tcase, own_claims_from_elsewhere);
-    tcase_add_test(tcase, own_claims_go_to_disk_and_leave_it);
-    tcase_add_test(tcase, own_status_from_elsewhere);
-    tcase_add_test(tcase, claims_handed_out_can_be_written);
-    tcase_add_test(tcase, declines_stand_for_their_time_only);
-    tcase_add_test(tcase, declines_of_an_earlier_life_end);
-    tcase_add_test(tcase, a_forgotten_node_does_not_come_back_by_itself);
+    tcase_add_test(tcase, stale_assignments_are_stored_but_hidden);
+    tcase_add_test(tcase, finished_assignments_outlive_their_node);
+    tcase_add_test(tcase, assignments_raise_the_revision_of_their_workload);
+    tcase_add_test(tcase, assignments_are_visited_in_pages);
+    tcase_add_test(tcase, assignments_are_found_by_pod_name);
+    tcase_add_test(tcase, local_assignments_received_from_peers);
+    tcase_add_test(tcase, local_assignments_are_persisted_and_erased);
+    tcase_add_test(tcase, local_status_received_from_peers);
+    tcase_add_test(tcase, returned_assignments_can_be_written_back);
+    tcase_add_test(tcase, declines_expire);
+    tcase_add_test(tcase, declines_of_an_earlier_generation_are_dropped);
+    tcase_add_test(tcase, a_forgotten_node_does_not_reappear);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
     int failed = srunner_ntests_failed(runner);

@@ -94,7 +94,7 @@ static uint64_t news(const struct world *world)
 /* During ten idle minutes everything expires, but no peer gets an update and no digest changes.
  * Fails if the digest includes released assignments or declines, or if summaries list released
  * assignments. */
-START_TEST(expiry_is_nobody_elses_business)
+START_TEST(expiry_causes_no_updates_on_peers)
 {
     struct world world = {.ms = 0};
     prng_seed(&world.prng, (uint64_t)_i);
@@ -136,11 +136,11 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("store/expiry");
+    Suite *suite = suite_create("core/store/expiry");
     TCase *tcase = tcase_create("expiry");
     tcase_set_timeout(tcase, 60);
     suite_add_tcase(suite, tcase);
-    tcase_add_loop_test(tcase, expiry_is_nobody_elses_business, 0, 20);
+    tcase_add_loop_test(tcase, expiry_causes_no_updates_on_peers, 0, 20);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
     int failed = srunner_ntests_failed(runner);

@@ -35,7 +35,7 @@ static const struct store_object *held(struct store *store, const char *key)
 }
 
 /* Fails if hints_take() requests equal or older versions, or does not request missing records. */
-START_TEST(what_is_missing_or_older_is_asked_for)
+START_TEST(missing_or_older_records_are_requested)
 {
     struct wire_object both = make_object("both", 10, 3, 0, 1, "{}"),
                        mine = make_object("mine", 10, 3, 0, 2, "{}"),
@@ -109,7 +109,7 @@ static size_t asked_for(uint64_t ms, const struct wire_summary *items, size_t it
 
 /* When many peers hint at the same version, the responses to the first two requests may still be in
  * flight. Fails if was_requested() never matches, never expires, or compares only the key. */
-START_TEST(a_version_is_asked_for_twice_in_a_while)
+START_TEST(a_version_is_requested_at_most_twice_per_interval)
 {
     struct wire_summary one = {.key_hash = 7, .high = 5, .low = 1};
     struct wire_summary newer = {.key_hash = 7, .high = 6, .low = 1};
@@ -141,7 +141,7 @@ END_TEST
 /* A recently received version is recognized without a search. Other versions, and versions that
  * were only hinted, are not. Fails if is_recent() compares only the cache slot or includes
  * hints. */
-START_TEST(what_is_held_is_not_asked_for)
+START_TEST(stored_records_are_not_requested)
 {
     struct wire_assignment claim = make_claim(3, 5, 1, 1, 9, 0);
     struct wire_summary summary = {.key_hash = 1, .high = 1}, later;
@@ -166,14 +166,14 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("store/hints");
+    Suite *suite = suite_create("core/store/hints");
     TCase *tcase = tcase_create("hints");
     tcase_add_checked_fixture(tcase, pair_setup, pair_teardown);
     suite_add_tcase(suite, tcase);
-    tcase_add_test(tcase, what_is_missing_or_older_is_asked_for);
-    tcase_add_test(tcase, a_version_is_asked_for_twice_in_a_while);
+    tcase_add_test(tcase, missing_or_older_records_are_requested);
+    tcase_add_test(tcase, a_version_is_requested_at_most_twice_per_interval);
     tcase_add_test(tcase, hints_have_a_limit);
-    tcase_add_test(tcase, what_is_held_is_not_asked_for);
+    tcase_add_test(tcase, stored_records_are_not_requested);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
     int failed = srunner_ntests_failed(runner);

@@ -6,7 +6,7 @@
 #include "store/hlc.h"
 
 /* Fails if hlc_next() follows the wall clock backward. */
-START_TEST(never_falls_whatever_the_wall_clock_does)
+START_TEST(never_decreases_with_any_wall_clock)
 {
     static const uint64_t walls[] = {5000, 5000, 4000, 0, 5001, 5001, 10, UINT64_MAX, 6000};
     struct hlc hlc = {.latest = 0};
@@ -58,7 +58,7 @@ END_TEST
 /* A run gossips versions and crashes before persisting them, and then the clock is set back. If
  * hlc_resume() added nothing, or the same offset in each run, two bodies could share one version
  * permanently. */
-START_TEST(a_new_run_repeats_no_value_of_those_before)
+START_TEST(a_new_run_repeats_no_earlier_value)
 {
     struct hlc before = {.latest = 0}, after = {.latest = 0};
     uint64_t stored = hlc_next(&before, WALL_0), told = 0;
@@ -77,7 +77,7 @@ START_TEST(a_new_run_repeats_no_value_of_those_before)
 }
 END_TEST
 
-START_TEST(what_was_seen_is_older_than_what_is_written)
+START_TEST(new_values_exceed_observed_ones)
 {
     struct hlc hlc = {.latest = 0};
     uint64_t ahead_ms = 99;
@@ -119,7 +119,7 @@ START_TEST(far_ahead_is_rejected)
 END_TEST
 
 /* No sequence of packets can advance the clock to where hlc_next() asserts. */
-START_TEST(cannot_be_dragged_to_the_end)
+START_TEST(cannot_be_driven_to_overflow)
 {
     struct hlc hlc = {.latest = 0};
     uint64_t ahead_ms = 0, remote = hlc_at(0);
@@ -133,18 +133,18 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("store/hlc");
+    Suite *suite = suite_create("core/store/hlc");
     TCase *tcase = tcase_create("hlc");
     suite_add_tcase(suite, tcase);
-    tcase_add_test(tcase, never_falls_whatever_the_wall_clock_does);
+    tcase_add_test(tcase, never_decreases_with_any_wall_clock);
     tcase_add_test(tcase, follows_the_wall_clock_and_counts_within_a_millisecond);
     tcase_add_test(tcase,
                    version_time_continues_from_a_future_version_until_the_wall_clock_catches_up);
     tcase_add_test(tcase, a_full_counter_carries);
-    tcase_add_test(tcase, a_new_run_repeats_no_value_of_those_before);
-    tcase_add_test(tcase, what_was_seen_is_older_than_what_is_written);
+    tcase_add_test(tcase, a_new_run_repeats_no_earlier_value);
+    tcase_add_test(tcase, new_values_exceed_observed_ones);
     tcase_add_loop_test(tcase, far_ahead_is_rejected, 0, sizeof(bounds) / sizeof(bounds[0]));
-    tcase_add_test(tcase, cannot_be_dragged_to_the_end);
+    tcase_add_test(tcase, cannot_be_driven_to_overflow);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
     int failed = srunner_ntests_failed(runner);

@@ -173,7 +173,7 @@ static struct bytes mutate(struct prng *prng, struct bytes reference, uint8_t *o
 }
 
 /* Blobs of all sizes are added and removed in random order, and never overlap. */
-START_TEST(blobs_keep_what_they_got)
+START_TEST(blobs_keep_their_contents)
 {
     enum { HELD_MAX = 300, ROUNDS = 5000 };
     struct held_run {
@@ -233,7 +233,7 @@ START_TEST(delta_round_trip)
 }
 END_TEST
 
-START_TEST(delta_of_equals_is_small)
+START_TEST(delta_of_equal_inputs_is_small)
 {
     uint8_t data[300];
     for (size_t i = 0; i < sizeof(data); i++)
@@ -265,15 +265,15 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("store/index");
+    Suite *suite = suite_create("core/store/index");
     TCase *tcase = tcase_create("index");
     tcase_set_timeout(tcase, 60);
     suite_add_tcase(suite, tcase);
     tcase_add_loop_test(tcase, equals_a_sorted_set, 0, 2 * ORDERS);
     tcase_add_test(tcase, slab_reuses_numbers_and_zeroes);
-    tcase_add_test(tcase, blobs_keep_what_they_got);
+    tcase_add_test(tcase, blobs_keep_their_contents);
     tcase_add_test(tcase, delta_round_trip);
-    tcase_add_test(tcase, delta_of_equals_is_small);
+    tcase_add_test(tcase, delta_of_equal_inputs_is_small);
     tcase_add_test(tcase, delta_decode_survives_anything);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -25,7 +25,7 @@ static void fill(struct store *store, uint32_t objects_count, uint32_t claims_co
 
 /* Finding one change among 110,000 records costs a few kilobytes. Listing whole buckets would cost
  * 43 kB. */
-START_TEST(one_change_of_many_costs_little)
+START_TEST(syncing_one_change_among_many_is_cheap)
 {
     fill(a, 10000, 100000);
     fill(b, 10000, 100000);
@@ -56,7 +56,7 @@ START_TEST(a_fresh_peer_gets_everything_once)
 }
 END_TEST
 
-START_TEST(each_gets_what_it_lacks)
+START_TEST(each_peer_gets_what_it_lacks)
 {
     fill(a, 4000, 3000);
     fill(b, 3000, 4000);
@@ -86,7 +86,7 @@ static void take(struct store *store, const struct wire_message *message)
     buf_fini(&stream);
 }
 
-START_TEST(strange_messages_are_answered_within_bounds)
+START_TEST(malicious_messages_get_bounded_responses)
 {
     static uint64_t sums[STORE_LEAVES_COUNT];
     uint16_t leaves[] = {5, 7, 7, 3, 4095};
@@ -121,19 +121,19 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("store/leaves");
+    Suite *suite = suite_create("core/store/leaves");
     TCase *tcase = tcase_create("leaves");
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, pair_setup, pair_teardown);
     suite_add_tcase(suite, tcase);
-    tcase_add_loop_test(tcase, each_gets_what_it_lacks, 0, 2);
-    tcase_add_test(tcase, strange_messages_are_answered_within_bounds);
+    tcase_add_loop_test(tcase, each_peer_gets_what_it_lacks, 0, 2);
+    tcase_add_test(tcase, malicious_messages_get_bounded_responses);
     TCase *large = tcase_create("large");
     tcase_set_tags(large, "large");
     tcase_set_timeout(large, 60);
     tcase_add_checked_fixture(large, pair_setup, pair_teardown);
     suite_add_tcase(suite, large);
-    tcase_add_loop_test(large, one_change_of_many_costs_little, 0, 2);
+    tcase_add_loop_test(large, syncing_one_change_among_many_is_cheap, 0, 2);
     tcase_add_loop_test(large, a_fresh_peer_gets_everything_once, 0, 2);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -114,7 +114,7 @@ static bool count_claim(void *context, const struct wire_assignment *claim)
     return true;
 }
 
-START_TEST(fits)
+START_TEST(large_state_fits_the_memory_budget)
 {
     struct prng prng;
     prng_seed(&prng, 1);
@@ -171,11 +171,11 @@ int main(int argc, char **argv)
 {
     (void)argc;
     without_thread_cache(argv);
-    Suite *suite = suite_create("store/memory");
+    Suite *suite = suite_create("core/store/memory");
     TCase *tcase = tcase_create("memory");
     tcase_set_timeout(tcase, 120);
     suite_add_tcase(suite, tcase);
-    tcase_add_test(tcase, fits);
+    tcase_add_test(tcase, large_state_fits_the_memory_budget);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
     int failed = srunner_ntests_failed(runner);

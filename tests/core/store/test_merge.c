@@ -266,7 +266,7 @@ static void write_somewhere(struct world *world, struct buf *memory)
 }
 
 /* Fails if the order of arrival decides the winner, or if a deleted UID can return. */
-START_TEST(partitioned_writers_end_alike)
+START_TEST(partitioned_writers_converge)
 {
     struct world world = {.next_uid = 1};
     prng_seed(&world.prng, 5000 + (uint64_t)_i);
@@ -309,13 +309,13 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("store/merge");
+    Suite *suite = suite_create("core/store/merge");
     TCase *tcase = tcase_create("merge");
     tcase_set_timeout(tcase, 120);
     suite_add_tcase(suite, tcase);
     tcase_add_loop_test(tcase, all_permutations_of_five, 0, 10);
     tcase_add_loop_test(tcase, shuffles_and_repetitions_of_many, 0, 15);
-    tcase_add_loop_test(tcase, partitioned_writers_end_alike, 0, 30);
+    tcase_add_loop_test(tcase, partitioned_writers_converge, 0, 30);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
     int failed = srunner_ntests_failed(runner);

@@ -140,7 +140,7 @@ static struct wire_object object_of(const struct arrival *arrival)
     return make_object(KEY, arrival->ms, arrival->node, arrival->parent_ms, arrival->uid, "{}");
 }
 
-START_TEST(rules)
+START_TEST(merge_rules)
 {
     const struct scenario *scenario = &scenarios[_i];
     struct store *store = make_store(1);
@@ -164,7 +164,7 @@ END_TEST
 
 /* ---- invalid records and clocks */
 
-START_TEST(what_contradicts_itself_is_rejected)
+START_TEST(inconsistent_records_are_rejected)
 {
     struct store *store = make_store(1);
     struct wire_object object = make_tombstone(KEY, 20, 1, 10, 1);
@@ -270,7 +270,7 @@ START_TEST(history_is_bounded_in_bytes)
 }
 END_TEST
 
-START_TEST(losers_are_kept_and_told)
+START_TEST(conflict_losers_are_kept_and_reported)
 {
     struct store *store = make_store(1);
     struct store_change change;
@@ -298,7 +298,7 @@ END_TEST
 
 /* The loser of two creations has a different UID, and every peer keeps it. An edit that loses to a
  * deletion is reported too. */
-START_TEST(losers_of_other_kinds)
+START_TEST(creation_and_deletion_conflicts)
 {
     struct store *store = make_store(1);
     struct store_change change;
@@ -428,7 +428,7 @@ END_TEST
 
 /* A record that is stored in decoded form is sent exactly as it arrived, including unknown fields
  * in any position. */
-START_TEST(what_came_is_told)
+START_TEST(records_are_sent_as_received)
 {
     static const uint8_t pair[] = {0xcd, 0x01, 0x00, 0xa2, 'h', 'i'};
     const struct bytes unknown = {pair, sizeof(pair)};
@@ -506,20 +506,20 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("store/objects");
+    Suite *suite = suite_create("core/store/objects");
     TCase *tcase = tcase_create("objects");
     suite_add_tcase(suite, tcase);
-    tcase_add_loop_test(tcase, rules, 0, sizeof(scenarios) / sizeof(scenarios[0]));
-    tcase_add_test(tcase, what_contradicts_itself_is_rejected);
+    tcase_add_loop_test(tcase, merge_rules, 0, sizeof(scenarios) / sizeof(scenarios[0]));
+    tcase_add_test(tcase, inconsistent_records_are_rejected);
     tcase_add_test(tcase, clocks_ahead_are_reported_then_rejected);
     tcase_add_test(tcase, history_is_bounded_and_newest_first);
     tcase_add_test(tcase, history_is_bounded_in_bytes);
-    tcase_add_test(tcase, losers_are_kept_and_told);
-    tcase_add_test(tcase, losers_of_other_kinds);
+    tcase_add_test(tcase, conflict_losers_are_kept_and_reported);
+    tcase_add_test(tcase, creation_and_deletion_conflicts);
     tcase_add_test(tcase, a_fifth_competing_uid_is_rejected_or_displaces_the_oldest);
     tcase_add_test(tcase, tombstones_age_by_the_newest_version);
     tcase_add_test(tcase, objects_are_listed_by_key);
-    tcase_add_test(tcase, what_came_is_told);
+    tcase_add_test(tcase, records_are_sent_as_received);
     tcase_add_test(tcase, limits_have_a_verdict);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

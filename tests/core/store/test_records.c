@@ -54,7 +54,7 @@ static bool note_brief(void *context, const struct store_assignment_brief *claim
     return true;
 }
 
-START_TEST(claims_are_found_by_each_order)
+START_TEST(assignments_are_found_by_each_index)
 {
     static const struct {
         uint64_t node;
@@ -139,7 +139,7 @@ START_TEST(limits_have_a_verdict)
 END_TEST
 
 /* Large numbers of assignments are delta-encoded without loss, including unknown fields. */
-START_TEST(packed_claims_are_what_came)
+START_TEST(packed_assignments_are_lossless)
 {
     static const uint8_t unknown[] = {0xcd, 0x01, 0x00, 0xa2, 'h', 'i'};
     struct buf expected = BUF_INIT;
@@ -190,7 +190,7 @@ END_TEST
 
 /* An assignment is read while stored whole, and again after it was delta-encoded and its old bytes
  * were freed. */
-START_TEST(a_claim_that_was_read_can_be_packed)
+START_TEST(an_assignment_that_was_read_can_be_packed)
 {
     struct buf expected = BUF_INIT, out = BUF_INIT;
     struct wire_assignment first = make_claim(2, 5, 1, 1, 9, 0);
@@ -218,15 +218,15 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("store/records");
+    Suite *suite = suite_create("core/store/records");
     TCase *tcase = tcase_create("records");
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, teardown);
     suite_add_tcase(suite, tcase);
-    tcase_add_test(tcase, claims_are_found_by_each_order);
+    tcase_add_test(tcase, assignments_are_found_by_each_index);
     tcase_add_test(tcase, limits_have_a_verdict);
-    tcase_add_test(tcase, packed_claims_are_what_came);
-    tcase_add_test(tcase, a_claim_that_was_read_can_be_packed);
+    tcase_add_test(tcase, packed_assignments_are_lossless);
+    tcase_add_test(tcase, an_assignment_that_was_read_can_be_packed);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
     int failed = srunner_ntests_failed(runner);

@@ -17,7 +17,7 @@ static void exchange_equal(struct store *from, struct store *to, struct exchange
     ck_assert_uint_eq(again.streams, 0);
 }
 
-START_TEST(equal_stores_say_nothing)
+START_TEST(equal_stores_exchange_nothing)
 {
     struct exchange count;
     exchange_equal(a, b, &count);
@@ -30,7 +30,7 @@ START_TEST(equal_stores_say_nothing)
 END_TEST
 
 /* Each side has a newer record, a record that the other lacks, and a shared record. */
-START_TEST(each_gets_what_it_lacks)
+START_TEST(each_peer_gets_what_it_lacks)
 {
     struct wire_object both = make_object("both", 10, 3, 0, 1, "{}"),
                        mine = make_object("mine", 10, 3, 0, 2, "{}"),
@@ -89,7 +89,7 @@ START_TEST(deletion_wins_over_a_newer_edit)
 END_TEST
 
 /* A returning peer's old object is superseded by the newer deletion of a different UID. */
-START_TEST(an_older_name_is_answered_with_the_deletion)
+START_TEST(an_older_object_is_answered_with_the_deletion)
 {
     struct wire_object old = make_object("a", 10, 3, 0, 1, "{}"),
                        deletion = make_tombstone("a", 20, 4, 15, 2);
@@ -102,7 +102,7 @@ END_TEST
 
 /* A tombstone older than a day is not in the digest, but still deletes. Fails if take_summaries()
  * ignores records outside the digest. */
-START_TEST(old_tombstones_are_silent_but_not_forgotten)
+START_TEST(old_tombstones_still_delete)
 {
     uint64_t day = 25 * HOUR_MS;
     struct wire_object live = make_object("a", 10, 3, 0, 1, "{}"),
@@ -126,7 +126,7 @@ START_TEST(old_tombstones_are_silent_but_not_forgotten)
 }
 END_TEST
 
-START_TEST(released_claims_stop_older_copies)
+START_TEST(released_assignments_supersede_older_copies)
 {
     struct wire_assignment claim = make_claim(3, 5, 1, 1, 9, 0),
                            released = make_claim(3, 5, 2, 1, 9, 0);
@@ -144,7 +144,7 @@ END_TEST
 /* Records outside the digest are sent only to peers that have an older version. Otherwise peers
  * would pass them around forever, restarting their expiry each time. Fails if put_summaries() lists
  * released assignments, or if compare_key() sends them unprompted. */
-START_TEST(tombstones_and_old_tombstones_stay_where_they_are)
+START_TEST(records_outside_the_digest_do_not_spread)
 {
     uint64_t day = 25 * HOUR_MS;
     struct store *from = _i == 0 ? a : b, *to = _i == 0 ? b : a;
@@ -173,7 +173,7 @@ END_TEST
 
 /* An assignment's tombstone has expired, but a returning peer still has the assignment. Its node
  * releases it again. */
-START_TEST(a_claim_that_came_back_is_released_again)
+START_TEST(a_resurrected_assignment_is_released_again)
 {
     struct wire_assignment claim = make_claim(0, 0, 0, 1, 9, 0);
     struct store_change change;
@@ -188,7 +188,7 @@ START_TEST(a_claim_that_came_back_is_released_again)
 }
 END_TEST
 
-START_TEST(an_earlier_life_is_answered_with_its_end)
+START_TEST(an_earlier_generation_is_answered_with_its_end)
 {
     struct wire_assignment claim = make_claim(3, 5, 1, 1, 9, 0);
     struct wire_node_status status = make_status(3, 6, 1, true);
@@ -233,7 +233,7 @@ START_TEST(a_fresh_peer_gets_all_at_once)
 }
 END_TEST
 
-START_TEST(two_halves_become_one)
+START_TEST(two_halves_converge)
 {
     fill(a, 0, 3000, 500);
     fill(b, 2000, 3000, 500);
@@ -327,7 +327,7 @@ static void take(struct store *store, struct wire_message *message, size_t bytes
 }
 
 /* Fails unless take_digest() sends summaries by stream. */
-START_TEST(strange_messages_are_answered_within_bounds)
+START_TEST(malicious_messages_get_bounded_responses)
 {
     fill(a, 0, 2000, 1000);
     uint64_t *hashes = MEM_NEW_ARRAY(uint64_t, WIRE_WANT_KEY_HASHES_COUNT_MAX);
@@ -393,25 +393,25 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("store/sync");
+    Suite *suite = suite_create("core/store/sync");
     TCase *tcase = tcase_create("sync");
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, pair_setup, pair_teardown);
     suite_add_tcase(suite, tcase);
-    tcase_add_test(tcase, equal_stores_say_nothing);
-    tcase_add_loop_test(tcase, each_gets_what_it_lacks, 0, 2);
+    tcase_add_test(tcase, equal_stores_exchange_nothing);
+    tcase_add_loop_test(tcase, each_peer_gets_what_it_lacks, 0, 2);
     tcase_add_loop_test(tcase, deletion_wins_over_a_newer_edit, 0, 2);
-    tcase_add_test(tcase, an_older_name_is_answered_with_the_deletion);
-    tcase_add_test(tcase, old_tombstones_are_silent_but_not_forgotten);
-    tcase_add_loop_test(tcase, released_claims_stop_older_copies, 0, 2);
-    tcase_add_loop_test(tcase, tombstones_and_old_tombstones_stay_where_they_are, 0, 2);
-    tcase_add_loop_test(tcase, a_claim_that_came_back_is_released_again, 0, 2);
-    tcase_add_loop_test(tcase, an_earlier_life_is_answered_with_its_end, 0, 2);
+    tcase_add_test(tcase, an_older_object_is_answered_with_the_deletion);
+    tcase_add_test(tcase, old_tombstones_still_delete);
+    tcase_add_loop_test(tcase, released_assignments_supersede_older_copies, 0, 2);
+    tcase_add_loop_test(tcase, records_outside_the_digest_do_not_spread, 0, 2);
+    tcase_add_loop_test(tcase, a_resurrected_assignment_is_released_again, 0, 2);
+    tcase_add_loop_test(tcase, an_earlier_generation_is_answered_with_its_end, 0, 2);
     tcase_add_loop_test(tcase, a_fresh_peer_gets_all_at_once, 0, 2);
-    tcase_add_test(tcase, two_halves_become_one);
+    tcase_add_test(tcase, two_halves_converge);
     tcase_add_test(tcase, a_full_peer_ends_the_exchange);
     tcase_add_loop_test(tcase, random_stores_converge, 0, 20);
-    tcase_add_test(tcase, strange_messages_are_answered_within_bounds);
+    tcase_add_test(tcase, malicious_messages_get_bounded_responses);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
     int failed = srunner_ntests_failed(runner);

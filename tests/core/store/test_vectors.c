@@ -119,7 +119,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("store/vectors");
+    Suite *suite = suite_create("core/store/vectors");
     TCase *tcase = tcase_create("vectors");
     suite_add_tcase(suite, tcase);
     tcase_add_test(tcase, vectors);

@@ -165,7 +165,7 @@ START_TEST(a_dry_run_writes_nothing)
 END_TEST
 
 /* A body that points into the store can be written back, as in a rollback. */
-START_TEST(versions_handed_out_can_be_written)
+START_TEST(returned_versions_can_be_written_back)
 {
     struct store *store = make_store_with((struct store_config){.history_max = 1});
     struct store_change change;
@@ -352,7 +352,7 @@ START_TEST(a_restart_gives_the_same_state)
 END_TEST
 
 /* Dropping the last record of a name also removes it from the disk. */
-START_TEST(a_dropped_tombstone_leaves_the_disk)
+START_TEST(a_dropped_tombstone_is_erased_from_disk)
 {
     struct store *store = make_store_with((struct store_config){.node = 1, .tombstones_max = 1});
     struct store_change change;
@@ -415,7 +415,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("store/write");
+    Suite *suite = suite_create("core/store/write");
     TCase *tcase = tcase_create("write");
     tcase_set_timeout(tcase, 60);
     suite_add_tcase(suite, tcase);
@@ -423,8 +423,8 @@ int main(void)
     tcase_add_test(tcase, a_write_that_changes_nothing_keeps_the_version);
     tcase_add_test(tcase, rejections);
     tcase_add_test(tcase, a_dry_run_writes_nothing);
-    tcase_add_test(tcase, versions_handed_out_can_be_written);
-    tcase_add_test(tcase, a_dropped_tombstone_leaves_the_disk);
+    tcase_add_test(tcase, returned_versions_can_be_written_back);
+    tcase_add_test(tcase, a_dropped_tombstone_is_erased_from_disk);
     tcase_add_loop_test(tcase, a_namespace_cannot_use_up_a_limit, 0, 2);
     tcase_add_loop_test(tcase, a_restart_gives_the_same_state, 0, 20);
     SRunner *runner = srunner_create(suite);

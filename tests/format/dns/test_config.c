@@ -35,7 +35,7 @@ START_TEST(parses_resolv_conf)
 
 int main(void)
 {
-    Suite *suite = suite_create("dns");
+    Suite *suite = suite_create("format/dns/config");
     TCase *tcase = tcase_create("config");
     tcase_add_loop_test(tcase, parses_resolv_conf, 0, sizeof(files) / sizeof(files[0]));
     suite_add_tcase(suite, tcase);

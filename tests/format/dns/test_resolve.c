@@ -223,7 +223,7 @@ static const struct {
     {"db-1.db.shop.svc.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
 };
 
-START_TEST(responses_from_the_zone)
+START_TEST(answers_from_the_zone)
 {
     struct buf text = BUF_INIT;
     ask(questions[_i].name, questions[_i].type, false, &text);
@@ -232,7 +232,7 @@ START_TEST(responses_from_the_zone)
 }
 END_TEST
 
-START_TEST(an_alias_of_itself_ends)
+START_TEST(an_alias_loop_terminates)
 {
     struct buf text = BUF_INIT;
     ask("round.shop.svc.cluster.local", DNS_TYPE_A, false, &text);
@@ -340,7 +340,7 @@ START_TEST(follows_a_plan)
 }
 END_TEST
 
-START_TEST(the_cache_forgets_in_time)
+START_TEST(cache_entries_expire)
 {
     struct dns_cache *cache = dns_cache_new(3);
     struct buf response = BUF_INIT, kept = BUF_INIT;
@@ -425,7 +425,7 @@ START_TEST(follows_a_limited_chain_of_pointers)
 }
 END_TEST
 
-START_TEST(rejects_what_is_no_question)
+START_TEST(rejects_invalid_queries)
 {
     struct dns_query query;
     struct buf reply = BUF_INIT;
@@ -447,17 +447,17 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("dns");
+    Suite *suite = suite_create("format/dns/resolve");
     TCase *tcase = tcase_create("resolve");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, responses_from_the_zone, 0, COUNT(questions));
+    tcase_add_loop_test(tcase, answers_from_the_zone, 0, COUNT(questions));
     tcase_add_loop_test(tcase, follows_a_limited_chain_of_pointers, 0, 2);
     tcase_add_loop_test(tcase, follows_a_plan, 0, COUNT(followed));
-    tcase_add_loop_test(tcase, rejects_what_is_no_question, 0, COUNT(malformed));
-    tcase_add_test(tcase, an_alias_of_itself_ends);
+    tcase_add_loop_test(tcase, rejects_invalid_queries, 0, COUNT(malformed));
+    tcase_add_test(tcase, an_alias_loop_terminates);
     tcase_add_test(tcase, removed_names_leave_nothing);
     tcase_add_test(tcase, large_responses_are_truncated);
-    tcase_add_test(tcase, the_cache_forgets_in_time);
+    tcase_add_test(tcase, cache_entries_expire);
     tcase_add_test(tcase, the_cache_is_bounded);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -73,7 +73,7 @@ START_TEST(word)
 }
 END_TEST
 
-START_TEST(quotes_stay_in_documents)
+START_TEST(heredocs_keep_quotes)
 {
     struct buf out = BUF_INIT;
     struct error error = ERROR_INIT;
@@ -99,10 +99,10 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("dockerfile expand");
+    Suite *suite = suite_create("format/dockerfile/expand");
     TCase *test_case = tcase_create("expand");
     tcase_add_loop_test(test_case, word, 0, (int)(sizeof(words) / sizeof(words[0])));
-    tcase_add_test(test_case, quotes_stay_in_documents);
+    tcase_add_test(test_case, heredocs_keep_quotes);
     tcase_add_test(test_case, depth_is_limited);
     suite_add_tcase(suite, test_case);
     SRunner *runner = srunner_create(suite);

@@ -92,7 +92,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("dockerfile ignore");
+    Suite *suite = suite_create("format/dockerfile/ignore");
     TCase *test_case = tcase_create("ignore");
     tcase_add_loop_test(test_case, pattern, 0, (int)(sizeof(matches) / sizeof(matches[0])));
     tcase_add_test(test_case, ignore_file);

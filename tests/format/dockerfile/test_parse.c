@@ -101,7 +101,7 @@ START_TEST(stages_and_flags)
 }
 END_TEST
 
-START_TEST(documents_are_sources)
+START_TEST(heredocs_are_sources)
 {
     const struct dockerfile_instruction *copy =
         only("COPY <<a.txt <<'b.txt' /etc/\n$x\na.txt\n$y\nb.txt");
@@ -136,7 +136,7 @@ static const struct {
     {"# escape=x\nFROM a\n", "line 1: the escape character must be"},
 };
 
-START_TEST(mistake)
+START_TEST(syntax_errors)
 {
     const char *text = mistakes[_i].text;
     ck_assert_int_lt(dockerfile_parse(text, strlen(text), &arena, &dockerfile, &error), 0);
@@ -146,13 +146,13 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("dockerfile parse");
+    Suite *suite = suite_create("format/dockerfile/parse");
     TCase *test_case = tcase_create("parse");
     tcase_add_checked_fixture(test_case, set_up, tear_down);
     tcase_add_loop_test(test_case, one_line, 0, (int)(sizeof(lines) / sizeof(lines[0])));
     tcase_add_test(test_case, stages_and_flags);
-    tcase_add_test(test_case, documents_are_sources);
-    tcase_add_loop_test(test_case, mistake, 0, (int)(sizeof(mistakes) / sizeof(mistakes[0])));
+    tcase_add_test(test_case, heredocs_are_sources);
+    tcase_add_loop_test(test_case, syntax_errors, 0, (int)(sizeof(mistakes) / sizeof(mistakes[0])));
     suite_add_tcase(suite, test_case);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

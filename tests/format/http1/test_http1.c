@@ -122,7 +122,7 @@ START_TEST(finds_the_end_of_chunks)
 END_TEST
 
 /* gRPC responses end with trailers. */
-START_TEST(takes_chunks_apart)
+START_TEST(decodes_chunks_and_trailers)
 {
     static const char text[] = "5\r\nhello\r\n1\r\n!\r\n0\r\ngrpc-status: 0\r\na: b\r\n\r\nnext";
     const struct http1_head head = {.body = HTTP1_BODY_CHUNKED};
@@ -193,7 +193,7 @@ START_TEST(forwards_upgrades)
 }
 END_TEST
 
-START_TEST(upgrades_to_no_http2)
+START_TEST(does_not_forward_http2_upgrades)
 {
     struct http1_head head;
     unsigned status;
@@ -250,16 +250,16 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("http1");
+    Suite *suite = suite_create("format/http1");
     TCase *tcase = tcase_create("http1");
     tcase_add_loop_test(tcase, reads_requests, 0, COUNT(requests));
     tcase_add_loop_test(tcase, finds_the_end_of_chunks, 0, COUNT(chunked));
-    tcase_add_test(tcase, takes_chunks_apart);
+    tcase_add_test(tcase, decodes_chunks_and_trailers);
     tcase_add_loop_test(tcase, reads_responses, 0, COUNT(responses));
     tcase_add_test(tcase, rejects_endless_heads);
     tcase_add_test(tcase, forwards_requests);
     tcase_add_test(tcase, forwards_upgrades);
-    tcase_add_test(tcase, upgrades_to_no_http2);
+    tcase_add_test(tcase, does_not_forward_http2_upgrades);
     tcase_add_test(tcase, redirects_to_https);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -4,7 +4,7 @@
 
 static const uint8_t key[SEAL_TEXT_KEY_BYTES] = {7}, other_key[SEAL_TEXT_KEY_BYTES] = {8};
 
-START_TEST(opens_with_its_key_in_its_place_only)
+START_TEST(opens_only_with_the_same_key_and_location)
 {
     struct buf sealed = BUF_INIT, text = BUF_INIT;
     seal_text(key, "here", text_bytes("open sesame"), &sealed);
@@ -28,7 +28,7 @@ END_TEST
 
 /* Sealing is deterministic, so unchanged writes are detected. Equal values in different locations
  * cannot be correlated. */
-START_TEST(the_same_text_in_the_same_place_gives_the_same_bytes)
+START_TEST(sealing_is_deterministic_per_location)
 {
     struct buf a = BUF_INIT, b = BUF_INIT, elsewhere = BUF_INIT;
     seal_text(key, "here", text_bytes("x"), &a);
@@ -44,10 +44,10 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("seal/text");
+    Suite *suite = suite_create("format/seal/at_rest");
     TCase *tcase = tcase_create("all");
-    tcase_add_test(tcase, opens_with_its_key_in_its_place_only);
-    tcase_add_test(tcase, the_same_text_in_the_same_place_gives_the_same_bytes);
+    tcase_add_test(tcase, opens_only_with_the_same_key_and_location);
+    tcase_add_test(tcase, sealing_is_deterministic_per_location);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

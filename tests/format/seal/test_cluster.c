@@ -69,5 +69,5 @@ int main(void)
     tcase_add_test(cases, keys_are_installed_used_and_removed);
     tcase_add_test(cases, impossible_changes_are_rejected);
     tcase_add_test(cases, removing_a_key_keeps_the_primary);
-    return fixture_run(cases, "seal-cluster");
+    return fixture_run(cases, "format/seal/cluster");
 }

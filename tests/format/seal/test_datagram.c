@@ -54,7 +54,7 @@ static enum seal_verdict bob_opens(const struct packet *packet)
                               (struct bytes){packet->data, packet->size_bytes}, plain, &opened);
 }
 
-START_TEST(what_is_sealed_for_a_node_opens_there)
+START_TEST(a_datagram_opens_at_its_destination)
 {
     struct packet packet = from_alice(bob.id, "ping");
     ck_assert_uint_eq(packet.size_bytes,
@@ -69,7 +69,7 @@ START_TEST(what_is_sealed_for_a_node_opens_there)
 }
 END_TEST
 
-START_TEST(sizes_from_nothing_to_the_limit)
+START_TEST(sizes_from_zero_to_the_limit)
 {
     uint8_t payload[SEAL_DATAGRAM_PAYLOAD_BYTES_MAX];
     memset(payload, 0x5a, sizeof(payload));
@@ -85,7 +85,7 @@ START_TEST(sizes_from_nothing_to_the_limit)
 }
 END_TEST
 
-START_TEST(a_joiner_reaches_whoever_is_there)
+START_TEST(an_unaddressed_datagram_opens_at_any_member)
 {
     struct packet packet = from_alice(0, "join");
     ck_assert_int_eq(bob_opens(&packet), SEAL_OK);
@@ -101,7 +101,7 @@ START_TEST(a_joiner_reaches_whoever_is_there)
 }
 END_TEST
 
-START_TEST(every_flipped_bit_and_every_cut_is_rejected)
+START_TEST(every_flipped_bit_and_truncation_is_rejected)
 {
     struct packet packet = from_alice(bob.id, "ping");
     for (size_t i = 0; i < packet.size_bytes; i++) {
@@ -123,7 +123,7 @@ START_TEST(every_flipped_bit_and_every_cut_is_rejected)
 }
 END_TEST
 
-START_TEST(headers_are_rejected_for_their_reason)
+START_TEST(invalid_headers_are_rejected_with_a_reason)
 {
     static const struct {
         size_t offset;
@@ -147,7 +147,7 @@ START_TEST(headers_are_rejected_for_their_reason)
 }
 END_TEST
 
-START_TEST(other_clusters_other_keys_and_other_destinations_are_forged)
+START_TEST(wrong_cluster_key_or_destination_is_rejected)
 {
     struct packet packet = from_alice(bob.id, "ping");
     struct seal_cluster right = cluster;
@@ -181,7 +181,7 @@ START_TEST(rotation_opens_old_and_new_until_the_old_is_removed)
 END_TEST
 
 /* Fails without the window bitmap in replay.c. */
-START_TEST(replays_and_earlier_lives_are_rejected)
+START_TEST(replays_and_earlier_boots_are_rejected)
 {
     struct packet first = from_alice(bob.id, "one");
     struct packet second = from_alice(bob.id, "two");
@@ -198,7 +198,7 @@ START_TEST(replays_and_earlier_lives_are_rejected)
 }
 END_TEST
 
-START_TEST(ones_own_packets_and_twins_are_told_apart)
+START_TEST(own_packets_and_duplicate_identities_are_distinguished)
 {
     struct seal_sender twin = bob;
     struct packet packet = {.size_bytes = 0};
@@ -226,7 +226,7 @@ END_TEST
 
 /* The cluster key proves membership, and the pairwise secret proves which member. Fails without
  * `pair_key`, or without the signature on unaddressed datagrams. */
-START_TEST(nobody_speaks_in_the_name_of_another)
+START_TEST(senders_cannot_be_impersonated)
 {
     /* Carol has the cluster key and impersonates Alice with a newer boot nonce. */
     struct seal_identity masked = carol_identity;
@@ -250,7 +250,7 @@ START_TEST(nobody_speaks_in_the_name_of_another)
 }
 END_TEST
 
-START_TEST(who_knows_us_needs_no_introduction)
+START_TEST(known_peers_need_no_introduction)
 {
     struct packet first = from_alice(bob.id, "ping");
     ck_assert_uint_eq(first.data[2], 2);
@@ -277,7 +277,7 @@ START_TEST(who_knows_us_needs_no_introduction)
 }
 END_TEST
 
-START_TEST(who_was_never_met_is_not_sent_to)
+START_TEST(unknown_peers_cannot_be_addressed)
 {
     uint8_t datagram[SEAL_DATAGRAM_BYTES_MAX];
     ck_assert_uint_eq(
@@ -286,7 +286,7 @@ START_TEST(who_was_never_met_is_not_sent_to)
 }
 END_TEST
 
-START_TEST(a_quote_must_be_of_a_recent_datagram_of_ours)
+START_TEST(a_quote_must_match_a_recent_local_datagram)
 {
     struct packet packet = from_alice(bob.id, "ping");
     struct bytes quote = {packet.data, SEAL_DATAGRAM_HEADER_BYTES};
@@ -311,18 +311,18 @@ int main(void)
 {
     TCase *cases = tcase_create("datagram");
     tcase_add_checked_fixture(cases, setup, teardown);
-    tcase_add_test(cases, what_is_sealed_for_a_node_opens_there);
-    tcase_add_test(cases, sizes_from_nothing_to_the_limit);
-    tcase_add_test(cases, a_joiner_reaches_whoever_is_there);
-    tcase_add_test(cases, every_flipped_bit_and_every_cut_is_rejected);
-    tcase_add_test(cases, headers_are_rejected_for_their_reason);
-    tcase_add_test(cases, other_clusters_other_keys_and_other_destinations_are_forged);
+    tcase_add_test(cases, a_datagram_opens_at_its_destination);
+    tcase_add_test(cases, sizes_from_zero_to_the_limit);
+    tcase_add_test(cases, an_unaddressed_datagram_opens_at_any_member);
+    tcase_add_test(cases, every_flipped_bit_and_truncation_is_rejected);
+    tcase_add_test(cases, invalid_headers_are_rejected_with_a_reason);
+    tcase_add_test(cases, wrong_cluster_key_or_destination_is_rejected);
     tcase_add_test(cases, rotation_opens_old_and_new_until_the_old_is_removed);
-    tcase_add_test(cases, replays_and_earlier_lives_are_rejected);
-    tcase_add_test(cases, ones_own_packets_and_twins_are_told_apart);
-    tcase_add_test(cases, nobody_speaks_in_the_name_of_another);
-    tcase_add_test(cases, who_knows_us_needs_no_introduction);
-    tcase_add_test(cases, who_was_never_met_is_not_sent_to);
-    tcase_add_test(cases, a_quote_must_be_of_a_recent_datagram_of_ours);
-    return fixture_run(cases, "seal-datagram");
+    tcase_add_test(cases, replays_and_earlier_boots_are_rejected);
+    tcase_add_test(cases, own_packets_and_duplicate_identities_are_distinguished);
+    tcase_add_test(cases, senders_cannot_be_impersonated);
+    tcase_add_test(cases, known_peers_need_no_introduction);
+    tcase_add_test(cases, unknown_peers_cannot_be_addressed);
+    tcase_add_test(cases, a_quote_must_match_a_recent_local_datagram);
+    return fixture_run(cases, "format/seal/datagram");
 }

@@ -7,7 +7,7 @@ static void setup(void)
     pair_init(&pair);
 }
 
-START_TEST(both_ends_learn_each_other)
+START_TEST(both_ends_authenticate_each_other)
 {
     static const size_t pieces[] = {0, 1, 7, 60, 100};
     for (size_t i = 0; i < sizeof(pieces) / sizeof(pieces[0]); i++) {
@@ -67,7 +67,7 @@ static void flip_a_bit(int message, uint8_t *data, size_t size_bytes)
         data[tamper_offset] ^= 0x10;
 }
 
-START_TEST(no_changed_byte_survives)
+START_TEST(every_changed_byte_is_detected)
 {
     static const size_t sizes[] = {SEAL_HANDSHAKE_HELLO_BYTES, SEAL_HANDSHAKE_RESPONSE_BYTES,
                                    SEAL_HANDSHAKE_PROOF_BYTES};
@@ -155,7 +155,7 @@ static void small_order_point(int message, uint8_t *data, size_t size_bytes)
         memset(data + 1, 0, 32);
 }
 
-START_TEST(strangers_and_mistakes_are_rejected_for_their_reason)
+START_TEST(invalid_peers_are_rejected_with_a_reason)
 {
     /* Covers a different cluster ID, a different key, and an unknown key ID. */
     pair.clusters[0].id[3] ^= 1;
@@ -217,7 +217,7 @@ START_TEST(a_genuine_hello_with_a_small_order_point)
 END_TEST
 
 /* The cluster key and a node's public key are not enough to impersonate that node. */
-START_TEST(a_member_cannot_pass_for_another)
+START_TEST(a_member_cannot_impersonate_another)
 {
     struct seal_identity victim = fixture_identity(9);
     for (int liar = 0; liar < 2; liar++) {
@@ -231,7 +231,7 @@ START_TEST(a_member_cannot_pass_for_another)
 }
 END_TEST
 
-START_TEST(another_protocol_is_known_by_its_first_byte)
+START_TEST(another_protocol_is_detected_by_its_first_byte)
 {
     uint8_t seed[32] = {0x10};
     struct seal_handshake_config responder = {.cluster = &pair.clusters[1],
@@ -284,15 +284,15 @@ int main(void)
 {
     TCase *cases = tcase_create("handshake");
     tcase_add_checked_fixture(cases, setup, NULL);
-    tcase_add_test(cases, both_ends_learn_each_other);
+    tcase_add_test(cases, both_ends_authenticate_each_other);
     tcase_add_test(cases, bytes_after_the_handshake_are_left_alone);
-    tcase_add_test(cases, no_changed_byte_survives);
+    tcase_add_test(cases, every_changed_byte_is_detected);
     tcase_add_test(cases, a_token_admits_until_it_expires_or_the_key_changes);
     tcase_add_test(cases, an_older_key_of_the_ring_opens_a_stream);
-    tcase_add_test(cases, strangers_and_mistakes_are_rejected_for_their_reason);
+    tcase_add_test(cases, invalid_peers_are_rejected_with_a_reason);
     tcase_add_test(cases, a_genuine_hello_with_a_small_order_point);
-    tcase_add_test(cases, a_member_cannot_pass_for_another);
-    tcase_add_test(cases, another_protocol_is_known_by_its_first_byte);
+    tcase_add_test(cases, a_member_cannot_impersonate_another);
+    tcase_add_test(cases, another_protocol_is_detected_by_its_first_byte);
     tcase_add_test(cases, a_replayed_initiator_fails);
-    return fixture_run(cases, "seal-handshake");
+    return fixture_run(cases, "format/seal/handshake");
 }

@@ -1,6 +1,6 @@
 #include "seal_fixture.h"
 
-START_TEST(one_seed_makes_one_identity)
+START_TEST(a_seed_determines_the_identity)
 {
     struct seal_identity a = fixture_identity(7);
     struct seal_identity b = fixture_identity(7);
@@ -61,9 +61,9 @@ END_TEST
 int main(void)
 {
     TCase *cases = tcase_create("identity");
-    tcase_add_test(cases, one_seed_makes_one_identity);
+    tcase_add_test(cases, a_seed_determines_the_identity);
     tcase_add_test(cases, random_identities_differ);
     tcase_add_test(cases, a_signature_holds_for_its_message_domain_and_key_only);
     tcase_add_test(cases, a_later_generation_has_a_greater_boot_nonce);
-    return fixture_run(cases, "seal-identity");
+    return fixture_run(cases, "format/seal/identity");
 }

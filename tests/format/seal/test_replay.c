@@ -18,7 +18,7 @@ static void teardown(void)
 }
 
 /* Fails without the window bitmap in replay.c. */
-START_TEST(each_counter_passes_once)
+START_TEST(each_counter_is_accepted_once)
 {
     static const struct {
         uint64_t counter;
@@ -52,7 +52,7 @@ START_TEST(each_counter_passes_once)
 }
 END_TEST
 
-START_TEST(a_newer_boot_ends_the_older_one)
+START_TEST(a_newer_boot_supersedes_the_older_one)
 {
     ck_assert_int_eq(seal_replay_check(replay, SENDER, 10, 500), SEAL_OK);
     ck_assert_int_eq(seal_replay_check(replay, SENDER, 11, 1), SEAL_OK);
@@ -63,7 +63,7 @@ START_TEST(a_newer_boot_ends_the_older_one)
 }
 END_TEST
 
-START_TEST(senders_do_not_touch_each_other_and_are_bounded)
+START_TEST(senders_are_independent_and_bounded)
 {
     for (uint64_t id = 1; id <= 4; id++)
         ck_assert_int_eq(seal_replay_check(replay, id, 1, 7), SEAL_OK);
@@ -81,7 +81,7 @@ END_TEST
 
 /* In any order, no (boot, counter) pair is accepted twice, and each one inside the window is
  * accepted once. */
-START_TEST(random_orders_obey_the_law)
+START_TEST(no_counter_is_accepted_twice_in_any_order)
 {
     enum { COUNTERS = 4096 };
     for (uint64_t seed = 1; seed <= 20; seed++) {
@@ -109,9 +109,9 @@ int main(void)
 {
     TCase *cases = tcase_create("replay");
     tcase_add_checked_fixture(cases, setup, teardown);
-    tcase_add_test(cases, each_counter_passes_once);
-    tcase_add_test(cases, a_newer_boot_ends_the_older_one);
-    tcase_add_test(cases, senders_do_not_touch_each_other_and_are_bounded);
-    tcase_add_test(cases, random_orders_obey_the_law);
-    return fixture_run(cases, "seal-replay");
+    tcase_add_test(cases, each_counter_is_accepted_once);
+    tcase_add_test(cases, a_newer_boot_supersedes_the_older_one);
+    tcase_add_test(cases, senders_are_independent_and_bounded);
+    tcase_add_test(cases, no_counter_is_accepted_twice_in_any_order);
+    return fixture_run(cases, "format/seal/replay");
 }

@@ -55,7 +55,7 @@ START_TEST(an_incomplete_frame_waits)
 }
 END_TEST
 
-START_TEST(changed_repeated_swapped_reflected_and_dropped_frames_are_forged)
+START_TEST(tampered_or_reordered_frames_are_rejected)
 {
     uint8_t first[64];
     size_t first_bytes = seal_stream_seal(&streams[0], SEAL_CHUNK_END, text_bytes("one"), first);
@@ -75,7 +75,7 @@ START_TEST(changed_repeated_swapped_reflected_and_dropped_frames_are_forged)
 END_TEST
 
 /* Forward secrecy requires different keys for each connection, even between the same endpoints. */
-START_TEST(other_ephemeral_keys_make_another_stream)
+START_TEST(new_ephemeral_keys_give_a_different_stream)
 {
     struct pair other;
     struct seal_stream other_end;
@@ -109,7 +109,7 @@ int main(void)
     tcase_add_checked_fixture(cases, setup, NULL);
     tcase_add_test(cases, chunks_arrive_in_both_directions);
     tcase_add_test(cases, an_incomplete_frame_waits);
-    tcase_add_test(cases, changed_repeated_swapped_reflected_and_dropped_frames_are_forged);
-    tcase_add_test(cases, other_ephemeral_keys_make_another_stream);
-    return fixture_run(cases, "seal-stream");
+    tcase_add_test(cases, tampered_or_reordered_frames_are_rejected);
+    tcase_add_test(cases, new_ephemeral_keys_give_a_different_stream);
+    return fixture_run(cases, "format/seal/stream");
 }

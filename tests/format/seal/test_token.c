@@ -87,7 +87,7 @@ END_TEST
 
 /* Every prefix is reported as "truncated", extra input as "too long", and every changed character
  * is detected. */
-START_TEST(damage_is_noticed_wherever_it_is)
+START_TEST(corruption_is_detected_at_any_position)
 {
     char text[SEAL_TOKEN_TEXT_BYTES_MAX + 1];
     make_token(text);
@@ -122,6 +122,6 @@ int main(void)
     tcase_add_test(cases, a_token_carries_cluster_and_a_secret_that_is_not_the_key);
     tcase_add_test(cases, a_key_file_carries_the_primary_key);
     tcase_add_test(cases, bad_tokens_are_explained);
-    tcase_add_test(cases, damage_is_noticed_wherever_it_is);
-    return fixture_run(cases, "seal-token");
+    tcase_add_test(cases, corruption_is_detected_at_any_position);
+    return fixture_run(cases, "format/seal/token");
 }

@@ -169,5 +169,5 @@ int main(void)
     tcase_add_test(cases, identities_signatures_and_token);
     tcase_add_test(cases, datagrams);
     tcase_add_test(cases, handshake_and_stream);
-    return fixture_run(cases, "seal-vectors");
+    return fixture_run(cases, "format/seal/vectors");
 }

@@ -4,7 +4,7 @@
 
 #include "spdy/spdy.h"
 
-START_TEST(rejects_nonsense_and_goes_on_with_sense)
+START_TEST(rejects_invalid_frames_and_accepts_valid_ones)
 {
     struct spdy *spdy = spdy_new();
     struct spdy_event event;
@@ -36,7 +36,7 @@ START_TEST(rejects_nonsense_and_goes_on_with_sense)
 END_TEST
 
 /* Two streams as a client opens them. The compressed headers of the second refer to the first. */
-START_TEST(unpacks_headers)
+START_TEST(decompresses_headers)
 {
     static const uint8_t frames[] = {
         0x80, 0x03, 0x00, 0x01, 0x00, 0x00, 0x00, 0x28, 0x00, 0x00, 0x00, 0x01, 0x00, 0x00, 0x00,
@@ -63,10 +63,10 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("spdy");
+    Suite *suite = suite_create("format/spdy");
     TCase *tcase = tcase_create("spdy");
-    tcase_add_test(tcase, rejects_nonsense_and_goes_on_with_sense);
-    tcase_add_test(tcase, unpacks_headers);
+    tcase_add_test(tcase, rejects_invalid_frames_and_accepts_valid_ones);
+    tcase_add_test(tcase, decompresses_headers);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

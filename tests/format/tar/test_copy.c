@@ -81,7 +81,7 @@ static void expect_file(const char *path, const char *text)
     ck_assert_str_eq(found, text);
 }
 
-START_TEST(a_tree_arrives_as_it_was)
+START_TEST(a_tree_round_trips)
 {
     shell("mkdir -p from/closed from/empty from/$(printf %0150d 7); cd from; echo one > one; chmod "
           "640 one;"
@@ -101,7 +101,7 @@ START_TEST(a_tree_arrives_as_it_was)
 }
 END_TEST
 
-START_TEST(it_is_a_tar_archive)
+START_TEST(output_is_a_valid_tar_archive)
 {
     struct error error = ERROR_INIT;
     shell("mkdir -p from/$(printf %0150d 7); echo one > from/$(printf %0150d 7)/one");
@@ -112,7 +112,7 @@ START_TEST(it_is_a_tar_archive)
 }
 END_TEST
 
-START_TEST(names_are_as_cp_has_them)
+START_TEST(destination_names_follow_cp)
 {
     shell("mkdir -p tree/sub there; echo one > one; echo two > tree/sub/two");
     copy("one", "new/folder/name", false);
@@ -133,7 +133,7 @@ START_TEST(names_are_as_cp_has_them)
 }
 END_TEST
 
-START_TEST(what_is_there_is_replaced)
+START_TEST(existing_files_are_replaced)
 {
     struct error error = ERROR_INIT;
     shell("mkdir from to outside; echo new > from/a; echo new > from/b; mkdir from/dir; echo new > "
@@ -202,7 +202,7 @@ START_TEST(write_errors_are_reported)
 }
 END_TEST
 
-START_TEST(nothing_leads_out)
+START_TEST(no_entry_escapes_the_destination)
 {
     static const char *const names[] = {
         "../evil",          "/dev/shm/evil",     "tree/../evil",
@@ -234,7 +234,7 @@ START_TEST(nothing_leads_out)
 }
 END_TEST
 
-START_TEST(a_broken_stream_says_so)
+START_TEST(a_broken_stream_is_reported)
 {
     struct error error = ERROR_INIT;
     int fd = new_stream();
@@ -252,18 +252,18 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("tarball");
+    Suite *suite = suite_create("format/tar/copy");
     TCase *tcase = tcase_create("copy");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, a_tree_arrives_as_it_was);
-    tcase_add_test(tcase, it_is_a_tar_archive);
-    tcase_add_test(tcase, names_are_as_cp_has_them);
-    tcase_add_test(tcase, what_is_there_is_replaced);
+    tcase_add_test(tcase, a_tree_round_trips);
+    tcase_add_test(tcase, output_is_a_valid_tar_archive);
+    tcase_add_test(tcase, destination_names_follow_cp);
+    tcase_add_test(tcase, existing_files_are_replaced);
     tcase_add_test(tcase, directory_names_have_no_slash);
     tcase_add_test(tcase, a_huge_size_survives);
     tcase_add_test(tcase, write_errors_are_reported);
-    tcase_add_test(tcase, nothing_leads_out);
-    tcase_add_test(tcase, a_broken_stream_says_so);
+    tcase_add_test(tcase, no_entry_escapes_the_destination);
+    tcase_add_test(tcase, a_broken_stream_is_reported);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -4,7 +4,7 @@
 
 #include "websocket/websocket.h"
 
-START_TEST(responses_the_handshake_of_the_rfc)
+START_TEST(computes_the_rfc_accept_key)
 {
     char accept[WEBSOCKET_ACCEPT_CHARS + 1];
     websocket_accept("dGhlIHNhbXBsZSBub25jZQ==", accept);
@@ -70,7 +70,7 @@ START_TEST(reads_what_it_writes)
 }
 END_TEST
 
-START_TEST(control_frames_come_between)
+START_TEST(control_frames_may_interleave)
 {
     struct websocket_reader reader = {.from_client = false};
     struct buf text = BUF_INIT;
@@ -113,11 +113,11 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("websocket");
+    Suite *suite = suite_create("format/websocket");
     TCase *tcase = tcase_create("websocket");
-    tcase_add_test(tcase, responses_the_handshake_of_the_rfc);
+    tcase_add_test(tcase, computes_the_rfc_accept_key);
     tcase_add_test(tcase, reads_what_it_writes);
-    tcase_add_test(tcase, control_frames_come_between);
+    tcase_add_test(tcase, control_frames_may_interleave);
     tcase_add_test(tcase, rejects_what_the_rfc_forbids);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -32,7 +32,7 @@ static struct bytes contents(void)
     return (struct bytes){out.data, out.size_bytes};
 }
 
-START_TEST(arena_keeps_to_its_limit)
+START_TEST(arena_respects_its_limit)
 {
     struct wire_arena small;
 
@@ -51,7 +51,7 @@ START_TEST(arena_keeps_to_its_limit)
 }
 END_TEST
 
-START_TEST(a_full_arena_is_a_verdict)
+START_TEST(a_full_arena_returns_a_verdict)
 {
     struct wire_arena small;
     uint64_t hashes[64] = {0};
@@ -260,7 +260,7 @@ START_TEST(text_is_strict_utf8)
 }
 END_TEST
 
-START_TEST(equality_sees_everything)
+START_TEST(equality_compares_every_field)
 {
     struct wire_object a = {.key = text("pods/default/a"), .generation = 1}, b = a;
 
@@ -371,14 +371,14 @@ static void add_rejections(TCase *rejections)
 
 int main(void)
 {
-    Suite *suite = suite_create("wire/codec");
+    Suite *suite = suite_create("format/wire/codec");
     TCase *codec = tcase_create("codec"), *rejections = tcase_create("refusals");
     int failed;
 
     tcase_add_checked_fixture(codec, setup, teardown);
     tcase_add_checked_fixture(rejections, setup, teardown);
-    tcase_add_test(codec, arena_keeps_to_its_limit);
-    tcase_add_test(codec, a_full_arena_is_a_verdict);
+    tcase_add_test(codec, arena_respects_its_limit);
+    tcase_add_test(codec, a_full_arena_returns_a_verdict);
     tcase_add_test(codec, verdicts_have_distinct_names);
     tcase_add_test(codec, names_of_values_and_types);
     tcase_add_test(codec, unknown_fields_stay_in_order);
@@ -386,7 +386,7 @@ int main(void)
     tcase_add_test(codec, numbers_take_their_shortest_form);
     tcase_add_test(codec, lengths_take_their_shortest_form);
     tcase_add_test(codec, text_is_strict_utf8);
-    tcase_add_test(codec, equality_sees_everything);
+    tcase_add_test(codec, equality_compares_every_field);
     tcase_add_test(codec, a_full_buf_overflows);
     add_rejections(rejections);
     suite_add_tcase(suite, codec);

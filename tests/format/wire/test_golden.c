@@ -176,7 +176,7 @@ END_TEST
 
 int main(int arguments_count, char **arguments)
 {
-    Suite *suite = suite_create("wire/golden");
+    Suite *suite = suite_create("format/wire/golden");
     TCase *golden = tcase_create("golden");
     int failed;
 

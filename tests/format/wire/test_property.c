@@ -54,7 +54,7 @@ static void check_walk(struct bytes encoded)
     ck_assert_ptr_eq(peek.at, encoded.data + encoded.size_bytes);
 }
 
-START_TEST(random_values_survive)
+START_TEST(random_values_round_trip)
 {
     const struct type *type = &types[_i];
     void *value = mem_alloc(1, type->size_bytes);
@@ -121,7 +121,7 @@ static void try_every_damage(const struct type *type, struct bytes good, void *d
 }
 
 /* Fails without the bounds check in reader.c. */
-START_TEST(damage_is_harmless)
+START_TEST(corrupt_input_is_harmless)
 {
     const struct type *type = &types[_i];
     void *value = mem_alloc(1, type->size_bytes);
@@ -187,14 +187,14 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("wire/property");
+    Suite *suite = suite_create("format/wire/property");
     TCase *laws = tcase_create("laws");
     int failed;
 
     tcase_add_checked_fixture(laws, setup, teardown);
     tcase_set_timeout(laws, 60);
-    tcase_add_loop_test(laws, random_values_survive, 0, (int)types_count);
-    tcase_add_loop_test(laws, damage_is_harmless, 0, (int)types_count);
+    tcase_add_loop_test(laws, random_values_round_trip, 0, (int)types_count);
+    tcase_add_loop_test(laws, corrupt_input_is_harmless, 0, (int)types_count);
     tcase_add_test(laws, messages_are_found_in_a_datagram);
     suite_add_tcase(suite, laws);
     SRunner *runner = srunner_create(suite);

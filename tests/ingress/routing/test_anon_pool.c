@@ -40,7 +40,7 @@ START_TEST(a_flood_does_not_displace_another_address)
 }
 END_TEST
 
-START_TEST(served_connections_go_before_one_that_is_still_connecting)
+START_TEST(served_connections_are_closed_before_connecting_ones)
 {
     (void)arrive(&client, "192.0.2.1");
     for (size_t i = 0; i < 4 * WEIGHT_MAX; i++) {
@@ -50,7 +50,7 @@ START_TEST(served_connections_go_before_one_that_is_still_connecting)
 }
 END_TEST
 
-START_TEST(silent_connections_go_before_one_in_its_handshake)
+START_TEST(silent_connections_are_closed_before_handshaking_ones)
 {
     (void)arrive(&client, "192.0.2.1");
     client.sent_hello = true;
@@ -70,7 +70,7 @@ START_TEST(a_new_connection_has_time_to_begin_its_handshake)
 }
 END_TEST
 
-START_TEST(a_connection_with_many_streams_goes_first)
+START_TEST(a_connection_with_many_streams_is_closed_first)
 {
     (void)arrive(&client, "192.0.2.1");
     for (size_t i = 0; i < 10; i++) {
@@ -116,14 +116,14 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("anonymous pool");
+    Suite *suite = suite_create("ingress/routing/anon_pool");
     TCase *tcase = tcase_create("all");
     tcase_add_checked_fixture(tcase, setup, NULL);
     tcase_add_loop_test(tcase, a_flood_does_not_displace_another_address, 0, 2);
-    tcase_add_test(tcase, served_connections_go_before_one_that_is_still_connecting);
-    tcase_add_test(tcase, silent_connections_go_before_one_in_its_handshake);
+    tcase_add_test(tcase, served_connections_are_closed_before_connecting_ones);
+    tcase_add_test(tcase, silent_connections_are_closed_before_handshaking_ones);
     tcase_add_test(tcase, a_new_connection_has_time_to_begin_its_handshake);
-    tcase_add_test(tcase, a_connection_with_many_streams_goes_first);
+    tcase_add_test(tcase, a_connection_with_many_streams_is_closed_first);
     tcase_add_test(tcase, streams_count_up_to_a_limit);
     tcase_add_test(tcase, only_a_few_stay_after_the_grace_period);
     suite_add_tcase(suite, tcase);

@@ -41,7 +41,7 @@ START_TEST(chooses_connections_to_close)
     ck_assert_str_eq(closed, cases[_i].closed);
 }
 
-START_TEST(authenticated_connections_go_last)
+START_TEST(authenticated_connections_are_closed_last)
 {
     struct budget_usage usages[] = {{.bytes = {500}, .stalled_ms = 9000, .is_preferred = true},
                                     {.bytes = {400}}};
@@ -52,10 +52,10 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("proxy");
+    Suite *suite = suite_create("ingress/routing/budget");
     TCase *tcase = tcase_create("budget");
     tcase_add_loop_test(tcase, chooses_connections_to_close, 0, sizeof(cases) / sizeof(cases[0]));
-    tcase_add_test(tcase, authenticated_connections_go_last);
+    tcase_add_test(tcase, authenticated_connections_are_closed_last);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -92,7 +92,7 @@ START_TEST(normalizes_paths)
 }
 END_TEST
 
-START_TEST(gives_routes_their_canaries)
+START_TEST(attaches_canaries_to_routes)
 {
     static const struct canary rules = {"", "", "", 1, 100, false};
     struct route routes[] = {
@@ -186,7 +186,7 @@ END_TEST
 
 /* The cookie overrides the random draw, and a canary user stays on the canary when its weight
  * grows. */
-START_TEST(keeps_users_with_their_version)
+START_TEST(keeps_users_on_their_version)
 {
     struct canary canary = {"", "", "user", 20, 100, false};
     int users_count = 0;
@@ -206,7 +206,7 @@ START_TEST(keeps_users_with_their_version)
 }
 END_TEST
 
-START_TEST(chooses_the_idlest_pod)
+START_TEST(chooses_the_least_busy_pod)
 {
     struct balance_pod a = {.open_count = 2}, b = {.open_count = 1}, c = {.open_count = 1};
     struct balance_pod *const pods[3] = {&a, &b, &c};
@@ -224,15 +224,15 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("routing");
+    Suite *suite = suite_create("ingress/routing");
     TCase *tcase = tcase_create("routing");
     tcase_add_loop_test(tcase, finds_routes, 0, COUNT(wanted));
     tcase_add_loop_test(tcase, normalizes_paths, 0, COUNT(spellings));
     tcase_add_loop_test(tcase, rewrites_paths, 0, COUNT(rewrites));
-    tcase_add_test(tcase, gives_routes_their_canaries);
+    tcase_add_test(tcase, attaches_canaries_to_routes);
     tcase_add_loop_test(tcase, chooses_a_version, 0, COUNT(canary_cases));
-    tcase_add_test(tcase, keeps_users_with_their_version);
-    tcase_add_test(tcase, chooses_the_idlest_pod);
+    tcase_add_test(tcase, keeps_users_on_their_version);
+    tcase_add_test(tcase, chooses_the_least_busy_pod);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

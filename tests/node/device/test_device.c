@@ -95,7 +95,7 @@ static const struct device_node *node_at(const struct device_edits *edits, const
     return NULL;
 }
 
-START_TEST(nothing_is_there)
+START_TEST(no_devices)
 {
     struct device_table table;
     device_table_find(root, &table);
@@ -105,7 +105,7 @@ START_TEST(nothing_is_there)
 }
 END_TEST
 
-START_TEST(the_drivers_gpus_are_found)
+START_TEST(nvidia_gpus_are_found)
 {
     struct device_table table;
     put_gpus();
@@ -138,7 +138,7 @@ START_TEST(the_drivers_gpus_are_found)
 }
 END_TEST
 
-START_TEST(what_is_missing_is_said)
+START_TEST(missing_components_are_reported)
 {
     struct device_table table;
     put_gpus();
@@ -152,7 +152,7 @@ START_TEST(what_is_missing_is_said)
 }
 END_TEST
 
-START_TEST(described_devices_are_found)
+START_TEST(cdi_devices_are_found)
 {
     struct device_table table;
     put("/usr/lib/libexample.so.2", "elf");
@@ -204,7 +204,7 @@ static const char *const bad_files[] = {
     "kind: example.com/x\ncontainerEdits: {env: [NOTHING]}\n",
 };
 
-START_TEST(a_bad_file_costs_only_its_own)
+START_TEST(a_bad_file_affects_only_its_own_devices)
 {
     struct device_table table;
     put("/etc/cdi/bad.yaml", bad_files[_i]);
@@ -219,7 +219,7 @@ START_TEST(a_bad_file_costs_only_its_own)
 }
 END_TEST
 
-START_TEST(libraries_go_where_the_image_looks)
+START_TEST(libraries_are_mounted_in_the_image_search_path)
 {
     char first[512], second[512];
     const char *const layers[] = {first, second};
@@ -234,16 +234,16 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("device");
+    Suite *suite = suite_create("node/device");
     TCase *cases = tcase_create("device");
     tcase_add_checked_fixture(cases, setup, teardown);
-    tcase_add_test(cases, nothing_is_there);
-    tcase_add_test(cases, the_drivers_gpus_are_found);
-    tcase_add_test(cases, what_is_missing_is_said);
-    tcase_add_test(cases, described_devices_are_found);
-    tcase_add_loop_test(cases, a_bad_file_costs_only_its_own, 0,
+    tcase_add_test(cases, no_devices);
+    tcase_add_test(cases, nvidia_gpus_are_found);
+    tcase_add_test(cases, missing_components_are_reported);
+    tcase_add_test(cases, cdi_devices_are_found);
+    tcase_add_loop_test(cases, a_bad_file_affects_only_its_own_devices, 0,
                         (int)(sizeof(bad_files) / sizeof(bad_files[0])));
-    tcase_add_test(cases, libraries_go_where_the_image_looks);
+    tcase_add_test(cases, libraries_are_mounted_in_the_image_search_path);
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -94,7 +94,7 @@ static void check_text(const char *name, off_t at, const char *expected)
     ck_assert_int_eq(close(fd), 0);
 }
 
-START_TEST(everything_is_the_same)
+START_TEST(everything_is_preserved)
 {
     static const char *const names[] = {"dir",  "dir/deep",   "dir/deep/file", "dir/link",
                                         "pipe", "dir/again",  "program",       "sparse",
@@ -139,7 +139,7 @@ START_TEST(everything_is_the_same)
 }
 END_TEST
 
-START_TEST(the_disk_keeps_room)
+START_TEST(the_disk_keeps_a_free_space_reserve)
 {
     write_at(from_fd, "file", 0, "text");
     ck_assert_int_eq(copy(101, NULL), -1);
@@ -147,7 +147,7 @@ START_TEST(the_disk_keeps_room)
 }
 END_TEST
 
-START_TEST(it_can_be_cancelled)
+START_TEST(a_copy_can_be_canceled)
 {
     const atomic_bool cancelled = true;
     write_at(from_fd, "file", 0, "text");
@@ -196,12 +196,12 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("copy");
+    Suite *suite = suite_create("node/dirtree/copy");
     TCase *tcase = tcase_create("all");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, everything_is_the_same);
-    tcase_add_test(tcase, the_disk_keeps_room);
-    tcase_add_test(tcase, it_can_be_cancelled);
+    tcase_add_test(tcase, everything_is_preserved);
+    tcase_add_test(tcase, the_disk_keeps_a_free_space_reserve);
+    tcase_add_test(tcase, a_copy_can_be_canceled);
     tcase_add_loop_test(tcase, a_bad_descriptor_leaks_no_other, 0, 2);
     tcase_add_test(tcase, a_directory_moved_during_the_walk_leaks_no_descriptor);
     suite_add_tcase(suite, tcase);

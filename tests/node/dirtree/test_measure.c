@@ -100,7 +100,7 @@ START_TEST(at_the_bottom_of_a_deep_tree)
 }
 END_TEST
 
-START_TEST(no_longer_than_it_may)
+START_TEST(respects_the_time_limit)
 {
     char name[16];
     int fd = make_directory(place_fd, "tree");
@@ -117,13 +117,13 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("dirtree/measure");
+    Suite *suite = suite_create("node/dirtree/measure");
     TCase *cases = tcase_create("measure");
     tcase_set_timeout(cases, 60);
     tcase_add_checked_fixture(cases, setup, teardown);
     tcase_add_test(cases, blocks_count_and_holes_do_not);
     tcase_add_test(cases, at_the_bottom_of_a_deep_tree);
-    tcase_add_test(cases, no_longer_than_it_may);
+    tcase_add_test(cases, respects_the_time_limit);
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

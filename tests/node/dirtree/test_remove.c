@@ -94,7 +94,7 @@ START_TEST(deeper_than_any_path_with_few_descriptors)
 }
 END_TEST
 
-START_TEST(wide_and_bushy)
+START_TEST(wide_and_branching_trees)
 {
     char name[16];
     int fd = make_directory(place_fd, "tree");
@@ -109,7 +109,7 @@ START_TEST(wide_and_bushy)
 }
 END_TEST
 
-START_TEST(whatever_has_the_name)
+START_TEST(removes_any_file_type)
 {
     make_file(place_fd, "file");
     ck_assert_int_eq(symlinkat("/", place_fd, "link"), 0);
@@ -139,7 +139,7 @@ START_TEST(never_through_a_link)
 }
 END_TEST
 
-START_TEST(cut_short_it_goes_on)
+START_TEST(resumes_after_an_interruption)
 {
     int fd = make_directory(place_fd, "tree");
     make_bushy(fd, 8, 4);
@@ -225,15 +225,15 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("dirtree/remove");
+    Suite *suite = suite_create("node/dirtree/remove");
     TCase *cases = tcase_create("remove");
     tcase_set_timeout(cases, 60);
     tcase_add_checked_fixture(cases, setup, teardown);
     tcase_add_test(cases, deeper_than_any_path_with_few_descriptors);
-    tcase_add_test(cases, wide_and_bushy);
-    tcase_add_test(cases, whatever_has_the_name);
+    tcase_add_test(cases, wide_and_branching_trees);
+    tcase_add_test(cases, removes_any_file_type);
     tcase_add_test(cases, never_through_a_link);
-    tcase_add_test(cases, cut_short_it_goes_on);
+    tcase_add_test(cases, resumes_after_an_interruption);
     tcase_add_test(cases, immutable_and_append_only);
     tcase_add_test(cases, never_across_a_mount);
     suite_add_tcase(suite, cases);

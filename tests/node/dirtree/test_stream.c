@@ -96,7 +96,7 @@ static int receive_tree(size_t size_bytes, uint32_t free_percent_min, uint64_t *
 
 #define LIST "find . -printf '%p %y %m %U %G %n %T@ %l\\n' | sort"
 
-START_TEST(everything_arrives)
+START_TEST(everything_is_transferred)
 {
     uint64_t digest = 0;
     struct stat status;
@@ -170,11 +170,11 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("dirtree stream");
+    Suite *suite = suite_create("node/dirtree/stream");
     TCase *tcase = tcase_create("all");
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, everything_arrives);
+    tcase_add_test(tcase, everything_is_transferred);
     tcase_add_loop_test(tcase, the_digest_notices_a_change, 0,
                         sizeof(changes) / sizeof(changes[0]));
     tcase_add_test(tcase, a_damaged_stream_touches_nothing_outside);

@@ -99,7 +99,7 @@ START_TEST(acknowledged_batches_survive_kill_9)
 END_TEST
 
 /* A child that the killed owner has just forked holds the lock briefly. */
-START_TEST(the_directory_of_a_killed_owner_is_waited_for)
+START_TEST(open_waits_for_the_lock_of_a_killed_owner)
 {
     int fds[2];
     char byte;
@@ -131,6 +131,6 @@ int main(void)
 {
     TCase *cases = tcase_create("crash");
     tcase_add_test(cases, acknowledged_batches_survive_kill_9);
-    tcase_add_test(cases, the_directory_of_a_killed_owner_is_waited_for);
-    return fixture_run(cases, "disk-crash");
+    tcase_add_test(cases, open_waits_for_the_lock_of_a_killed_owner);
+    return fixture_run(cases, "node/disk/crash");
 }

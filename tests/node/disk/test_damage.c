@@ -64,7 +64,7 @@ static void must_be_corrupt(const char *what)
     ck_assert_ptr_nonnull(strstr(fixture_error.message, "--join"));
 }
 
-START_TEST(a_file_that_was_cut_off)
+START_TEST(a_truncated_file)
 {
     make_state();
     size_t size_bytes = state_bytes();
@@ -79,7 +79,7 @@ START_TEST(a_file_that_was_cut_off)
 }
 END_TEST
 
-START_TEST(a_file_that_is_something_else)
+START_TEST(a_file_of_another_format)
 {
     disk_close(fixture_open());
     static const size_t sizes[] = {1, 100, 4096, 100000};
@@ -187,7 +187,7 @@ START_TEST(a_newer_or_missing_format)
 END_TEST
 
 /* An interrupted first start leaves a temporary file, which the next start replaces. */
-START_TEST(an_interrupted_beginning)
+START_TEST(an_interrupted_first_start)
 {
     FILE *file = fopen(fixture_path("state.mdb.new"), "we");
     (void)fputs("half", file);
@@ -205,11 +205,11 @@ END_TEST
 int main(void)
 {
     TCase *cases = tcase_create("damage");
-    tcase_add_test(cases, a_file_that_was_cut_off);
-    tcase_add_test(cases, a_file_that_is_something_else);
+    tcase_add_test(cases, a_truncated_file);
+    tcase_add_test(cases, a_file_of_another_format);
     tcase_add_test(cases, a_page_of_noise_anywhere);
     tcase_add_test(cases, one_changed_byte_of_a_value);
     tcase_add_test(cases, a_newer_or_missing_format);
-    tcase_add_test(cases, an_interrupted_beginning);
-    return fixture_run(cases, "disk-damage");
+    tcase_add_test(cases, an_interrupted_first_start);
+    return fixture_run(cases, "node/disk/damage");
 }

@@ -3,7 +3,7 @@
 
 #include "disk_fixture.h"
 
-START_TEST(what_is_committed_survives_reopening)
+START_TEST(commits_survive_reopening)
 {
     struct disk *disk = fixture_open();
     struct disk_batch *batch = disk_batch_new();
@@ -45,7 +45,7 @@ static bool join_keys(void *context, struct bytes key, struct bytes value)
     return text->size_bytes < 12;
 }
 
-START_TEST(records_come_in_key_order_until_told_to_stop)
+START_TEST(records_are_visited_in_key_order_until_stopped)
 {
     struct disk *disk = fixture_open();
     struct buf text = BUF_INIT;
@@ -94,7 +94,7 @@ START_TEST(a_batch_beyond_its_limits_is_rejected_whole)
 }
 END_TEST
 
-START_TEST(a_waiting_batch_keeps_only_the_changes_that_matter)
+START_TEST(a_pending_batch_drops_superseded_changes)
 {
     struct disk *disk = fixture_open();
     struct disk_batch *batch = disk_batch_new(), *later = disk_batch_new();
@@ -160,7 +160,7 @@ START_TEST(unusable_directories_are_explained)
 }
 END_TEST
 
-START_TEST(a_full_file_is_said_to_be_full_and_goes_on)
+START_TEST(a_full_file_is_reported_and_recovers)
 {
     struct disk *disk = fixture_try_open((uint64_t)1 << 20);
     ck_assert_ptr_nonnull(disk);
@@ -182,7 +182,7 @@ START_TEST(a_full_file_is_said_to_be_full_and_goes_on)
 }
 END_TEST
 
-START_TEST(a_backup_is_the_state_again)
+START_TEST(a_backup_restores_the_state)
 {
     struct disk *disk = fixture_open();
     char backup[128];
@@ -241,7 +241,7 @@ static bool take_value(void *context, struct bytes key, struct bytes value)
     return true;
 }
 
-START_TEST(reads_beside_a_writing_thread_see_whole_batches)
+START_TEST(concurrent_reads_see_whole_batches)
 {
     struct disk *disk = fixture_open();
     pthread_t thread;
@@ -274,7 +274,7 @@ static bool file_has(const char *path, const char *text)
     return memmem(data, (size_t)size_bytes, text, strlen(text)) != NULL;
 }
 
-START_TEST(an_edited_backup_holds_no_byte_of_what_was_left_out)
+START_TEST(an_edited_backup_contains_no_removed_data)
 {
     /* One secret on overflow pages, and a small one among other records. */
     char secret[3000], file[128];
@@ -304,15 +304,15 @@ END_TEST
 int main(void)
 {
     TCase *cases = tcase_create("disk");
-    tcase_add_test(cases, what_is_committed_survives_reopening);
-    tcase_add_test(cases, records_come_in_key_order_until_told_to_stop);
-    tcase_add_test(cases, a_waiting_batch_keeps_only_the_changes_that_matter);
+    tcase_add_test(cases, commits_survive_reopening);
+    tcase_add_test(cases, records_are_visited_in_key_order_until_stopped);
+    tcase_add_test(cases, a_pending_batch_drops_superseded_changes);
     tcase_add_test(cases, a_batch_beyond_its_limits_is_rejected_whole);
     tcase_add_test(cases, a_directory_has_one_owner);
     tcase_add_test(cases, unusable_directories_are_explained);
-    tcase_add_test(cases, a_full_file_is_said_to_be_full_and_goes_on);
-    tcase_add_test(cases, a_backup_is_the_state_again);
-    tcase_add_test(cases, an_edited_backup_holds_no_byte_of_what_was_left_out);
-    tcase_add_test(cases, reads_beside_a_writing_thread_see_whole_batches);
-    return fixture_run(cases, "disk");
+    tcase_add_test(cases, a_full_file_is_reported_and_recovers);
+    tcase_add_test(cases, a_backup_restores_the_state);
+    tcase_add_test(cases, an_edited_backup_contains_no_removed_data);
+    tcase_add_test(cases, concurrent_reads_see_whole_batches);
+    return fixture_run(cases, "node/disk");
 }

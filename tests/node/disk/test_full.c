@@ -103,5 +103,5 @@ int main(void)
     TCase *cases = tcase_create("full");
     tcase_add_test(cases, a_full_disk_loses_nothing);
     tcase_add_test(cases, small_changes_fit_a_full_disk);
-    return fixture_run(cases, "disk-full");
+    return fixture_run(cases, "node/disk/full");
 }

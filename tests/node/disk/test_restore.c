@@ -48,7 +48,7 @@ START_TEST(a_state_is_replaced_only_by_force_and_kept)
 }
 END_TEST
 
-START_TEST(tables_left_out_and_changes)
+START_TEST(restore_omits_tables_and_applies_changes)
 {
     make_backup();
     struct disk_batch *changes = disk_batch_new();
@@ -166,9 +166,9 @@ int main(void)
 {
     TCase *cases = tcase_create("restore");
     tcase_add_test(cases, a_state_is_replaced_only_by_force_and_kept);
-    tcase_add_test(cases, tables_left_out_and_changes);
+    tcase_add_test(cases, restore_omits_tables_and_applies_changes);
     tcase_add_test(cases, a_damaged_backup_changes_nothing);
     tcase_add_test(cases, format_1_is_migrated);
     tcase_add_test(cases, a_backup_of_format_1_is_migrated);
-    return fixture_run(cases, "disk-restore");
+    return fixture_run(cases, "node/disk/restore");
 }

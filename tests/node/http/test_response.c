@@ -61,7 +61,7 @@ static const struct response_case good[] = {
 };
 
 /* Parses each response whole and in fragments. */
-START_TEST(test_good)
+START_TEST(test_valid_responses)
 {
     const struct response_case *expected = &good[_i];
     for (size_t piece = 1; piece <= 4096; piece *= 64) {
@@ -110,7 +110,7 @@ static const char *const garbage[] = {
     "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}HTTP/1.1 200 OK\r\n",
 };
 
-START_TEST(test_garbage)
+START_TEST(test_invalid_responses)
 {
     struct got got = {.body = BUF_INIT};
     struct error error = ERROR_INIT;
@@ -127,7 +127,7 @@ START_TEST(test_garbage)
 }
 END_TEST
 
-START_TEST(test_head_without_end)
+START_TEST(test_unterminated_head)
 {
     struct error error = ERROR_INIT;
     struct http_response response;
@@ -148,7 +148,7 @@ START_TEST(test_head_without_end)
 }
 END_TEST
 
-START_TEST(test_headers_without_end)
+START_TEST(test_too_many_headers)
 {
     struct got got = {.body = BUF_INIT};
     struct error error = ERROR_INIT;
@@ -171,12 +171,12 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("http response");
+    Suite *suite = suite_create("node/http/response");
     TCase *tcase = tcase_create("all");
-    tcase_add_loop_test(tcase, test_good, 0, sizeof(good) / sizeof(good[0]));
-    tcase_add_loop_test(tcase, test_garbage, 0, sizeof(garbage) / sizeof(garbage[0]));
-    tcase_add_test(tcase, test_head_without_end);
-    tcase_add_test(tcase, test_headers_without_end);
+    tcase_add_loop_test(tcase, test_valid_responses, 0, sizeof(good) / sizeof(good[0]));
+    tcase_add_loop_test(tcase, test_invalid_responses, 0, sizeof(garbage) / sizeof(garbage[0]));
+    tcase_add_test(tcase, test_unterminated_head);
+    tcase_add_test(tcase, test_too_many_headers);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -23,7 +23,7 @@ static int roots_count(void)
     return count;
 }
 
-START_TEST(a_bare_node_trusts_the_roots_that_are_built_in)
+START_TEST(a_host_without_roots_uses_the_built_in_ones)
 {
     ck_assert_int_eq(unsetenv("SSL_CERT_FILE"), 0);
     int usual = roots_count();
@@ -43,9 +43,9 @@ int main(void)
         (void)fprintf(stderr, "needs root\n");
         return 77;
     }
-    Suite *suite = suite_create("http tls");
+    Suite *suite = suite_create("node/http/tls");
     TCase *tcase = tcase_create("all");
-    tcase_add_test(tcase, a_bare_node_trusts_the_roots_that_are_built_in);
+    tcase_add_test(tcase, a_host_without_roots_uses_the_built_in_ones);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -23,7 +23,7 @@ static const struct {
     {"http://host:", false, "host", 80, "/", "host"},
 };
 
-START_TEST(addresses_are_taken_apart)
+START_TEST(urls_are_parsed)
 {
     struct error error = ERROR_INIT;
     struct http_url url;
@@ -56,7 +56,7 @@ static const char *const bad[] = {
     "http://h%6fst/",
 };
 
-START_TEST(other_text_is_rejected)
+START_TEST(invalid_urls_are_rejected)
 {
     struct error error = ERROR_INIT;
     struct http_url url;
@@ -112,7 +112,7 @@ static const struct {
     {"128.0.0.1", ADDRESS_SCOPE_GLOBAL},
 };
 
-START_TEST(addresses_of_this_node_and_link_are_known)
+START_TEST(loopback_and_link_local_addresses_are_recognized)
 {
     struct error error = ERROR_INIT;
     struct address address;
@@ -123,12 +123,12 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("http url");
+    Suite *suite = suite_create("node/http/url");
     TCase *tcase = tcase_create("all");
-    tcase_add_loop_test(tcase, addresses_are_taken_apart, 0, COUNT(good));
-    tcase_add_loop_test(tcase, other_text_is_rejected, 0, COUNT(bad));
+    tcase_add_loop_test(tcase, urls_are_parsed, 0, COUNT(good));
+    tcase_add_loop_test(tcase, invalid_urls_are_rejected, 0, COUNT(bad));
     tcase_add_loop_test(tcase, references_are_resolved, 0, COUNT(references));
-    tcase_add_loop_test(tcase, addresses_of_this_node_and_link_are_known, 0, COUNT(scopes));
+    tcase_add_loop_test(tcase, loopback_and_link_local_addresses_are_recognized, 0, COUNT(scopes));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

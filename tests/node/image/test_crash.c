@@ -192,5 +192,5 @@ int main(void)
     TCase *cases = tcase_create("crash");
     tcase_add_checked_fixture(cases, prepare, clean);
     tcase_add_test(cases, killed_before_every_change_the_store_is_old_or_new);
-    return fixture_run(cases, "image-crash");
+    return fixture_run(cases, "node/image/crash");
 }

@@ -84,7 +84,7 @@ START_TEST(several_members_and_trailing_zeros)
 }
 END_TEST
 
-START_TEST(every_truncation_of_compressed_data_is_seen)
+START_TEST(every_truncation_of_compressed_data_is_detected)
 {
     struct buf data = sample(20000);
     for (int pack = PACK_GZIP; pack <= PACK_ZSTD; pack++) {
@@ -103,7 +103,7 @@ START_TEST(every_truncation_of_compressed_data_is_seen)
 }
 END_TEST
 
-START_TEST(damage_is_seen)
+START_TEST(corruption_is_detected)
 {
     struct buf data = sample(20000);
     for (int pack = PACK_GZIP; pack <= PACK_ZSTD; pack++) {
@@ -125,7 +125,7 @@ START_TEST(damage_is_seen)
 }
 END_TEST
 
-START_TEST(limits_hold)
+START_TEST(limits_are_enforced)
 {
     struct buf data = sample(200000);
     struct buf gzip = packed(&data, PACK_GZIP);
@@ -177,7 +177,7 @@ START_TEST(bombs_are_rejected_early)
 }
 END_TEST
 
-START_TEST(other_compressions_are_named)
+START_TEST(unsupported_compressions_are_named)
 {
     static const struct {
         const char *magic, *says;
@@ -231,11 +231,11 @@ int main(void)
     TCase *cases = tcase_create("stream");
     tcase_add_test(cases, all_formats_give_the_same_bytes);
     tcase_add_test(cases, several_members_and_trailing_zeros);
-    tcase_add_test(cases, every_truncation_of_compressed_data_is_seen);
-    tcase_add_test(cases, damage_is_seen);
-    tcase_add_test(cases, limits_hold);
+    tcase_add_test(cases, every_truncation_of_compressed_data_is_detected);
+    tcase_add_test(cases, corruption_is_detected);
+    tcase_add_test(cases, limits_are_enforced);
     tcase_add_test(cases, bombs_are_rejected_early);
-    tcase_add_test(cases, other_compressions_are_named);
+    tcase_add_test(cases, unsupported_compressions_are_named);
     tcase_add_test(cases, a_pipe_that_trickles_is_read_whole);
-    return fixture_run(cases, "image-stream");
+    return fixture_run(cases, "node/image/decompress");
 }

@@ -63,7 +63,7 @@ static bool try_disk(const struct buf *tar, unsigned int kibibytes, unsigned int
     return fitted;
 }
 
-START_TEST(a_disk_of_any_size_holds_all_or_nothing)
+START_TEST(a_load_is_atomic_on_a_disk_of_any_size)
 {
     ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
     ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
@@ -136,7 +136,7 @@ static bool try_pull(struct made *made, unsigned int kibibytes)
     return result == 0;
 }
 
-START_TEST(a_pull_onto_a_disk_of_any_size_brings_all_or_nothing)
+START_TEST(a_pull_is_atomic_on_a_disk_of_any_size)
 {
     ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
     ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
@@ -158,7 +158,7 @@ START_TEST(a_pull_onto_a_disk_of_any_size_brings_all_or_nothing)
 }
 END_TEST
 
-START_TEST(a_full_disk_keeps_what_it_has)
+START_TEST(a_full_disk_keeps_existing_images)
 {
     ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
     ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
@@ -221,7 +221,7 @@ START_TEST(images_are_removed_from_a_full_disk)
 }
 END_TEST
 
-START_TEST(a_file_system_without_attributes_is_named)
+START_TEST(a_file_system_without_attributes_is_reported)
 {
     ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
     ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
@@ -249,10 +249,10 @@ END_TEST
 int main(void)
 {
     TCase *cases = tcase_create("full");
-    tcase_add_test(cases, a_pull_onto_a_disk_of_any_size_brings_all_or_nothing);
-    tcase_add_test(cases, a_disk_of_any_size_holds_all_or_nothing);
-    tcase_add_test(cases, a_full_disk_keeps_what_it_has);
+    tcase_add_test(cases, a_pull_is_atomic_on_a_disk_of_any_size);
+    tcase_add_test(cases, a_load_is_atomic_on_a_disk_of_any_size);
+    tcase_add_test(cases, a_full_disk_keeps_existing_images);
     tcase_add_test(cases, images_are_removed_from_a_full_disk);
-    tcase_add_test(cases, a_file_system_without_attributes_is_named);
-    return fixture_run(cases, "image-full");
+    tcase_add_test(cases, a_file_system_without_attributes_is_reported);
+    return fixture_run(cases, "node/image/full");
 }

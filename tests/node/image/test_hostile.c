@@ -72,7 +72,7 @@ START_TEST(every_truncation_is_rejected)
 }
 END_TEST
 
-START_TEST(what_is_no_archive_is_called_so)
+START_TEST(non_archives_are_reported)
 {
     static const struct {
         const char *text;
@@ -140,7 +140,7 @@ static struct buf altered(const char *which, const char *from, const char *to, b
     return tar;
 }
 
-START_TEST(wrong_digests_and_holes_are_named)
+START_TEST(wrong_digests_and_missing_blobs_are_reported)
 {
     static const struct {
         const char *which, *from, *to;
@@ -247,7 +247,7 @@ START_TEST(a_configuration_with_too_many_values_is_not_parsed)
 }
 END_TEST
 
-START_TEST(a_layer_that_lies_about_its_diff_id_is_rejected_also_when_stored)
+START_TEST(a_wrong_diff_id_is_rejected_even_for_a_stored_layer)
 {
     /* The blob digest is correct, but the configuration belongs to a different layer. */
     struct image_store *store = fixture_store();
@@ -300,7 +300,7 @@ START_TEST(a_layer_that_lies_about_its_diff_id_is_rejected_also_when_stored)
 }
 END_TEST
 
-START_TEST(hostile_names_in_the_outer_archive_stay_names)
+START_TEST(hostile_names_in_the_outer_archive_are_not_paths)
 {
     struct image_store *store = fixture_store();
     static const char *const names[] = {"../evil", "/etc/evil", "a/../../evil"};
@@ -328,7 +328,7 @@ START_TEST(hostile_names_in_the_outer_archive_stay_names)
 }
 END_TEST
 
-START_TEST(links_in_a_circle_end)
+START_TEST(link_cycles_are_rejected)
 {
     struct image_store *store = fixture_store();
     struct parcel parcel = {.count = 0};
@@ -344,7 +344,7 @@ START_TEST(links_in_a_circle_end)
 }
 END_TEST
 
-START_TEST(nested_indexes_end)
+START_TEST(deeply_nested_indexes_are_rejected)
 {
     /* Six levels each reference the next twice. Without a depth limit, that is 2^n documents. */
     struct image_store *store = fixture_store();
@@ -374,7 +374,7 @@ START_TEST(nested_indexes_end)
 }
 END_TEST
 
-START_TEST(limits_of_the_archive_hold)
+START_TEST(archive_limits_are_enforced)
 {
     static const struct {
         struct image_limits limits;
@@ -427,15 +427,15 @@ int main(void)
     TCase *cases = tcase_create("hostile");
     tcase_add_checked_fixture(cases, prepare, clean);
     tcase_add_test(cases, every_truncation_is_rejected);
-    tcase_add_test(cases, what_is_no_archive_is_called_so);
-    tcase_add_test(cases, wrong_digests_and_holes_are_named);
+    tcase_add_test(cases, non_archives_are_reported);
+    tcase_add_test(cases, wrong_digests_and_missing_blobs_are_reported);
     tcase_add_test(cases, wrong_documents_with_right_digests_are_rejected);
-    tcase_add_test(cases, a_layer_that_lies_about_its_diff_id_is_rejected_also_when_stored);
-    tcase_add_test(cases, hostile_names_in_the_outer_archive_stay_names);
+    tcase_add_test(cases, a_wrong_diff_id_is_rejected_even_for_a_stored_layer);
+    tcase_add_test(cases, hostile_names_in_the_outer_archive_are_not_paths);
     tcase_add_test(cases, a_configuration_with_too_many_values_is_not_parsed);
-    tcase_add_test(cases, links_in_a_circle_end);
-    tcase_add_test(cases, nested_indexes_end);
-    tcase_add_test(cases, limits_of_the_archive_hold);
+    tcase_add_test(cases, link_cycles_are_rejected);
+    tcase_add_test(cases, deeply_nested_indexes_are_rejected);
+    tcase_add_test(cases, archive_limits_are_enforced);
     tcase_add_test(cases, a_hostile_layer_leaves_nothing);
-    return fixture_run(cases, "image-hostile");
+    return fixture_run(cases, "node/image/hostile");
 }

@@ -139,7 +139,7 @@ START_TEST(files_keep_owner_mode_and_time)
 }
 END_TEST
 
-START_TEST(the_diff_id_is_of_the_whole_plain_tar)
+START_TEST(the_diff_id_covers_the_whole_uncompressed_tar)
 {
     struct buf tar = MAKE_TAR(FILE_OF("a", "1"));
     char wanted[IMAGE_DIGEST_BYTES_MAX];
@@ -183,7 +183,7 @@ START_TEST(a_later_entry_replaces_an_earlier_one)
 }
 END_TEST
 
-START_TEST(missing_parents_are_made)
+START_TEST(missing_parents_are_created)
 {
     umask(077);
     must_unpack(MAKE_TAR({'f', "a/b/c", "x", 0, 5, 5, 0, NULL, NULL, 0}));
@@ -226,7 +226,7 @@ START_TEST(a_whiteout_beside_a_new_file_hides_only_lower_layers)
 }
 END_TEST
 
-START_TEST(an_opaque_top_is_reported)
+START_TEST(an_opaque_root_is_reported)
 {
     must_unpack(MAKE_TAR(FILE_OF(".wh..wh..opq", ""), FILE_OF("a", "x")));
     ck_assert(info.is_root_opaque);
@@ -281,7 +281,7 @@ START_TEST(attributes_are_filtered)
 }
 END_TEST
 
-START_TEST(names_outside_ascii_stay_as_they_are)
+START_TEST(non_ascii_names_are_preserved)
 {
     /* "e" with a combining acute accent, which a UTF-8 locale would normalize. The long variant
      * needs a pax header. */
@@ -449,7 +449,7 @@ START_TEST(a_truncated_or_damaged_layer_is_rejected)
 }
 END_TEST
 
-START_TEST(a_tar_without_its_end_is_whole_if_its_files_are)
+START_TEST(a_tar_without_a_trailer_is_accepted_if_its_files_are_complete)
 {
     struct buf tar = MAKE_TAR(FILE_OF("a", "1"), FILE_OF("b", "12345"));
     char wanted[IMAGE_DIGEST_BYTES_MAX];
@@ -483,20 +483,20 @@ int main(void)
     TCase *cases = tcase_create("layer");
     tcase_add_checked_fixture(cases, prepare, clean);
     tcase_add_test(cases, files_keep_owner_mode_and_time);
-    tcase_add_test(cases, the_diff_id_is_of_the_whole_plain_tar);
+    tcase_add_test(cases, the_diff_id_covers_the_whole_uncompressed_tar);
     tcase_add_test(cases, a_later_entry_replaces_an_earlier_one);
-    tcase_add_test(cases, missing_parents_are_made);
+    tcase_add_test(cases, missing_parents_are_created);
     tcase_add_test(cases, whiteouts_become_overlay_whiteouts);
     tcase_add_test(cases, a_whiteout_beside_a_new_file_hides_only_lower_layers);
-    tcase_add_test(cases, an_opaque_top_is_reported);
+    tcase_add_test(cases, an_opaque_root_is_reported);
     tcase_add_test(cases, devices_and_aufs_leftovers_are_left_out);
     tcase_add_test(cases, attributes_are_filtered);
-    tcase_add_test(cases, names_outside_ascii_stay_as_they_are);
+    tcase_add_test(cases, non_ascii_names_are_preserved);
     tcase_add_test(cases, hostile_entries_are_rejected_or_contained);
     tcase_add_test(cases, limits_are_errors_that_name_the_entry);
     tcase_add_test(cases, a_tree_as_deep_as_allowed_can_be_removed);
     tcase_add_test(cases, a_truncated_or_damaged_layer_is_rejected);
-    tcase_add_test(cases, a_tar_without_its_end_is_whole_if_its_files_are);
+    tcase_add_test(cases, a_tar_without_a_trailer_is_accepted_if_its_files_are_complete);
     tcase_add_test(cases, an_empty_tar_is_an_empty_layer);
-    return fixture_run(cases, "image-layer");
+    return fixture_run(cases, "node/image/layer");
 }

@@ -68,7 +68,7 @@ static void expect_usual_image(struct image_store *store, const char *reference,
     image_free(image);
 }
 
-START_TEST(oci_layouts_load_in_every_packing)
+START_TEST(oci_layouts_load_with_every_compression)
 {
     for (int inner = PACK_PLAIN; inner <= PACK_ZSTD; inner++) {
         for (int outer = PACK_PLAIN; outer <= PACK_ZSTD; outer++) {
@@ -94,7 +94,7 @@ START_TEST(oci_layouts_load_in_every_packing)
 }
 END_TEST
 
-START_TEST(docker_archives_load_in_every_packing)
+START_TEST(docker_archives_load_with_every_compression)
 {
     for (int inner = PACK_PLAIN; inner <= PACK_ZSTD; inner++) {
         struct image_store *store = fixture_store();
@@ -148,7 +148,7 @@ START_TEST(docker_links_between_equal_layers_are_followed)
 }
 END_TEST
 
-START_TEST(dockers_hybrid_has_the_names_of_both)
+START_TEST(hybrid_docker_archives_keep_both_sets_of_names)
 {
     struct image_store *store = fixture_store();
     struct parcel parcel = {.count = 0};
@@ -224,7 +224,7 @@ START_TEST(a_layout_directory_cannot_smuggle_in_files)
 END_TEST
 
 /* `shoal image build` sends only the layers that the node lacks. */
-START_TEST(layers_of_the_store_may_be_left_out)
+START_TEST(stored_layers_may_be_omitted)
 {
     struct image_store *store = fixture_store();
     struct parcel parcel = {.count = 0};
@@ -394,7 +394,7 @@ START_TEST(the_platform_is_chosen_from_an_index)
 }
 END_TEST
 
-START_TEST(an_image_for_another_node_is_rejected)
+START_TEST(an_image_for_another_platform_is_rejected)
 {
     struct image_store *store = fixture_store();
     for (int docker = 0; docker < 2; docker++) {
@@ -512,7 +512,7 @@ START_TEST(a_root_opaque_layer_hides_all_below)
 }
 END_TEST
 
-START_TEST(an_upload_comes_in_pieces)
+START_TEST(an_upload_is_streamed)
 {
     struct image_store *store = fixture_store();
     struct parcel parcel = {.count = 0};
@@ -558,7 +558,7 @@ START_TEST(an_upload_comes_in_pieces)
 }
 END_TEST
 
-START_TEST(several_images_come_in_one_archive)
+START_TEST(an_archive_may_hold_several_images)
 {
     struct image_store *store = fixture_store();
     struct parcel parcel = {.count = 0};
@@ -607,22 +607,22 @@ int main(void)
 {
     TCase *cases = tcase_create("load");
     tcase_add_checked_fixture(cases, prepare, clean);
-    tcase_add_test(cases, oci_layouts_load_in_every_packing);
-    tcase_add_test(cases, docker_archives_load_in_every_packing);
+    tcase_add_test(cases, oci_layouts_load_with_every_compression);
+    tcase_add_test(cases, docker_archives_load_with_every_compression);
     tcase_add_test(cases, docker_links_between_equal_layers_are_followed);
-    tcase_add_test(cases, dockers_hybrid_has_the_names_of_both);
+    tcase_add_test(cases, hybrid_docker_archives_keep_both_sets_of_names);
     tcase_add_test(cases, layout_directories_load);
     tcase_add_test(cases, a_layout_directory_cannot_smuggle_in_files);
-    tcase_add_test(cases, layers_of_the_store_may_be_left_out);
+    tcase_add_test(cases, stored_layers_may_be_omitted);
     tcase_add_test(cases, names_come_from_the_archive_or_the_option);
     tcase_add_test(cases, an_image_without_a_name_is_kept_under_its_id);
     tcase_add_test(cases, the_platform_is_chosen_from_an_index);
-    tcase_add_test(cases, an_image_for_another_node_is_rejected);
+    tcase_add_test(cases, an_image_for_another_platform_is_rejected);
     tcase_add_test(cases, equal_layers_are_stored_once);
     tcase_add_test(cases, layer_blobs_need_not_be_kept);
     tcase_add_test(cases, an_image_without_layers_has_an_empty_directory);
     tcase_add_test(cases, a_root_opaque_layer_hides_all_below);
-    tcase_add_test(cases, an_upload_comes_in_pieces);
-    tcase_add_test(cases, several_images_come_in_one_archive);
-    return fixture_run(cases, "image-load");
+    tcase_add_test(cases, an_upload_is_streamed);
+    tcase_add_test(cases, an_archive_may_hold_several_images);
+    return fixture_run(cases, "node/image/load");
 }

@@ -35,7 +35,7 @@ static void expect_text(const char *name, const char *wanted)
     free(text);
 }
 
-START_TEST(the_merged_view_is_what_the_image_means)
+START_TEST(the_merged_view_matches_the_image)
 {
     ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
     ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
@@ -90,7 +90,7 @@ static void expect_mode(const char *name, mode_t mode, uid_t uid)
 }
 
 /* Directories that upper layers do not list keep their attributes from lower layers. */
-START_TEST(directories_are_as_the_layers_below_have_them)
+START_TEST(directories_inherit_attributes_from_lower_layers)
 {
     ck_assert_int_eq(unshare(CLONE_NEWNS), 0);
     ck_assert_int_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
@@ -167,8 +167,8 @@ END_TEST
 int main(void)
 {
     TCase *cases = tcase_create("overlay");
-    tcase_add_test(cases, the_merged_view_is_what_the_image_means);
-    tcase_add_test(cases, directories_are_as_the_layers_below_have_them);
+    tcase_add_test(cases, the_merged_view_matches_the_image);
+    tcase_add_test(cases, directories_inherit_attributes_from_lower_layers);
     tcase_add_test(cases, sixty_layers_fit_into_a_mount);
-    return fixture_run(cases, "image-overlay");
+    return fixture_run(cases, "node/image/overlay");
 }

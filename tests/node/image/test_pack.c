@@ -65,7 +65,7 @@ static struct stat status_of(const char *name)
     return status;
 }
 
-START_TEST(a_tree_survives)
+START_TEST(a_tree_round_trips)
 {
     int fd = -1;
     char value[64];
@@ -119,7 +119,7 @@ START_TEST(the_same_tree_is_the_same_layer)
 }
 END_TEST
 
-START_TEST(what_overlayfs_keeps_elsewhere_is_rejected)
+START_TEST(overlayfs_redirects_are_rejected)
 {
     int fd = -1;
     struct image_created_layer layer;
@@ -142,7 +142,7 @@ START_TEST(an_attribute_name_is_never_altered)
 }
 END_TEST
 
-START_TEST(other_files_are_no_archives)
+START_TEST(non_archives_are_rejected)
 {
     int fd = memfd_create("text", MFD_CLOEXEC);
     ck_assert(!image_is_archive(fd));
@@ -155,10 +155,10 @@ END_TEST
 int main(void)
 {
     TCase *cases = tcase_create("make");
-    tcase_add_test(cases, a_tree_survives);
+    tcase_add_test(cases, a_tree_round_trips);
     tcase_add_test(cases, the_same_tree_is_the_same_layer);
-    tcase_add_test(cases, what_overlayfs_keeps_elsewhere_is_rejected);
+    tcase_add_test(cases, overlayfs_redirects_are_rejected);
     tcase_add_test(cases, an_attribute_name_is_never_altered);
-    tcase_add_test(cases, other_files_are_no_archives);
-    return fixture_run(cases, "image make");
+    tcase_add_test(cases, non_archives_are_rejected);
+    return fixture_run(cases, "node/image/pack");
 }

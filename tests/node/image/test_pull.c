@@ -144,7 +144,7 @@ static void set_fault(enum fault fault, const char *digest, int count)
     registry.faults_left = count;
 }
 
-START_TEST(an_image_comes_in_every_packing)
+START_TEST(an_image_is_pulled_with_every_compression)
 {
     struct image_store *store = fixture_store();
     publish((enum pack)_i);
@@ -181,7 +181,7 @@ static void expect_index(struct image_store *store, const char *digest)
     ck_assert_int_eq(image_store_blob(store, digest, NULL), IMAGE_BLOB_COMPLETE);
 }
 
-START_TEST(an_index_gives_the_image_for_this_node)
+START_TEST(an_index_selects_the_local_platform)
 {
     struct image_store *store = fixture_store();
     struct buf index = BUF_INIT;
@@ -221,7 +221,7 @@ START_TEST(an_index_gives_the_image_for_this_node)
 }
 END_TEST
 
-START_TEST(a_broken_connection_costs_no_byte_twice)
+START_TEST(an_interrupted_download_resumes)
 {
     struct image_store *store = fixture_store();
     publish(PACK_PLAIN);
@@ -250,7 +250,7 @@ static const struct {
     {FAULT_REJECTS, ERROR_NOT_FOUND, "no such blob"},
 };
 
-START_TEST(after_a_lie_the_next_try_succeeds)
+START_TEST(a_retry_succeeds_after_corrupt_data)
 {
     for (int of_config = 0; of_config < 2; of_config++) {
         struct image_store *store = fixture_store();
@@ -268,7 +268,7 @@ START_TEST(after_a_lie_the_next_try_succeeds)
 }
 END_TEST
 
-START_TEST(what_has_come_is_kept_for_the_next_try_and_can_be_cleaned)
+START_TEST(partial_pulls_are_kept_and_can_be_cleaned)
 {
     struct image_store *store = fixture_store();
     publish(PACK_GZIP);
@@ -305,7 +305,7 @@ static void *pull_in_thread(void *context)
     return NULL;
 }
 
-START_TEST(what_pulls_share_comes_once)
+START_TEST(concurrent_pulls_share_downloads)
 {
     struct image_store *store = fixture_store();
     struct puller pullers[6];
@@ -330,7 +330,7 @@ START_TEST(what_pulls_share_comes_once)
 }
 END_TEST
 
-START_TEST(a_liar_is_replaced_if_there_is_another)
+START_TEST(a_corrupt_source_is_replaced_by_another)
 {
     const struct image_source members = {
         .manifest = get_manifest, .blob = get_blob, .report_corrupt = doubt};
@@ -352,7 +352,7 @@ START_TEST(a_liar_is_replaced_if_there_is_another)
 }
 END_TEST
 
-START_TEST(a_blob_can_be_got_for_others)
+START_TEST(a_blob_can_be_served_to_peers)
 {
     struct image_store *store = fixture_store();
     struct image_progress progress = {.total_bytes = 0};
@@ -377,7 +377,7 @@ START_TEST(a_blob_can_be_got_for_others)
 }
 END_TEST
 
-START_TEST(a_pull_can_be_given_up)
+START_TEST(a_pull_can_be_canceled)
 {
     struct image_store *store = fixture_store();
     struct image_progress progress = {.cancelled = true};
@@ -393,14 +393,15 @@ END_TEST
 int main(void)
 {
     TCase *cases = tcase_create("pull");
-    tcase_add_loop_test(cases, an_image_comes_in_every_packing, PACK_PLAIN, PACK_ZSTD + 1);
-    tcase_add_test(cases, an_index_gives_the_image_for_this_node);
-    tcase_add_test(cases, a_broken_connection_costs_no_byte_twice);
-    tcase_add_loop_test(cases, after_a_lie_the_next_try_succeeds, 0, COUNT(lies));
-    tcase_add_test(cases, what_has_come_is_kept_for_the_next_try_and_can_be_cleaned);
-    tcase_add_test(cases, what_pulls_share_comes_once);
-    tcase_add_test(cases, a_liar_is_replaced_if_there_is_another);
-    tcase_add_test(cases, a_blob_can_be_got_for_others);
-    tcase_add_test(cases, a_pull_can_be_given_up);
-    return fixture_run(cases, "image pull");
+    tcase_add_loop_test(cases, an_image_is_pulled_with_every_compression, PACK_PLAIN,
+                        PACK_ZSTD + 1);
+    tcase_add_test(cases, an_index_selects_the_local_platform);
+    tcase_add_test(cases, an_interrupted_download_resumes);
+    tcase_add_loop_test(cases, a_retry_succeeds_after_corrupt_data, 0, COUNT(lies));
+    tcase_add_test(cases, partial_pulls_are_kept_and_can_be_cleaned);
+    tcase_add_test(cases, concurrent_pulls_share_downloads);
+    tcase_add_test(cases, a_corrupt_source_is_replaced_by_another);
+    tcase_add_test(cases, a_blob_can_be_served_to_peers);
+    tcase_add_test(cases, a_pull_can_be_canceled);
+    return fixture_run(cases, "node/image/pull");
 }

@@ -2,7 +2,7 @@
 
 #define HEX "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 
-START_TEST(names_are_normalised_as_docker_does)
+START_TEST(names_are_normalized_as_in_docker)
 {
     static const struct {
         const char *text, *canonical;
@@ -108,8 +108,8 @@ END_TEST
 int main(void)
 {
     TCase *cases = tcase_create("reference");
-    tcase_add_test(cases, names_are_normalised_as_docker_does);
+    tcase_add_test(cases, names_are_normalized_as_in_docker);
     tcase_add_test(cases, bad_names_are_explained);
     tcase_add_test(cases, quoting_keeps_a_terminal_safe);
-    return fixture_run(cases, "image-reference");
+    return fixture_run(cases, "node/image/reference");
 }

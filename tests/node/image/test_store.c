@@ -119,7 +119,7 @@ START_TEST(a_damaged_index_is_rejected_and_nothing_deleted)
 }
 END_TEST
 
-START_TEST(damaged_contents_are_reported_and_a_new_load_heals)
+START_TEST(damaged_contents_are_reported_and_repaired_by_a_reload)
 {
     struct image_store *store = fixture_store();
     struct image *image = NULL;
@@ -175,7 +175,7 @@ START_TEST(removing_a_name_and_an_image)
 }
 END_TEST
 
-START_TEST(only_what_nobody_names_is_pruned)
+START_TEST(only_unreferenced_images_are_pruned)
 {
     struct image_store *store = fixture_store();
     struct image_strings wanted = {.items = NULL};
@@ -390,7 +390,7 @@ START_TEST(threads_may_load_find_pin_and_collect_at_once)
 }
 END_TEST
 
-START_TEST(the_lock_is_not_inherited_by_what_is_executed)
+START_TEST(the_lock_is_not_inherited_across_exec)
 {
     struct image_store *store = fixture_store();
     pid_t child = fork();
@@ -413,15 +413,15 @@ int main(void)
     tcase_add_test(cases, a_store_survives_being_closed);
     tcase_add_test(cases, one_process_at_a_time);
     tcase_add_test(cases, a_damaged_index_is_rejected_and_nothing_deleted);
-    tcase_add_test(cases, damaged_contents_are_reported_and_a_new_load_heals);
+    tcase_add_test(cases, damaged_contents_are_reported_and_repaired_by_a_reload);
     tcase_add_test(cases, removing_a_name_and_an_image);
-    tcase_add_test(cases, only_what_nobody_names_is_pruned);
+    tcase_add_test(cases, only_unreferenced_images_are_pruned);
     tcase_add_test(cases, a_name_moves_to_the_newer_image);
     tcase_add_test(cases, pins_outlive_names_and_restarts);
     tcase_add_test(cases, bad_pins_are_rejected);
     tcase_add_test(cases, many_pins_stay_sorted);
     tcase_add_test(cases, debris_is_collected);
     tcase_add_test(cases, threads_may_load_find_pin_and_collect_at_once);
-    tcase_add_test(cases, the_lock_is_not_inherited_by_what_is_executed);
-    return fixture_run(cases, "image-store");
+    tcase_add_test(cases, the_lock_is_not_inherited_across_exec);
+    return fixture_run(cases, "node/image/store");
 }

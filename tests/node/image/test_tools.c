@@ -104,7 +104,7 @@ START_TEST(skopeo_archives_load)
 }
 END_TEST
 
-START_TEST(truncated_at_every_4_KiB_skopeos_archives_are_rejected)
+START_TEST(truncated_skopeo_archives_are_rejected)
 {
     make_layout();
     shell("cd $D; skopeo --insecure-policy copy -q --tmpdir $D oci:lay:web "
@@ -142,6 +142,6 @@ int main(void)
     TCase *cases = tcase_create("tools");
     tcase_add_test(cases, umoci_layouts_load);
     tcase_add_test(cases, skopeo_archives_load);
-    tcase_add_test(cases, truncated_at_every_4_KiB_skopeos_archives_are_rejected);
-    return fixture_run(cases, "image-tools");
+    tcase_add_test(cases, truncated_skopeo_archives_are_rejected);
+    return fixture_run(cases, "node/image/tools");
 }

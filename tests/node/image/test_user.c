@@ -115,7 +115,7 @@ START_TEST(bad_users_are_explained)
 }
 END_TEST
 
-START_TEST(an_image_without_files_still_has_numbers)
+START_TEST(numeric_users_work_without_passwd)
 {
     struct image_store *store = fixture_store();
     struct image *image = image_of(store, NULL, 0);
@@ -134,7 +134,7 @@ START_TEST(an_image_without_files_still_has_numbers)
 END_TEST
 
 /* Reads `path` from images of up to three layers, and expects what overlayfs would show. */
-START_TEST(files_are_seen_as_overlayfs_shows_them)
+START_TEST(files_resolve_as_in_overlayfs)
 {
     static const struct {
         struct entry layers[3][4]; /* Bottom layer first. */
@@ -252,8 +252,8 @@ int main(void)
     TCase *cases = tcase_create("user");
     tcase_add_test(cases, users_resolve_as_in_docker);
     tcase_add_test(cases, bad_users_are_explained);
-    tcase_add_test(cases, an_image_without_files_still_has_numbers);
-    tcase_add_test(cases, files_are_seen_as_overlayfs_shows_them);
+    tcase_add_test(cases, numeric_users_work_without_passwd);
+    tcase_add_test(cases, files_resolve_as_in_overlayfs);
     tcase_add_test(cases, huge_files_and_lines_are_bounded);
-    return fixture_run(cases, "image-user");
+    return fixture_run(cases, "node/image/user");
 }

@@ -7,7 +7,7 @@
 #include "ip_pool.h"
 #include "network/podnet.h"
 
-START_TEST(every_address_once)
+START_TEST(every_address_is_allocated_once)
 {
     struct pool pool;
     bool seen[16] = {false};
@@ -25,7 +25,7 @@ START_TEST(every_address_once)
 }
 END_TEST
 
-START_TEST(a_freed_address_rests)
+START_TEST(a_freed_address_is_not_reused_immediately)
 {
     struct pool pool;
     pool_init(&pool, 256);
@@ -38,7 +38,7 @@ START_TEST(a_freed_address_rests)
 }
 END_TEST
 
-START_TEST(what_cannot_be_reserved)
+START_TEST(invalid_reservations)
 {
     static const uint32_t offsets[] = {0, 1, 15, 16, 1000, UINT32_MAX};
     struct pool pool;
@@ -133,11 +133,11 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("podnet_pool");
+    Suite *suite = suite_create("node/network/ip_pool");
     TCase *tcase = tcase_create("pool");
-    tcase_add_test(tcase, every_address_once);
-    tcase_add_test(tcase, a_freed_address_rests);
-    tcase_add_test(tcase, what_cannot_be_reserved);
+    tcase_add_test(tcase, every_address_is_allocated_once);
+    tcase_add_test(tcase, a_freed_address_is_not_reused_immediately);
+    tcase_add_test(tcase, invalid_reservations);
     tcase_add_loop_test(tcase, any_order_of_calls, 0, 20);
     tcase_add_loop_test(tcase, subnets_are_parsed, 0, (int)(sizeof(subnets) / sizeof(subnets[0])));
     suite_add_tcase(suite, tcase);

@@ -82,7 +82,7 @@ static bool reaches(const struct scene *scene, int from, const struct address *t
     return !place_is_cut_off(from < 0 ? scene->node : scene->pods[from], to, port);
 }
 
-START_TEST(only_what_is_granted_comes_in)
+START_TEST(only_allowed_ingress_passes)
 {
     struct scene scene;
     struct error error = ERROR_INIT;
@@ -106,7 +106,7 @@ START_TEST(only_what_is_granted_comes_in)
 }
 END_TEST
 
-START_TEST(only_what_is_granted_goes_out)
+START_TEST(only_allowed_egress_passes)
 {
     struct scene scene;
     set_up(&scene);
@@ -126,7 +126,7 @@ START_TEST(only_what_is_granted_goes_out)
 }
 END_TEST
 
-START_TEST(a_new_pod_waits_until_it_is_known)
+START_TEST(a_new_pod_is_blocked_until_its_rules_exist)
 {
     struct scene scene;
     set_up(&scene);
@@ -184,12 +184,12 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("fences");
+    Suite *suite = suite_create("node/network/network_policy");
     TCase *tcase = tcase_create("fences");
     tcase_set_timeout(tcase, 60);
-    tcase_add_test(tcase, only_what_is_granted_comes_in);
-    tcase_add_test(tcase, only_what_is_granted_goes_out);
-    tcase_add_test(tcase, a_new_pod_waits_until_it_is_known);
+    tcase_add_test(tcase, only_allowed_ingress_passes);
+    tcase_add_test(tcase, only_allowed_egress_passes);
+    tcase_add_test(tcase, a_new_pod_is_blocked_until_its_rules_exist);
     tcase_add_test(tcase, thousands_of_ranges_fit_into_one_rule);
     tcase_add_loop_test(tcase, a_failing_tenant_is_isolated_alone, 0, 2);
     suite_add_tcase(suite, tcase);

@@ -43,7 +43,7 @@ static void tear_down(struct scene *scene)
     podnet_close(scene->world_network);
 }
 
-START_TEST(the_world_sees_the_node)
+START_TEST(outbound_traffic_is_masqueraded)
 {
     struct scene scene;
     struct address peer;
@@ -58,7 +58,7 @@ START_TEST(the_world_sees_the_node)
 END_TEST
 
 /* The table would drop responses to those ports. */
-START_TEST(nothing_leaves_from_a_port_of_the_cluster)
+START_TEST(masquerading_avoids_cluster_ports)
 {
     struct scene scene;
     set_up(&scene, NULL, 0);
@@ -70,7 +70,7 @@ START_TEST(nothing_leaves_from_a_port_of_the_cluster)
 }
 END_TEST
 
-START_TEST(pods_see_each_other_as_they_are)
+START_TEST(pod_to_pod_traffic_keeps_its_source)
 {
     struct scene scene;
     struct address peer;
@@ -180,7 +180,7 @@ static void expect_page(int from, const struct address *address, uint16_t port, 
     ck_assert(seen == NULL || address_equal(&peer, seen));
 }
 
-START_TEST(a_published_port_leads_to_the_pod)
+START_TEST(a_host_port_forwards_to_the_pod)
 {
     static const struct podnet_port ports[] = {
         {.host = {.port = 8080}, .pod_port = 80, .protocol = IPPROTO_TCP}};
@@ -207,7 +207,7 @@ START_TEST(a_published_port_leads_to_the_pod)
 }
 END_TEST
 
-START_TEST(a_port_of_one_address)
+START_TEST(a_host_port_on_one_address)
 {
     struct scene scene;
     struct podnet_port port = {.pod_port = 80, .protocol = IPPROTO_TCP};
@@ -301,7 +301,7 @@ START_TEST(udp_clients_follow_the_port)
 END_TEST
 
 /* Otherwise a pod could become the host's default router. */
-START_TEST(the_node_ignores_routers_among_pods)
+START_TEST(the_host_ignores_router_advertisements_from_pods)
 {
     struct scene scene;
     char text[8] = "";
@@ -317,20 +317,20 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("podnet_rules");
+    Suite *suite = suite_create("node/network/pod_rules");
     TCase *tcase = tcase_create("rules");
     tcase_set_timeout(tcase, 60);
-    tcase_add_test(tcase, the_world_sees_the_node);
-    tcase_add_test(tcase, nothing_leaves_from_a_port_of_the_cluster);
-    tcase_add_test(tcase, pods_see_each_other_as_they_are);
+    tcase_add_test(tcase, outbound_traffic_is_masqueraded);
+    tcase_add_test(tcase, masquerading_avoids_cluster_ports);
+    tcase_add_test(tcase, pod_to_pod_traffic_keeps_its_source);
     tcase_add_test(tcase, a_neighbor_does_not_reach_pods);
     tcase_add_test(tcase, pods_do_not_reach_the_agents_of_other_nodes);
-    tcase_add_test(tcase, a_published_port_leads_to_the_pod);
-    tcase_add_test(tcase, a_port_of_one_address);
+    tcase_add_test(tcase, a_host_port_forwards_to_the_pod);
+    tcase_add_test(tcase, a_host_port_on_one_address);
     tcase_add_test(tcase, the_node_keeps_its_own_ports);
     tcase_add_test(tcase, a_firewall_that_drops_is_noticed);
     tcase_add_test(tcase, udp_clients_follow_the_port);
-    tcase_add_test(tcase, the_node_ignores_routers_among_pods);
+    tcase_add_test(tcase, the_host_ignores_router_advertisements_from_pods);
     tcase_add_loop_test(tcase, pods_do_not_reach_the_ports_of_their_node, 0, 2);
     tcase_add_test(tcase, a_pod_cannot_forge_its_source_under_loose_rp_filter);
     suite_add_tcase(suite, tcase);

@@ -47,7 +47,7 @@ START_TEST(pods_reach_node_and_each_other)
 }
 END_TEST
 
-START_TEST(a_dropped_namespace_is_a_detached_pod)
+START_TEST(deleting_a_namespace_detaches_the_pod)
 {
     struct address first;
     struct address again;
@@ -70,7 +70,7 @@ START_TEST(a_dropped_namespace_is_a_detached_pod)
 }
 END_TEST
 
-START_TEST(taken_addresses_are_not_given)
+START_TEST(used_addresses_are_not_allocated)
 {
     struct address a;
     struct address other;
@@ -136,7 +136,7 @@ START_TEST(the_bridge_is_adopted)
 }
 END_TEST
 
-START_TEST(what_is_no_bridge_is_left_alone)
+START_TEST(a_foreign_link_with_the_same_name_is_left_alone)
 {
     struct podnet_config config = {.name = "lo"};
     struct podnet *podnet;
@@ -221,7 +221,7 @@ START_TEST(routes_of_an_earlier_agent_stay_until_the_network_is_settled)
 }
 END_TEST
 
-START_TEST(of_two_with_one_subnet_the_first_counts)
+START_TEST(the_first_of_two_nodes_with_one_subnet_wins)
 {
     struct address one, two;
     struct error error = ERROR_INIT;
@@ -298,7 +298,7 @@ static int forwards(void)
     return digit - '0';
 }
 
-START_TEST(forwarding_is_left_as_it_was)
+START_TEST(forwarding_is_restored)
 {
     struct error error = ERROR_INIT;
     place_enter(place_new());
@@ -319,21 +319,21 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("podnet");
+    Suite *suite = suite_create("node/network/podnet");
     TCase *tcase = tcase_create("podnet");
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, pods_reach_node_and_each_other);
-    tcase_add_test(tcase, a_dropped_namespace_is_a_detached_pod);
-    tcase_add_test(tcase, taken_addresses_are_not_given);
+    tcase_add_test(tcase, deleting_a_namespace_detaches_the_pod);
+    tcase_add_test(tcase, used_addresses_are_not_allocated);
     tcase_add_test(tcase, first_connections_are_not_delayed);
     tcase_add_test(tcase, the_bridge_is_adopted);
-    tcase_add_test(tcase, what_is_no_bridge_is_left_alone);
+    tcase_add_test(tcase, a_foreign_link_with_the_same_name_is_left_alone);
     tcase_add_test(tcase, routes_are_set_replaced_and_removed);
     tcase_add_test(tcase, routes_of_an_earlier_agent_stay_until_the_network_is_settled);
-    tcase_add_test(tcase, of_two_with_one_subnet_the_first_counts);
+    tcase_add_test(tcase, the_first_of_two_nodes_with_one_subnet_wins);
     tcase_add_test(tcase, an_empty_network_moves);
     tcase_add_test(tcase, nodes_reach_each_others_pods);
-    tcase_add_test(tcase, forwarding_is_left_as_it_was);
+    tcase_add_test(tcase, forwarding_is_restored);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

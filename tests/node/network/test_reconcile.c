@@ -57,7 +57,7 @@ static void strike(const char *blow)
     ck_assert_int_eq(system(command), 0);
 }
 
-START_TEST(what_is_removed_is_made_again)
+START_TEST(removed_state_is_restored)
 {
     static const struct podnet_port ports[] = {
         {.host = {.port = 8080}, .pod_port = 80, .protocol = 6}};
@@ -88,7 +88,7 @@ START_TEST(what_is_removed_is_made_again)
 END_TEST
 
 /* The kernel reports thousands of elements, which overflows the socket buffer. */
-START_TEST(a_large_table_is_made_again_once)
+START_TEST(a_large_table_is_restored_once)
 {
     enum { FRONTENDS_COUNT = 50, BACKENDS_COUNT = 10 };
     static struct podnet_backend backends[BACKENDS_COUNT];
@@ -118,12 +118,12 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("podnet_watch");
+    Suite *suite = suite_create("node/network/reconcile");
     TCase *tcase = tcase_create("watch");
     tcase_set_timeout(tcase, 60);
-    tcase_add_loop_test(tcase, what_is_removed_is_made_again, 0,
+    tcase_add_loop_test(tcase, removed_state_is_restored, 0,
                         (int)(sizeof(blows) / sizeof(blows[0])));
-    tcase_add_test(tcase, a_large_table_is_made_again_once);
+    tcase_add_test(tcase, a_large_table_is_restored_once);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

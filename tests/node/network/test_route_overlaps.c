@@ -52,7 +52,7 @@ static const char *overlap_of(struct podnet *podnet)
 static const char *const same_subnets[] = {OWN_SUBNET, PEER_SUBNET, PLACE_VIRTUALS};
 
 /* The second half of the iterations uses NetworkManager's default metric. */
-START_TEST(a_route_of_the_node_is_never_replaced)
+START_TEST(a_host_route_is_never_replaced)
 {
     char route[100], is_used[200];
     const char *subnet = same_subnets[_i % 3];
@@ -100,7 +100,7 @@ static const struct {
     {"0.0.0.0/1 via 10.77.0.1", ""},
 };
 
-START_TEST(an_overlap_is_reported_while_the_route_is_there)
+START_TEST(an_overlap_is_reported_while_the_route_exists)
 {
     enter_node();
     struct podnet *podnet = start();
@@ -128,7 +128,7 @@ static const struct {
     {OWN_SUBNET, ""}, /* An agent restart. */
 };
 
-START_TEST(pods_get_no_subnet_that_the_node_uses)
+START_TEST(pod_subnets_avoid_host_routes)
 {
     struct address subnet;
     uint8_t prefix_bits;
@@ -145,14 +145,14 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("podnet_routes");
+    Suite *suite = suite_create("node/network/route_overlaps");
     TCase *tcase = tcase_create("routes");
     tcase_set_timeout(tcase, 60);
-    tcase_add_loop_test(tcase, a_route_of_the_node_is_never_replaced, 0, 6);
+    tcase_add_loop_test(tcase, a_host_route_is_never_replaced, 0, 6);
     tcase_add_test(tcase, a_route_of_an_older_version_does_not_hide_the_new_one);
-    tcase_add_loop_test(tcase, an_overlap_is_reported_while_the_route_is_there, 0,
+    tcase_add_loop_test(tcase, an_overlap_is_reported_while_the_route_exists, 0,
                         (int)(sizeof(overlaps) / sizeof(overlaps[0])));
-    tcase_add_loop_test(tcase, pods_get_no_subnet_that_the_node_uses, 0,
+    tcase_add_loop_test(tcase, pod_subnets_avoid_host_routes, 0,
                         (int)(sizeof(choices) / sizeof(choices[0])));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -128,7 +128,7 @@ START_TEST(connections_are_spread_over_backends)
 }
 END_TEST
 
-START_TEST(a_client_can_keep_its_backend)
+START_TEST(session_affinity)
 {
     struct scene scene;
     set_up(&scene, SOCK_STREAM);
@@ -141,7 +141,7 @@ START_TEST(a_client_can_keep_its_backend)
 }
 END_TEST
 
-START_TEST(nobody_behind_an_address_is_told_at_once)
+START_TEST(a_service_without_backends_rejects_immediately)
 {
     struct scene scene;
     set_up(&scene, SOCK_STREAM);
@@ -161,7 +161,7 @@ START_TEST(nobody_behind_an_address_is_told_at_once)
 }
 END_TEST
 
-START_TEST(a_port_of_the_node)
+START_TEST(node_port)
 {
     struct scene scene;
     struct address peer;
@@ -188,7 +188,7 @@ START_TEST(a_port_of_the_node)
 }
 END_TEST
 
-START_TEST(a_port_can_be_for_the_node_and_its_pods_only)
+START_TEST(a_port_can_be_limited_to_the_node_and_its_pods)
 {
     struct scene scene;
     set_up(&scene, SOCK_STREAM);
@@ -209,7 +209,7 @@ START_TEST(a_port_can_be_for_the_node_and_its_pods_only)
 END_TEST
 
 /* An external client connects to a node port whose backend is also external. */
-START_TEST(who_is_no_pod_responses_by_the_way_the_question_came)
+START_TEST(external_backends_reply_through_the_node)
 {
     struct scene scene;
     struct address server, peer;
@@ -238,7 +238,7 @@ START_TEST(who_is_no_pod_responses_by_the_way_the_question_came)
 }
 END_TEST
 
-START_TEST(an_address_goes_from_one_owner_to_another)
+START_TEST(an_address_moves_between_owners)
 {
     struct scene scene;
     struct error error = ERROR_INIT;
@@ -253,7 +253,7 @@ START_TEST(an_address_goes_from_one_owner_to_another)
 }
 END_TEST
 
-START_TEST(the_table_of_an_earlier_agent_stands_until_the_new_one_knows)
+START_TEST(the_previous_table_stays_until_the_new_agent_is_ready)
 {
     struct scene scene;
     struct error error = ERROR_INIT;
@@ -273,7 +273,7 @@ START_TEST(the_table_of_an_earlier_agent_stands_until_the_new_one_knows)
 }
 END_TEST
 
-START_TEST(what_is_removed_is_made_again)
+START_TEST(removed_rules_are_restored)
 {
     struct scene scene;
     struct error error = ERROR_INIT;
@@ -301,7 +301,7 @@ static void expect_datagram(int client, int listener)
     ck_assert_msg(recv(listener, &byte, 1, 0) == 1, "%s", strerror(errno));
 }
 
-START_TEST(udp_clients_follow)
+START_TEST(udp_clients_follow_backend_changes)
 {
     struct scene scene;
     set_up(&scene, SOCK_DGRAM);
@@ -327,7 +327,7 @@ START_TEST(udp_clients_follow)
 END_TEST
 
 /* The pods' DNS server listens on the gateway, and systemd-resolved on a loopback address. */
-START_TEST(port_53_is_shared_with_the_name_server_of_the_pods)
+START_TEST(port_53_is_shared_with_the_pod_dns_server)
 {
     const int type = _i == 0 ? SOCK_STREAM : SOCK_DGRAM;
     const struct address loopback = address_of(0x7f000035);
@@ -360,7 +360,7 @@ START_TEST(port_53_is_shared_with_the_name_server_of_the_pods)
 }
 END_TEST
 
-START_TEST(the_name_server_keeps_its_port_when_the_gateway_moves)
+START_TEST(the_dns_server_keeps_its_port_when_the_gateway_moves)
 {
     const struct podnet_backend backend = {.ip = 0x0a4d0909, .port = 53};
     const struct address subnet = address_of(0x0a4d0300);
@@ -385,21 +385,21 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("podnet_frontends");
+    Suite *suite = suite_create("node/network/service_rules");
     TCase *tcase = tcase_create("frontends");
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, connections_are_spread_over_backends);
-    tcase_add_test(tcase, a_client_can_keep_its_backend);
-    tcase_add_test(tcase, nobody_behind_an_address_is_told_at_once);
-    tcase_add_test(tcase, a_port_of_the_node);
-    tcase_add_test(tcase, a_port_can_be_for_the_node_and_its_pods_only);
-    tcase_add_test(tcase, who_is_no_pod_responses_by_the_way_the_question_came);
-    tcase_add_test(tcase, an_address_goes_from_one_owner_to_another);
-    tcase_add_test(tcase, the_table_of_an_earlier_agent_stands_until_the_new_one_knows);
-    tcase_add_test(tcase, what_is_removed_is_made_again);
-    tcase_add_test(tcase, udp_clients_follow);
-    tcase_add_loop_test(tcase, port_53_is_shared_with_the_name_server_of_the_pods, 0, 2);
-    tcase_add_test(tcase, the_name_server_keeps_its_port_when_the_gateway_moves);
+    tcase_add_test(tcase, session_affinity);
+    tcase_add_test(tcase, a_service_without_backends_rejects_immediately);
+    tcase_add_test(tcase, node_port);
+    tcase_add_test(tcase, a_port_can_be_limited_to_the_node_and_its_pods);
+    tcase_add_test(tcase, external_backends_reply_through_the_node);
+    tcase_add_test(tcase, an_address_moves_between_owners);
+    tcase_add_test(tcase, the_previous_table_stays_until_the_new_agent_is_ready);
+    tcase_add_test(tcase, removed_rules_are_restored);
+    tcase_add_test(tcase, udp_clients_follow_backend_changes);
+    tcase_add_loop_test(tcase, port_53_is_shared_with_the_pod_dns_server, 0, 2);
+    tcase_add_test(tcase, the_dns_server_keeps_its_port_when_the_gateway_moves);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

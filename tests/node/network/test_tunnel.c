@@ -1,6 +1,6 @@
 /* Tests that the pods of two nodes separated by a router reach each other over VXLAN, or over
- * WireGuard if the kernel has it (`test_network_tunnel wireguard`; see tests/vm/test). Both nodes are
- * attached to the router like pods. */
+ * WireGuard if the kernel has it (`test_network_tunnel wireguard`; see tests/vm/test). Both nodes
+ * are attached to the router like pods. */
 #include <check.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -126,7 +126,7 @@ static void restart(struct side *side, const char *cidr)
     ck_assert_msg(podnet_sync(side->network, &error) == 0, "%s", error.message);
 }
 
-START_TEST(wireguard_outlives_agents_devices_and_keys)
+START_TEST(wireguard_survives_restarts_and_key_changes)
 {
     static const char cidr_one[] = "10.77.1.0/24", cidr_two[] = "10.77.2.0/24";
     uint8_t key[PODNET_KEY_BYTES], again[PODNET_KEY_BYTES];
@@ -213,7 +213,7 @@ static enum podnet_path way_with(const struct side *side, const struct side *oth
     return way;
 }
 
-START_TEST(who_asks_for_encryption_gets_it_on_one_link)
+START_TEST(encryption_applies_on_a_direct_link)
 {
     static const char cidr_one[] = "10.77.1.0/24", cidr_two[] = "10.77.2.0/24";
     struct side one, two;
@@ -236,7 +236,7 @@ START_TEST(who_asks_for_encryption_gets_it_on_one_link)
 END_TEST
 
 /* NetworkPolicies let a gateway's address through, and the WireGuard device has that address. */
-START_TEST(a_service_does_not_lend_the_gateway_address)
+START_TEST(service_traffic_does_not_use_the_gateway_address)
 {
     static const char cidr_one[] = "10.77.1.0/24", cidr_two[] = "10.77.2.0/24";
     struct side one, two;
@@ -279,16 +279,16 @@ END_TEST
 
 int main(int count, char **arguments)
 {
-    Suite *suite = suite_create("podnet_tunnel");
+    Suite *suite = suite_create("node/network/tunnel");
     TCase *tcase = tcase_create("tunnel");
     tcase_set_timeout(tcase, 60);
     if (count > 1 && strcmp(arguments[1], "wireguard") == 0) {
-        tcase_add_test(tcase, wireguard_outlives_agents_devices_and_keys);
-        tcase_add_loop_test(tcase, a_service_does_not_lend_the_gateway_address, 1, 2);
-        tcase_add_test(tcase, who_asks_for_encryption_gets_it_on_one_link);
+        tcase_add_test(tcase, wireguard_survives_restarts_and_key_changes);
+        tcase_add_loop_test(tcase, service_traffic_does_not_use_the_gateway_address, 1, 2);
+        tcase_add_test(tcase, encryption_applies_on_a_direct_link);
     }
     tcase_add_test(tcase, pods_behind_a_router_reach_each_other);
-    tcase_add_loop_test(tcase, a_service_does_not_lend_the_gateway_address, 0, 1);
+    tcase_add_loop_test(tcase, service_traffic_does_not_use_the_gateway_address, 0, 1);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -40,7 +40,7 @@ START_TEST(challenges_are_found)
 }
 END_TEST
 
-START_TEST(a_value_without_end_is_rejected)
+START_TEST(an_unterminated_value_is_rejected)
 {
     char value[CHALLENGE_TEXT_BYTES_MAX * 2] = "Bearer realm=\"";
     struct challenge challenge;
@@ -54,10 +54,10 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("registry challenge");
+    Suite *suite = suite_create("node/registry/challenge");
     TCase *tcase = tcase_create("all");
     tcase_add_loop_test(tcase, challenges_are_found, 0, COUNT(rows));
-    tcase_add_test(tcase, a_value_without_end_is_rejected);
+    tcase_add_test(tcase, an_unterminated_value_is_rejected);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -178,7 +178,7 @@ static int ask(const char *config, long offset_bytes)
 #define BASIC    "Authorization: Basic bWU6c2VjcmV0\r\n" /* me:secret */
 #define CONFIG   "configs: {'127.0.0.1:%d': {auth: {username: me, password: secret}}}\n"
 
-START_TEST(a_token_is_got_once_and_shown)
+START_TEST(a_token_is_fetched_once_and_reused)
 {
     static const struct turn turns[] = {
         {MANIFEST, "Authorization",
@@ -195,7 +195,7 @@ START_TEST(a_token_is_got_once_and_shown)
 }
 END_TEST
 
-START_TEST(a_password_is_shown_when_asked_for_and_not_on_a_redirect)
+START_TEST(a_password_is_sent_on_challenge_but_not_on_redirect)
 {
     static const struct turn turns[] = {
         {"/v2/lib/web/blobs/sha256:ab", "Authorization",
@@ -233,7 +233,7 @@ START_TEST(each_login_of_a_pod_is_tried)
 }
 END_TEST
 
-START_TEST(a_part_is_asked_for_and_checked)
+START_TEST(ranges_are_requested_and_checked)
 {
     static const struct {
         const char *response;
@@ -291,7 +291,7 @@ START_TEST(rejections_have_a_reason)
 }
 END_TEST
 
-START_TEST(a_wrong_password_is_not_tried_for_ever)
+START_TEST(a_wrong_password_is_not_retried_forever)
 {
     static const struct turn turns[] = {
         {MANIFEST, NULL, "HTTP/1.1 401 Who\r\nWWW-Authenticate: Basic realm=x\r\n\r\n"},
@@ -305,7 +305,7 @@ START_TEST(a_wrong_password_is_not_tried_for_ever)
 }
 END_TEST
 
-START_TEST(a_busy_registry_gets_its_pause)
+START_TEST(a_busy_registry_gets_a_backoff)
 {
     static const struct turn turns[] = {
         {MANIFEST, NULL, "HTTP/1.1 429 Busy\r\nRetry-After: 1\r\n\r\n"},
@@ -317,7 +317,7 @@ START_TEST(a_busy_registry_gets_its_pause)
 }
 END_TEST
 
-START_TEST(redirects_in_a_circle_end)
+START_TEST(redirect_loops_are_rejected)
 {
     static const struct turn turns[] = {
         {MANIFEST, NULL, "HTTP/1.1 302 There\r\nLocation: /a\r\n\r\n"},
@@ -334,7 +334,7 @@ START_TEST(redirects_in_a_circle_end)
 }
 END_TEST
 
-START_TEST(mirrors_are_asked_first)
+START_TEST(mirrors_are_tried_first)
 {
     static const struct turn turns[] = {
         {"GET /hub/lib/web/manifests/1 ", NULL, "HTTP/1.1 404 No\r\n\r\n"},
@@ -386,18 +386,18 @@ int main(void)
 {
     (void)signal(SIGPIPE, SIG_IGN);
     (void)setenv("SSL_CERT_FILE", "/dev/null", 1); /* Loading all roots is slow. */
-    Suite *suite = suite_create("registry");
+    Suite *suite = suite_create("node/registry");
     TCase *tcase = tcase_create("all");
     tcase_set_timeout(tcase, 60);
-    tcase_add_test(tcase, a_token_is_got_once_and_shown);
-    tcase_add_test(tcase, a_password_is_shown_when_asked_for_and_not_on_a_redirect);
+    tcase_add_test(tcase, a_token_is_fetched_once_and_reused);
+    tcase_add_test(tcase, a_password_is_sent_on_challenge_but_not_on_redirect);
     tcase_add_test(tcase, each_login_of_a_pod_is_tried);
-    tcase_add_test(tcase, a_part_is_asked_for_and_checked);
+    tcase_add_test(tcase, ranges_are_requested_and_checked);
     tcase_add_loop_test(tcase, rejections_have_a_reason, 0, COUNT(rejections));
-    tcase_add_test(tcase, a_wrong_password_is_not_tried_for_ever);
-    tcase_add_test(tcase, a_busy_registry_gets_its_pause);
-    tcase_add_test(tcase, redirects_in_a_circle_end);
-    tcase_add_test(tcase, mirrors_are_asked_first);
+    tcase_add_test(tcase, a_wrong_password_is_not_retried_forever);
+    tcase_add_test(tcase, a_busy_registry_gets_a_backoff);
+    tcase_add_test(tcase, redirect_loops_are_rejected);
+    tcase_add_test(tcase, mirrors_are_tried_first);
     tcase_add_loop_test(tcase, a_wrong_configuration_is_rejected, 0, COUNT(configs));
     tcase_add_loop_test(tcase, a_local_registry_must_be_listed, 0,
                         sizeof(unlisted) / sizeof(unlisted[0]));

@@ -93,7 +93,7 @@ static void begin_pod(struct rig *rig, const char *script, bool terminal, bool o
 }
 
 /* The first client sees earlier output, and detaching does not affect the container. */
-START_TEST(a_terminal_outlives_those_who_look_at_it)
+START_TEST(a_terminal_outlives_its_clients)
 {
     struct rig rig;
     struct talk talk, other;
@@ -122,7 +122,7 @@ START_TEST(a_terminal_outlives_those_who_look_at_it)
 }
 END_TEST
 
-START_TEST(input_once_ends_with_the_first)
+START_TEST(stdin_once_closes_with_the_first_client)
 {
     struct rig rig;
     struct talk talk;
@@ -139,7 +139,7 @@ START_TEST(input_once_ends_with_the_first)
 END_TEST
 
 /* For example, the agent died. */
-START_TEST(input_once_ends_when_the_first_vanishes)
+START_TEST(stdin_once_closes_when_the_first_client_dies)
 {
     struct rig rig;
     struct talk talk;
@@ -153,7 +153,7 @@ START_TEST(input_once_ends_when_the_first_vanishes)
 }
 END_TEST
 
-START_TEST(nothing_is_left_out_for_who_is_slow)
+START_TEST(a_slow_client_loses_no_output)
 {
     struct rig rig;
     struct talk talk;
@@ -174,7 +174,7 @@ START_TEST(nothing_is_left_out_for_who_is_slow)
 END_TEST
 
 /* A client that stops reading blocks the container for only a few seconds. */
-START_TEST(who_takes_nothing_is_detached)
+START_TEST(a_stalled_client_is_detached)
 {
     struct rig rig;
     struct talk talk;
@@ -210,7 +210,7 @@ static bool has_left(struct rig *rig, void *user)
 
 /* An ephemeral container sees its target's processes, survives an agent restart and runs once. It
  * changes neither the pod's phase nor the default container. */
-START_TEST(a_container_is_added)
+START_TEST(an_ephemeral_container_is_added)
 {
     struct rig rig;
     struct rig_spec spec;
@@ -256,15 +256,15 @@ END_TEST
 
 static Suite *suite(void)
 {
-    Suite *suite = suite_create("runtime_attach");
+    Suite *suite = suite_create("node/runtime/attach");
     TCase *tcase = tcase_create("attach");
     tcase_set_timeout(tcase, 120);
-    tcase_add_test(tcase, a_terminal_outlives_those_who_look_at_it);
-    tcase_add_test(tcase, input_once_ends_with_the_first);
-    tcase_add_test(tcase, input_once_ends_when_the_first_vanishes);
-    tcase_add_test(tcase, nothing_is_left_out_for_who_is_slow);
-    tcase_add_test(tcase, who_takes_nothing_is_detached);
-    tcase_add_test(tcase, a_container_is_added);
+    tcase_add_test(tcase, a_terminal_outlives_its_clients);
+    tcase_add_test(tcase, stdin_once_closes_with_the_first_client);
+    tcase_add_test(tcase, stdin_once_closes_when_the_first_client_dies);
+    tcase_add_test(tcase, a_slow_client_loses_no_output);
+    tcase_add_test(tcase, a_stalled_client_is_detached);
+    tcase_add_test(tcase, an_ephemeral_container_is_added);
     suite_add_tcase(suite, tcase);
     return suite;
 }

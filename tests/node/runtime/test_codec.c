@@ -267,7 +267,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("runtime_codec");
+    Suite *suite = suite_create("node/runtime/codec");
     TCase *tcase = tcase_create("codec");
     tcase_add_checked_fixture(tcase, NULL, teardown);
     tcase_add_loop_test(tcase, specs_and_records_match_the_previous_version, 0, VARIANTS_COUNT);

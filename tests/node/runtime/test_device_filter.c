@@ -54,7 +54,7 @@ static int open_in(const char *directory, unsigned major, unsigned minor)
     return WEXITSTATUS(status);
 }
 
-START_TEST(only_what_is_allowed_can_be_opened)
+START_TEST(only_allowed_devices_can_be_opened)
 {
     const struct runtime_device kmsg = {.path = "/dev/kmsg", .major = 1, .minor = 11, .mode = 0600};
     const struct runtime_container plain = {.name = "plain"};
@@ -76,10 +76,10 @@ END_TEST
 
 int main(void)
 {
-    Suite *s = suite_create("runtime_device_filter");
+    Suite *s = suite_create("node/runtime/device_filter");
     TCase *c = tcase_create("filter");
     tcase_add_checked_fixture(c, set_up, tear_down);
-    tcase_add_test(c, only_what_is_allowed_can_be_opened);
+    tcase_add_test(c, only_allowed_devices_can_be_opened);
     suite_add_tcase(s, c);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_ENV);

@@ -15,7 +15,7 @@ static const struct runtime_container plain = {.name = "plain"};
 static const struct runtime_container with_devices = {
     .name = "with", .devices = given, .devices_count = 2};
 
-START_TEST(rules_are_text_for_v1)
+START_TEST(rules_are_formatted_for_cgroup_v1)
 {
     struct device_rule rules[DEVICE_RULES_MAX];
     char all[1024] = "";
@@ -119,7 +119,7 @@ static const struct {
     {&with_devices, CHAR, READ, 254, 1048575, false},
 };
 
-START_TEST(programs_allow_what_the_rules_do)
+START_TEST(programs_match_the_rules)
 {
     struct device_rule rules[DEVICE_RULES_MAX];
     struct bpf_insn program[DEVICE_PROGRAM_MAX];
@@ -134,7 +134,7 @@ START_TEST(programs_allow_what_the_rules_do)
 }
 END_TEST
 
-START_TEST(the_most_devices_fit)
+START_TEST(the_maximum_number_of_devices_fits)
 {
     struct device_rule rules[DEVICE_RULES_MAX];
     struct bpf_insn program[DEVICE_PROGRAM_MAX];
@@ -150,12 +150,12 @@ END_TEST
 
 int main(void)
 {
-    Suite *s = suite_create("runtime_device_rules");
+    Suite *s = suite_create("node/runtime/device_rules");
     TCase *c = tcase_create("rules");
-    tcase_add_test(c, rules_are_text_for_v1);
-    tcase_add_loop_test(c, programs_allow_what_the_rules_do, 0,
+    tcase_add_test(c, rules_are_formatted_for_cgroup_v1);
+    tcase_add_loop_test(c, programs_match_the_rules, 0,
                         (int)(sizeof(accesses) / sizeof(accesses[0])));
-    tcase_add_test(c, the_most_devices_fit);
+    tcase_add_test(c, the_maximum_number_of_devices_fits);
     suite_add_tcase(s, c);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_ENV);

@@ -218,7 +218,7 @@ static void list_values(size_t (*make)(const struct runtime_container *, struct 
     }
 }
 
-START_TEST(limits_become_values)
+START_TEST(limits_become_cgroup_values)
 {
     struct runtime_container container = {.resources = limits[_i].resources,
                                           .privileged = limits[_i].privileged};
@@ -319,7 +319,7 @@ START_TEST(a_single_file_is_emptied)
 END_TEST
 
 /* Output that cannot be written is counted, and a note marks the gap. */
-START_TEST(lost_output_is_owned_up_to)
+START_TEST(lost_output_is_reported)
 {
     char path[512];
     char away[512];
@@ -390,7 +390,7 @@ END_TEST
 #define COUNT(table) (int)(sizeof(table) / sizeof((table)[0]))
 
 /* A container that floods its log is throttled, but a single burst is not. */
-START_TEST(a_flood_waits)
+START_TEST(a_flood_is_throttled)
 {
     const uint64_t mib = 1 << 20;
     struct shim shim = {.epoll_fd = -1};
@@ -413,19 +413,19 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("runtime_disk");
+    Suite *suite = suite_create("node/runtime/disk");
     TCase *tcase = tcase_create("disk");
     tcase_add_checked_fixture(tcase, make_dir, remove_own_dir);
     tcase_add_test(tcase, a_file_is_read_as_written);
     tcase_add_test(tcase, every_torn_or_flipped_file_is_noticed);
     tcase_add_test(tcase, a_failed_write_keeps_the_old_file);
     tcase_add_test(tcase, discarded_pods_are_gone_at_once);
-    tcase_add_test(tcase, a_flood_waits);
+    tcase_add_test(tcase, a_flood_is_throttled);
     tcase_add_test(tcase, one_agent_at_a_time);
-    tcase_add_loop_test(tcase, limits_become_values, 0, COUNT(limits));
+    tcase_add_loop_test(tcase, limits_become_cgroup_values, 0, COUNT(limits));
     tcase_add_test(tcase, rotation_is_exact_to_the_byte);
     tcase_add_test(tcase, a_single_file_is_emptied);
-    tcase_add_test(tcase, lost_output_is_owned_up_to);
+    tcase_add_test(tcase, lost_output_is_reported);
     tcase_add_loop_test(tcase, tails_reach_across_files, 0, COUNT(tails));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -88,7 +88,7 @@ static void begin_pod(struct rig *rig)
     rig_wait_log(rig, 1, "up");
 }
 
-START_TEST(streams_are_apart)
+START_TEST(stdout_and_stderr_are_separate)
 {
     struct rig rig;
     struct talk talk;
@@ -110,7 +110,7 @@ static bool has_asked(struct rig *rig, void *user)
     return strstr(buf_text(&((struct talk *)user)->out), "x\r\n") != NULL;
 }
 
-START_TEST(a_terminal_is_one_of_the_container)
+START_TEST(the_terminal_belongs_to_the_container)
 {
     struct rig rig;
     struct talk talk;
@@ -135,7 +135,7 @@ static size_t count_processes(struct rig *rig)
     return count;
 }
 
-START_TEST(who_hangs_up_ends_the_program)
+START_TEST(disconnecting_terminates_the_program)
 {
     struct rig rig;
     struct talk talk;
@@ -156,7 +156,7 @@ START_TEST(who_hangs_up_ends_the_program)
 }
 END_TEST
 
-START_TEST(much_output_waits_for_its_reader)
+START_TEST(large_output_waits_for_its_reader)
 {
     struct rig rig;
     struct talk talk;
@@ -205,7 +205,7 @@ START_TEST(a_namespace_has_a_budget_of_forwarded_connections)
 }
 END_TEST
 
-START_TEST(what_cannot_be_run_says_why)
+START_TEST(a_failed_exec_reports_why)
 {
     struct rig rig;
     struct talk talk = {.rig = &rig, .out = BUF_INIT, .err = BUF_INIT};
@@ -227,7 +227,7 @@ START_TEST(what_cannot_be_run_says_why)
 }
 END_TEST
 
-START_TEST(it_ends_with_its_pod)
+START_TEST(an_exec_terminates_with_its_pod)
 {
     struct rig rig;
     struct talk talk;
@@ -281,16 +281,16 @@ END_TEST
 
 static Suite *suite(void)
 {
-    Suite *suite = suite_create("runtime_exec");
+    Suite *suite = suite_create("node/runtime/exec");
     TCase *tcase = tcase_create("exec");
     tcase_set_timeout(tcase, 60);
-    tcase_add_test(tcase, streams_are_apart);
-    tcase_add_test(tcase, a_terminal_is_one_of_the_container);
-    tcase_add_test(tcase, who_hangs_up_ends_the_program);
-    tcase_add_test(tcase, much_output_waits_for_its_reader);
-    tcase_add_test(tcase, what_cannot_be_run_says_why);
+    tcase_add_test(tcase, stdout_and_stderr_are_separate);
+    tcase_add_test(tcase, the_terminal_belongs_to_the_container);
+    tcase_add_test(tcase, disconnecting_terminates_the_program);
+    tcase_add_test(tcase, large_output_waits_for_its_reader);
+    tcase_add_test(tcase, a_failed_exec_reports_why);
     tcase_add_test(tcase, a_namespace_has_a_budget_of_forwarded_connections);
-    tcase_add_test(tcase, it_ends_with_its_pod);
+    tcase_add_test(tcase, an_exec_terminates_with_its_pod);
     suite_add_tcase(suite, tcase);
     TCase *large = tcase_create("large");
     tcase_set_tags(large, "large");

@@ -452,7 +452,7 @@ static const struct {
     {sleeping_probe, ERROR_INVALID, "sleep is not valid in probes"},
 };
 
-START_TEST(a_bad_description_is_rejected)
+START_TEST(an_invalid_spec_is_rejected)
 {
     struct rig_spec spec;
     struct error error = ERROR_INIT;
@@ -468,7 +468,7 @@ START_TEST(a_bad_description_is_rejected)
 }
 END_TEST
 
-START_TEST(one_id_once)
+START_TEST(duplicate_ids_are_rejected)
 {
     struct rig_spec spec;
     struct error error;
@@ -486,7 +486,7 @@ END_TEST
 
 static Suite *suite(void)
 {
-    Suite *s = suite_create("runtime_failures");
+    Suite *s = suite_create("node/runtime/failures");
     TCase *c = tcase_create("failures");
     tcase_set_timeout(c, 120);
     tcase_add_checked_fixture(c, set_up, tear_down);
@@ -495,8 +495,8 @@ static Suite *suite(void)
     tcase_add_test(c, a_missing_first_layer_waits);
     tcase_add_loop_test(c, host_paths_are_checked, 0, COUNT(host_paths));
     tcase_add_test(c, a_pod_without_address_waits);
-    tcase_add_loop_test(c, a_bad_description_is_rejected, 0, COUNT(rejections));
-    tcase_add_test(c, one_id_once);
+    tcase_add_loop_test(c, an_invalid_spec_is_rejected, 0, COUNT(rejections));
+    tcase_add_test(c, duplicate_ids_are_rejected);
     suite_add_tcase(s, c);
     return s;
 }

@@ -38,7 +38,7 @@ static const struct {
 };
 
 /* Parses each response whole and byte by byte. */
-START_TEST(responses_are_understood_however_they_come)
+START_TEST(responses_parse_in_any_fragmentation)
 {
     for (size_t piece_bytes = 1; piece_bytes <= responses[_i].size_bytes;
          piece_bytes += responses[_i].size_bytes - 1) {
@@ -57,7 +57,7 @@ START_TEST(responses_are_understood_however_they_come)
 }
 END_TEST
 
-START_TEST(the_question_names_the_service)
+START_TEST(the_request_names_the_service)
 {
     static const char end[] =
         "\x00\x00\x0b\x00\x01\x00\x00\x00\x01\x00\x00\x00\x00\x06\x0a\x04shop";
@@ -78,11 +78,11 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("runtime/grpc_health");
+    Suite *suite = suite_create("node/runtime/grpc_health");
     TCase *tcase = tcase_create("all");
-    tcase_add_loop_test(tcase, responses_are_understood_however_they_come, 0,
+    tcase_add_loop_test(tcase, responses_parse_in_any_fragmentation, 0,
                         sizeof(responses) / sizeof(responses[0]));
-    tcase_add_test(tcase, the_question_names_the_service);
+    tcase_add_test(tcase, the_request_names_the_service);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -24,7 +24,7 @@ static void tear_down(void)
 
 /* ---- restarts */
 
-START_TEST(a_failing_container_is_restarted_with_back_off)
+START_TEST(a_failing_container_is_restarted_with_backoff)
 {
     struct rig_spec spec;
     rig_open(&rig);
@@ -91,7 +91,7 @@ END_TEST
 
 /* ---- stops */
 
-START_TEST(a_graceful_stop_ends_with_the_programs_own_code)
+START_TEST(a_graceful_stop_keeps_the_exit_code)
 {
     struct rig_spec spec;
     rig_open(&rig);
@@ -109,7 +109,7 @@ START_TEST(a_graceful_stop_ends_with_the_programs_own_code)
 }
 END_TEST
 
-START_TEST(a_stubborn_container_is_killed_after_the_grace_period)
+START_TEST(a_container_is_killed_after_the_grace_period)
 {
     struct rig_spec spec;
     rig_open(&rig);
@@ -124,7 +124,7 @@ START_TEST(a_stubborn_container_is_killed_after_the_grace_period)
 }
 END_TEST
 
-START_TEST(a_second_stop_hurries)
+START_TEST(a_second_stop_shortens_the_grace_period)
 {
     struct rig_spec spec;
     rig_open(&rig);
@@ -292,7 +292,7 @@ static void start_short(void)
 }
 
 /* The next agent learns of an exit that happened while no agent was running. */
-START_TEST(an_end_without_an_agent_is_not_lost)
+START_TEST(an_exit_without_an_agent_is_not_lost)
 {
     in_doomed_agent(start_short, "1");
     while (find_pid(1) > 0)
@@ -327,7 +327,7 @@ static void start_limited(void)
 
 /* The shim kills the pod at its deadline. An agent that has just restarted and has no new deadline
  * must not restart the pod, because another node may be running one with the same name. */
-START_TEST(an_adopted_pod_does_not_outlive_its_time)
+START_TEST(an_adopted_pod_does_not_outlive_its_deadline)
 {
     in_doomed_agent(start_limited, "1");
     pid_t pid = find_pid(1);
@@ -354,7 +354,7 @@ static void start_and_stop(void)
         uv_run(&rig.loop, UV_RUN_NOWAIT), uv_sleep(5);
 }
 
-START_TEST(a_stop_goes_on_under_the_next_agent)
+START_TEST(a_stop_continues_under_the_next_agent)
 {
     in_doomed_agent(start_and_stop, "1");
     rig_open(&rig);
@@ -541,7 +541,7 @@ END_TEST
 
 /* ---- corrupt records */
 
-START_TEST(a_damaged_description_is_put_aside)
+START_TEST(a_damaged_spec_is_set_aside)
 {
     struct rig_spec spec;
     char path[512];
@@ -569,23 +569,23 @@ END_TEST
 
 static Suite *suite(void)
 {
-    Suite *s = suite_create("runtime_life");
+    Suite *s = suite_create("node/runtime/lifecycle");
     TCase *c = tcase_create("life");
     tcase_set_timeout(c, 120);
     tcase_add_checked_fixture(c, set_up, tear_down);
-    tcase_add_test(c, a_failing_container_is_restarted_with_back_off);
+    tcase_add_test(c, a_failing_container_is_restarted_with_backoff);
     tcase_add_test(c, success_ends_an_on_failure_pod);
     tcase_add_test(c, previous_log_is_kept);
-    tcase_add_test(c, a_graceful_stop_ends_with_the_programs_own_code);
-    tcase_add_test(c, a_stubborn_container_is_killed_after_the_grace_period);
-    tcase_add_test(c, a_second_stop_hurries);
+    tcase_add_test(c, a_graceful_stop_keeps_the_exit_code);
+    tcase_add_test(c, a_container_is_killed_after_the_grace_period);
+    tcase_add_test(c, a_second_stop_shortens_the_grace_period);
     tcase_add_test(c, the_images_stop_signal_is_used);
     tcase_add_test(c, a_stop_at_any_moment_leaves_nothing);
     tcase_add_test(c, pre_stop_runs_before_the_signal);
     tcase_add_test(c, a_killed_agents_pods_are_adopted);
-    tcase_add_test(c, an_adopted_pod_does_not_outlive_its_time);
-    tcase_add_test(c, an_end_without_an_agent_is_not_lost);
-    tcase_add_test(c, a_stop_goes_on_under_the_next_agent);
+    tcase_add_test(c, an_adopted_pod_does_not_outlive_its_deadline);
+    tcase_add_test(c, an_exit_without_an_agent_is_not_lost);
+    tcase_add_test(c, a_stop_continues_under_the_next_agent);
     tcase_add_loop_test(c, an_agent_killed_during_a_start, 0, 16);
     tcase_add_test(c, a_closed_agent_leaves_its_pods);
     tcase_add_test(c, a_shim_of_another_build_is_reported);
@@ -594,7 +594,7 @@ static Suite *suite(void)
     tcase_add_test(c, shim_and_agent_killed_at_once);
     tcase_add_test(c, a_killed_pause_process_restarts_the_pod);
     tcase_add_test(c, policy_decides_after_a_reboot);
-    tcase_add_test(c, a_damaged_description_is_put_aside);
+    tcase_add_test(c, a_damaged_spec_is_set_aside);
     suite_add_tcase(s, c);
     return s;
 }

@@ -57,7 +57,7 @@ static void expect_log(const char *expected)
     mem_free(text);
 }
 
-START_TEST(a_profile_is_for_the_program_alone)
+START_TEST(a_profile_applies_only_to_the_program)
 {
     struct rig_spec spec;
     make_spec(&spec, 1, "folder/strict.json",
@@ -69,7 +69,7 @@ START_TEST(a_profile_is_for_the_program_alone)
 END_TEST
 
 /* Without no_new_privs, the filter must be installed while the process is still privileged. */
-START_TEST(a_program_that_may_gain_rights_has_it_too)
+START_TEST(a_profile_applies_without_no_new_privs)
 {
     struct rig_spec spec;
     write_profile("open.json", OPEN);
@@ -88,7 +88,7 @@ static bool is_ready(struct rig *the_rig, void *user)
 }
 
 /* An exec gets the same filter, even after the file has changed and the agent has restarted. */
-START_TEST(who_enters_later_has_the_same)
+START_TEST(an_exec_gets_the_same_profile)
 {
     static const char *const check[] = {"/bin/sh", "-c", "test -e /go && ! mkdir /x"};
     struct rig_spec spec;
@@ -134,7 +134,7 @@ START_TEST(a_container_waits_for_its_profile)
 END_TEST
 
 /* A symbolic link cannot lead out of the profile directory. */
-START_TEST(a_profile_is_a_file_of_the_directory)
+START_TEST(a_profile_must_be_inside_the_directory)
 {
     struct rig_spec spec;
     char path[300], outside[300];
@@ -150,15 +150,15 @@ END_TEST
 
 static Suite *suite(void)
 {
-    Suite *s = suite_create("runtime_confined");
+    Suite *s = suite_create("node/runtime/localhost_profile");
     TCase *c = tcase_create("profiles");
     tcase_set_timeout(c, 120);
     tcase_add_checked_fixture(c, set_up, tear_down);
-    tcase_add_test(c, a_profile_is_for_the_program_alone);
-    tcase_add_test(c, a_program_that_may_gain_rights_has_it_too);
-    tcase_add_test(c, who_enters_later_has_the_same);
+    tcase_add_test(c, a_profile_applies_only_to_the_program);
+    tcase_add_test(c, a_profile_applies_without_no_new_privs);
+    tcase_add_test(c, an_exec_gets_the_same_profile);
     tcase_add_test(c, a_container_waits_for_its_profile);
-    tcase_add_loop_test(c, a_profile_is_a_file_of_the_directory, 0, 2);
+    tcase_add_loop_test(c, a_profile_must_be_inside_the_directory, 0, 2);
     suite_add_tcase(s, c);
     return s;
 }

@@ -97,7 +97,7 @@ START_TEST(following_loses_nothing_at_rotation)
 }
 END_TEST
 
-START_TEST(following_goes_on_after_a_restart)
+START_TEST(following_continues_after_a_restart)
 {
     static const struct runtime_volume volumes[] = {{.name = "disk"}};
     static const struct runtime_mount mounts[] = {{.volume = "disk", .target = "/d"}};
@@ -150,7 +150,7 @@ static const struct {
     {{.tail_lines = -1, .since_wall_ms = UINT64_C(4000000000000)}, ""},
 };
 
-START_TEST(parts_of_a_log)
+START_TEST(partial_reads)
 {
     struct rig_spec spec;
     struct follower follower;
@@ -165,7 +165,7 @@ START_TEST(parts_of_a_log)
 }
 END_TEST
 
-START_TEST(timestamps_stand_in_front_of_lines)
+START_TEST(timestamps_prefix_lines)
 {
     struct rig_spec spec;
     struct follower follower;
@@ -183,7 +183,7 @@ START_TEST(timestamps_stand_in_front_of_lines)
 }
 END_TEST
 
-START_TEST(what_cannot_be_read)
+START_TEST(invalid_requests)
 {
     static const struct {
         const char *id;
@@ -249,16 +249,16 @@ END_TEST
 
 static Suite *suite(void)
 {
-    Suite *s = suite_create("runtime_logs");
+    Suite *s = suite_create("node/runtime/logs");
     TCase *c = tcase_create("logs");
     tcase_set_timeout(c, 120);
     tcase_add_checked_fixture(c, set_up, tear_down);
     tcase_add_test(c, following_loses_nothing_at_rotation);
-    tcase_add_test(c, following_goes_on_after_a_restart);
+    tcase_add_test(c, following_continues_after_a_restart);
     tcase_add_test(c, following_ends_with_the_pod);
-    tcase_add_loop_test(c, parts_of_a_log, 0, COUNT(selections));
-    tcase_add_test(c, timestamps_stand_in_front_of_lines);
-    tcase_add_test(c, what_cannot_be_read);
+    tcase_add_loop_test(c, partial_reads, 0, COUNT(selections));
+    tcase_add_test(c, timestamps_prefix_lines);
+    tcase_add_test(c, invalid_requests);
     tcase_add_test(c, a_flood_is_rotated);
     suite_add_tcase(s, c);
     return s;

@@ -146,7 +146,7 @@ START_TEST(a_lost_pod_gets_its_address_again)
 }
 END_TEST
 
-START_TEST(host_network_pods_share_the_nodes)
+START_TEST(host_network_pods_share_the_host_namespace)
 {
     struct rig_spec spec;
     rig_script(&rig, &spec, 1, "ip addr show shoal0 | grep -c 10.99.0.1; hostname");
@@ -160,7 +160,7 @@ START_TEST(host_network_pods_share_the_nodes)
 END_TEST
 
 /* The hosts file has the node's entries and the pod's host aliases. */
-START_TEST(host_network_pods_have_the_nodes_hosts)
+START_TEST(host_network_pods_get_the_host_hosts_file)
 {
     struct rig_spec spec;
     char hosts[65536];
@@ -177,7 +177,7 @@ START_TEST(host_network_pods_have_the_nodes_hosts)
 }
 END_TEST
 
-START_TEST(the_address_is_known_inside_other_texts)
+START_TEST(the_pod_ip_expands_inside_strings)
 {
     static const struct runtime_env env[] = {
         {"POD_IP", RUNTIME_ENV_POD_IP},
@@ -249,7 +249,7 @@ START_TEST(readiness_follows_the_probe)
 END_TEST
 
 /* Probes resume without repeating their initial delays. */
-START_TEST(an_adopted_pod_is_as_ready_as_it_was)
+START_TEST(an_adopted_pod_keeps_its_readiness)
 {
     static const char *const check[] = {"/bin/test", "!", "-e", "/tmp/sick"};
     const struct runtime_probe probe = {
@@ -303,7 +303,7 @@ static const struct {
     uint32_t probe_ms;
 } graces[] = {{10 * RIG_WAIT_MS, 100}, {0, 0}};
 
-START_TEST(a_failed_probe_has_a_grace_of_its_own)
+START_TEST(a_failed_probe_has_its_own_grace_period)
 {
     static const char *const check[] = {"/bin/false"};
     struct rig_spec spec;
@@ -320,7 +320,7 @@ START_TEST(a_failed_probe_has_a_grace_of_its_own)
 }
 END_TEST
 
-START_TEST(a_startup_probe_holds_the_others_back)
+START_TEST(a_startup_probe_delays_the_others)
 {
     static const char *const started[] = {"/bin/test", "-e", "/tmp/started"};
     static const char *const alive[] = {"/bin/test", "-e", "/tmp/started"};
@@ -364,7 +364,7 @@ static const struct {
     {NULL, RUNTIME_ACTION_HTTP, 7777, "TLS handshake failed", true},
 };
 
-START_TEST(why_a_probe_failed)
+START_TEST(probe_failures_have_a_reason)
 {
     struct rig_spec spec;
     rig_script(&rig, &spec, 1,
@@ -438,7 +438,7 @@ START_TEST(a_probe_reaches_what_its_pod_reaches)
 END_TEST
 
 /* Its children are killed too, even one that has left its session and parent (containerd#4594). */
-START_TEST(a_hanging_exec_probe_is_ended)
+START_TEST(a_hanging_exec_probe_is_killed)
 {
     static const char *const check[] = {"/bin/sh", "-c",
                                         "(busybox setsid sleep 66 </dev/null >/dev/null 2>&1 &); "
@@ -466,7 +466,7 @@ START_TEST(a_hanging_exec_probe_is_ended)
 }
 END_TEST
 
-START_TEST(hooks_run_inside)
+START_TEST(hooks_run_in_the_container)
 {
     static const char *const hook[] = {
         "/bin/sh", "-c", "id -u > /tmp/hook; pwd >> /tmp/hook; echo $COLOUR >> /tmp/hook"};
@@ -488,7 +488,7 @@ START_TEST(hooks_run_inside)
 }
 END_TEST
 
-START_TEST(a_failed_post_start_ends_the_container)
+START_TEST(a_failed_post_start_kills_the_container)
 {
     static const char *const hook[] = {"/bin/false"};
     struct rig_spec spec;
@@ -562,34 +562,34 @@ END_TEST
 
 static Suite *suite(void)
 {
-    Suite *s = suite_create("runtime_network");
+    Suite *s = suite_create("node/runtime/network");
     TCase *c = tcase_create("network");
     tcase_set_timeout(c, 120);
     tcase_add_checked_fixture(c, set_up, tear_down);
     tcase_add_loop_test(c, a_pod_is_reached_from_its_node, 0, 2);
     tcase_add_test(c, an_adopted_pod_keeps_its_address);
     tcase_add_test(c, a_lost_pod_gets_its_address_again);
-    tcase_add_test(c, host_network_pods_share_the_nodes);
-    tcase_add_test(c, host_network_pods_have_the_nodes_hosts);
-    tcase_add_test(c, the_address_is_known_inside_other_texts);
+    tcase_add_test(c, host_network_pods_share_the_host_namespace);
+    tcase_add_test(c, host_network_pods_get_the_host_hosts_file);
+    tcase_add_test(c, the_pod_ip_expands_inside_strings);
     tcase_add_test(c, any_user_may_bind_a_low_port);
     tcase_add_test(c, readiness_follows_the_probe);
-    tcase_add_test(c, an_adopted_pod_is_as_ready_as_it_was);
+    tcase_add_test(c, an_adopted_pod_keeps_its_readiness);
     tcase_add_test(c, a_failed_liveness_probe_restarts);
-    tcase_add_loop_test(c, a_failed_probe_has_a_grace_of_its_own, 0, 2);
-    tcase_add_test(c, a_startup_probe_holds_the_others_back);
-    tcase_add_loop_test(c, why_a_probe_failed, 0, COUNT(broken));
+    tcase_add_loop_test(c, a_failed_probe_has_its_own_grace_period, 0, 2);
+    tcase_add_test(c, a_startup_probe_delays_the_others);
+    tcase_add_loop_test(c, probe_failures_have_a_reason, 0, COUNT(broken));
     tcase_add_loop_test(c, a_probe_reaches_what_its_pod_reaches, 0, COUNT(loopbacks));
-    tcase_add_test(c, a_hanging_exec_probe_is_ended);
-    tcase_add_test(c, hooks_run_inside);
-    tcase_add_test(c, a_failed_post_start_ends_the_container);
+    tcase_add_test(c, a_hanging_exec_probe_is_killed);
+    tcase_add_test(c, hooks_run_in_the_container);
+    tcase_add_test(c, a_failed_post_start_kills_the_container);
     tcase_add_test(c, fifty_pods);
     suite_add_tcase(s, c);
     c = tcase_create("cgroup v1");
     tcase_set_timeout(c, 120);
     tcase_add_checked_fixture(c, set_up_v1, tear_down);
     tcase_add_loop_test(c, a_pod_is_reached_from_its_node, 0, 2);
-    tcase_add_test(c, a_hanging_exec_probe_is_ended);
+    tcase_add_test(c, a_hanging_exec_probe_is_killed);
     suite_add_tcase(s, c);
     return s;
 }

@@ -32,7 +32,7 @@ START_TEST(backoff_doubles_to_the_maximum)
 }
 END_TEST
 
-START_TEST(backoff_forgives_after_a_long_run)
+START_TEST(backoff_resets_after_a_long_run)
 {
     const struct backoff_limits limits = {10000, 300000, 600000};
     struct backoff backoff = {0};
@@ -121,7 +121,7 @@ static const struct {
     {SIGKILL, true, true, 137, SIGKILL, "Error"},
 };
 
-START_TEST(an_end_is_named)
+START_TEST(terminations_have_a_reason)
 {
     struct runtime_termination end;
     decide_termination(ends[_i].wait_status, ends[_i].oom, ends[_i].killed_by_us, &end);
@@ -133,9 +133,10 @@ END_TEST
 
 /* ---- capabilities */
 
-#define BIT(n)       (UINT64_C(1) << (n))
-#define DEFAULT_CAPS UINT64_C(0xa80425fb) /* From `docker run alpine grep Cap /proc/self/status`.  \
-                                           */
+#define BIT(n) (UINT64_C(1) << (n))
+#define DEFAULT_CAPS                                                                               \
+    UINT64_C(0xa80425fb) /* From `docker run alpine grep Cap /proc/self/status`.                   \
+                          */
 
 static const struct {
     const char *add;
@@ -252,7 +253,7 @@ START_TEST(users_are_looked_up)
 }
 END_TEST
 
-START_TEST(an_image_without_users_knows_numbers)
+START_TEST(numeric_users_work_without_passwd)
 {
     const struct passwd_files files = {NULL, 0, NULL, 0};
     struct runtime_container container = {.user = "7:8", .run_as_uid = -1, .run_as_gid = -1};
@@ -338,7 +339,7 @@ static const struct {
 };
 
 /* The pieces do not depend on how the input is fragmented. */
-START_TEST(long_lines_come_in_pieces)
+START_TEST(long_lines_are_split)
 {
     static const size_t chunks[] = {1, 7, 4096, 16384, 16385, 65536};
     size_t size_bytes = long_lines[_i].line_bytes + 1;
@@ -380,7 +381,7 @@ static const struct {
     {UINT64_C(4107542400000000000), "2100-03-01T00:00:00.000000000Z"},
 };
 
-START_TEST(stamps_survive_a_round_trip)
+START_TEST(timestamps_survive_a_round_trip)
 {
     char text[LOG_STAMP_CHARS + 1];
     uint64_t wall_ns;
@@ -457,7 +458,7 @@ static const struct {
     {"nameserver\nnameservers 1.1.1.1\n", "nameserver\nnameservers 1.1.1.1\n", 0},
 };
 
-START_TEST(pods_ask_servers_that_they_reach)
+START_TEST(pods_get_reachable_name_servers)
 {
     struct buf text = BUF_INIT;
     ck_assert_uint_eq(resolver_filter(resolvers[_i].from, &text), resolvers[_i].servers_count);
@@ -524,7 +525,7 @@ static const struct {
     {500, 40, 0, {500, 1, 1}, {10, 10, 900}, false, 2},
 };
 
-START_TEST(who_fills_the_disk_is_evicted)
+START_TEST(the_pod_that_fills_the_disk_is_evicted)
 {
     struct evict_part parts[3] = {{.name = "a"}, {.name = "b"}, {.name = "c"}};
     struct evict_pod pods[3];
@@ -547,7 +548,7 @@ START_TEST(who_fills_the_disk_is_evicted)
 }
 END_TEST
 
-START_TEST(use_is_metered)
+START_TEST(usage_is_metered)
 {
     struct meter meter = {.last_ms = 0};
     const struct meter_reading first = {.cpu_ns = 2000000000, .memory_bytes = 5 << 20};
@@ -575,7 +576,7 @@ END_TEST
 
 /* ---- usage history */
 
-START_TEST(an_hour_is_remembered)
+START_TEST(one_hour_of_history_is_kept)
 {
     struct usage_point points[USAGE_POINTS_MAX];
     struct history hour = {.points = NULL};
@@ -620,7 +621,7 @@ static const struct {
     {id_ranges_take_named, "wheel::1879048200:\nnobody:x:65534:\n", "0 "},
 };
 
-START_TEST(ids_of_others_are_left_alone)
+START_TEST(id_ranges_in_use_are_skipped)
 {
     struct id_ranges ranges = {.taken = {false}};
     char taken[256] = "";
@@ -632,7 +633,7 @@ START_TEST(ids_of_others_are_left_alone)
 }
 END_TEST
 
-START_TEST(there_are_so_many_ranges)
+START_TEST(id_ranges_are_limited)
 {
     struct id_ranges ranges = {.taken = {false}};
     for (unsigned i = 0; i < ID_RANGES_MAX; i++) {
@@ -648,30 +649,30 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("runtime_policy");
+    Suite *suite = suite_create("node/runtime/policy");
     TCase *tcase = tcase_create("policy");
     tcase_add_test(tcase, backoff_doubles_to_the_maximum);
-    tcase_add_test(tcase, backoff_forgives_after_a_long_run);
+    tcase_add_test(tcase, backoff_resets_after_a_long_run);
     tcase_add_loop_test(tcase, restart_follows_the_policy, 0, COUNT(restarts));
     tcase_add_loop_test(tcase, phase_follows_from_the_containers, 0, COUNT(phases));
-    tcase_add_loop_test(tcase, an_end_is_named, 0, COUNT(ends));
+    tcase_add_loop_test(tcase, terminations_have_a_reason, 0, COUNT(ends));
     tcase_add_loop_test(tcase, capabilities_are_added_and_dropped, 0, COUNT(caps));
     tcase_add_test(tcase, unknown_capabilities_are_rejected);
     tcase_add_loop_test(tcase, users_are_looked_up, 0, COUNT(users));
-    tcase_add_test(tcase, an_image_without_users_knows_numbers);
+    tcase_add_test(tcase, numeric_users_work_without_passwd);
     tcase_add_loop_test(tcase, hostile_user_files_do_no_harm, 0, 50);
-    tcase_add_loop_test(tcase, pods_ask_servers_that_they_reach, 0, COUNT(resolvers));
+    tcase_add_loop_test(tcase, pods_get_reachable_name_servers, 0, COUNT(resolvers));
     tcase_add_loop_test(tcase, pods_beyond_their_limits_are_evicted, 0, COUNT(evictions));
-    tcase_add_loop_test(tcase, who_fills_the_disk_is_evicted, 0, COUNT(pressures));
+    tcase_add_loop_test(tcase, the_pod_that_fills_the_disk_is_evicted, 0, COUNT(pressures));
     tcase_add_loop_test(tcase, output_becomes_lines, 0, COUNT(lines));
-    tcase_add_loop_test(tcase, long_lines_come_in_pieces, 0, COUNT(long_lines));
-    tcase_add_loop_test(tcase, stamps_survive_a_round_trip, 0, COUNT(stamps));
+    tcase_add_loop_test(tcase, long_lines_are_split, 0, COUNT(long_lines));
+    tcase_add_loop_test(tcase, timestamps_survive_a_round_trip, 0, COUNT(stamps));
     tcase_add_test(tcase, records_survive_a_round_trip);
     tcase_add_loop_test(tcase, probe_results_are_counted, 0, COUNT(probes));
-    tcase_add_test(tcase, use_is_metered);
-    tcase_add_loop_test(tcase, ids_of_others_are_left_alone, 0, COUNT(accounts));
-    tcase_add_test(tcase, there_are_so_many_ranges);
-    tcase_add_test(tcase, an_hour_is_remembered);
+    tcase_add_test(tcase, usage_is_metered);
+    tcase_add_loop_test(tcase, id_ranges_in_use_are_skipped, 0, COUNT(accounts));
+    tcase_add_test(tcase, id_ranges_are_limited);
+    tcase_add_test(tcase, one_hour_of_history_is_kept);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -52,7 +52,7 @@ static pid_t begin_renaming(void)
 
 /* openat2(2) fails on ".." with EAGAIN if any rename or mount happens concurrently, which is common
  * on a busy host. Usually fails if sys_openat2() does not retry. */
-START_TEST(renames_elsewhere_do_not_matter)
+START_TEST(concurrent_renames_are_tolerated)
 {
     enum { UPS = 128, OPENS = 20000 };
     char path[4 * UPS + 2] = "/";
@@ -94,7 +94,7 @@ static const struct {
     {{{"one", "/"}}, "/one/", "", false, 0},
 };
 
-START_TEST(links_to_what_is_missing_are_followed)
+START_TEST(dangling_links_are_followed)
 {
     struct stat opened;
     struct stat made;
@@ -120,7 +120,7 @@ START_TEST(links_to_what_is_missing_are_followed)
 }
 END_TEST
 
-START_TEST(no_link_is_followed_where_none_may_be)
+START_TEST(forbidden_links_are_not_followed)
 {
     ck_assert_int_eq(symlinkat("/elsewhere", root_fd, "proc"), 0);
     ck_assert_int_eq(root_open_dir(root_fd, "/proc", true), -1);
@@ -154,14 +154,13 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("runtime_root");
+    Suite *suite = suite_create("node/runtime/root_path");
     TCase *tcase = tcase_create("root");
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, make_root, remove_root);
-    tcase_add_test(tcase, renames_elsewhere_do_not_matter);
-    tcase_add_loop_test(tcase, links_to_what_is_missing_are_followed, 0,
-                        sizeof(ways) / sizeof(ways[0]));
-    tcase_add_test(tcase, no_link_is_followed_where_none_may_be);
+    tcase_add_test(tcase, concurrent_renames_are_tolerated);
+    tcase_add_loop_test(tcase, dangling_links_are_followed, 0, sizeof(ways) / sizeof(ways[0]));
+    tcase_add_test(tcase, forbidden_links_are_not_followed);
     tcase_add_test(tcase, the_mode_of_a_new_directory_never_goes_through_a_link);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

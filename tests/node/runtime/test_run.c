@@ -169,7 +169,7 @@ START_TEST(containers_of_a_pod)
 }
 END_TEST
 
-START_TEST(init_process_passes_signals_on)
+START_TEST(init_process_forwards_signals)
 {
     struct rig_spec spec;
     rig_script(&rig, &spec, 1,
@@ -246,7 +246,7 @@ START_TEST(memory_limit_is_enforced)
 }
 END_TEST
 
-START_TEST(the_death_of_a_child_is_not_the_containers)
+START_TEST(a_killed_child_does_not_fail_the_container)
 {
     struct rig_spec spec;
     rig_script(&rig, &spec, 1, "tail /dev/zero; echo child $?; exit 5");
@@ -441,7 +441,7 @@ START_TEST(read_only_root_and_volumes)
 END_TEST
 
 /* The image is never modified, so a new container starts clean. */
-START_TEST(the_image_stays_as_it_is)
+START_TEST(the_image_is_never_modified)
 {
     char path[512];
     char *text = rig_run(&rig, "rm /bin/cat /etc/passwd; echo x > /new; ls /bin | grep -c '^cat$'; "
@@ -457,7 +457,7 @@ END_TEST
 
 static Suite *suite(void)
 {
-    Suite *s = suite_create("runtime_run");
+    Suite *s = suite_create("node/runtime/run");
     TCase *c = tcase_create("run");
     tcase_set_timeout(c, 120);
     tcase_add_checked_fixture(c, set_up, tear_down);
@@ -467,11 +467,11 @@ static Suite *suite(void)
     tcase_add_test(c, user_by_number);
     tcase_add_test(c, namespaces_and_names);
     tcase_add_test(c, containers_of_a_pod);
-    tcase_add_test(c, init_process_passes_signals_on);
+    tcase_add_test(c, init_process_forwards_signals);
     tcase_add_test(c, init_containers_come_first);
     tcase_add_test(c, a_failed_init_container_fails_the_pod);
     tcase_add_test(c, memory_limit_is_enforced);
-    tcase_add_test(c, the_death_of_a_child_is_not_the_containers);
+    tcase_add_test(c, a_killed_child_does_not_fail_the_container);
     tcase_add_test(c, limits_are_seen_from_inside);
     tcase_add_test(c, fork_bombs_end_at_the_limit);
     tcase_add_test(c, all_pods_together_are_limited);
@@ -479,7 +479,7 @@ static Suite *suite(void)
     tcase_add_test(c, usage_is_read);
     tcase_add_test(c, the_last_hour_is_kept);
     tcase_add_test(c, read_only_root_and_volumes);
-    tcase_add_test(c, the_image_stays_as_it_is);
+    tcase_add_test(c, the_image_is_never_modified);
     suite_add_tcase(s, c);
     return s;
 }

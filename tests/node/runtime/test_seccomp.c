@@ -91,7 +91,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("runtime_seccomp");
+    Suite *suite = suite_create("node/runtime/seccomp");
     TCase *tcase = tcase_create("seccomp");
     tcase_set_timeout(tcase, 60);
     tcase_add_loop_test(tcase, calls_are_filtered, 0, sizeof(calls) / sizeof(calls[0]));

@@ -135,7 +135,7 @@ static const struct {
      0},
 };
 
-START_TEST(profiles_mean_what_they_say)
+START_TEST(profiles_compile_to_the_expected_actions)
 {
     char text[1024];
     struct buf program = BUF_INIT;
@@ -191,7 +191,7 @@ static const struct {
      "unknown key \"cap\""},
 };
 
-START_TEST(a_fault_is_named)
+START_TEST(invalid_profiles_are_explained)
 {
     char text[1024];
     struct buf program = BUF_INIT;
@@ -206,11 +206,13 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("runtime_profiles");
+    Suite *suite = suite_create("node/runtime/seccomp_profiles");
     TCase *tcase = tcase_create("profiles");
     tcase_set_timeout(tcase, 60);
-    tcase_add_loop_test(tcase, profiles_mean_what_they_say, 0, sizeof(cases) / sizeof(cases[0]));
-    tcase_add_loop_test(tcase, a_fault_is_named, 0, sizeof(faults) / sizeof(faults[0]));
+    tcase_add_loop_test(tcase, profiles_compile_to_the_expected_actions, 0,
+                        sizeof(cases) / sizeof(cases[0]));
+    tcase_add_loop_test(tcase, invalid_profiles_are_explained, 0,
+                        sizeof(faults) / sizeof(faults[0]));
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -108,7 +108,7 @@ static const struct {
     {PLAIN, "! env | grep -qi -e asan -e check && echo ok"},
 };
 
-START_TEST(claim)
+START_TEST(confinement_checks)
 {
     struct rig_spec spec;
     rig_script(&rig, &spec, 1, claims[_i].script);
@@ -124,7 +124,7 @@ START_TEST(claim)
 END_TEST
 
 /* The container's /dev/null is a separate inode, so changing it does not affect the host's. */
-START_TEST(the_nodes_devices_are_out_of_reach)
+START_TEST(host_devices_are_out_of_reach)
 {
     struct stat before;
     struct stat after;
@@ -165,7 +165,7 @@ static void check_secret(const char *text)
 }
 
 /* CVE-2024-21626: a working directory of /proc/self/fd/N must not reach a leaked host directory. */
-START_TEST(no_directory_of_the_node_is_open)
+START_TEST(no_host_directory_is_open)
 {
     hide_secret();
     for (int fd = 3; fd < 24; fd++) {
@@ -192,7 +192,7 @@ END_TEST
 
 /* CVE-2021-30465, CVE-2017-1002101: links in the image or a volume, used as mount points and
  * subpaths. */
-START_TEST(links_lead_nowhere_outside)
+START_TEST(links_cannot_escape)
 {
     char path[512];
     char outside[512];
@@ -296,7 +296,7 @@ static void copy_into_image(const char *from, const char *name)
 
 /* CVE-2016-9962: an exec must not expose the host's root, files or memory to a container with
  * CAP_SYS_PTRACE. */
-START_TEST(an_exec_brings_nothing_of_the_node)
+START_TEST(an_exec_leaks_nothing_from_the_host)
 {
     static const char *const argv[] = {"/bin/reach", "spy", "a word that the keeper has read"};
     static const char *const check[] = {"/bin/sleep", "0.05"}; /* Long enough to be inspected. */
@@ -323,7 +323,7 @@ START_TEST(an_exec_brings_nothing_of_the_node)
 END_TEST
 
 /* The classic chroot escape. */
-START_TEST(chroot_does_not_lead_out)
+START_TEST(chroot_cannot_escape)
 {
     hide_secret();
     char script[1024];
@@ -343,18 +343,18 @@ END_TEST
 
 static Suite *suite(void)
 {
-    Suite *s = suite_create("runtime_security");
+    Suite *s = suite_create("node/runtime/security");
     TCase *c = tcase_create("security");
     tcase_set_timeout(c, 120);
     tcase_add_checked_fixture(c, set_up, tear_down);
-    tcase_add_loop_test(c, claim, 0, COUNT(claims));
-    tcase_add_test(c, the_nodes_devices_are_out_of_reach);
-    tcase_add_test(c, no_directory_of_the_node_is_open);
-    tcase_add_test(c, links_lead_nowhere_outside);
+    tcase_add_loop_test(c, confinement_checks, 0, COUNT(claims));
+    tcase_add_test(c, host_devices_are_out_of_reach);
+    tcase_add_test(c, no_host_directory_is_open);
+    tcase_add_test(c, links_cannot_escape);
     tcase_add_test(c, a_sub_path_stays_in_its_volume);
     tcase_add_test(c, the_shim_cannot_be_overwritten);
-    tcase_add_test(c, an_exec_brings_nothing_of_the_node);
-    tcase_add_test(c, chroot_does_not_lead_out);
+    tcase_add_test(c, an_exec_leaks_nothing_from_the_host);
+    tcase_add_test(c, chroot_cannot_escape);
     suite_add_tcase(s, c);
     return s;
 }

@@ -70,7 +70,7 @@ static void teardown(void)
 
 /* A killed agent had requested starts. The next agent must not mistake their notifications for
  * replies to its own calls. Fails if call() accepts the first frame that arrives. */
-START_TEST(what_a_shim_tells_of_is_no_response)
+START_TEST(notifications_are_not_mistaken_for_replies)
 {
     const struct link_config config = {.run_dir = dir, .connect_only = true};
     struct link link = {.fd = -1};
@@ -85,10 +85,10 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("runtime_link");
+    Suite *suite = suite_create("node/runtime/shim_client");
     TCase *tcase = tcase_create("link");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, what_a_shim_tells_of_is_no_response);
+    tcase_add_test(tcase, notifications_are_not_mistaken_for_replies);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

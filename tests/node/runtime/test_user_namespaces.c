@@ -115,7 +115,7 @@ static const struct {
 
 /* Runs all checks of one profile in a single pod, and checks that a program can reopen its output
  * by name. */
-START_TEST(claims_hold)
+START_TEST(confinement_checks)
 {
     struct rig_spec spec;
     struct buf script = BUF_INIT;
@@ -152,7 +152,7 @@ static bool is_ready(struct rig *the_rig, void *user)
 }
 
 /* Files on disk have the same IDs as without a user namespace, so that other pods can use them. */
-START_TEST(the_node_sees_other_ids_and_keeps_them)
+START_TEST(host_ids_are_mapped_and_stable)
 {
     static const char *const check[] = {"/bin/sh", "-c", "test \"$(id -u)\" = 0 && touch /probed"};
     struct rig_spec spec, other;
@@ -183,12 +183,12 @@ END_TEST
 
 static Suite *suite(void)
 {
-    Suite *s = suite_create("runtime_users");
+    Suite *s = suite_create("node/runtime/user_namespaces");
     TCase *c = tcase_create("users");
     tcase_set_timeout(c, 120);
     tcase_add_checked_fixture(c, set_up, tear_down);
-    tcase_add_loop_test(c, claims_hold, 0, PROFILES_COUNT);
-    tcase_add_test(c, the_node_sees_other_ids_and_keeps_them);
+    tcase_add_loop_test(c, confinement_checks, 0, PROFILES_COUNT);
+    tcase_add_test(c, host_ids_are_mapped_and_stable);
     suite_add_tcase(s, c);
     return s;
 }

@@ -97,7 +97,7 @@ START_TEST(a_pod_sees_the_files_of_an_image)
 }
 END_TEST
 
-START_TEST(a_later_start_has_them_too)
+START_TEST(a_restarted_container_keeps_image_volumes)
 {
     struct rig_spec spec;
     make_spec(&spec, "cat /size; until test -e /again; do touch /again; done; exit 1", false, true);
@@ -111,7 +111,7 @@ START_TEST(a_later_start_has_them_too)
 }
 END_TEST
 
-START_TEST(a_directory_that_an_image_does_not_have_is_said)
+START_TEST(a_missing_image_directory_is_reported)
 {
     static const struct runtime_mount mount = {
         .volume = "model", .target = "/x", .sub_path = "no/such", .read_only = true};
@@ -220,7 +220,7 @@ static unsigned count_mounts(const char *text)
 
 /* The mount is visible to the host, an existing pod and a later pod. The runtime's own mounts stay
  * private, and the container's mounts outlive it, as in Kubernetes. */
-START_TEST(the_node_sees_what_a_driver_mounts)
+START_TEST(the_host_sees_mounts_from_a_driver)
 {
     struct rig_spec early, driver, late;
     make_shared_dir(MS_SHARED);
@@ -271,7 +271,7 @@ START_TEST(a_volume_may_enclose_the_container)
 }
 END_TEST
 
-START_TEST(a_mount_that_is_not_shared_is_said)
+START_TEST(a_non_shared_mount_is_reported)
 {
     struct rig_spec spec;
     make_shared_dir(MS_PRIVATE);
@@ -286,7 +286,7 @@ END_TEST
 
 /* A sidecar mounts a file system for the pod, on each kind of volume that has its own directory.
  * The host does not see the mount, and nothing is left behind. */
-START_TEST(a_pod_sees_what_its_container_mounts)
+START_TEST(a_pod_sees_mounts_from_its_container)
 {
     static struct runtime_volume volume;
     static const struct runtime_mount shared = {
@@ -335,7 +335,7 @@ static bool has_seen(struct rig *the_rig, void *user)
 
 /* The kernel does not propagate mounts to detached mount trees, which containers use during
  * startup. Starts many pods whose containers start concurrently. */
-START_TEST(a_mount_made_during_a_start_is_seen)
+START_TEST(a_mount_during_a_start_is_propagated)
 {
     static const struct runtime_mount shared = {
         .volume = "data", .target = "/data", .propagation = RUNTIME_PROPAGATION_POD};
@@ -367,20 +367,20 @@ END_TEST
 
 static Suite *suite(void)
 {
-    Suite *s = suite_create("runtime_volumes");
+    Suite *s = suite_create("node/runtime/volumes");
     TCase *c = tcase_create("volumes");
     tcase_set_timeout(c, 120);
     tcase_add_checked_fixture(c, set_up, tear_down);
     tcase_add_loop_test(c, a_pod_sees_the_files_of_an_image, 0, 4);
-    tcase_add_test(c, a_later_start_has_them_too);
-    tcase_add_test(c, a_directory_that_an_image_does_not_have_is_said);
+    tcase_add_test(c, a_restarted_container_keeps_image_volumes);
+    tcase_add_test(c, a_missing_image_directory_is_reported);
     tcase_add_test(c, too_many_layers_in_all_volumes_fail_the_pod);
-    tcase_add_test(c, the_node_sees_what_a_driver_mounts);
+    tcase_add_test(c, the_host_sees_mounts_from_a_driver);
     tcase_add_test(c, a_volume_may_enclose_the_container);
-    tcase_add_test(c, a_mount_that_is_not_shared_is_said);
-    tcase_add_loop_test(c, a_pod_sees_what_its_container_mounts, RUNTIME_VOLUME_EMPTY_DIR,
+    tcase_add_test(c, a_non_shared_mount_is_reported);
+    tcase_add_loop_test(c, a_pod_sees_mounts_from_its_container, RUNTIME_VOLUME_EMPTY_DIR,
                         RUNTIME_VOLUME_HOST_PATH + 1);
-    tcase_add_test(c, a_mount_made_during_a_start_is_seen);
+    tcase_add_test(c, a_mount_during_a_start_is_propagated);
     suite_add_tcase(s, c);
     return s;
 }

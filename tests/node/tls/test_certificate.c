@@ -53,7 +53,7 @@ static void expect(const struct buf *chain, const struct buf *key, const char *c
         ck_assert_msg(strstr(error.message, complaint) != NULL, "%s", error.message);
 }
 
-START_TEST(says_why_a_certificate_cannot_be_used)
+START_TEST(reports_why_a_certificate_cannot_be_used)
 {
     struct pair good = make_pair(EVP_EC_gen("P-256"), NOW_S + 1000);
     struct pair old = make_pair(EVP_EC_gen("P-256"), NOW_S - 10);
@@ -101,9 +101,9 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("tls certificates");
+    Suite *suite = suite_create("node/tls/certificate");
     TCase *tcase = tcase_create("all");
-    tcase_add_test(tcase, says_why_a_certificate_cannot_be_used);
+    tcase_add_test(tcase, reports_why_a_certificate_cannot_be_used);
     tcase_add_loop_test(tcase, reads_traditional_keys_and_rejects_encrypted_ones, 0, 2);
     tcase_set_timeout(tcase, 60);
     suite_add_tcase(suite, tcase);

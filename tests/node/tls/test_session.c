@@ -88,7 +88,7 @@ static void carry(struct tls_session *client, SSL *server)
     buf_fini(&sealed);
 }
 
-START_TEST(test_a_member_is_known_by_all_its_names_and_by_no_other)
+START_TEST(test_a_certificate_matches_exactly_the_node_names)
 {
     static const struct {
         const char *host;
@@ -122,7 +122,7 @@ START_TEST(test_an_authority_from_a_wrong_clock_is_valid)
 }
 END_TEST
 
-START_TEST(test_another_seed_is_another_authority)
+START_TEST(test_a_different_seed_gives_a_different_authority)
 {
     static const uint8_t other_seed[TLS_SEED_BYTES] = {1, 2, 4};
     struct tls_authority *authority = tls_authority_new(seed, NOW_S);
@@ -171,7 +171,7 @@ START_TEST(test_data_goes_both_ways_until_the_server_closes)
 }
 END_TEST
 
-START_TEST(test_what_is_no_tls_fails_and_waits_for_nothing)
+START_TEST(test_non_tls_input_fails_immediately)
 {
     static const char *const texts[] = {"HTTP/1.1 400 Bad Request\r\n\r\n",
                                         "\x16\x03\x01\xff\xff\x01\x02\x03 nonsense nonsense",
@@ -189,13 +189,13 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("tls");
+    Suite *suite = suite_create("node/tls/session");
     TCase *tcase = tcase_create("session");
-    tcase_add_test(tcase, test_a_member_is_known_by_all_its_names_and_by_no_other);
+    tcase_add_test(tcase, test_a_certificate_matches_exactly_the_node_names);
     tcase_add_loop_test(tcase, test_an_authority_from_a_wrong_clock_is_valid, 0, 3);
-    tcase_add_test(tcase, test_another_seed_is_another_authority);
+    tcase_add_test(tcase, test_a_different_seed_gives_a_different_authority);
     tcase_add_test(tcase, test_data_goes_both_ways_until_the_server_closes);
-    tcase_add_test(tcase, test_what_is_no_tls_fails_and_waits_for_nothing);
+    tcase_add_test(tcase, test_non_tls_input_fails_immediately);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

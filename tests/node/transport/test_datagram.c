@@ -61,7 +61,7 @@ START_TEST(bursts_arrive)
 }
 END_TEST
 
-START_TEST(strangers_are_counted_and_ignored)
+START_TEST(unauthenticated_packets_are_counted_and_ignored)
 {
     struct node carol = {.net = NULL};
     open_both();
@@ -156,7 +156,7 @@ START_TEST(a_second_node_with_our_key_is_noticed)
 }
 END_TEST
 
-START_TEST(a_rejected_datagram_is_told_and_disturbs_no_other)
+START_TEST(a_refused_datagram_is_reported_and_affects_no_other)
 {
     open_both();
     struct address nobody;
@@ -177,7 +177,7 @@ START_TEST(a_rejected_datagram_is_told_and_disturbs_no_other)
 }
 END_TEST
 
-START_TEST(an_address_that_cannot_be_reached_is_told_at_once)
+START_TEST(an_unreachable_address_is_reported_immediately)
 {
     struct address six;
     open_both();
@@ -223,7 +223,7 @@ START_TEST(one_dual_stack_socket_serves_both_families)
 }
 END_TEST
 
-START_TEST(who_is_introduced_can_be_answered)
+START_TEST(an_introduced_peer_can_be_answered)
 {
     bob.knows_nobody = true;
     open_both();
@@ -248,7 +248,7 @@ START_TEST(who_is_introduced_can_be_answered)
 }
 END_TEST
 
-START_TEST(a_rotated_key_takes_effect_at_once)
+START_TEST(a_rotated_key_takes_effect_immediately)
 {
     open_both();
     struct seal_key second = {.id = 2, .bytes = {9}};
@@ -265,7 +265,7 @@ START_TEST(a_rotated_key_takes_effect_at_once)
 }
 END_TEST
 
-START_TEST(a_taken_address_is_explained)
+START_TEST(an_address_in_use_is_explained)
 {
     struct net *second = NULL;
     node_open(&alice, 1, NULL);
@@ -289,14 +289,14 @@ int main(void)
     TCase *cases = tcase_create("datagram");
     tcase_add_test(cases, datagrams_go_both_ways);
     tcase_add_test(cases, bursts_arrive);
-    tcase_add_test(cases, strangers_are_counted_and_ignored);
+    tcase_add_test(cases, unauthenticated_packets_are_counted_and_ignored);
     tcase_add_test(cases, captured_packets_do_no_harm);
     tcase_add_test(cases, a_second_node_with_our_key_is_noticed);
-    tcase_add_test(cases, a_rejected_datagram_is_told_and_disturbs_no_other);
-    tcase_add_test(cases, an_address_that_cannot_be_reached_is_told_at_once);
+    tcase_add_test(cases, a_refused_datagram_is_reported_and_affects_no_other);
+    tcase_add_test(cases, an_unreachable_address_is_reported_immediately);
     tcase_add_test(cases, one_dual_stack_socket_serves_both_families);
-    tcase_add_test(cases, who_is_introduced_can_be_answered);
-    tcase_add_test(cases, a_rotated_key_takes_effect_at_once);
-    tcase_add_test(cases, a_taken_address_is_explained);
-    return fixture_run(cases, "net-datagram");
+    tcase_add_test(cases, an_introduced_peer_can_be_answered);
+    tcase_add_test(cases, a_rotated_key_takes_effect_immediately);
+    tcase_add_test(cases, an_address_in_use_is_explained);
+    return fixture_run(cases, "node/transport/datagram");
 }

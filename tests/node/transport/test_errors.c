@@ -19,7 +19,7 @@ static void enter_empty_network(void)
     (void)close(fd);
 }
 
-START_TEST(no_route_is_told_at_once)
+START_TEST(no_route_is_reported_immediately)
 {
     struct address far;
     enter_empty_network();
@@ -37,7 +37,7 @@ START_TEST(no_route_is_told_at_once)
 }
 END_TEST
 
-START_TEST(a_firewall_is_told_at_once)
+START_TEST(a_firewall_is_reported_immediately)
 {
     struct address blocked;
     enter_empty_network();
@@ -92,7 +92,7 @@ static void forge_icmp(int raw, const struct address *node, const void *quoted, 
                      (ssize_t)size_bytes);
 }
 
-START_TEST(only_who_saw_our_packet_can_say_unreachable)
+START_TEST(icmp_errors_must_quote_our_packet)
 {
     enter_empty_network();
     node_open(&alice, 1, NULL);
@@ -129,8 +129,8 @@ int main(void)
         return 77; /* Meson reports this as skipped. */
     }
     TCase *cases = tcase_create("errors");
-    tcase_add_test(cases, no_route_is_told_at_once);
-    tcase_add_test(cases, a_firewall_is_told_at_once);
-    tcase_add_test(cases, only_who_saw_our_packet_can_say_unreachable);
-    return fixture_run(cases, "net-errors");
+    tcase_add_test(cases, no_route_is_reported_immediately);
+    tcase_add_test(cases, a_firewall_is_reported_immediately);
+    tcase_add_test(cases, icmp_errors_must_quote_our_packet);
+    return fixture_run(cases, "node/transport/errors");
 }

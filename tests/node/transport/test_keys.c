@@ -46,7 +46,7 @@ static void send_datagram(struct node *from, struct node *to, const char *text)
 
 /* ---- keys */
 
-START_TEST(test_the_key_of_a_packet_is_told_and_an_unknown_one_too)
+START_TEST(test_known_and_unknown_packet_keys_are_reported)
 {
     node_open(&alice, 1, NULL);
     node_open(&bob, 1, NULL);
@@ -80,7 +80,7 @@ START_TEST(test_the_key_of_a_packet_is_told_and_an_unknown_one_too)
 END_TEST
 
 /* Fails without the loop over connections in net_set_cluster(). */
-START_TEST(test_a_removed_key_ends_the_streams_that_it_opened)
+START_TEST(test_a_removed_key_closes_its_streams)
 {
     /* Rules out an idle timeout as the cause. */
     const struct net_config config = {.idle_timeout_ms = 2 * PATIENCE_MS};
@@ -129,7 +129,7 @@ static void ask(struct node *guest, struct node *member)
                      0);
 }
 
-START_TEST(test_a_guest_gets_in_while_its_token_is_good)
+START_TEST(test_a_client_is_admitted_while_its_token_is_valid)
 {
     struct node guest = {.net = NULL};
     node_open(&bob, 1, NULL);
@@ -156,7 +156,7 @@ END_TEST
 /* ---- banned nodes */
 
 /* Fails without the admission checks in udp.c and connection_read.c. */
-START_TEST(test_what_a_banned_node_sends_is_rejected_and_counted)
+START_TEST(test_traffic_from_a_banned_node_is_rejected_and_counted)
 {
     node_open(&alice, 1, NULL);
     node_open(&bob, 1, NULL);
@@ -243,7 +243,7 @@ static void play_all(struct capture *capture, struct node *to, enum seal_verdict
 /* Replays every captured packet to Bob, to Carol, back to Alice, and to a member of another
  * cluster. Then replays them truncated, after a restart, and after their key is removed. Each is
  * rejected for the right reason. */
-START_TEST(test_a_session_played_again_changes_nothing)
+START_TEST(test_a_replayed_session_changes_nothing)
 {
     static struct capture capture;
     struct node stranger = {.net = NULL};
@@ -289,7 +289,7 @@ END_TEST
 
 /* An unaddressed packet can be replayed once to every member until its sender restarts, so it may
  * contain only requests that are safe for anyone to make. */
-START_TEST(test_a_packet_to_anyone_is_taken_once_by_each)
+START_TEST(test_an_unaddressed_packet_is_accepted_once_per_node)
 {
     static struct capture capture;
     node_open(&alice, 1, NULL);
@@ -320,11 +320,11 @@ int main(void)
     TCase *cases = tcase_create("keys");
     tcase_add_checked_fixture(cases, setup, NULL);
     tcase_set_timeout(cases, 60);
-    tcase_add_test(cases, test_the_key_of_a_packet_is_told_and_an_unknown_one_too);
-    tcase_add_test(cases, test_a_removed_key_ends_the_streams_that_it_opened);
-    tcase_add_test(cases, test_a_guest_gets_in_while_its_token_is_good);
-    tcase_add_test(cases, test_what_a_banned_node_sends_is_rejected_and_counted);
-    tcase_add_test(cases, test_a_session_played_again_changes_nothing);
-    tcase_add_test(cases, test_a_packet_to_anyone_is_taken_once_by_each);
-    return fixture_run(cases, "net-keys");
+    tcase_add_test(cases, test_known_and_unknown_packet_keys_are_reported);
+    tcase_add_test(cases, test_a_removed_key_closes_its_streams);
+    tcase_add_test(cases, test_a_client_is_admitted_while_its_token_is_valid);
+    tcase_add_test(cases, test_traffic_from_a_banned_node_is_rejected_and_counted);
+    tcase_add_test(cases, test_a_replayed_session_changes_nothing);
+    tcase_add_test(cases, test_an_unaddressed_packet_is_accepted_once_per_node);
+    return fixture_run(cases, "node/transport/keys");
 }

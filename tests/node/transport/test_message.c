@@ -86,7 +86,7 @@ START_TEST(a_seed_is_reached_by_address_alone)
 }
 END_TEST
 
-START_TEST(failures_are_told_once_with_their_reason)
+START_TEST(failures_are_reported_once_with_their_reason)
 {
     struct node carol = {.net = NULL};
     open_both(NULL);
@@ -124,7 +124,7 @@ START_TEST(failures_are_told_once_with_their_reason)
 }
 END_TEST
 
-START_TEST(an_impossible_address_is_told_from_the_loop)
+START_TEST(an_invalid_address_is_reported_from_the_loop)
 {
     struct address nowhere;
     open_both(NULL);
@@ -136,7 +136,7 @@ START_TEST(an_impossible_address_is_told_from_the_loop)
 }
 END_TEST
 
-START_TEST(a_peer_that_dies_in_the_middle_is_noticed_and_found_again)
+START_TEST(a_peer_that_dies_mid_message_is_detected_and_reconnected)
 {
     open_both(NULL);
     send_text(&alice, bob.identity.id, &bob.address, "first");
@@ -189,7 +189,7 @@ START_TEST(a_slow_peer_fills_the_queue_and_nothing_else)
 }
 END_TEST
 
-START_TEST(an_idle_connection_ends_in_order)
+START_TEST(an_idle_connection_closes_cleanly)
 {
     struct net_config config = {.idle_timeout_ms = 50};
     open_both(&config);
@@ -204,7 +204,7 @@ START_TEST(an_idle_connection_ends_in_order)
 }
 END_TEST
 
-START_TEST(a_forgotten_peer_is_cut_off_silently)
+START_TEST(a_forgotten_peer_is_disconnected_silently)
 {
     open_both(NULL);
     send_text(&alice, bob.identity.id, &bob.address, "one");
@@ -234,7 +234,7 @@ static int half_connect(const struct address *from, const struct address *to)
 
 /* A flood of incomplete handshakes displaces only others from the same source, or from the same
  * flood if it has many sources. */
-START_TEST(half_hellos_neither_stay_nor_keep_others_out)
+START_TEST(incomplete_handshakes_expire_and_block_no_peer)
 {
     enum { SOURCES = NET_HANDSHAKES_MAX / NET_HANDSHAKES_PER_SOURCE_MAX + 2 };
     struct net_config config = {.handshake_timeout_ms = 1000};
@@ -265,7 +265,7 @@ START_TEST(half_hellos_neither_stay_nor_keep_others_out)
 END_TEST
 
 /* Traffic from a blocked subnet reaches neither socket. */
-START_TEST(a_subnet_is_shut_out)
+START_TEST(a_subnet_is_blocked)
 {
     struct address subnet;
     struct address outside;
@@ -345,7 +345,7 @@ END_TEST
 
 /* A CLI client has a token but is not a node. It may open tunnels, but its messages do not reach
  * the core. */
-START_TEST(a_client_cannot_speak_as_a_core)
+START_TEST(a_client_cannot_send_gossip)
 {
     struct node client = {.net = NULL};
     node_open(&bob, 1, NULL);
@@ -359,7 +359,7 @@ START_TEST(a_client_cannot_speak_as_a_core)
 }
 END_TEST
 
-START_TEST(a_member_who_breaks_the_rules_is_cut_off)
+START_TEST(a_member_that_violates_the_protocol_is_disconnected)
 {
     struct rogue rogue = {.fd = -1};
     open_both(NULL);
@@ -405,17 +405,17 @@ int main(void)
     tcase_add_test(cases, messages_of_every_size_arrive_whole);
     tcase_add_test(cases, many_messages_keep_their_order);
     tcase_add_test(cases, a_seed_is_reached_by_address_alone);
-    tcase_add_test(cases, failures_are_told_once_with_their_reason);
-    tcase_add_test(cases, an_impossible_address_is_told_from_the_loop);
-    tcase_add_test(cases, a_peer_that_dies_in_the_middle_is_noticed_and_found_again);
+    tcase_add_test(cases, failures_are_reported_once_with_their_reason);
+    tcase_add_test(cases, an_invalid_address_is_reported_from_the_loop);
+    tcase_add_test(cases, a_peer_that_dies_mid_message_is_detected_and_reconnected);
     tcase_add_test(cases, a_slow_peer_fills_the_queue_and_nothing_else);
-    tcase_add_test(cases, an_idle_connection_ends_in_order);
-    tcase_add_test(cases, a_forgotten_peer_is_cut_off_silently);
-    tcase_add_test(cases, half_hellos_neither_stay_nor_keep_others_out);
-    tcase_add_test(cases, a_subnet_is_shut_out);
+    tcase_add_test(cases, an_idle_connection_closes_cleanly);
+    tcase_add_test(cases, a_forgotten_peer_is_disconnected_silently);
+    tcase_add_test(cases, incomplete_handshakes_expire_and_block_no_peer);
+    tcase_add_test(cases, a_subnet_is_blocked);
     tcase_add_test(cases, noise_on_the_stream_port_is_counted_and_closed);
     tcase_add_test(cases, too_many_connections_are_rejected_on_both_sides);
-    tcase_add_test(cases, a_client_cannot_speak_as_a_core);
-    tcase_add_test(cases, a_member_who_breaks_the_rules_is_cut_off);
-    return fixture_run(cases, "net-message");
+    tcase_add_test(cases, a_client_cannot_send_gossip);
+    tcase_add_test(cases, a_member_that_violates_the_protocol_is_disconnected);
+    return fixture_run(cases, "node/transport/message");
 }

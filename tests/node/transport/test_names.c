@@ -141,7 +141,7 @@ START_TEST(a_name_that_does_not_exist)
 }
 END_TEST
 
-START_TEST(a_name_server_that_is_not_there_or_silent)
+START_TEST(an_absent_or_unresponsive_name_server)
 {
     enter_own_world();
     ask("any.example");
@@ -172,6 +172,6 @@ int main(void)
     TCase *cases = tcase_create("names");
     tcase_add_test(cases, hosts_first_then_the_name_server);
     tcase_add_test(cases, a_name_that_does_not_exist);
-    tcase_add_test(cases, a_name_server_that_is_not_there_or_silent);
-    return fixture_run(cases, "net-names");
+    tcase_add_test(cases, an_absent_or_unresponsive_name_server);
+    return fixture_run(cases, "node/transport/names");
 }

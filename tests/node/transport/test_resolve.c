@@ -30,7 +30,7 @@ static struct response ask(const char *text)
     return response;
 }
 
-START_TEST(numeric_addresses_need_no_asking)
+START_TEST(numeric_addresses_need_no_lookup)
 {
     static const struct {
         const char *text;
@@ -51,7 +51,7 @@ START_TEST(numeric_addresses_need_no_asking)
 }
 END_TEST
 
-START_TEST(localhost_stands_in_a_file)
+START_TEST(localhost_resolves_from_the_hosts_file)
 {
     char text[ADDRESS_TEXT_BYTES_MAX];
     struct response response = ask("localhost:81");
@@ -60,7 +60,7 @@ START_TEST(localhost_stands_in_a_file)
 }
 END_TEST
 
-START_TEST(bad_text_is_explained)
+START_TEST(invalid_addresses_are_explained)
 {
     static const char *const cases[] = {"",           ":80",    "host:", "host:0",
                                         "host:99999", "host:x", "a b",   "[fd00::1",
@@ -75,7 +75,7 @@ START_TEST(bad_text_is_explained)
 }
 END_TEST
 
-START_TEST(a_cancelled_request_is_silent)
+START_TEST(a_canceled_request_has_no_callback)
 {
     struct response response = {.calls_count = 0};
     static const char *const cases[] = {"10.0.0.1", "localhost", "a-name.invalid"};
@@ -90,9 +90,9 @@ END_TEST
 int main(void)
 {
     TCase *cases = tcase_create("resolve");
-    tcase_add_test(cases, numeric_addresses_need_no_asking);
-    tcase_add_test(cases, localhost_stands_in_a_file);
-    tcase_add_test(cases, bad_text_is_explained);
-    tcase_add_test(cases, a_cancelled_request_is_silent);
-    return fixture_run(cases, "net-resolve");
+    tcase_add_test(cases, numeric_addresses_need_no_lookup);
+    tcase_add_test(cases, localhost_resolves_from_the_hosts_file);
+    tcase_add_test(cases, invalid_addresses_are_explained);
+    tcase_add_test(cases, a_canceled_request_has_no_callback);
+    return fixture_run(cases, "node/transport/resolve");
 }

@@ -127,5 +127,5 @@ int main(void)
     tcase_add_test(cases, a_written_key_file_is_read_again_and_replaced);
     tcase_add_test(cases, a_file_that_others_can_read_is_rejected_with_the_remedy);
     tcase_add_test(cases, other_files_are_explained);
-    return fixture_run(cases, "net-token-file");
+    return fixture_run(cases, "node/transport/token_file");
 }

@@ -168,7 +168,7 @@ static void write_text(struct end *end, const char *text)
     ck_assert_int_eq(net_tunnel_write(end->tunnel, text_bytes(text), &fixture_error), 0);
 }
 
-START_TEST(sixty_four_mebibytes_come_back_through_small_queues)
+START_TEST(sixty_four_mebibytes_echo_through_small_queues)
 {
     open_client_and_server();
     far_end.echoes = true;
@@ -192,7 +192,7 @@ START_TEST(sixty_four_mebibytes_come_back_through_small_queues)
 }
 END_TEST
 
-START_TEST(what_is_written_early_waits)
+START_TEST(early_writes_are_queued)
 {
     open_client_and_server();
     open_near(0, &server.address);
@@ -216,7 +216,7 @@ START_TEST(what_is_written_early_waits)
 }
 END_TEST
 
-START_TEST(close_lets_go_at_once_and_still_delivers)
+START_TEST(close_returns_immediately_and_still_delivers)
 {
     open_client_and_server();
     open_near(0, &server.address);
@@ -257,7 +257,7 @@ START_TEST(a_tunnel_may_be_closed_from_inside_its_callback)
 }
 END_TEST
 
-START_TEST(a_paused_end_hears_nothing_until_resumed)
+START_TEST(a_paused_end_receives_nothing_until_resumed)
 {
     open_client_and_server();
     far_end.pauses_after_data = true;
@@ -279,7 +279,7 @@ START_TEST(a_paused_end_hears_nothing_until_resumed)
 }
 END_TEST
 
-START_TEST(a_paused_end_that_is_closed_ends_in_order)
+START_TEST(a_paused_end_closes_cleanly)
 {
     open_client_and_server();
     far_end.pauses_after_data = true;
@@ -295,7 +295,7 @@ START_TEST(a_paused_end_that_is_closed_ends_in_order)
 }
 END_TEST
 
-START_TEST(a_tunnel_that_cannot_be_is_explained)
+START_TEST(a_failed_tunnel_is_explained)
 {
     open_client_and_server();
     struct node stranger = {.net = NULL};
@@ -326,7 +326,7 @@ START_TEST(a_tunnel_that_cannot_be_is_explained)
 }
 END_TEST
 
-START_TEST(a_server_that_takes_no_notice_is_timed_out)
+START_TEST(an_unresponsive_server_times_out)
 {
     open_client_and_server();
     struct node impatient = {.net = NULL};
@@ -365,14 +365,14 @@ END_TEST
 int main(void)
 {
     TCase *cases = tcase_create("tunnel");
-    tcase_add_test(cases, sixty_four_mebibytes_come_back_through_small_queues);
-    tcase_add_test(cases, what_is_written_early_waits);
-    tcase_add_test(cases, close_lets_go_at_once_and_still_delivers);
+    tcase_add_test(cases, sixty_four_mebibytes_echo_through_small_queues);
+    tcase_add_test(cases, early_writes_are_queued);
+    tcase_add_test(cases, close_returns_immediately_and_still_delivers);
     tcase_add_test(cases, a_tunnel_may_be_closed_from_inside_its_callback);
-    tcase_add_test(cases, a_paused_end_hears_nothing_until_resumed);
-    tcase_add_test(cases, a_paused_end_that_is_closed_ends_in_order);
-    tcase_add_test(cases, a_tunnel_that_cannot_be_is_explained);
-    tcase_add_test(cases, a_server_that_takes_no_notice_is_timed_out);
+    tcase_add_test(cases, a_paused_end_receives_nothing_until_resumed);
+    tcase_add_test(cases, a_paused_end_closes_cleanly);
+    tcase_add_test(cases, a_failed_tunnel_is_explained);
+    tcase_add_test(cases, an_unresponsive_server_times_out);
     tcase_add_test(cases, a_peer_that_dies_in_the_middle_is_an_error);
-    return fixture_run(cases, "net-tunnel");
+    return fixture_run(cases, "node/transport/tunnel");
 }

@@ -22,7 +22,7 @@ static void pass_time(uint64_t ms)
 }
 
 /* Fails without the call to `on_watch_lost`. The idle timeout does not apply to watches. */
-START_TEST(its_end_is_told_at_once_and_once)
+START_TEST(a_lost_watch_is_reported_once_and_immediately)
 {
     const struct net_config config = {.idle_timeout_ms = 50, .handshake_timeout_ms = 60};
     node_open(&alice, 1, &config);
@@ -45,7 +45,7 @@ START_TEST(its_end_is_told_at_once_and_once)
 END_TEST
 
 /* Fails if net_watch() does not call leave() or does not clear `net->watch`. */
-START_TEST(there_is_one_and_that_it_was_left_is_no_news)
+START_TEST(replacing_a_watch_reports_no_loss)
 {
     node_open(&alice, 1, NULL);
     node_open(&bob, 1, NULL);
@@ -66,7 +66,7 @@ START_TEST(there_is_one_and_that_it_was_left_is_no_news)
 END_TEST
 
 /* Fails without drop_earlier(). */
-START_TEST(a_peer_has_one)
+START_TEST(each_peer_has_one_watch)
 {
     struct rogue first = {.fd = -1}, second = {.fd = -1};
     node_open(&bob, 1, NULL);
@@ -85,7 +85,7 @@ END_TEST
 
 /* Fails without the rejection in the watch's on_chunk(), or the `is_client` check in
  * connection_read.c. */
-START_TEST(nothing_may_come_on_it_and_a_command_has_none)
+START_TEST(data_and_client_watches_are_rejected)
 {
     struct rogue rogue = {.fd = -1}, client = {.fd = -1};
     node_open(&bob, 1, NULL);
@@ -103,7 +103,7 @@ END_TEST
 
 /* Fails without the watch handling in net_forget_peer() or net_set_cluster(). Without the latter,
  * the callback would run inside the call, where the core must not be stepped. */
-START_TEST(a_removed_key_ends_it_from_the_loop_and_a_ban_in_silence)
+START_TEST(key_removal_closes_it_from_the_loop_and_a_ban_silently)
 {
     const struct seal_key next = {.id = 90, .bytes = {90}};
     node_open(&alice, 1, NULL);
@@ -130,7 +130,7 @@ START_TEST(a_removed_key_ends_it_from_the_loop_and_a_ban_in_silence)
 }
 END_TEST
 
-START_TEST(where_connections_are_full_none_is_kept)
+START_TEST(no_watch_is_kept_at_the_connection_limit)
 {
     node_open(&alice, 1, &(struct net_config){.connections_max = 1});
     node_open(&bob, 1, NULL);
@@ -149,11 +149,11 @@ END_TEST
 int main(void)
 {
     TCase *cases = tcase_create("watch");
-    tcase_add_test(cases, its_end_is_told_at_once_and_once);
-    tcase_add_test(cases, there_is_one_and_that_it_was_left_is_no_news);
-    tcase_add_test(cases, a_peer_has_one);
-    tcase_add_test(cases, nothing_may_come_on_it_and_a_command_has_none);
-    tcase_add_test(cases, a_removed_key_ends_it_from_the_loop_and_a_ban_in_silence);
-    tcase_add_test(cases, where_connections_are_full_none_is_kept);
-    return fixture_run(cases, "net-watch");
+    tcase_add_test(cases, a_lost_watch_is_reported_once_and_immediately);
+    tcase_add_test(cases, replacing_a_watch_reports_no_loss);
+    tcase_add_test(cases, each_peer_has_one_watch);
+    tcase_add_test(cases, data_and_client_watches_are_rejected);
+    tcase_add_test(cases, key_removal_closes_it_from_the_loop_and_a_ban_silently);
+    tcase_add_test(cases, no_watch_is_kept_at_the_connection_limit);
+    return fixture_run(cases, "node/transport/watch");
 }

@@ -166,7 +166,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("volume state");
+    Suite *suite = suite_create("node/volume/state");
     TCase *tcase = tcase_create("all");
     tcase_set_timeout(tcase, 50);
     tcase_add_loop_test(tcase, examples_have_their_states, 0,

@@ -92,7 +92,7 @@ static bool count(void *context, const char *name, struct bytes what)
     return true;
 }
 
-START_TEST(a_volume_is_made_once_and_listed)
+START_TEST(a_volume_is_created_once_and_listed)
 {
     struct error error = ERROR_INIT;
     int volumes_count = 0;
@@ -106,7 +106,7 @@ START_TEST(a_volume_is_made_once_and_listed)
 END_TEST
 
 /* The volume's disk is not mounted. */
-START_TEST(a_volume_that_is_missing_is_not_made_anew)
+START_TEST(a_missing_volume_is_not_recreated)
 {
     char from[64], to[64];
     ck_assert_int_eq(make("a"), 0);
@@ -131,7 +131,7 @@ START_TEST(records_are_incomplete_after_a_restore)
 }
 END_TEST
 
-START_TEST(what_is_deleted_stays_in_the_trash_for_a_day_of_running_time)
+START_TEST(deleted_volumes_stay_in_the_trash_for_a_day_of_uptime)
 {
     struct error error = ERROR_INIT;
     ck_assert_int_eq(make("a"), 0);
@@ -174,7 +174,7 @@ START_TEST(trash_without_a_proof_never_expires_and_is_rescued)
 }
 END_TEST
 
-START_TEST(renaming_keeps_the_data_that_had_the_name)
+START_TEST(renaming_keeps_the_replaced_data)
 {
     struct error error = ERROR_INIT;
     ck_assert_int_eq(make("a") + make("b") + make("c"), 0);
@@ -265,7 +265,7 @@ static void make_directory(const char *path)
 }
 
 /* Received data becomes the volume only once it is complete. */
-START_TEST(a_volume_comes_from_another_node)
+START_TEST(a_volume_is_received_from_another_node)
 {
     struct error error = ERROR_INIT;
     struct buf path = BUF_INIT;
@@ -293,7 +293,7 @@ START_TEST(a_volume_comes_from_another_node)
 }
 END_TEST
 
-START_TEST(a_volume_begins_as_a_copy)
+START_TEST(a_volume_is_cloned)
 {
     struct error error = ERROR_INIT;
     struct buf path = BUF_INIT;
@@ -318,7 +318,7 @@ START_TEST(a_volume_begins_as_a_copy)
 END_TEST
 
 /* No pod may start with an empty directory in place of the moved data, which may return later. */
-START_TEST(a_volume_that_went_to_another_node_is_not_made_anew)
+START_TEST(a_moved_volume_is_not_recreated)
 {
     struct error error = ERROR_INIT;
     struct buf path = BUF_INIT;
@@ -336,7 +336,7 @@ START_TEST(a_volume_that_went_to_another_node_is_not_made_anew)
 }
 END_TEST
 
-START_TEST(names_lead_nowhere_else)
+START_TEST(names_cannot_escape_the_directory)
 {
     static const char *const names[] = {"", ".", "..", ".trash", "../a", "a/b"};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
@@ -349,22 +349,22 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("volume");
+    Suite *suite = suite_create("node/volume");
     TCase *tcase = tcase_create("all");
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_test(tcase, a_volume_is_made_once_and_listed);
-    tcase_add_test(tcase, a_volume_that_is_missing_is_not_made_anew);
+    tcase_add_test(tcase, a_volume_is_created_once_and_listed);
+    tcase_add_test(tcase, a_missing_volume_is_not_recreated);
     tcase_add_test(tcase, records_are_incomplete_after_a_restore);
-    tcase_add_test(tcase, what_is_deleted_stays_in_the_trash_for_a_day_of_running_time);
+    tcase_add_test(tcase, deleted_volumes_stay_in_the_trash_for_a_day_of_uptime);
     tcase_add_test(tcase, nothing_is_deleted_without_a_proof);
     tcase_add_test(tcase, trash_without_a_proof_never_expires_and_is_rescued);
-    tcase_add_test(tcase, renaming_keeps_the_data_that_had_the_name);
+    tcase_add_test(tcase, renaming_keeps_the_replaced_data);
     tcase_add_test(tcase, a_manifest_is_stored_and_read_in_both_formats);
     tcase_add_test(tcase, volumes_are_measured_also_in_the_trash);
-    tcase_add_test(tcase, a_volume_comes_from_another_node);
-    tcase_add_test(tcase, a_volume_begins_as_a_copy);
-    tcase_add_test(tcase, a_volume_that_went_to_another_node_is_not_made_anew);
-    tcase_add_test(tcase, names_lead_nowhere_else);
+    tcase_add_test(tcase, a_volume_is_received_from_another_node);
+    tcase_add_test(tcase, a_volume_is_cloned);
+    tcase_add_test(tcase, a_moved_volume_is_not_recreated);
+    tcase_add_test(tcase, names_cannot_escape_the_directory);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
