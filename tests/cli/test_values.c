@@ -273,11 +273,11 @@ int main(void)
     Suite *suite = suite_create("cli/values");
     TCase *tcase = tcase_create("all");
     ADD(test_durations, durations);
-    ADD(test_typed_durations, typed);
+    ADD(test_parsed_durations, typed);
     ADD(test_times, times);
     ADD(test_cores, cores);
     ADD(test_sizes, sizes);
-    ADD(test_used, used);
+    ADD(test_usage, used);
     ADD(test_ports_of_services, service_ports);
     tcase_add_test(tcase, test_ages);
     tcase_add_test(tcase, test_fields);
