@@ -10,7 +10,7 @@
 #include "pods/podspec.h"
 
 #define DOCUMENTS_COUNT 800
-#define MENDS_MAX       30
+#define REPAIRS_MAX     30
 
 /* Returns an image as the image store would. It is freed with the podspec. */
 static struct image *make_image(void)
@@ -136,7 +136,7 @@ static void check_all_seen(const struct model_schema_object *schema, const json_
 /* Returns true if the document is accepted, after checking that the runtime accepts it too. */
 static bool try_document(json_t *document, json_t *seen)
 {
-    for (int mends = 0; mends < MENDS_MAX; mends++) {
+    for (int repairs = 0; repairs < REPAIRS_MAX; repairs++) {
         struct model_object object;
         struct model_issues issues;
         bool accepted = model_load_json(document, NULL, &object, &issues) == 0;

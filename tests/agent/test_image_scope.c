@@ -75,7 +75,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("agent/image_scope");
-    TCase *tcase = tcase_create("imagescope");
+    TCase *tcase = tcase_create("image_scope");
     tcase_add_loop_test(tcase, pipeline_files_belong_to_their_namespace, 0,
                         sizeof(images) / sizeof(images[0]));
     tcase_add_test(tcase, a_private_image_is_limited_to_namespaces_that_pulled_it);

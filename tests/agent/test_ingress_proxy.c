@@ -200,21 +200,21 @@ static void expect_same(const struct buf *a, const struct buf *b)
 
 START_TEST(table_cache_reports_changes_and_replays_all)
 {
-    struct table_cache *mirror = table_cache_new();
+    struct table_cache *cache = table_cache_new();
     struct buf frames = BUF_INIT, changes = BUF_INIT, expected = BUF_INIT;
-    table_cache_mark(mirror, "s/a");
-    table_cache_mark(mirror, "s/a");
-    ck_assert_str_eq(table_cache_marked(mirror), "s/a");
+    table_cache_mark(cache, "s/a");
+    table_cache_mark(cache, "s/a");
+    ck_assert_str_eq(table_cache_marked(cache), "s/a");
     put(&frames, "one", "1");
     put(&frames, "two", "2");
     put(&frames, "three", "3");
-    table_cache_set(mirror, "s/a", &frames, &changes);
-    ck_assert_ptr_null(table_cache_marked(mirror));
+    table_cache_set(cache, "s/a", &frames, &changes);
+    ck_assert_ptr_null(table_cache_marked(cache));
     buf_clear(&changes);
-    table_cache_mark(mirror, "s/a");
+    table_cache_mark(cache, "s/a");
     put(&frames, "one", "1");
     put(&frames, "two", "4");
-    table_cache_set(mirror, "s/a", &frames, &changes);
+    table_cache_set(cache, "s/a", &frames, &changes);
     put(&expected, "two", "4");
     put(&expected, "three", "");
     expect_same(&changes, &expected);
@@ -223,27 +223,27 @@ START_TEST(table_cache_reports_changes_and_replays_all)
     buf_clear(&expected);
     put(&expected, "one", "1");
     put(&expected, "two", "4");
-    table_cache_rewind(mirror);
-    while (table_cache_next(mirror, &changes))
+    table_cache_rewind(cache);
+    while (table_cache_next(cache, &changes))
         continue;
     expect_same(&changes, &expected);
     buf_fini(&changes);
     buf_fini(&expected);
-    table_cache_free(mirror);
+    table_cache_free(cache);
 }
 END_TEST
 
 /* Gives the object `mib` MiB of frames. Returns true if they fit the budget. */
-static bool set_large(struct table_cache *mirror, const char *object, uint8_t mib)
+static bool set_large(struct table_cache *cache, const char *object, uint8_t mib)
 {
     static const uint8_t value[(1 << 20) - 100];
     struct buf frames = BUF_INIT, changes = BUF_INIT;
     for (uint8_t i = 0; i < mib; i++)
         ingress_put_frame(&frames, INGRESS_BACKEND, (struct bytes){&i, 1},
                           (struct bytes){value, sizeof(value)});
-    table_cache_mark(mirror, object);
-    bool fits = table_cache_admit(mirror, object, &frames);
-    table_cache_set(mirror, object, &frames, &changes);
+    table_cache_mark(cache, object);
+    bool fits = table_cache_admit(cache, object, &frames);
+    table_cache_set(cache, object, &frames, &changes);
     ck_assert(fits || changes.size_bytes == 0);
     buf_fini(&changes);
     return fits;
@@ -251,15 +251,15 @@ static bool set_large(struct table_cache *mirror, const char *object, uint8_t mi
 
 START_TEST(table_cache_has_a_budget_per_namespace)
 {
-    struct table_cache *mirror = table_cache_new();
-    ck_assert(set_large(mirror, "s/a/one", 15));
-    ck_assert(!set_large(mirror, "s/a/two", 2));
-    ck_assert(set_large(mirror, "s/b/one", 2));
-    ck_assert_ptr_null(table_cache_marked(mirror));
-    ck_assert(set_large(mirror, "s/a/one", 0));
-    ck_assert_str_eq(table_cache_marked(mirror), "s/a/two");
-    ck_assert(set_large(mirror, "s/a/two", 2));
-    table_cache_free(mirror);
+    struct table_cache *cache = table_cache_new();
+    ck_assert(set_large(cache, "s/a/one", 15));
+    ck_assert(!set_large(cache, "s/a/two", 2));
+    ck_assert(set_large(cache, "s/b/one", 2));
+    ck_assert_ptr_null(table_cache_marked(cache));
+    ck_assert(set_large(cache, "s/a/one", 0));
+    ck_assert_str_eq(table_cache_marked(cache), "s/a/two");
+    ck_assert(set_large(cache, "s/a/two", 2));
+    table_cache_free(cache);
 }
 END_TEST
 
@@ -280,7 +280,7 @@ static void expect_pointer(struct buf *frames, const char *expected)
 }
 
 /* Gives the headless Service `name` one pod at 10.1.0.2; none if `hostname` is NULL. */
-static void set_headless(struct table_cache *mirror, const char *name, const char *hostname,
+static void set_headless(struct table_cache *cache, const char *name, const char *hostname,
                          struct buf *changes)
 {
     const struct model_service spec = {.headless = true};
@@ -293,31 +293,31 @@ static void set_headless(struct table_cache *mirror, const char *name, const cha
                                     .endpoints_count = hostname != NULL};
     struct buf frames = BUF_INIT;
     table_entries_of_service(&service, false, &frames);
-    table_cache_mark(mirror, name);
-    table_cache_set(mirror, name, &frames, changes);
+    table_cache_mark(cache, name);
+    table_cache_set(cache, name, &frames, changes);
 }
 
 START_TEST(services_share_the_reverse_name_of_a_pod)
 {
     static const char hostname[] = " 12/32\n"; /* db-0.db.shop... */
     static const char dashed[] = " 12/39\n";   /* 10-1-0-2.peers.shop... */
-    struct table_cache *mirror = table_cache_new();
+    struct table_cache *cache = table_cache_new();
     struct buf changes = BUF_INIT;
-    set_headless(mirror, "db", "db-0", &changes);
-    set_headless(mirror, "peers", "", &changes);
+    set_headless(cache, "db", "db-0", &changes);
+    set_headless(cache, "peers", "", &changes);
     expect_pointer(&changes, hostname);
-    table_cache_rewind(mirror);
-    while (table_cache_next(mirror, &changes))
+    table_cache_rewind(cache);
+    while (table_cache_next(cache, &changes))
         continue;
     expect_pointer(&changes, hostname);
-    set_headless(mirror, "db", NULL, &changes);
+    set_headless(cache, "db", NULL, &changes);
     expect_pointer(&changes, dashed);
-    set_headless(mirror, "peers", NULL, &changes);
+    set_headless(cache, "peers", NULL, &changes);
     expect_pointer(&changes, "\n");
-    set_headless(mirror, "peers", "", &changes);
+    set_headless(cache, "peers", "", &changes);
     expect_pointer(&changes, dashed);
     buf_fini(&changes);
-    table_cache_free(mirror);
+    table_cache_free(cache);
 }
 END_TEST
 

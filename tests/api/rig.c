@@ -719,7 +719,7 @@ void rig_connect(struct rig *rig, struct rig_connection *connection)
     rig_connect_as(rig, connection, RIG_TOKEN);
 }
 
-void rig_connect_as(struct rig *rig, struct rig_connection *connection, enum rig_door door)
+void rig_connect_as(struct rig *rig, struct rig_connection *connection, enum rig_listener listener)
 {
     *connection = (struct rig_connection){.rig = rig};
     const struct api_transport transport = {.context = connection,
@@ -728,9 +728,9 @@ void rig_connect_as(struct rig *rig, struct rig_connection *connection, enum rig
                                             .pause = transport_pause,
                                             .close = transport_close,
                                             .abort = transport_abort,
-                                            .local = door == RIG_LOCAL,
-                                            .needs_auth = door == RIG_GUARDED};
-    connection->connection = api_connection_new(rig->api, &transport, door == RIG_PEER);
+                                            .local = listener == RIG_LOCAL,
+                                            .needs_auth = listener == RIG_GUARDED};
+    connection->connection = api_connection_new(rig->api, &transport, listener == RIG_PEER);
 }
 
 void rig_put(struct rig_connection *connection, const void *data, size_t size_bytes)

@@ -91,7 +91,7 @@ struct rig {
 };
 
 /* How a client connects: with a join token, as local root, over TLS, or as a peer. */
-enum rig_door { RIG_TOKEN, RIG_LOCAL, RIG_GUARDED, RIG_PEER };
+enum rig_listener { RIG_TOKEN, RIG_LOCAL, RIG_GUARDED, RIG_PEER };
 
 struct rig_connection {
     struct rig *rig;
@@ -125,7 +125,7 @@ void rig_event(struct rig *rig, const struct event *event);
 void rig_datagram(struct rig *rig, uint64_t from_node, struct bytes payload);
 
 void rig_connect(struct rig *rig, struct rig_connection *connection);
-void rig_connect_as(struct rig *rig, struct rig_connection *connection, enum rig_door door);
+void rig_connect_as(struct rig *rig, struct rig_connection *connection, enum rig_listener listener);
 void rig_put(struct rig_connection *connection, const void *data, size_t size_bytes);
 /* Frees the connection, whether or not the API asked to close it. */
 void rig_hang_up(struct rig_connection *connection);

@@ -518,7 +518,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("api/credentials");
-    TCase *tcase = tcase_create("access");
+    TCase *tcase = tcase_create("credentials");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, anonymous_clients_get_only_health_and_version);
     tcase_add_test(tcase, roles_are_enforced_on_every_path);

@@ -123,7 +123,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("api/disruption_budgets");
-    TCase *tcase = tcase_create("budgets");
+    TCase *tcase = tcase_create("disruption_budgets");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, status_reports_allowed_disruptions);
     tcase_add_test(tcase, an_eviction_waits_for_the_budget);

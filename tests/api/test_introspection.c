@@ -290,7 +290,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("api/introspection");
-    TCase *tcase = tcase_create("inspect");
+    TCase *tcase = tcase_create("introspection");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, test_metrics);
     tcase_add_test(tcase, test_gossip_status);

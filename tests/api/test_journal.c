@@ -53,13 +53,13 @@ static void list(struct world *world, struct client *client)
 }
 
 static void apply(const struct world *world, struct client *client, size_t i,
-                  const struct journal_events *news)
+                  const struct journal_events *events)
 {
-    if (news->deleted)
+    if (events->deleted)
         client->has[i] = false;
-    if (news->modified)
+    if (events->modified)
         ck_assert_msg(client->has[i], "p%zu is modified, but was never added", i);
-    if (news->added || news->modified) {
+    if (events->added || events->modified) {
         ck_assert_uint_ge(world->version[i], client->version[i]); /* Versions never go backward. */
         client->has[i] = true;
         client->version[i] = world->version[i];
@@ -72,8 +72,8 @@ static void follow(const struct world *world, struct client *client)
     for (const struct journal_entry *entry = journal_first(world->journal, from); entry != NULL;
          entry = journal_next(entry)) {
         size_t i = strtoul(entry->key + strlen("pods/default/p"), NULL, 10);
-        struct journal_events news = journal_events(entry, world->there[i], from, client->seen);
-        apply(world, client, i, &news);
+        struct journal_events events = journal_events(entry, world->there[i], from, client->seen);
+        apply(world, client, i, &events);
         client->position = entry->changed;
     }
     for (size_t i = 0; i < KEYS_COUNT; i++) {

@@ -174,7 +174,7 @@ static bool may_use(const struct role *role, const char *method, const struct re
 
 static struct rig rig;
 static const struct role *role;
-static enum rig_door door;
+static enum rig_listener listener;
 static struct buf identity; /* Header lines. */
 
 static int no_blob(void *context, const struct api_blob_request *request,
@@ -256,7 +256,7 @@ static void log_in(void)
                    role->name, role->role, role->namespace_name);
     EXPECT(&rig, "POST", "/shoal/v1/access", body, 200, &response);
     ck_assert(access_find_token(rig.api, at(&response, "token"), &user));
-    if (door == RIG_PEER) {
+    if (listener == RIG_PEER) {
         buf_append_text(&identity, "Shoal-User: ");
         access_format(&user, &identity);
     } else {
@@ -271,7 +271,7 @@ static void log_in(void)
 static void begin(int cell)
 {
     role = &roles[cell / 2];
-    door = cell % 2 == 0 ? RIG_GUARDED : RIG_PEER;
+    listener = cell % 2 == 0 ? RIG_GUARDED : RIG_PEER;
     identity = BUF_INIT;
     rig_init(&rig);
     rig.host.images.blob_open = no_blob;
@@ -305,7 +305,7 @@ static int status_of(const char *method, const char *path, const char *headers)
     buf_printf(&text, "%s %s%s HTTP/1.1\r\nHost: x\r\n%s%sContent-Length: 0\r\n\r\n%s", method,
                path, reads ? "" : "?dryRun=All&timeoutSeconds=-1", buf_text(&identity), headers,
                second);
-    rig_connect_as(&rig, &connection, door);
+    rig_connect_as(&rig, &connection, listener);
     rig_put(&connection, text.data, text.size_bytes);
     if (connection.output.size_bytes == 0)
         rig_turn(&rig, 2);
@@ -323,8 +323,8 @@ static void judge(bool good, const char *method, const char *path, const char *h
 {
     if (!good)
         ck_abort_msg("'%c' %s: %s %s: unexpected status %d\n%s", role->letter,
-                     door == RIG_PEER ? "through a tunnel" : "at port 6443", method, path, status,
-                     headers);
+                     listener == RIG_PEER ? "through a tunnel" : "at port 6443", method, path,
+                     status, headers);
 }
 
 /* Alternative spellings of a path, as a prefix and a suffix around the path without its leading
@@ -376,7 +376,7 @@ static void attack(const char *method, const char *path)
     expect_rejected(method, text, "");
     /* On a tunnel, the node writes the first Shoal-User header, not the client. */
     for (size_t i = 0; i < COUNT(hostile_headers); i++)
-        if (door != RIG_PEER || role->name != NULL || !strstr(hostile_headers[i], "Shoal-User"))
+        if (listener != RIG_PEER || role->name != NULL || !strstr(hostile_headers[i], "Shoal-User"))
             expect_rejected(method, path, hostile_headers[i]);
 }
 
@@ -430,7 +430,7 @@ START_TEST(every_route_admits_exactly_its_roles)
     };
     size_t count = 0;
     begin(_i);
-    char letter = role->name == NULL && door == RIG_PEER ? 'p' : role->letter;
+    char letter = role->name == NULL && listener == RIG_PEER ? 'p' : role->letter;
     for (const struct route *route; (route = route_at(count)) != NULL; count++) {
         const char *who = who_may(route), *method = http1_method_str(route->method);
         struct buf path = BUF_INIT;

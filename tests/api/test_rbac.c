@@ -305,7 +305,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("api/rbac");
-    TCase *tcase = tcase_create("rights");
+    TCase *tcase = tcase_create("rbac");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, a_role_permits_exactly_its_rules, 0,
                         sizeof(rules) / sizeof(rules[0]));

@@ -109,7 +109,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("api/shared_volume_warning");
-    TCase *c = tcase_create("writers");
+    TCase *c = tcase_create("shared_volume_warning");
     tcase_add_checked_fixture(c, NULL, teardown);
     tcase_add_loop_test(c, a_rolling_update_with_two_writers_gets_a_warning, 0,
                         sizeof(updates) / sizeof(updates[0]));

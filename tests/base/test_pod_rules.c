@@ -81,7 +81,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("base/pod_rules");
-    TCase *tcase = tcase_create("podrules");
+    TCase *tcase = tcase_create("pod_rules");
     tcase_add_test(tcase, string_formats_are_validated);
     tcase_add_test(tcase, string_lengths_are_validated);
     suite_add_tcase(suite, tcase);

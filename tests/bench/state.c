@@ -25,12 +25,12 @@
 /* A new agent must load 100,000 assignments and 10,000 objects in 3 s, including sealing. */
 #define RECORD_US_MAX 25.0
 /* Assignments, objects and all derived data must fit in 25 MiB. */
-#define CLAIM_BYTES_MAX  160
-#define OBJECT_BYTES_MAX 1200
-#define ALL_MIB_MAX      25
+#define ASSIGNMENT_BYTES_MAX 160
+#define OBJECT_BYTES_MAX     1200
+#define ALL_MIB_MAX          25
 
 static struct cluster c;
-static unsigned claims_total = 100000, objects_total = 10000;
+static unsigned assignments_total = 100000, objects_total = 10000;
 static struct wire_member members[MEMBERS_COUNT];
 
 /* Cost of the new node's steps. */
@@ -152,7 +152,7 @@ static void put_filler(struct buf *payload, unsigned i, uint64_t hlc)
 }
 
 /* Appends the assignment of a running single-container pod, as an agent would publish it. */
-static void put_claim(struct buf *payload, unsigned i, uint64_t hlc)
+static void put_assignment(struct buf *payload, unsigned i, uint64_t hlc)
 {
     char key[64], name[64], image[80];
     unsigned workload = i / REPLICAS;
@@ -173,7 +173,7 @@ static void put_claim(struct buf *payload, unsigned i, uint64_t hlc)
                       [13] = (uint8_t)(i >> 16),
                       [14] = (uint8_t)(i >> 8),
                       [15] = (uint8_t)i};
-    struct wire_assignment claim = {
+    struct wire_assignment assignment = {
         .node = holder->node,
         .node_generation = holder->generation,
         .seq = i + 1,
@@ -192,16 +192,16 @@ static void put_claim(struct buf *payload, unsigned i, uint64_t hlc)
         .has_requests = true,
         .requests = {.cpu_milli = 10, .memory_bytes = 16 << 20, .pods = 1},
     };
-    uid_of(workload, claim.slot.workload_uid);
-    uid_of(i + 2000000, claim.pod_uid);
-    wire_put_assignment(payload, &claim);
+    uid_of(workload, assignment.slot.workload_uid);
+    uid_of(i + 2000000, assignment.pod_uid);
+    wire_put_assignment(payload, &assignment);
 }
 
 static void fill_objects(void)
 {
     struct buf payload = BUF_INIT;
     uint64_t hlc = WALL_0 << 16;
-    unsigned deployments = claims_total / REPLICAS;
+    unsigned deployments = assignments_total / REPLICAS;
     for (unsigned i = 0; i < objects_total; i++, flush(&payload, 500000))
         if (i < deployments)
             put_deployment(&payload, i, hlc + i);
@@ -211,12 +211,12 @@ static void fill_objects(void)
     buf_fini(&payload);
 }
 
-static void fill_claims(void)
+static void fill_assignments(void)
 {
     struct buf payload = BUF_INIT;
     uint64_t hlc = WALL_0 << 16;
-    for (unsigned i = 0; i < claims_total; i++, flush(&payload, 500000))
-        put_claim(&payload, i, hlc + i / REPLICAS);
+    for (unsigned i = 0; i < assignments_total; i++, flush(&payload, 500000))
+        put_assignment(&payload, i, hlc + i / REPLICAS);
     flush(&payload, 0);
     buf_fini(&payload);
 }
@@ -326,7 +326,7 @@ static bool over(const char *what, double value, double max)
 /* Measures each record type separately, and then all together as a new node receives them. */
 static bool run(const char *directory)
 {
-    unsigned records = claims_total + objects_total;
+    unsigned records = assignments_total + objects_total;
     c.watched = 1;
     c.step_begins = step_begins;
     c.step_ended = step_ended;
@@ -339,9 +339,9 @@ static bool run(const char *directory)
     close_disk();
     fill_objects();
     struct result objects = measure(directory, "objects", objects_total);
-    fill_claims();
-    struct result claims = measure(directory, "claims", claims_total);
-    size_t heap = objects.heap_bytes + claims.heap_bytes;
+    fill_assignments();
+    struct result assignments = measure(directory, "assignments", assignments_total);
+    size_t heap = objects.heap_bytes + assignments.heap_bytes;
     cluster_kill(&c, 1);
     open_disk(directory);
     cluster_start(&c, 1);
@@ -349,7 +349,8 @@ static bool run(const char *directory)
     struct result all = measure(directory, "both, to a newcomer", records);
     bool failed =
         over("bytes an object", (double)objects.heap_bytes / objects_total, OBJECT_BYTES_MAX);
-    failed |= over("bytes a claim", (double)claims.heap_bytes / claims_total, CLAIM_BYTES_MAX);
+    failed |= over("bytes per assignment", (double)assignments.heap_bytes / assignments_total,
+                   ASSIGNMENT_BYTES_MAX);
     failed |= over("MiB for all", (double)heap / (1 << 20), ALL_MIB_MAX);
     failed |= over("us a record", all.us / records, RECORD_US_MAX);
     return !failed;
@@ -359,10 +360,10 @@ int main(int argc, char **argv)
 {
     char directory[] = "/tmp/shoal-bench-XXXXXX", command[64];
     if (argc > 1)
-        claims_total = (unsigned)strtoul(argv[1], NULL, 10);
+        assignments_total = (unsigned)strtoul(argv[1], NULL, 10);
     if (argc > 2)
         objects_total = (unsigned)strtoul(argv[2], NULL, 10);
-    ASSERT(objects_total >= claims_total / REPLICAS && mkdtemp(directory) != NULL);
+    ASSERT(objects_total >= assignments_total / REPLICAS && mkdtemp(directory) != NULL);
     cluster_init(&c, 2, 1000);
     bool good = run(directory);
     cluster_fini(&c);

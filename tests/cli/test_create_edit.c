@@ -9,10 +9,10 @@
 #define CONFIGMAPS "/api/v1/namespaces/default/configmaps"
 #define CONFIG(version, color)                                                                     \
     "{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"name\":\"c\",\"namespace\":"    \
-    "\"default\",\"resourceVersion\":\"" version "\"},\"data\":{\"a\":\"1\",\"colour\":\"" color   \
+    "\"default\",\"resourceVersion\":\"" version "\"},\"data\":{\"a\":\"1\",\"color\":\"" color    \
     "\"}}"
 #define MANIFEST                                                                                   \
-    "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: c}\ndata: {a: '1', colour: red}\n"
+    "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: c}\ndata: {a: '1', color: red}\n"
 
 START_TEST(test_diff)
 {
@@ -32,8 +32,8 @@ START_TEST(test_diff)
                               " apiVersion: v1\n"
                               " data:\n"
                               "   a: \"1\"\n"
-                              "-  colour: blue\n"
-                              "+  colour: red\n"
+                              "-  color: blue\n"
+                              "+  color: red\n"
                               " kind: ConfigMap\n"
                               " metadata:\n"
                               "   name: c\n");
@@ -66,7 +66,7 @@ START_TEST(test_wait)
         {.request = "GET " CONFIGMAPS "/c", .status = 200, .body = CONFIG("2", "red")},
     };
     struct fake_run run =
-        FAKE_RUN(script, "wait", "configmap/c", "--for", "jsonpath={.data.colour}=red");
+        FAKE_RUN(script, "wait", "configmap/c", "--for", "jsonpath={.data.color}=red");
     ck_assert_int_eq(run.code, 0);
     ck_assert_str_eq(run.out, "configmap/c condition met\n");
     fake_run_fini(&run);
@@ -91,7 +91,7 @@ START_TEST(test_edit)
     static const struct fake_exchange script[] = {
         {.request = "GET " CONFIGMAPS "/c", .status = 200, .body = CONFIG("1", "blue")},
         {.request = "PUT " CONFIGMAPS "/c?fieldManager=shoal-edit",
-         .contains = "colour: red\n",
+         .contains = "color: red\n",
          .status = 200,
          .body = "{}"},
     };

@@ -55,7 +55,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("cli/dashboard");
-    TCase *gate = tcase_create("gate");
+    TCase *gate = tcase_create("auth");
     tcase_add_loop_test(gate, only_the_dashboard_page_is_authorized, 0,
                         (int)(sizeof(cases) / sizeof(cases[0])));
     suite_add_tcase(suite, gate);

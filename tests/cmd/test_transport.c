@@ -330,12 +330,12 @@ START_TEST(test_tunnel)
     /* A token from another cluster. */
     ASSERT(unlink(path_of("token", "")) == 0);
     write_token(path_of("token", ""), &other);
-    struct mine stranger = {.to_write_bytes = 10};
-    talk(&stranger, address, path_of("token", ""));
-    ck_assert_int_ne(stranger.error.code, ERROR_NONE);
-    ck_assert_uint_eq(stranger.heard_bytes, 0);
+    struct mine outsider = {.to_write_bytes = 10};
+    talk(&outsider, address, path_of("token", ""));
+    ck_assert_int_ne(outsider.error.code, ERROR_NONE);
+    ck_assert_uint_eq(outsider.heard_bytes, 0);
     ck_assert_ptr_nonnull(
-        strstr(stranger.error.message, "no response from the agent at 127.0.0.1:"));
+        strstr(outsider.error.message, "no response from the agent at 127.0.0.1:"));
     net_close(net, NULL, NULL);
     (void)uv_run(&loop, UV_RUN_DEFAULT);
     /* The listener is closed. */

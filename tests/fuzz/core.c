@@ -225,24 +225,24 @@ static struct wire_slot roll_slot(const struct game *game, struct dice *dice)
     return slot;
 }
 
-static void put_claim(const struct game *game, struct dice *dice, struct buf *payload)
+static void put_assignment(const struct game *game, struct dice *dice, struct buf *payload)
 {
-    struct wire_assignment claim;
-    wire_assignment_init(&claim);
-    claim.node = 1 + roll(dice, 7);
-    claim.node_generation = 99 + roll(dice, 3);
-    claim.seq = 1 + roll(dice, 255);
-    roll_pod(game, dice, claim.pod_uid);
-    claim.slot = roll_slot(game, dice);
-    claim.object_generation = roll_hlc(game, dice);
-    claim.template_hash = roll(dice, 3);
-    claim.state = (enum wire_assignment_state)roll(dice, 8);
-    claim.ready = claim.state == WIRE_ASSIGNMENT_STATE_RUNNING && roll(dice, 2);
-    claim.created_wall_ms = START_MS + roll(dice, 4);
-    claim.workload_key = text_of(roll(dice, 4) ? WEB_KEY : "nonsense");
-    claim.pod_name = text_of("web-x");
-    claim.rank = roll(dice, 3);
-    wire_put_assignment(payload, &claim);
+    struct wire_assignment assignment;
+    wire_assignment_init(&assignment);
+    assignment.node = 1 + roll(dice, 7);
+    assignment.node_generation = 99 + roll(dice, 3);
+    assignment.seq = 1 + roll(dice, 255);
+    roll_pod(game, dice, assignment.pod_uid);
+    assignment.slot = roll_slot(game, dice);
+    assignment.object_generation = roll_hlc(game, dice);
+    assignment.template_hash = roll(dice, 3);
+    assignment.state = (enum wire_assignment_state)roll(dice, 8);
+    assignment.ready = assignment.state == WIRE_ASSIGNMENT_STATE_RUNNING && roll(dice, 2);
+    assignment.created_wall_ms = START_MS + roll(dice, 4);
+    assignment.workload_key = text_of(roll(dice, 4) ? WEB_KEY : "nonsense");
+    assignment.pod_name = text_of("web-x");
+    assignment.rank = roll(dice, 3);
+    wire_put_assignment(payload, &assignment);
 }
 
 static void put_object(const struct game *game, struct dice *dice, struct buf *payload)
@@ -338,7 +338,7 @@ static void converse(struct game *game, uint8_t choice, struct bytes bytes)
     while (dice.bytes.size_bytes > 0 && payload.size_bytes < 4096) {
         switch (roll(&dice, 4)) {
         case 0:
-            put_claim(game, &dice, &payload);
+            put_assignment(game, &dice, &payload);
             break;
         case 1:
             put_object(game, &dice, &payload);

@@ -51,10 +51,10 @@ static struct {
     struct listeners listeners;
     struct network network;
     struct pods pods;
-    struct table_cache *mirror;
+    struct table_cache *cache;
     struct dns_zone *zone;
     json_t *running; /* "namespace/name" of each running pod, by pod ID. */
-    json_t *served;  /* The set of object keys in `mirror`. */
+    json_t *served;  /* The set of object keys in `cache`. */
     struct wire_container_status container;
     struct core_pod report;
     uint16_t pods_count;
@@ -330,10 +330,10 @@ static void serve(const char *object, struct buf *frames)
     struct buf changes = BUF_INIT;
     struct ingress_frame frame;
     size_t size_bytes = 0;
-    table_cache_mark(node.mirror, object);
+    table_cache_mark(node.cache, object);
     if (model_key_kind(object) != &model_kind_ingress)
-        (void)table_cache_admit(node.mirror, object, frames);
-    table_cache_set(node.mirror, object, frames, &changes);
+        (void)table_cache_admit(node.cache, object, frames);
+    table_cache_set(node.cache, object, frames, &changes);
     for (size_t at = 0; at < changes.size_bytes; at += size_bytes) {
         ASSERT(ingress_take_frame((struct bytes){changes.data + at, changes.size_bytes - at},
                                   &frame, &size_bytes));
@@ -443,7 +443,7 @@ void node_open(struct rig *rig)
     podnet_address_of(0x0a000001, &node.agent.advertise);
     copy_key(WIRE_KEY_PURPOSE_AUTHORITY);
     copy_key(WIRE_KEY_PURPOSE_DATA);
-    node.mirror = table_cache_new();
+    node.cache = table_cache_new();
     node.zone = dns_zone_new(1);
     node.running = json_object();
     rig->on_pod_effect = on_pod_effect;
@@ -463,7 +463,7 @@ void node_close(void)
     services_release(&node.agent);
     policies_release(&node.agent);
     podnet_close(node.agent.podnet);
-    table_cache_free(node.mirror);
+    table_cache_free(node.cache);
     dns_zone_free(node.zone);
     json_decref(node.running);
 }

@@ -61,20 +61,21 @@ static void adopt_one(struct agent *agent, const struct wire_assignment *of_all,
                       uint32_t ordinal)
 {
     struct event event = {.kind = EVENT_POD_ADOPTED};
-    struct wire_assignment claim = *of_all;
+    struct wire_assignment assignment = *of_all;
     struct buf tag = BUF_INIT;
     char pod_name[64];
-    claim.slot.ordinal = ordinal;
-    const uint64_t words[] = {agent->identity.id, ordinal,
-                              hash64(claim.slot.workload_uid, sizeof(claim.slot.workload_uid), 0)};
+    assignment.slot.ordinal = ordinal;
+    const uint64_t words[] = {
+        agent->identity.id, ordinal,
+        hash64(assignment.slot.workload_uid, sizeof(assignment.slot.workload_uid), 0)};
     const uint64_t halves[] = {hash64(words, sizeof(words), 1), hash64(words, sizeof(words), 2)};
-    memcpy(claim.pod_uid, halves, sizeof(claim.pod_uid));
+    memcpy(assignment.pod_uid, halves, sizeof(assignment.pod_uid));
     (void)snprintf(pod_name, sizeof(pod_name), "%s-%09llx-%05x", name,
-                   (unsigned long long)claim.template_hash & 0xfffffffffULL,
+                   (unsigned long long)assignment.template_hash & 0xfffffffffULL,
                    (unsigned)(halves[0] & 0xfffff));
-    claim.pod_name = bytes_of(pod_name);
-    wire_assignment_encode(&claim, &tag);
-    memcpy(event.pod.pod_uid, claim.pod_uid, sizeof(claim.pod_uid));
+    assignment.pod_name = bytes_of(pod_name);
+    wire_assignment_encode(&assignment, &tag);
+    memcpy(event.pod.pod_uid, assignment.pod_uid, sizeof(assignment.pod_uid));
     event.payload = (struct bytes){tag.data, tag.size_bytes};
     event.pod.state = WIRE_ASSIGNMENT_STATE_RUNNING;
     event.pod.ready = true;
@@ -98,7 +99,7 @@ static bool adopt_all_of(struct agent *agent, unsigned number)
     if (!core_object(agent->core, key, &object) ||
         model_workload_decode(object.body, &spec, &error) < 0)
         return false;
-    struct wire_assignment claim = {
+    struct wire_assignment assignment = {
         .node = agent->identity.id,
         .node_generation = agent->generation,
         .seq = 1, /* The store assigns the real sequence. */
@@ -112,9 +113,9 @@ static bool adopt_all_of(struct agent *agent, unsigned number)
                      .memory_bytes = spec.requests.memory_bytes,
                      .pods = 1},
     };
-    memcpy(claim.slot.workload_uid, object.uid, sizeof(claim.slot.workload_uid));
+    memcpy(assignment.slot.workload_uid, object.uid, sizeof(assignment.slot.workload_uid));
     for (uint32_t ordinal = 0; ordinal < spec.replicas; ordinal++)
-        adopt_one(agent, &claim, spec.name, ordinal);
+        adopt_one(agent, &assignment, spec.name, ordinal);
     model_workload_fini(&spec);
     return true;
 }

@@ -98,7 +98,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("model/disruption_budget");
-    TCase *tcase = tcase_create("budget");
+    TCase *tcase = tcase_create("disruption_budget");
     tcase_add_loop_test(tcase, counts_as_kubernetes_does, 0, sizeof(rows) / sizeof(rows[0]));
     tcase_add_test(tcase, allows_evicting_unhealthy_pods);
     tcase_add_test(tcase, selects_by_labels);

@@ -63,7 +63,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("model/fast_parser");
-    TCase *tcase = tcase_create("stored");
+    TCase *tcase = tcase_create("fast_parser");
     tcase_add_loop_test(tcase, any_input_parses_as_in_jansson, 0,
                         sizeof(samples) / sizeof(samples[0]));
     tcase_add_loop_test(tcase, deep_nesting_is_left_to_jansson, 0, 4);

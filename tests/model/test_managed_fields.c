@@ -162,7 +162,7 @@ static const struct {
      "",
      "{'apiVersion':'v1','kind':'ConfigMap','data':{'y':'2'},'metadata':{'name':'x','namespace':"
      "'default'}}"},
-    {"shoal goes on beside others that apply",
+    {"shoal coexists with other managers that apply",
      false,
      {{FORCE, "shoal", "{'data':{'x':'1','y':'2'}}", NULL},
       {APPLY, "helm", "{'data':{'h':'1'}}", NULL},
@@ -294,7 +294,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("model/managed_fields");
-    TCase *test = tcase_create("managed");
+    TCase *test = tcase_create("managed_fields");
     tcase_add_loop_test(test, managers_share_an_object, 0, sizeof(cases) / sizeof(cases[0]));
     tcase_add_test(test, an_unchanged_apply_changes_nothing);
     tcase_add_test(test, many_updaters_become_one_entry);

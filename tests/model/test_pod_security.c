@@ -266,7 +266,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("model/pod_security");
-    TCase *tcase = tcase_create("podsecurity");
+    TCase *tcase = tcase_create("pod_security");
     tcase_add_test(tcase, each_rule_rejects_only_its_violations);
     tcase_add_test(tcase, a_template_is_checked_at_its_path);
     tcase_add_test(tcase, namespace_labels_select_the_level);

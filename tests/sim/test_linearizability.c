@@ -54,7 +54,7 @@ static const struct {
      LINEAR_BROKEN,
      4,
      {WRITE(0, 1, 1, 11), WRITE(2, 20, 2, 12), READ(3, 4, 2, 12), READ(5, 6, 1, 11)}},
-    {"reads that go on beside a write",
+    {"reads concurrent with a write",
      LINEAR_HOLDS,
      4,
      {WRITE(0, 1, 1, 11), WRITE(2, 20, 2, 12), READ(3, 4, 1, 11), READ(5, 6, 2, 12)}},
@@ -249,7 +249,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("sim/linearizability");
-    TCase *tcase = tcase_create("linear");
+    TCase *tcase = tcase_create("linearizability");
     tcase_add_loop_test(tcase, classifies_example_histories, 0,
                         (int)(sizeof(cases) / sizeof(cases[0])));
     tcase_add_loop_test(tcase, accepts_real_histories_and_rejects_stale_reads, 1, 201);

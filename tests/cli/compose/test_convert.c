@@ -105,7 +105,7 @@ static void read_golden(const char *name, struct buf *text)
     char piece[4096];
     size_t size_bytes = 0;
     char path[512];
-    (void)snprintf(path, sizeof(path), "%s/%s", FOLDER, name);
+    (void)snprintf(path, sizeof(path), "%s/%s", SOURCE_DIR, name);
     FILE *file = fopen(path, "re");
     ck_assert_msg(file != NULL, "%s", path);
     while ((size_bytes = fread(piece, 1, sizeof(piece), file)) > 0)
@@ -126,7 +126,7 @@ START_TEST(shop)
     buf_printf(&made, "---\n# %s", "What it says:\n");
     buf_append_text(&made, buf_text(&said));
     if (getenv("SHOAL_UPDATE_GOLDEN") != NULL) {
-        FILE *file = fopen(FOLDER "/shop.expected", "we");
+        FILE *file = fopen(SOURCE_DIR "/shop.expected", "we");
         ck_assert_ptr_nonnull(file);
         (void)fwrite(made.data, 1, made.size_bytes, file);
         (void)fclose(file);

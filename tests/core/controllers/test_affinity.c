@@ -170,13 +170,13 @@ START_TEST(concurrently_placed_conflicting_pods_separate)
     if (_i == 1)
         world_label(&world, 1);
     for (size_t i = 0; i < 2; i++)
-        world.lost_news[i] = true;
+        world.hold_updates[i] = true;
     world_apply_other(&world, 0, 1, &(struct world_spec){.replicas = 1, .image = 1, .pod = pod});
     world_run(&world, 1500);
     world_apply_other(&world, 1, 2, &(struct world_spec){.replicas = 1, .image = 2, .pod = pod});
     world_run(&world, 1500);
     ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).ready, 2);
-    world.lost_news[0] = world.lost_news[1] = false;
+    world.hold_updates[0] = world.hold_updates[1] = false;
     if (_i == 1) { /* Labels added later do not affect running pods. */
         world_label(&world, 2);
         world_run(&world, 10000);
@@ -204,12 +204,12 @@ START_TEST(a_rollout_replaces_a_pod_that_was_to_move)
     static const char may_stop[] = "{\"rollingUpdate\":{\"maxUnavailable\":1}}";
     for (size_t i = 2; i < 6; i++)
         world_kill(&world, i);
-    world.lost_news[0] = world.lost_news[1] = true;
+    world.hold_updates[0] = world.hold_updates[1] = true;
     world_apply_other(&world, 0, 1, &(struct world_spec){.replicas = 1, .image = 1, .pod = pod});
     world_run(&world, 1500);
     world_apply_other(&world, 1, 2, &(struct world_spec){.replicas = 1, .image = 2, .pod = pod});
     world_run(&world, 1500);
-    world.lost_news[0] = world.lost_news[1] = false;
+    world.hold_updates[0] = world.hold_updates[1] = false;
     world.is_lost = offers_are_lost;
     world_restart(&world, 2, false, NULL);
     world_label(&world, 2);

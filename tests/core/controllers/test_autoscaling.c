@@ -126,7 +126,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/autoscaling");
-    TCase *tcase = tcase_create("scaling");
+    TCase *tcase = tcase_create("autoscaling");
     tcase_add_loop_test(tcase, load_determines_the_replica_count, 0,
                         sizeof(proposals) / sizeof(proposals[0]));
     tcase_add_test(tcase, scale_up_adds_four_or_doubles);

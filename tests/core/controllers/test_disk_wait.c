@@ -39,7 +39,7 @@ START_TEST(a_pod_starts_when_its_assignment_is_on_disk)
     world_run(&world, 500);
     ck_assert_uint_eq(world.pods_started, 0);
     for (uint32_t i = 0; i < 8; i++)
-        ck_assert_ptr_nonnull(world_claim_of_slot(&world, 3, i, &holder));
+        ck_assert_ptr_nonnull(world_assignment_of_slot(&world, 3, i, &holder));
     all_disks(false);
     world_run(&world, WORLD_DISK_MS + 2);
     ck_assert_uint_eq(world.pods_started, 8);
@@ -135,7 +135,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/disk_wait");
-    TCase *tcase = tcase_create("durable");
+    TCase *tcase = tcase_create("disk_wait");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_pod_starts_when_its_assignment_is_on_disk);
     tcase_add_test(tcase, slots_do_not_wait_for_a_stuck_disk);

@@ -9,7 +9,7 @@
 #define NOW   UINT64_C(1000000)
 
 static struct slot_assignments slots[SLOTS];
-static struct slot_action wishes[SLOTS];
+static struct slot_action actions[SLOTS];
 static struct model_workload spec;
 static struct workload_view view;
 
@@ -34,8 +34,8 @@ static void setup(void)
 
 static boot_ms_t decide(void)
 {
-    memset(wishes, 0, sizeof(wishes));
-    return controller_job.decide(&view, wishes);
+    memset(actions, 0, sizeof(actions));
+    return controller_job.decide(&view, actions);
 }
 
 /* `expected` has one letter per slot: f for fill, w for wait. */
@@ -44,7 +44,7 @@ static void expect_fill(const char *expected)
     char fill[SLOTS + 1] = "";
     (void)decide();
     for (int i = 0; i < SLOTS; i++)
-        fill[i] = wishes[i].fill == SLOT_FILL ? 'f' : 'w';
+        fill[i] = actions[i].fill == SLOT_FILL ? 'f' : 'w';
     ck_assert_str_eq(fill, expected);
 }
 
@@ -75,7 +75,7 @@ START_TEST(parallelism_is_respected_in_index_order)
     spec.run.suspended = true;
     slots[1].own.present = true;
     expect_fill("wwww");
-    ck_assert_str_eq(wishes[1].stop, "the Job is suspended");
+    ck_assert_str_eq(actions[1].stop, "the Job is suspended");
 }
 END_TEST
 
@@ -99,7 +99,7 @@ START_TEST(ignored_failures_back_off_too)
     slots[0].outcome = (struct slot_outcome){.ignored = 2, .failed_boot_ms = NOW};
     expect_fill("wfww");
     ck_assert_uint_eq(decide(), NOW + 20000);
-    ck_assert_str_eq(wishes[0].idle, "backing off after a failure");
+    ck_assert_str_eq(actions[0].idle, "backing off after a failure");
 }
 END_TEST
 
@@ -111,10 +111,10 @@ START_TEST(the_backoff_limit_fails_the_job)
     slots[1].outcome.failures = 3; /* Seven failures, with a limit of six. */
     slots[1].own.present = true;
     expect_fill("wwww");
-    ck_assert_ptr_null(wishes[1].stop); /* Pods keep running until the result is published. */
+    ck_assert_ptr_null(actions[1].stop); /* Pods keep running until the result is published. */
     strcpy(view.progress.result, "BackoffLimitExceeded");
     (void)decide();
-    ck_assert_str_eq(wishes[1].stop, "the Job has finished");
+    ck_assert_str_eq(actions[1].stop, "the Job has finished");
     ck_assert_str_eq(reason("Failed"), "BackoffLimitExceeded");
     ck_assert_str_eq(reason("Complete"), "");
 }
@@ -154,7 +154,7 @@ START_TEST(a_work_queue_job_starts_no_pods_after_the_first_success)
     expect_fill("ffff");
     slots[1].outcome.succeeded = true;
     expect_fill("wwww");
-    ck_assert_ptr_null(wishes[0].stop); /* The other pods run to completion. */
+    ck_assert_ptr_null(actions[0].stop); /* The other pods run to completion. */
 }
 END_TEST
 

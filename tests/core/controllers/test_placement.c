@@ -258,7 +258,7 @@ START_TEST(scaling_down_stops_the_last_ordinals)
     world_run(&world, 500);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).pods, 3);
     for (uint32_t i = 0; i < 8; i++)
-        ck_assert_int_eq(world_claim_of_slot(&world, 2, i, &holder) != NULL, i < 3);
+        ck_assert_int_eq(world_assignment_of_slot(&world, 2, i, &holder) != NULL, i < 3);
 }
 END_TEST
 
@@ -273,14 +273,14 @@ START_TEST(a_pod_with_clients_serves_until_they_are_notified)
     world_run(&world, 500);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 2);
     for (size_t i = 0; i < 3; i++) {
-        const struct wire_assignment *claim = world_claim_of_slot(&world, i, 1, &holder);
-        ck_assert_ptr_nonnull(claim);
-        ck_assert_int_eq(claim->state, WIRE_ASSIGNMENT_STATE_STOPPING);
-        ck_assert(!claim->ready && claim->ready_wall_ms != 0);
+        const struct wire_assignment *assignment = world_assignment_of_slot(&world, i, 1, &holder);
+        ck_assert_ptr_nonnull(assignment);
+        ck_assert_int_eq(assignment->state, WIRE_ASSIGNMENT_STATE_STOPPING);
+        ck_assert(!assignment->ready && assignment->ready_wall_ms != 0);
     }
     world_run(&world, 1000);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).pods, 1);
-    ck_assert_ptr_null(world_claim_of_slot(&world, 2, 1, &holder));
+    ck_assert_ptr_null(world_assignment_of_slot(&world, 2, 1, &holder));
 }
 END_TEST
 
@@ -312,7 +312,7 @@ START_TEST(pods_start_elsewhere_before_their_node_leaves)
     size_t holder = 0;
     world_apply(&world, 0, &(struct world_spec){.replicas = 6, .image = 1});
     world_run(&world, 1000);
-    ck_assert_ptr_nonnull(world_claim_of_slot(&world, 0, 0, &holder));
+    ck_assert_ptr_nonnull(world_assignment_of_slot(&world, 0, 0, &holder));
     ck_assert_uint_gt(world_count(&world, 1, holder).ready, 0);
     world_watch(&world);
     world_repel(&world, holder);
@@ -329,9 +329,9 @@ START_TEST(a_terminated_pod_is_replaced)
     size_t holder = 0;
     world_apply(&world, 0, &(struct world_spec){.replicas = 3, .image = 1});
     world_run(&world, 500);
-    const struct wire_assignment *claim = world_claim_of_slot(&world, 0, 1, &holder);
-    ck_assert_ptr_nonnull(claim);
-    world_pod_lost(&world, holder, claim->pod_uid);
+    const struct wire_assignment *assignment = world_assignment_of_slot(&world, 0, 1, &holder);
+    ck_assert_ptr_nonnull(assignment);
+    world_pod_lost(&world, holder, assignment->pod_uid);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 2);
     world_run(&world, 15000);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 3);
@@ -348,16 +348,16 @@ START_TEST(an_evicted_pod_is_replaced_elsewhere_and_stays_visible)
     uint8_t uid[16];
     world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1});
     world_run(&world, 500);
-    const struct wire_assignment *claim = world_claim_of_slot(&world, 0, 0, &first);
-    ck_assert_ptr_nonnull(claim);
-    memcpy(uid, claim->pod_uid, sizeof(uid));
+    const struct wire_assignment *assignment = world_assignment_of_slot(&world, 0, 0, &first);
+    ck_assert_ptr_nonnull(assignment);
+    memcpy(uid, assignment->pod_uid, sizeof(uid));
     world_pod_failed(&world, first, uid);
     world_run(&world, 5000);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 1);
-    ck_assert_ptr_nonnull(world_claim_of_slot(&world, 1, 0, &second));
+    ck_assert_ptr_nonnull(world_assignment_of_slot(&world, 1, 0, &second));
     ck_assert_uint_ne(first, second);
-    claim = store_assignment(world.nodes[1].store, first + 1, uid);
-    ck_assert(claim != NULL && claim->state == WIRE_ASSIGNMENT_STATE_FAILED);
+    assignment = store_assignment(world.nodes[1].store, first + 1, uid);
+    ck_assert(assignment != NULL && assignment->state == WIRE_ASSIGNMENT_STATE_FAILED);
     ck_assert_uint_eq(world_allocated(&world, first).pods, 0);
     ck_assert_uint_eq(world.pods_started, 2);
     world_delete(&world, 0);
@@ -528,7 +528,7 @@ START_TEST(duplicate_pods_yield_to_a_ready_winner)
 {
     world_apply(&world, 0, &(struct world_spec){.replicas = 8, .image = 1});
     world_run(&world, 500);
-    world.lost_news[3] = true; /* Node 4 receives nothing and is declared dead. */
+    world.hold_updates[3] = true; /* Node 4 receives nothing and is declared dead. */
     for (size_t i = 0; i < 3; i++) {
         store_set_node_stale(world.nodes[i].store, 4, 1);
         control_node_changed(world.nodes[i].control, world.nodes[i].store, 4, 1000 + world.now_ms);
@@ -538,7 +538,7 @@ START_TEST(duplicate_pods_yield_to_a_ready_winner)
     uint32_t extra = world_count(&world, 1, 3).pods;
     ck_assert_uint_gt(extra, 0);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 8 + extra);
-    world.lost_news[3] = false;
+    world.hold_updates[3] = false;
     for (size_t i = 0; i < 3; i++) {
         store_set_node_stale(world.nodes[i].store, 4, 0);
         control_assignments_changed(world.nodes[i].control, world.workload_uid,
@@ -573,9 +573,9 @@ START_TEST(a_started_pod_does_not_yield_to_an_unstarted_one)
     world.broken[1] = true; /* Readiness would break the tie. */
     world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1});
     world_run(&world, 500);
-    ck_assert_ptr_nonnull(world_claim_of_slot(&world, 0, 0, &holder));
+    ck_assert_ptr_nonnull(world_assignment_of_slot(&world, 0, 0, &holder));
     for (size_t i = 0; i < world.nodes_count; i++)
-        world.lost_news[i] = true;
+        world.hold_updates[i] = true;
     world_kill(&world, holder);
     size_t first = first_successor();
     for (size_t i = 0; i < world.nodes_count; i++) {
@@ -584,7 +584,7 @@ START_TEST(a_started_pod_does_not_yield_to_an_unstarted_one)
     }
     world_run(&world, 700); /* All successors have had their turn. */
     for (size_t i = 0; i < world.nodes_count; i++)
-        world.lost_news[i] = false;
+        world.hold_updates[i] = false;
     world_run(&world, 50);
     for (size_t i = 0; i < world.nodes_count; i++)
         world.disk_stuck[i] = false;

@@ -125,7 +125,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("core/controllers/rebalance");
-    TCase *tcase = tcase_create("balance");
+    TCase *tcase = tcase_create("rebalance");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 60);
     tcase_add_loop_test(tcase, a_returning_node_gets_its_share_without_downtime, 0, 2);

@@ -47,7 +47,7 @@ START_TEST(adoption_reserves_for_the_running_version)
     world_apply(&world, 0,
                 &(struct world_spec){.replicas = 1, .image = 1, .cpu = "1", .strategy = SURGE_1});
     world_run(&world, 500);
-    ck_assert_ptr_nonnull(world_claim_of_slot(&world, 0, 0, &holder));
+    ck_assert_ptr_nonnull(world_assignment_of_slot(&world, 0, 0, &holder));
     world_apply(&world, 0,
                 &(struct world_spec){
                     .replicas = 1, .image = 2, .cpu = "3", .strategy = SURGE_1, .paused = true});
@@ -72,28 +72,28 @@ START_TEST(slot_history_survives_a_restart)
     spec.cpu = "1";
     world_apply(&world, 0, &spec);
     world_run(&world, 500);
-    const struct wire_assignment *claim = world_claim_of_slot(&world, 0, 0, &holder);
-    ck_assert_ptr_nonnull(claim);
+    const struct wire_assignment *assignment = world_assignment_of_slot(&world, 0, 0, &holder);
+    ck_assert_ptr_nonnull(assignment);
     ck_assert_uint_eq(holder, 0);
     spec.image = 2;
     spec.paused = true;
     world_apply(&world, 0, &spec);
     uint8_t pod_uid[16];
-    memcpy(pod_uid, claim->pod_uid, sizeof(pod_uid));
+    memcpy(pod_uid, assignment->pod_uid, sizeof(pod_uid));
     world_run(&world, 100);
     world_pod_lost(&world, 0, pod_uid);
     world_run(&world, 5); /* A simulated disk holds only what peers have received. */
     ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).pods, 0);
-    ck_assert_uint_gt(world.nodes[0].pasts[0].size_bytes, 0);
+    ck_assert_uint_gt(world.nodes[0].histories[0].size_bytes, 0);
     world_restart(&world, 0, false, NULL);
     world_run(&world, 20000);
     ck_assert_uint_eq(world_count(&world, 1, 0).ready, 1);
     ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, 0);
-    ck_assert_uint_gt(world.nodes[0].pasts[0].size_bytes, 0);
+    ck_assert_uint_gt(world.nodes[0].histories[0].size_bytes, 0);
     world_delete(&world, 0);
     world_run(&world, 5000);
     ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).pods, 0);
-    ck_assert_uint_eq(world.nodes[0].pasts[0].size_bytes, 0);
+    ck_assert_uint_eq(world.nodes[0].histories[0].size_bytes, 0);
 }
 END_TEST
 
@@ -105,7 +105,7 @@ START_TEST(a_resumed_assignment_starts_its_own_version)
     world_apply(&world, 0,
                 &(struct world_spec){.replicas = 1, .image = 1, .cpu = "1", .strategy = SURGE_1});
     world_run(&world, 500);
-    ck_assert_ptr_nonnull(world_claim_of_slot(&world, 0, 0, &holder));
+    ck_assert_ptr_nonnull(world_assignment_of_slot(&world, 0, 0, &holder));
     world_apply(&world, 0,
                 &(struct world_spec){
                     .replicas = 1, .image = 2, .cpu = "3", .strategy = SURGE_1, .paused = true});
@@ -124,7 +124,7 @@ START_TEST(of_two_resumed_assignments_the_current_one_starts)
     size_t holder = 0;
     world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1, .strategy = SURGE_1});
     world_run(&world, 500);
-    ck_assert_ptr_nonnull(world_claim_of_slot(&world, 0, 0, &holder));
+    ck_assert_ptr_nonnull(world_assignment_of_slot(&world, 0, 0, &holder));
     world.broken[2] = true;
     world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 2, .strategy = SURGE_1});
     world_run(&world, 500);
@@ -153,7 +153,7 @@ START_TEST(of_two_resumed_assignments_the_older_one_never_starts)
         &world, 0,
         &(struct world_spec){.replicas = 1, .image = 3, .strategy = SURGE_1, .paused = true});
     world_run(&world, 100);
-    ck_assert_ptr_nonnull(world_claim_of_slot(&world, 0, 0, &holder));
+    ck_assert_ptr_nonnull(world_assignment_of_slot(&world, 0, 0, &holder));
     ck_assert_uint_eq(world_count(&world, -1, holder).pods, 2);
     world_restart(&world, holder, false, NULL);
     for (int i = 0; i < 5; i++) {
@@ -161,9 +161,9 @@ START_TEST(of_two_resumed_assignments_the_older_one_never_starts)
         ck_assert_uint_eq(world_count(&world, 1, holder).pods, 0);
         ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, 1);
         size_t at = 0;
-        const struct wire_assignment *claim = world_claim_of_slot(&world, holder, 0, &at);
-        ck_assert_ptr_nonnull(claim);
-        world_pod_lost(&world, at, claim->pod_uid);
+        const struct wire_assignment *assignment = world_assignment_of_slot(&world, holder, 0, &at);
+        ck_assert_ptr_nonnull(assignment);
+        world_pod_lost(&world, at, assignment->pod_uid);
     }
 }
 END_TEST
@@ -175,13 +175,13 @@ START_TEST(a_resumed_assignment_yields_to_the_current_template_elsewhere)
     size_t successor = 0;
     world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1, .strategy = SURGE_1});
     world_run(&world, 500);
-    ck_assert_ptr_nonnull(world_claim_of_slot(&world, 0, 0, &holder));
+    ck_assert_ptr_nonnull(world_assignment_of_slot(&world, 0, 0, &holder));
     world_kill(&world, holder);
     world.broken[2] = true;
     world_apply(&world, (holder + 1) % 3,
                 &(struct world_spec){.replicas = 1, .image = 2, .strategy = SURGE_1});
     world_run(&world, 3000);
-    ck_assert_ptr_nonnull(world_claim_of_slot(&world, (holder + 1) % 3, 0, &successor));
+    ck_assert_ptr_nonnull(world_assignment_of_slot(&world, (holder + 1) % 3, 0, &successor));
     ck_assert_uint_eq(world_count(&world, 2, successor).pods, 1);
     uint32_t started = world.pods_started;
     world_restart(&world, holder, false, NULL);
@@ -196,7 +196,7 @@ START_TEST(an_unknown_version_is_replaced_by_the_current_one)
     size_t holder = 0;
     world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1, .cpu = "1"});
     world_run(&world, 500);
-    ck_assert_ptr_nonnull(world_claim_of_slot(&world, 0, 0, &holder));
+    ck_assert_ptr_nonnull(world_assignment_of_slot(&world, 0, 0, &holder));
     for (int image = 2; image < 20; image++) {
         world_apply(
             &world, 0,
@@ -219,13 +219,13 @@ START_TEST(an_assignment_that_no_longer_fits_is_released)
     size_t holder = 0;
     world_apply(&world, 0, &(struct world_spec){.replicas = 1, .image = 1, .cpu = "1"});
     world_run(&world, 500);
-    const struct wire_assignment *claim = world_claim_of_slot(&world, 0, 0, &holder);
+    const struct wire_assignment *assignment = world_assignment_of_slot(&world, 0, 0, &holder);
     uint8_t uid[16];
-    memcpy(uid, claim->pod_uid, sizeof(uid));
+    memcpy(uid, assignment->pod_uid, sizeof(uid));
     size_t shrunk = holder;
     world_restart(&world, shrunk, false, &less);
     ck_assert_ptr_null(store_assignment(world.nodes[shrunk].store, shrunk + 1, uid));
-    ck_assert_uint_eq(world.claims_erased, 1);
+    ck_assert_uint_eq(world.assignments_erased, 1);
     world_run(&world, 20000);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 1);
     ck_assert_uint_eq(world_count(&world, 1, shrunk).pods, 0);
@@ -251,9 +251,9 @@ START_TEST(assignments_carry_devices)
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 2);
     uint32_t with_devices = 0;
     for (uint32_t i = 0; i < 3; i++) {
-        const struct wire_assignment *claim = world_claim_of_slot(&world, 0, i, &holder);
-        with_devices += claim != NULL && claim->requests.devices_count == 1 &&
-                        claim->requests.devices[0].count == 1;
+        const struct wire_assignment *assignment = world_assignment_of_slot(&world, 0, i, &holder);
+        with_devices += assignment != NULL && assignment->requests.devices_count == 1 &&
+                        assignment->requests.devices[0].count == 1;
     }
     ck_assert_uint_eq(with_devices, 2);
 }

@@ -85,7 +85,7 @@ START_TEST(the_next_slot_waits_for_the_old_pod_elsewhere)
     world_init(&world, 6); /* Enough capacity for the new pods of two slots. */
     world_apply(&world, 0, &spec);
     world_run(&world, 1000);
-    ck_assert_ptr_nonnull(world_claim_of_slot(&world, 0, 0, &holder));
+    ck_assert_ptr_nonnull(world_assignment_of_slot(&world, 0, 0, &holder));
     world_watch(&world);
     spec.image = 2;
     world_apply(&world, 0, &spec);
@@ -93,12 +93,12 @@ START_TEST(the_next_slot_waits_for_the_old_pod_elsewhere)
         world_run(&world, 1);
     ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, 1);
     ck_assert_uint_eq(world_count(&world, 2, holder).pods, 0);
-    world.lost_news[holder] = true;
+    world.hold_updates[holder] = true;
     world_run(&world, 5000);
     ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, 1);
     ck_assert_uint_eq(world_count(&world, 1, holder).pods, 1);
     ck_assert_uint_eq(world.pods_max, 4);
-    world.lost_news[holder] = false;
+    world.hold_updates[holder] = false;
     world_run(&world, 60000);
     ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, 3);
     ck_assert_uint_eq(world.pods_max, 4);
@@ -113,9 +113,9 @@ START_TEST(capacity_freed_during_an_offer_starts_no_second_pod)
     size_t holder = 0;
     world_apply(&world, 0, &spec);
     world_run(&world, 1000);
-    ck_assert_ptr_nonnull(world_claim_of_slot(&world, 0, 0, &holder));
+    ck_assert_ptr_nonnull(world_assignment_of_slot(&world, 0, 0, &holder));
     ck_assert_uint_eq(world_count(&world, 1, holder).pods, 3);
-    world.lost_news[holder] = true;
+    world.hold_updates[holder] = true;
     spec.image = 2;
     spec.replicas = 1;
     world_apply(&world, holder, &spec);
@@ -123,7 +123,7 @@ START_TEST(capacity_freed_during_an_offer_starts_no_second_pod)
     ck_assert_uint_eq(world_count(&world, 1, holder).pods, 1);
     ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).pods, 1);
     ck_assert_uint_eq(world_count(&world, 2, holder).pods, 0);
-    world.lost_news[holder] = false;
+    world.hold_updates[holder] = false;
     world_run(&world, 5000);
     ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, 1);
     ck_assert_uint_eq(world_count(&world, -1, SIZE_MAX).pods, 1);
@@ -181,7 +181,7 @@ START_TEST(an_old_pod_that_may_stop_at_any_time_counts_as_unavailable)
     world_init(&world, 6);
     world_apply(&world, 0, &spec);
     world_run(&world, 1000);
-    ck_assert_ptr_nonnull(world_claim_of_slot(&world, 0, 1, &world.judged));
+    ck_assert_ptr_nonnull(world_assignment_of_slot(&world, 0, 1, &world.judged));
     world_watch(&world);
     world.is_lost = is_of_later_slots_elsewhere;
     spec.image = 2;
@@ -264,9 +264,9 @@ START_TEST(already_unavailable_pods_are_counted)
 {
     size_t holder = 0;
     given_ten_ready(UNAVAILABLE_1);
-    const struct wire_assignment *claim = world_claim_of_slot(&world, 0, 9, &holder);
+    const struct wire_assignment *assignment = world_assignment_of_slot(&world, 0, 9, &holder);
     world.broken[2] = true; /* The replacement never becomes Ready. */
-    world_pod_lost(&world, holder, claim->pod_uid);
+    world_pod_lost(&world, holder, assignment->pod_uid);
     world_watch(&world);
     apply(2, UNAVAILABLE_1);
     world_run(&world, 20000);
@@ -323,9 +323,9 @@ START_TEST(rescheduling_uses_the_newest_version_of_the_old_template)
 {
     size_t holders[10], holder = 0;
     given_ten_ready(SURGE_1);
-    const struct wire_assignment *claim = world_claim_of_slot(&world, 0, 0, &holders[0]);
-    ck_assert_ptr_nonnull(claim);
-    uint64_t first_generation = claim->object_generation;
+    const struct wire_assignment *assignment = world_assignment_of_slot(&world, 0, 0, &holders[0]);
+    ck_assert_ptr_nonnull(assignment);
+    uint64_t first_generation = assignment->object_generation;
     uint32_t healed_count = 0;
     world_apply(&world, 0, &(struct world_spec){.replicas = 11, .image = 1, .strategy = SURGE_1});
     world_run(&world, 1000);
@@ -333,15 +333,15 @@ START_TEST(rescheduling_uses_the_newest_version_of_the_old_template)
     world_apply(&world, 0, &(struct world_spec){.replicas = 11, .image = 2, .strategy = SURGE_1});
     world_run(&world, 15000);
     for (uint32_t i = 0; i < 10; i++)
-        ck_assert_ptr_nonnull(world_claim_of_slot(&world, 0, i, &holders[i]));
+        ck_assert_ptr_nonnull(world_assignment_of_slot(&world, 0, i, &holders[i]));
     world_kill(&world, 3);
     world_run(&world, 20000);
     for (uint32_t i = 0; i < 10; i++) {
-        claim = world_claim_of_slot(&world, 0, i, &holder);
-        if (holders[i] != 3 || claim == NULL)
+        assignment = world_assignment_of_slot(&world, 0, i, &holder);
+        if (holders[i] != 3 || assignment == NULL)
             continue;
         healed_count++;
-        ck_assert_uint_gt(claim->object_generation, first_generation);
+        ck_assert_uint_gt(assignment->object_generation, first_generation);
     }
     ck_assert_uint_gt(healed_count, 1);
 }
@@ -395,9 +395,9 @@ START_TEST(late_updates_do_not_exceed_the_limits)
     given_ten_ready(limits[_i].strategy);
     apply(2, limits[_i].strategy);
     for (int i = 0; i < 400; i++) {
-        world.lost_news[i % 4] = true;
+        world.hold_updates[i % 4] = true;
         world_run(&world, 25);
-        world.lost_news[i % 4] = false;
+        world.hold_updates[i % 4] = false;
     }
     ck_assert_uint_eq(world_count(&world, 2, SIZE_MAX).ready, 10);
     ck_assert_uint_ge(world.ready_min, limits[_i].ready_min);
@@ -411,12 +411,12 @@ START_TEST(all_nodes_agree_on_writes_with_equal_timestamps)
 {
     given_ten_ready(NULL);
     for (size_t i = 0; i < 4; i++)
-        world.lost_news[i] = true;
+        world.hold_updates[i] = true;
     world_apply(&world, 0, &(struct world_spec){.replicas = 8, .image = 1});
     world_apply(&world, 3, &(struct world_spec){.replicas = 2, .image = 1});
     world_run(&world, 1000);
     for (size_t i = 0; i < 4; i++)
-        world.lost_news[i] = false;
+        world.hold_updates[i] = false;
     world_run(&world, 8000);
     ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).pods, 2);
 }

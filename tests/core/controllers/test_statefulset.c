@@ -19,17 +19,17 @@ static void teardown(void)
 
 /* Bit i of `there` is set if ordinal i has a pod, and bit i of `ready` if that pod is Ready. */
 struct members {
-    const struct wire_assignment *claims[WORLD_PODS_MAX];
+    const struct wire_assignment *assignments[WORLD_PODS_MAX];
     uint32_t there, ready;
 };
 
-static bool note_member(void *context, const struct wire_assignment *claim)
+static bool note_member(void *context, const struct wire_assignment *assignment)
 {
     struct members *members = context;
-    ck_assert_uint_lt(claim->slot.ordinal, 32);
-    members->there |= 1U << claim->slot.ordinal;
-    members->ready |= (uint32_t)claim->ready << claim->slot.ordinal;
-    members->claims[claim->slot.ordinal] = claim;
+    ck_assert_uint_lt(assignment->slot.ordinal, 32);
+    members->there |= 1U << assignment->slot.ordinal;
+    members->ready |= (uint32_t)assignment->ready << assignment->slot.ordinal;
+    members->assignments[assignment->slot.ordinal] = assignment;
     return true;
 }
 
@@ -63,7 +63,7 @@ START_TEST(pods_start_in_order_or_in_parallel)
     }
     ck_assert_int_eq(at_once, _i == 1);
     ck_assert_uint_eq(members().ready, 0xf);
-    ck_assert_int_eq(memcmp(members().claims[3]->pod_name.data, "s-3", 3), 0);
+    ck_assert_int_eq(memcmp(members().assignments[3]->pod_name.data, "s-3", 3), 0);
 }
 END_TEST
 
@@ -89,11 +89,11 @@ START_TEST(ordinals_honor_the_configured_start)
     world_apply_statefulset(&world, 0, 1, 4, "");
     await(0xf, 5000);
     uint8_t uid[16];
-    memcpy(uid, members().claims[2]->pod_uid, sizeof(uid));
+    memcpy(uid, members().assignments[2]->pod_uid, sizeof(uid));
     /* Ordinals 2 and 3 keep running. */
     world_apply_statefulset(&world, 0, 1, 4, "\"ordinals\":{\"start\":2},");
     await(0x3c, 9000);
-    ck_assert_mem_eq(uid, members().claims[2]->pod_uid, sizeof(uid));
+    ck_assert_mem_eq(uid, members().assignments[2]->pod_uid, sizeof(uid));
 }
 END_TEST
 
@@ -135,8 +135,8 @@ START_TEST(an_update_honors_its_strategy)
     ck_assert_uint_eq(world.ready_min, updates[_i].ready_min);
     /* A recreated pod gets the template that the update strategy prescribes. */
     size_t holder = 0;
-    const struct wire_assignment *claim = world_claim_of_slot(&world, 0, 0, &holder);
-    world_pod_lost(&world, holder, claim->pod_uid);
+    const struct wire_assignment *assignment = world_assignment_of_slot(&world, 0, 0, &holder);
+    world_pod_lost(&world, holder, assignment->pod_uid);
     world_run(&world, 5);
     await(0xf, 3000);
     uint32_t on_delete = _i == 2;
@@ -151,7 +151,7 @@ START_TEST(the_successor_waits_until_the_name_is_free)
     size_t holder = 0;
     world_apply_statefulset(&world, 0, 1, 1, "");
     await(1, 3000);
-    (void)world_claim_of_slot(&world, 0, 0, &holder);
+    (void)world_assignment_of_slot(&world, 0, 0, &holder);
     world_kill(&world, holder);
     size_t at = holder == 0 ? 1 : 0;
     world_run(&world, 10000);
@@ -180,7 +180,7 @@ START_TEST(an_old_version_pod_keeps_its_lease_when_the_agent_restarts)
     size_t holder = 0;
     world_apply_statefulset(&world, 0, 1, 1, "");
     await(1, 3000);
-    (void)world_claim_of_slot(&world, 0, 0, &holder);
+    (void)world_assignment_of_slot(&world, 0, 0, &holder);
     world_apply_statefulset(&world, 0, 2, 1, with_data);
     world_run(&world, 1000);
     world_restart(&world, holder, true, NULL);

@@ -67,8 +67,8 @@ static void spread(struct port *port, const struct store_change *change)
 {
     struct buf payload = BUF_INIT;
     for (size_t i = 0; i < change->persists_count; i++)
-        port->world->claims_erased += change->persists[i].table == EFFECT_TABLE_ASSIGNMENT &&
-                                      change->persists[i].payload.size_bytes == 0;
+        port->world->assignments_erased += change->persists[i].table == EFFECT_TABLE_ASSIGNMENT &&
+                                           change->persists[i].payload.size_bytes == 0;
     store_put_record(port->node->store, change, &payload);
     for (size_t i = 0; i < port->world->nodes_count && payload.size_bytes > 0; i++) {
         struct world *world = port->world;
@@ -90,16 +90,16 @@ static bool drop_object(void *context, const struct control_write *write)
     return true;
 }
 
-static uint64_t publish_claim(void *context, struct wire_assignment *claim,
-                              const uint64_t *tell_first, size_t tell_first_count)
+static uint64_t publish_assignment(void *context, struct wire_assignment *assignment,
+                                   const uint64_t *tell_first, size_t tell_first_count)
 {
     struct port *port = context;
     struct store_change change;
     uint8_t uid[16];
     (void)tell_first;
     (void)tell_first_count;
-    memcpy(uid, claim->slot.workload_uid, sizeof(uid));
-    (void)store_write_assignment(port->node->store, instant_of(port->world), claim, &change);
+    memcpy(uid, assignment->slot.workload_uid, sizeof(uid));
+    (void)store_write_assignment(port->node->store, instant_of(port->world), assignment, &change);
     spread(port, &change);
     control_assignments_changed(port->node->control, uid, instant_of(port->world).boot_ms);
     return write_to_disk(port->world, port->node);
@@ -109,8 +109,8 @@ static void keep_past(void *context, const struct wire_slot *slot,
                       const struct wire_assignment *past)
 {
     struct port *port = context;
-    ck_assert_uint_lt(slot->ordinal, WORLD_PASTS_MAX);
-    struct buf *kept = &port->node->pasts[slot->ordinal];
+    ck_assert_uint_lt(slot->ordinal, WORLD_HISTORIES_MAX);
+    struct buf *kept = &port->node->histories[slot->ordinal];
     buf_fini(kept);
     *kept = (struct buf)BUF_INIT;
     if (past != NULL)
@@ -167,7 +167,7 @@ static struct control_output output_of(struct port *port)
     return (struct control_output){
         .context = port,
         .effects = &port->node->effects,
-        .publish_assignment = publish_claim,
+        .publish_assignment = publish_assignment,
         .write_object = drop_object,
         .persist_history = keep_past,
         .publish_decline = publish_decline,
@@ -178,10 +178,10 @@ static struct control_output output_of(struct port *port)
     };
 }
 
-static bool has_clients(void *context, const struct wire_assignment *claim)
+static bool has_clients(void *context, const struct wire_assignment *assignment)
 {
     const struct world *world = context;
-    (void)claim;
+    (void)assignment;
     return world->has_clients;
 }
 
@@ -268,8 +268,8 @@ void world_fini(struct world *world)
             node_stop(&world->nodes[i]);
         for (size_t j = 0; j < WORLD_PODS_MAX; j++)
             pod_clear(&world->nodes[i].pods[j]);
-        for (size_t j = 0; j < WORLD_PASTS_MAX; j++)
-            buf_fini(&world->nodes[i].pasts[j]);
+        for (size_t j = 0; j < WORLD_HISTORIES_MAX; j++)
+            buf_fini(&world->nodes[i].histories[j]);
     }
     for (size_t i = 0; i < world->packets_count; i++)
         buf_fini(&world->packets[i].payload);
@@ -292,16 +292,16 @@ void world_kill(struct world *world, size_t index)
 }
 
 struct disk {
-    struct buf *claims;
+    struct buf *assignments;
     size_t count, capacity;
 };
 
-static bool keep_claim(void *context, const struct wire_assignment *claim)
+static bool keep_assignment(void *context, const struct wire_assignment *assignment)
 {
     struct disk *disk = context;
-    MEM_GROW(disk->claims, disk->count, disk->capacity);
-    disk->claims[disk->count] = (struct buf)BUF_INIT;
-    wire_assignment_encode(claim, &disk->claims[disk->count++]);
+    MEM_GROW(disk->assignments, disk->count, disk->capacity);
+    disk->assignments[disk->count] = (struct buf)BUF_INIT;
+    wire_assignment_encode(assignment, &disk->assignments[disk->count++]);
     return true;
 }
 
@@ -320,22 +320,22 @@ static bool copy_version(void *context, const struct store_object *object)
     return true;
 }
 
-static bool copy_claim(void *context, const struct wire_assignment *claim)
+static bool copy_assignment(void *context, const struct wire_assignment *assignment)
 {
     struct world_node *node = context;
     struct store_change change;
-    if (claim->node != node->id)
+    if (assignment->node != node->id)
         (void)store_put_assignment(node->store,
-                                   (struct instant){.boot_ms = BOOT_0, .wall_ms = WALL_0}, claim,
-                                   STORE_REMOTE, &change);
+                                   (struct instant){.boot_ms = BOOT_0, .wall_ms = WALL_0},
+                                   assignment, STORE_REMOTE, &change);
     return true;
 }
 
 static void remember_pasts(struct world_node *node, const struct control_view *view,
                            const struct control_output *output)
 {
-    for (size_t i = 0; i < WORLD_PASTS_MAX; i++) {
-        const struct bytes encoded = {node->pasts[i].data, node->pasts[i].size_bytes};
+    for (size_t i = 0; i < WORLD_HISTORIES_MAX; i++) {
+        const struct bytes encoded = {node->histories[i].data, node->histories[i].size_bytes};
         struct wire_arena arena;
         struct wire_assignment past;
         wire_arena_init(&arena, 1 << 20);
@@ -366,15 +366,15 @@ void world_restart(struct world *world, size_t index, bool adopt,
 {
     struct world_node *node = &world->nodes[index];
     struct world_node *peer = &world->nodes[index == 0 ? 1 : 0];
-    struct disk disk = {.claims = NULL};
+    struct disk disk = {.assignments = NULL};
     struct wire_resources own = node->record.capacity;
-    store_each_assignment_of_node(peer->store, node->id, keep_claim, &disk);
+    store_each_assignment_of_node(peer->store, node->id, keep_assignment, &disk);
     if (node->on)
         node_stop(node);
     node_start(node, capacity != NULL ? capacity : &own);
     store_each_object(peer->store, "", copy_version, node);
     store_each_version(peer->store, world->workload_key, copy_version, node);
-    store_each_assignment(peer->store, copy_claim, node);
+    store_each_assignment(peer->store, copy_assignment, node);
     copy_statuses(world, peer, node);
     for (size_t i = 0; i < world->nodes_count; i++)
         if (world->nodes[i].on)
@@ -387,18 +387,18 @@ void world_restart(struct world *world, size_t index, bool adopt,
     remember_pasts(node, &view, &output);
     for (size_t i = 0; i < disk.count; i++) {
         struct wire_arena arena;
-        struct wire_assignment claim;
+        struct wire_assignment assignment;
         wire_arena_init(&arena, 1 << 20);
-        struct bytes encoded = {disk.claims[i].data, disk.claims[i].size_bytes};
-        ck_assert_int_eq(wire_assignment_decode(encoded, &arena, &claim), WIRE_OK);
+        struct bytes encoded = {disk.assignments[i].data, disk.assignments[i].size_bytes};
+        ck_assert_int_eq(wire_assignment_decode(encoded, &arena, &assignment), WIRE_OK);
         if (adopt)
-            control_adopt(node->control, &view, &claim, &claim, &claim, &output);
+            control_adopt(node->control, &view, &assignment, &assignment, &assignment, &output);
         else
-            control_resume(node->control, &view, &claim, WAIT_MS, &output);
+            control_resume(node->control, &view, &assignment, WAIT_MS, &output);
         wire_arena_fini(&arena);
-        buf_fini(&disk.claims[i]);
+        buf_fini(&disk.assignments[i]);
     }
-    mem_free(disk.claims);
+    mem_free(disk.assignments);
     for (size_t i = 0; i < WORLD_PODS_MAX && !adopt; i++)
         pod_clear(&node->pods[i]);
     for (size_t i = 0; i < world->nodes_count; i++)
@@ -776,7 +776,7 @@ static void deliver_due(struct world *world)
     size_t count = world->packets_count;
     for (size_t i = 0; i < count; i++) {
         struct world_packet packet = world->packets[i];
-        if (packet.due_ms > world->now_ms || world->lost_news[packet.to]) {
+        if (packet.due_ms > world->now_ms || world->hold_updates[packet.to]) {
             world->packets[kept_count++] = packet;
             continue;
         }
@@ -853,18 +853,18 @@ struct slot_search {
     uint8_t pod_uid[16];
 };
 
-static bool note_holder(void *context, const struct store_assignment_brief *claim)
+static bool note_holder(void *context, const struct store_assignment_brief *assignment)
 {
     struct slot_search *search = context;
-    if (claim->state == WIRE_ASSIGNMENT_STATE_FAILED)
+    if (assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
         return true;
-    search->node = claim->node;
-    memcpy(search->pod_uid, claim->pod_uid, sizeof(search->pod_uid));
+    search->node = assignment->node;
+    memcpy(search->pod_uid, assignment->pod_uid, sizeof(search->pod_uid));
     return false;
 }
 
-const struct wire_assignment *world_claim_of_slot(const struct world *world, size_t at,
-                                                  uint32_t ordinal, size_t *ret_index)
+const struct wire_assignment *world_assignment_of_slot(const struct world *world, size_t at,
+                                                       uint32_t ordinal, size_t *ret_index)
 {
     const struct store *store = world->nodes[at].store;
     struct slot_search search = {.node = 0};

@@ -10,15 +10,15 @@
 #include "store/assignments.h"
 #include "store/objects.h"
 
-#define WORLD_NODES_MAX    8
-#define WORLD_PODS_MAX     64
-#define WORLD_BROKEN_MAX   100
-#define WORLD_PASTS_MAX    64
-#define WORLD_READY_MS     100
-#define WORLD_GRACE_MS     10
-#define WORLD_DISK_MS      2
-#define WORLD_DISK_LATE_MS 1000
-#define WORLD_LEASES_MAX   16
+#define WORLD_NODES_MAX     8
+#define WORLD_PODS_MAX      64
+#define WORLD_BROKEN_MAX    100
+#define WORLD_HISTORIES_MAX 64
+#define WORLD_READY_MS      100
+#define WORLD_GRACE_MS      10
+#define WORLD_DISK_MS       2
+#define WORLD_DISK_LATE_MS  1000
+#define WORLD_LEASES_MAX    16
 
 struct world_pod {
     bool there, ready, stopping, finished, rejected;
@@ -39,8 +39,9 @@ struct world_node {
     struct world_pod pods[WORLD_PODS_MAX];
     struct control_member members[WORLD_NODES_MAX];
     size_t members_count;
-    struct buf pasts[WORLD_PASTS_MAX]; /* Persisted history per slot; empty if there is none. */
-    uint64_t written, persisted;       /* Disk sequence numbers. */
+    struct buf
+        histories[WORLD_HISTORIES_MAX]; /* Persisted history per slot; empty if there is none. */
+    uint64_t written, persisted;        /* Disk sequence numbers. */
     uint64_t disk_moved_ms, disk_due_ms;
 };
 
@@ -72,14 +73,14 @@ struct world {
     bool has_clients;                      /* All pods have clients. */
     bool nobody_confirms;                  /* No node confirms that a pod has left its endpoints. */
     const char *pressure[WORLD_NODES_MAX]; /* Why the node rejects new pods, or NULL. */
-    bool lost_news[WORLD_NODES_MAX];       /* While true, messages to the node are held back. */
+    bool hold_updates[WORLD_NODES_MAX];    /* While true, messages to the node are held back. */
     /* Returns true if the message should be dropped. May be NULL. */
     bool (*is_lost)(const struct world *world, size_t to, const struct wire_message *message);
     size_t judged;            /* Scratch value for `is_lost`. */
     const char *workload_key; /* Key of the most recently applied workload. */
     uint8_t workload_uid[16];
     uint32_t pods_started;
-    uint32_t claims_erased; /* Assignments erased from a disk after release. */
+    uint32_t assignments_erased; /* Assignments erased from a disk after release. */
     /* Extremes observed since world_watch(). */
     uint32_t ready_min, pods_max;
 };
@@ -144,8 +145,8 @@ struct world_count {
 struct world_count world_count(const struct world *world, int image, size_t index);
 /* Returns the slot's assignment as node `at` sees it, and stores the assigned node's index in
  * `*ret_index`. */
-const struct wire_assignment *world_claim_of_slot(const struct world *world, size_t at,
-                                                  uint32_t ordinal, size_t *ret_index);
+const struct wire_assignment *world_assignment_of_slot(const struct world *world, size_t at,
+                                                       uint32_t ordinal, size_t *ret_index);
 /* Reports, as the runtime would, that the pod terminated permanently or could not start. */
 void world_pod_lost(struct world *world, size_t index, const uint8_t pod_uid[static 16]);
 /* Reports that the pod was evicted. All its containers have terminated, but the pod still

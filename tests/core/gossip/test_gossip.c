@@ -18,8 +18,8 @@ static struct gossip *queue_of(size_t updates_max, size_t bytes_max)
 }
 
 /* Queues an update whose content is its key, padded with dots to `size_bytes`. */
-static enum gossip_verdict say(struct gossip *gossip, enum gossip_class class, uint64_t key,
-                               uint64_t variant, uint64_t origin, size_t size_bytes)
+static enum gossip_verdict enqueue(struct gossip *gossip, enum gossip_class class, uint64_t key,
+                                   uint64_t variant, uint64_t origin, size_t size_bytes)
 {
     struct buf message = BUF_INIT;
     buf_printf(&message, "<%llu", (unsigned long long)key);
@@ -74,7 +74,7 @@ START_TEST(test_an_update_is_retransmitted_and_then_dropped)
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct gossip *gossip = queue_of(0, 0);
-        say(gossip, cases[i].class, 1, 0, 7, 50);
+        enqueue(gossip, cases[i].class, 1, 0, 7, 50);
         uint32_t times = 0;
         struct buf packet = BUF_INIT;
         while (gossip_fill(gossip, &packet, 1185, cases[i].members, true) > 0) {
@@ -91,18 +91,18 @@ START_TEST(test_an_update_is_retransmitted_and_then_dropped)
 }
 END_TEST
 
-struct telling {
+struct send_counts {
     uint32_t full, hints;
 };
 
 /* Queues 100 updates `pause_ms` apart, and returns how often each is sent in full and as a hint. */
-static struct telling telling_of(enum gossip_class class, uint64_t pause_ms, bool may_hint,
-                                 bool comes_again, bool *ret_storm)
+static struct send_counts count_sends(enum gossip_class class, uint64_t pause_ms, bool may_hint,
+                                      bool comes_again, bool *ret_storm)
 {
     struct gossip *gossip = queue_of(0, 0);
     struct buf packet = BUF_INIT;
     struct instant at = start;
-    struct telling telling = {.full = 0};
+    struct send_counts send_counts = {.full = 0};
     struct gossip_hint hints[100];
     for (uint64_t key = 1; key <= 100; key++, at.boot_ms += pause_ms)
         (void)gossip_enqueue(gossip, at,
@@ -113,7 +113,7 @@ static struct telling telling_of(enum gossip_class class, uint64_t pause_ms, boo
                                  .high = 3 * key,
                                  .low = 5 * key,
                                  .may_hint = may_hint,
-                                 .message = text_of("some news of someone, in a few words more")});
+                                 .message = text_of("an update on someone, in a few words more")});
     *ret_storm = gossip_in_storm(gossip, at);
     for (uint64_t key = 1; key <= 100 && comes_again; key++)
         gossip_heard_again(gossip, class, key);
@@ -125,14 +125,14 @@ static struct telling telling_of(enum gossip_class class, uint64_t pause_ms, boo
         size_t full = gossip_fill(gossip, &packet, 1 << 20, 64, false);
         gossip_validate(gossip);
         ck_assert_uint_eq(hinted + full, 100); /* Each update is sent once, in full or as a hint. */
-        telling.full += full > 0;
-        telling.hints += hinted > 0;
+        send_counts.full += full > 0;
+        send_counts.hints += hinted > 0;
     }
     at.boot_ms += 1000;
     ck_assert(!gossip_in_storm(gossip, at));
     buf_fini(&packet);
     gossip_free(gossip);
-    return telling;
+    return send_counts;
 }
 
 /* 200 updates per second are a storm and 50 are not. Membership updates, and updates that peers
@@ -144,7 +144,7 @@ START_TEST(test_in_a_storm_state_is_sent_as_hints)
         enum gossip_class class;
         uint64_t pause_ms;
         bool may_hint, comes_again, storm;
-        struct telling telling;
+        struct send_counts send_counts;
     } cases[] = {
         {GOSSIP_STATE, 20, true, false, false, {12, 0}},
         {GOSSIP_STATE, 20, true, true, false, {12, 0}},
@@ -155,11 +155,11 @@ START_TEST(test_in_a_storm_state_is_sent_as_hints)
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         bool storm = false;
-        struct telling telling = telling_of(cases[i].class, cases[i].pause_ms, cases[i].may_hint,
-                                            cases[i].comes_again, &storm);
+        struct send_counts send_counts = count_sends(
+            cases[i].class, cases[i].pause_ms, cases[i].may_hint, cases[i].comes_again, &storm);
         ck_assert_int_eq(storm, cases[i].storm);
-        ck_assert_uint_eq(telling.full, cases[i].telling.full);
-        ck_assert_uint_eq(telling.hints, cases[i].telling.hints);
+        ck_assert_uint_eq(send_counts.full, cases[i].send_counts.full);
+        ck_assert_uint_eq(send_counts.hints, cases[i].send_counts.hints);
     }
 }
 END_TEST
@@ -171,16 +171,16 @@ START_TEST(test_in_a_storm_membership_is_sent_in_full)
     struct buf packet = BUF_INIT;
     struct gossip_hint hints[100];
     uint32_t times = 0;
-    const struct gossip_entry news = {.class = GOSSIP_SYSTEM,
-                                      .key = 1000,
-                                      .origin = 7,
-                                      .may_hint = true,
-                                      .message =
-                                          text_of("<1000> has something to say about a member")};
+    const struct gossip_entry entry = {.class = GOSSIP_SYSTEM,
+                                       .key = 1000,
+                                       .origin = 7,
+                                       .may_hint = true,
+                                       .message =
+                                           text_of("<1000> has something to say about a member")};
     for (uint64_t key = 1; key <= 100; key++)
-        say(gossip, GOSSIP_STATE, key, 0, 7, 50);
+        enqueue(gossip, GOSSIP_STATE, key, 0, 7, 50);
     ck_assert(gossip_in_storm(gossip, start));
-    (void)gossip_enqueue(gossip, start, &news);
+    (void)gossip_enqueue(gossip, start, &entry);
     for (int i = 0; i < 30; i++) {
         buf_clear(&packet);
         (void)gossip_hints(gossip, hints, 100, 64);
@@ -196,15 +196,15 @@ END_TEST
 START_TEST(test_a_newer_update_replaces_an_older_one)
 {
     struct gossip *gossip = queue_of(0, 0);
-    say(gossip, GOSSIP_SYSTEM, 1, 10, 10, 50);
-    say(gossip, GOSSIP_SYSTEM, 1, 11, 11, 50); /* A different accuser, so both are kept. */
-    say(gossip, GOSSIP_SYSTEM, 2, 10, 10, 50);
+    enqueue(gossip, GOSSIP_SYSTEM, 1, 10, 10, 50);
+    enqueue(gossip, GOSSIP_SYSTEM, 1, 11, 11, 50); /* A different accuser, so both are kept. */
+    enqueue(gossip, GOSSIP_SYSTEM, 2, 10, 10, 50);
     ck_assert_uint_eq(queued(gossip), 3);
-    say(gossip, GOSSIP_SYSTEM, 1, 11, 11, 60);
+    enqueue(gossip, GOSSIP_SYSTEM, 1, 11, 11, 60);
     ck_assert_uint_eq(queued(gossip), 3);
-    say(gossip, GOSSIP_STATE, 1, 0, 12, 50); /* Keys are separate per class. */
+    enqueue(gossip, GOSSIP_STATE, 1, 0, 12, 50); /* Keys are separate per class. */
     ck_assert_uint_eq(queued(gossip), 4);
-    say(gossip, GOSSIP_SYSTEM, 1, 0, 1, 50); /* The refutation replaces all accusations. */
+    enqueue(gossip, GOSSIP_SYSTEM, 1, 0, 1, 50); /* The refutation replaces all accusations. */
     ck_assert_uint_eq(queued(gossip), 3);
     gossip_forget(gossip, GOSSIP_SYSTEM, 1);
     ck_assert_uint_eq(queued(gossip), 2);
@@ -219,7 +219,7 @@ START_TEST(test_least_transmitted_updates_go_first)
     struct gossip *gossip = queue_of(0, 0);
     struct buf packet = BUF_INIT;
     for (uint64_t key = 1; key <= 6; key++)
-        say(gossip, GOSSIP_STATE, key, 0, 7, 500);
+        enqueue(gossip, GOSSIP_STATE, key, 0, 7, 500);
     for (int round = 0; round < 3; round++) { /* Two updates fit in a packet. */
         buf_clear(&packet);
         ck_assert_uint_eq(gossip_fill(gossip, &packet, 1185, 64, true), 2);
@@ -237,7 +237,7 @@ START_TEST(test_packets_for_one_target_repeat_nothing)
 {
     struct gossip *gossip = queue_of(0, 0);
     for (uint64_t key = 1; key <= 9; key++)
-        say(gossip, GOSSIP_STATE, key, 0, key, 400);
+        enqueue(gossip, GOSSIP_STATE, key, 0, key, 400);
     for (int target = 0; target < GOSSIP_FANOUT; target++) {
         struct buf packet = BUF_INIT, all = BUF_INIT;
         bool fresh = true;
@@ -263,7 +263,7 @@ START_TEST(test_piggyback_fills_the_remaining_space)
     struct gossip *gossip = queue_of(0, 0);
     struct buf packet = BUF_INIT;
     for (uint64_t key = 1; key <= 9; key++)
-        say(gossip, GOSSIP_SYSTEM, key, 0, key, key * 40);
+        enqueue(gossip, GOSSIP_SYSTEM, key, 0, key, key * 40);
     buf_printf(&packet, "%0100d", 0);
     ck_assert_uint_gt(gossip_fill(gossip, &packet, 400, 64, true), 0);
     ck_assert_uint_le(packet.size_bytes, 400);
@@ -287,11 +287,11 @@ START_TEST(test_neither_class_starves_the_other)
         enum gossip_class few = busy == 0 ? GOSSIP_STATE : GOSSIP_SYSTEM;
         uint64_t key = 1000;
         for (int i = 0; i < 200; i++)
-            say(gossip, many, key++, 0, 7, 100);
-        say(gossip, few, 1, 0, 8, 100);
+            enqueue(gossip, many, key++, 0, 7, 100);
+        enqueue(gossip, few, 1, 0, 8, 100);
         for (uint32_t i = 0; i < gossip_transmissions(few, 64); i++) {
             for (int j = 0; j < 20; j++)
-                say(gossip, many, key++, 0, 7, 100); /* A continuous stream. */
+                enqueue(gossip, many, key++, 0, 7, 100); /* A continuous stream. */
             buf_clear(&packet);
             ck_assert_uint_ge(gossip_fill(gossip, &packet, 1185, 64, true), 10);
             ck_assert_uint_eq(count_in(&packet, 1), 1);
@@ -309,9 +309,9 @@ START_TEST(test_a_chatty_origin_does_not_delay_the_others)
     struct gossip *gossip = queue_of(0, 0);
     struct buf packet = BUF_INIT;
     for (uint64_t key = 1000; key < 1500; key++)
-        say(gossip, GOSSIP_STATE, key, 0, 7, 100);
+        enqueue(gossip, GOSSIP_STATE, key, 0, 7, 100);
     for (uint64_t origin = 1; origin <= 5; origin++)
-        say(gossip, GOSSIP_STATE, origin, 0, 100 + origin, 100);
+        enqueue(gossip, GOSSIP_STATE, origin, 0, 100 + origin, 100);
     ck_assert_uint_eq(gossip_fill(gossip, &packet, 1185, 64, true), 11);
     for (uint64_t origin = 1; origin <= 5; origin++)
         ck_assert_uint_eq(count_in(&packet, origin), 1);
@@ -328,7 +328,7 @@ START_TEST(test_an_isolated_node_keeps_nothing_and_limits_hold)
     struct buf packet = BUF_INIT;
     struct gossip_stats stats;
     for (uint64_t key = 1; key <= 1000; key++)
-        say(gossip, key % 3 == 0 ? GOSSIP_SYSTEM : GOSSIP_STATE, key, 0, key % 7, 150);
+        enqueue(gossip, key % 3 == 0 ? GOSSIP_SYSTEM : GOSSIP_STATE, key, 0, key % 7, 150);
     gossip_stats(gossip, &stats);
     ck_assert_uint_le(stats.updates_count[0] + stats.updates_count[1], 100);
     ck_assert_uint_le(stats.bytes[0] + stats.bytes[1], 20000);
@@ -350,12 +350,12 @@ START_TEST(test_a_full_queue_drops_the_most_transmitted_update)
     struct gossip *gossip = queue_of(20, 1 << 20);
     struct buf packet = BUF_INIT;
     for (uint64_t key = 1; key <= 10; key++)
-        say(gossip, GOSSIP_STATE, key, 0, key, 200);
-    say(gossip, GOSSIP_SYSTEM, 500, 0, 1, 50);
+        enqueue(gossip, GOSSIP_STATE, key, 0, key, 200);
+    enqueue(gossip, GOSSIP_SYSTEM, 500, 0, 1, 50);
     /* Three of them are state updates. */
     ck_assert_uint_eq(gossip_fill(gossip, &packet, 800, 64, true), 4);
     for (uint64_t key = 11; key <= 13; key++)
-        ck_assert_int_eq(say(gossip, GOSSIP_STATE, key, 0, key, 200), GOSSIP_QUEUED);
+        ck_assert_int_eq(enqueue(gossip, GOSSIP_STATE, key, 0, key, 200), GOSSIP_QUEUED);
     struct buf all = BUF_INIT;
     gossip_fill(gossip, &all, 100000, 64, true);
     for (uint64_t key = 4; key <= 13; key++)
@@ -373,9 +373,9 @@ START_TEST(test_large_updates_go_by_stream_once)
 {
     struct gossip *gossip = queue_of(0, 0);
     struct buf packet = BUF_INIT, large = BUF_INIT;
-    say(gossip, GOSSIP_STATE, 1, 0, 7, 50000);
-    say(gossip, GOSSIP_SYSTEM, 2, 0, 7, GOSSIP_SMALL_BYTES_MAX + 1);
-    say(gossip, GOSSIP_STATE, 3, 0, 7, GOSSIP_SMALL_BYTES_MAX);
+    enqueue(gossip, GOSSIP_STATE, 1, 0, 7, 50000);
+    enqueue(gossip, GOSSIP_SYSTEM, 2, 0, 7, GOSSIP_SMALL_BYTES_MAX + 1);
+    enqueue(gossip, GOSSIP_STATE, 3, 0, 7, GOSSIP_SMALL_BYTES_MAX);
     ck_assert_uint_eq(gossip_fill(gossip, &packet, 1185, 64, true), 1);
     ck_assert_uint_eq(count_in(&packet, 3), 1);
     size_t taken = 0;
@@ -388,7 +388,7 @@ START_TEST(test_large_updates_go_by_stream_once)
     ck_assert_uint_eq(count_in(&large, 2), 1);
     /* An update that is too large for its class is dropped without an error. */
     struct gossip *small = queue_of(0, 4000);
-    ck_assert_int_eq(say(small, GOSSIP_STATE, 1, 0, 7, 3000), GOSSIP_DROPPED);
+    ck_assert_int_eq(enqueue(small, GOSSIP_STATE, 1, 0, 7, 3000), GOSSIP_DROPPED);
     ck_assert_uint_eq(queued(small), 0);
     gossip_free(small);
     buf_fini(&packet);
@@ -402,12 +402,12 @@ START_TEST(test_flush_times)
     struct gossip *gossip = queue_of(0, 0);
     struct buf packet = BUF_INIT;
     ck_assert_uint_eq(gossip_deadline(gossip), BOOT_MS_NEVER);
-    say(gossip, GOSSIP_STATE, 1, 0, 7, 50);
+    enqueue(gossip, GOSSIP_STATE, 1, 0, 7, 50);
     ck_assert_uint_eq(gossip_deadline(gossip), 1002); /* The first update after an idle period. */
     ck_assert(!gossip_flush_due(gossip, (struct instant){.boot_ms = 1001}));
     ck_assert(gossip_flush_due(gossip, (struct instant){.boot_ms = 1002}));
     gossip_flushed(gossip, (struct instant){.boot_ms = 998}, 64);
-    say(gossip, GOSSIP_STATE, 2, 0, 7, 50);
+    enqueue(gossip, GOSSIP_STATE, 2, 0, 7, 50);
     ck_assert_uint_eq(gossip_deadline(gossip), 1008); /* A consecutive update. */
     gossip_flushed(gossip, (struct instant){.boot_ms = 1010}, 64);
     ck_assert_uint_eq(gossip_deadline(gossip), 1060); /* Retransmission of the same update. */

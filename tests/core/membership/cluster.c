@@ -528,8 +528,8 @@ struct wire_member cluster_record(struct cluster *cluster, size_t index)
     return record;
 }
 
-enum member_verdict cluster_tell(struct cluster *cluster, size_t from, size_t to,
-                                 const struct wire_member *record)
+enum member_verdict cluster_deliver_record(struct cluster *cluster, size_t from, size_t to,
+                                           const struct wire_member *record)
 {
     struct wire_message message = {.type = WIRE_MESSAGE_MEMBER};
     message.as.member = *record;

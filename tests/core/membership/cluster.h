@@ -142,8 +142,8 @@ enum member_verdict cluster_deliver(struct cluster *cluster, size_t from, size_t
                                     enum member_via via, const struct wire_message *message);
 
 /* Delivers a member record by datagram immediately and returns its verdict. */
-enum member_verdict cluster_tell(struct cluster *cluster, size_t from, size_t to,
-                                 const struct wire_member *record);
+enum member_verdict cluster_deliver_record(struct cluster *cluster, size_t from, size_t to,
+                                           const struct wire_member *record);
 
 /* Returns how often running processes saw `subject` change to `status` since
  * cluster_clear_changes(). */

@@ -298,17 +298,17 @@ START_TEST(test_one_key_on_two_hosts_stops_the_older)
 {
     struct cluster *cluster = cluster_of_joined(5, 10);
     cluster->hosts_count = 6;
-    struct host *twin = &cluster->hosts[5];
-    member_output_init(&twin->output);
-    twin->address = cluster->hosts[4].address;
-    twin->address.ip[15] = 99;
-    twin->up = true;
-    twin->id = cluster->hosts[4].id;
-    twin->generation = cluster->hosts[4].generation + 5;
+    struct host *clone = &cluster->hosts[5];
+    member_output_init(&clone->output);
+    clone->address = cluster->hosts[4].address;
+    clone->address.ip[15] = 99;
+    clone->up = true;
+    clone->id = cluster->hosts[4].id;
+    clone->generation = cluster->hosts[4].generation + 5;
     cluster_start(cluster, 5);
     cluster_run(cluster, 5000);
     ck_assert_str_ne(cluster->hosts[4].fatal, "");
-    ck_assert_str_eq(twin->fatal, "");
+    ck_assert_str_eq(clone->fatal, "");
     for (size_t i = 0; i < 4; i++)
         ck_assert_uint_eq(cluster_view(cluster, i, 4).record->address.ip[15], 99);
     cluster_free(cluster);

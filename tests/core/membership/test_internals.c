@@ -296,7 +296,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("core/membership/internals");
-    TCase *tcase = tcase_create("parts");
+    TCase *tcase = tcase_create("internals");
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, test_window_follows_lifeguard);
     tcase_add_test(tcase, test_window_grows_with_the_cluster);

@@ -265,7 +265,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("core/membership/property");
-    TCase *tcase = tcase_create("laws");
+    TCase *tcase = tcase_create("property");
     tcase_set_timeout(tcase, 600);
     tcase_add_test(tcase, test_all_members_agree_after_any_faults);
     tcase_add_test(tcase, test_no_false_deaths_under_loss);

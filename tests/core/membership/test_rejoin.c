@@ -61,12 +61,12 @@ START_TEST(test_a_newer_record_of_a_dead_member_triggers_contact)
     struct wire_member record;
     struct cluster *cluster = given_dead_to_the_first(&record);
     /* Triggers a contact attempt. */
-    ck_assert_int_eq(cluster_tell(cluster, 1, 0, &record), MEMBER_DUPLICATE);
+    ck_assert_int_eq(cluster_deliver_record(cluster, 1, 0, &record), MEMBER_DUPLICATE);
     cluster_run(cluster, 20);
     ck_assert(cluster_sees(cluster, 0, 2, MEMBER_DEAD));
     block_both(cluster, 0, 2, false);
     record.incarnation++;
-    ck_assert_int_eq(cluster_tell(cluster, 1, 0, &record), MEMBER_OK);
+    ck_assert_int_eq(cluster_deliver_record(cluster, 1, 0, &record), MEMBER_OK);
     cluster_run(cluster, 20); /* The regular retry would come after 50 ms. */
     ck_assert(cluster_sees(cluster, 0, 2, MEMBER_ALIVE));
     cluster_free(cluster);
@@ -79,13 +79,13 @@ START_TEST(test_a_dead_member_that_sends_its_own_record_is_revived)
 {
     struct wire_member record;
     struct cluster *cluster = given_dead_to_the_first(&record);
-    ck_assert_int_eq(cluster_tell(cluster, 2, 0, &record), MEMBER_DUPLICATE);
+    ck_assert_int_eq(cluster_deliver_record(cluster, 2, 0, &record), MEMBER_DUPLICATE);
     ck_assert(cluster_sees(cluster, 0, 2, MEMBER_DEAD)); /* This incarnation is dead. */
     record.incarnation++;
-    ck_assert_int_eq(cluster_tell(cluster, 1, 0, &record), MEMBER_OK);
+    ck_assert_int_eq(cluster_deliver_record(cluster, 1, 0, &record), MEMBER_OK);
     /* A secondhand record does not revive it. */
     ck_assert(cluster_sees(cluster, 0, 2, MEMBER_DEAD));
-    ck_assert_int_eq(cluster_tell(cluster, 2, 0, &record), MEMBER_DUPLICATE);
+    ck_assert_int_eq(cluster_deliver_record(cluster, 2, 0, &record), MEMBER_DUPLICATE);
     ck_assert(cluster_sees(cluster, 0, 2, MEMBER_ALIVE));
     ck_assert_int_eq(last_change(cluster, 0)->change, MEMBER_CHANGE_REFUTED);
     cluster_free(cluster);
@@ -99,7 +99,7 @@ START_TEST(test_a_dead_member_can_die_again_before_contact)
     struct wire_member record;
     struct cluster *cluster = given_dead_to_the_first(&record);
     record.incarnation++;
-    ck_assert_int_eq(cluster_tell(cluster, 1, 0, &record), MEMBER_OK);
+    ck_assert_int_eq(cluster_deliver_record(cluster, 1, 0, &record), MEMBER_OK);
     struct wire_message message = {.type = WIRE_MESSAGE_ACCUSE};
     message.as.accuse = (struct wire_accuse){.subject = record.node,
                                              .generation = record.generation,
@@ -109,7 +109,7 @@ START_TEST(test_a_dead_member_can_die_again_before_contact)
     ck_assert_int_eq(cluster_deliver(cluster, 1, 0, MEMBER_VIA_DATAGRAM, &message),
                      MEMBER_DUPLICATE);
     /* A record sent before that death. */
-    ck_assert_int_eq(cluster_tell(cluster, 2, 0, &record), MEMBER_DUPLICATE);
+    ck_assert_int_eq(cluster_deliver_record(cluster, 2, 0, &record), MEMBER_DUPLICATE);
     ck_assert(cluster_sees(cluster, 0, 2, MEMBER_DEAD));
     cluster_free(cluster);
 }
@@ -136,7 +136,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("core/membership/rejoin");
-    TCase *tcase = tcase_create("heal");
+    TCase *tcase = tcase_create("rejoin");
     tcase_add_test(tcase, test_a_healed_partition_causes_few_refutations);
     tcase_add_test(tcase, test_a_newer_record_of_a_dead_member_triggers_contact);
     tcase_add_test(tcase, test_a_dead_member_that_sends_its_own_record_is_revived);

@@ -26,11 +26,11 @@ START_TEST(test_ties_between_records_resolve_identically)
         }
         cluster_block(cluster, 2, 0, true); /* The subject would refute both. */
         cluster_block(cluster, 0, 2, true);
-        ck_assert_int_eq(cluster_tell(cluster, 1, 0, &records[first]), MEMBER_OK);
-        ck_assert_int_eq(cluster_tell(cluster, 1, 0, &records[1 - first]),
+        ck_assert_int_eq(cluster_deliver_record(cluster, 1, 0, &records[first]), MEMBER_OK);
+        ck_assert_int_eq(cluster_deliver_record(cluster, 1, 0, &records[1 - first]),
                          first == 0 ? MEMBER_OK : MEMBER_STALE);
         ck_assert_uint_eq(cluster_view(cluster, 0, 2).record->zone.data[0], 'b');
-        ck_assert_int_eq(cluster_tell(cluster, 1, 0, &records[1]), MEMBER_DUPLICATE);
+        ck_assert_int_eq(cluster_deliver_record(cluster, 1, 0, &records[1]), MEMBER_DUPLICATE);
         cluster_free(cluster);
     }
 }
@@ -43,19 +43,19 @@ START_TEST(test_left_outranks_alive_of_the_same_age)
     struct wire_member record = cluster_record(cluster, 2);
     cluster_kill_host(cluster, 2);
     record.status = WIRE_MEMBER_STATUS_LEFT;
-    ck_assert_int_eq(cluster_tell(cluster, 1, 0, &record), MEMBER_OK);
+    ck_assert_int_eq(cluster_deliver_record(cluster, 1, 0, &record), MEMBER_OK);
     ck_assert(cluster_sees(cluster, 0, 2, MEMBER_LEFT));
     record.status = WIRE_MEMBER_STATUS_ALIVE;
-    ck_assert_int_eq(cluster_tell(cluster, 1, 0, &record), MEMBER_STALE);
+    ck_assert_int_eq(cluster_deliver_record(cluster, 1, 0, &record), MEMBER_STALE);
     ck_assert(cluster_sees(cluster, 0, 2, MEMBER_LEFT));
     /* The departure of an unknown member is recorded too. */
-    struct wire_member stranger = record;
-    stranger.node ^= 0x5555;
-    stranger.status = WIRE_MEMBER_STATUS_LEFT;
-    stranger.name = (struct bytes){(const uint8_t *)"gone", 4};
-    ck_assert_int_eq(cluster_tell(cluster, 1, 0, &stranger), MEMBER_OK);
-    ck_assert(member_is_dead_or_left(cluster->hosts[0].table, stranger.node));
-    ck_assert(member_is_evictable(cluster->hosts[0].table, stranger.node));
+    struct wire_member unknown = record;
+    unknown.node ^= 0x5555;
+    unknown.status = WIRE_MEMBER_STATUS_LEFT;
+    unknown.name = (struct bytes){(const uint8_t *)"gone", 4};
+    ck_assert_int_eq(cluster_deliver_record(cluster, 1, 0, &unknown), MEMBER_OK);
+    ck_assert(member_is_dead_or_left(cluster->hosts[0].table, unknown.node));
+    ck_assert(member_is_evictable(cluster->hosts[0].table, unknown.node));
     cluster_free(cluster);
 }
 END_TEST
@@ -71,7 +71,7 @@ START_TEST(test_a_departed_member_rejoins_when_it_responds)
     struct wire_member record = *cluster_view(cluster, 0, 2).record;
     record.incarnation++;
     record.status = WIRE_MEMBER_STATUS_ALIVE;
-    ck_assert_int_eq(cluster_tell(cluster, 1, 0, &record), MEMBER_OK);
+    ck_assert_int_eq(cluster_deliver_record(cluster, 1, 0, &record), MEMBER_OK);
     ck_assert(cluster_sees(cluster, 0, 2, MEMBER_UNKNOWN));
     cluster_run(cluster, 2000);
     ck_assert(cluster_sees(cluster, 0, 2, MEMBER_UNKNOWN)); /* It does not respond yet. */
@@ -100,7 +100,7 @@ START_TEST(test_invalid_records_are_rejected)
             memset(bad.address.ip, 0, sizeof(bad.address.ip));
         else
             memset(&bad.address.ip[12], 0, 4);
-        ck_assert_int_eq(cluster_tell(cluster, 1, 0, &bad), MEMBER_REJECTED);
+        ck_assert_int_eq(cluster_deliver_record(cluster, 1, 0, &bad), MEMBER_REJECTED);
     }
     struct wire_message object = {.type = WIRE_MESSAGE_WANT};
     ck_assert_int_eq(cluster_deliver(cluster, 1, 0, MEMBER_VIA_DATAGRAM, &object),
@@ -153,9 +153,9 @@ START_TEST(test_an_unresponsive_duplicate_is_our_previous_run)
     uint64_t generation = past.generation + 1000;
     past.generation = generation;
     past.address.ip[15] = 222;
-    ck_assert_int_eq(cluster_tell(cluster, 1, 0, &past), MEMBER_OK);
+    ck_assert_int_eq(cluster_deliver_record(cluster, 1, 0, &past), MEMBER_OK);
     /* A probe is already in progress. */
-    ck_assert_int_eq(cluster_tell(cluster, 2, 0, &past), MEMBER_OK);
+    ck_assert_int_eq(cluster_deliver_record(cluster, 2, 0, &past), MEMBER_OK);
     cluster_run(cluster, 1000);
     ck_assert_uint_lt(cluster_view(cluster, 0, 0).record->generation, generation);
     cluster_run(cluster, 3000);
@@ -305,15 +305,15 @@ START_TEST(test_the_longest_dead_member_is_dropped_first)
     cluster_kill_host(cluster, 2);
     cluster_kill_host(cluster, 3);
     struct wire_member newcomer = cluster_record(cluster, 4);
-    ck_assert_int_eq(cluster_tell(cluster, 4, 0, &newcomer), MEMBER_OK);
+    ck_assert_int_eq(cluster_deliver_record(cluster, 4, 0, &newcomer), MEMBER_OK);
     struct member_view view;
     ck_assert(!member_find(cluster->hosts[0].table, cluster->hosts[3].id, &view));
     ck_assert(member_find(cluster->hosts[0].table, cluster->hosts[2].id, &view));
     newcomer = cluster_record(cluster, 5);
-    ck_assert_int_eq(cluster_tell(cluster, 5, 0, &newcomer), MEMBER_OK);
+    ck_assert_int_eq(cluster_deliver_record(cluster, 5, 0, &newcomer), MEMBER_OK);
     struct wire_member one_too_many = newcomer;
     one_too_many.node ^= 0x5555;
-    ck_assert_int_eq(cluster_tell(cluster, 5, 0, &one_too_many), MEMBER_FULL);
+    ck_assert_int_eq(cluster_deliver_record(cluster, 5, 0, &one_too_many), MEMBER_FULL);
     cluster_free(cluster);
 }
 END_TEST

@@ -57,7 +57,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("core/placement/preemption");
-    TCase *tcase = tcase_create("victims");
+    TCase *tcase = tcase_create("preemption");
     tcase_add_loop_test(tcase, victims_are_minimal_and_lowest_priority, 0,
                         sizeof(cases) / sizeof(cases[0]));
     suite_add_tcase(suite, tcase);

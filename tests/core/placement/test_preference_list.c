@@ -260,7 +260,7 @@ int main(void)
     tcase_add_test(logarithm, logarithm_is_monotonic);
     tcase_add_test(logarithm, logarithm_agrees_with_the_library);
     suite_add_tcase(suite, logarithm);
-    TCase *chain = tcase_create("chain");
+    TCase *chain = tcase_create("preference_list");
     tcase_add_loop_test(chain, scores_match_the_protocol, 0,
                         (int)(sizeof(golden) / sizeof(golden[0])));
     tcase_add_test(chain, preference_lists_match_the_protocol);

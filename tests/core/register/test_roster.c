@@ -111,12 +111,12 @@ START_TEST(the_newer_roster_wins)
     ck_assert(register_roster_supersedes(&one, &other));
     ck_assert(register_roster_supersedes(&one, &none));
     ck_assert(!register_roster_supersedes(&none, &one));
-    struct register_roster stranger = make("x", "");
-    stranger.origin = 2;
-    stranger.epoch = 100;
-    ck_assert_msg(register_roster_supersedes(&one, &stranger),
+    struct register_roster foreign = make("x", "");
+    foreign.origin = 2;
+    foreign.epoch = 100;
+    ck_assert_msg(register_roster_supersedes(&one, &foreign),
                   "a newcomer's roster of one must not take over");
-    ck_assert(!register_roster_supersedes(&stranger, &one));
+    ck_assert(!register_roster_supersedes(&foreign, &one));
 }
 END_TEST
 

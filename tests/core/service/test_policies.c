@@ -24,10 +24,10 @@ static void quote(char *text)
         *text = *text == '\'' ? '"' : *text;
 }
 
-static struct bytes claim_body(void *context, const struct wire_assignment *claim)
+static struct bytes assignment_body(void *context, const struct wire_assignment *assignment)
 {
     (void)context;
-    const char *body = bodies[claim->slot.workload_uid[0] - 1];
+    const char *body = bodies[assignment->slot.workload_uid[0] - 1];
     return (struct bytes){(const uint8_t *)body, strlen(body)};
 }
 
@@ -47,14 +47,14 @@ static void put_pod(struct world *world, uint8_t workload, uint8_t pod, uint64_t
 {
     uint8_t ip[16] = {[10] = 0xff, [11] = 0xff, [12] = 10, [13] = 128, [14] = workload, [15] = pod};
     char name[16];
-    struct wire_assignment claim =
-        make_claim(node, 1, ++world->seq, (uint8_t)(10 * workload + pod), workload, pod);
+    struct wire_assignment assignment =
+        make_assignment(node, 1, ++world->seq, (uint8_t)(10 * workload + pod), workload, pod);
     (void)snprintf(name, sizeof(name), "db-%u", pod);
-    claim.workload_key = text_bytes(workloads[workload - 1].key);
-    claim.pod_name = text_bytes(name);
-    claim.ip = (struct bytes){ip, sizeof(ip)};
-    (void)put_claim(world->store, world->seq, &claim);
-    services_assignments_changed(world->services, claim.slot.workload_uid);
+    assignment.workload_key = text_bytes(workloads[workload - 1].key);
+    assignment.pod_name = text_bytes(name);
+    assignment.ip = (struct bytes){ip, sizeof(ip)};
+    (void)put_assignment(world->store, world->seq, &assignment);
+    services_assignments_changed(world->services, assignment.slot.workload_uid);
 }
 
 static void put_policy_in(struct world *world, const char *space, const char *name,
@@ -142,7 +142,8 @@ static void print_fence(struct buf *text, const struct policy_rule *fence,
 
 static struct services_source refresh(struct world *world)
 {
-    const struct services_source source = {.store = world->store, .assignment_body = claim_body};
+    const struct services_source source = {.store = world->store,
+                                           .assignment_body = assignment_body};
     while (!services_refresh(world->services, &source, 1)) {
     }
     return source;

@@ -26,10 +26,10 @@ static const char *const bodies[] = {
     "9090,\"name\":\"http\"}]}]}}}}",
 };
 
-static struct bytes claim_body(void *context, const struct wire_assignment *claim)
+static struct bytes assignment_body(void *context, const struct wire_assignment *assignment)
 {
     (void)context;
-    const char *body = bodies[claim->template_hash - 1];
+    const char *body = bodies[assignment->template_hash - 1];
     return (struct bytes){(const uint8_t *)body, strlen(body)};
 }
 
@@ -37,7 +37,7 @@ static const struct services *look(struct world *world)
 {
     const struct services_source source = {
         .store = world->store,
-        .assignment_body = claim_body,
+        .assignment_body = assignment_body,
         .ingress_ports = {80, 443},
         .agent_ports = {.members = 7600, .api = 30443, .tunnels = {7601, 7602}}};
     while (!services_refresh(world->services, &source, 1)) {
@@ -86,13 +86,13 @@ static void put_pod(struct world *world, uint8_t pod, uint64_t version,
                     enum wire_assignment_state state, bool ready)
 {
     uint8_t ip[16] = {[10] = 0xff, [11] = 0xff, [12] = 10, [13] = 128, [15] = pod};
-    struct wire_assignment claim = make_claim(2, 1, ++world->seq, pod, 9, pod);
-    claim.template_hash = version;
-    claim.state = state;
-    claim.ready = ready;
-    claim.ip = (struct bytes){ip, sizeof(ip)};
-    (void)put_claim(world->store, world->seq, &claim);
-    services_assignments_changed(world->services, claim.slot.workload_uid);
+    struct wire_assignment assignment = make_assignment(2, 1, ++world->seq, pod, 9, pod);
+    assignment.template_hash = version;
+    assignment.state = state;
+    assignment.ready = ready;
+    assignment.ip = (struct bytes){ip, sizeof(ip)};
+    (void)put_assignment(world->store, world->seq, &assignment);
+    services_assignments_changed(world->services, assignment.slot.workload_uid);
 }
 
 /* Formats endpoints as "1:8080 ready, ...", using the last octet of each pod address. */

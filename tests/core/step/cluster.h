@@ -1,8 +1,8 @@
 /* A cluster of a few complete cores in virtual time, for behavior that spans modules and that the
  * simulator reaches only by chance. A message takes 1 ms and a disk write 2 ms. Tests control
  * connectivity, disks and clocks. */
-#ifndef SHOAL_TESTS_BRAIN_CLUSTER_H
-#define SHOAL_TESTS_BRAIN_CLUSTER_H
+#ifndef SHOAL_TESTS_STEP_CLUSTER_H
+#define SHOAL_TESTS_STEP_CLUSTER_H
 
 #include <check.h>
 

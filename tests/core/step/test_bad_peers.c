@@ -199,7 +199,7 @@ static void put_counters(struct buf *out, size_t to)
         .seq = UINT32_MAX, .target = c.peers[to].node, .generation = UINT64_MAX, .suspected = true};
     struct wire_node_status status = {
         .node = c.peers[(to + 1) % LIAR].node, .generation = UINT64_MAX, .seq = UINT64_MAX};
-    struct wire_assignment claim = {
+    struct wire_assignment assignment = {
         .node = c.peers[to].node,
         .node_generation = UINT64_MAX,
         .seq = UINT64_MAX,
@@ -212,7 +212,7 @@ static void put_counters(struct buf *out, size_t to)
     wire_put_ping(out, &ping);
     wire_put_nack(out, &(struct wire_nack){.seq = 1});
     wire_put_node_status(out, &status);
-    wire_put_assignment(out, &claim);
+    wire_put_assignment(out, &assignment);
     put_object(out, "configmaps/default/late", WALL_0 * 4, 9);
 }
 

@@ -6,65 +6,67 @@
 
 #define SOON_MS 3000
 
-static struct core_member member_of(const struct town *town, size_t observer, size_t subject)
+static struct core_member member_of(const struct key_cluster *cluster, size_t observer,
+                                    size_t subject)
 {
     struct core_member member = {.node = 0};
-    ck_assert(core_member(town->houses[observer].core, town->houses[subject].node, &member));
+    ck_assert(core_member(cluster->peers[observer].core, cluster->peers[subject].node, &member));
     return member;
 }
 
-static void assert_out(const struct town *town, size_t banned)
+static void assert_out(const struct key_cluster *cluster, size_t banned)
 {
-    for (size_t i = 0; i < town->count; i++) {
-        if (i == banned || town->houses[i].core == NULL)
+    for (size_t i = 0; i < cluster->count; i++) {
+        if (i == banned || cluster->peers[i].core == NULL)
             continue;
-        struct core_member member = member_of(town, i, banned);
+        struct core_member member = member_of(cluster, i, banned);
         ck_assert(member.banned);
         ck_assert_int_eq(member.status, CORE_MEMBER_LEFT);
         ck_assert(member.evictable);
     }
 }
 
-static struct core_stats stats_of(const struct town *town, size_t house)
+static struct core_stats stats_of(const struct key_cluster *cluster, size_t peer)
 {
     struct core_stats stats;
-    core_stats(town->houses[house].core, &stats);
+    core_stats(cluster->peers[peer].core, &stats);
     return stats;
 }
 
 /* Fails without member_expel() in bans_apply(). */
 START_TEST(test_a_banned_node_is_expelled_by_all_members)
 {
-    struct town *town = town_new(5, 11);
-    ck_assert_int_eq(town_ban(town, 0, 4), ERROR_NONE);
-    town_run(town, SOON_MS);
-    assert_out(town, 4);
+    struct key_cluster *cluster = key_cluster_new(5, 11);
+    ck_assert_int_eq(key_cluster_ban(cluster, 0, 4), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    assert_out(cluster, 4);
     /* The banned node keeps sending, and is ignored. */
-    uint64_t before = stats_of(town, 1).banned_rejected;
-    town_run(town, 20000);
-    assert_out(town, 4);
-    ck_assert_uint_gt(stats_of(town, 1).banned_rejected, before);
-    ck_assert(town_wait_agreed(town, 1) == false); /* The banned node considers the others dead. */
+    uint64_t before = stats_of(cluster, 1).banned_rejected;
+    key_cluster_run(cluster, 20000);
+    assert_out(cluster, 4);
+    ck_assert_uint_gt(stats_of(cluster, 1).banned_rejected, before);
+    ck_assert(key_cluster_wait_agreed(cluster, 1) ==
+              false); /* The banned node considers the others dead. */
     for (size_t i = 1; i < 4; i++)
-        ck_assert_uint_eq(stats_of(town, i).members_hash, stats_of(town, 0).members_hash);
-    town_free(town);
+        ck_assert_uint_eq(stats_of(cluster, i).members_hash, stats_of(cluster, 0).members_hash);
+    key_cluster_free(cluster);
 }
 END_TEST
 
 /* Fails without bans_apply() at EVENT_START. */
 START_TEST(test_a_ban_survives_restarts)
 {
-    struct town *town = town_new(4, 12);
-    ck_assert_int_eq(town_ban(town, 1, 3), ERROR_NONE);
-    town_run(town, SOON_MS);
-    town_stop(town, 2);
-    town_stop(town, 3);
-    town_start(town, 2);
-    town_start(town, 3);
-    town_run(town, 15000);
-    assert_out(town, 3);
-    ck_assert_int_eq(member_of(town, 2, 0).status, CORE_MEMBER_ALIVE);
-    town_free(town);
+    struct key_cluster *cluster = key_cluster_new(4, 12);
+    ck_assert_int_eq(key_cluster_ban(cluster, 1, 3), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    key_cluster_stop(cluster, 2);
+    key_cluster_stop(cluster, 3);
+    key_cluster_start(cluster, 2);
+    key_cluster_start(cluster, 3);
+    key_cluster_run(cluster, 15000);
+    assert_out(cluster, 3);
+    ck_assert_int_eq(member_of(cluster, 2, 0).status, CORE_MEMBER_ALIVE);
+    key_cluster_free(cluster);
 }
 END_TEST
 
@@ -72,10 +74,10 @@ END_TEST
  * bans_should_drop(). */
 START_TEST(test_relayed_records_of_a_banned_node_are_dropped)
 {
-    struct town *town = town_new(3, 13);
-    ck_assert_int_eq(town_ban(town, 0, 2), ERROR_NONE);
-    town_run(town, SOON_MS);
-    struct wire_member record = *member_of(town, 0, 2).record;
+    struct key_cluster *cluster = key_cluster_new(3, 13);
+    ck_assert_int_eq(key_cluster_ban(cluster, 0, 2), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    struct wire_member record = *member_of(cluster, 0, 2).record;
     struct wire_node_status status = {
         .node = record.node, .generation = record.generation, .seq = 1000};
     struct buf payload = BUF_INIT;
@@ -84,32 +86,32 @@ START_TEST(test_relayed_records_of_a_banned_node_are_dropped)
     wire_put_node_status(&payload, &status);
     struct event event = {
         .kind = EVENT_STREAM,
-        .node = town->houses[1].node,
+        .node = cluster->peers[1].node,
         .address = {.ip = {[10] = 0xff, [11] = 0xff, [12] = 10, [15] = 2}, .port = 7600},
         .payload = {payload.data, payload.size_bytes},
         .key_id = FIRST_KEY};
-    uint64_t before = stats_of(town, 0).banned_rejected;
-    town_step(town, 0, &event);
-    ck_assert_uint_eq(stats_of(town, 0).banned_rejected, before + 2);
-    ck_assert_uint_eq(member_of(town, 0, 2).record->incarnation, record.incarnation - 5);
-    town_run(town, SOON_MS);
-    assert_out(town, 2);
+    uint64_t before = stats_of(cluster, 0).banned_rejected;
+    key_cluster_step(cluster, 0, &event);
+    ck_assert_uint_eq(stats_of(cluster, 0).banned_rejected, before + 2);
+    ck_assert_uint_eq(member_of(cluster, 0, 2).record->incarnation, record.incarnation - 5);
+    key_cluster_run(cluster, SOON_MS);
+    assert_out(cluster, 2);
     buf_fini(&payload);
-    town_free(town);
+    key_cluster_free(cluster);
 }
 END_TEST
 
 START_TEST(test_an_unbanned_node_rejoins_automatically)
 {
-    struct town *town = town_new(4, 14);
-    ck_assert_int_eq(town_ban(town, 0, 3), ERROR_NONE);
-    town_run(town, 15000);
-    assert_out(town, 3);
-    ck_assert_int_eq(town_unban(town, 2, 3), ERROR_NONE);
-    ck_assert(town_wait_agreed(town, 30000));
+    struct key_cluster *cluster = key_cluster_new(4, 14);
+    ck_assert_int_eq(key_cluster_ban(cluster, 0, 3), ERROR_NONE);
+    key_cluster_run(cluster, 15000);
+    assert_out(cluster, 3);
+    ck_assert_int_eq(key_cluster_unban(cluster, 2, 3), ERROR_NONE);
+    ck_assert(key_cluster_wait_agreed(cluster, 30000));
     for (size_t i = 0; i < 4; i++)
-        ck_assert(!member_of(town, i, 3).banned);
-    town_free(town);
+        ck_assert(!member_of(cluster, i, 3).banned);
+    key_cluster_free(cluster);
 }
 END_TEST
 
@@ -117,19 +119,19 @@ END_TEST
  * in receive_payload(). */
 START_TEST(test_a_rotation_leaves_a_banned_node_without_a_key)
 {
-    struct town *town = town_new(4, 15);
-    ck_assert_int_eq(town_ban(town, 0, 3), ERROR_NONE);
-    town_run(town, SOON_MS);
-    ck_assert_int_eq(town_install(town, 1, 2), ERROR_NONE);
-    town_run(town, SOON_MS);
-    ck_assert_int_eq(town_use(town, 1, 2), ERROR_NONE);
-    town_run(town, SOON_MS);
-    ck_assert_int_eq(town_remove(town, 1, FIRST_KEY, false), ERROR_NONE);
-    town_run(town, 20000);
+    struct key_cluster *cluster = key_cluster_new(4, 15);
+    ck_assert_int_eq(key_cluster_ban(cluster, 0, 3), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    ck_assert_int_eq(key_cluster_install(cluster, 1, 2), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    ck_assert_int_eq(key_cluster_use(cluster, 1, 2), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    ck_assert_int_eq(key_cluster_remove(cluster, 1, FIRST_KEY, false), ERROR_NONE);
+    key_cluster_run(cluster, 20000);
     for (size_t i = 0; i < 3; i++)
-        ck_assert(town_opens(town, i, 2) && !town_opens(town, i, FIRST_KEY));
-    ck_assert(!town_opens(town, 3, 2));
-    town_free(town);
+        ck_assert(key_cluster_opens(cluster, i, 2) && !key_cluster_opens(cluster, i, FIRST_KEY));
+    ck_assert(!key_cluster_opens(cluster, 3, 2));
+    key_cluster_free(cluster);
 }
 END_TEST
 

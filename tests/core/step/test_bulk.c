@@ -7,8 +7,8 @@
 #include "base/hash.h"
 #include "cluster.h"
 
-#define OBJECTS_COUNT 10000
-#define CLAIMS_COUNT  100000
+#define OBJECTS_COUNT     10000
+#define ASSIGNMENTS_COUNT 100000
 
 static struct cluster c;
 
@@ -23,7 +23,7 @@ static void flush(size_t peer, struct buf *payload)
 }
 
 /* Loads records into a peer as if they came from a node that is now gone. */
-static void fill(size_t peer, uint32_t objects_count, uint32_t claims_count)
+static void fill(size_t peer, uint32_t objects_count, uint32_t assignments_count)
 {
     static const char body[] = "{\"spec\":{\"replicas\":3},\"metadata\":{\"name\":\"some name\"}}";
     struct buf payload = BUF_INIT;
@@ -40,9 +40,9 @@ static void fill(size_t peer, uint32_t objects_count, uint32_t claims_count)
         if (payload.size_bytes > 500000)
             flush(peer, &payload);
     }
-    for (uint32_t i = 0; i < claims_count; i++) {
+    for (uint32_t i = 0; i < assignments_count; i++) {
         static const char workload[] = "deployments.apps/default/web";
-        struct wire_assignment claim = {
+        struct wire_assignment assignment = {
             .node = 0x9000 + i % 50,
             .node_generation = 5,
             .seq = i + 1,
@@ -55,8 +55,8 @@ static void fill(size_t peer, uint32_t objects_count, uint32_t claims_count)
             .workload_key = {(const uint8_t *)workload, sizeof(workload) - 1},
             .pod_name = {(const uint8_t *)"web-abcdef-ghijk", 16},
         };
-        memcpy(claim.pod_uid, &i, sizeof(i));
-        wire_put_assignment(&payload, &claim);
+        memcpy(assignment.pod_uid, &i, sizeof(i));
+        wire_put_assignment(&payload, &assignment);
         if (payload.size_bytes > 500000)
             flush(peer, &payload);
     }
@@ -88,7 +88,7 @@ static void end(void)
 START_TEST(a_new_node_synchronizes_quickly)
 {
     start(2);
-    fill(0, OBJECTS_COUNT, CLAIMS_COUNT);
+    fill(0, OBJECTS_COUNT, ASSIGNMENTS_COUNT);
     cluster_run(&c, 100);
     uint64_t before = bytes_sent();
     cluster_start(&c, 1);
@@ -97,7 +97,7 @@ START_TEST(a_new_node_synchronizes_quickly)
     struct core_stats stats;
     core_stats(c.peers[1].core, &stats);
     ck_assert_uint_eq(stats.objects, OBJECTS_COUNT);
-    ck_assert_uint_eq(stats.assignments, CLAIMS_COUNT);
+    ck_assert_uint_eq(stats.assignments, ASSIGNMENTS_COUNT);
     ck_assert_msg(bytes_sent() - before < 40000000, "%llu bytes",
                   (unsigned long long)(bytes_sent() - before));
 }

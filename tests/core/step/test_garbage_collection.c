@@ -191,7 +191,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("core/step/garbage_collection");
-    TCase *tcase = tcase_create("garbage");
+    TCase *tcase = tcase_create("garbage_collection");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_namespace_is_emptied_even_if_the_deleting_peer_fails);
     tcase_add_test(tcase, concurrently_created_objects_are_deleted_too);

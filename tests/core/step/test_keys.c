@@ -10,71 +10,72 @@
 /* Enough time for a few gossip rounds and one key ring check. */
 #define SOON_MS 3000
 
-static void assert_no_deaths(const struct town *town)
+static void assert_no_deaths(const struct key_cluster *cluster)
 {
-    for (size_t i = 0; i < town->count; i++)
-        ck_assert_uint_eq(town->houses[i].deaths_seen, 0);
+    for (size_t i = 0; i < cluster->count; i++)
+        ck_assert_uint_eq(cluster->peers[i].deaths_seen, 0);
 }
 
 /* ---- rotation */
 
 START_TEST(test_a_rotation_reaches_all_members_without_failures)
 {
-    struct town *town = town_new(9, 1);
-    ck_assert_int_eq(town_install(town, 3, 2), ERROR_NONE);
-    town_run(town, SOON_MS);
-    for (size_t i = 0; i < town->count; i++)
-        ck_assert(town_opens(town, i, 2));
-    ck_assert(!town_wait_sealing(town, 2, 100)); /* An installed key is not used for sealing yet. */
-    ck_assert_int_eq(town_use(town, 5, 2), ERROR_NONE);
-    ck_assert(town_wait_sealing(town, 2, SOON_MS));
-    town_run(town, SOON_MS);
-    ck_assert_int_eq(town_remove(town, 0, FIRST_KEY, false), ERROR_NONE);
-    ck_assert(town_wait_gone(town, FIRST_KEY, SOON_MS));
-    town_run(town, 10000);
-    ck_assert(town_wait_agreed(town, 1));
-    assert_no_deaths(town);
-    town_free(town);
+    struct key_cluster *cluster = key_cluster_new(9, 1);
+    ck_assert_int_eq(key_cluster_install(cluster, 3, 2), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    for (size_t i = 0; i < cluster->count; i++)
+        ck_assert(key_cluster_opens(cluster, i, 2));
+    ck_assert(!key_cluster_wait_sealing(cluster, 2,
+                                        100)); /* An installed key is not used for sealing yet. */
+    ck_assert_int_eq(key_cluster_use(cluster, 5, 2), ERROR_NONE);
+    ck_assert(key_cluster_wait_sealing(cluster, 2, SOON_MS));
+    key_cluster_run(cluster, SOON_MS);
+    ck_assert_int_eq(key_cluster_remove(cluster, 0, FIRST_KEY, false), ERROR_NONE);
+    ck_assert(key_cluster_wait_gone(cluster, FIRST_KEY, SOON_MS));
+    key_cluster_run(cluster, 10000);
+    ck_assert(key_cluster_wait_agreed(cluster, 1));
+    assert_no_deaths(cluster);
+    key_cluster_free(cluster);
 }
 END_TEST
 
 /* Fails without may_use() and may_remove(). */
 START_TEST(test_a_rotation_step_waits_for_all_live_members)
 {
-    struct town *town = town_new(4, 2);
-    town->houses[2].side = 1; /* Partitioned, but not yet detected. */
-    ck_assert_int_eq(town_install(town, 0, 2), ERROR_NONE);
-    ck_assert_int_eq(town_use(town, 0, 2), ERROR_UNAVAILABLE);
-    ck_assert_ptr_nonnull(strstr(town->houses[0].reply_text, "house-2"));
-    ck_assert_int_eq(town_install(town, 1, 3), ERROR_CONFLICT);
-    ck_assert_int_eq(town_use(town, 0, 9), ERROR_NOT_FOUND);
+    struct key_cluster *cluster = key_cluster_new(4, 2);
+    cluster->peers[2].side = 1; /* Partitioned, but not yet detected. */
+    ck_assert_int_eq(key_cluster_install(cluster, 0, 2), ERROR_NONE);
+    ck_assert_int_eq(key_cluster_use(cluster, 0, 2), ERROR_UNAVAILABLE);
+    ck_assert_ptr_nonnull(strstr(cluster->peers[0].reply_text, "node-2"));
+    ck_assert_int_eq(key_cluster_install(cluster, 1, 3), ERROR_CONFLICT);
+    ck_assert_int_eq(key_cluster_use(cluster, 0, 9), ERROR_NOT_FOUND);
     /* It is still the sealing key. */
-    ck_assert_int_eq(town_remove(town, 0, FIRST_KEY, true), ERROR_CONFLICT);
-    town->houses[2].side = 0;
-    town_run(town, SOON_MS);
-    ck_assert_int_eq(town_use(town, 0, 2), ERROR_NONE);
-    ck_assert_int_eq(town_remove(town, 0, FIRST_KEY, true), ERROR_UNAVAILABLE);
-    town_run(town, SOON_MS);
-    ck_assert_int_eq(town_remove(town, 1, FIRST_KEY, false), ERROR_NONE);
-    ck_assert(town_wait_gone(town, FIRST_KEY, SOON_MS));
-    town_free(town);
+    ck_assert_int_eq(key_cluster_remove(cluster, 0, FIRST_KEY, true), ERROR_CONFLICT);
+    cluster->peers[2].side = 0;
+    key_cluster_run(cluster, SOON_MS);
+    ck_assert_int_eq(key_cluster_use(cluster, 0, 2), ERROR_NONE);
+    ck_assert_int_eq(key_cluster_remove(cluster, 0, FIRST_KEY, true), ERROR_UNAVAILABLE);
+    key_cluster_run(cluster, SOON_MS);
+    ck_assert_int_eq(key_cluster_remove(cluster, 1, FIRST_KEY, false), ERROR_NONE);
+    ck_assert(key_cluster_wait_gone(cluster, FIRST_KEY, SOON_MS));
+    key_cluster_free(cluster);
 }
 END_TEST
 
 /* Each phase is persisted before it is confirmed, so it survives a power loss. */
 START_TEST(test_confirmed_steps_survive_a_restart)
 {
-    struct town *town = town_new(3, 3);
-    ck_assert_int_eq(town_install(town, 0, 2), ERROR_NONE);
-    town_run(town, SOON_MS);
-    town_stop(town, 1);
-    town_start(town, 1);
-    ck_assert(town_opens(town, 1, 2));
-    ck_assert(town_opens(town, 1, FIRST_KEY));
-    ck_assert(town_wait_agreed(town, 20000));
-    ck_assert_int_eq(town_use(town, 1, 2), ERROR_NONE);
-    ck_assert(town_wait_sealing(town, 2, SOON_MS));
-    town_free(town);
+    struct key_cluster *cluster = key_cluster_new(3, 3);
+    ck_assert_int_eq(key_cluster_install(cluster, 0, 2), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    key_cluster_stop(cluster, 1);
+    key_cluster_start(cluster, 1);
+    ck_assert(key_cluster_opens(cluster, 1, 2));
+    ck_assert(key_cluster_opens(cluster, 1, FIRST_KEY));
+    ck_assert(key_cluster_wait_agreed(cluster, 20000));
+    ck_assert_int_eq(key_cluster_use(cluster, 1, 2), ERROR_NONE);
+    ck_assert(key_cluster_wait_sealing(cluster, 2, SOON_MS));
+    key_cluster_free(cluster);
 }
 END_TEST
 
@@ -83,24 +84,24 @@ END_TEST
 /* Fails without keys_note_peer_key(), which makes replies use the key that the peer has. */
 START_TEST(test_a_returning_member_learns_the_new_key_under_the_old_one)
 {
-    struct town *town = town_new(5, 4);
-    town_stop(town, 4);
-    town_run(town, 10000);
-    ck_assert_int_eq(town_install(town, 0, 2), ERROR_NONE);
-    town_run(town, SOON_MS);
-    ck_assert_int_eq(town_use(town, 0, 2), ERROR_NONE);
-    town_run(town, SOON_MS);
+    struct key_cluster *cluster = key_cluster_new(5, 4);
+    key_cluster_stop(cluster, 4);
+    key_cluster_run(cluster, 10000);
+    ck_assert_int_eq(key_cluster_install(cluster, 0, 2), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    ck_assert_int_eq(key_cluster_use(cluster, 0, 2), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
     /* The old key is kept for the offline member. Fails without would_be_locked_out() in
      * may_remove(). */
-    ck_assert_int_eq(town_remove(town, 0, FIRST_KEY, false), ERROR_CONFLICT);
-    ck_assert_ptr_nonnull(strstr(town->houses[0].reply_text, "house-4"));
-    town_start(town, 4);
-    ck_assert(town_wait_sealing(town, 2, 1000));
-    ck_assert(town_wait_agreed(town, 10000));
-    town_run(town, SOON_MS);
-    ck_assert_int_eq(town_remove(town, 0, FIRST_KEY, false), ERROR_NONE);
-    ck_assert(town_wait_gone(town, FIRST_KEY, SOON_MS));
-    town_free(town);
+    ck_assert_int_eq(key_cluster_remove(cluster, 0, FIRST_KEY, false), ERROR_CONFLICT);
+    ck_assert_ptr_nonnull(strstr(cluster->peers[0].reply_text, "node-4"));
+    key_cluster_start(cluster, 4);
+    ck_assert(key_cluster_wait_sealing(cluster, 2, 1000));
+    ck_assert(key_cluster_wait_agreed(cluster, 10000));
+    key_cluster_run(cluster, SOON_MS);
+    ck_assert_int_eq(key_cluster_remove(cluster, 0, FIRST_KEY, false), ERROR_NONE);
+    ck_assert(key_cluster_wait_gone(cluster, FIRST_KEY, SOON_MS));
+    key_cluster_free(cluster);
 }
 END_TEST
 
@@ -108,54 +109,54 @@ END_TEST
  * unaffected. */
 START_TEST(test_removing_a_key_locks_out_an_offline_member)
 {
-    struct town *town = town_new(4, 5);
-    town_stop(town, 3);
-    town_run(town, 10000);
-    ck_assert_int_eq(town_install(town, 0, 2), ERROR_NONE);
-    town_run(town, SOON_MS);
-    ck_assert_int_eq(town_use(town, 0, 2), ERROR_NONE);
-    town_run(town, SOON_MS);
-    ck_assert_int_eq(town_remove(town, 0, FIRST_KEY, true), ERROR_NONE);
-    ck_assert(town_wait_gone(town, FIRST_KEY, SOON_MS));
-    uint64_t before = town->houses[0].unopened_count;
-    town_start(town, 3);
-    town_run(town, 30000);
+    struct key_cluster *cluster = key_cluster_new(4, 5);
+    key_cluster_stop(cluster, 3);
+    key_cluster_run(cluster, 10000);
+    ck_assert_int_eq(key_cluster_install(cluster, 0, 2), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    ck_assert_int_eq(key_cluster_use(cluster, 0, 2), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    ck_assert_int_eq(key_cluster_remove(cluster, 0, FIRST_KEY, true), ERROR_NONE);
+    ck_assert(key_cluster_wait_gone(cluster, FIRST_KEY, SOON_MS));
+    uint64_t before = cluster->peers[0].unopened_count;
+    key_cluster_start(cluster, 3);
+    key_cluster_run(cluster, 30000);
     struct core_member member;
-    ck_assert_uint_gt(town->houses[0].unopened_count, before);
-    ck_assert_uint_gt(town->houses[3].unopened_count, 0);
+    ck_assert_uint_gt(cluster->peers[0].unopened_count, before);
+    ck_assert_uint_gt(cluster->peers[3].unopened_count, 0);
     for (size_t i = 0; i < 3; i++) {
-        ck_assert(core_member(town->houses[i].core, town->houses[3].node, &member));
+        ck_assert(core_member(cluster->peers[i].core, cluster->peers[3].node, &member));
         ck_assert_int_eq(member.status, CORE_MEMBER_DEAD);
-        ck_assert(core_key_was_removed(town->houses[i].core, FIRST_KEY));
-        ck_assert(!core_key_was_removed(town->houses[i].core, 2));
+        ck_assert(core_key_was_removed(cluster->peers[i].core, FIRST_KEY));
+        ck_assert(!core_key_was_removed(cluster->peers[i].core, 2));
     }
-    town_free(town);
+    key_cluster_free(cluster);
 }
 END_TEST
 
 /* Fails without contact_unreachable(). */
 START_TEST(test_both_sides_of_a_partition_rotate_and_converge)
 {
-    struct town *town = town_new(6, 6);
+    struct key_cluster *cluster = key_cluster_new(6, 6);
     for (size_t i = 3; i < 6; i++)
-        town->houses[i].side = 1;
-    town_run(town, 15000);
-    ck_assert_int_eq(town_install(town, 0, 2), ERROR_NONE);
-    ck_assert_int_eq(town_install(town, 5, 3), ERROR_NONE);
-    town_run(town, SOON_MS);
-    ck_assert_int_eq(town_use(town, 0, 2), ERROR_NONE);
-    ck_assert_int_eq(town_use(town, 5, 3), ERROR_NONE);
-    town_run(town, SOON_MS);
-    ck_assert_int_eq(town_remove(town, 0, FIRST_KEY, false), ERROR_CONFLICT);
+        cluster->peers[i].side = 1;
+    key_cluster_run(cluster, 15000);
+    ck_assert_int_eq(key_cluster_install(cluster, 0, 2), ERROR_NONE);
+    ck_assert_int_eq(key_cluster_install(cluster, 5, 3), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    ck_assert_int_eq(key_cluster_use(cluster, 0, 2), ERROR_NONE);
+    ck_assert_int_eq(key_cluster_use(cluster, 5, 3), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    ck_assert_int_eq(key_cluster_remove(cluster, 0, FIRST_KEY, false), ERROR_CONFLICT);
     for (size_t i = 3; i < 6; i++)
-        town->houses[i].side = 0;
-    ck_assert(town_wait_agreed(town, 30000));
-    ck_assert(town_wait_sealing(town, 3, SOON_MS)); /* The later rotation wins. */
-    town_run(town, SOON_MS);
-    ck_assert_int_eq(town_remove(town, 1, FIRST_KEY, false), ERROR_NONE);
-    ck_assert_int_eq(town_remove(town, 1, 2, false), ERROR_NONE);
-    ck_assert(town_wait_gone(town, 2, SOON_MS));
-    town_free(town);
+        cluster->peers[i].side = 0;
+    ck_assert(key_cluster_wait_agreed(cluster, 30000));
+    ck_assert(key_cluster_wait_sealing(cluster, 3, SOON_MS)); /* The later rotation wins. */
+    key_cluster_run(cluster, SOON_MS);
+    ck_assert_int_eq(key_cluster_remove(cluster, 1, FIRST_KEY, false), ERROR_NONE);
+    ck_assert_int_eq(key_cluster_remove(cluster, 1, 2, false), ERROR_NONE);
+    ck_assert(key_cluster_wait_gone(cluster, 2, SOON_MS));
+    key_cluster_free(cluster);
 }
 END_TEST
 
@@ -164,7 +165,7 @@ END_TEST
 /* Fails without the sender checks for key ring messages, including those in keys_take(). */
 START_TEST(test_a_ring_is_accepted_only_from_a_member_over_a_stream)
 {
-    struct town *town = town_new(3, 7);
+    struct key_cluster *cluster = key_cluster_new(3, 7);
     struct wire_ring_key key = {
         .fingerprint = 77, .id = 77, .phase = WIRE_KEY_PHASE_USED, .changed = UINT64_C(1) << 62};
     memset(key.secret, 7, sizeof(key.secret));
@@ -173,26 +174,26 @@ START_TEST(test_a_ring_is_accepted_only_from_a_member_over_a_stream)
     wire_put_key_ring(&payload, &ring);
     struct event event = {
         .kind = EVENT_DATAGRAM,
-        .node = town->houses[1].node,
+        .node = cluster->peers[1].node,
         .address = {.ip = {[10] = 0xff, [11] = 0xff, [12] = 10, [15] = 2}, .port = 7600},
         .payload = {payload.data, payload.size_bytes},
         .key_id = FIRST_KEY};
-    town_step(town, 0, &event); /* A datagram has no authenticated sender. */
+    key_cluster_step(cluster, 0, &event); /* A datagram has no authenticated sender. */
     event.kind = EVENT_STREAM;
     event.node = 12345; /* Not a member. */
-    town_step(town, 0, &event);
-    event.node = town->houses[1].node;
+    key_cluster_step(cluster, 0, &event);
+    event.node = cluster->peers[1].node;
     event.by_token = true; /* Not a member yet. */
-    town_step(town, 0, &event);
-    town_run(town, SOON_MS);
-    ck_assert(!town_opens(town, 0, 77));
+    key_cluster_step(cluster, 0, &event);
+    key_cluster_run(cluster, SOON_MS);
+    ck_assert(!key_cluster_opens(cluster, 0, 77));
     event.by_token = false;
-    town_step(town, 0, &event);
-    town_run(town, SOON_MS);
+    key_cluster_step(cluster, 0, &event);
+    key_cluster_run(cluster, SOON_MS);
     for (size_t i = 0; i < 3; i++)
-        ck_assert(town_opens(town, i, 77));
+        ck_assert(key_cluster_opens(cluster, i, 77));
     buf_fini(&payload);
-    town_free(town);
+    key_cluster_free(cluster);
 }
 END_TEST
 
@@ -205,78 +206,78 @@ static struct wire_ring_key other_key(uint64_t fingerprint, enum wire_key_purpos
     return key;
 }
 
-static enum error_code install_other(struct town *town, size_t house, uint64_t fingerprint,
+static enum error_code install_other(struct key_cluster *cluster, size_t peer, uint64_t fingerprint,
                                      bool force)
 {
     struct wire_ring_key key = other_key(fingerprint, WIRE_KEY_PURPOSE_DATA);
-    return town_request(
-        town, house,
+    return key_cluster_request(
+        cluster, peer,
         (struct core_request){.verb = CORE_KEY_INSTALL, .ring_key = &key, .force = force});
 }
 
-static enum error_code remove_other(struct town *town, size_t house, uint64_t fingerprint)
+static enum error_code remove_other(struct key_cluster *cluster, size_t peer, uint64_t fingerprint)
 {
     struct wire_ring_key key = other_key(fingerprint, WIRE_KEY_PURPOSE_DATA);
-    return town_request(town, house,
-                        (struct core_request){.verb = CORE_KEY_REMOVE, .ring_key = &key});
+    return key_cluster_request(cluster, peer,
+                               (struct core_request){.verb = CORE_KEY_REMOVE, .ring_key = &key});
 }
 
 /* Asserts that every node has `count` data keys on disk, and that `counts` is the active one. */
-static void assert_data_keys(const struct town *town, size_t count, uint64_t counts)
+static void assert_data_keys(const struct key_cluster *cluster, size_t count, uint64_t counts)
 {
-    for (size_t i = 0; i < town->count; i++) {
-        const struct house *house = &town->houses[i];
+    for (size_t i = 0; i < cluster->count; i++) {
+        const struct key_peer *peer = &cluster->peers[i];
         struct wire_ring_key keys[CORE_KEYS_MAX];
         ck_assert_uint_eq(
-            core_keys_of_purpose((struct bytes){house->ring.data, house->ring.size_bytes},
+            core_keys_of_purpose((struct bytes){peer->ring.data, peer->ring.size_bytes},
                                  WIRE_KEY_PURPOSE_DATA, keys),
             count);
         ck_assert_uint_eq(keys[0].fingerprint, counts);
         ck_assert_uint_eq(keys[0].secret[31], counts);
-        ck_assert_uint_eq(house->keys_count, 1); /* Data keys do not open packets. */
+        ck_assert_uint_eq(peer->keys_count, 1); /* Data keys do not open packets. */
     }
 }
 
 START_TEST(test_a_data_key_reaches_all_members_and_seals_no_packets)
 {
-    struct town *town = town_new(9, 9);
-    ck_assert_int_eq(install_other(town, 3, 77, false), ERROR_NONE);
-    town_run(town, SOON_MS);
-    assert_data_keys(town, 1, 77);
-    ck_assert_int_eq(install_other(town, 5, 78, false), ERROR_EXISTS);
-    ck_assert_int_eq(install_other(town, 5, 78, true), ERROR_NONE);
-    town_run(town, SOON_MS);
-    assert_data_keys(town, 2, 78); /* The newer key. */
-    ck_assert_int_eq(remove_other(town, 1, 78), ERROR_CONFLICT);
-    ck_assert_int_eq(remove_other(town, 1, 79), ERROR_NOT_FOUND);
-    ck_assert_int_eq(remove_other(town, 1, 77), ERROR_NONE);
-    town_run(town, SOON_MS);
-    assert_data_keys(town, 1, 78);
+    struct key_cluster *cluster = key_cluster_new(9, 9);
+    ck_assert_int_eq(install_other(cluster, 3, 77, false), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    assert_data_keys(cluster, 1, 77);
+    ck_assert_int_eq(install_other(cluster, 5, 78, false), ERROR_EXISTS);
+    ck_assert_int_eq(install_other(cluster, 5, 78, true), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    assert_data_keys(cluster, 2, 78); /* The newer key. */
+    ck_assert_int_eq(remove_other(cluster, 1, 78), ERROR_CONFLICT);
+    ck_assert_int_eq(remove_other(cluster, 1, 79), ERROR_NOT_FOUND);
+    ck_assert_int_eq(remove_other(cluster, 1, 77), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    assert_data_keys(cluster, 1, 78);
     /* Data keys do not block a rotation. */
-    ck_assert_int_eq(town_install(town, 0, 2), ERROR_NONE);
-    town_run(town, SOON_MS);
-    ck_assert_int_eq(town_use(town, 0, 2), ERROR_NONE);
-    town_run(town, SOON_MS);
-    ck_assert_int_eq(town_remove(town, 0, FIRST_KEY, false), ERROR_NONE);
-    town_run(town, SOON_MS);
-    assert_data_keys(town, 1, 78);
-    town_free(town);
+    ck_assert_int_eq(key_cluster_install(cluster, 0, 2), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    ck_assert_int_eq(key_cluster_use(cluster, 0, 2), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    ck_assert_int_eq(key_cluster_remove(cluster, 0, FIRST_KEY, false), ERROR_NONE);
+    key_cluster_run(cluster, SOON_MS);
+    assert_data_keys(cluster, 1, 78);
+    key_cluster_free(cluster);
 }
 END_TEST
 
 /* Fails without `other_keys` in differs(), for nodes that miss the first messages. */
 START_TEST(test_concurrent_keys_are_both_kept_and_all_choose_the_same)
 {
-    struct town *town = town_new(4, 10);
+    struct key_cluster *cluster = key_cluster_new(4, 10);
     for (size_t i = 0; i < 2; i++)
-        town->houses[i].side = 1;
-    ck_assert_int_eq(install_other(town, 0, 80, false), ERROR_NONE);
-    ck_assert_int_eq(install_other(town, 3, 81, false), ERROR_NONE);
+        cluster->peers[i].side = 1;
+    ck_assert_int_eq(install_other(cluster, 0, 80, false), ERROR_NONE);
+    ck_assert_int_eq(install_other(cluster, 3, 81, false), ERROR_NONE);
     for (size_t i = 0; i < 2; i++)
-        town->houses[i].side = 0;
-    town_run(town, SOON_MS);
-    assert_data_keys(town, 2, 81); /* The later key. */
-    town_free(town);
+        cluster->peers[i].side = 0;
+    key_cluster_run(cluster, SOON_MS);
+    assert_data_keys(cluster, 2, 81); /* The later key. */
+    key_cluster_free(cluster);
 }
 END_TEST
 

@@ -325,13 +325,13 @@ struct pods {
     size_t count;
 };
 
-static bool note_pod(void *context, const struct wire_assignment *claim)
+static bool note_pod(void *context, const struct wire_assignment *assignment)
 {
     struct pods *pods = context;
     ck_assert_uint_lt(pods->count, 4);
     (void)snprintf(pods->keys[pods->count], sizeof(pods->keys[0]), "pods/default/%.*s",
-                   (int)claim->pod_name.size_bytes, (const char *)claim->pod_name.data);
-    pods->nodes[pods->count++] = claim->node;
+                   (int)assignment->pod_name.size_bytes, (const char *)assignment->pod_name.data);
+    pods->nodes[pods->count++] = assignment->node;
     return true;
 }
 
@@ -461,17 +461,17 @@ START_TEST(an_unschedulable_slot_has_a_reason)
 }
 END_TEST
 
-struct first_claim {
+struct first_assignment {
     uint8_t pod_uid[16];
     uint64_t node;
     bool found;
 };
 
-static bool note_first(void *context, const struct wire_assignment *claim)
+static bool note_first(void *context, const struct wire_assignment *assignment)
 {
-    struct first_claim *first = context;
-    memcpy(first->pod_uid, claim->pod_uid, sizeof(first->pod_uid));
-    first->node = claim->node;
+    struct first_assignment *first = context;
+    memcpy(first->pod_uid, assignment->pod_uid, sizeof(first->pod_uid));
+    first->node = assignment->node;
     first->found = true;
     return false;
 }
@@ -480,7 +480,7 @@ static bool note_first(void *context, const struct wire_assignment *claim)
 START_TEST(a_waiting_pod_reports_its_reason)
 {
     static char reason[1000], message[2000];
-    struct first_claim first = {.found = false};
+    struct first_assignment first = {.found = false};
     memset(reason, 'r', sizeof(reason) - 1);
     memset(message, 'm', sizeof(message) - 1);
     start(2, CORE_PROFILE_LAN);
@@ -496,12 +496,12 @@ START_TEST(a_waiting_pod_reports_its_reason)
     cluster_step(&c, holder, &event);
     cluster_run(&c, 1000);
     for (size_t i = 0; i < 2; i++) {
-        const struct wire_assignment *claim =
+        const struct wire_assignment *assignment =
             core_assignment_of_pod(c.peers[i].core, first.pod_uid);
-        ck_assert_ptr_nonnull(claim);
-        ck_assert_int_eq(claim->state, WIRE_ASSIGNMENT_STATE_WAITING);
-        ck_assert_uint_eq(claim->reason.size_bytes, WIRE_ASSIGNMENT_REASON_BYTES_MAX);
-        ck_assert_uint_eq(claim->message.size_bytes, WIRE_ASSIGNMENT_MESSAGE_BYTES_MAX);
+        ck_assert_ptr_nonnull(assignment);
+        ck_assert_int_eq(assignment->state, WIRE_ASSIGNMENT_STATE_WAITING);
+        ck_assert_uint_eq(assignment->reason.size_bytes, WIRE_ASSIGNMENT_REASON_BYTES_MAX);
+        ck_assert_uint_eq(assignment->message.size_bytes, WIRE_ASSIGNMENT_MESSAGE_BYTES_MAX);
     }
     cluster_fini(&c);
 }
@@ -534,7 +534,7 @@ START_TEST(an_unknown_local_assignment_is_released)
     struct core_member member;
     start(2, CORE_PROFILE_LAN);
     ck_assert(core_member(c.peers[0].core, c.peers[0].node, &member));
-    struct wire_assignment claim = {
+    struct wire_assignment assignment = {
         .node = c.peers[0].node,
         .node_generation = member.record->generation,
         .seq = 1000,
@@ -546,7 +546,7 @@ START_TEST(an_unknown_local_assignment_is_released)
         .workload_key = {(const uint8_t *)WEB, strlen(WEB)},
         .pod_name = {(const uint8_t *)"web-x", 5},
     };
-    wire_put_assignment(&bytes, &claim);
+    wire_put_assignment(&bytes, &assignment);
     for (size_t to = 2; to-- > 0;)
         cluster_step(
             &c, to,
@@ -558,7 +558,7 @@ START_TEST(an_unknown_local_assignment_is_released)
                 .payload = {bytes.data, bytes.size_bytes}});
     (void)cluster_agree(&c, 10000);
     for (size_t i = 0; i < 2; i++)
-        ck_assert_ptr_null(core_assignment_of_pod(c.peers[i].core, claim.pod_uid));
+        ck_assert_ptr_null(core_assignment_of_pod(c.peers[i].core, assignment.pod_uid));
     buf_fini(&bytes);
     cluster_fini(&c);
 }
@@ -596,7 +596,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("core/step/lifecycle");
-    TCase *tcase = tcase_create("life");
+    TCase *tcase = tcase_create("lifecycle");
     tcase_set_timeout(tcase, 120);
     tcase_add_test(tcase, profiles_differ_in_detection_time);
     tcase_add_test(tcase, assignments_from_before_a_restart_are_rescheduled);

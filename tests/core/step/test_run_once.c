@@ -114,9 +114,9 @@ static void ban(size_t at, size_t peer)
     cluster_run(&c, 10000);
 }
 
-static bool note_uid(void *context, const struct wire_assignment *claim)
+static bool note_uid(void *context, const struct wire_assignment *assignment)
 {
-    memcpy(context, claim->pod_uid, sizeof(claim->pod_uid));
+    memcpy(context, assignment->pod_uid, sizeof(assignment->pod_uid));
     return false;
 }
 
@@ -322,7 +322,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("core/step/run_once");
-    TCase *tcase = tcase_create("once");
+    TCase *tcase = tcase_create("run_once");
     tcase_set_timeout(tcase, 120);
     tcase_add_checked_fixture(tcase, NULL, end);
     tcase_add_loop_test(tcase, only_a_matching_toleration_delays_the_replacement, 0,

@@ -63,24 +63,24 @@ enum store_verdict put_object(struct store *store, const struct wire_object *obj
     return store_put_object(store, at_ms(0), object, STORE_REMOTE, &change);
 }
 
-struct wire_assignment make_claim(uint64_t node, uint64_t generation, uint64_t seq, uint8_t pod,
-                                  uint8_t workload, uint32_t ordinal)
+struct wire_assignment make_assignment(uint64_t node, uint64_t generation, uint64_t seq,
+                                       uint8_t pod, uint8_t workload, uint32_t ordinal)
 {
-    struct wire_assignment claim;
-    wire_assignment_init(&claim);
-    claim.node = node;
-    claim.node_generation = generation;
-    claim.seq = seq;
-    fill_uid(claim.pod_uid, pod);
-    fill_uid(claim.slot.workload_uid, workload);
-    claim.slot.ordinal = ordinal;
-    claim.object_generation = 1;
-    claim.template_hash = 7;
-    claim.state = WIRE_ASSIGNMENT_STATE_RUNNING;
-    claim.created_wall_ms = WALL_0;
-    claim.workload_key = text("deployments.apps/default/web");
-    claim.pod_name = text("web-1");
-    return claim;
+    struct wire_assignment assignment;
+    wire_assignment_init(&assignment);
+    assignment.node = node;
+    assignment.node_generation = generation;
+    assignment.seq = seq;
+    fill_uid(assignment.pod_uid, pod);
+    fill_uid(assignment.slot.workload_uid, workload);
+    assignment.slot.ordinal = ordinal;
+    assignment.object_generation = 1;
+    assignment.template_hash = 7;
+    assignment.state = WIRE_ASSIGNMENT_STATE_RUNNING;
+    assignment.created_wall_ms = WALL_0;
+    assignment.workload_key = text("deployments.apps/default/web");
+    assignment.pod_name = text("web-1");
+    return assignment;
 }
 
 struct wire_decline make_decline(uint64_t node, uint64_t generation, uint64_t seq, uint8_t workload,
@@ -110,10 +110,11 @@ struct wire_node_status make_status(uint64_t node, uint64_t generation, uint64_t
     return status;
 }
 
-enum store_verdict put_claim(struct store *store, uint64_t ms, const struct wire_assignment *claim)
+enum store_verdict put_assignment(struct store *store, uint64_t ms,
+                                  const struct wire_assignment *assignment)
 {
     struct store_change change;
-    return store_put_assignment(store, at_ms(ms), claim, STORE_REMOTE, &change);
+    return store_put_assignment(store, at_ms(ms), assignment, STORE_REMOTE, &change);
 }
 
 enum store_verdict put_decline(struct store *store, uint64_t ms, const struct wire_decline *decline)
@@ -142,9 +143,9 @@ void records_push_object(struct records *records, struct wire_object object)
     push(records, WIRE_MESSAGE_OBJECT)->as.object = object;
 }
 
-void records_push_claim(struct records *records, struct wire_assignment claim)
+void records_push_assignment(struct records *records, struct wire_assignment assignment)
 {
-    push(records, WIRE_MESSAGE_ASSIGNMENT)->as.assignment = claim;
+    push(records, WIRE_MESSAGE_ASSIGNMENT)->as.assignment = assignment;
 }
 
 void records_push_decline(struct records *records, struct wire_decline decline)
@@ -210,7 +211,7 @@ static void dump_records(const struct store *store, struct buf *out)
         buf_printf(out, "record node %llu kind %d pod %02x %llu.%llu%s ",
                    (unsigned long long)node_id(record_node_at(store, record->node)), record->kind,
                    record->pod_uid[0], (unsigned long long)record->generation,
-                   (unsigned long long)record->seq, record->tombstone ? " ghost" : "");
+                   (unsigned long long)record->seq, record->tombstone ? " tombstone" : "");
         if (record->blob != NULL) {
             struct bytes bytes = record_unpack(store, record);
             dump_bytes(out, bytes.data, bytes.size_bytes);

@@ -35,13 +35,14 @@ struct wire_object make_tombstone(const char *key, uint64_t ms, uint64_t node, u
                                   uint8_t uid);
 enum store_verdict put_object(struct store *store, const struct wire_object *object);
 
-struct wire_assignment make_claim(uint64_t node, uint64_t generation, uint64_t seq, uint8_t pod,
-                                  uint8_t workload, uint32_t ordinal);
+struct wire_assignment make_assignment(uint64_t node, uint64_t generation, uint64_t seq,
+                                       uint8_t pod, uint8_t workload, uint32_t ordinal);
 struct wire_decline make_decline(uint64_t node, uint64_t generation, uint64_t seq, uint8_t workload,
                                  uint32_t ordinal, uint32_t hold_ms);
 struct wire_node_status make_status(uint64_t node, uint64_t generation, uint64_t seq,
                                     bool complete);
-enum store_verdict put_claim(struct store *store, uint64_t ms, const struct wire_assignment *claim);
+enum store_verdict put_assignment(struct store *store, uint64_t ms,
+                                  const struct wire_assignment *assignment);
 enum store_verdict put_decline(struct store *store, uint64_t ms,
                                const struct wire_decline *decline);
 enum store_verdict put_status(struct store *store, const struct wire_node_status *status);
@@ -57,7 +58,7 @@ struct records {
     size_t count, capacity;
 };
 void records_push_object(struct records *records, struct wire_object object);
-void records_push_claim(struct records *records, struct wire_assignment claim);
+void records_push_assignment(struct records *records, struct wire_assignment assignment);
 void records_push_decline(struct records *records, struct wire_decline decline);
 void records_push_status(struct records *records, struct wire_node_status status);
 void records_free(struct records *records);

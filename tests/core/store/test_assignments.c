@@ -21,13 +21,13 @@ static void teardown(void)
     store_free(store);
 }
 
-static enum store_verdict claim_arrives(uint64_t node, uint64_t generation, uint64_t seq,
-                                        bool released)
+static enum store_verdict assignment_arrives(uint64_t node, uint64_t generation, uint64_t seq,
+                                             bool released)
 {
-    struct wire_assignment claim = make_claim(node, generation, seq, 1, 9, 0);
+    struct wire_assignment assignment = make_assignment(node, generation, seq, 1, 9, 0);
     if (released)
-        claim.state = WIRE_ASSIGNMENT_STATE_RELEASED;
-    enum store_verdict verdict = put_claim(store, 0, &claim);
+        assignment.state = WIRE_ASSIGNMENT_STATE_RELEASED;
+    enum store_verdict verdict = put_assignment(store, 0, &assignment);
     store_validate(store);
     return verdict;
 }
@@ -39,9 +39,9 @@ static bool held(uint64_t node)
     return store_assignment(store, node, pod) != NULL;
 }
 
-static bool count_claim(void *context, const struct wire_assignment *claim)
+static bool count_assignment(void *context, const struct wire_assignment *assignment)
 {
-    (void)claim;
+    (void)assignment;
     ++*(size_t *)context;
     return true;
 }
@@ -49,7 +49,7 @@ static bool count_claim(void *context, const struct wire_assignment *claim)
 static size_t shown(void)
 {
     size_t count = 0;
-    store_each_assignment(store, count_claim, &count);
+    store_each_assignment(store, count_assignment, &count);
     return count;
 }
 
@@ -79,7 +79,7 @@ static const struct {
     {"one version twice: the end wins",
      {{5, 2, false, STORE_NEW}, {5, 2, true, STORE_REPLACED}, {5, 2, false, STORE_STALE}},
      false},
-    {"but its node may claim it anew",
+    {"but its node may assign it again",
      {{5, 2, true, STORE_NEW}, {5, 3, false, STORE_REPLACED}},
      true},
 };
@@ -88,7 +88,8 @@ START_TEST(the_newest_record_wins)
 {
     for (size_t i = 0; scenarios[_i].steps[i].seq != 0; i++) {
         const struct step *step = &scenarios[_i].steps[i];
-        enum store_verdict verdict = claim_arrives(2, step->generation, step->seq, step->released);
+        enum store_verdict verdict =
+            assignment_arrives(2, step->generation, step->seq, step->released);
         ck_assert_msg(verdict == step->verdict, "%s, step %zu: %s", scenarios[_i].name, i,
                       store_verdict_name(verdict));
     }
@@ -101,10 +102,10 @@ END_TEST
 START_TEST(the_newest_sequence_of_a_generation_is_tracked)
 {
     ck_assert_uint_eq(store_node_seq(store, 2, 5), 0);
-    claim_arrives(2, 5, 7, false);
-    claim_arrives(2, 5, 3, false);
+    assignment_arrives(2, 5, 7, false);
+    assignment_arrives(2, 5, 3, false);
     ck_assert_uint_eq(store_node_seq(store, 2, 5), 7);
-    claim_arrives(2, 6, 1, false);
+    assignment_arrives(2, 6, 1, false);
     ck_assert_uint_eq(store_node_seq(store, 2, 6), 1);
     ck_assert_uint_eq(store_node_seq(store, 2, 5), 0);
 }
@@ -113,7 +114,7 @@ END_TEST
 /* Fails without the loop in raise_floor(), or if check_generation() ignores the floor. */
 START_TEST(a_complete_generation_ends_older_assignments)
 {
-    claim_arrives(2, 5, 7, false);
+    assignment_arrives(2, 5, 7, false);
     struct wire_node_status status = make_status(2, 6, 1, false);
     ck_verdict(put_status(store, &status), STORE_NEW);
     ck_assert(held(2)); /* The node may still be adopting the pod. */
@@ -121,8 +122,9 @@ START_TEST(a_complete_generation_ends_older_assignments)
     ck_verdict(put_status(store, &status), STORE_REPLACED);
     ck_assert(!held(2));
     struct store_change change;
-    struct wire_assignment claim = make_claim(2, 5, 8, 1, 9, 0);
-    ck_verdict(store_put_assignment(store, at_ms(0), &claim, STORE_REMOTE, &change), STORE_DEAD);
+    struct wire_assignment assignment = make_assignment(2, 5, 8, 1, 9, 0);
+    ck_verdict(store_put_assignment(store, at_ms(0), &assignment, STORE_REMOTE, &change),
+               STORE_DEAD);
     /* A peer that still has the assignment is sent the status that ended it. */
     ck_assert(change.response);
     struct buf out = BUF_INIT, expected = BUF_INIT;
@@ -132,7 +134,7 @@ START_TEST(a_complete_generation_ends_older_assignments)
     ck_assert_mem_eq(out.data, expected.data, out.size_bytes);
     buf_fini(&out);
     buf_fini(&expected);
-    ck_verdict(claim_arrives(2, 6, 6, false), STORE_NEW);
+    ck_verdict(assignment_arrives(2, 6, 6, false), STORE_NEW);
     ck_assert(store_assignment_is_stale(store, 2, 5) && !store_assignment_is_stale(store, 2, 6));
 }
 END_TEST
@@ -150,7 +152,7 @@ START_TEST(a_node_with_only_a_status_uses_no_extra_memory)
                             complete = make_status(2, 6, 3, true);
     put_status(store, &first);
     ck_assert(!takes_more(2));
-    ck_verdict(claim_arrives(2, 5, 6, false), STORE_NEW);
+    ck_verdict(assignment_arrives(2, 5, 6, false), STORE_NEW);
     ck_assert(takes_more(2));
     put_status(store, &next);
     store_set_node_stale(store, 2, 5);
@@ -175,7 +177,7 @@ START_TEST(the_newest_complete_status_is_not_lost)
     struct wire_node_status space;
     ck_assert_uint_eq(store_node_status_transient(store, 2, &space)->generation, 7);
     ck_assert_ptr_null(store_node_status_transient(store, 99, &space));
-    ck_verdict(claim_arrives(2, 5, 7, false), STORE_DEAD);
+    ck_verdict(assignment_arrives(2, 5, 7, false), STORE_DEAD);
     ck_verdict(put_status(store, &complete), STORE_DUPLICATE);
     struct store *other = make_store(3);
     put_status(other, &next);
@@ -183,8 +185,8 @@ START_TEST(the_newest_complete_status_is_not_lost)
     ck_verdict(put_status(other, &complete), STORE_NEW);
     ck_assert_uint_eq(store_node_status(other, 2)->generation, 7);
     ck_assert_uint_eq(store_digest(store, NULL), store_digest(other, NULL));
-    struct wire_assignment claim = make_claim(2, 5, 7, 1, 9, 0);
-    ck_verdict(put_claim(other, 0, &claim), STORE_DEAD);
+    struct wire_assignment assignment = make_assignment(2, 5, 7, 1, 9, 0);
+    ck_verdict(put_assignment(other, 0, &assignment), STORE_DEAD);
     struct wire_node_status older = make_status(2, 6, 4, true),
                             incomplete = make_status(2, 6, 2, false);
     ck_verdict(put_status(other, &older), STORE_STALE);
@@ -199,7 +201,7 @@ END_TEST
 
 START_TEST(stale_assignments_are_stored_but_hidden)
 {
-    claim_arrives(2, 5, 1, false);
+    assignment_arrives(2, 5, 1, false);
     uint64_t root = store_digest(store, NULL);
     store_set_node_stale(store, 2, 5);
     ck_assert(held(2));
@@ -209,9 +211,9 @@ START_TEST(stale_assignments_are_stored_but_hidden)
     ck_assert_ptr_null(store_assignment_of_pod(store, uid));
     fill_uid(uid, 9);
     size_t count = 0;
-    store_each_assignment_of(store, uid, count_claim, &count);
+    store_each_assignment_of(store, uid, count_assignment, &count);
     ck_assert_uint_eq(count, 0);
-    store_each_assignment_of_node(store, 2, count_claim, &count);
+    store_each_assignment_of_node(store, 2, count_assignment, &count);
     ck_assert_uint_eq(count, 1);
     /* Staleness is a local opinion, so it does not affect the digest. */
     ck_assert_uint_eq(store_digest(store, NULL), root);
@@ -219,9 +221,9 @@ START_TEST(stale_assignments_are_stored_but_hidden)
     ck_assert_uint_eq(shown(), 1);
     /* A node can be marked stale before its first record arrives. */
     store_set_node_stale(store, 3, 5);
-    claim_arrives(3, 5, 1, false);
+    assignment_arrives(3, 5, 1, false);
     ck_assert_uint_eq(shown(), 1);
-    claim_arrives(3, 6, 1, false);
+    assignment_arrives(3, 6, 1, false);
     ck_assert_uint_eq(shown(), 2);
 }
 END_TEST
@@ -229,7 +231,7 @@ END_TEST
 /* Fails if is_stale() ignores `complete`. */
 START_TEST(finished_assignments_outlive_their_node)
 {
-    struct wire_assignment claim = make_claim(2, 5, 1, 1, 9, 0);
+    struct wire_assignment assignment = make_assignment(2, 5, 1, 1, 9, 0);
     store_set_node_stale(store, 2, 5);
     static const struct {
         enum wire_assignment_state state;
@@ -238,9 +240,9 @@ START_TEST(finished_assignments_outlive_their_node)
                 {WIRE_ASSIGNMENT_STATE_SUCCEEDED, 1},
                 {WIRE_ASSIGNMENT_STATE_FAILED, 1}};
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        claim.state = rows[i].state;
-        claim.seq++;
-        put_claim(store, 0, &claim);
+        assignment.state = rows[i].state;
+        assignment.seq++;
+        put_assignment(store, 0, &assignment);
         ck_assert_uint_eq(shown(), rows[i].shown);
     }
 }
@@ -252,11 +254,11 @@ END_TEST
 START_TEST(assignments_raise_the_revision_of_their_workload)
 {
     struct wire_object object = make_object("deployments.apps/default/a", 10, 2, 0, 9, "{}");
-    struct wire_assignment claim = make_claim(2, 5, hlc_at(500), 1, 9, 0);
+    struct wire_assignment assignment = make_assignment(2, 5, hlc_at(500), 1, 9, 0);
     put_object(store, &object);
     const struct store_object *held = store_object(store, "deployments.apps/default/a");
     ck_assert_uint_eq(store_revision(store, held), hlc_at(10));
-    put_claim(store, 500, &claim);
+    put_assignment(store, 500, &assignment);
     uint64_t running = store_revision(store, held);
     ck_assert_uint_gt(running, hlc_at(500));
     ck_assert_uint_lt(running, hlc_at(501));
@@ -269,9 +271,9 @@ START_TEST(assignments_raise_the_revision_of_their_workload)
     ck_assert(revision_matches(revision_raise(hlc_at(10), hlc_at(10)), hlc_at(10)));
     ck_assert(revision_matches(revision_raise(running, running), hlc_at(10)));
     /* The revision does not decrease when the pod is gone. */
-    claim.seq = hlc_at(700);
-    claim.state = WIRE_ASSIGNMENT_STATE_RELEASED;
-    put_claim(store, 700, &claim);
+    assignment.seq = hlc_at(700);
+    assignment.state = WIRE_ASSIGNMENT_STATE_RELEASED;
+    put_assignment(store, 700, &assignment);
     ck_assert_uint_gt(store_revision(store, held), running);
 }
 END_TEST
@@ -283,21 +285,21 @@ struct names {
     struct store_assignment_cursor place;
 };
 
-static bool take_some(void *context, const struct wire_assignment *claim)
+static bool take_some(void *context, const struct wire_assignment *assignment)
 {
     struct names *names = context;
-    names->place =
-        (struct store_assignment_cursor){.ordinal = claim->slot.ordinal, .node = claim->node};
-    memcpy(names->place.workload_uid, claim->slot.workload_uid, 16);
-    memcpy(names->place.pod_uid, claim->pod_uid, 16);
+    names->place = (struct store_assignment_cursor){.ordinal = assignment->slot.ordinal,
+                                                    .node = assignment->node};
+    memcpy(names->place.workload_uid, assignment->slot.workload_uid, 16);
+    memcpy(names->place.pod_uid, assignment->pod_uid, 16);
     return ++names->count % names->max != 0;
 }
 
 START_TEST(assignments_are_visited_in_pages)
 {
     for (uint8_t i = 0; i < 10; i++) {
-        struct wire_assignment claim = make_claim(2, 5, 1 + i, 1 + i, 9 + i % 3, i);
-        put_claim(store, 0, &claim);
+        struct wire_assignment assignment = make_assignment(2, 5, 1 + i, 1 + i, 9 + i % 3, i);
+        put_assignment(store, 0, &assignment);
     }
     struct names names = {.max = 3};
     for (size_t before = SIZE_MAX; before != names.count;) {
@@ -310,11 +312,11 @@ END_TEST
 
 START_TEST(assignments_are_found_by_pod_name)
 {
-    struct wire_assignment claim = make_claim(2, 5, 1, 1, 9, 0);
+    struct wire_assignment assignment = make_assignment(2, 5, 1, 1, 9, 0);
     struct names names = {.max = 10};
-    claim.workload_key = (struct bytes){(const uint8_t *)"deployments.apps/lab/web", 24};
-    claim.pod_name = (struct bytes){(const uint8_t *)"web-1", 5};
-    put_claim(store, 0, &claim);
+    assignment.workload_key = (struct bytes){(const uint8_t *)"deployments.apps/lab/web", 24};
+    assignment.pod_name = (struct bytes){(const uint8_t *)"web-1", 5};
+    put_assignment(store, 0, &assignment);
     store_each_assignment_by_name(store, "lab", "web-1", take_some, &names);
     ck_assert_uint_eq(names.count, 1);
     store_each_assignment_by_name(store, "default", "web-1", take_some, &names);
@@ -328,45 +330,45 @@ END_TEST
 
 START_TEST(local_assignments_received_from_peers)
 {
-    struct wire_assignment claim = make_claim(0, 0, 0, 1, 9, 0);
+    struct wire_assignment assignment = make_assignment(0, 0, 0, 1, 9, 0);
     struct store_change change;
-    ck_verdict(store_write_assignment(store, at_ms(0), &claim, &change), STORE_NEW);
-    ck_assert_uint_eq(claim.node, 1);
-    ck_assert_uint_eq(claim.node_generation, 100);
+    ck_verdict(store_write_assignment(store, at_ms(0), &assignment, &change), STORE_NEW);
+    ck_assert_uint_eq(assignment.node, 1);
+    ck_assert_uint_eq(assignment.node_generation, 100);
     ck_assert_uint_eq(change.persists_count, 1);
     ck_assert_int_eq(change.persists[0].table, EFFECT_TABLE_ASSIGNMENT);
-    ck_verdict(claim_arrives(1, 100, claim.seq, false), STORE_DUPLICATE);
-    ck_verdict(claim_arrives(1, 99, 5, false), STORE_STALE);
+    ck_verdict(assignment_arrives(1, 100, assignment.seq, false), STORE_DUPLICATE);
+    ck_verdict(assignment_arrives(1, 99, 5, false), STORE_STALE);
     /* An unknown assignment, and one that is newer than ours. Fails if foreign_own() stores
      * them. */
-    struct wire_assignment unknown = make_claim(1, 99, 50, 2, 9, 1);
+    struct wire_assignment unknown = make_assignment(1, 99, 50, 2, 9, 1);
     ck_verdict(store_put_assignment(store, at_ms(0), &unknown, STORE_REMOTE, &change),
                STORE_FOREIGN_OWN);
     ck_assert_uint_eq(shown(), 1);
-    ck_verdict(claim_arrives(1, 100, hlc_at(1000), false), STORE_FOREIGN_OWN);
+    ck_verdict(assignment_arrives(1, 100, hlc_at(1000), false), STORE_FOREIGN_OWN);
     /* Our next record supersedes it. */
     struct wire_assignment released;
     ck_verdict(store_release_foreign(store, at_ms(0), &unknown, &released, &change), STORE_NEW);
     ck_assert_uint_gt(released.seq, hlc_at(1000));
     ck_assert(change.spread);
-    ck_verdict(put_claim(store, 0, &unknown), STORE_STALE);
+    ck_verdict(put_assignment(store, 0, &unknown), STORE_STALE);
     /* The release of an unknown assignment is ignored. */
-    unknown = make_claim(1, 99, 50, 3, 9, 1);
+    unknown = make_assignment(1, 99, 50, 3, 9, 1);
     unknown.state = WIRE_ASSIGNMENT_STATE_RELEASED;
-    ck_verdict(put_claim(store, 0, &unknown), STORE_STALE);
+    ck_verdict(put_assignment(store, 0, &unknown), STORE_STALE);
 }
 END_TEST
 
 START_TEST(local_assignments_are_persisted_and_erased)
 {
-    struct wire_assignment claim = make_claim(0, 0, 0, 1, 9, 0);
+    struct wire_assignment assignment = make_assignment(0, 0, 0, 1, 9, 0);
     struct store_change change;
     /* An assignment restored from the previous run. */
-    struct wire_assignment old = make_claim(1, 99, 7, 2, 9, 1);
+    struct wire_assignment old = make_assignment(1, 99, 7, 2, 9, 1);
     ck_verdict(store_put_assignment(store, at_ms(0), &old, STORE_DISK, &change), STORE_NEW);
-    store_write_assignment(store, at_ms(0), &claim, &change);
-    claim.state = WIRE_ASSIGNMENT_STATE_RELEASED;
-    store_write_assignment(store, at_ms(0), &claim, &change);
+    store_write_assignment(store, at_ms(0), &assignment, &change);
+    assignment.state = WIRE_ASSIGNMENT_STATE_RELEASED;
+    store_write_assignment(store, at_ms(0), &assignment, &change);
     ck_assert_uint_eq(change.persists_count, 1);
     ck_assert_uint_eq(change.persists[0].payload.size_bytes, 0);
     /* When adoption completes, unadopted assignments are removed from memory and disk. */
@@ -378,7 +380,7 @@ START_TEST(local_assignments_are_persisted_and_erased)
     ck_assert_uint_eq(change.persists[0].payload.size_bytes, 0);
     ck_assert_uint_eq(shown(), 0);
     /* Assignments of other nodes are not persisted. */
-    struct wire_assignment theirs = make_claim(2, 5, 1, 4, 9, 0);
+    struct wire_assignment theirs = make_assignment(2, 5, 1, 4, 9, 0);
     store_put_assignment(store, at_ms(0), &theirs, STORE_REMOTE, &change);
     ck_assert_uint_eq(change.persists_count, 0);
 }
@@ -400,9 +402,9 @@ END_TEST
 /* An assignment read from the store can be changed and written back. */
 START_TEST(returned_assignments_can_be_written_back)
 {
-    struct wire_assignment claim = make_claim(0, 0, 0, 1, 9, 0);
+    struct wire_assignment assignment = make_assignment(0, 0, 0, 1, 9, 0);
     struct store_change change;
-    store_write_assignment(store, at_ms(0), &claim, &change);
+    store_write_assignment(store, at_ms(0), &assignment, &change);
     uint8_t pod[16];
     fill_uid(pod, 1);
     for (int i = 0; i < 100; i++) {
@@ -489,7 +491,7 @@ START_TEST(a_forgotten_node_does_not_reappear)
 {
     uint64_t root = store_digest(store, NULL);
     struct wire_node_status status = make_status(2, 5, 3, true);
-    claim_arrives(2, 5, 1, false);
+    assignment_arrives(2, 5, 1, false);
     put_status(store, &status);
     store_set_node_stale(store, 2, 5);
     store_forget_node(store, at_ms(0), 2);
@@ -497,9 +499,9 @@ START_TEST(a_forgotten_node_does_not_reappear)
     ck_assert_uint_eq(store_digest(store, NULL), root);
     ck_assert(!held(2));
     /* Without `rejected_generation`, both would be STORE_NEW. */
-    ck_verdict(claim_arrives(2, 5, 1, false), STORE_DEAD);
+    ck_verdict(assignment_arrives(2, 5, 1, false), STORE_DEAD);
     ck_verdict(put_status(store, &status), STORE_DEAD);
-    ck_verdict(claim_arrives(2, 6, 1, false), STORE_NEW); /* The node has restarted. */
+    ck_verdict(assignment_arrives(2, 6, 1, false), STORE_NEW); /* The node has restarted. */
     store_tick(store, at_ms(STORE_TOMBSTONE_KEEP_MS));
     ck_verdict(put_status(store, &status), STORE_NEW);
     store_forget_node(store, at_ms(0), 77); /* An unknown node. */
@@ -509,7 +511,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("core/store/assignments");
-    TCase *tcase = tcase_create("claims");
+    TCase *tcase = tcase_create("assignments");
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, teardown);
     suite_add_tcase(suite, tcase);

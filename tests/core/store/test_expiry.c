@@ -51,11 +51,11 @@ static void do_something(struct world *world)
     uint8_t pod = (uint8_t)prng_below(&world->prng, 20);
     switch (prng_below(&world->prng, 3)) {
     case 0: {
-        struct wire_assignment claim = make_claim(0, 0, 0, pod, 9, pod);
-        claim.pod_uid[0] = (uint8_t)(10 * peer);
+        struct wire_assignment assignment = make_assignment(0, 0, 0, pod, 9, pod);
+        assignment.pod_uid[0] = (uint8_t)(10 * peer);
         if (prng_chance_ppm(&world->prng, 500000))
-            claim.state = WIRE_ASSIGNMENT_STATE_RELEASED;
-        store_write_assignment(store, now_at(world, peer), &claim, &change);
+            assignment.state = WIRE_ASSIGNMENT_STATE_RELEASED;
+        store_write_assignment(store, now_at(world, peer), &assignment, &change);
         break;
     }
     case 1: {
@@ -79,7 +79,7 @@ static void do_something(struct world *world)
     gossip(world, peer, &change);
 }
 
-static uint64_t news(const struct world *world)
+static uint64_t count_updates(const struct world *world)
 {
     uint64_t count = 0;
     for (size_t i = 0; i < PEERS_COUNT; i++) {
@@ -102,7 +102,7 @@ START_TEST(expiry_causes_no_updates_on_peers)
         world.peers[i] = make_store(i + 1);
         world.boot_ms[i] = prng_below(&world.prng, 1000000);
     }
-    uint64_t root = 0, news_count = 0;
+    uint64_t root = 0, updates_count = 0;
     for (; world.ms < 700000; world.ms += 1000) {
         if (world.ms < 60000)
             for (int i = 0; i < 5; i++)
@@ -116,11 +116,11 @@ START_TEST(expiry_causes_no_updates_on_peers)
             store_tick(world.peers[i], now_at(&world, i));
         if (world.ms == 90000) {
             root = store_digest(world.peers[0], NULL);
-            news_count = news(&world);
+            updates_count = count_updates(&world);
         }
         for (size_t i = 0; world.ms >= 90000 && i < PEERS_COUNT; i++)
             ck_assert_uint_eq(store_digest(world.peers[i], NULL), root);
-        ck_assert(world.ms < 90000 || news(&world) == news_count);
+        ck_assert(world.ms < 90000 || count_updates(&world) == updates_count);
     }
     for (size_t i = 0; i < PEERS_COUNT; i++) {
         struct store_stats stats;

@@ -46,8 +46,8 @@ START_TEST(missing_or_older_records_are_requested)
                        deletion = make_tombstone("gone", 20, 3, 10, 5),
                        early = make_object("ahead", 10, 3, 0, 6, "{}"),
                        later = make_object("ahead", 20, 3, 10, 6, "{ }");
-    struct wire_assignment claim = make_claim(3, 5, 1, 1, 9, 0),
-                           ready = make_claim(3, 5, 2, 1, 9, 0);
+    struct wire_assignment assignment = make_assignment(3, 5, 1, 1, 9, 0),
+                           ready = make_assignment(3, 5, 2, 1, 9, 0);
     struct wire_node_status status = make_status(3, 5, 3, true);
     ready.ready = true;
     put_object(a, &both);
@@ -60,8 +60,8 @@ START_TEST(missing_or_older_records_are_requested)
     put_object(a, &deletion);
     put_object(a, &early);
     put_object(b, &later);
-    put_claim(b, 0, &claim);
-    put_claim(a, 0, &ready);
+    put_assignment(b, 0, &assignment);
+    put_assignment(a, 0, &ready);
     put_status(a, &status);
     struct exchange count = hint_at_all();
     ck_assert_uint_eq(count.datagrams, 3); /* Hint, request and records. */
@@ -143,12 +143,12 @@ END_TEST
  * hints. */
 START_TEST(stored_records_are_not_requested)
 {
-    struct wire_assignment claim = make_claim(3, 5, 1, 1, 9, 0);
+    struct wire_assignment assignment = make_assignment(3, 5, 1, 1, 9, 0);
     struct wire_summary summary = {.key_hash = 1, .high = 1}, later;
     struct items items = {.items = NULL};
     ck_assert_uint_eq(asked_for(0, &summary, 1), 1);
     ck_assert_uint_eq(asked_for(0, &summary, 1), 1);
-    put_claim(a, 0, &claim);
+    put_assignment(a, 0, &assignment);
     items_collect(a, 0, UINT64_MAX, &items);
     ck_assert_uint_eq(items.count, 1);
     summary = (struct wire_summary){.key_hash = items.items[0].key_hash, .high = 5, .low = 1};

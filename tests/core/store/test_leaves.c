@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "pair.h"
 
-static void fill(struct store *store, uint32_t objects_count, uint32_t claims_count)
+static void fill(struct store *store, uint32_t objects_count, uint32_t assignments_count)
 {
     for (uint32_t i = 0; i < objects_count; i++) {
         char key[32];
@@ -16,10 +16,10 @@ static void fill(struct store *store, uint32_t objects_count, uint32_t claims_co
         memcpy(object.uid, &i, sizeof(i));
         put_object(store, &object);
     }
-    for (uint32_t i = 0; i < claims_count; i++) {
-        struct wire_assignment claim = make_claim(3 + i % 64, 5, i + 1, 1, 9, i);
-        memcpy(claim.pod_uid, &i, sizeof(i));
-        put_claim(store, 0, &claim);
+    for (uint32_t i = 0; i < assignments_count; i++) {
+        struct wire_assignment assignment = make_assignment(3 + i % 64, 5, i + 1, 1, 9, i);
+        memcpy(assignment.pod_uid, &i, sizeof(i));
+        put_assignment(store, 0, &assignment);
     }
 }
 

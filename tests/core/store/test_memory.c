@@ -23,10 +23,10 @@
 #endif
 
 /* Under a sanitizer, this only tests a large number of records. */
-#define NODES_COUNT     64
-#define WORKLOADS_COUNT (SANITIZED ? 200 : 2000)
-#define CLAIMS_COUNT    (SANITIZED ? 10000 : 100000)
-#define OBJECTS_COUNT   (SANITIZED ? 1000 : 10000)
+#define NODES_COUNT       64
+#define WORKLOADS_COUNT   (SANITIZED ? 200 : 2000)
+#define ASSIGNMENTS_COUNT (SANITIZED ? 10000 : 100000)
+#define OBJECTS_COUNT     (SANITIZED ? 1000 : 10000)
 
 static void random_uid(struct prng *prng, uint8_t uid[16])
 {
@@ -77,25 +77,26 @@ static void put_pod(struct store *store, struct prng *prng, const uint8_t *workl
                                               .image_id = text(image)};
     uint8_t ip[16] = {
         [10] = 0xff, [11] = 0xff, [12] = 10, [13] = 42, [14] = (uint8_t)node, [15] = (uint8_t)i};
-    struct wire_assignment claim =
-        make_claim(0x9000000000000000 + (uint64_t)node * 0x10001, 1748736000 + node, i + 1, 0, 0,
-                   (uint32_t)(i / WORKLOADS_COUNT));
-    random_uid(prng, claim.pod_uid);
-    memcpy(claim.slot.workload_uid, workloads + (size_t)workload * 16, 16);
-    claim.object_generation = 3;
-    claim.template_hash = workload * UINT64_C(0x9E3779B97F4A7C15);
-    claim.ready = true;
-    claim.created_wall_ms = WALL_0 + i * 17 - 300;
-    claim.ready_wall_ms = WALL_0 + i * 17 + 1200;
-    claim.workload_key = text(key);
-    claim.pod_name = text(name);
-    claim.ip = (struct bytes){ip, 16};
-    claim.containers = &container;
-    claim.containers_count = 1;
-    claim.has_requests = true;
-    claim.requests = (struct wire_resources){.cpu_milli = 100, .memory_bytes = 64 << 20, .pods = 1};
-    claim.rank = (uint32_t)(i % 4);
-    ck_verdict(put_claim(store, 0, &claim), STORE_NEW);
+    struct wire_assignment assignment =
+        make_assignment(0x9000000000000000 + (uint64_t)node * 0x10001, 1748736000 + node, i + 1, 0,
+                        0, (uint32_t)(i / WORKLOADS_COUNT));
+    random_uid(prng, assignment.pod_uid);
+    memcpy(assignment.slot.workload_uid, workloads + (size_t)workload * 16, 16);
+    assignment.object_generation = 3;
+    assignment.template_hash = workload * UINT64_C(0x9E3779B97F4A7C15);
+    assignment.ready = true;
+    assignment.created_wall_ms = WALL_0 + i * 17 - 300;
+    assignment.ready_wall_ms = WALL_0 + i * 17 + 1200;
+    assignment.workload_key = text(key);
+    assignment.pod_name = text(name);
+    assignment.ip = (struct bytes){ip, 16};
+    assignment.containers = &container;
+    assignment.containers_count = 1;
+    assignment.has_requests = true;
+    assignment.requests =
+        (struct wire_resources){.cpu_milli = 100, .memory_bytes = 64 << 20, .pods = 1};
+    assignment.rank = (uint32_t)(i % 4);
+    ck_verdict(put_assignment(store, 0, &assignment), STORE_NEW);
 }
 
 static size_t heap_bytes(void)
@@ -108,9 +109,9 @@ static uint64_t cpu_us(void)
     return (uint64_t)clock() * 1000000 / CLOCKS_PER_SEC;
 }
 
-static bool count_claim(void *context, const struct wire_assignment *claim)
+static bool count_assignment(void *context, const struct wire_assignment *assignment)
 {
-    *(size_t *)context += claim->containers_count;
+    *(size_t *)context += assignment->containers_count;
     return true;
 }
 
@@ -128,25 +129,26 @@ START_TEST(large_state_fits_the_memory_budget)
         put_deployment(store, &prng, i);
     size_t objects = heap_bytes();
     uint64_t objects_us = cpu_us();
-    for (uint32_t i = 0; i < CLAIMS_COUNT; i++)
+    for (uint32_t i = 0; i < ASSIGNMENTS_COUNT; i++)
         put_pod(store, &prng, workloads, i);
-    size_t claims = heap_bytes();
-    uint64_t claims_us = cpu_us();
+    size_t assignments = heap_bytes();
+    uint64_t assignments_us = cpu_us();
     size_t seen = 0;
-    store_each_assignment(store, count_claim, &seen);
+    store_each_assignment(store, count_assignment, &seen);
     uint64_t read_us = cpu_us();
-    ck_assert_uint_eq(seen, CLAIMS_COUNT);
+    ck_assert_uint_eq(seen, ASSIGNMENTS_COUNT);
     struct store_stats stats;
     store_stats(store, &stats);
     printf("objects: %zu bytes each, %.1f us a put\n", (objects - before) / OBJECTS_COUNT,
            (double)(objects_us - began) / (double)OBJECTS_COUNT);
-    printf("claims: %zu bytes each, %.1f us a put, %.1f us a read\n",
-           (claims - objects) / CLAIMS_COUNT, (double)(claims_us - objects_us) / CLAIMS_COUNT,
-           (double)(read_us - claims_us) / CLAIMS_COUNT);
+    printf("assignments: %zu bytes each, %.1f us a put, %.1f us a read\n",
+           (assignments - objects) / ASSIGNMENTS_COUNT,
+           (double)(assignments_us - objects_us) / ASSIGNMENTS_COUNT,
+           (double)(read_us - assignments_us) / ASSIGNMENTS_COUNT);
     printf("encoded: %llu bytes; heap: %.1f MiB\n", (unsigned long long)stats.encoded_bytes,
-           (double)(claims - before) / (1 << 20));
+           (double)(assignments - before) / (1 << 20));
     if (!SANITIZED)
-        ck_assert_uint_le(claims - before, (size_t)25 << 20);
+        ck_assert_uint_le(assignments - before, (size_t)25 << 20);
     store_free(store);
     if (!SANITIZED)
         ck_assert_uint_le(heap_bytes(), before);

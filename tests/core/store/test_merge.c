@@ -49,12 +49,12 @@ static void random_t2(struct prng *prng, struct records *records, size_t count)
             records_push_decline(records, make_decline(node, generation, seq, 9, ordinal, 1000));
         } else {
             /* The merge does not depend on a pod staying in its slot. */
-            struct wire_assignment claim =
-                make_claim(node, generation, seq, (uint8_t)prng_between(prng, 1, 3),
-                           (uint8_t)prng_between(prng, 8, 9), (uint32_t)prng_below(prng, 2));
+            struct wire_assignment assignment =
+                make_assignment(node, generation, seq, (uint8_t)prng_between(prng, 1, 3),
+                                (uint8_t)prng_between(prng, 8, 9), (uint32_t)prng_below(prng, 2));
             if (prng_chance_ppm(prng, 300000))
-                claim.state = WIRE_ASSIGNMENT_STATE_RELEASED;
-            records_push_claim(records, claim);
+                assignment.state = WIRE_ASSIGNMENT_STATE_RELEASED;
+            records_push_assignment(records, assignment);
         }
     }
 }

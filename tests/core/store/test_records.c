@@ -19,9 +19,9 @@ static void teardown(void)
     store_free(store);
 }
 
-static bool count_claim(void *context, const struct wire_assignment *claim)
+static bool count_assignment(void *context, const struct wire_assignment *assignment)
 {
-    (void)claim;
+    (void)assignment;
     ++*(size_t *)context;
     return true;
 }
@@ -29,27 +29,27 @@ static bool count_claim(void *context, const struct wire_assignment *claim)
 static size_t shown(void)
 {
     size_t count = 0;
-    store_each_assignment(store, count_claim, &count);
+    store_each_assignment(store, count_assignment, &count);
     return count;
 }
 
 /* ---- indexes */
 
-static bool note_claim(void *context, const struct wire_assignment *claim)
+static bool note_assignment(void *context, const struct wire_assignment *assignment)
 {
     char *text = context;
     char item[64];
-    snprintf(item, sizeof(item), "%02x.%u@%u/%02x ", claim->slot.workload_uid[0],
-             claim->slot.ordinal, (unsigned)claim->node, claim->pod_uid[0]);
+    snprintf(item, sizeof(item), "%02x.%u@%u/%02x ", assignment->slot.workload_uid[0],
+             assignment->slot.ordinal, (unsigned)assignment->node, assignment->pod_uid[0]);
     strcat(text, item);
     return true;
 }
 
-static bool note_brief(void *context, const struct store_assignment_brief *claim)
+static bool note_brief(void *context, const struct store_assignment_brief *assignment)
 {
     char item[64];
-    snprintf(item, sizeof(item), "%u@%u/%02x ", claim->ordinal, (unsigned)claim->node,
-             claim->pod_uid[0]);
+    snprintf(item, sizeof(item), "%u@%u/%02x ", assignment->ordinal, (unsigned)assignment->node,
+             assignment->pod_uid[0]);
     strcat(context, item);
     return true;
 }
@@ -63,17 +63,17 @@ START_TEST(assignments_are_found_by_each_index)
     } rows[] = {
         {3, 0x31, 9, 1}, {2, 0x22, 9, 1}, {2, 0x21, 9, 0}, {3, 0x30, 8, 300}, {2, 0x20, 9, 2}};
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        struct wire_assignment claim =
-            make_claim(rows[i].node, 5, i + 1, rows[i].pod, rows[i].workload, rows[i].ordinal);
-        put_claim(store, 0, &claim);
+        struct wire_assignment assignment =
+            make_assignment(rows[i].node, 5, i + 1, rows[i].pod, rows[i].workload, rows[i].ordinal);
+        put_assignment(store, 0, &assignment);
     }
     char text[512] = "";
-    store_each_assignment(store, note_claim, text);
+    store_each_assignment(store, note_assignment, text);
     ck_assert_str_eq(text, "08.300@3/30 09.0@2/21 09.1@2/22 09.1@3/31 09.2@2/20 ");
     struct wire_slot slot = {.ordinal = 1};
     fill_uid(slot.workload_uid, 9);
     text[0] = 0;
-    store_each_assignment_of(store, slot.workload_uid, note_claim, text);
+    store_each_assignment_of(store, slot.workload_uid, note_assignment, text);
     ck_assert_str_eq(text, "09.0@2/21 09.1@2/22 09.1@3/31 09.2@2/20 ");
     text[0] = 0;
     store_each_assignment_brief_of(store, slot.workload_uid, note_brief, text);
@@ -82,15 +82,15 @@ START_TEST(assignments_are_found_by_each_index)
     store_each_assignment_brief_of_slot(store, &slot, note_brief, text);
     ck_assert_str_eq(text, "1@2/22 1@3/31 ");
     text[0] = 0;
-    store_each_assignment_of_node(store, 2, note_claim, text);
+    store_each_assignment_of_node(store, 2, note_assignment, text);
     ck_assert_str_eq(text, "09.2@2/20 09.0@2/21 09.1@2/22 ");
     /* A newer version may be in a different slot. */
-    struct wire_assignment moved = make_claim(2, 5, 50, 0x20, 8, 0);
-    put_claim(store, 0, &moved);
+    struct wire_assignment moved = make_assignment(2, 5, 50, 0x20, 8, 0);
+    put_assignment(store, 0, &moved);
     store_validate(store);
     text[0] = 0;
     fill_uid(slot.workload_uid, 8);
-    store_each_assignment_of(store, slot.workload_uid, note_claim, text);
+    store_each_assignment_of(store, slot.workload_uid, note_assignment, text);
     ck_assert_str_eq(text, "08.0@2/20 08.300@3/30 ");
     uint8_t pod[16];
     fill_uid(pod, 0x31);
@@ -108,13 +108,14 @@ START_TEST(limits_have_a_verdict)
     store_free(store);
     store = make_store_with((struct store_config){
         .node = 1, .generation = 100, .assignments_max = 2, .declines_max = 1, .nodes_max = 2});
-    struct wire_assignment a = make_claim(2, 5, 1, 1, 9, 0), b = make_claim(2, 5, 2, 2, 9, 1),
-                           c = make_claim(2, 5, 3, 3, 9, 2);
-    ck_verdict(put_claim(store, 0, &a), STORE_NEW);
-    ck_verdict(put_claim(store, 0, &b), STORE_NEW);
-    ck_verdict(put_claim(store, 0, &c), STORE_LIMIT);
+    struct wire_assignment a = make_assignment(2, 5, 1, 1, 9, 0),
+                           b = make_assignment(2, 5, 2, 2, 9, 1),
+                           c = make_assignment(2, 5, 3, 3, 9, 2);
+    ck_verdict(put_assignment(store, 0, &a), STORE_NEW);
+    ck_verdict(put_assignment(store, 0, &b), STORE_NEW);
+    ck_verdict(put_assignment(store, 0, &c), STORE_LIMIT);
     a.seq = 4;
-    ck_verdict(put_claim(store, 0, &a), STORE_REPLACED);
+    ck_verdict(put_assignment(store, 0, &a), STORE_REPLACED);
     struct wire_decline d = make_decline(2, 5, 5, 9, 0, 1000),
                         e = make_decline(2, 5, 6, 9, 1, 1000);
     ck_verdict(put_decline(store, 0, &d), STORE_NEW);
@@ -127,12 +128,12 @@ START_TEST(limits_have_a_verdict)
     struct store_change change;
     ck_verdict(store_write_node_status(store, at_ms(0), &own, &change), STORE_NEW);
     /* Local assignments are exempt from the limit too. */
-    struct wire_assignment mine = make_claim(0, 0, 0, 4, 9, 3);
+    struct wire_assignment mine = make_assignment(0, 0, 0, 4, 9, 3);
     ck_verdict(store_write_assignment(store, at_ms(0), &mine, &change), STORE_NEW);
     mine.state = WIRE_ASSIGNMENT_STATE_RELEASED;
     ck_verdict(store_write_assignment(store, at_ms(0), &mine, &change), STORE_REPLACED);
     /* Releasing an unknown assignment is subject to the limit. */
-    struct wire_assignment foreign = make_claim(1, 100, 900, 5, 9, 4);
+    struct wire_assignment foreign = make_assignment(1, 100, 900, 5, 9, 4);
     struct wire_assignment released;
     ck_verdict(store_release_foreign(store, at_ms(0), &foreign, &released, &change), STORE_LIMIT);
 }
@@ -148,17 +149,17 @@ START_TEST(packed_assignments_are_lossless)
                                                   .state = WIRE_CONTAINER_STATE_RUNNING,
                                                   .ready = i % 3 != 0,
                                                   .started_wall_ms = WALL_0 + (uint64_t)i * 7};
-        struct wire_assignment claim =
-            make_claim(2 + i % 50, 1748736000 + i % 50, 10 + i, 1, (uint8_t)(i % 7), i);
-        memcpy(claim.pod_uid, &i, sizeof(i));
-        claim.template_hash = 0x123456789abcdef0 + i / 6000;
-        claim.containers = &container;
-        claim.containers_count = 1;
+        struct wire_assignment assignment =
+            make_assignment(2 + i % 50, 1748736000 + i % 50, 10 + i, 1, (uint8_t)(i % 7), i);
+        memcpy(assignment.pod_uid, &i, sizeof(i));
+        assignment.template_hash = 0x123456789abcdef0 + i / 6000;
+        assignment.containers = &container;
+        assignment.containers_count = 1;
         if (i % 5 == 0)
-            claim.unknown = (struct bytes){unknown, sizeof(unknown)};
-        ck_verdict(put_claim(store, 0, &claim), STORE_NEW);
+            assignment.unknown = (struct bytes){unknown, sizeof(unknown)};
+        ck_verdict(put_assignment(store, 0, &assignment), STORE_NEW);
         if (i == 29990)
-            wire_assignment_encode(&claim, &expected);
+            wire_assignment_encode(&assignment, &expected);
     }
     store_validate(store);
     struct store_stats stats;
@@ -193,19 +194,19 @@ END_TEST
 START_TEST(an_assignment_that_was_read_can_be_packed)
 {
     struct buf expected = BUF_INIT, out = BUF_INIT;
-    struct wire_assignment first = make_claim(2, 5, 1, 1, 9, 0);
-    ck_verdict(put_claim(store, 0, &first), STORE_NEW);
+    struct wire_assignment first = make_assignment(2, 5, 1, 1, 9, 0);
+    ck_verdict(put_assignment(store, 0, &first), STORE_NEW);
     wire_assignment_encode(store_assignment(store, 2, first.pod_uid), &expected);
     for (uint32_t i = 1; i < 20000; i++) {
         /* Every second assignment is the first of its workload, so it is stored whole. It has the
          * same size as the one that was read, and reuses the freed bytes. */
         bool alone = i % 2 == 0;
-        struct wire_assignment claim =
-            alone ? make_claim(1000 + i, 5, 1, 1, 1, 0) : make_claim(2, 5, 1 + i, 1, 9, i);
-        memcpy(claim.pod_uid, &i, sizeof(i));
-        memcpy(claim.slot.workload_uid, &i, alone ? sizeof(i) : 0);
-        claim.pod_name = (struct bytes){(const uint8_t *)"?????", alone ? 3 : 5};
-        ck_verdict(put_claim(store, 0, &claim), STORE_NEW);
+        struct wire_assignment assignment = alone ? make_assignment(1000 + i, 5, 1, 1, 1, 0)
+                                                  : make_assignment(2, 5, 1 + i, 1, 9, i);
+        memcpy(assignment.pod_uid, &i, sizeof(i));
+        memcpy(assignment.slot.workload_uid, &i, alone ? sizeof(i) : 0);
+        assignment.pod_name = (struct bytes){(const uint8_t *)"?????", alone ? 3 : 5};
+        ck_verdict(put_assignment(store, 0, &assignment), STORE_NEW);
         buf_clear(&out);
         wire_assignment_encode(store_assignment(store, 2, first.pod_uid), &out);
         ck_assert_uint_eq(out.size_bytes, expected.size_bytes);

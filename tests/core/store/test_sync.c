@@ -39,9 +39,9 @@ START_TEST(each_peer_gets_what_it_lacks)
                        newer = make_object("old", 20, 3, 10, 4, "{ }"),
                        gone = make_object("gone", 10, 3, 0, 5, "{}"),
                        deletion = make_tombstone("gone", 20, 3, 10, 5);
-    struct wire_assignment claim = make_claim(3, 5, 1, 1, 9, 0),
-                           ready = make_claim(3, 5, 2, 1, 9, 0),
-                           other = make_claim(4, 5, 1, 2, 9, 1);
+    struct wire_assignment assignment = make_assignment(3, 5, 1, 1, 9, 0),
+                           ready = make_assignment(3, 5, 2, 1, 9, 0),
+                           other = make_assignment(4, 5, 1, 2, 9, 1);
     ready.ready = true;
     struct wire_node_status status = make_status(3, 5, 3, true);
     put_object(a, &both);
@@ -52,9 +52,9 @@ START_TEST(each_peer_gets_what_it_lacks)
     put_object(b, &newer);
     put_object(a, &deletion);
     put_object(b, &gone);
-    put_claim(a, 0, &claim);
-    put_claim(b, 0, &ready);
-    put_claim(a, 0, &other);
+    put_assignment(a, 0, &assignment);
+    put_assignment(b, 0, &ready);
+    put_assignment(a, 0, &other);
     put_status(b, &status);
     struct exchange count;
     exchange_equal(_i == 0 ? a : b, _i == 0 ? b : a, &count);
@@ -67,7 +67,7 @@ START_TEST(each_peer_gets_what_it_lacks)
         ck_assert_ptr_nonnull(store_object(store, "yours"));
         ck_assert_uint_eq(store_object(store, "old")->version.hlc, hlc_at(20));
         ck_assert_ptr_null(store_object(store, "gone"));
-        ck_assert(store_assignment_of_pod(store, claim.pod_uid)->ready);
+        ck_assert(store_assignment_of_pod(store, assignment.pod_uid)->ready);
         ck_assert_ptr_nonnull(store_assignment_of_pod(store, other.pod_uid));
         ck_assert(store_node_status(store, 3)->assignments_complete);
     }
@@ -128,13 +128,13 @@ END_TEST
 
 START_TEST(released_assignments_supersede_older_copies)
 {
-    struct wire_assignment claim = make_claim(3, 5, 1, 1, 9, 0),
-                           released = make_claim(3, 5, 2, 1, 9, 0);
+    struct wire_assignment assignment = make_assignment(3, 5, 1, 1, 9, 0),
+                           released = make_assignment(3, 5, 2, 1, 9, 0);
     released.state = WIRE_ASSIGNMENT_STATE_RELEASED;
-    put_claim(a, 0, &claim);
-    put_claim(b, 0, &released);
+    put_assignment(a, 0, &assignment);
+    put_assignment(b, 0, &released);
     exchange_equal(_i == 0 ? a : b, _i == 0 ? b : a, NULL);
-    ck_assert_ptr_null(store_assignment_of_pod(a, claim.pod_uid));
+    ck_assert_ptr_null(store_assignment_of_pod(a, assignment.pod_uid));
     struct store_stats stats;
     store_stats(a, &stats);
     ck_assert_uint_eq(stats.assignments + stats.assignments_released, 1);
@@ -157,10 +157,10 @@ START_TEST(records_outside_the_digest_do_not_spread)
         store_put_object(i % 2 == 0 ? a : b, at_ms(day), &object, STORE_REMOTE, &change);
     }
     struct wire_object deletion = make_tombstone("gone", 20, 4, 10, 1);
-    struct wire_assignment released = make_claim(3, 5, 2, 1, 9, 0);
+    struct wire_assignment released = make_assignment(3, 5, 2, 1, 9, 0);
     released.state = WIRE_ASSIGNMENT_STATE_RELEASED;
     put_object(from, &deletion);
-    put_claim(from, 0, &released);
+    put_assignment(from, 0, &released);
     ck_assert(exchange(a, b, at_ms(day), NULL));
     struct store_stats stats;
     store_stats(from, &stats);
@@ -175,27 +175,27 @@ END_TEST
  * releases it again. */
 START_TEST(a_resurrected_assignment_is_released_again)
 {
-    struct wire_assignment claim = make_claim(0, 0, 0, 1, 9, 0);
+    struct wire_assignment assignment = make_assignment(0, 0, 0, 1, 9, 0);
     struct store_change change;
-    store_write_assignment(a, at_ms(0), &claim, &change);
-    put_claim(b, 0, &claim);
-    claim.state = WIRE_ASSIGNMENT_STATE_RELEASED;
-    store_write_assignment(a, at_ms(0), &claim, &change);
+    store_write_assignment(a, at_ms(0), &assignment, &change);
+    put_assignment(b, 0, &assignment);
+    assignment.state = WIRE_ASSIGNMENT_STATE_RELEASED;
+    store_write_assignment(a, at_ms(0), &assignment, &change);
     store_tick(a, at_ms(STORE_TOMBSTONE_KEEP_MS));
     exchange_equal(_i == 0 ? a : b, _i == 0 ? b : a, NULL);
-    ck_assert_ptr_null(store_assignment_of_pod(b, claim.pod_uid));
-    ck_assert_ptr_null(store_assignment_of_pod(a, claim.pod_uid));
+    ck_assert_ptr_null(store_assignment_of_pod(b, assignment.pod_uid));
+    ck_assert_ptr_null(store_assignment_of_pod(a, assignment.pod_uid));
 }
 END_TEST
 
 START_TEST(an_earlier_generation_is_answered_with_its_end)
 {
-    struct wire_assignment claim = make_claim(3, 5, 1, 1, 9, 0);
+    struct wire_assignment assignment = make_assignment(3, 5, 1, 1, 9, 0);
     struct wire_node_status status = make_status(3, 6, 1, true);
-    put_claim(a, 0, &claim);
+    put_assignment(a, 0, &assignment);
     put_status(b, &status);
     exchange_equal(_i == 0 ? a : b, _i == 0 ? b : a, NULL);
-    ck_assert_ptr_null(store_assignment_of_pod(a, claim.pod_uid));
+    ck_assert_ptr_null(store_assignment_of_pod(a, assignment.pod_uid));
 }
 END_TEST
 
@@ -218,11 +218,11 @@ static void fill(struct store *store, uint32_t first, uint32_t count, size_t bod
 START_TEST(a_fresh_peer_gets_all_at_once)
 {
     fill(a, 0, 5000, 1000);
-    struct wire_assignment claim;
+    struct wire_assignment assignment;
     for (uint32_t i = 0; i < 5000; i++) {
-        claim = make_claim(3 + i % 10, 5, i + 1, 1, 9, i);
-        memcpy(claim.pod_uid, &i, sizeof(i));
-        put_claim(a, 0, &claim);
+        assignment = make_assignment(3 + i % 10, 5, i + 1, 1, 9, i);
+        memcpy(assignment.pod_uid, &i, sizeof(i));
+        put_assignment(a, 0, &assignment);
     }
     struct exchange count;
     exchange_equal(_i == 0 ? a : b, _i == 0 ? b : a, &count);
@@ -279,10 +279,11 @@ static void random_record(struct prng *prng, struct store *store)
         struct wire_node_status status = make_status(node, 4 + seq % 3, seq, seq % 4 == 0);
         put_status(store, &status);
     } else {
-        struct wire_assignment claim = make_claim(node, 4 + seq % 3, seq, (uint8_t)(seq % 5), 9, 0);
+        struct wire_assignment assignment =
+            make_assignment(node, 4 + seq % 3, seq, (uint8_t)(seq % 5), 9, 0);
         if (seq % 3 == 0)
-            claim.state = WIRE_ASSIGNMENT_STATE_RELEASED;
-        put_claim(store, 0, &claim);
+            assignment.state = WIRE_ASSIGNMENT_STATE_RELEASED;
+        put_assignment(store, 0, &assignment);
     }
 }
 

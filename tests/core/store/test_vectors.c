@@ -76,9 +76,9 @@ static void take_t2(const char *const words[static 9])
     store_digest(store, before);
     ck_assert_uint_eq(number(words[7]), generation);
     if (strcmp(words[0], "assignment") == 0) {
-        struct wire_assignment claim = make_claim(node, generation, seq, 0, 9, 0);
-        parse_uid(words[2], claim.pod_uid);
-        ck_verdict(put_claim(store, 0, &claim), STORE_NEW);
+        struct wire_assignment assignment = make_assignment(node, generation, seq, 0, 9, 0);
+        parse_uid(words[2], assignment.pod_uid);
+        ck_verdict(put_assignment(store, 0, &assignment), STORE_NEW);
     } else {
         struct wire_node_status status =
             make_status(node, generation, seq, strcmp(words[0], "complete") == 0);

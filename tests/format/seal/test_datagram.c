@@ -200,25 +200,25 @@ END_TEST
 
 START_TEST(own_packets_and_duplicate_identities_are_distinguished)
 {
-    struct seal_sender twin = bob;
+    struct seal_sender duplicate = bob;
     struct packet packet = {.size_bytes = 0};
     seal_pairs_learn(bobs, alice_identity.public_key);
     packet.size_bytes =
         seal_datagram_seal(&cluster, &bob, bobs, alice.id, text_bytes("mine"), packet.data);
     ck_assert_int_eq(bob_opens(&packet), SEAL_OWN_PACKET);
 
-    twin.boot_nonce = seal_random_boot_nonce(101);
+    duplicate.boot_nonce = seal_random_boot_nonce(101);
     packet.size_bytes =
-        seal_datagram_seal(&cluster, &twin, bobs, 0, text_bytes("join"), packet.data);
+        seal_datagram_seal(&cluster, &duplicate, bobs, 0, text_bytes("join"), packet.data);
     ck_assert_int_eq(bob_opens(&packet), SEAL_DUPLICATE);
-    twin.boot_nonce = seal_random_boot_nonce(99);
+    duplicate.boot_nonce = seal_random_boot_nonce(99);
     packet.size_bytes =
-        seal_datagram_seal(&cluster, &twin, bobs, 0, text_bytes("join"), packet.data);
+        seal_datagram_seal(&cluster, &duplicate, bobs, 0, text_bytes("join"), packet.data);
     ck_assert_int_eq(bob_opens(&packet), SEAL_STALE_BOOT);
     /* A duplicate identity cannot be faked without the key. */
-    twin.boot_nonce = seal_random_boot_nonce(101);
+    duplicate.boot_nonce = seal_random_boot_nonce(101);
     packet.size_bytes =
-        seal_datagram_seal(&cluster, &twin, bobs, 0, text_bytes("join"), packet.data);
+        seal_datagram_seal(&cluster, &duplicate, bobs, 0, text_bytes("join"), packet.data);
     packet.data[30] ^= 1;
     ck_assert_int_eq(bob_opens(&packet), SEAL_FORGED);
 }

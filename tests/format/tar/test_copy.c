@@ -115,8 +115,8 @@ END_TEST
 START_TEST(destination_names_follow_cp)
 {
     shell("mkdir -p tree/sub there; echo one > one; echo two > tree/sub/two");
-    copy("one", "new/folder/name", false);
-    expect_file("new/folder/name", "one\n");
+    copy("one", "new/subdir/name", false);
+    expect_file("new/subdir/name", "one\n");
     copy("one", "there", false);
     expect_file("there/one", "one\n");
     copy("./one", "fresh/", false);

@@ -372,7 +372,7 @@ static void add_rejections(TCase *rejections)
 int main(void)
 {
     Suite *suite = suite_create("format/wire/codec");
-    TCase *codec = tcase_create("codec"), *rejections = tcase_create("refusals");
+    TCase *codec = tcase_create("codec"), *rejections = tcase_create("rejections");
     int failed;
 
     tcase_add_checked_fixture(codec, setup, teardown);

@@ -203,7 +203,7 @@ START_TEST(a_backup_restores_the_state)
     ck_assert_msg(disk_open(&config, &disk, &fixture_error) == 0, "%s", fixture_error.message);
     ck_assert(has(disk, DISK_OBJECTS, "a", "1"));
     ck_assert(has(disk, DISK_OBJECTS, "b", NULL));
-    commit_one(disk, DISK_OBJECTS, "c", "goes on");
+    commit_one(disk, DISK_OBJECTS, "c", "resumed");
     disk_close(disk);
 }
 END_TEST

@@ -228,7 +228,7 @@ END_TEST
 
 int main(void)
 {
-    TCase *cases = tcase_create("stream");
+    TCase *cases = tcase_create("decompress");
     tcase_add_test(cases, all_formats_give_the_same_bytes);
     tcase_add_test(cases, several_members_and_trailing_zeros);
     tcase_add_test(cases, every_truncation_of_compressed_data_is_detected);

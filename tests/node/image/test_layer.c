@@ -328,13 +328,13 @@ START_TEST(hostile_entries_are_rejected_or_contained)
         {{SYMLINK("esc", ".."), FILE_OF("esc/.wh.victim", "")}, ERROR_NONE, "victim"},
         {{SYMLINK("esc", ".."), FILE_OF("esc/.wh..wh..opq", "")}, ERROR_NONE, "esc"},
         /* A link in the middle of a path, to a directory that exists outside. */
-        {{SYMLINK("esc", ".."), FILE_OF("esc/folder/evil", "x")}, ERROR_NONE, "folder/evil"},
-        {{SYMLINK("esc", ".."), DIRECTORY("esc/folder/evil/")}, ERROR_NONE, "folder/evil"},
-        {{SYMLINK("esc", ".."), WHITEOUT("esc/folder/.wh.inner")}, ERROR_NONE, "folder/inner"},
-        {{SYMLINK("esc", ".."), WHITEOUT("esc/folder/.wh..wh..opq")}, ERROR_NONE, "folder"},
-        {{SYMLINK("esc", ".."), HARDLINK("copy", "esc/folder/inner")},
+        {{SYMLINK("esc", ".."), FILE_OF("esc/subdir/evil", "x")}, ERROR_NONE, "subdir/evil"},
+        {{SYMLINK("esc", ".."), DIRECTORY("esc/subdir/evil/")}, ERROR_NONE, "subdir/evil"},
+        {{SYMLINK("esc", ".."), WHITEOUT("esc/subdir/.wh.inner")}, ERROR_NONE, "subdir/inner"},
+        {{SYMLINK("esc", ".."), WHITEOUT("esc/subdir/.wh..wh..opq")}, ERROR_NONE, "subdir"},
+        {{SYMLINK("esc", ".."), HARDLINK("copy", "esc/subdir/inner")},
          ERROR_NOT_FOUND,
-         "esc/folder/inner"},
+         "esc/subdir/inner"},
         {{FILE_OF(".wh.", "")}, ERROR_DENIED, "whiteout"},
         {{FILE_OF(".wh..", "")}, ERROR_DENIED, "whiteout"},
         {{FILE_OF("a/.wh...", "")}, ERROR_DENIED, "whiteout"},
@@ -357,8 +357,8 @@ START_TEST(hostile_entries_are_rejected_or_contained)
     FILE *victim = fopen(fixture_path("victim"), "w");
     ck_assert_int_eq(fputs("untouched", victim), 1);
     (void)fclose(victim);
-    ck_assert_int_eq(mkdir(fixture_path("folder"), 0755), 0);
-    ck_assert_int_eq(link(fixture_path("victim"), fixture_path("folder/inner")), 0);
+    ck_assert_int_eq(mkdir(fixture_path("subdir"), 0755), 0);
+    ck_assert_int_eq(link(fixture_path("victim"), fixture_path("subdir/inner")), 0);
     for (size_t i = 0; i < COUNT(cases); i++) {
         size_t count = 0;
         while (count < 4 && cases[i].entries[count].path != NULL)
@@ -372,8 +372,8 @@ START_TEST(hostile_entries_are_rejected_or_contained)
             expect_error(result, cases[i].code, cases[i].says);
         /* Only the three entries that the test created. */
         ck_assert_int_eq(count_entries(fixture_dir), 3);
-        ck_assert_int_eq(count_entries(fixture_path("folder")), 1);
-        ck_assert_int_eq(lgetxattr(fixture_path("folder"), "trusted.overlay.opaque", NULL, 0), -1);
+        ck_assert_int_eq(count_entries(fixture_path("subdir")), 1);
+        ck_assert_int_eq(lgetxattr(fixture_path("subdir"), "trusted.overlay.opaque", NULL, 0), -1);
         char *text = read_text(fixture_path("victim"));
         ck_assert_str_eq(text, "untouched");
         free(text);

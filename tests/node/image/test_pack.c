@@ -154,7 +154,7 @@ END_TEST
 
 int main(void)
 {
-    TCase *cases = tcase_create("make");
+    TCase *cases = tcase_create("pack");
     tcase_add_test(cases, a_tree_round_trips);
     tcase_add_test(cases, the_same_tree_is_the_same_layer);
     tcase_add_test(cases, overlayfs_redirects_are_rejected);

@@ -21,18 +21,18 @@ static int here(void)
     return fd;
 }
 
-void place_enter(int place)
+void netns_enter(int netns)
 {
-    ck_assert_int_eq(setns(place, CLONE_NEWNET), 0);
+    ck_assert_int_eq(setns(netns, CLONE_NEWNET), 0);
 }
 
 static void leave_for(int own_fd)
 {
-    place_enter(own_fd);
+    netns_enter(own_fd);
     close(own_fd);
 }
 
-int place_new(void)
+int netns_new(void)
 {
     int own_fd = here();
     ck_assert_msg(unshare(CLONE_NEWNET) == 0, "needs root: %s", strerror(errno));
@@ -41,21 +41,21 @@ int place_new(void)
     return fd;
 }
 
-struct podnet *place_network(const char *cidr)
+struct podnet *netns_network(const char *cidr)
 {
-    struct podnet_config config = {.name = NULL, .agents_port = PLACE_AGENTS_PORT};
+    struct podnet_config config = {.name = NULL, .agents_port = NETNS_AGENTS_PORT};
     struct podnet *podnet;
     struct error error = ERROR_INIT;
-    ck_assert_int_eq(
-        podnet_parse_cidr(PLACE_VIRTUALS, &config.virtual_network, &config.virtual_bits, &error),
-        0);
+    ck_assert_int_eq(podnet_parse_cidr(NETNS_SERVICE_CIDR, &config.virtual_network,
+                                       &config.virtual_bits, &error),
+                     0);
     ck_assert_int_eq(podnet_parse_cidr(cidr, &config.subnet, &config.prefix_bits, &error), 0);
     ck_assert_msg(podnet_open(&config, &podnet, &error) == 0, "%s", error.message);
     return podnet;
 }
 
 /* Uses netlink, because the test VM lacks the nft program. */
-void place_unguard(void)
+void netns_unguard(void)
 {
     static const char *const chains[] = {"guard-input", "guard-forward"};
     struct nl_sock *socket = nl_socket_alloc();
@@ -74,7 +74,7 @@ void place_unguard(void)
     nl_socket_free(socket);
 }
 
-void place_attach(struct podnet *podnet, int place, unsigned number,
+void netns_attach(struct podnet *podnet, int netns, unsigned number,
                   const struct podnet_port *ports, size_t ports_count, struct address *ret_address)
 {
     char id[33];
@@ -82,7 +82,7 @@ void place_attach(struct podnet *podnet, int place, unsigned number,
     struct error error = ERROR_INIT;
     snprintf(id, sizeof(id), "%032x", number);
     const struct podnet_pod pod = {.id = id, .ports = ports, .ports_count = ports_count};
-    ck_assert_msg(podnet_attach(podnet, place, &pod, &any, ret_address, &error) == 0, "%s",
+    ck_assert_msg(podnet_attach(podnet, netns, &pod, &any, ret_address, &error) == 0, "%s",
                   error.message);
 }
 
@@ -103,11 +103,11 @@ static void limit_waiting(int fd, unsigned limit_ms)
     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
 }
 
-int place_listen(int place, const struct address *address, int type, uint16_t port)
+int netns_listen(int netns, const struct address *address, int type, uint16_t port)
 {
     int own_fd = here();
     struct sockaddr_in at = socket_address(address, port);
-    place_enter(place);
+    netns_enter(netns);
     int fd = socket(AF_INET, type | SOCK_CLOEXEC, 0);
     /* A connection of the previous listener holds the port until its last ACK arrives. */
     const int reuse = type == SOCK_STREAM;
@@ -119,22 +119,22 @@ int place_listen(int place, const struct address *address, int type, uint16_t po
     return fd;
 }
 
-int place_client(int place, const struct address *address, uint16_t port)
+int netns_client(int netns, const struct address *address, uint16_t port)
 {
     int own_fd = here();
     struct sockaddr_in to = socket_address(address, port);
-    place_enter(place);
+    netns_enter(netns);
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     ck_assert_int_eq(connect(fd, (struct sockaddr *)&to, sizeof(to)), 0);
     leave_for(own_fd);
     return fd;
 }
 
-int place_stream(int place, const struct address *address, uint16_t port)
+int netns_stream(int netns, const struct address *address, uint16_t port)
 {
     int own_fd = here();
     struct sockaddr_in to = socket_address(address, port);
-    place_enter(place);
+    netns_enter(netns);
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     limit_waiting(fd, RESPONSE_MS_MAX);
     ck_assert_msg(connect(fd, (struct sockaddr *)&to, sizeof(to)) == 0, "%s", strerror(errno));
@@ -142,7 +142,7 @@ int place_stream(int place, const struct address *address, uint16_t port)
     return fd;
 }
 
-void place_accept(int listener, struct address *ret_peer)
+void netns_accept(int listener, struct address *ret_peer)
 {
     struct sockaddr_in from;
     socklen_t from_bytes = sizeof(from);
@@ -153,13 +153,13 @@ void place_accept(int listener, struct address *ret_peer)
     memcpy(ret_peer->ip + 12, &from.sin_addr, 4);
 }
 
-static int connect_within(int place, const struct address *address, uint16_t port,
+static int connect_within(int netns, const struct address *address, uint16_t port,
                           unsigned limit_ms)
 {
     int own_fd = here();
     struct sockaddr_in to = socket_address(address, port);
-    if (place >= 0)
-        place_enter(place);
+    if (netns >= 0)
+        netns_enter(netns);
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     limit_waiting(fd, limit_ms);
     int result = connect(fd, (struct sockaddr *)&to, sizeof(to)) == 0 ? 0 : errno;
@@ -168,13 +168,13 @@ static int connect_within(int place, const struct address *address, uint16_t por
     return result;
 }
 
-int place_connect(int place, const struct address *address, uint16_t port)
+int netns_connect(int netns, const struct address *address, uint16_t port)
 {
-    return connect_within(place, address, port, RESPONSE_MS_MAX);
+    return connect_within(netns, address, port, RESPONSE_MS_MAX);
 }
 
-bool place_is_cut_off(int place, const struct address *address, uint16_t port)
+bool netns_is_unreachable(int netns, const struct address *address, uint16_t port)
 {
-    int result = connect_within(place, address, port, 500);
+    int result = connect_within(netns, address, port, 500);
     return result != 0 && result != ECONNREFUSED;
 }

@@ -134,7 +134,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("node/network/ip_pool");
-    TCase *tcase = tcase_create("pool");
+    TCase *tcase = tcase_create("ip_pool");
     tcase_add_test(tcase, every_address_is_allocated_once);
     tcase_add_test(tcase, a_freed_address_is_not_reused_immediately);
     tcase_add_test(tcase, invalid_reservations);

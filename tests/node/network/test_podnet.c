@@ -14,14 +14,14 @@
 /* Creates a namespace and enters it. */
 static int enter_new(void)
 {
-    int place = place_new();
-    place_enter(place);
-    return place;
+    int netns = netns_new();
+    netns_enter(netns);
+    return netns;
 }
 
-static void attach(struct podnet *podnet, int place, unsigned number, struct address *ret_address)
+static void attach(struct podnet *podnet, int netns, unsigned number, struct address *ret_address)
 {
-    place_attach(podnet, place, number, NULL, 0, ret_address);
+    netns_attach(podnet, netns, number, NULL, 0, ret_address);
 }
 
 START_TEST(pods_reach_node_and_each_other)
@@ -30,19 +30,19 @@ START_TEST(pods_reach_node_and_each_other)
     struct address b;
     struct address gateway;
     int node = enter_new();
-    struct podnet *podnet = place_network("10.77.3.0/24");
-    int pod_a = place_new();
-    int pod_b = place_new();
+    struct podnet *podnet = netns_network("10.77.3.0/24");
+    int pod_a = netns_new();
+    int pod_b = netns_new();
     attach(podnet, pod_a, 1, &a);
     attach(podnet, pod_b, 2, &b);
     ck_assert(!address_equal(&a, &b));
     podnet_gateway(podnet, &gateway);
-    place_listen(pod_a, &a, SOCK_STREAM, 80);
-    place_listen(node, &gateway, SOCK_STREAM, 81);
-    ck_assert_int_eq(place_connect(-1, &a, 80), 0);
-    ck_assert_int_eq(place_connect(pod_b, &a, 80), 0);
-    ck_assert_int_eq(place_connect(pod_b, &gateway, 81), 0);
-    ck_assert_int_eq(place_connect(-1, &b, 80), ECONNREFUSED);
+    netns_listen(pod_a, &a, SOCK_STREAM, 80);
+    netns_listen(node, &gateway, SOCK_STREAM, 81);
+    ck_assert_int_eq(netns_connect(-1, &a, 80), 0);
+    ck_assert_int_eq(netns_connect(pod_b, &a, 80), 0);
+    ck_assert_int_eq(netns_connect(pod_b, &gateway, 81), 0);
+    ck_assert_int_eq(netns_connect(-1, &b, 80), ECONNREFUSED);
     podnet_close(podnet);
 }
 END_TEST
@@ -53,14 +53,14 @@ START_TEST(deleting_a_namespace_detaches_the_pod)
     struct address again;
     struct error error = ERROR_INIT;
     enter_new();
-    struct podnet *podnet = place_network("10.77.3.0/24");
+    struct podnet *podnet = netns_network("10.77.3.0/24");
     for (int i = 0; i < 20; i++) {
-        int pod = place_new();
+        int pod = netns_new();
         attach(podnet, pod, 7, &first);
         close(pod);
         podnet_release(podnet, &first);
     }
-    int pod = place_new();
+    int pod = netns_new();
     ck_assert_int_eq(podnet_attach(podnet, pod,
                                    &(struct podnet_pod){.id = "00000000000000000000000000000007"},
                                    &first, &again, &error),
@@ -77,17 +77,17 @@ START_TEST(used_addresses_are_not_allocated)
     struct error error;
     const struct podnet_pod b = {.id = "b"};
     enter_new();
-    struct podnet *podnet = place_network("10.77.3.0/30");
-    int pod = place_new();
+    struct podnet *podnet = netns_network("10.77.3.0/30");
+    int pod = netns_new();
     attach(podnet, pod, 1, &a);
-    ck_assert_int_eq(podnet_attach(podnet, place_new(), &b, &a, &other, &error), -1);
+    ck_assert_int_eq(podnet_attach(podnet, netns_new(), &b, &a, &other, &error), -1);
     ck_assert_int_eq(error.code, ERROR_EXISTS);
     struct address any = {.port = 0};
-    ck_assert_int_eq(podnet_attach(podnet, place_new(), &b, &any, &other, &error), -1);
+    ck_assert_int_eq(podnet_attach(podnet, netns_new(), &b, &any, &other, &error), -1);
     ck_assert_int_eq(error.code, ERROR_LIMIT);
     podnet_release(podnet, &a);
     podnet_adopt(podnet, &b, &a);
-    ck_assert_int_eq(podnet_attach(podnet, place_new(), &b, &any, &other, &error), -1);
+    ck_assert_int_eq(podnet_attach(podnet, netns_new(), &b, &any, &other, &error), -1);
     podnet_close(podnet);
 }
 END_TEST
@@ -97,20 +97,20 @@ START_TEST(first_connections_are_not_delayed)
 {
     struct address gateway, pod_address;
     int node = enter_new();
-    struct podnet *podnet = place_network("10.77.3.0/24");
+    struct podnet *podnet = netns_network("10.77.3.0/24");
     podnet_gateway(podnet, &gateway);
-    int listener = place_listen(node, &gateway, SOCK_STREAM, 80);
+    int listener = netns_listen(node, &gateway, SOCK_STREAM, 80);
     for (unsigned number = 1; number <= 40; number++) {
         struct timespec before, after;
-        int pod = place_new();
+        int pod = netns_new();
         attach(podnet, pod, number, &pod_address);
         clock_gettime(CLOCK_MONOTONIC, &before);
-        ck_assert_int_eq(place_connect(pod, &gateway, 80), 0);
+        ck_assert_int_eq(netns_connect(pod, &gateway, 80), 0);
         clock_gettime(CLOCK_MONOTONIC, &after);
         ck_assert_int_lt((after.tv_sec - before.tv_sec) * 1000 +
                              (after.tv_nsec - before.tv_nsec) / 1000000,
                          900);
-        place_accept(listener, &pod_address);
+        netns_accept(listener, &pod_address);
     }
     podnet_close(podnet);
 }
@@ -121,17 +121,17 @@ START_TEST(the_bridge_is_adopted)
 {
     struct address a;
     enter_new();
-    struct podnet *podnet = place_network("10.77.3.0/24");
-    int pod = place_new();
+    struct podnet *podnet = netns_network("10.77.3.0/24");
+    int pod = netns_new();
     attach(podnet, pod, 1, &a);
     podnet_close(podnet);
-    podnet = place_network("10.77.3.0/24");
+    podnet = netns_network("10.77.3.0/24");
     podnet_adopt(podnet, &(struct podnet_pod){.id = "00000000000000000000000000000001"}, &a);
-    place_listen(pod, &a, SOCK_STREAM, 80);
-    ck_assert_int_eq(place_connect(-1, &a, 80), 0);
+    netns_listen(pod, &a, SOCK_STREAM, 80);
+    ck_assert_int_eq(netns_connect(-1, &a, 80), 0);
     podnet_close(podnet);
-    podnet = place_network("10.78.0.0/16");
-    ck_assert(place_is_cut_off(-1, &a, 80));
+    podnet = netns_network("10.78.0.0/16");
+    ck_assert(netns_is_unreachable(-1, &a, 80));
     podnet_close(podnet);
 }
 END_TEST
@@ -179,9 +179,9 @@ START_TEST(routes_are_set_replaced_and_removed)
     struct address one, two;
     struct error error = ERROR_INIT;
     enter_new();
-    struct podnet *podnet = place_network("10.77.3.0/24");
-    attach(podnet, place_new(), 1, &one);
-    attach(podnet, place_new(), 2, &two);
+    struct podnet *podnet = netns_network("10.77.3.0/24");
+    attach(podnet, netns_new(), 1, &one);
+    attach(podnet, netns_new(), 2, &two);
     struct podnet_node nodes[] = {make_node(&one, "10.77.4.0/24"), make_node(&two, "10.77.5.0/24")};
     ck_assert_msg(podnet_set_nodes(podnet, nodes, 2, &error) == 0, "%s", error.message);
     ck_assert_uint_eq(count_routes("00044D0A\t02034D0A"), 1);
@@ -203,14 +203,14 @@ START_TEST(routes_of_an_earlier_agent_stay_until_the_network_is_settled)
     struct address one, two;
     struct error error = ERROR_INIT;
     enter_new();
-    struct podnet *podnet = place_network("10.77.3.0/24");
-    attach(podnet, place_new(), 1, &one);
-    attach(podnet, place_new(), 2, &two);
+    struct podnet *podnet = netns_network("10.77.3.0/24");
+    attach(podnet, netns_new(), 1, &one);
+    attach(podnet, netns_new(), 2, &two);
     const struct podnet_node nodes[] = {make_node(&one, "10.77.4.0/24"),
                                         make_node(&two, "10.77.5.0/24")};
     ck_assert_msg(podnet_set_nodes(podnet, nodes, 2, &error) == 0, "%s", error.message);
     podnet_close(podnet);
-    podnet = place_network("10.77.3.0/24");
+    podnet = netns_network("10.77.3.0/24");
     ck_assert_uint_eq(count_routes("00044D0A\t02034D0A"), 1);
     ck_assert_uint_eq(count_routes("00054D0A\t03034D0A"), 1);
     ck_assert_msg(podnet_set_nodes(podnet, nodes, 1, &error) == 0, "%s", error.message);
@@ -226,9 +226,9 @@ START_TEST(the_first_of_two_nodes_with_one_subnet_wins)
     struct address one, two;
     struct error error = ERROR_INIT;
     enter_new();
-    struct podnet *podnet = place_network("10.77.3.0/24");
-    attach(podnet, place_new(), 1, &one);
-    attach(podnet, place_new(), 2, &two);
+    struct podnet *podnet = netns_network("10.77.3.0/24");
+    attach(podnet, netns_new(), 1, &one);
+    attach(podnet, netns_new(), 2, &two);
     const struct podnet_node nodes[] = {
         make_node(&two, "10.77.4.0/24"), make_node(&one, "10.77.4.0/23"),
         make_node(&one, "10.77.3.0/24") /* Our own subnet. */, make_node(&one, "10.77.6.0/24")};
@@ -246,13 +246,13 @@ START_TEST(an_empty_network_moves)
     struct error error = ERROR_INIT;
     uint8_t bits;
     enter_new();
-    struct podnet *podnet = place_network("10.77.3.0/24");
+    struct podnet *podnet = netns_network("10.77.3.0/24");
     ck_assert_int_eq(podnet_sync(podnet, &error), 0);
     ck_assert_int_eq(podnet_parse_cidr("10.77.8.0/24", &subnet, &bits, &error), 0);
     ck_assert(!podnet_is_routed(&subnet, bits));
     ck_assert_msg(podnet_move(podnet, &subnet, bits, &error) == 0, "%s", error.message);
     ck_assert(podnet_is_routed(&subnet, bits));
-    attach(podnet, place_new(), 1, &address);
+    attach(podnet, netns_new(), 1, &address);
     ck_assert_uint_eq(address.ip[14], 8);
     ck_assert_int_eq(podnet_move(podnet, &subnet, bits, &error), -1);
     ck_assert_int_eq(error.code, ERROR_CONFLICT);
@@ -266,24 +266,24 @@ START_TEST(nodes_reach_each_others_pods)
     struct address pod_address, cable, gateway;
     struct error error = ERROR_INIT;
     int one = enter_new();
-    struct podnet *podnet_one = place_network("10.77.1.0/24");
+    struct podnet *podnet_one = netns_network("10.77.1.0/24");
     int two = enter_new();
-    struct podnet *podnet_two = place_network("10.77.2.0/24");
+    struct podnet *podnet_two = netns_network("10.77.2.0/24");
     /* Node two is attached to node one's bridge like a pod, which serves as the link. */
-    place_enter(one);
+    netns_enter(one);
     attach(podnet_one, two, 99, &cable);
-    int pod = place_new();
-    place_enter(two);
+    int pod = netns_new();
+    netns_enter(two);
     attach(podnet_two, pod, 1, &pod_address);
-    place_enter(one);
-    place_listen(pod, &pod_address, SOCK_STREAM, 80);
-    ck_assert(place_is_cut_off(-1, &pod_address, 80));
+    netns_enter(one);
+    netns_listen(pod, &pod_address, SOCK_STREAM, 80);
+    ck_assert(netns_is_unreachable(-1, &pod_address, 80));
     podnet_gateway(podnet_one, &gateway);
     const struct podnet_node first = make_node(&gateway, NULL);
     const struct podnet_node second = make_node(&cable, "10.77.2.0/24");
     ck_assert_int_eq(podnet_set_nodes(podnet_two, &first, 1, &error), 0);
     ck_assert_int_eq(podnet_set_nodes(podnet_one, &second, 1, &error), 0);
-    ck_assert_int_eq(place_connect(-1, &pod_address, 80), 0);
+    ck_assert_int_eq(netns_connect(-1, &pod_address, 80), 0);
     podnet_close(podnet_one);
     podnet_close(podnet_two);
 }
@@ -301,15 +301,15 @@ static int forwards(void)
 START_TEST(forwarding_is_restored)
 {
     struct error error = ERROR_INIT;
-    place_enter(place_new());
+    netns_enter(netns_new());
     ck_assert_int_eq(system("echo 0 >/proc/sys/net/ipv4/ip_forward"), 0);
-    podnet_close(place_network("10.77.2.0/24")); /* Acts like a killed agent. */
+    podnet_close(netns_network("10.77.2.0/24")); /* Acts like a killed agent. */
     ck_assert_int_eq(forwards(), 1);
-    struct podnet *network = place_network("10.77.2.0/24");
+    struct podnet *network = netns_network("10.77.2.0/24");
     ck_assert_int_eq(podnet_destroy(network, &error), 0);
     podnet_close(network);
     ck_assert_int_eq(forwards(), 0);
-    network = place_network("10.77.2.0/24");
+    network = netns_network("10.77.2.0/24");
     ck_assert_int_eq(system("ip link add docker0 type bridge"), 0);
     ck_assert_int_eq(podnet_destroy(network, &error), 0);
     podnet_close(network);

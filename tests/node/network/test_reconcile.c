@@ -8,7 +8,7 @@
 #include "netns.h"
 
 /* Commands to run on the host. %s is the host side of the pod's interface. */
-static const char *const blows[] = {
+static const char *const disruptions[] = {
     "ip link delete shoal0",
     "ip -4 address flush dev shoal0",
     "ip link set shoal0 down",
@@ -21,23 +21,23 @@ static const char *const blows[] = {
     "echo 0 >/proc/sys/net/ipv4/ip_forward",
 };
 
-static bool is_news(const struct podnet *podnet)
+static bool has_changes(const struct podnet *podnet)
 {
     struct pollfd waits = {.fd = podnet_watch_fd(podnet), .events = POLLIN};
     return poll(&waits, 1, 100) == 1;
 }
 
 /* Processes change notifications until none are left. Returns true if anything was repaired. */
-static bool attend(struct podnet *podnet)
+static bool reconcile_all(struct podnet *podnet)
 {
-    struct podnet_changes news;
+    struct podnet_changes changes;
     struct error error = ERROR_INIT;
     bool repaired = false;
-    for (int i = 0; i < 20 && is_news(podnet); i++) {
-        ck_assert_msg(podnet_reconcile(podnet, &news, &error) == 0, "%s", error.message);
-        repaired |= news.repaired;
+    for (int i = 0; i < 20 && has_changes(podnet); i++) {
+        ck_assert_msg(podnet_reconcile(podnet, &changes, &error) == 0, "%s", error.message);
+        repaired |= changes.repaired;
     }
-    ck_assert_msg(!is_news(podnet), "it hears itself for ever");
+    ck_assert_msg(!has_changes(podnet), "it hears itself for ever");
     return repaired;
 }
 
@@ -63,25 +63,25 @@ START_TEST(removed_state_is_restored)
         {.host = {.port = 8080}, .pod_port = 80, .protocol = 6}};
     struct address world_address, node_address, pod_address;
     struct error error = ERROR_INIT;
-    int world = place_new();
-    int node = place_new();
-    int pod = place_new();
-    place_enter(world);
-    struct podnet *world_network = place_network("10.77.1.0/24");
-    place_attach(world_network, node, 1, NULL, 0, &node_address);
+    int world = netns_new();
+    int node = netns_new();
+    int pod = netns_new();
+    netns_enter(world);
+    struct podnet *world_network = netns_network("10.77.1.0/24");
+    netns_attach(world_network, node, 1, NULL, 0, &node_address);
     podnet_gateway(world_network, &world_address);
-    place_enter(node);
-    struct podnet *network = place_network("10.77.2.0/24");
+    netns_enter(node);
+    struct podnet *network = netns_network("10.77.2.0/24");
     ck_assert_int_eq(podnet_sync(network, &error), 0);
-    place_attach(network, pod, 2, ports, 1, &pod_address);
-    place_listen(pod, &pod_address, SOCK_STREAM, 80);
-    place_listen(world, &world_address, SOCK_STREAM, 80);
-    ck_assert_msg(!attend(network), "what it does itself is no damage");
-    strike(blows[_i]);
-    (void)attend(network);
-    ck_assert_int_eq(place_connect(node, &pod_address, 80), 0);
-    ck_assert_int_eq(place_connect(pod, &world_address, 80), 0);
-    ck_assert_int_eq(place_connect(world, &node_address, 8080), 0);
+    netns_attach(network, pod, 2, ports, 1, &pod_address);
+    netns_listen(pod, &pod_address, SOCK_STREAM, 80);
+    netns_listen(world, &world_address, SOCK_STREAM, 80);
+    ck_assert_msg(!reconcile_all(network), "what it does itself is no damage");
+    strike(disruptions[_i]);
+    (void)reconcile_all(network);
+    ck_assert_int_eq(netns_connect(node, &pod_address, 80), 0);
+    ck_assert_int_eq(netns_connect(pod, &world_address, 80), 0);
+    ck_assert_int_eq(netns_connect(world, &node_address, 8080), 0);
     podnet_close(network);
     podnet_close(world_network);
 }
@@ -96,8 +96,8 @@ START_TEST(a_large_table_is_restored_once)
     const struct podnet_owner owner = {
         .id = {1}, .frontends = frontends, .frontends_count = FRONTENDS_COUNT};
     struct error error = ERROR_INIT;
-    place_enter(place_new());
-    struct podnet *network = place_network("10.77.2.0/24");
+    netns_enter(netns_new());
+    struct podnet *network = netns_network("10.77.2.0/24");
     ck_assert_int_eq(podnet_sync(network, &error), 0);
     ck_assert_int_eq(podnet_sync_frontends(network, &error), 0);
     for (uint32_t i = 0; i < BACKENDS_COUNT; i++)
@@ -109,9 +109,9 @@ START_TEST(a_large_table_is_restored_once)
                                                 .backends = backends,
                                                 .backends_count = BACKENDS_COUNT};
     ck_assert_int_eq(podnet_set_frontends(network, &owner, 1, &error), 0);
-    ck_assert_msg(!attend(network), "what it does itself is no damage");
+    ck_assert_msg(!reconcile_all(network), "what it does itself is no damage");
     ck_assert_int_eq(system("nft delete table ip shoal0-services"), 0);
-    ck_assert(attend(network));
+    ck_assert(reconcile_all(network));
     podnet_close(network);
 }
 END_TEST
@@ -119,10 +119,10 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("node/network/reconcile");
-    TCase *tcase = tcase_create("watch");
+    TCase *tcase = tcase_create("reconcile");
     tcase_set_timeout(tcase, 60);
     tcase_add_loop_test(tcase, removed_state_is_restored, 0,
-                        (int)(sizeof(blows) / sizeof(blows[0])));
+                        (int)(sizeof(disruptions) / sizeof(disruptions[0])));
     tcase_add_test(tcase, a_large_table_is_restored_once);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -23,7 +23,7 @@ static void change_route(const char *verb, const char *route)
 
 static void enter_node(void)
 {
-    place_enter(place_new());
+    netns_enter(netns_new());
     run("ip link add lan type veth peer name cable && ip link set cable up && "
         "ip link set lan up && ip address add 10.77.0.11/24 dev lan && "
         "ip route add default via 10.77.0.1");
@@ -34,7 +34,7 @@ static struct podnet *start(void)
 {
     struct error error = ERROR_INIT;
     struct podnet_node peer = {.node.ip = {[10] = 0xff, 0xff, 10, 77, 0, 12}};
-    struct podnet *podnet = place_network(OWN_SUBNET);
+    struct podnet *podnet = netns_network(OWN_SUBNET);
     ck_assert_int_eq(podnet_parse_cidr(PEER_SUBNET, &peer.subnet, &peer.prefix_bits, &error), 0);
     ck_assert_msg(podnet_set_nodes(podnet, &peer, 1, &error) == 0, "%s", error.message);
     ck_assert_msg(podnet_sync(podnet, &error) == 0, "%s", error.message);
@@ -43,13 +43,13 @@ static struct podnet *start(void)
 
 static const char *overlap_of(struct podnet *podnet)
 {
-    static struct podnet_changes news;
+    static struct podnet_changes changes;
     struct error error = ERROR_INIT;
-    ck_assert_msg(podnet_reconcile(podnet, &news, &error) == 0, "%s", error.message);
-    return news.overlap;
+    ck_assert_msg(podnet_reconcile(podnet, &changes, &error) == 0, "%s", error.message);
+    return changes.overlap;
 }
 
-static const char *const same_subnets[] = {OWN_SUBNET, PEER_SUBNET, PLACE_VIRTUALS};
+static const char *const same_subnets[] = {OWN_SUBNET, PEER_SUBNET, NETNS_SERVICE_CIDR};
 
 /* The second half of the iterations uses NetworkManager's default metric. */
 START_TEST(a_host_route_is_never_replaced)
@@ -146,7 +146,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("node/network/route_overlaps");
-    TCase *tcase = tcase_create("routes");
+    TCase *tcase = tcase_create("route_overlaps");
     tcase_set_timeout(tcase, 60);
     tcase_add_loop_test(tcase, a_host_route_is_never_replaced, 0, 6);
     tcase_add_test(tcase, a_route_of_an_older_version_does_not_hide_the_new_one);

@@ -14,7 +14,7 @@
 #define VIRTUAL_IP 0x0a600001u /* 10.96.0.1 */
 #define PODS_COUNT 2
 
-struct scene {
+struct fixture {
     int world, node, client;
     int pods[PODS_COUNT], listeners[PODS_COUNT];
     struct podnet *world_network, *network;
@@ -38,34 +38,34 @@ static struct address address_of(uint32_t ip)
                                    (uint8_t)ip}};
 }
 
-static void set_up(struct scene *scene, int type)
+static void set_up(struct fixture *fixture, int type)
 {
     struct error error = ERROR_INIT;
     struct address pod;
-    scene->world = place_new();
-    scene->node = place_new();
-    scene->client = place_new();
-    scene->virtual_address = address_of(VIRTUAL_IP);
-    place_enter(scene->world);
-    scene->world_network = place_network("10.77.1.0/24");
-    place_attach(scene->world_network, scene->node, 1, NULL, 0, &scene->node_address);
-    place_enter(scene->node);
-    scene->network = place_network("10.77.2.0/24");
-    ck_assert_msg(podnet_sync(scene->network, &error) == 0, "%s", error.message);
-    ck_assert_msg(podnet_sync_frontends(scene->network, &error) == 0, "%s", error.message);
-    place_attach(scene->network, scene->client, 2, NULL, 0, &scene->client_address);
+    fixture->world = netns_new();
+    fixture->node = netns_new();
+    fixture->client = netns_new();
+    fixture->virtual_address = address_of(VIRTUAL_IP);
+    netns_enter(fixture->world);
+    fixture->world_network = netns_network("10.77.1.0/24");
+    netns_attach(fixture->world_network, fixture->node, 1, NULL, 0, &fixture->node_address);
+    netns_enter(fixture->node);
+    fixture->network = netns_network("10.77.2.0/24");
+    ck_assert_msg(podnet_sync(fixture->network, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_sync_frontends(fixture->network, &error) == 0, "%s", error.message);
+    netns_attach(fixture->network, fixture->client, 2, NULL, 0, &fixture->client_address);
     for (unsigned i = 0; i < PODS_COUNT; i++) {
-        scene->pods[i] = place_new();
-        place_attach(scene->network, scene->pods[i], 3 + i, NULL, 0, &pod);
-        scene->listeners[i] = place_listen(scene->pods[i], &pod, type, 80);
-        scene->backends[i] = (struct podnet_backend){.ip = number_of(&pod), .port = 80};
+        fixture->pods[i] = netns_new();
+        netns_attach(fixture->network, fixture->pods[i], 3 + i, NULL, 0, &pod);
+        fixture->listeners[i] = netns_listen(fixture->pods[i], &pod, type, 80);
+        fixture->backends[i] = (struct podnet_backend){.ip = number_of(&pod), .port = 80};
     }
 }
 
-static void tear_down(struct scene *scene)
+static void tear_down(struct fixture *fixture)
 {
-    podnet_close(scene->network);
-    podnet_close(scene->world_network);
+    podnet_close(fixture->network);
+    podnet_close(fixture->world_network);
 }
 
 static struct podnet_owner owner_of(uint8_t number, struct podnet_frontend *frontend)
@@ -74,36 +74,36 @@ static struct podnet_owner owner_of(uint8_t number, struct podnet_frontend *fron
         .id = {number}, .frontends = frontend, .frontends_count = frontend != NULL ? 1 : 0};
 }
 
-static void set(struct scene *scene, uint8_t number, struct podnet_frontend *frontend)
+static void set(struct fixture *fixture, uint8_t number, struct podnet_frontend *frontend)
 {
     struct error error = ERROR_INIT;
     const struct podnet_owner owner = owner_of(number, frontend);
-    ck_assert_msg(podnet_set_frontends(scene->network, &owner, 1, &error) == 0, "%s",
+    ck_assert_msg(podnet_set_frontends(fixture->network, &owner, 1, &error) == 0, "%s",
                   error.message);
 }
 
-static struct podnet_frontend virtual_port(struct scene *scene, size_t backends_count)
+static struct podnet_frontend virtual_port(struct fixture *fixture, size_t backends_count)
 {
     return (struct podnet_frontend){.ip = VIRTUAL_IP,
                                     .protocol = IPPROTO_TCP,
                                     .port = 8000,
-                                    .backends = scene->backends,
+                                    .backends = fixture->backends,
                                     .backends_count = backends_count};
 }
 
 /* Connects `count` times and returns how many connections pod 0 received. */
-static int share_of_first(struct scene *scene, int from, const struct address *address,
+static int share_of_first(struct fixture *fixture, int from, const struct address *address,
                           uint16_t port, int count)
 {
     int first = 0;
     struct address ignored;
     for (int i = 0; i < count; i++) {
-        struct pollfd waits[PODS_COUNT] = {{.fd = scene->listeners[0], .events = POLLIN},
-                                           {.fd = scene->listeners[1], .events = POLLIN}};
-        ck_assert_int_eq(place_connect(from, address, port), 0);
+        struct pollfd waits[PODS_COUNT] = {{.fd = fixture->listeners[0], .events = POLLIN},
+                                           {.fd = fixture->listeners[1], .events = POLLIN}};
+        ck_assert_int_eq(netns_connect(from, address, port), 0);
         ck_assert_int_eq(poll(waits, PODS_COUNT, 5000), 1);
         size_t chosen = (waits[0].revents & POLLIN) != 0 ? 0 : 1;
-        place_accept(scene->listeners[chosen], &ignored);
+        netns_accept(fixture->listeners[chosen], &ignored);
         first += chosen == 0;
     }
     return first;
@@ -111,183 +111,187 @@ static int share_of_first(struct scene *scene, int from, const struct address *a
 
 START_TEST(connections_are_spread_over_backends)
 {
-    struct scene scene;
-    set_up(&scene, SOCK_STREAM);
-    struct podnet_frontend frontend = virtual_port(&scene, PODS_COUNT);
-    set(&scene, 1, &frontend);
-    const int places[] = {scene.client, scene.node, scene.pods[0]};
+    struct fixture fixture;
+    set_up(&fixture, SOCK_STREAM);
+    struct podnet_frontend frontend = virtual_port(&fixture, PODS_COUNT);
+    set(&fixture, 1, &frontend);
+    const int namespaces[] = {fixture.client, fixture.node, fixture.pods[0]};
     for (size_t i = 0; i < 3; i++) {
         /* By chance, one of two backends gets fewer than 5 of 40 once in ten million runs. */
-        int first = share_of_first(&scene, places[i], &scene.virtual_address, 8000, 40);
+        int first = share_of_first(&fixture, namespaces[i], &fixture.virtual_address, 8000, 40);
         ck_assert_msg(first >= 5 && first <= 35, "pod 0 got %d of 40", first);
     }
-    frontend = virtual_port(&scene, 1);
-    set(&scene, 1, &frontend);
-    ck_assert_int_eq(share_of_first(&scene, scene.client, &scene.virtual_address, 8000, 10), 10);
-    tear_down(&scene);
+    frontend = virtual_port(&fixture, 1);
+    set(&fixture, 1, &frontend);
+    ck_assert_int_eq(share_of_first(&fixture, fixture.client, &fixture.virtual_address, 8000, 10),
+                     10);
+    tear_down(&fixture);
 }
 END_TEST
 
 START_TEST(session_affinity)
 {
-    struct scene scene;
-    set_up(&scene, SOCK_STREAM);
-    struct podnet_frontend frontend = virtual_port(&scene, PODS_COUNT);
+    struct fixture fixture;
+    set_up(&fixture, SOCK_STREAM);
+    struct podnet_frontend frontend = virtual_port(&fixture, PODS_COUNT);
     frontend.sticky = true;
-    set(&scene, 1, &frontend);
-    int first = share_of_first(&scene, scene.client, &scene.virtual_address, 8000, 20);
+    set(&fixture, 1, &frontend);
+    int first = share_of_first(&fixture, fixture.client, &fixture.virtual_address, 8000, 20);
     ck_assert_msg(first == 0 || first == 20, "pod 0 got %d of 20", first);
-    tear_down(&scene);
+    tear_down(&fixture);
 }
 END_TEST
 
 START_TEST(a_service_without_backends_rejects_immediately)
 {
-    struct scene scene;
-    set_up(&scene, SOCK_STREAM);
-    struct podnet_frontend frontend = virtual_port(&scene, 0);
-    set(&scene, 1, &frontend);
-    ck_assert_int_eq(place_connect(scene.client, &scene.virtual_address, 8000), ECONNREFUSED);
-    ck_assert_int_eq(place_connect(scene.node, &scene.virtual_address, 8000), ECONNREFUSED);
+    struct fixture fixture;
+    set_up(&fixture, SOCK_STREAM);
+    struct podnet_frontend frontend = virtual_port(&fixture, 0);
+    set(&fixture, 1, &frontend);
+    ck_assert_int_eq(netns_connect(fixture.client, &fixture.virtual_address, 8000), ECONNREFUSED);
+    ck_assert_int_eq(netns_connect(fixture.node, &fixture.virtual_address, 8000), ECONNREFUSED);
     /* The rejection is not reported as a pod network problem. */
-    ck_assert_ptr_null(podnet_problem(scene.network));
-    frontend = virtual_port(&scene, PODS_COUNT);
-    set(&scene, 1, &frontend);
-    ck_assert_int_eq(place_connect(scene.client, &scene.virtual_address, 8000), 0);
-    ck_assert_int_eq(place_connect(scene.client, &scene.virtual_address, 8001), ECONNREFUSED);
-    set(&scene, 1, NULL);
-    ck_assert_int_eq(place_connect(scene.client, &scene.virtual_address, 8000), ECONNREFUSED);
-    tear_down(&scene);
+    ck_assert_ptr_null(podnet_problem(fixture.network));
+    frontend = virtual_port(&fixture, PODS_COUNT);
+    set(&fixture, 1, &frontend);
+    ck_assert_int_eq(netns_connect(fixture.client, &fixture.virtual_address, 8000), 0);
+    ck_assert_int_eq(netns_connect(fixture.client, &fixture.virtual_address, 8001), ECONNREFUSED);
+    set(&fixture, 1, NULL);
+    ck_assert_int_eq(netns_connect(fixture.client, &fixture.virtual_address, 8000), ECONNREFUSED);
+    tear_down(&fixture);
 }
 END_TEST
 
 START_TEST(node_port)
 {
-    struct scene scene;
+    struct fixture fixture;
     struct address peer;
-    set_up(&scene, SOCK_STREAM);
-    struct podnet_frontend frontend = virtual_port(&scene, 1);
+    set_up(&fixture, SOCK_STREAM);
+    struct podnet_frontend frontend = virtual_port(&fixture, 1);
     frontend.ip = 0;
     frontend.port = 30080;
-    set(&scene, 1, &frontend);
+    set(&fixture, 1, &frontend);
     ck_assert(!frontend.rejected);
-    ck_assert_int_eq(place_connect(scene.world, &scene.node_address, 30080), 0);
-    place_accept(scene.listeners[0], &peer);
+    ck_assert_int_eq(netns_connect(fixture.world, &fixture.node_address, 30080), 0);
+    netns_accept(fixture.listeners[0], &peer);
     peer.port = 0;
     /* The pod sees the client's address, not the node's. */
     ck_assert_uint_eq(number_of(&peer), 0x0a4d0101); /* 10.77.1.1 */
-    (void)share_of_first(&scene, scene.node, &scene.node_address, 30080, 1);
-    (void)share_of_first(&scene, scene.client, &scene.node_address, 30080, 1);
-    int own = place_listen(scene.node, &scene.node_address, SOCK_STREAM, 30081);
+    (void)share_of_first(&fixture, fixture.node, &fixture.node_address, 30080, 1);
+    (void)share_of_first(&fixture, fixture.client, &fixture.node_address, 30080, 1);
+    int own = netns_listen(fixture.node, &fixture.node_address, SOCK_STREAM, 30081);
     frontend.port = 30081;
-    set(&scene, 1, &frontend);
+    set(&fixture, 1, &frontend);
     ck_assert(frontend.rejected);
-    ck_assert_int_eq(place_connect(scene.world, &scene.node_address, 30081), 0);
-    place_accept(own, &peer);
-    tear_down(&scene);
+    ck_assert_int_eq(netns_connect(fixture.world, &fixture.node_address, 30081), 0);
+    netns_accept(own, &peer);
+    tear_down(&fixture);
 }
 END_TEST
 
 START_TEST(a_port_can_be_limited_to_the_node_and_its_pods)
 {
-    struct scene scene;
-    set_up(&scene, SOCK_STREAM);
-    struct podnet_frontend frontend = virtual_port(&scene, PODS_COUNT);
+    struct fixture fixture;
+    set_up(&fixture, SOCK_STREAM);
+    struct podnet_frontend frontend = virtual_port(&fixture, PODS_COUNT);
     frontend.ip = 0;
     for (int i = 0; i < 3; i++) {
         frontend.inside_only = i != 1;
-        set(&scene, 1, &frontend);
-        (void)share_of_first(&scene, scene.node, &scene.node_address, 8000, 1);
-        (void)share_of_first(&scene, scene.client, &scene.node_address, 8000, 1);
+        set(&fixture, 1, &frontend);
+        (void)share_of_first(&fixture, fixture.node, &fixture.node_address, 8000, 1);
+        (void)share_of_first(&fixture, fixture.client, &fixture.node_address, 8000, 1);
         if (frontend.inside_only)
-            ck_assert_int_eq(place_connect(scene.world, &scene.node_address, 8000), ECONNREFUSED);
+            ck_assert_int_eq(netns_connect(fixture.world, &fixture.node_address, 8000),
+                             ECONNREFUSED);
         else
-            (void)share_of_first(&scene, scene.world, &scene.node_address, 8000, 1);
+            (void)share_of_first(&fixture, fixture.world, &fixture.node_address, 8000, 1);
     }
-    tear_down(&scene);
+    tear_down(&fixture);
 }
 END_TEST
 
 /* An external client connects to a node port whose backend is also external. */
 START_TEST(external_backends_reply_through_the_node)
 {
-    struct scene scene;
+    struct fixture fixture;
     struct address server, peer;
-    set_up(&scene, SOCK_STREAM);
-    int place = place_new();
-    place_enter(scene.world);
-    place_attach(scene.world_network, place, 9, NULL, 0, &server);
-    int listener = place_listen(place, &server, SOCK_STREAM, 80);
+    set_up(&fixture, SOCK_STREAM);
+    int netns = netns_new();
+    netns_enter(fixture.world);
+    netns_attach(fixture.world_network, netns, 9, NULL, 0, &server);
+    int listener = netns_listen(netns, &server, SOCK_STREAM, 80);
     const struct podnet_backend backend = {.ip = number_of(&server), .port = 80};
-    struct podnet_frontend frontend = virtual_port(&scene, 0);
+    struct podnet_frontend frontend = virtual_port(&fixture, 0);
     frontend.ip = 0;
     frontend.backends = &backend;
     frontend.backends_count = 1;
-    set(&scene, 1, &frontend);
-    ck_assert(place_is_cut_off(scene.world, &scene.node_address, 8000));
+    set(&fixture, 1, &frontend);
+    ck_assert(netns_is_unreachable(fixture.world, &fixture.node_address, 8000));
     frontend.masqueraded = true;
-    set(&scene, 1, &frontend);
-    ck_assert_int_eq(place_connect(scene.world, &scene.node_address, 8000), 0);
-    place_accept(listener, &peer);
-    ck_assert_uint_eq(number_of(&peer), number_of(&scene.node_address));
+    set(&fixture, 1, &frontend);
+    ck_assert_int_eq(netns_connect(fixture.world, &fixture.node_address, 8000), 0);
+    netns_accept(listener, &peer);
+    ck_assert_uint_eq(number_of(&peer), number_of(&fixture.node_address));
     frontend.ip = VIRTUAL_IP;
-    set(&scene, 1, &frontend);
-    ck_assert_int_eq(place_connect(scene.node, &scene.virtual_address, 8000), 0);
-    ck_assert_int_eq(place_connect(scene.client, &scene.virtual_address, 8000), 0);
-    tear_down(&scene);
+    set(&fixture, 1, &frontend);
+    ck_assert_int_eq(netns_connect(fixture.node, &fixture.virtual_address, 8000), 0);
+    ck_assert_int_eq(netns_connect(fixture.client, &fixture.virtual_address, 8000), 0);
+    tear_down(&fixture);
 }
 END_TEST
 
 START_TEST(an_address_moves_between_owners)
 {
-    struct scene scene;
+    struct fixture fixture;
     struct error error = ERROR_INIT;
-    set_up(&scene, SOCK_STREAM);
-    struct podnet_frontend old = virtual_port(&scene, 1), new = virtual_port(&scene, 1);
-    new.backends = &scene.backends[1];
-    set(&scene, 2, &old);
+    set_up(&fixture, SOCK_STREAM);
+    struct podnet_frontend old = virtual_port(&fixture, 1), new = virtual_port(&fixture, 1);
+    new.backends = &fixture.backends[1];
+    set(&fixture, 2, &old);
     const struct podnet_owner owners[] = {owner_of(1, &new), owner_of(2, NULL)};
-    ck_assert_msg(podnet_set_frontends(scene.network, owners, 2, &error) == 0, "%s", error.message);
-    ck_assert_int_eq(share_of_first(&scene, scene.client, &scene.virtual_address, 8000, 5), 0);
-    tear_down(&scene);
+    ck_assert_msg(podnet_set_frontends(fixture.network, owners, 2, &error) == 0, "%s",
+                  error.message);
+    ck_assert_int_eq(share_of_first(&fixture, fixture.client, &fixture.virtual_address, 8000, 5),
+                     0);
+    tear_down(&fixture);
 }
 END_TEST
 
 START_TEST(the_previous_table_stays_until_the_new_agent_is_ready)
 {
-    struct scene scene;
+    struct fixture fixture;
     struct error error = ERROR_INIT;
-    set_up(&scene, SOCK_STREAM);
-    struct podnet_frontend frontend = virtual_port(&scene, 1);
-    set(&scene, 1, &frontend);
-    struct podnet *earlier = scene.network;
-    place_enter(scene.node);
-    scene.network = place_network("10.77.2.0/24");
-    ck_assert_msg(podnet_sync(scene.network, &error) == 0, "%s", error.message);
-    set(&scene, 1, NULL);
-    (void)share_of_first(&scene, scene.client, &scene.virtual_address, 8000, 1);
-    ck_assert_msg(podnet_sync_frontends(scene.network, &error) == 0, "%s", error.message);
-    ck_assert_int_eq(place_connect(scene.client, &scene.virtual_address, 8000), ECONNREFUSED);
+    set_up(&fixture, SOCK_STREAM);
+    struct podnet_frontend frontend = virtual_port(&fixture, 1);
+    set(&fixture, 1, &frontend);
+    struct podnet *earlier = fixture.network;
+    netns_enter(fixture.node);
+    fixture.network = netns_network("10.77.2.0/24");
+    ck_assert_msg(podnet_sync(fixture.network, &error) == 0, "%s", error.message);
+    set(&fixture, 1, NULL);
+    (void)share_of_first(&fixture, fixture.client, &fixture.virtual_address, 8000, 1);
+    ck_assert_msg(podnet_sync_frontends(fixture.network, &error) == 0, "%s", error.message);
+    ck_assert_int_eq(netns_connect(fixture.client, &fixture.virtual_address, 8000), ECONNREFUSED);
     podnet_close(earlier);
-    tear_down(&scene);
+    tear_down(&fixture);
 }
 END_TEST
 
 START_TEST(removed_rules_are_restored)
 {
-    struct scene scene;
+    struct fixture fixture;
     struct error error = ERROR_INIT;
-    struct podnet_changes news;
-    set_up(&scene, SOCK_STREAM);
-    struct podnet_frontend frontend = virtual_port(&scene, 1);
-    set(&scene, 1, &frontend);
-    ck_assert_int_eq(podnet_reconcile(scene.network, &news, &error), 0);
+    struct podnet_changes changes;
+    set_up(&fixture, SOCK_STREAM);
+    struct podnet_frontend frontend = virtual_port(&fixture, 1);
+    set(&fixture, 1, &frontend);
+    ck_assert_int_eq(podnet_reconcile(fixture.network, &changes, &error), 0);
     ck_assert_int_eq(system("nft flush ruleset && ip route flush 10.96.0.0/16"), 0);
-    ck_assert_int_eq(podnet_reconcile(scene.network, &news, &error), 0);
-    ck_assert(news.repaired);
-    (void)share_of_first(&scene, scene.client, &scene.virtual_address, 8000, 1);
-    (void)share_of_first(&scene, scene.node, &scene.virtual_address, 8000, 1);
-    tear_down(&scene);
+    ck_assert_int_eq(podnet_reconcile(fixture.network, &changes, &error), 0);
+    ck_assert(changes.repaired);
+    (void)share_of_first(&fixture, fixture.client, &fixture.virtual_address, 8000, 1);
+    (void)share_of_first(&fixture, fixture.node, &fixture.virtual_address, 8000, 1);
+    tear_down(&fixture);
 }
 END_TEST
 
@@ -303,26 +307,26 @@ static void expect_datagram(int client, int listener)
 
 START_TEST(udp_clients_follow_backend_changes)
 {
-    struct scene scene;
-    set_up(&scene, SOCK_DGRAM);
-    struct podnet_frontend frontend = virtual_port(&scene, 1);
+    struct fixture fixture;
+    set_up(&fixture, SOCK_DGRAM);
+    struct podnet_frontend frontend = virtual_port(&fixture, 1);
     frontend.protocol = IPPROTO_UDP;
-    set(&scene, 1, &frontend);
-    int client = place_client(scene.client, &scene.virtual_address, 8000);
-    expect_datagram(client, scene.listeners[0]);
-    frontend.backends = &scene.backends[1];
-    set(&scene, 1, &frontend);
-    expect_datagram(client, scene.listeners[1]);
+    set(&fixture, 1, &frontend);
+    int client = netns_client(fixture.client, &fixture.virtual_address, 8000);
+    expect_datagram(client, fixture.listeners[0]);
+    frontend.backends = &fixture.backends[1];
+    set(&fixture, 1, &frontend);
+    expect_datagram(client, fixture.listeners[1]);
     /* The same pod on a different port. */
-    const struct address pod = address_of(scene.backends[1].ip);
-    scene.backends[1].port = 81;
-    set(&scene, 1, &frontend);
-    expect_datagram(client, place_listen(scene.pods[1], &pod, SOCK_DGRAM, 81));
-    set(&scene, 1, NULL);
+    const struct address pod = address_of(fixture.backends[1].ip);
+    fixture.backends[1].port = 81;
+    set(&fixture, 1, &frontend);
+    expect_datagram(client, netns_listen(fixture.pods[1], &pod, SOCK_DGRAM, 81));
+    set(&fixture, 1, NULL);
     (void)send(client, "x", 1, 0);
     ck_assert_int_eq(send(client, "x", 1, 0), -1);
     ck_assert_int_eq(errno, ECONNREFUSED);
-    tear_down(&scene);
+    tear_down(&fixture);
 }
 END_TEST
 
@@ -331,32 +335,33 @@ START_TEST(port_53_is_shared_with_the_pod_dns_server)
 {
     const int type = _i == 0 ? SOCK_STREAM : SOCK_DGRAM;
     const struct address loopback = address_of(0x7f000035);
-    struct scene scene;
+    struct fixture fixture;
     struct address gateway, peer;
-    set_up(&scene, type);
-    podnet_gateway(scene.network, &gateway);
-    int names = place_listen(scene.node, &gateway, type, 53);
-    (void)place_listen(scene.node, &loopback, type, 53);
-    struct podnet_frontend frontend = virtual_port(&scene, 1);
+    set_up(&fixture, type);
+    podnet_gateway(fixture.network, &gateway);
+    int names = netns_listen(fixture.node, &gateway, type, 53);
+    (void)netns_listen(fixture.node, &loopback, type, 53);
+    struct podnet_frontend frontend = virtual_port(&fixture, 1);
     frontend.ip = 0;
     frontend.protocol = type == SOCK_STREAM ? IPPROTO_TCP : IPPROTO_UDP;
     frontend.port = 53;
-    set(&scene, 1, &frontend);
+    set(&fixture, 1, &frontend);
     ck_assert(!frontend.rejected);
     if (type == SOCK_STREAM) {
-        (void)share_of_first(&scene, scene.world, &scene.node_address, 53, 1);
-        ck_assert_int_eq(place_connect(scene.client, &gateway, 53), 0);
-        place_accept(names, &peer);
+        (void)share_of_first(&fixture, fixture.world, &fixture.node_address, 53, 1);
+        ck_assert_int_eq(netns_connect(fixture.client, &gateway, 53), 0);
+        netns_accept(names, &peer);
     } else {
-        expect_datagram(place_client(scene.world, &scene.node_address, 53), scene.listeners[0]);
-        expect_datagram(place_client(scene.client, &gateway, 53), names);
+        expect_datagram(netns_client(fixture.world, &fixture.node_address, 53),
+                        fixture.listeners[0]);
+        expect_datagram(netns_client(fixture.client, &gateway, 53), names);
     }
     /* A DNS server on the host's own address keeps the port. */
-    set(&scene, 1, NULL);
-    (void)place_listen(scene.node, &scene.node_address, type, 53);
-    set(&scene, 1, &frontend);
+    set(&fixture, 1, NULL);
+    (void)netns_listen(fixture.node, &fixture.node_address, type, 53);
+    set(&fixture, 1, &frontend);
     ck_assert(frontend.rejected);
-    tear_down(&scene);
+    tear_down(&fixture);
 }
 END_TEST
 
@@ -366,27 +371,27 @@ START_TEST(the_dns_server_keeps_its_port_when_the_gateway_moves)
     const struct address subnet = address_of(0x0a4d0300);
     struct podnet_frontend frontend = {
         .protocol = IPPROTO_TCP, .port = 53, .backends = &backend, .backends_count = 1};
-    struct scene scene = {.node = place_new(), .client = place_new()};
+    struct fixture fixture = {.node = netns_new(), .client = netns_new()};
     struct error error = ERROR_INIT;
     struct address gateway;
-    place_enter(scene.node);
-    scene.network = place_network("10.77.2.0/24");
-    ck_assert_msg(podnet_sync(scene.network, &error) == 0, "%s", error.message);
-    ck_assert_msg(podnet_sync_frontends(scene.network, &error) == 0, "%s", error.message);
-    set(&scene, 1, &frontend);
-    ck_assert_msg(podnet_move(scene.network, &subnet, 24, &error) == 0, "%s", error.message);
-    place_attach(scene.network, scene.client, 2, NULL, 0, &scene.client_address);
-    podnet_gateway(scene.network, &gateway);
-    (void)place_listen(scene.node, &gateway, SOCK_STREAM, 53);
-    ck_assert_int_eq(place_connect(scene.client, &gateway, 53), 0);
-    tear_down(&scene);
+    netns_enter(fixture.node);
+    fixture.network = netns_network("10.77.2.0/24");
+    ck_assert_msg(podnet_sync(fixture.network, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_sync_frontends(fixture.network, &error) == 0, "%s", error.message);
+    set(&fixture, 1, &frontend);
+    ck_assert_msg(podnet_move(fixture.network, &subnet, 24, &error) == 0, "%s", error.message);
+    netns_attach(fixture.network, fixture.client, 2, NULL, 0, &fixture.client_address);
+    podnet_gateway(fixture.network, &gateway);
+    (void)netns_listen(fixture.node, &gateway, SOCK_STREAM, 53);
+    ck_assert_int_eq(netns_connect(fixture.client, &gateway, 53), 0);
+    tear_down(&fixture);
 }
 END_TEST
 
 int main(void)
 {
     Suite *suite = suite_create("node/network/service_rules");
-    TCase *tcase = tcase_create("frontends");
+    TCase *tcase = tcase_create("service_rules");
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, connections_are_spread_over_backends);
     tcase_add_test(tcase, session_affinity);

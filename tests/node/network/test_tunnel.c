@@ -19,7 +19,7 @@
 #define TRANSFER_BYTES 200000
 
 struct side {
-    int place, pod;
+    int netns, pod;
     struct podnet *network;
     struct address node, pod_address;
 };
@@ -36,15 +36,15 @@ static void set_up(int between, struct podnet *router, unsigned number, const ch
                    struct side *side)
 {
     struct error error = ERROR_INIT;
-    side->place = place_new();
-    place_enter(between);
-    place_attach(router, side->place, number, NULL, 0, &side->node);
-    place_unguard();
-    place_enter(side->place);
-    side->network = place_network(cidr);
+    side->netns = netns_new();
+    netns_enter(between);
+    netns_attach(router, side->netns, number, NULL, 0, &side->node);
+    netns_unguard();
+    netns_enter(side->netns);
+    side->network = netns_network(cidr);
     ck_assert_msg(podnet_sync(side->network, &error) == 0, "%s", error.message);
-    side->pod = place_new();
-    place_attach(side->network, side->pod, 10 + number, NULL, 0, &side->pod_address);
+    side->pod = netns_new();
+    netns_attach(side->network, side->pod, 10 + number, NULL, 0, &side->pod_address);
 }
 
 static void tear_down(struct podnet *router, struct side *one, struct side *two)
@@ -58,8 +58,8 @@ static void transfer(const struct side *from, const struct side *to)
 {
     static char bytes[TRANSFER_BYTES];
     size_t received = 0;
-    int listener = place_listen(to->pod, &to->pod_address, SOCK_STREAM, 80);
-    int sender = place_stream(from->pod, &to->pod_address, 80);
+    int listener = netns_listen(to->pod, &to->pod_address, SOCK_STREAM, 80);
+    int sender = netns_stream(from->pod, &to->pod_address, 80);
     int receiver = accept(listener, NULL, NULL);
     ck_assert_int_ge(receiver, 0);
     ck_assert_int_eq(send(sender, bytes, sizeof(bytes), MSG_DONTWAIT) > 0, 1);
@@ -78,21 +78,21 @@ START_TEST(pods_behind_a_router_reach_each_other)
     struct side one, two;
     struct error error = ERROR_INIT;
     enum podnet_path way;
-    int between = place_new();
-    place_enter(between);
-    struct podnet *router = place_network("10.77.9.0/24");
+    int between = netns_new();
+    netns_enter(between);
+    struct podnet *router = netns_network("10.77.9.0/24");
     ck_assert_msg(podnet_sync(router, &error) == 0, "%s", error.message);
     set_up(between, router, 1, "10.77.1.0/24", &one);
     set_up(between, router, 2, "10.77.2.0/24", &two);
     struct podnet_node to_one = node_of(&one, "10.77.1.0/24", false);
     struct podnet_node to_two = node_of(&two, "10.77.2.0/24", false);
-    place_enter(one.place);
+    netns_enter(one.netns);
     ck_assert_int_eq(podnet_set_nodes(one.network, &to_two, 1, &error), 0);
     ck_assert(podnet_path(one.network, &two.node, &way) && way == PODNET_PATH_NONE);
     to_one.may_tunnel = to_two.may_tunnel = true;
     ck_assert_msg(podnet_set_nodes(one.network, &to_two, 1, &error) == 0, "%s", error.message);
     ck_assert(podnet_path(one.network, &two.node, &way) && way == PODNET_PATH_VXLAN);
-    place_enter(two.place);
+    netns_enter(two.netns);
     ck_assert_msg(podnet_set_nodes(two.network, &to_one, 1, &error) == 0, "%s", error.message);
     transfer(&one, &two);
     transfer(&two, &one);
@@ -108,9 +108,9 @@ static void tell(const struct side *side, const struct side *other, const char *
     struct podnet_node node = node_of(other, cidr, true);
     struct error error = ERROR_INIT;
     enum podnet_path way;
-    place_enter(other->place);
+    netns_enter(other->netns);
     ck_assert(podnet_key(other->network, node.key));
-    place_enter(side->place);
+    netns_enter(side->netns);
     ck_assert_msg(podnet_set_nodes(side->network, &node, 1, &error) == 0, "%s", error.message);
     ck_assert(podnet_path(side->network, &other->node, &way) && way == PODNET_PATH_WIREGUARD);
 }
@@ -119,9 +119,9 @@ static void restart(struct side *side, const char *cidr)
 {
     struct error error = ERROR_INIT;
     const struct podnet_pod pod = {.id = "pod"};
-    place_enter(side->place);
+    netns_enter(side->netns);
     podnet_close(side->network);
-    side->network = place_network(cidr);
+    side->network = netns_network(cidr);
     podnet_adopt(side->network, &pod, &side->pod_address);
     ck_assert_msg(podnet_sync(side->network, &error) == 0, "%s", error.message);
 }
@@ -132,10 +132,10 @@ START_TEST(wireguard_survives_restarts_and_key_changes)
     uint8_t key[PODNET_KEY_BYTES], again[PODNET_KEY_BYTES];
     struct side one, two;
     struct error error = ERROR_INIT;
-    struct podnet_changes news;
-    int between = place_new();
-    place_enter(between);
-    struct podnet *router = place_network("10.77.9.0/24");
+    struct podnet_changes changes;
+    int between = netns_new();
+    netns_enter(between);
+    struct podnet *router = netns_network("10.77.9.0/24");
     ck_assert_msg(podnet_sync(router, &error) == 0, "%s", error.message);
     set_up(between, router, 1, cidr_one, &one);
     set_up(between, router, 2, cidr_two, &two);
@@ -153,15 +153,15 @@ START_TEST(wireguard_survives_restarts_and_key_changes)
     transfer(&one, &two);
 
     /* A recreated device keeps the key too. */
-    place_enter(one.place);
-    ck_assert_int_eq(podnet_reconcile(one.network, &news, &error), 0);
+    netns_enter(one.netns);
+    ck_assert_int_eq(podnet_reconcile(one.network, &changes, &error), 0);
     ck_assert_int_eq(system("ip link delete wgshoal0"), 0);
-    ck_assert_msg(podnet_reconcile(one.network, &news, &error) == 0, "%s", error.message);
+    ck_assert_msg(podnet_reconcile(one.network, &changes, &error) == 0, "%s", error.message);
     transfer(&one, &two);
     transfer(&two, &one);
 
     /* A rebooted host has a new key. */
-    place_enter(one.place);
+    netns_enter(one.netns);
     ck_assert_int_eq(system("ip link delete wgshoal0"), 0);
     restart(&one, cidr_one);
     ck_assert(podnet_key(one.network, again) && memcmp(key, again, sizeof(key)) != 0);
@@ -169,7 +169,7 @@ START_TEST(wireguard_survives_restarts_and_key_changes)
     tell(&two, &one, cidr_one);
     transfer(&two, &one);
     transfer(&one, &two);
-    place_enter(two.place);
+    netns_enter(two.netns);
     ck_assert_int_eq(podnet_destroy(two.network, &error), 0);
     ck_assert_uint_eq(if_nametoindex("wgshoal0"), 0);
     tear_down(router, &one, &two);
@@ -183,17 +183,17 @@ static void connect_directly(struct side *one, struct side *two)
     struct nl_sock *socket = nl_socket_alloc();
     struct rtnl_link *link = rtnl_link_veth_alloc();
     struct rtnl_link *peer = rtnl_link_veth_get_peer(link);
-    place_enter(one->place);
+    netns_enter(one->netns);
     rtnl_link_set_name(link, "cable0");
     rtnl_link_set_name(peer, "cable0");
-    rtnl_link_set_ns_fd(peer, two->place);
+    rtnl_link_set_ns_fd(peer, two->netns);
     ck_assert_int_eq(nl_connect(socket, NETLINK_ROUTE), 0);
     ck_assert_int_eq(rtnl_link_add(socket, link, NLM_F_CREATE | NLM_F_EXCL), 0);
     rtnl_link_put(peer);
     rtnl_link_put(link);
     nl_socket_free(socket);
     ck_assert_int_eq(system("ip address add 10.99.0.1/30 dev cable0; ip link set cable0 up"), 0);
-    place_enter(two->place);
+    netns_enter(two->netns);
     ck_assert_int_eq(system("ip address add 10.99.0.2/30 dev cable0; ip link set cable0 up"), 0);
     ck_assert_int_eq(address_parse("10.99.0.1", 0, &one->node, &error), 0);
     ck_assert_int_eq(address_parse("10.99.0.2", 0, &two->node, &error), 0);
@@ -206,7 +206,7 @@ static enum podnet_path way_with(const struct side *side, const struct side *oth
     struct error error = ERROR_INIT;
     enum podnet_path way;
     node.encrypts = encrypts;
-    place_enter(side->place);
+    netns_enter(side->netns);
     ck_assert(!has_key || podnet_key(other->network, node.key));
     ck_assert_msg(podnet_set_nodes(side->network, &node, 1, &error) == 0, "%s", error.message);
     ck_assert(podnet_path(side->network, &other->node, &way));
@@ -218,9 +218,9 @@ START_TEST(encryption_applies_on_a_direct_link)
     static const char cidr_one[] = "10.77.1.0/24", cidr_two[] = "10.77.2.0/24";
     struct side one, two;
     struct error error = ERROR_INIT;
-    int between = place_new();
-    place_enter(between);
-    struct podnet *router = place_network("10.77.9.0/24");
+    int between = netns_new();
+    netns_enter(between);
+    struct podnet *router = netns_network("10.77.9.0/24");
     ck_assert_msg(podnet_sync(router, &error) == 0, "%s", error.message);
     set_up(between, router, 1, cidr_one, &one);
     set_up(between, router, 2, cidr_two, &two);
@@ -242,15 +242,15 @@ START_TEST(service_traffic_does_not_use_the_gateway_address)
     struct side one, two;
     struct address gateway, peer;
     struct error error = ERROR_INIT;
-    int between = place_new();
-    place_enter(between);
-    struct podnet *router = place_network("10.77.9.0/24");
+    int between = netns_new();
+    netns_enter(between);
+    struct podnet *router = netns_network("10.77.9.0/24");
     set_up(between, router, 1, cidr_one, &one);
     set_up(between, router, 2, cidr_two, &two);
     const struct podnet_node to_one = node_of(&one, cidr_one, true);
     const struct podnet_node to_two = node_of(&two, cidr_two, true);
     ck_assert_int_eq(podnet_set_nodes(two.network, &to_one, 1, &error), 0);
-    place_enter(one.place);
+    netns_enter(one.netns);
     ck_assert_int_eq(podnet_set_nodes(one.network, &to_two, 1, &error), 0);
     if (_i == 1) {
         tell(&two, &one, cidr_one);
@@ -266,12 +266,12 @@ START_TEST(service_traffic_does_not_use_the_gateway_address)
     ck_assert_int_eq(podnet_set_frontends(one.network, &owner, 1, &error), 0);
     ck_assert_int_eq(podnet_sync_frontends(one.network, &error), 0);
     podnet_gateway(one.network, &gateway);
-    int listener = place_listen(two.pod, &two.pod_address, SOCK_STREAM, 80);
-    ck_assert_int_eq(place_connect(one.pod, &one.node, 30080), 0);
-    place_accept(listener, &peer);
+    int listener = netns_listen(two.pod, &two.pod_address, SOCK_STREAM, 80);
+    ck_assert_int_eq(netns_connect(one.pod, &one.node, 30080), 0);
+    netns_accept(listener, &peer);
     ck_assert_mem_eq(peer.ip, one.pod_address.ip, sizeof(peer.ip));
-    ck_assert_int_eq(place_connect(between, &one.node, 30080), 0);
-    place_accept(listener, &peer);
+    ck_assert_int_eq(netns_connect(between, &one.node, 30080), 0);
+    netns_accept(listener, &peer);
     ck_assert_mem_ne(peer.ip, gateway.ip, sizeof(peer.ip));
     tear_down(router, &one, &two);
 }

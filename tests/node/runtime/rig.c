@@ -296,7 +296,7 @@ static void check_shim_log(struct rig *rig)
     /* If no pod was started, there was no shim. */
     if (fs_read_all(path, 1 << 20, &text, &error) < 0)
         ck_assert_int_eq(error.errnum, ENOENT);
-    ck_assert_msg(text.size_bytes == 0, "the keeper said: %s", buf_text(&text));
+    ck_assert_msg(text.size_bytes == 0, "the shim logged: %s", buf_text(&text));
     buf_fini(&text);
 }
 

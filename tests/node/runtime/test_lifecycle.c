@@ -570,7 +570,7 @@ END_TEST
 static Suite *suite(void)
 {
     Suite *s = suite_create("node/runtime/lifecycle");
-    TCase *c = tcase_create("life");
+    TCase *c = tcase_create("lifecycle");
     tcase_set_timeout(c, 120);
     tcase_add_checked_fixture(c, set_up, tear_down);
     tcase_add_test(c, a_failing_container_is_restarted_with_backoff);

@@ -21,7 +21,7 @@ static struct rig rig;
 static void write_profile(const char *name, const char *text)
 {
     char path[300];
-    snprintf(path, sizeof(path), "%s/seccomp/folder", rig.data_dir);
+    snprintf(path, sizeof(path), "%s/seccomp/subdir", rig.data_dir);
     ck_assert_int_eq(fs_create_dirs(path, 0700), 0);
     snprintf(path, sizeof(path), "%s/seccomp/%s", rig.data_dir, name);
     ck_assert_int_eq(fs_write_text(path, text, 0600), 0);
@@ -31,7 +31,7 @@ static void set_up(void)
 {
     rig_init(&rig);
     rig_open(&rig);
-    write_profile("folder/strict.json", STRICT);
+    write_profile("subdir/strict.json", STRICT);
 }
 
 static void tear_down(void)
@@ -60,7 +60,7 @@ static void expect_log(const char *expected)
 START_TEST(a_profile_applies_only_to_the_program)
 {
     struct rig_spec spec;
-    make_spec(&spec, 1, "folder/strict.json",
+    make_spec(&spec, 1, "subdir/strict.json",
               "mkdir /x 2>&1; grep Seccomp: /proc/self/status; id -u; ls /proc/self/fd | wc -l");
     spec.containers[0].run_as_uid = spec.containers[0].run_as_gid = 33;
     rig_start(&rig, &spec);
@@ -92,17 +92,17 @@ START_TEST(an_exec_gets_the_same_profile)
 {
     static const char *const check[] = {"/bin/sh", "-c", "test -e /go && ! mkdir /x"};
     struct rig_spec spec;
-    make_spec(&spec, 1, "folder/strict.json", "sleep 1; touch /go; exec sleep 1000");
+    make_spec(&spec, 1, "subdir/strict.json", "sleep 1; touch /go; exec sleep 1000");
     spec.containers[0].readiness_probe =
         (struct runtime_probe){.action = {RUNTIME_ACTION_EXEC, .argv = check, .argv_count = 3},
                                .period_ms = 50,
                                .timeout_ms = 5000};
     rig_start(&rig, &spec);
     rig_wait_running(&rig, 1);
-    write_profile("folder/strict.json", OPEN);
+    write_profile("subdir/strict.json", OPEN);
     rig_close(&rig);
     rig_open(&rig);
-    rig_wait(&rig, is_ready, NULL, "no folder made by who enters");
+    rig_wait(&rig, is_ready, NULL, "no subdir made by who enters");
 }
 END_TEST
 
@@ -142,7 +142,7 @@ START_TEST(a_profile_must_be_inside_the_directory)
     ck_assert_int_eq(fs_write_text(outside, OPEN, 0600), 0);
     snprintf(path, sizeof(path), "%s/seccomp/link.json", rig.data_dir);
     ck_assert_int_eq(symlink(outside, path), 0);
-    make_spec(&spec, 1, _i == 0 ? "link.json" : "folder", "true");
+    make_spec(&spec, 1, _i == 0 ? "link.json" : "subdir", "true");
     rig_start(&rig, &spec);
     expect_waiting(_i == 0 ? "not found in" : "not a readable regular file");
 }

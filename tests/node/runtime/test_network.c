@@ -165,10 +165,10 @@ START_TEST(host_network_pods_get_the_host_hosts_file)
     struct rig_spec spec;
     char hosts[65536];
     ck_assert_int_gt(fs_read_text("/etc/hosts", hosts, sizeof(hosts) - 32), 0);
-    strcat(hosts, "10.9.8.7\tneighbour\n"); /* NOLINT: room was left for it */
+    strcat(hosts, "10.9.8.7\tneighbor\n"); /* NOLINT: room was left for it */
     rig_script(&rig, &spec, 1, "cat /etc/hosts");
     spec.pod.host_network = true;
-    spec.pod.hosts_extra = "10.9.8.7\tneighbour\n";
+    spec.pod.hosts_extra = "10.9.8.7\tneighbor\n";
     rig_start(&rig, &spec);
     rig_wait_terminated(&rig, 1);
     char *text = rig_log(&rig, 1, NULL);
@@ -281,7 +281,7 @@ END_TEST
 
 START_TEST(a_failed_liveness_probe_restarts)
 {
-    static const char *const check[] = {"/bin/sh", "-c", "echo not well; exit 3"};
+    static const char *const check[] = {"/bin/sh", "-c", "echo unhealthy; exit 3"};
     struct rig_spec spec;
     rig_script(&rig, &spec, 1, "trap 'exit 0' TERM; while :; do sleep 0.02; done");
     spec.pod.restart_policy = RUNTIME_RESTART_ALWAYS;
@@ -293,7 +293,7 @@ START_TEST(a_failed_liveness_probe_restarts)
     rig_start(&rig, &spec);
     rig_wait_restarts(&rig, 1, 1);
     ck_assert_ptr_nonnull(strstr(rig_pod(&rig, 1)->containers[0].last.message,
-                                 "liveness probe failed: command exited with code 3: not well"));
+                                 "liveness probe failed: command exited with code 3: unhealthy"));
 }
 END_TEST
 
@@ -469,8 +469,8 @@ END_TEST
 START_TEST(hooks_run_in_the_container)
 {
     static const char *const hook[] = {
-        "/bin/sh", "-c", "id -u > /tmp/hook; pwd >> /tmp/hook; echo $COLOUR >> /tmp/hook"};
-    static const struct runtime_env env[] = {{"COLOUR", "green"}};
+        "/bin/sh", "-c", "id -u > /tmp/hook; pwd >> /tmp/hook; echo $COLOR >> /tmp/hook"};
+    static const struct runtime_env env[] = {{"COLOR", "green"}};
     struct rig_spec spec;
     rig_script(&rig, &spec, 1,
                "while ! grep -q green /tmp/hook 2>/dev/null; do sleep 0.02; done; cat /tmp/hook");

@@ -155,7 +155,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("node/runtime/root_path");
-    TCase *tcase = tcase_create("root");
+    TCase *tcase = tcase_create("root_path");
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, make_root, remove_root);
     tcase_add_test(tcase, concurrent_renames_are_tolerated);

@@ -72,7 +72,7 @@ END_TEST
 START_TEST(environment_directory_and_user)
 {
     static const struct runtime_env env[] = {
-        {"COLOUR", "red"}, {"COLOUR", "blue"}, {"EMPTY", ""}, {"SPACES", " a b "}};
+        {"COLOR", "red"}, {"COLOR", "blue"}, {"EMPTY", ""}, {"SPACES", " a b "}};
     struct rig_spec spec;
     rig_script(&rig, &spec, 1, "env; pwd; id; echo \"[$SPACES]\"");
     spec.containers[0].env = env;
@@ -81,7 +81,7 @@ START_TEST(environment_directory_and_user)
     spec.containers[0].user = "www";
     ck_assert_int_eq(run_spec(&spec, 1)->exit_code, 0);
     char *text = rig_log(&rig, 1, NULL);
-    ck_assert_ptr_nonnull(strstr(text, "COLOUR=blue\n"));
+    ck_assert_ptr_nonnull(strstr(text, "COLOR=blue\n"));
     ck_assert_ptr_null(strstr(text, "red"));
     ck_assert_ptr_nonnull(strstr(text, "EMPTY=\n"));
     ck_assert_ptr_nonnull(strstr(text, "[ a b ]"));
@@ -119,12 +119,12 @@ START_TEST(namespaces_and_names)
     rig_script(&rig, &spec, 1,
                "hostname; echo $$; ps -o pid | wc -l; cat /etc/hosts /etc/hostname; uname -n");
     spec.pod.name = "a-rather-fine-name";
-    spec.pod.hosts_extra = "10.9.8.7\tneighbour\n";
+    spec.pod.hosts_extra = "10.9.8.7\tneighbor\n";
     ck_assert_int_eq(run_spec(&spec, 1)->exit_code, 0);
     char *text = rig_log(&rig, 1, NULL);
     ck_assert_int_eq(strncmp(text, "a-rather-fine-name\n1\n", 21), 0);
     ck_assert_ptr_nonnull(strstr(text, "127.0.0.1\tlocalhost"));
-    ck_assert_ptr_nonnull(strstr(text, "10.9.8.7\tneighbour"));
+    ck_assert_ptr_nonnull(strstr(text, "10.9.8.7\tneighbor"));
     mem_free(text);
 }
 END_TEST

@@ -207,7 +207,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("node/runtime/seccomp_profiles");
-    TCase *tcase = tcase_create("profiles");
+    TCase *tcase = tcase_create("seccomp_profiles");
     tcase_set_timeout(tcase, 60);
     tcase_add_loop_test(tcase, profiles_compile_to_the_expected_actions, 0,
                         sizeof(cases) / sizeof(cases[0]));

@@ -49,7 +49,7 @@ static void run_as(enum profile profile, struct rig_spec *spec)
 static const struct {
     enum profile profile;
     const char *script;
-} claims[] = {
+} checks[] = {
     /* Seccomp. */
     {PLAIN, "unshare -U true 2>&1 | grep -q 'Operation not permitted' && echo ok"},
     {PLAIN, "unshare -m true 2>/dev/null || echo ok"},
@@ -111,14 +111,14 @@ static const struct {
 START_TEST(confinement_checks)
 {
     struct rig_spec spec;
-    rig_script(&rig, &spec, 1, claims[_i].script);
-    run_as(claims[_i].profile, &spec);
+    rig_script(&rig, &spec, 1, checks[_i].script);
+    run_as(checks[_i].profile, &spec);
     rig_start(&rig, &spec);
     rig_wait_terminated(&rig, 1);
     char *text = rig_log(&rig, 1, NULL);
     size_t length = strlen(text); /* Errors from the shell may come first. */
     ck_assert_msg(length >= 3 && strcmp(text + length - 3, "ok\n") == 0, "%s\ngave \"%s\" %s",
-                  claims[_i].script, text, rig_pod(&rig, 1)->containers[0].last.message);
+                  checks[_i].script, text, rig_pod(&rig, 1)->containers[0].last.message);
     mem_free(text);
 }
 END_TEST
@@ -298,7 +298,7 @@ static void copy_into_image(const char *from, const char *name)
  * CAP_SYS_PTRACE. */
 START_TEST(an_exec_leaks_nothing_from_the_host)
 {
-    static const char *const argv[] = {"/bin/reach", "spy", "a word that the keeper has read"};
+    static const char *const argv[] = {"/bin/reach", "spy", "a word that the shim has read"};
     static const char *const check[] = {"/bin/sleep", "0.05"}; /* Long enough to be inspected. */
     static const char *const trace[] = {"SYS_PTRACE"};
     char path[512];
@@ -347,7 +347,7 @@ static Suite *suite(void)
     TCase *c = tcase_create("security");
     tcase_set_timeout(c, 120);
     tcase_add_checked_fixture(c, set_up, tear_down);
-    tcase_add_loop_test(c, confinement_checks, 0, COUNT(claims));
+    tcase_add_loop_test(c, confinement_checks, 0, COUNT(checks));
     tcase_add_test(c, host_devices_are_out_of_reach);
     tcase_add_test(c, no_host_directory_is_open);
     tcase_add_test(c, links_cannot_escape);

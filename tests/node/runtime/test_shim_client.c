@@ -86,7 +86,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("node/runtime/shim_client");
-    TCase *tcase = tcase_create("link");
+    TCase *tcase = tcase_create("shim_client");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, notifications_are_not_mistaken_for_replies);
     suite_add_tcase(suite, tcase);

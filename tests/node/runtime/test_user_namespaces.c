@@ -77,7 +77,7 @@ static void run_as(enum profile profile, struct rig_spec *spec)
 static const struct {
     enum profile profile;
     const char *script;
-} claims[] = {
+} checks[] = {
     {PLAIN, "test \"$(id -u):$(id -g)\" = 0:0 && echo ok"},
     {PLAIN, "grep -q '^ *0 *[12][0-9]* *65536$' /proc/self/uid_map && echo ok"},
     {PLAIN, "grep -q 'CapEff:.00000000a80425fb' /proc/self/status && echo ok"},
@@ -119,10 +119,10 @@ START_TEST(confinement_checks)
 {
     struct rig_spec spec;
     struct buf script = BUF_INIT;
-    for (int i = 0; i < COUNT(claims); i++)
-        if ((int)claims[i].profile == _i)
+    for (int i = 0; i < COUNT(checks); i++)
+        if ((int)checks[i].profile == _i)
             buf_printf(&script, "( %s ) | grep -qx ok || echo 'claim %d does not hold'\n",
-                       claims[i].script, i);
+                       checks[i].script, i);
     buf_append_text(&script, "echo done >/dev/stdout\n");
     make_spec(&spec, 1, buf_text(&script));
     run_as((enum profile)_i, &spec);
@@ -184,7 +184,7 @@ END_TEST
 static Suite *suite(void)
 {
     Suite *s = suite_create("node/runtime/user_namespaces");
-    TCase *c = tcase_create("users");
+    TCase *c = tcase_create("user_namespaces");
     tcase_set_timeout(c, 120);
     tcase_add_checked_fixture(c, set_up, tear_down);
     tcase_add_loop_test(c, confinement_checks, 0, PROFILES_COUNT);

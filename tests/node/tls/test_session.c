@@ -96,15 +96,15 @@ START_TEST(test_a_certificate_matches_exactly_the_node_names)
     } table[] = {{"m1", true},  {"shoal.internal", true}, {"10.0.0.7", true},    {"::1", true},
                  {"m2", false}, {"10.0.0.8", false},      {"x.localhost", false}};
     struct tls_authority *authority = tls_authority_new(seed, NOW_S - 1000);
-    struct tls_authority *twin = tls_authority_new(seed, NOW_S - 1000);
+    struct tls_authority *duplicate = tls_authority_new(seed, NOW_S - 1000);
     SSL *server = server_new(authority);
     /* The authority certificate from another node is equivalent. */
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
-        ck_assert_msg(is_accepted(server, i % 2 == 0 ? authority : twin, table[i].host) ==
+        ck_assert_msg(is_accepted(server, i % 2 == 0 ? authority : duplicate, table[i].host) ==
                           table[i].known,
                       "%s", table[i].host);
     SSL_free(server);
-    tls_authority_free(twin);
+    tls_authority_free(duplicate);
     tls_authority_free(authority);
 }
 END_TEST

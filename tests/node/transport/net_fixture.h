@@ -29,7 +29,7 @@ struct node {
     unsigned messages_count;
     unsigned failures_count;
     unsigned unreachable_count;
-    unsigned twins_count;
+    unsigned duplicates_count;
     unsigned watches_lost_count;
     uint64_t watch_lost_id;
     uint64_t last_from;
@@ -184,11 +184,11 @@ static inline void node_on_tunnel(void *context, struct net_tunnel *tunnel,
         node->on_tunnel(node, tunnel, peer);
 }
 
-static inline void node_on_twin(void *context, const struct address *from)
+static inline void node_on_duplicate(void *context, const struct address *from)
 {
     struct node *node = context;
     (void)from;
-    node->twins_count++;
+    node->duplicates_count++;
 }
 
 /* Opens a node on 127.0.0.1. `config` may be NULL. A port in `node->address` is reused. */
@@ -207,7 +207,7 @@ static inline void node_open(struct node *node, uint8_t cluster, const struct ne
         .on_stream_failed = node_on_stream_failed,
         .on_watch_lost = node_on_watch_lost,
         .on_tunnel = node_on_tunnel,
-        .on_duplicate_identity = node_on_twin,
+        .on_duplicate_identity = node_on_duplicate,
     };
     ck_assert_int_eq(seal_init(&fixture_error), 0);
     if (node->identity.id == 0)

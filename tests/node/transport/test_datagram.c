@@ -142,16 +142,16 @@ END_TEST
 
 START_TEST(a_second_node_with_our_key_is_noticed)
 {
-    struct node twin = {.net = NULL};
+    struct node duplicate = {.net = NULL};
     node_open(&alice, 1, NULL);
-    twin.identity = alice.identity;
-    node_open(&twin, 1, NULL);
-    send_text(&twin, 0, &alice.address, "join");
-    run_until(alice.twins_count == 1);
-    send_text(&alice, 0, &twin.address, "join");
-    run_until(stats_of(&twin)->datagrams_rejected[SEAL_STALE_BOOT] == 1);
-    ck_assert_uint_eq(twin.twins_count, 0);
-    node_close(&twin);
+    duplicate.identity = alice.identity;
+    node_open(&duplicate, 1, NULL);
+    send_text(&duplicate, 0, &alice.address, "join");
+    run_until(alice.duplicates_count == 1);
+    send_text(&alice, 0, &duplicate.address, "join");
+    run_until(stats_of(&duplicate)->datagrams_rejected[SEAL_STALE_BOOT] == 1);
+    ck_assert_uint_eq(duplicate.duplicates_count, 0);
+    node_close(&duplicate);
     node_close(&alice);
 }
 END_TEST

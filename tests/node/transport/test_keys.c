@@ -107,48 +107,48 @@ END_TEST
 
 /* ---- tokens */
 
-static void open_guest(struct node *guest, struct node *member, int64_t good_for_s)
+static void open_token_client(struct node *token_client, struct node *member, int64_t good_for_s)
 {
     char text[SEAL_TOKEN_TEXT_BYTES_MAX];
-    const struct net_callbacks callbacks = {.context = guest,
+    const struct net_callbacks callbacks = {.context = token_client,
                                             .on_stream_message = node_on_stream_message,
                                             .on_stream_failed = node_on_stream_failed};
-    if (guest->identity.id == 0)
-        seal_random_identity(&guest->identity);
+    if (token_client->identity.id == 0)
+        seal_random_identity(&token_client->identity);
     seal_token_format(&member->cluster, (uint64_t)(time(NULL) + good_for_s), text);
-    ck_assert_int_eq(seal_token_parse(text, &guest->cluster, &fixture_error), 0);
-    ck_assert_int_eq(net_open_joiner(&fixture_loop, &guest->cluster, &guest->identity, &callbacks,
-                                     &guest->net, &fixture_error),
+    ck_assert_int_eq(seal_token_parse(text, &token_client->cluster, &fixture_error), 0);
+    ck_assert_int_eq(net_open_joiner(&fixture_loop, &token_client->cluster, &token_client->identity,
+                                     &callbacks, &token_client->net, &fixture_error),
                      0);
 }
 
-static void ask(struct node *guest, struct node *member)
+static void ask(struct node *token_client, struct node *member)
 {
-    ck_assert_int_eq(net_send_stream_message(guest->net, 0, &member->address, text_bytes("please"),
-                                             &fixture_error),
+    ck_assert_int_eq(net_send_stream_message(token_client->net, 0, &member->address,
+                                             text_bytes("please"), &fixture_error),
                      0);
 }
 
 START_TEST(test_a_client_is_admitted_while_its_token_is_valid)
 {
-    struct node guest = {.net = NULL};
+    struct node token_client = {.net = NULL};
     node_open(&bob, 1, NULL);
     bob.echoes = true;
-    open_guest(&guest, &bob, 3600);
-    ask(&guest, &bob);
-    run_until(guest.messages_count == 1);
+    open_token_client(&token_client, &bob, 3600);
+    ask(&token_client, &bob);
+    run_until(token_client.messages_count == 1);
     ck_assert(bob.last_by_token);
-    ck_assert_uint_eq(bob.last_from, guest.identity.id);
-    node_close(&guest);
-    open_guest(&guest, &bob, -1);
-    ask(&guest, &bob);
-    run_until(guest.failures_count == 1);
+    ck_assert_uint_eq(bob.last_from, token_client.identity.id);
+    node_close(&token_client);
+    open_token_client(&token_client, &bob, -1);
+    ask(&token_client, &bob);
+    run_until(token_client.failures_count == 1);
     ck_assert_uint_eq(stats_of(&bob)->streams_rejected[SEAL_EXPIRED], 1);
-    ck_assert_int_eq(guest.failed_error.code, ERROR_DENIED);
+    ck_assert_int_eq(token_client.failed_error.code, ERROR_DENIED);
     ck_assert_ptr_nonnull(
-        strstr(guest.failed_error.message, "run `shoal token` on a cluster node"));
+        strstr(token_client.failed_error.message, "run `shoal token` on a cluster node"));
     ck_assert_uint_eq(bob.messages_count, 1);
-    node_close(&guest);
+    node_close(&token_client);
     node_close(&bob);
 }
 END_TEST
@@ -246,11 +246,11 @@ static void play_all(struct capture *capture, struct node *to, enum seal_verdict
 START_TEST(test_a_replayed_session_changes_nothing)
 {
     static struct capture capture;
-    struct node stranger = {.net = NULL};
+    struct node outsider = {.net = NULL};
     node_open(&alice, 1, NULL);
     node_open(&bob, 1, NULL);
     node_open(&carol, 1, NULL);
-    node_open(&stranger, 2, NULL);
+    node_open(&outsider, 2, NULL);
     capture_open(&capture);
     for (int i = 0; i < 100; i++) {
         char text[64];
@@ -261,7 +261,7 @@ START_TEST(test_a_replayed_session_changes_nothing)
     play_all(&capture, &bob, SEAL_REPLAYED, 0);
     play_all(&capture, &carol, SEAL_FORGED, 0);
     play_all(&capture, &alice, SEAL_OWN_PACKET, 0);
-    play_all(&capture, &stranger, SEAL_FORGED, 0);
+    play_all(&capture, &outsider, SEAL_FORGED, 0);
     play_all(&capture, &bob, SEAL_FORGED, 1);
     play_all(&capture, &bob, SEAL_TOO_SHORT, capture.sizes[0] - 20);
 
@@ -277,13 +277,13 @@ START_TEST(test_a_replayed_session_changes_nothing)
     drop(&bob, first);
     play_all(&capture, &bob, SEAL_UNKNOWN_KEY, 0);
     ck_assert_uint_eq(bob.datagrams_count, 101);
-    ck_assert_uint_eq(carol.datagrams_count + stranger.datagrams_count + alice.datagrams_count, 0);
-    ck_assert_uint_eq(bob.twins_count + alice.twins_count, 0);
+    ck_assert_uint_eq(carol.datagrams_count + outsider.datagrams_count + alice.datagrams_count, 0);
+    ck_assert_uint_eq(bob.duplicates_count + alice.duplicates_count, 0);
     (void)close(capture.fd);
     node_close(&alice);
     node_close(&bob);
     node_close(&carol);
-    node_close(&stranger);
+    node_close(&outsider);
 }
 END_TEST
 

@@ -298,16 +298,16 @@ END_TEST
 START_TEST(a_failed_tunnel_is_explained)
 {
     open_client_and_server();
-    struct node stranger = {.net = NULL};
+    struct node outsider = {.net = NULL};
     struct address nobody;
-    node_open(&stranger, 5, NULL);
+    node_open(&outsider, 5, NULL);
     int fd = raw_socket(SOCK_STREAM, &nobody);
     (void)close(fd);
     open_near(0, &nobody);
     run_until(near_end.closed_count == 1);
     ck_assert_int_eq(near_end.error.errnum, ECONNREFUSED);
     ck_assert_ptr_nonnull(strstr(near_end.error.message, "cannot connect to 127.0.0.1:"));
-    open_near(0, &stranger.address);
+    open_near(0, &outsider.address);
     run_until(near_end.closed_count == 2);
     ck_assert_int_eq(near_end.error.code, ERROR_DENIED);
     ck_assert_msg(strstr(near_end.error.message, "token") != NULL, "%s", near_end.error.message);
@@ -321,7 +321,7 @@ START_TEST(a_failed_tunnel_is_explained)
     ck_assert_msg(strstr(near_end.error.message, "unexpectedly") != NULL, "%s",
                   near_end.error.message);
     ck_assert_uint_eq(net_stats(client.net)->tunnels_count, 0);
-    node_close(&stranger);
+    node_close(&outsider);
     close_client_and_server();
 }
 END_TEST
