@@ -75,7 +75,7 @@ START_TEST(without_local_capacity_the_new_pod_starts_elsewhere)
 END_TEST
 
 /* The new pod runs on a different node, and the old pod's node has not heard that it is Ready. A
- * slot with two pods counts toward the surge even if it is updated. Fails if rollout_advance() does
+ * slot with two pods counts toward the surge even if it is updated. Fails if rolling_decide() does
  * not count such a slot. */
 START_TEST(the_next_slot_waits_for_the_old_pod_elsewhere)
 {
@@ -106,7 +106,7 @@ START_TEST(the_next_slot_waits_for_the_old_pod_elsewhere)
 END_TEST
 
 /* Capacity frees up next to the old pod before its node learns of the replacement that started
- * elsewhere. Fails if rollout_advance() does not call offer_is_outstanding(). */
+ * elsewhere. Fails if rolling_decide() does not call offer_is_outstanding(). */
 START_TEST(capacity_freed_during_an_offer_starts_no_second_pod)
 {
     struct world_spec spec = {.replicas = 11, .image = 1, .cpu = "1300m", .strategy = SURGE_1};
@@ -173,7 +173,7 @@ static struct world_pod *pod_beside_none(void)
 /* The first slot is updated in place and the second on another node. The second slot's old node
  * misses that update, so it stops its pod once the first slot is done. The third slot's node knows
  * of the new pod, but must not stop its own pod at the same time. Fails if `serving_before` in
- * rollout_advance() omits a slot with a current pod, or if offer_is_outstanding() is not called. */
+ * rolling_decide() omits a slot with a current pod, or if offer_is_outstanding() is not called. */
 START_TEST(an_old_pod_that_may_stop_at_any_time_counts_as_unavailable)
 {
     struct world_spec spec = {.replicas = 3, .image = 1, .cpu = "2500m", .strategy = SURGE_2};

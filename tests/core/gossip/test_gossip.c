@@ -344,7 +344,7 @@ START_TEST(test_an_isolated_node_keeps_nothing_and_limits_hold)
 END_TEST
 
 /* A full queue drops the most transmitted update, not the newest, and one class cannot displace the
- * other. Fails without the victim selection in make_room(). */
+ * other. Fails without the victim selection in evict_for(). */
 START_TEST(test_a_full_queue_drops_the_most_transmitted_update)
 {
     struct gossip *gossip = queue_of(20, 1 << 20);

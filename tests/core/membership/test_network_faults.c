@@ -525,7 +525,7 @@ START_TEST(test_the_distance_of_any_two_is_estimated)
 END_TEST
 
 /* A full table rejects a new member until a dead one can be dropped. Fails without the limit in
- * make_room(). */
+ * reserve_entry(). */
 START_TEST(test_member_limit)
 {
     struct cluster *cluster = cluster_new(5, 17);

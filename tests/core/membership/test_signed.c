@@ -208,7 +208,7 @@ static bool verify_counted(const void *context, uint64_t node, struct bytes publ
     return counting->inner.verify(counting->inner.context, node, public_key, statement, signature);
 }
 
-/* Fails without is_news() in record_receive(). */
+/* Fails without is_unseen() in record_receive(). */
 START_TEST(test_a_record_is_verified_only_once)
 {
     static struct counting counting[8];

@@ -111,7 +111,7 @@ START_TEST(the_newest_sequence_of_a_generation_is_tracked)
 }
 END_TEST
 
-/* Fails without the loop in raise_floor(), or if check_generation() ignores the floor. */
+/* Fails without the loop in incoming_drop_older(), or if check_generation() ignores the floor. */
 START_TEST(a_complete_generation_ends_older_assignments)
 {
     assignment_arrives(2, 5, 7, false);
@@ -166,7 +166,7 @@ START_TEST(a_node_with_only_a_status_uses_no_extra_memory)
 END_TEST
 
 /* A peer that sees only the next, incomplete generation must still learn that the previous one was
- * complete. Fails without keep_as_complete() or keep_older_status(). */
+ * complete. Fails without keep_as_complete() or keep_older(). */
 START_TEST(the_newest_complete_status_is_not_lost)
 {
     struct wire_node_status complete = make_status(2, 6, 5, true),
@@ -339,8 +339,8 @@ START_TEST(local_assignments_received_from_peers)
     ck_assert_int_eq(change.persists[0].table, EFFECT_TABLE_ASSIGNMENT);
     ck_verdict(assignment_arrives(1, 100, assignment.seq, false), STORE_DUPLICATE);
     ck_verdict(assignment_arrives(1, 99, 5, false), STORE_STALE);
-    /* An unknown assignment, and one that is newer than ours. Fails if foreign_own() stores
-     * them. */
+    /* An unknown assignment, and one that is newer than ours. Fails if incoming_foreign_own()
+     * stores them. */
     struct wire_assignment unknown = make_assignment(1, 99, 50, 2, 9, 1);
     ck_verdict(store_put_assignment(store, at_ms(0), &unknown, STORE_REMOTE, &change),
                STORE_FOREIGN_OWN);

@@ -100,8 +100,8 @@ START_TEST(an_older_object_is_answered_with_the_deletion)
 }
 END_TEST
 
-/* A tombstone older than a day is not in the digest, but still deletes. Fails if take_summaries()
- * ignores records outside the digest. */
+/* A tombstone older than a day is not in the digest, but still deletes. Fails if
+ * compare_summaries() ignores records outside the digest. */
 START_TEST(old_tombstones_still_delete)
 {
     uint64_t day = 25 * HOUR_MS;
@@ -244,7 +244,7 @@ START_TEST(two_halves_converge)
 END_TEST
 
 /* A peer at its limit does not make the other resend the same records forever. Fails if
- * `news_count` is ignored. */
+ * `updates_count` is ignored. */
 START_TEST(a_full_peer_ends_the_exchange)
 {
     struct store *full = make_store_with((struct store_config){.node = 9, .objects_max = 100});
