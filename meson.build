@@ -14,24 +14,24 @@ add_project_arguments(cc.get_supported_arguments([
   '-Wwrite-strings', '-Wimplicit-fallthrough', '-Wno-format-truncation', '-Wold-style-definition',
   '-fno-common']), language: 'c')
 
-# Hardening, after the OpenSSF Compiler Options Hardening Guide. scripts/check-hardening verifies it in the release binary.
+# Hardening flags from the OpenSSF Compiler Options Hardening Guide. scripts/check-hardening checks the release binary.
 add_project_arguments(cc.get_supported_arguments([
   '-fstack-protector-strong', '-fstack-clash-protection', '-fcf-protection=full', '-mbranch-protection=standard']),
   language: 'c')
 add_project_link_arguments('-Wl,-z,relro,-z,now,-z,noexecstack', language: 'c')
-if get_option('optimization') != '0' and get_option('b_sanitize') == 'none' # fortified calls bypass ASan's interceptors
+if get_option('optimization') != '0' and get_option('b_sanitize') == 'none' # Fortified calls bypass ASan's interceptors.
   add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=3', language: 'c')
 endif
-if get_option('fuzz') # the fuzzer is blind in code that is not instrumented; build with -Db_sanitize=address,undefined
+if get_option('fuzz') # libFuzzer needs coverage from all code. Combine with -Db_sanitize=address,undefined.
   add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
 endif
-# Modules that talk to Linux (everything above the brain) add this; the brain stays plain C17.
+# For modules that use Linux APIs. The core is plain C17.
 gnu_source = ['-D_GNU_SOURCE']
 
-# Tests spend most of their time in the core, which sanitizers without any optimisation make very slow.
+# Tests spend most of their time in the core, which is very slow with sanitizers and no optimization.
 core_args = get_option('optimization') == '0' and get_option('b_sanitize') != 'none' ? ['-Og'] : []
 
-# Third-party libraries, each with its reason in docs/development/dependencies.md.
+# Third-party libraries. docs/development/dependencies.md explains why each one is needed.
 sodium_dep = dependency('libsodium', static: static_exe)
 msgpack_dep = dependency('msgpack', static: static_exe)
 yaml_dep = dependency('yaml-0.1', static: static_exe)

@@ -1,4 +1,4 @@
-# Check ends a test after 4 s by the clock, which a busy machine takes for what a quiet one does in one.
+# Check's default timeout of 4 s is wall-clock time, which is too short on a busy host.
 add_test_setup('patient', is_default: true, env: ['CK_TIMEOUT_MULTIPLIER=5'])
 
 # The unit tests mirror src/.

@@ -1,4 +1,4 @@
-# shoal, the one executable. Its parts are a library, so that tests/cmd can use them.
+# The shoal executable. Everything except main() is in a library, so that tests/cmd can link it.
 cmd_inc = include_directories('.')
 cmd_deps = [base_dep, seal_dep, transport_dep, runtime_dep, ingress_dep, network_dep, build_dep, agent_dep, cli_dep, sim_dep, uv_dep]
 cmd_args = gnu_source + ['-DSHOAL_VERSION="@0@"'.format(meson.project_version())]

@@ -1,17 +1,17 @@
-# Each harness: a test that replays its corpus, and with -Dfuzz=true (clang) a libFuzzer binary fuzz_<name>, such as
+# Each harness has a test that replays its corpus. With clang and -Dfuzz=true, it also has a libFuzzer binary, fuzz_<name>:
 #   CC=clang meson setup build-fuzz -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false
 #   fuzz_wire -max_total_time=60 -max_len=65536 NEW_INPUTS_DIR tests/fuzz/corpus/wire
 objects_link_args = []
 foreach function : ['pvc_read', 'configs_write', 'api_port_authority', 'image_store_find', 'image_store_has', 'image_store_pin',
                     'host_capacity', 'nfs_servers_find', 'nft_commit', 'podnet_is_port_held', 'runtime_choose_users',
                     'uv_queue_work', 'uv_timer_start']
-  objects_link_args += '-Wl,--wrap=' + function # objects_node.c has the replacements
+  objects_link_args += '-Wl,--wrap=' + function # objects_node.c defines the replacements.
 endforeach
 objects_dep = declare_dependency(sources: files('objects_mutate.c', 'objects_node.c', 'objects_values.c'),
   include_directories: include_directories('../../src/agent', '../../src/ingress'), link_args: objects_link_args,
   dependencies: [api_test_dep, agent_dep, transport_dep, disk_dep, runtime_dep, image_dep, registry_dep, network_dep, device_dep, ingress_dep,
                  dns_dep, http1_dep, routing_dep, service_values_dep, nl_dep])
-# name, dependencies, C arguments
+# Each row is: name, dependencies, C arguments.
 fuzz_harnesses = [
   ['wire', [wire_dep], []],
   ['manifest', [model_dep], []],

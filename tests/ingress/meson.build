@@ -1,4 +1,4 @@
-# The real program, as the keeper starts it.
+# These tests start the real ingress proxy in the same way as the shim.
 python = import('python').find_installation()
 foreach name : ['api_proxy', 'http', 'memory', 'names']
   test('ingress/' + name, python, args: [files('test_' + name + '.py'), shoal_exe], suite: 'integration', timeout: 120,

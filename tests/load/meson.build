@@ -1,4 +1,4 @@
-# What makes load that the shipped binary cannot: see scripts/bench state.
+# An agent with fake pods, which generates the load for `scripts/bench state`.
 executable('shoal-load', 'pods.c', files('../../src/cmd/main.c'), include_directories: include_directories('../../src', '../../src/agent', '../../src/core/controllers'),
   dependencies: [cmd_dep, api_dep, controllers_dep, disk_dep, image_dep, placement_dep, network_dep, model_dep, store_dep, wire_dep],
   c_args: cmd_args, link_args: ['-Wl,--wrap=workload_reconcile', '-Wl,--wrap=podnet_open', '-Wl,--wrap=podnet_gateway', '-Wl,--wrap=podnet_key',

@@ -31,6 +31,6 @@ foreach name, suite : {
   test('model/' + name, executable('test_model_' + name, 'test_' + name + '.c', dependencies: model_test_dep),
     suite: suite, timeout: 120)
 endforeach
-# Debian's interpreter, because python3-protobuf is installed for it.
+# Uses Debian's interpreter, because python3-protobuf is installed for it.
 test('model/protobuf-differential', find_program('/usr/bin/python3'), suite: 'property', timeout: 120,
   args: ['-B', files('protobuf_differential.py'), executable('decode_bodies', 'decode_bodies.c', dependencies: model_test_dep)])

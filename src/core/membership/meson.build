@@ -29,5 +29,5 @@ membership_lib = static_library('membership', files(
   include_directories: membership_inc, dependencies: [base_dep, effect_dep, wire_dep, seal_values_dep], c_args: core_args)
 membership_dep = declare_dependency(link_with: membership_lib, include_directories: membership_inc,
   dependencies: [base_dep, wire_dep, seal_values_dep])
-# For tests of the parts.
+# Exposes the internal headers to tests.
 membership_private_dep = declare_dependency(include_directories: include_directories('.'), dependencies: membership_dep)

@@ -22,5 +22,5 @@ service_lib = static_library('service',
   include_directories: service_inc, dependencies: [base_dep, effect_dep, wire_dep, model_dep, store_dep])
 service_dep = declare_dependency(link_with: service_lib, include_directories: service_inc,
   dependencies: [base_dep, effect_dep, wire_dep, model_dep, store_dep])
-# What shells see: the values, not how they are made.
+# Provides the public headers without the library, for code outside the core that only reads the results.
 service_values_dep = declare_dependency(include_directories: service_inc, dependencies: [base_dep, model_dep])

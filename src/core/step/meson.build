@@ -35,6 +35,6 @@ step_lib = static_library('step', files(
   ),
   include_directories: shoal_inc,
   dependencies: [base_dep, effect_dep, wire_dep, model_dep, seal_values_dep, membership_dep, gossip_dep, store_dep, register_dep, service_dep, controllers_dep], c_args: core_args)
-# Shells see the brain's public header, the values of service, and layers 0 and 1; the core's modules are only linked.
+# Users of the core get its public header and the types that it refers to. Other core modules are linked but not exposed.
 step_dep = declare_dependency(link_with: step_lib, include_directories: shoal_inc,
   dependencies: [base_dep, effect_dep, wire_dep, model_dep, seal_values_dep, service_values_dep])

@@ -16,6 +16,6 @@ seal_lib = static_library('seal',
     'verdict.c',
   ),
   include_directories: seal_inc, dependencies: [base_dep, sodium_dep])
-# The pure core sees the values (seal/signer.h) and links nothing of it.
+# Provides the headers without the library, because the core needs only the types in seal/signer.h.
 seal_values_dep = declare_dependency(include_directories: seal_inc, dependencies: [base_dep])
 seal_dep = declare_dependency(link_with: seal_lib, include_directories: seal_inc, dependencies: [base_dep, sodium_dep])

@@ -1,7 +1,7 @@
 subdir('include/wire')
 wire_inc = include_directories('include')
 wire_private_inc = include_directories('.')
-# What generated code stands on; apart, so that tests can put other messages on it.
+# Support code for the generated codecs. It is a separate library, so that tests can use it with another schema.
 wire_runtime_lib = static_library('wire_runtime', files(
     'codec.c',
     'dump.c',

@@ -1,5 +1,5 @@
 http_inc = include_directories('include')
-# Machines without CA roots of their own use those of the build machine.
+# Embeds the build host's CA certificates, for hosts that have none.
 http_roots = custom_target('http_roots', input: get_option('ca_bundle'), output: 'roots.c',
   command: [files('../../../scripts/embed-roots'), '@INPUT@', '@OUTPUT@'])
 http_lib = static_library('http',
@@ -16,5 +16,5 @@ http_lib = static_library('http',
   c_args: gnu_source + ['-DSHOAL_VERSION="@0@"'.format(meson.project_version())])
 http_dep = declare_dependency(link_with: http_lib, include_directories: http_inc,
   dependencies: [base_dep, http1_dep, ssl_dep, crypto_dep, zlib_dep, cares_dep])
-# The internal headers, for tests.
+# Exposes the internal headers to tests.
 http_private_dep = declare_dependency(include_directories: '.')

@@ -44,5 +44,5 @@ image_lib = static_library('image',
   dependencies: [base_dep, dirtree_dep, tar_dep, jansson_dep, archive_dep, crypto_dep, zlib_dep, zstd_dep, dependency('threads')])
 image_dep = declare_dependency(link_with: image_lib, include_directories: image_inc,
   dependencies: [base_dep, jansson_dep, archive_dep, crypto_dep, zlib_dep, zstd_dep])
-# The internal headers, for tests and the fuzz harness.
+# Exposes the internal headers to tests and the fuzz harness.
 image_private_dep = declare_dependency(include_directories: '.')

@@ -1,6 +1,6 @@
 runtime_inc = include_directories('include')
 
-# The pause process: no libc, no sanitizer, a few hundred bytes; embedded as an array.
+# The pause program is built without libc or sanitizers, and is embedded as an array of a few hundred bytes.
 pause_exe = executable('pause', 'child/pause.c',
   c_args: (get_option('fuzz') ? ['-fno-sanitize=fuzzer-no-link'] : []) + ['-Os', '-ffreestanding', '-fno-stack-protector', '-fno-asynchronous-unwind-tables', '-fno-pic'],
   link_args: ['-nostdlib', '-static', '-no-pie', '-s', '-Wl,--build-id=none', '-Wl,-z,norelro', '-Wl,-z,noexecstack',
@@ -123,5 +123,5 @@ runtime_lib = static_library('runtime',
   dependencies: [base_dep, wire_dep, dirtree_dep, tar_dep, http1_dep, tls_dep, uv_dep, msgpack_dep, cgroup_dep, seccomp_dep, cap_dep, jansson_dep])
 runtime_dep = declare_dependency(link_with: runtime_lib, include_directories: runtime_inc,
   dependencies: [base_dep, uv_dep, msgpack_dep, cgroup_dep, seccomp_dep, cap_dep, jansson_dep])
-# The internal headers, for the fuzz harness.
+# Exposes the internal headers to the fuzz harness.
 runtime_private_dep = declare_dependency(include_directories: '.')

@@ -1,4 +1,4 @@
-# One table of all types for the tests that go through all of them.
+# Generates a table of all wire types, for tests that iterate over them.
 wire_types = custom_target('wire_types',
   input: wire_schemas,
   output: 'wire_types.c',
@@ -14,7 +14,7 @@ test('format/wire/codec', executable('test_wire_codec', 'test_codec.c', dependen
 test('format/wire/property', executable('test_wire_property', 'test_property.c', dependencies: wire_test_dep),
   suite: 'property', timeout: 120)
 
-# The vectors against the C codec, against an independent decoder, and against what proto/ says now.
+# Checks the golden vectors against the C codec, an independent decoder, and the current schemas in proto/.
 golden_files = run_command('sh', '-c', 'ls "$1"/*.txt', 'sh', meson.current_source_dir() / 'golden',
   check: true).stdout().strip().split('\n')
 test('format/wire/golden', executable('test_wire_golden', 'test_golden.c', dependencies: wire_test_dep),
@@ -26,7 +26,7 @@ test('format/wire/golden-verify', generate_wire, args: ['--golden', '--verify'],
 test('format/wire/schema', python, args: [files('test_schema.py')], suite: 'unit', timeout: 60,
   env: {'PYTHONDONTWRITEBYTECODE': '1'})
 
-# The same laws for a schema that uses every feature of the language.
+# Runs the same tests on a schema that uses every feature of the schema language.
 subdir('features/wire')
 features_lib = static_library('wire_features', features_messages, features_types, files('random.c'),
   include_directories: [include_directories('features', '.'), wire_inc, wire_private_inc],

@@ -1,6 +1,6 @@
 image_test_deps = [image_dep, image_private_dep, dirtree_dep, crypto_dep, check_dep]
 image_fixture = static_library('image_fixture', 'image_fixture.c', dependencies: image_test_deps, c_args: gnu_source)
-# name, suite: those that mount or trace a process of their own are 'integration'
+# Each row is: name, suite. Tests that mount file systems, trace processes or run other tools are integration tests.
 foreach row : [['reference', 'unit'], ['decompress', 'unit'], ['layer', 'unit'], ['load', 'unit'], ['pack', 'unit'], ['pull', 'unit'], ['hostile', 'unit'],
                ['store', 'unit'], ['user', 'unit'], ['crash', 'integration'], ['full', 'integration'],
                ['overlay', 'integration'], ['tools', 'integration']]

@@ -11,7 +11,7 @@ test('runtime_codec', executable('runtime_codec', 'test_codec.c', runtime_codecs
   c_args: runtime_test_args + ['-DVECTORS_PATH="' + meson.current_source_dir() / 'codec_vectors.txt' + '"'],
   include_directories: runtime_test_inc, dependencies: runtime_test_deps), suite: 'unit')
 
-# What runs in a container that is looked at from inside: static, without sanitizers.
+# Inspects a container from the inside, so it is linked statically and without sanitizers.
 reach_exe = executable('reach', 'reach.c', c_args: gnu_source, link_args: ['-static'],
   override_options: ['b_sanitize=none', 'b_coverage=false'])
 

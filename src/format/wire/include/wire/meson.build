@@ -1,5 +1,5 @@
-# The generated header stands here in the build tree, so that it is included as "wire/wire_messages.h". A schema
-# file that is new in proto/ is named here.
+# The header is generated in this directory, so that it can be included as "wire/wire_messages.h".
+# Add new schema files from proto/ to this list.
 wire_schemas = files(
   '../../../../../proto/gossip.toml',
 )

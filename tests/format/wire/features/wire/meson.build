@@ -1,4 +1,4 @@
-# Another "wire/wire_messages.h", for the programs that come before the real one in their include path.
+# Generates a second "wire/wire_messages.h". The feature tests put it before the real one in their include path.
 features_messages = custom_target('features_messages',
   input: '../features.toml',
   output: ['wire_messages.h', 'wire_messages.c'],
