@@ -81,7 +81,7 @@ static void check_runs(const struct model_object *object)
     int result = podspec_translate(podspec, &place, &error);
     ck_assert_msg(result == 0, "not translated: %s\n%.3000s", error.message, object->canonical);
     result = runtime_pod_validate(&podspec->pod, &error);
-    ck_assert_msg(result == 0, "the runtime refuses: %s\n%.3000s", error.message,
+    ck_assert_msg(result == 0, "the runtime rejects it: %s\n%.3000s", error.message,
                   object->canonical);
     check_codec(&podspec->pod, object->canonical);
     podspec_free(podspec);

@@ -56,7 +56,7 @@ void take_response(struct rig_connection *connection, struct response *ret_respo
     size_t body_bytes = length_of(ret_response->head, &chunked);
     if (chunked) {
         body_bytes = join_chunks(text + head_bytes, size_bytes - head_bytes, &body);
-        ck_assert_msg(body_bytes > 0, "the last chunk has not come");
+        ck_assert_msg(body_bytes > 0, "the last chunk is missing");
     } else {
         ck_assert_uint_ge(size_bytes - head_bytes, body_bytes);
         buf_append(&body, text + head_bytes, body_bytes);

@@ -1,3 +1,4 @@
+/* Tests CIDR parsing and containment. */
 #include <check.h>
 #include <stdlib.h>
 

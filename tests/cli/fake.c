@@ -69,7 +69,7 @@ static void put_response(struct connection *connection, const struct fake_exchan
 static const struct fake_exchange *next_exchange(const struct connection *connection)
 {
     const char *request = buf_text(&connection->request);
-    ck_assert_msg(agent.next < agent.script_count, "the agent was asked once more: %s", request);
+    ck_assert_msg(agent.next < agent.script_count, "unexpected request: %s", request);
     const struct fake_exchange *exchange = &agent.script[agent.next++];
     if (exchange->request != NULL)
         ck_assert_str_eq(request, exchange->request);

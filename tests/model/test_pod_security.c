@@ -164,7 +164,7 @@ static void check_row(const struct row *row)
                                                 .minor = row->minor > 0 ? row->minor : UINT32_MAX};
     struct model_issues issues = {.items = NULL};
     size_t count = model_pod_security_check(bytes_of(pod), &security, false, &issues);
-    ck_assert_msg(count == (row->rule != NULL), "%zu complaints about %s, first: %s", count, pod,
+    ck_assert_msg(count == (row->rule != NULL), "%zu issues for %s, first: %s", count, pod,
                   count > 0 ? issues.items[0].message : "");
     if (row->rule != NULL) {
         ck_assert_str_eq(issues.items[0].path, row->path);

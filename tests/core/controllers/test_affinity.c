@@ -7,9 +7,8 @@
 
 #define HOST "\"topologyKey\":\"kubernetes.io/hostname\""
 #define ZONE "\"topologyKey\":\"topology.kubernetes.io/zone\""
-#define ALL                                                                                        \
-    "\"labelSelector\":{\"matchLabels\":{\"app\":\"w\"}}" /* Matches every workload here.          \
-                                                           */
+/* Matches every workload here. */
+#define ALL "\"labelSelector\":{\"matchLabels\":{\"app\":\"w\"}}"
 #define REQUIRE(kind, term)                                                                        \
     "\"affinity\":{\"" kind "\":{\"requiredDuringSchedulingIgnoredDuringExecution\":[{" term "}]}" \
     "},"

@@ -281,7 +281,7 @@ static void deliver_all(struct group *group)
         if (group->queue_count == 0)
             return;
     }
-    ck_abort_msg("messages without end");
+    ck_abort_msg("messages never stop");
 }
 
 void group_reset(struct group *group, uint32_t index)

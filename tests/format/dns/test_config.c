@@ -1,3 +1,4 @@
+/* Tests the parsing of resolv.conf. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>

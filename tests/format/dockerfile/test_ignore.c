@@ -1,3 +1,4 @@
+/* Tests .dockerignore patterns. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,3 +1,4 @@
+/* Tests Dockerfile parsing and its error messages. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,3 +1,4 @@
+/* Tests the sealing of values at rest. */
 #include "seal/at_rest.h"
 
 #include "seal_fixture.h"

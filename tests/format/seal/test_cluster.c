@@ -1,3 +1,4 @@
+/* Tests the installation, use and removal of cluster keys. */
 #include "seal_fixture.h"
 
 START_TEST(keys_are_installed_used_and_removed)

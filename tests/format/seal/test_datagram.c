@@ -1,3 +1,4 @@
+/* Tests the sealing and authentication of datagrams. */
 #include "seal/datagram.h"
 
 #include "seal_fixture.h"

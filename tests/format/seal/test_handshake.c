@@ -1,3 +1,4 @@
+/* Tests the handshake that opens a sealed stream. */
 #include "handshake_fixture.h"
 
 static struct pair pair;

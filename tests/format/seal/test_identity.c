@@ -1,3 +1,4 @@
+/* Tests node identities, signatures and boot nonces. */
 #include "seal_fixture.h"
 
 START_TEST(a_seed_determines_the_identity)

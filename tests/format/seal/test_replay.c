@@ -1,3 +1,4 @@
+/* Tests the replay window for datagrams. */
 #include "base/prng.h"
 #include "seal/datagram.h"
 #include "seal_fixture.h"

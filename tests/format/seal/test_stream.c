@@ -1,3 +1,4 @@
+/* Tests the framing and authentication of sealed streams. */
 #include "seal/stream.h"
 
 #include "handshake_fixture.h"

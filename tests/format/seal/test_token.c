@@ -1,3 +1,4 @@
+/* Tests the formats of join tokens and key files. */
 #include "seal_fixture.h"
 
 static void make_token(char text[static SEAL_TOKEN_TEXT_BYTES_MAX])

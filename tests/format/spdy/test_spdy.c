@@ -1,3 +1,4 @@
+/* Tests the SPDY frame parser. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,3 +1,4 @@
+/* Tests the WebSocket handshake and framing (RFC 6455). */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>

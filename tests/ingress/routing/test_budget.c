@@ -1,3 +1,4 @@
+/* Tests which connections the proxy closes when it exceeds its budget. */
 #include <check.h>
 #include <stdlib.h>
 

@@ -1,3 +1,4 @@
+/* Tests commits, reads, locking and backups of the state database. */
 #include <fcntl.h>
 #include <pthread.h>
 

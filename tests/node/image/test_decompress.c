@@ -1,3 +1,4 @@
+/* Tests the decompression of layers, including its limits. */
 #include <sys/mman.h>
 #include <unistd.h>
 #include <zlib.h>

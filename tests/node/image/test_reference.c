@@ -1,3 +1,4 @@
+/* Tests the parsing and normalization of image references. */
 #include "image_fixture.h"
 
 #define HEX "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"

@@ -37,7 +37,7 @@ static bool reconcile_all(struct podnet *podnet)
         ck_assert_msg(podnet_reconcile(podnet, &changes, &error) == 0, "%s", error.message);
         repaired |= changes.repaired;
     }
-    ck_assert_msg(!has_changes(podnet), "it hears itself for ever");
+    ck_assert_msg(!has_changes(podnet), "its own changes trigger endless repairs");
     return repaired;
 }
 
@@ -76,7 +76,7 @@ START_TEST(removed_state_is_restored)
     netns_attach(network, pod, 2, ports, 1, &pod_address);
     netns_listen(pod, &pod_address, SOCK_STREAM, 80);
     netns_listen(world, &world_address, SOCK_STREAM, 80);
-    ck_assert_msg(!reconcile_all(network), "what it does itself is no damage");
+    ck_assert_msg(!reconcile_all(network), "its own changes must not count as damage");
     strike(disruptions[_i]);
     (void)reconcile_all(network);
     ck_assert_int_eq(netns_connect(node, &pod_address, 80), 0);
@@ -109,7 +109,7 @@ START_TEST(a_large_table_is_restored_once)
                                                 .backends = backends,
                                                 .backends_count = BACKENDS_COUNT};
     ck_assert_int_eq(podnet_set_frontends(network, &owner, 1, &error), 0);
-    ck_assert_msg(!reconcile_all(network), "what it does itself is no damage");
+    ck_assert_msg(!reconcile_all(network), "its own changes must not count as damage");
     ck_assert_int_eq(system("nft delete table ip shoal0-services"), 0);
     ck_assert(reconcile_all(network));
     podnet_close(network);

@@ -48,7 +48,7 @@ static inline uint32_t bpf_run(const struct sock_filter *program, size_t count,
             at += bpf_jumps(step->code, accumulator, step->k) ? step->jt : step->jf;
         }
     }
-    ck_abort_msg("ran off its end");
+    ck_abort_msg("the filter has no return");
 }
 
 #endif

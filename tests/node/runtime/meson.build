@@ -7,7 +7,7 @@ foreach name : ['device_rules', 'disk', 'grpc_health', 'policy', 'root_path', 's
     include_directories: runtime_test_inc, dependencies: runtime_test_deps), suite: 'unit')
 endforeach
 
-test('runtime_codec', executable('runtime_codec', 'test_codec.c', runtime_codecs[0],
+test('node/runtime/codec', executable('test_runtime_codec', 'test_codec.c', runtime_codecs[0],
   c_args: runtime_test_args + ['-DVECTORS_PATH="' + meson.current_source_dir() / 'codec_vectors.txt' + '"'],
   include_directories: runtime_test_inc, dependencies: runtime_test_deps), suite: 'unit')
 
@@ -15,7 +15,8 @@ test('runtime_codec', executable('runtime_codec', 'test_codec.c', runtime_codecs
 reach_exe = executable('reach', 'reach.c', c_args: gnu_source, link_args: ['-static'],
   override_options: ['b_sanitize=none', 'b_coverage=false'])
 
-# Root, namespaces, cgroups; each also runs alone in a virtual machine: tests/vm/boot build/tests/node/runtime/runtime_run
+# These tests need root, namespaces and cgroups. Each can also run in a virtual machine:
+#   tests/vm/boot build-sanitize/tests/node/runtime/test_runtime_run
 reach_args = ['-DREACH_PROGRAM="' + reach_exe.full_path() + '"']
 foreach name : ['attach', 'exec', 'failures', 'lifecycle', 'localhost_profile', 'logs', 'network', 'run', 'security', 'user_namespaces', 'volumes']
   test('node/runtime/' + name, executable('test_runtime_' + name, 'test_' + name + '.c', 'rig.c',

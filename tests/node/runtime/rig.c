@@ -396,8 +396,8 @@ void rig_wait(struct rig *rig, bool (*holds)(struct rig *rig, void *user), void 
     uv_update_time(&rig->loop);
     uint64_t end_ms = uv_now(&rig->loop) + RIG_WAIT_MS;
     while (!holds(rig, user)) {
-        ck_assert_msg(uv_now(&rig->loop) < end_ms, "waited in vain for: %s; last problem: %s", what,
-                      rig->problem);
+        ck_assert_msg(uv_now(&rig->loop) < end_ms, "timed out waiting for %s; last problem: %s",
+                      what, rig->problem);
         uv_run(&rig->loop, UV_RUN_ONCE);
     }
     uv_close((uv_handle_t *)&tick, NULL);

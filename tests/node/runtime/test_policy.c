@@ -134,9 +134,8 @@ END_TEST
 /* ---- capabilities */
 
 #define BIT(n) (UINT64_C(1) << (n))
-#define DEFAULT_CAPS                                                                               \
-    UINT64_C(0xa80425fb) /* From `docker run alpine grep Cap /proc/self/status`.                   \
-                          */
+/* From `docker run alpine grep Cap /proc/self/status`. */
+#define DEFAULT_CAPS UINT64_C(0xa80425fb)
 
 static const struct {
     const char *add;

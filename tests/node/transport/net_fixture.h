@@ -235,7 +235,7 @@ static inline void fixture_on_tick(uv_timer_t *timer)
 {
     (void)timer;
     if (uv_now(&fixture_loop) >= fixture_deadline_ms)
-        ck_abort_msg("waited too long");
+        ck_abort_msg("timed out");
 }
 
 /* Runs the loop until `condition` holds. Fails the test after PATIENCE_MS. */

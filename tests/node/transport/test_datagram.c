@@ -1,3 +1,4 @@
+/* Tests sealed datagrams over loopback sockets. */
 #include "net_fixture.h"
 
 static struct node alice;

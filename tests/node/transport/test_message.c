@@ -1,3 +1,4 @@
+/* Tests stream messages, including connection limits and protocol violations. */
 #include "rogue.h"
 
 static struct node alice;

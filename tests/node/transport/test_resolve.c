@@ -1,3 +1,4 @@
+/* Tests address resolution that needs no DNS server. */
 #include "transport/resolve.h"
 
 #include "net_fixture.h"

@@ -1,3 +1,4 @@
+/* Tests the reading and writing of token and key files. */
 #include <sys/stat.h>
 
 #include "net_fixture.h"

@@ -1,3 +1,4 @@
+/* Tests tunnels, including backpressure and half-close. */
 #include "net_fixture.h"
 
 #define ECHO_BYTES  ((size_t)64 << 20)
