@@ -4,9 +4,10 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "codecs.h"
 #include "generate.h"
 #include "model/schema/schema.h"
-#include "pod/pod_codec.h"
+#include "pod/pod_store.h"
 #include "pods/podspec.h"
 
 #define DOCUMENTS_COUNT 800
@@ -36,9 +37,9 @@ static void check_codec(const struct runtime_pod *pod, const char *canonical)
     struct runtime_pod decoded;
     buf_init(&encoded, RUNTIME_POD_BYTES_MAX);
     arena_init(&arena, 0);
-    pod_encode(pod, &encoded);
+    runtime_pod_encode(pod, &encoded);
     ck_assert_msg(!encoded.overflowed, "larger than a pod may be: %.3000s", canonical);
-    int result = pod_decode(encoded.data, encoded.size_bytes, &arena, &decoded, &error);
+    int result = pod_spec_decode(&encoded, &arena, &decoded, &error);
     ck_assert_msg(result == 0, "not read back: %s\n%.3000s", error.message, canonical);
     arena_fini(&arena);
     buf_fini(&encoded);
