@@ -1,22 +1,5 @@
 # shellcheck shell=bash
-# Builds what the chaos test runs: the two versions of Shoal, and an image with PostgreSQL.
-
-chaos_old_commit=8adcbce
-
-# chaos_build_old: prints the build directory of the version that the cluster starts with.
-chaos_build_old() {
-    local tree=$SHOAL_CACHE/shoal-$chaos_old_commit
-    if [[ ! -f $tree/meson.build ]]; then
-        rm -rf -- "$tree.partial"
-        mkdir -p "$tree.partial"
-        git -c safe.directory='*' -C "$SHOAL_ROOT" archive "$chaos_old_commit" | tar -x -C "$tree.partial" ||
-            die "commit $chaos_old_commit is not in this checkout: run 'git fetch --unshallow', or set SHOAL_BUILD_OLD"
-        mv -- "$tree.partial" "$tree"
-    fi
-    "$tree/scripts/deps" build >&2 || return # that version needs libraries that this one does not
-    SHOAL_ROOT=$tree SHOAL_BUILD_RELEASE=$tree/build-release build_release >&2 || return
-    printf '%s' "$tree/build-release"
-}
+# Builds what the chaos test runs: Shoal with an adjustable clock, and an image with PostgreSQL.
 
 # chaos_link BUILD_DIRECTORY OUTPUT: links the objects of a release build again, with an adjustable wall clock.
 chaos_link() {
