@@ -33,7 +33,7 @@ core_args = get_option('optimization') == '0' and get_option('b_sanitize') != 'n
 
 # Third-party libraries. docs/development/dependencies.md explains why each one is needed.
 sodium_dep = dependency('libsodium', static: static_exe)
-msgpack_dep = dependency('msgpack', static: static_exe)
+msgpack_dep = dependency('msgpack', 'msgpack-c', static: static_exe)
 yaml_dep = dependency('yaml-0.1', static: static_exe)
 jansson_dep = dependency('jansson', static: static_exe)
 uv_dep = dependency(static_exe ? 'libuv-static' : 'libuv', static: static_exe)
@@ -44,7 +44,8 @@ nghttp2_dep = dependency('libnghttp2', static: static_exe)
 seccomp_dep = dependency('libseccomp', static: static_exe)
 cap_dep = dependency('libcap', static: static_exe)
 cgroup_dep = dependency('libcgroup', static: static_exe)
-cares_dep = dependency('libcares', static: static_exe)
+# Debian 12's c-ares lacks the replacements for the functions that newer versions deprecate.
+cares_dep = declare_dependency(dependencies: dependency('libcares', static: static_exe), compile_args: '-DCARES_NO_DEPRECATED')
 nl_dep = [dependency('libnl-route-3.0', static: static_exe), dependency('libnl-genl-3.0', static: static_exe), dependency('libnl-3.0', static: static_exe)]
 zlib_dep = dependency('zlib', static: static_exe)
 zstd_dep = dependency('libzstd', static: static_exe)
