@@ -7,11 +7,6 @@
 #include "server/route.h"
 #include "set_aside.h"
 
-static struct core *core_of(struct api *api)
-{
-    return api->host.core;
-}
-
 /* Controller-managed objects are recreated when their owner is restored. */
 static bool is_restorable(const struct model_key *key)
 {
@@ -31,7 +26,7 @@ static bool add_item(void *context, const struct core_object *object)
 void set_aside_list(struct api_connection *connection)
 {
     json_t *items = json_array();
-    core_each_set_aside(core_of(connection->api), add_item, items);
+    core_each_set_aside(connection->api->host.core, add_item, items);
     respond_json(connection, 200, json_pack("{s:s, s:o}", "kind", "SetAsideList", "items", items));
 }
 

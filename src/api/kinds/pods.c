@@ -67,7 +67,6 @@ static json_t *spec_of_assignment(const struct wire_assignment *assignment)
 static const json_t *version_of(struct pod_listing *listing,
                                 const struct wire_assignment *assignment)
 {
-    const struct api_host *host = &listing->api->host;
     char hash[17];
     if (memcmp(listing->workload_uid, assignment->slot.workload_uid,
                sizeof(listing->workload_uid)) != 0)
@@ -75,7 +74,7 @@ static const json_t *version_of(struct pod_listing *listing,
     memcpy(listing->workload_uid, assignment->slot.workload_uid, sizeof(listing->workload_uid));
     (void)snprintf(hash, sizeof(hash), "%016" PRIx64, assignment->template_hash);
     if (json_object_get(listing->versions, hash) == NULL) {
-        struct bytes body = core_assignment_body(host->core, assignment);
+        struct bytes body = core_assignment_body(listing->api->host.core, assignment);
         json_t *json = body.size_bytes > 0 ? model_stored_parse(body.data, body.size_bytes) : NULL;
         (void)json_object_set_new(listing->versions, hash, json != NULL ? json : json_null());
     }

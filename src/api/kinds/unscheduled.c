@@ -60,7 +60,6 @@ bool unscheduled_reason(const json_t *status, char ret_reason[static UNSCHEDULED
 
 void unscheduled_warn(struct api_connection *connection, const char *namespace_name)
 {
-    const struct api_host *host = &connection->api->host;
     struct search search = {.connection = connection};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
@@ -68,6 +67,6 @@ void unscheduled_warn(struct api_connection *connection, const char *namespace_n
         (void)model_key_prefix(search.kind, namespace_name[0] != '\0' ? namespace_name : NULL,
                                prefix);
         if (model_kind_is_workload(search.kind))
-            core_each_object(host->core, prefix, visit, &search);
+            core_each_object(connection->api->host.core, prefix, visit, &search);
     }
 }

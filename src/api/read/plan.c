@@ -4,7 +4,6 @@
 
 void plan_handle(struct api_connection *connection, const struct resource_path *path)
 {
-    const struct api_host *host = &connection->api->host;
     struct model_object object;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     json_t *json = body_document(connection);
@@ -15,7 +14,8 @@ void plan_handle(struct api_connection *connection, const struct resource_path *
         const struct bytes body = {(const uint8_t *)object.canonical, object.size_bytes};
         respond_json(connection, 200,
                      json_pack("{s:s, s:o}", "kind", "Plan", "pods",
-                               core_plan(host->core, model_key_format(&object.key, key), body)));
+                               core_plan(connection->api->host.core,
+                                         model_key_format(&object.key, key), body)));
         model_object_fini(&object);
     }
     json_decref(json);

@@ -6,10 +6,9 @@ static void respond_placement(struct api_connection *connection,
                               const uint8_t workload_uid[static 16],
                               const struct wire_assignment *pod)
 {
-    const struct api_host *host = &connection->api->host;
     respond_json(connection, 200,
                  json_pack("{s:s, s:o}", "kind", "Placement", "slots",
-                           core_explain(host->core, workload_uid, pod)));
+                           core_explain(connection->api->host.core, workload_uid, pod)));
 }
 
 void why_handle(struct api_connection *connection, const struct resource_path *path)

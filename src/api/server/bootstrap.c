@@ -24,10 +24,9 @@ static bool is_about_node(const struct route *route)
 
 bool bootstrap_excludes(struct api_connection *connection)
 {
-    const struct api_host *host = &connection->api->host;
     const struct request *request = &connection->request;
     const struct route *route = request->route;
-    if (core_has_synchronized(host->core))
+    if (core_has_synchronized(connection->api->host.core))
         return false;
     if (request->method != HTTP1_GET)
         return route == NULL || route->handle != leave_handle;

@@ -246,9 +246,8 @@ static bool note_node(void *context, const struct core_member *member)
 
 void volumes_adopt(struct api_connection *connection)
 {
-    const struct api_host *host = &connection->api->host;
     struct node_search search = {.name = query(connection, "node")};
-    core_each_member(host->core, note_node, &search);
+    core_each_member(connection->api->host.core, note_node, &search);
     if (search.count == 0)
         respond_failure(connection, 404, "NotFound", NULL, "node \"%s\" is down or does not exist",
                         search.name);

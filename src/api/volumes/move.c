@@ -190,10 +190,9 @@ static bool match(void *context, const struct core_member *member)
 /* Returns the live node named in the request, or 0 after sending an error response. */
 static uint64_t find_target(struct api_connection *connection)
 {
-    const struct api_host *host = &connection->api->host;
     const char *node_name = request_query(&connection->request, "machine");
     struct search search = {.name = node_name != NULL ? node_name : ""};
-    core_each_member(host->core, match, &search);
+    core_each_member(connection->api->host.core, match, &search);
     if (search.found)
         return search.member.node;
     respond_failure(connection, 404, "NotFound", NULL, "node \"%s\" is down or does not exist",

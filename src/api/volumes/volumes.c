@@ -7,17 +7,13 @@
 #include "model/object/owner.h"
 #include "model/object/volume.h"
 
-static struct core *core_of(struct api *api)
-{
-    return api->host.core;
-}
-
 static bool find_binding(struct api *api, const struct core_object *pvc,
                          struct model_binding *ret_binding)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     struct core_object object;
-    return model_binding_key(pvc->key, pvc->uid, key) && core_object(core_of(api), key, &object) &&
+    return model_binding_key(pvc->key, pvc->uid, key) &&
+           core_object(api->host.core, key, &object) &&
            model_binding_read(object.body, ret_binding);
 }
 
@@ -38,7 +34,7 @@ bool pvc_choose(struct api_connection *connection, const struct resource_path *p
     struct model_binding binding;
     if (path->name == NULL ||
         !model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM, path->namespace_name, path->name) ||
-        !core_object(core_of(connection->api), model_key_format(&key, text), &pvc) ||
+        !core_object(connection->api->host.core, model_key_format(&key, text), &pvc) ||
         !find_binding(connection->api, &pvc, &binding) ||
         strcmp(field_text(json, "spec.volumeName"), binding.volume) != 0)
         return true;
@@ -57,7 +53,7 @@ static const char *node_name_of(struct api *api, const struct model_binding *bin
                                 char text[static 256])
 {
     struct core_member member;
-    bool is_known = core_member(core_of(api), binding->node, &member) && member.record != NULL;
+    bool is_known = core_member(api->host.core, binding->node, &member) && member.record != NULL;
     return is_known ? nodes_name(api, binding->node, text) : binding->node_name;
 }
 
@@ -96,7 +92,7 @@ static bool is_held(struct api *api, const char *volume)
 {
     struct holder_search search = {.volume = volume};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    core_each_object(core_of(api), model_key_prefix(&model_kind_volumebinding, NULL, prefix),
+    core_each_object(api->host.core, model_key_prefix(&model_kind_volumebinding, NULL, prefix),
                      note_holder, &search);
     return search.found;
 }
@@ -110,7 +106,7 @@ static bool has_pvc(struct api *api, const json_t *volume)
     return model_key_set(&key, MODEL_KIND_PERSISTENTVOLUMECLAIM,
                          field_text(volume, "spec.claimRef.namespace"),
                          field_text(volume, "spec.claimRef.name")) &&
-           core_object(core_of(api), model_key_format(&key, text), &pvc) &&
+           core_object(api->host.core, model_key_format(&key, text), &pvc) &&
            model_uid_parse(field_text(volume, "spec.claimRef.uid"), uid) &&
            memcmp(pvc.uid, uid, sizeof(uid)) == 0;
 }

@@ -145,10 +145,9 @@ static void (*const checks[MODEL_KINDS_COUNT])(struct write_check *check) = {
 bool exposure_allows(struct api_connection *connection, const char *key,
                      const struct model_object *object)
 {
-    const struct api_host *host = &connection->api->host;
     const struct model_kind_info *info = model_kind_info(object->key.kind);
     struct write_check check = {.connection = connection,
-                                .core = host->core,
+                                .core = connection->api->host.core,
                                 .key = key,
                                 .namespace_name = object->key.namespace_name,
                                 .name = object->key.name,

@@ -10,22 +10,17 @@
 #include "model/encoding/json_field.h"
 #include "server/route.h"
 
-static struct core *core_of(struct api *api)
-{
-    return api->host.core;
-}
-
 /* ---- Objects */
 
 bool quarantine_shows_raw(struct api *api, const struct core_object *object)
 {
-    return core_is_in_safe_mode(core_of(api)) ||
-           core_version_is_quarantined(core_of(api), &object->version);
+    return core_is_in_safe_mode(api->host.core) ||
+           core_version_is_quarantined(api->host.core, &object->version);
 }
 
 void quarantine_mark(struct api *api, const struct core_object *object, json_t *json)
 {
-    if (core_version_is_quarantined(core_of(api), &object->version))
+    if (core_version_is_quarantined(api->host.core, &object->version))
         (void)json_object_set_new(json, "shoal", json_pack("{s:b}", "quarantined", true));
 }
 
@@ -66,7 +61,7 @@ static bool find_restriction(void *context, const struct core_quarantine *quaran
 
 bool quarantine_admits(struct api_connection *connection, const struct model_key *key)
 {
-    const struct core *core = core_of(connection->api);
+    const struct core *core = connection->api->host.core;
     struct restriction search = {.written = key};
     if (key->namespace_name[0] == '\0' || access_is_owner(&connection->user))
         return true;
@@ -89,7 +84,7 @@ void quarantine_guard(struct api_connection *connection, const struct resource_p
     struct model_key key;
     if (method == HTTP1_GET || method == HTTP1_HEAD || method == HTTP1_DELETE) {
         handle(connection, path);
-    } else if (core_namespace_is_blocked(core_of(api), path->namespace_name) &&
+    } else if (core_namespace_is_blocked(api->host.core, path->namespace_name) &&
                !access_is_owner(&connection->user)) {
         respond_failure(connection, 403, "Forbidden", NULL,
                         "namespace %s accepts only deletions, because its objects crashed agents "
@@ -98,10 +93,10 @@ void quarantine_guard(struct api_connection *connection, const struct resource_p
     } else {
         bool named = model_key_set(&key, path->kind->kind, path->namespace_name,
                                    path->name != NULL ? path->name : "(new)");
-        core_enter_request(core_of(api), named ? model_key_format(&key, text) : NULL,
+        core_enter_request(api->host.core, named ? model_key_format(&key, text) : NULL,
                            api->host.now(api->host.context).wall_ms);
         handle(connection, path);
-        core_leave(core_of(api));
+        core_leave(api->host.core);
     }
 }
 
@@ -115,7 +110,7 @@ bool safe_mode_excludes(struct api_connection *connection)
         "/shoal/v1/gossip", "/shoal/v1/quarantines",      "/shoal/v1/servers"};
     const struct request *request = &connection->request;
     const struct route *route = request->route;
-    if (!core_is_in_safe_mode(core_of(connection->api)))
+    if (!core_is_in_safe_mode(connection->api->host.core))
         return false;
     if (route == NULL)
         return request->url.resource != NULL && request->url.subresource[0] != '\0';
@@ -149,7 +144,7 @@ static bool add_item(void *context, const struct core_quarantine *quarantine, bo
                   key.name, "resourceVersion", version, "request",
                   quarantine->version.node == TRAIL_REQUEST, "current", is_current,
                   "blocksNamespace",
-                  core_namespace_is_blocked(core_of(listing->api), key.namespace_name),
+                  core_namespace_is_blocked(listing->api->host.core, key.namespace_name),
                   "reportedBy", nodes_name(listing->api, quarantine->reporter, node), "since",
                   present_time(quarantine->since_wall_ms)));
     return true;
@@ -158,7 +153,7 @@ static bool add_item(void *context, const struct core_quarantine *quarantine, bo
 void quarantines_list(struct api_connection *connection)
 {
     struct listing listing = {.api = connection->api, .items = json_array()};
-    core_each_quarantine(core_of(connection->api), add_item, &listing);
+    core_each_quarantine(connection->api->host.core, add_item, &listing);
     respond_json(connection, 200,
                  json_pack("{s:s, s:o}", "kind", "QuarantineList", "items", listing.items));
 }

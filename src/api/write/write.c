@@ -313,7 +313,6 @@ void write_checked(struct api_connection *connection, const struct resource_path
 static bool complete_deletion(struct api_connection *connection, const struct resource_path *path,
                               const json_t *json, struct core_request *request)
 {
-    const struct api_host *host = &connection->api->host;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     struct core_object current;
@@ -324,7 +323,7 @@ static bool complete_deletion(struct api_connection *connection, const struct re
     if (request->verb != CORE_REPLACE || path->name == NULL || !has_none ||
         !model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
                        path->name) ||
-        !core_object(host->core, model_key_format(&key, text), &current) ||
+        !core_object(connection->api->host.core, model_key_format(&key, text), &current) ||
         !model_deletion_of(current.body).marked)
         return false;
     if (!body_preconditions(connection, json_object_get(json, "metadata"), &preconditions))
