@@ -323,7 +323,7 @@ const char *core_member_status_name(enum core_member_status status);
 
 struct core_member {
     uint64_t node;
-    const struct wire_member *record; /* Includes the generation and incarnation. */
+    const struct wire_member *record; /* Never NULL. Includes the generation and incarnation. */
     enum core_member_status status;
     bool self;
     bool evictable; /* Other nodes may take over its slots. */

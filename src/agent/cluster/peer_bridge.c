@@ -131,7 +131,7 @@ static int open_tunnel(struct agent *agent, uint64_t node, struct bridge *bridge
     struct error error = ERROR_INIT;
     const struct net_tunnel_callbacks callbacks = {
         .context = bridge, .on_data = on_data, .on_eof = on_eof, .on_closed = on_tunnel_closed};
-    if (agent->closing || !core_member(agent->core, node, &member) || member.record == NULL)
+    if (agent->closing || !core_member(agent->core, node, &member))
         return -1;
     struct address address = {.port = member.record->address.port};
     memcpy(address.ip, member.record->address.ip, sizeof(address.ip));

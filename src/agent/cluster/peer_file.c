@@ -89,8 +89,6 @@ static bool list_member(void *context, const struct core_member *member)
 {
     struct listing *listing = context;
     char text[ADDRESS_TEXT_BYTES_MAX];
-    if (member->record == NULL)
-        return true;
     struct address address = {.port = member->record->address.port};
     memcpy(address.ip, member->record->address.ip, sizeof(address.ip));
     if (listing->count < PEERS_MAX && !member->self && !member->banned &&

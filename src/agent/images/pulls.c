@@ -278,7 +278,7 @@ static void name_sender(const struct pull *pull, char text[static 80])
     struct core_member member;
     uint64_t node = atomic_load(&pull->peer_progress.node);
     text[0] = '\0';
-    if (node != 0 && core_member(pull->pulls->agent->core, node, &member) && member.record != NULL)
+    if (node != 0 && core_member(pull->pulls->agent->core, node, &member))
         (void)snprintf(text, 80, ", from %.*s", (int)member.record->name.size_bytes,
                        (const char *)member.record->name.data);
 }

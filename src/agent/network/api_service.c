@@ -40,7 +40,7 @@ static bool visit(void *context, const struct core_member *member)
     struct collector *collector = context;
     const struct wire_member *record = member->record;
     bool is_live = member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT;
-    if (record != NULL && is_live && !member->banned && record->api_port != 0 &&
+    if (is_live && !member->banned && record->api_port != 0 &&
         memcmp(record->address.ip, ipv4, sizeof(ipv4)) == 0)
         add(collector, member);
     return collector->count < ENDPOINTS_MAX;

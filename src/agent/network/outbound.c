@@ -23,8 +23,6 @@ static bool visit_member(void *context, const struct core_member *member)
     struct search *search = context;
     const struct address *address = search->address;
     struct subnet pods;
-    if (member->record == NULL)
-        return true;
     if (memcmp(member->record->address.ip, address->ip, sizeof(address->ip)) == 0) {
         search->place =
             member->record->address.port == address->port ? REQUEST_RESERVED : REQUEST_NODE;

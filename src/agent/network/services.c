@@ -64,7 +64,7 @@ static bool is_outside_pod_network(const struct service_feed *feed,
     struct core_member member;
     if (endpoint->pod_name[0] == '\0')
         return true;
-    if (!core_member(feed->agent->core, endpoint->node, &member) || member.record == NULL)
+    if (!core_member(feed->agent->core, endpoint->node, &member))
         return false;
     const uint8_t *ip = member.record->address.ip + 12;
     return endpoint->ip ==

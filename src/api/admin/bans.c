@@ -48,8 +48,6 @@ static bool match_member(void *context, const struct core_member *member)
 {
     struct search *search = context;
     const struct wire_member *record = member->record;
-    if (record == NULL)
-        return true;
     bool named = record->name.size_bytes == strlen(search->text) &&
                  memcmp(record->name.data, search->text, record->name.size_bytes) == 0;
     if (!named && member->node != search->id)

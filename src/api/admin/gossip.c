@@ -36,10 +36,6 @@ static bool add_member(void *context, const struct core_member *member)
     char text[ADDRESS_TEXT_BYTES_MAX] = "";
     boot_ms_t now_boot_ms = members->api->host.now(members->api->host.context).boot_ms;
     json_t *accusers = json_array();
-    if (member->record == NULL) {
-        json_decref(accusers);
-        return true;
-    }
     for (size_t i = 0; i < member->accusers_count; i++)
         (void)json_array_append_new(accusers, id_of(member->accusers[i]));
     address.port = member->record->address.port;

@@ -43,7 +43,7 @@ static bool add_holder(void *context, const struct core_member *member)
     struct ring_view *view = context;
     const struct wire_member *record = member->record;
     bool is_live = member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT;
-    if (member->banned || record == NULL || member->status == CORE_MEMBER_LEFT)
+    if (member->banned || member->status == CORE_MEMBER_LEFT)
         return true;
     if (!is_live) {
         (void)json_array_append_new(view->unreachable, present_text(record->name));

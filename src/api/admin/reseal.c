@@ -24,7 +24,7 @@ struct others {
 static bool find_self(void *context, const struct core_member *member)
 {
     struct others *others = context;
-    if (member->self && member->record != NULL)
+    if (member->self)
         others->digest = member->record->other_keys;
     return !member->self;
 }
@@ -32,7 +32,7 @@ static bool find_self(void *context, const struct core_member *member)
 static bool compare(void *context, const struct core_member *member)
 {
     struct others *others = context;
-    if (member->banned || member->record == NULL || member->status == CORE_MEMBER_LEFT)
+    if (member->banned || member->status == CORE_MEMBER_LEFT)
         return true;
     if (member->status != CORE_MEMBER_ALIVE && member->status != CORE_MEMBER_SUSPECT)
         others->complete = false;

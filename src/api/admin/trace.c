@@ -140,8 +140,7 @@ static bool find_node(void *context, const struct core_member *member)
     struct search *search = context;
     char id[17];
     (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
-    bool named = member->record != NULL &&
-                 member->record->name.size_bytes == strlen(search->name) &&
+    bool named = member->record->name.size_bytes == strlen(search->name) &&
                  memcmp(member->record->name.data, search->name, strlen(search->name)) == 0;
     if (named || strcmp(id, search->name) == 0)
         search->node = member->node;

@@ -363,8 +363,7 @@ static bool add_server(void *context, const struct core_member *member)
     json_t *servers = context;
     const struct wire_member *record = member->record;
     char text[ADDRESS_TEXT_BYTES_MAX];
-    if (record == NULL || member->banned || member->status == CORE_MEMBER_LEFT ||
-        record->api_port == 0)
+    if (member->banned || member->status == CORE_MEMBER_LEFT || record->api_port == 0)
         return true;
     struct address address = {.port = record->api_port};
     memcpy(address.ip, record->address.ip, sizeof(address.ip));

@@ -190,8 +190,6 @@ static bool add_node(struct node_listing *listing, const struct core_member *mem
 static bool visit(void *context, const struct core_member *member)
 {
     struct node_listing *listing = context;
-    if (member->record == NULL)
-        return true;
     if (listing->name == NULL)
         return member->node <= listing->after || add_node(listing, member);
     struct bytes name = member->record->name;
@@ -228,7 +226,7 @@ json_t *nodes_find(struct api *api, const char *namespace_name, const char *name
 const char *nodes_name(struct api *api, uint64_t node, char text[static 256])
 {
     struct core_member member;
-    if (core_member(api->host.core, node, &member) && member.record != NULL)
+    if (core_member(api->host.core, node, &member))
         (void)snprintf(text, 256, "%.*s", (int)member.record->name.size_bytes,
                        (const char *)member.record->name.data);
     else

@@ -42,7 +42,7 @@ static void note_node(struct api *api, uint64_t node)
     struct core_member member;
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX], name[256];
-    if (core_member(api->host.core, node, &member) && member.record != NULL &&
+    if (core_member(api->host.core, node, &member) &&
         model_key_set(&key, MODEL_KIND_NODE, "", nodes_name(api, node, name)))
         (void)change_note(api, model_key_format(&key, text), EFFECT_CHANGED,
                           (struct bytes){.data = NULL});
@@ -53,7 +53,7 @@ static void note_node(struct api *api, uint64_t node)
 static void watch_absence(struct api *api, uint64_t node)
 {
     struct core_member member;
-    if (!core_member(api->host.core, node, &member) || member.record == NULL)
+    if (!core_member(api->host.core, node, &member))
         return;
     size_t at = 0;
     while (at < api->absent_count && api->absent[at].node != node)
@@ -215,7 +215,7 @@ uint64_t revision_peer(struct api *api)
 {
     struct core_member self;
     const struct core *core = api->host.core;
-    if (api->peer == 0 && core_member(core, relay_self(api), &self) && self.record != NULL)
+    if (api->peer == 0 && core_member(core, relay_self(api), &self))
         api->peer = self.node ^ self.record->generation << 32;
     return api->peer;
 }

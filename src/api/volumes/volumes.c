@@ -53,7 +53,7 @@ static const char *node_name_of(struct api *api, const struct model_binding *bin
                                 char text[static 256])
 {
     struct core_member member;
-    bool is_known = core_member(api->host.core, binding->node, &member) && member.record != NULL;
+    bool is_known = core_member(api->host.core, binding->node, &member);
     return is_known ? nodes_name(api, binding->node, text) : binding->node_name;
 }
 
