@@ -12,7 +12,7 @@ make_context() {
 ARG BASE=shoal.example/busybox:1
 FROM $BASE AS build
 WORKDIR /site
-COPY src/ ./
+COPY other/../../src/ ./
 RUN test ! -e left-out && printf "$(cat format)\n" builder >greeting && ln -s greeting link && chown 12:34 greeting
 
 FROM $BASE

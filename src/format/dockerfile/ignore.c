@@ -123,33 +123,32 @@ bool dockerfile_is_pattern(const char *text)
     return strpbrk(text, "*?[\\") != NULL;
 }
 
-/* ---- .dockerignore */
-
-/* Normalizes "./a//b/" to "a/b". Returns NULL if the pattern contains ".." or names the root. */
-static const char *clean(const char *line, size_t size_bytes, bool exception, struct arena *arena)
+bool dockerfile_clean_path(const char *path, size_t size_bytes, char *ret_path)
 {
-    char *text = arena_alloc(arena, size_bytes + 2, 1);
     size_t length = 0;
-    if (exception)
-        text[length++] = '!';
-    size_t start = length;
+    bool stays_inside = true;
     while (size_bytes > 0) {
-        const char *slash = memchr(line, '/', size_bytes);
-        size_t part_bytes = slash != NULL ? (size_t)(slash - line) : size_bytes;
-        if (part_bytes == 2 && memcmp(line, "..", 2) == 0)
-            return NULL;
-        if (part_bytes > 0 && (part_bytes != 1 || *line != '.')) {
-            if (length > start)
-                text[length++] = '/';
-            memcpy(text + length, line, part_bytes);
+        const char *slash = memchr(path, '/', size_bytes);
+        size_t part_bytes = slash != NULL ? (size_t)(slash - path) : size_bytes;
+        if (part_bytes == 2 && memcmp(path, "..", 2) == 0) {
+            stays_inside = stays_inside && length > 0;
+            while (length > 0 && ret_path[--length] != '/')
+                continue;
+        } else if (part_bytes > 0 && (part_bytes != 1 || *path != '.')) {
+            if (length > 0)
+                ret_path[length++] = '/';
+            memcpy(ret_path + length, path, part_bytes);
             length += part_bytes;
         }
         part_bytes += slash != NULL;
-        line += part_bytes;
+        path += part_bytes;
         size_bytes -= part_bytes;
     }
-    return length > start ? text : NULL;
+    ret_path[length] = '\0';
+    return stays_inside;
 }
+
+/* ---- .dockerignore */
 
 static void add_line(const char *line, size_t size_bytes, struct arena *arena,
                      struct dockerfile_ignore *ignore)
@@ -163,8 +162,11 @@ static void add_line(const char *line, size_t size_bytes, struct arena *arena,
         size_bytes--;
     }
     bool exception = size_bytes > 0 && *line == '!';
-    const char *pattern = clean(line + exception, size_bytes - exception, exception, arena);
-    if (pattern == NULL)
+    char *pattern = arena_alloc(arena, size_bytes + 1, 1);
+    pattern[0] = '!'; /* Overwritten unless this is an exception. */
+    /* A pattern that names the root, or a path outside it, matches nothing. */
+    if (!dockerfile_clean_path(line + exception, size_bytes - exception, pattern + exception) ||
+        pattern[exception] == '\0')
         return;
     ignore->patterns[ignore->count++] = pattern;
     ignore->has_exceptions = ignore->has_exceptions || exception;

@@ -92,8 +92,6 @@ static int find_below(struct finder *finder, const char *rest, struct error *err
         return error_set(error, ERROR_LIMIT, "a name is longer than %d bytes", NAME_MAX);
     memcpy(component, rest, length);
     component[length] = '\0';
-    if (strcmp(component, ".") == 0 || strcmp(component, "..") == 0)
-        return find_below(finder, rest + length, error); /* ".." cannot escape the source. */
     struct image_strings names = {.items = NULL};
     int result = 0;
     if (!dockerfile_is_pattern(component))
@@ -120,12 +118,14 @@ int source_find(const struct source *source, const char *pattern, struct image_s
                 struct error *error)
 {
     struct finder finder = {.source = source, .paths = paths};
+    char cleaned[PATH_MAX];
     size_t depth = 0;
     for (const char *c = pattern; *c != '\0'; c++)
         depth += *c == '/';
-    return strlen(pattern) < PATH_MAX && depth < DIRECTORIES_DEPTH_MAX
-               ? find_below(&finder, pattern, error)
-               : error_set(error, ERROR_LIMIT, "a path is too long");
+    if (strlen(pattern) >= sizeof(cleaned) || depth >= DIRECTORIES_DEPTH_MAX)
+        return error_set(error, ERROR_LIMIT, "a path is too long");
+    (void)dockerfile_clean_path(pattern, strlen(pattern), cleaned); /* ".." stops at the root. */
+    return find_below(&finder, cleaned, error);
 }
 
 /* ---- Walking */

@@ -54,6 +54,8 @@ static const char ignored_text[] = "# comment\n"
                                    "docs\n"
                                    "!docs/keep.md\n"
                                    "../outside\n"
+                                   "up/x/../../secret\n"
+                                   "keys/x/../a\n"
                                    "\n"
                                    "./data/./raw\n";
 
@@ -71,6 +73,9 @@ static const struct {
     {"docs/other.md", true},
     {"docs/keep.md", false},
     {"outside", false},
+    {"secret", true},
+    {"up/x/secret", false},
+    {"keys/a", true},
     {"data/raw/1", true},
     {"data", false},
 };

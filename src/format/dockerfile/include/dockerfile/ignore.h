@@ -18,6 +18,10 @@ bool dockerfile_matches(const char *pattern, const char *text);
 bool dockerfile_matches_text(const char *pattern, const char *text);
 /* Returns true if `text` contains a glob metacharacter. */
 bool dockerfile_is_pattern(const char *text);
+/* Normalizes a path or pattern without reading the file system: "./a//b/../c/" becomes "a/c".
+ * `ret_path` needs `size_bytes` + 1 bytes. A ".." at the root is dropped, and makes the function
+ * return false. */
+bool dockerfile_clean_path(const char *path, size_t size_bytes, char *ret_path);
 
 struct dockerfile_ignore {
     const char **patterns; /* Normalized. Exceptions start with '!'. */
