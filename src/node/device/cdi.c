@@ -176,8 +176,11 @@ static int add_devices(struct device_table *table, const char *root, const json_
         add_edits(table, &kind->common, root, json_object_get(json, "containerEdits"), error);
     json_array_foreach(json_object_get(json, "devices"), index, item)
     {
-        if (result < 0 || kind->count == DEVICE_ITEMS_MAX)
+        if (result < 0)
             break;
+        if (kind->count == DEVICE_ITEMS_MAX)
+            return error_set(error, ERROR_LIMIT, "only the first %d devices of a kind are used",
+                             DEVICE_ITEMS_MAX);
         struct device *device = device_add(table, kind, field_text(item, "name"));
         result =
             add_edits(table, &device->edits, root, json_object_get(item, "containerEdits"), error);
@@ -230,6 +233,9 @@ void device_find_cdi(struct device_table *table, const char *root)
             (void)snprintf(path, sizeof(path), "%s%s/%s", root, dirs[i], entries[j]->d_name);
             if (j < FILES_MAX && read_file(table, root, path, &error) < 0)
                 buf_printf(&table->problems, "%s: %s\n", path, error.message);
+            if (j == FILES_MAX)
+                buf_printf(&table->problems, "%s%s: only the first %d files are read\n", root,
+                           dirs[i], FILES_MAX);
             free(entries[j]);
         }
         free(entries);

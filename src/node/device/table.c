@@ -38,13 +38,26 @@ struct device *device_add(struct device_table *table, struct device_kind *kind, 
     return device;
 }
 
+/* Returns true, and reports it once, if a device already has the maximum number of `what`. */
+static bool is_full(struct device_table *table, size_t count, const char *what)
+{
+    char line[128];
+    if (count < DEVICE_EDITS_MAX)
+        return false;
+    (void)snprintf(line, sizeof(line), "only the first %d %s of a device are used\n",
+                   DEVICE_EDITS_MAX, what);
+    if (strstr(buf_text(&table->problems), line) == NULL)
+        buf_append_text(&table->problems, line);
+    return true;
+}
+
 void device_edits_node(struct device_table *table, struct device_edits *edits,
                        const struct device_node *node)
 {
     for (size_t i = 0; i < edits->nodes_count; i++)
         if (strcmp(edits->nodes[i].path, node->path) == 0)
             return;
-    if (edits->nodes_count == DEVICE_EDITS_MAX)
+    if (is_full(table, edits->nodes_count, "device files"))
         return;
     MEM_GROW(edits->nodes, edits->nodes_count, edits->nodes_capacity);
     edits->nodes[edits->nodes_count] = *node;
@@ -57,7 +70,7 @@ void device_edits_file(struct device_table *table, struct device_edits *edits,
     for (size_t i = 0; i < edits->files_count; i++)
         if (strcmp(edits->files[i].target, file->target) == 0)
             return;
-    if (edits->files_count == DEVICE_EDITS_MAX)
+    if (is_full(table, edits->files_count, "mounts"))
         return;
     MEM_GROW(edits->files, edits->files_count, edits->files_capacity);
     struct device_file *added = &edits->files[edits->files_count++];
@@ -69,7 +82,7 @@ void device_edits_file(struct device_table *table, struct device_edits *edits,
 void device_edits_variable(struct device_table *table, struct device_edits *edits, const char *name,
                            const char *value)
 {
-    if (edits->variables_count == DEVICE_EDITS_MAX)
+    if (is_full(table, edits->variables_count, "environment variables"))
         return;
     MEM_GROW(edits->variables, edits->variables_count, edits->variables_capacity);
     edits->variables[edits->variables_count++] = (struct device_variable){

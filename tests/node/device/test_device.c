@@ -232,6 +232,33 @@ START_TEST(libraries_are_mounted_in_the_image_search_path)
 }
 END_TEST
 
+START_TEST(exceeded_limits_are_reported)
+{
+    struct device_table table;
+    struct buf text = BUF_INIT;
+    char path[64];
+    buf_append_text(&text, "kind: example.com/x\ncontainerEdits:\n  env:\n");
+    for (int i = 0; i < DEVICE_EDITS_MAX + 2; i++)
+        buf_printf(&text, "  - V%d=1\n", i);
+    buf_append_text(&text, "devices:\n");
+    for (int i = 0; i <= DEVICE_ITEMS_MAX; i++)
+        buf_printf(&text, "- {name: d%d, containerEdits: {env: [D=%d]}}\n", i, i);
+    put("/etc/cdi/a.yaml", buf_text(&text));
+    for (int i = 0; i < 64; i++) {
+        (void)snprintf(path, sizeof(path), "/etc/cdi/b%d.yaml", i);
+        put(path, "kind: example.com/y\n");
+    }
+    device_table_find(root, &table);
+    const char *problems = buf_text(&table.problems);
+    ck_assert_ptr_nonnull(strstr(problems, "first 128 environment variables"));
+    ck_assert_ptr_nonnull(strstr(problems, "a.yaml: only the first 256 devices"));
+    ck_assert_ptr_nonnull(strstr(problems, "/etc/cdi: only the first 64 files"));
+    ck_assert_uint_eq(device_table_get(&table, "example.com/x")->count, DEVICE_ITEMS_MAX);
+    device_table_fini(&table);
+    buf_fini(&text);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("node/device");
@@ -244,6 +271,7 @@ int main(void)
     tcase_add_loop_test(cases, a_bad_file_affects_only_its_own_devices, 0,
                         (int)(sizeof(bad_files) / sizeof(bad_files[0])));
     tcase_add_test(cases, libraries_are_mounted_in_the_image_search_path);
+    tcase_add_test(cases, exceeded_limits_are_reported);
     suite_add_tcase(suite, cases);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
