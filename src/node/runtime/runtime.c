@@ -53,13 +53,6 @@ void runtime_problem(struct runtime *runtime, const char *pod_id, const struct e
         runtime->callbacks.on_problem(runtime->callbacks.user, pod_id, error);
 }
 
-void runtime_handle_closed(uv_handle_t *handle)
-{
-    struct runtime *runtime = handle->data;
-    ASSERT(runtime->open_handles > 0);
-    runtime->open_handles--;
-}
-
 static void on_client_closed(void *user)
 {
     struct runtime *runtime = user;

@@ -372,7 +372,6 @@ void runtime_warm_up(struct runtime *runtime);
 /* Takes ownership of a shim connection that has completed the handshake. */
 struct link;
 void runtime_use_link(struct runtime *runtime, const struct link *link);
-void runtime_handle_closed(uv_handle_t *handle);
 void managed_pod_path(const struct managed_pod *pod, char path[static RUNTIME_PATH_BYTES_MAX],
                       const char *rest);
 

@@ -148,47 +148,6 @@ uint64_t groups_oom_kills(const struct groups *groups, const char *pod_id, const
     return fs_read_text(path, text, sizeof(text)) > 0 ? counter_of(text, "oom_kill") : 0;
 }
 
-struct count_walk {
-    char path[GROUPS_PATH_BYTES];
-    int depth;
-    unsigned found;
-};
-
-static void count_members(void *user, const char *name);
-
-static void count_below(struct count_walk *walk)
-{
-    char path[GROUPS_PATH_BYTES + 16];
-    char line[32];
-    snprintf(path, sizeof(path), "%s/cgroup.procs", walk->path);
-    if (fs_read_text(path, line, sizeof(line)) > 0)
-        walk->found++;
-    groups_each_child(walk->path, count_members, walk);
-}
-
-static void count_members(void *user, const char *name)
-{
-    struct count_walk *walk = user;
-    size_t length = strlen(walk->path);
-    if (walk->depth >= GROUPS_DEPTH_MAX || length + strlen(name) + 2 > sizeof(walk->path))
-        return;
-    snprintf(walk->path + length, sizeof(walk->path) - length, "/%s", name);
-    walk->depth++;
-    count_below(walk);
-    walk->depth--;
-    walk->path[length] = 0;
-}
-
-bool groups_populated(const struct groups *groups, const char *pod_id)
-{
-    char name[GROUPS_NAME_BYTES_MAX];
-    struct count_walk walk = {.found = 0};
-    groups_name(groups, pod_id, NULL, name);
-    snprintf(walk.path, sizeof(walk.path), "%s/%s", groups_any_mount(groups), name);
-    count_below(&walk);
-    return walk.found > 0;
-}
-
 struct pod_walk {
     void (*each)(void *user, const char *pod_id);
     void *user;

@@ -94,8 +94,6 @@ size_t groups_mounts(const struct groups *groups, struct arena *arena,
 int groups_destroy(const struct groups *groups, const char *pod_id, const char *leaf);
 /* Returns the cgroup's OOM kill count. */
 uint64_t groups_oom_kills(const struct groups *groups, const char *pod_id, const char *leaf);
-/* Returns true if the pod's cgroup tree contains any process. */
-bool groups_populated(const struct groups *groups, const char *pod_id);
 
 /* Calls `each` with the ID of every pod cgroup under PARENT/pods. */
 void groups_each_pod(const struct groups *groups, void (*each)(void *user, const char *pod_id),
