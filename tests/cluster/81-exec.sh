@@ -136,7 +136,7 @@ spec:
   securityContext: {runAsUser: 1000}
   containers:
   - {name: main, image: shoal.example/busybox:1, command: [/bin/sleep, "1000"], volumeMounts: [{name: data, mountPath: /data}]}
-  - {name: other, image: shoal.example/busybox:1, command: [/bin/sleep, "1000"]}
+  - {name: other, image: shoal.example/busybox:1, command: [/bin/sleep, "1000"], volumeMounts: [{name: data, mountPath: /usr/lib}]}
   volumes: [{name: data, emptyDir: {}}]
 YAML
     machine_exec m1 shoal wait pod/box --for=condition=Ready --timeout=60s
