@@ -149,6 +149,7 @@ START_TEST(only_the_author_of_a_change_acts_on_it)
     cluster_run(&c, 150);
     ck_assert_uint_eq(get(0, SETTINGS).version.node, c.peers[2].node);
     cluster_kill(&c, 2);
+    put_deployment(0, true, 3);
     cluster_run(&c, 60000);
     ck_assert_uint_eq(restarted_for(0), 0);
     cluster_start(&c, 2);
