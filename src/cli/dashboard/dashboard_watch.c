@@ -72,7 +72,7 @@ static void send_line(struct watched *watched)
     struct browser *browser = watched->feed->browser;
     char position[16];
     int chars = snprintf(position, sizeof(position), "%zu ", watched->position);
-    if (watched->kind == &model_kind_pod)
+    if (watched->kind->standalone)
         add_pod_summary(watched);
     browser_write(browser, (struct bytes){(const uint8_t *)position, (size_t)chars});
     browser_write(browser, (struct bytes){watched->line.data, watched->line.size_bytes});
