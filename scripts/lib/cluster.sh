@@ -1,12 +1,11 @@
 # shellcheck shell=bash
-# A cluster on the machines of machines.sh: agents that joined each other, and what can be asked of them.
-# VIA is always the machine whose agent answers.
+# Starts and queries a cluster of agents on the machines of machines.sh.
+# VIA is the machine whose agent receives the request.
 
 CLUSTER_SIZE=0
 CLUSTER_FLAGS=()
 
-# cluster_start N [FLAG...]: an agent with FLAGs on m1..mN of the machines that were made: m1 alone first, the others
-# join it.
+# cluster_start N [FLAG...]: starts an agent with FLAGs on m1..mN. m1 creates the cluster, and the others join it.
 cluster_start() {
     local name
     CLUSTER_SIZE=$1
@@ -26,8 +25,8 @@ cluster_start() {
 
 cluster_names() { printf 'm%s\n' $(seq "$CLUSTER_SIZE"); }
 
-# cluster_agent_start NAME: the way it was started at first (a service file would say the same at every boot).
-# cluster_agent_spawn does not wait until it answers.
+# cluster_agent_start NAME: starts the agent with its original flags, as a service manager would after a reboot.
+# cluster_agent_spawn does the same, but does not wait for the agent to respond.
 cluster_agent_start() {
     cluster_agent_spawn "$1"
     cluster_await_agent "$1"
@@ -40,13 +39,13 @@ cluster_agent_spawn() {
 
 cluster_await_agent() {
     await 10 machine_exec "$1" shoal status || {
-        warn "the agent of $1 does not answer; its log:"
+        warn "the agent on $1 is not responding; its log:"
         tail -n 20 -- "$(machine_log "$1")" >&2
         return 1
     }
 }
 
-# cluster_share_token VIA: the join token as a file on every machine, readable by root alone.
+# cluster_share_token VIA: copies the join token to a file on every machine that only root can read.
 cluster_share_token() {
     local name
     (umask 077 && machine_exec "$1" shoal token >"$MACHINES_DIR/token")
@@ -55,7 +54,7 @@ cluster_share_token() {
     done
 }
 
-# cluster_load_image FILE [NAME...]: on the named machines, else on those of the cluster, at once.
+# cluster_load_image FILE [NAME...]: loads the image on these machines in parallel (default: the whole cluster).
 cluster_load_image() {
     local file=$MACHINES_DIR/shared/${1##*/} name
     local -a pids=() names=("${@:2}")
@@ -68,7 +67,8 @@ cluster_load_image() {
     for name in "${pids[@]}"; do wait "$name"; done
 }
 
-# members_alive VIA: how many members it sees alive. cluster_await_members VIA COUNT.
+# members_alive VIA: prints the number of live members.
+# cluster_await_members VIA COUNT: waits until that number is COUNT.
 members_alive() {
     machine_exec "$1" shoal gossip status -o json | jq '[.members[] | select(.state == "alive")] | length'
 }
@@ -81,7 +81,7 @@ cluster_await_members() {
 }
 _members_are() { [[ $(members_alive "$1") == "$2" ]]; }
 
-# pods VIA [JQ_FILTER]: the pods as the API shows them, or what the filter makes of their list.
+# pods VIA [JQ_FILTER]: prints the pod list as JSON, or the result of applying the filter to it.
 pods() { machine_exec "$1" shoal get pods -o json | jq -r "$pods_jq ${2:-.}"; }
 # shellcheck disable=SC2016
 pods_jq='
@@ -89,15 +89,16 @@ pods_jq='
     def restarts: [.status.containerStatuses[]?.restartCount] | add // 0;
     def image: .spec.containers[0].image;'
 
-# pods_ready VIA [NOT_ON]: how many are Ready, on other nodes than NOT_ON. pods_table VIA: "name node ip restarts image".
+# pods_ready VIA [NOT_ON]: prints the number of Ready pods, excluding those on the node NOT_ON.
+# pods_table VIA: prints "name node ip restarts image" for each pod.
 pods_ready() { pods "$1" "[.items[] | select(ready and .spec.nodeName != \"${2:-}\")] | length"; }
 pods_table() { pods "$1" '.items | sort_by(.metadata.name)[] | [.metadata.name, .spec.nodeName, .status.podIP, restarts, image] | @tsv'; }
 pods_count() { pods "$1" '.items | length'; }
 
-# await_ready VIA COUNT [NOT_ON [SECONDS]]: until exactly that many are Ready and no other pod is there.
+# await_ready VIA COUNT [NOT_ON [SECONDS]]: waits until there are exactly COUNT pods and all of them are Ready.
 await_ready() {
     await "${4:-30}" _ready_is "$1" "$2" "${3:-}" || {
-        warn "$(pods_ready "$1" "${3:-}") pods are Ready, not $2:"
+        warn "$(pods_ready "$1" "${3:-}") pods are Ready, expected $2:"
         machine_exec "$1" shoal get pods -o wide >&2 || true
         return 1
     }
@@ -106,7 +107,7 @@ _ready_is() {
     [[ $(pods "$1" "[([.items[] | select(ready and .spec.nodeName != \"$3\")] | length), ([.items[] | select(.spec.nodeName != \"$3\")] | length)] | @tsv") == "$2"$'\t'"$2" ]]
 }
 
-# await_no_pods VIA: none listed, and no container process on any machine that is on.
+# await_no_pods VIA: waits until no pod is listed and no machine has a container process.
 await_no_pods() {
     await 30 _no_pods "$1" || {
         warn "pods or their processes remain:"
@@ -122,7 +123,8 @@ _no_pods() {
     done
 }
 
-# page NODE ADDRESS: what the pod there serves; a server needs a moment from its start until it listens.
+# page NODE ADDRESS: prints the page that the pod at ADDRESS serves. Retries, because the server may not be listening
+# yet.
 page() {
     await 10 machine_exec "$1" curl -sSf -m 5 "http://$2:8080/" </dev/null || {
         warn "no page from $2 on $1"
@@ -131,8 +133,8 @@ page() {
     machine_exec "$1" curl -sSf -m 5 "http://$2:8080/" </dev/null
 }
 
-# load_begin NAME [--keep] [--patience SECONDS] RATE URL...: requests from that machine (requests.py) until load_end NAME,
-# which prints what went wrong last and "N requests, M failed".
+# load_begin NAME [--keep] [--patience SECONDS] RATE URL...: starts sending requests from NAME with requests.py.
+# load_end NAME: stops sending, and prints the last failures and "N requests, M failed".
 load_begin() {
     cp -- "$SHOAL_ROOT/scripts/lib/requests.py" "$MACHINES_DIR/shared/"
     : >"$(machine_log "$1" load)"
@@ -140,19 +142,19 @@ load_begin() {
 }
 load_end() {
     machine_signal "$1" load TERM
-    await 30 grep -q 'requests,' "$(machine_log "$1" load)" || warn "the requests of $1 do not end"
+    await 30 grep -q 'requests,' "$(machine_log "$1" load)" || warn "the load generator on $1 did not stop"
     tail -n 10 -- "$(machine_log "$1" load)"
 }
 
-# container_pids NAME: "pid birth" of every process in a pod namespace of the machine, as the host counts: it has a
-# mount namespace other than the machine's own.
+# container_pids NAME: prints the host PID and start time of every container process on the machine. These are the
+# processes whose PID namespace differs from the machine's.
 container_pids() {
     local name=$1 own pid
     machine_is_on "$name" || return 0
     own=/proc/$(_machine_pid "$name")/ns/pid
     for pid in $(machine_pids "$name"); do
         [[ ! /proc/$pid/ns/pid -ef $own ]] || continue
-        # The host's side of a command that was sent in has the host's pid namespace.
+        # Skip the nsenter process of machine_exec, which stays in the host's PID namespace.
         [[ ! /proc/$pid/ns/pid -ef /proc/self/ns/pid ]] || continue
         printf '%s %s\n' "$pid" "$(_process_birth "$pid")"
     done

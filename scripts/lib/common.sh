@@ -1,7 +1,7 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2034 # The tones are used by the scripts that source this.
-# What every script of this folder shares: where things are, how progress is told, how a release binary is
-# made. Sourced, never run; expects `set -euo pipefail` in the caller.
+# shellcheck disable=SC2034 # The scripts that source this file use the tone_* variables.
+# Paths, output helpers and the release build, shared by all scripts.
+# Source this file after `set -euo pipefail`.
 
 SHOAL_ROOT=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")/../.." && pwd)
 SHOAL_CACHE=${SHOAL_CACHE:-/var/cache/shoal-build}
@@ -9,7 +9,7 @@ SHOAL_BUILD_RELEASE=${SHOAL_BUILD_RELEASE:-$SHOAL_ROOT/build-release}
 SHOAL_BUILD_SANITIZE=${SHOAL_BUILD_SANITIZE:-$SHOAL_ROOT/build-sanitize}
 SHOAL_BUILD_SIM=${SHOAL_BUILD_SIM:-$SHOAL_ROOT/build-sim}
 SHOAL_BUILD_CLANG=${SHOAL_BUILD_CLANG:-$SHOAL_ROOT/build-clang}
-# The binary under test; set it to try another one (a sanitizer build, a downloaded release).
+# The binary under test. Override it to test a sanitizer build or a downloaded release.
 SHOAL_BIN=${SHOAL_BIN:-$SHOAL_BUILD_RELEASE/src/cmd/shoal}
 export LC_ALL=C.UTF-8
 
@@ -19,7 +19,7 @@ else
     tone_bold='' tone_dim='' tone_good='' tone_bad='' tone_off=''
 fi
 
-# say TEXT...: one line of narration. step TEXT...: a headline. die TEXT...: the end.
+# say prints a line, step prints a heading, warn prints to stderr, and die prints an error and exits.
 say() { printf '%s\n' "$*"; }
 step() { printf '%s==> %s%s\n' "$tone_bold" "$*" "$tone_off"; }
 warn() { printf '%s\n' "$*" >&2; }
@@ -29,17 +29,18 @@ die() {
 }
 
 need_root() {
-    [[ $EUID -eq 0 ]] || die "must run as root: it makes namespaces, mounts and cgroups"
+    [[ $EUID -eq 0 ]] || die "must run as root to create namespaces, mounts and cgroups"
 }
 
-# now_us: microseconds on the wall clock. elapsed FROM_US [TO_US]: "1.23", seconds.
+# now_us: prints the wall-clock time in microseconds.
+# elapsed FROM_US [TO_US]: prints the difference in seconds, such as "1.23".
 now_us() { printf '%s' "${EPOCHREALTIME/[.,]/}"; }
 elapsed() {
     local -i us=$((${2:-$(now_us)} - $1))
     printf '%d.%02d' $((us / 1000000)) $((us % 1000000 / 10000))
 }
 
-# await SECONDS COMMAND...: repeats COMMAND until it succeeds; 1 when the time is over. Its output is dropped.
+# await SECONDS COMMAND...: repeats COMMAND until it succeeds, discarding its output. Returns 1 on timeout.
 await() {
     local -i until_us=$((${EPOCHREALTIME/[.,]/} + $1 * 1000000)) await_pause_ms=50
     shift
@@ -51,7 +52,7 @@ await() {
     done
 }
 
-# quietly LOGFILE COMMAND...: runs it with all output in LOGFILE, which is shown only when it fails.
+# quietly LOGFILE COMMAND...: runs COMMAND with its output in LOGFILE, and shows the end of the log if it fails.
 quietly() {
     local log=$1
     shift
@@ -63,8 +64,7 @@ quietly() {
     return "$status"
 }
 
-# build_release [SETUP_OPTION...]: makes $SHOAL_BUILD_RELEASE/src/cmd/shoal, the static file that ships; fast when nothing
-# changed.
+# build_release [SETUP_OPTION...]: incrementally builds the static release binary, $SHOAL_BUILD_RELEASE/src/cmd/shoal.
 build_release() {
     if [[ ! -f $SHOAL_BUILD_RELEASE/build.ninja ]]; then
         quietly "$SHOAL_BUILD_RELEASE/setup.log" meson setup "$SHOAL_BUILD_RELEASE" "$SHOAL_ROOT" \

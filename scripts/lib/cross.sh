@@ -1,46 +1,46 @@
 # shellcheck shell=bash
-# What ships, for another processor than this machine's: by Debian's cross compiler and Debian's libraries of that architecture,
-# which are only unpacked. Sourced after common.sh and packages.sh.
+# Cross-compiles the release binary with Debian's cross compiler. The target's libraries are unpacked, not installed.
+# Source this file after common.sh and packages.sh.
 
-# Debian's architectures that Shoal is built for, with the name that compilers and emulators have for them.
+# Maps each supported Debian architecture to the CPU name that compilers and emulators use.
 declare -A cross_cpus=([amd64]=x86_64 [arm64]=aarch64)
 
-# release_folder ARCHITECTURE: where it is built.
-release_folder() {
+# release_dir ARCHITECTURE: prints the build directory.
+release_dir() {
     printf '%s' "$SHOAL_BUILD_RELEASE"
     [[ $1 == "$(dpkg --print-architecture)" ]] || printf -- '-%s' "$1"
 }
 
-# build_release_for ARCHITECTURE: makes src/cmd/shoal in its release_folder.
+# build_release_for ARCHITECTURE: builds src/cmd/shoal in that architecture's release_dir.
 build_release_for() {
-    local folder
-    folder=$(release_folder "$1")
-    if [[ $folder == "$SHOAL_BUILD_RELEASE" ]]; then
+    local dir
+    dir=$(release_dir "$1")
+    if [[ $dir == "$SHOAL_BUILD_RELEASE" ]]; then
         build_release
         return
     fi
-    [[ -n ${cross_cpus[$1]:-} ]] || die "no such architecture: $1 (${!cross_cpus[*]})"
+    [[ -n ${cross_cpus[$1]:-} ]] || die "unknown architecture: $1 (supported: ${!cross_cpus[*]})"
     _cross_prepare "$1"
-    mkdir -p "$folder"
-    _cross_file "$1" >"$folder/cross.ini"
-    SHOAL_BUILD_RELEASE=$folder build_release --cross-file "$folder/cross.ini"
+    mkdir -p "$dir"
+    _cross_file "$1" >"$dir/cross.ini"
+    SHOAL_BUILD_RELEASE=$dir build_release --cross-file "$dir/cross.ini"
 }
 
 # release_sbom ARCHITECTURE: prints the software bill of materials of that build.
 release_sbom() {
     local -a sysroot=()
     [[ $1 == "$(dpkg --print-architecture)" ]] || sysroot=("$(_cross_root "$1")")
-    "$SHOAL_ROOT/scripts/sbom" "$(release_folder "$1")" "${sysroot[@]}"
+    "$SHOAL_ROOT/scripts/sbom" "$(release_dir "$1")" "${sysroot[@]}"
 }
 
-# emulate ARCHITECTURE PROGRAM [ARGUMENT]...: runs a program that was built for it.
+# emulate ARCHITECTURE PROGRAM [ARGUMENT]...: runs a cross-compiled program under QEMU.
 emulate() { "$(_cross_emulator "$1")" -L "$(_cross_root "$1")" "${@:2}"; }
 
 _cross_root() { printf '%s/root-%s' "$SHOAL_CACHE" "$1"; }
 _cross_emulator() { printf '%s/qemu-user/usr/bin/qemu-%s-static' "$SHOAL_CACHE" "${cross_cpus[$1]}"; }
 
-# The libraries that scripts/deps names, unpacked again when that list changes. The emulator is not installed either: the kernel
-# would run foreign programs by itself from then on.
+# Unpacks the libraries that scripts/deps lists, whenever that list has changed. The emulator is also only unpacked,
+# because installing it would register it with binfmt_misc for the whole host.
 _cross_prepare() {
     local root link target
     local -a names
@@ -52,7 +52,7 @@ _cross_prepare() {
     say "unpacking the libraries for $1"
     rm -rf -- "$root" "$root.names"
     packages_unpack_for "$1" "$root" "${names[@]}"
-    # Shared libraries that are named by an absolute link would be sought in this machine's own folders.
+    # Make absolute symlinks relative. Otherwise they would resolve to the host's libraries.
     find "$root" -type l -lname '/*' -printf '%p %l\n' | while read -r link target; do
         ln -sfnr -- "$root$target" "$link"
     done

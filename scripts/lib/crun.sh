@@ -1,7 +1,7 @@
 # shellcheck shell=bash
-# crun with Docker's defaults, to compare the runtime with. Sourced after machines.sh and packages.sh.
+# Runs crun with Docker's defaults, for comparison with Shoal's runtime. Source after machines.sh and packages.sh.
 
-# crun_prepare: puts Docker's seccomp profile and crun-as-docker where the machines find them.
+# crun_prepare: copies Docker's seccomp profile and crun-as-docker to the machines' shared directory.
 crun_prepare() {
     local profile=$SHOAL_CACHE/docker/usr/share/gocode/src/github.com/docker/docker/profiles/seccomp/default.json
     [[ -f $profile ]] || packages_unpack "$SHOAL_CACHE/docker" golang-github-docker-docker-dev
@@ -9,11 +9,11 @@ crun_prepare() {
     cp -- "$profile" "$SHOAL_ROOT/tests/cluster/crun-as-docker" "$MACHINES_DIR/shared/crun/"
 }
 
-# crun_run ROOT CAPABILITIES PROGRAM [VARIABLE=VALUE]...: on m1. crun does not take hybrid control groups, so it sees the
-# v1 ones alone.
+# crun_run ROOT CAPABILITIES PROGRAM [VARIABLE=VALUE]...: runs PROGRAM under crun on m1. crun does not support hybrid
+# cgroups, so the v2 hierarchy is hidden from it.
 crun_run() {
-    local folder=$MACHINES_DIR/shared/crun
+    local dir=$MACHINES_DIR/shared/crun
     # shellcheck disable=SC2016
     machine_exec m1 env "${@:4}" unshare --mount bash -c 'umount /sys/fs/cgroup/unified 2>/dev/null; exec "$@"' crun \
-        "$folder/crun-as-docker" "$folder/default.json" "${@:1:3}" </dev/null
+        "$dir/crun-as-docker" "$dir/default.json" "${@:1:3}" </dev/null
 }

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
-# The first process of a machine (see machines.sh): builds the root, says "ready", then only reaps orphans.
-# Runs in fresh namespaces; the environment names the machine: MACHINE_NAME, MACHINE_DIR, MACHINE_RUN_DIR, MACHINE_TREE,
-# and MACHINES_MAX, how many there may be.
+# The init process of a machine (see machines.sh). It builds the root file system, reports "ready", and then reaps
+# orphans. It runs in new namespaces, with MACHINE_NAME, MACHINE_DIR, MACHINE_RUN_DIR, MACHINE_TREE and MACHINES_MAX in
+# its environment.
 set -euo pipefail
 export LC_ALL=C # Loading a locale is a large part of the cost of each of the many short commands below.
 
@@ -9,7 +9,7 @@ root=$MACHINE_DIR/root
 mkdir -p "$root"
 mount -t tmpfs -o mode=755,size=64m machine "$root"
 
-# The leaf of a v2 hierarchy, before anything of ours is mounted over it.
+# Move into the leaf cgroup of the v2 hierarchy before our own mounts hide it.
 while read -r _ point type _; do
     if [[ $type == cgroup2 && -d $point/shoal ]]; then
         echo $$ >"$point/shoal/${MACHINE_RUN_DIR##*/}/$MACHINE_NAME/system/cgroup.procs"
@@ -22,7 +22,7 @@ for dir in bin sbin lib lib32 lib64 libx32; do
 done
 mount --rbind /usr "$root/usr"
 mount -o remount,bind,ro "$root/usr"
-# Programs of the host that the scripts use find their linked alternatives and certificates here.
+# The host's programs need these files, such as the alternatives links and CA certificates.
 for entry in alternatives ssl ld.so.cache ld.so.conf ld.so.conf.d nsswitch.conf localtime; do
     [[ ! -e /etc/$entry ]] || cp -a -- "/etc/$entry" "$root/etc/"
 done
@@ -34,7 +34,7 @@ printf '%s\n' "$MACHINE_NAME" >"$root/etc/hostname"
     for ((number = 1; number <= MACHINES_MAX; number++)); do printf '10.77.0.%d m%d\n' $((10 + number)) "$number"; done
 } >"$root/etc/hosts"
 
-# The disk.
+# Mount the persistent directories and the binary.
 mount --bind "$MACHINE_DIR/disk/var-lib-shoal" "$root/var/lib/shoal"
 mount --bind "$MACHINE_DIR/disk/etc-shoal" "$root/etc/shoal"
 mount --bind "$MACHINE_RUN_DIR/bin" "$root/opt/shoal/bin"
@@ -67,7 +67,7 @@ ln -s /proc/self/fd/0 "$root/dev/stdin"
 ln -s /proc/self/fd/1 "$root/dev/stdout"
 ln -s /proc/self/fd/2 "$root/dev/stderr"
 
-# The same cgroup layout as the host's, seen from this machine's own root.
+# Reproduce the host's cgroup layout, rooted at this machine's cgroup.
 while read -r _ point type options _; do
     case $type in
     cgroup)
@@ -93,8 +93,8 @@ while read -r _ point type options _; do
     esac
 done < <(grep -E '^[^ ]+ /sys/fs/cgroup[ /]' /proc/self/mounts | grep -E ' cgroup2? ')
 
-# The project (the manifests and test programs in it) read-only, where it is on the host, be it below /tmp or /dev/shm: so
-# after what is mounted there.
+# Mount the source tree read-only at its host path, for its manifests and test programs. This comes last because the
+# tree may be under /tmp or /dev/shm.
 mkdir -p "$root$MACHINE_TREE"
 mount --bind "$MACHINE_TREE" "$root$MACHINE_TREE"
 mount -o remount,bind,ro "$root$MACHINE_TREE"
@@ -110,13 +110,13 @@ umount -l /mnt
 rmdir /mnt
 cd /
 
-# Like the switch in a rack: forwarding on, so that what a pod sends can leave the machine.
+# Enable forwarding, so that pod traffic can leave the machine.
 echo 1 >/proc/sys/net/ipv4/ip_forward
 
 echo ready >&3
 exec 3>&-
 
-# An idle bash that waits for one child reaps the adopted ones as they end.
+# While bash waits for one child, it also reaps the orphans that it has adopted.
 while :; do
     sleep infinity &
     wait $! || true

@@ -1,21 +1,23 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034 # MACHINE_OFF_US is read by the scripts that source this.
-# Machines: N Linux machines on this one, for the demo, the benchmarks and the cluster tests.
+# Simulates Linux machines on one host, for the demo, the benchmarks and the cluster tests.
 #
-# A machine is a first process with its own mount, network, pid, uts, ipc and cgroup namespaces:
-#   - its root is a tmpfs that holds the host's /usr read-only, a small /etc, and fresh /dev /proc /sys /run /tmp;
-#     only /var/lib/shoal and /etc/shoal are a disk (a folder of the run) and survive a power cut;
-#   - its cgroup root is shoal/<run>/<machine> in every hierarchy of the host, v1, v2 or both;
-#   - eth0 is 10.77.0.(10 + number)/24, a cable to a switch: a bridge in a network namespace of its own.
-# Nothing is mounted, linked or routed in the host's own namespaces, so two runs cannot meet, and the death of a
-# machine's first process is a power cut: the kernel kills everything in it with SIGKILL and frees the rest.
-# On the host remain one folder (the run) and one cgroup a hierarchy, which machines_destroy removes.
+# A machine is an init process with its own mount, network, PID, UTS, IPC and cgroup namespaces:
+#   - Its root is a tmpfs with the host's /usr (read-only), a small /etc, and new /dev, /proc, /sys, /run and /tmp.
+#     Only /var/lib/shoal and /etc/shoal are stored in the run's directory and survive a power failure.
+#   - Its cgroup root is shoal/<run>/<machine> in every hierarchy of the host (v1, v2 or both).
+#   - Its eth0 is 10.77.0.(10 + number)/24, connected to the switch: a bridge in a separate network namespace.
+# A run is one set of machines. It creates no mounts, links or routes in the host's namespaces, so runs cannot interfere
+# with each other. Killing a machine's init process simulates a power failure: the kernel kills all its processes and
+# frees its resources. On the host, a run has only one directory and one cgroup per hierarchy, which machines_destroy
+# removes.
 #
 # Usage:  source common.sh; source machines.sh; machines_begin demo; machines_make 5; machine_exec m1 ip address
-# From another process: machines_open RUN. Names are m1, m2, ...; state is kept in files, so subshells work too.
+# Another process can attach with machines_open RUN. Machines are named m1, m2, and so on. State is kept in files, so
+# the functions also work in subshells.
 
 MACHINES_HOME=${SHOAL_MACHINES:-/var/tmp/shoal-machines}
-MACHINES_MAX=128 # addresses and names in /etc/hosts
+MACHINES_MAX=128 # The number of entries in each machine's /etc/hosts.
 _machines_count=0
 MACHINES_RUN=''
 MACHINES_DIR=''
@@ -23,11 +25,11 @@ MACHINES_KEEP=''
 
 # --- the run ----------------------------------------------------------------------------------------------------
 
-# machines_begin PREFIX: a new empty run, destroyed when the calling script ends, however it ends (a script killed
-# with -9 leaves its run behind; the next machines_begin removes it).
+# machines_begin PREFIX: creates an empty run, which is destroyed when the calling script exits. If the script is killed
+# with SIGKILL, the next machines_begin removes the run.
 machines_begin() {
     need_root
-    [[ -z $MACHINES_RUN ]] || die "a run is open already: $MACHINES_RUN"
+    [[ -z $MACHINES_RUN ]] || die "a run is already open: $MACHINES_RUN"
     _machines_pick_home
     machines_sweep
     MACHINES_RUN=$1-$$-$RANDOM
@@ -40,14 +42,15 @@ machines_begin() {
     trap 'exit 143' TERM HUP
 }
 
-# machines_open RUN: uses a run that another process began (scripts/demo --keep).
+# machines_open RUN: attaches to a run that another process created, such as scripts/demo --keep.
 machines_open() {
     MACHINES_RUN=$1
     MACHINES_DIR=$MACHINES_HOME/$1
     [[ -d $MACHINES_DIR ]] || die "no such run: $1"
 }
 
-# machines_keep: the run outlives this script. machines_list_runs: names of all runs, one a line.
+# machines_keep: keeps the run after this script exits.
+# machines_list_runs: prints the names of all runs, one per line.
 machines_keep() {
     MACHINES_KEEP=yes
     : >"$MACHINES_DIR/keep"
@@ -60,7 +63,7 @@ machines_list_runs() {
     return 0
 }
 
-# machines_sweep: destroys the runs whose owner died without doing so itself and did not ask to keep them. One sweeps at a time.
+# machines_sweep: destroys the runs whose owner has died, except kept ones. A lock serializes concurrent sweeps.
 machines_sweep() {
     local run pid birth lock
     [[ -d $MACHINES_HOME ]] || return 0
@@ -84,7 +87,7 @@ _machines_on_exit() {
     exit "$status"
 }
 
-# An overlay file system cannot carry the upper layers of containers, so inside a container (CI) use shared memory.
+# overlayfs cannot hold the upper layers of another overlay, so use /dev/shm when running in a container, as in CI.
 _machines_pick_home() {
     mkdir -p "$MACHINES_HOME"
     if [[ $(stat -f -c %T "$MACHINES_HOME") == overlayfs ]]; then
@@ -93,10 +96,10 @@ _machines_pick_home() {
     fi
 }
 
-# --- making -----------------------------------------------------------------------------------------------------
+# --- setup ------------------------------------------------------------------------------------------------------
 
-# machines_make N: the switch and machines m1..mN, booted and connected. Environment: SHOAL_BIN is what they find
-# as `shoal` (the file may be absent: then there is no such command).
+# machines_make N: creates the switch, and boots and connects m1..mN. If SHOAL_BIN exists, it is installed on them as
+# `shoal`.
 machines_make() {
     local -i count=$1 number
     _machines_count=$count
@@ -124,7 +127,7 @@ machine_address() {
     [[ ! -e $(machine_dir "$1")/far ]] || link=78
     printf '10.%d.0.%d' "$link" $((10 + ${1#m}))
 }
-# A network card keeps its number over a reboot; neighbours remember it.
+# The MAC address must survive a reboot, because other machines cache it.
 machine_mac() { printf '02:73:68:6f:61:%02x' $((10 + ${1#m})); }
 machine_dir() { printf '%s/machines/%s' "$MACHINES_DIR" "$1"; }
 machine_log() { printf '%s/machines/%s/log/%s.log' "$MACHINES_DIR" "$1" "${2:-agent}"; }
@@ -168,7 +171,7 @@ _machine_spawn_init() {
 _machine_finish_boot() {
     local name=$1 dir pid answer=''
     dir=$(machine_dir "$name")
-    # Opened read-write: a first process that died early must not leave us waiting for a writer.
+    # Open the FIFO read-write, so that the open does not block if the init process has already died.
     read -rt 20 answer <>"$dir/ready" || true
     if [[ $answer != ready ]]; then
         warn "machine $name did not boot:"
@@ -182,21 +185,21 @@ _machine_finish_boot() {
     _machine_plug "$name" "$pid"
 }
 
-# The kernel's table of neighbours is one for all network namespaces, with room for 1,024 that were found by ARP: 33
-# machines that all speak to each other lose each other. Permanent entries do not count.
-_neighbours_found_max=30
-_neighbours() {
+# All network namespaces share one ARP table with 1,024 dynamic entries, which a full mesh of 33 machines overflows.
+# Permanent entries do not count toward that limit.
+_dynamic_neighbors_max=30
+_neighbors() {
     local -i number
-    ((_machines_count > _neighbours_found_max)) || return 0
+    ((_machines_count > _dynamic_neighbors_max)) || return 0
     for ((number = 1; number <= _machines_count; number++)); do
         [[ m$number == "$1" ]] ||
-            printf 'neighbour replace %s lladdr %s dev eth0 nud permanent\n' "$(machine_address "m$number")" "$(machine_mac "m$number")"
+            printf 'neighbor replace %s lladdr %s dev eth0 nud permanent\n' "$(machine_address "m$number")" "$(machine_mac "m$number")"
     done
 }
 
 _machine_plug() {
     local name=$1 pid=$2
-    # The cable of a former life lasts until the kernel has taken its network namespace apart, which it does later.
+    # The kernel destroys network namespaces asynchronously, so the veth from the previous boot may still exist.
     printf 'link delete port-%s\n' "$name" | _switch_ip 2>/dev/null || true
     _switch_ip <<IP
 link add name port-$name type veth peer name eth0 address $(machine_mac "$name") netns $pid
@@ -207,23 +210,23 @@ link set lo up
 address add $(machine_address "$name")/24 dev eth0
 link set eth0 up
 route add default via 10.77.0.1
-$(_neighbours "$name")
+$(_neighbors "$name")
 IP
-    # The kernel tells the bridge of a new carrier up to a second later.
+    # The bridge can take up to a second to detect the carrier.
     await 5 _port_forwards "$name" || {
-        warn "the cable of $name does not carry"
+        warn "the link of $name did not come up"
         return 1
     }
 }
 _port_forwards() { nsenter -t "$(<"$MACHINES_DIR/switch.pid")" -n ip -d link show "port-$1" | grep -q 'state forwarding'; }
 
-# --- using ------------------------------------------------------------------------------------------------------
+# --- operations -------------------------------------------------------------------------------------------------
 
-# machine_exec NAME COMMAND...: runs it in the machine (all namespaces, its cgroup), with its exit status.
+# machine_exec NAME COMMAND...: runs COMMAND in the machine's namespaces and cgroup, and returns its exit status.
 machine_exec() { (machine_become "$@"); }
 
-# machine_spawn NAME TITLE COMMAND...: the same in the background; output goes to machine_log NAME TITLE, its
-# pid (as the machine counts) to /run/TITLE.pid in the machine.
+# machine_spawn NAME TITLE COMMAND...: runs COMMAND in the background. Its output goes to machine_log NAME TITLE, and
+# its PID inside the machine goes to the machine's /run/TITLE.pid.
 machine_spawn() {
     local name=$1 title=$2 log
     shift 2
@@ -235,7 +238,7 @@ machine_spawn() {
     await 5 machine_exec "$name" test -s "/run/$title.pid"
 }
 
-# machine_become NAME COMMAND...: turns the calling (sub)shell into the command in the machine.
+# machine_become NAME COMMAND...: replaces the calling shell or subshell with COMMAND, running in the machine.
 machine_become() {
     local name=$1 pid
     shift
@@ -246,7 +249,8 @@ machine_become() {
         env -i PATH=/opt/shoal/bin:/usr/sbin:/usr/bin HOME=/root LC_ALL=C.UTF-8 TERM="${TERM:-dumb}" MACHINE="$name" "$@"
 }
 
-# machine_signal NAME TITLE SIGNAL: to what machine_spawn started. machine_spawned NAME TITLE: does it still run?
+# machine_signal NAME TITLE SIGNAL: signals a process that machine_spawn started.
+# machine_spawned NAME TITLE: succeeds if that process is still running.
 machine_signal() {
     # shellcheck disable=SC2016
     machine_exec "$1" bash -c 'kill -"$1" "$(<"/run/$0.pid")"' "$2" "$3"
@@ -256,7 +260,7 @@ machine_spawned() {
     machine_exec "$1" bash -c 'kill -0 "$(<"/run/$0.pid")" && ! grep -q "^State:.*Z" "/proc/$(<"/run/$0.pid")/status"' "$2" 2>/dev/null
 }
 
-# machine_spawned_pid NAME TITLE: its pid as the host counts.
+# machine_spawned_pid NAME TITLE: prints the host PID of a process that machine_spawn started.
 machine_spawned_pid() {
     local inner pid
     inner=$(machine_exec "$1" cat "/run/$2.pid")
@@ -266,21 +270,21 @@ machine_spawned_pid() {
             return 0
         fi
     done
-    warn "$2 does not run on $1"
+    warn "$2 is not running on $1"
     return 1
 }
 
-# machine_agent_start NAME [FLAG...]: starts `shoal agent` there; one that was told to end has a moment for it.
+# machine_agent_start NAME [FLAG...]: starts `shoal agent`, after waiting for a previous agent to exit.
 machine_agent_start() {
     local name=$1
     shift
-    await 10 _machine_has_no_agent "$name" || die "an agent runs on $name already"
+    await 10 _machine_has_no_agent "$name" || die "an agent is already running on $name"
     machine_spawn "$name" agent shoal agent --name "$name" "$@"
 }
 
 _machine_has_no_agent() { ! machine_spawned "$1" agent; }
 
-# machine_pids NAME: every process of the machine, as the host counts, one a line.
+# machine_pids NAME: prints the host PIDs of all processes on the machine, one per line.
 machine_pids() {
     local path
     path=${_cgroup_roots[0]}/shoal/$MACHINES_RUN/$1
@@ -288,15 +292,15 @@ machine_pids() {
     find "$path" -name cgroup.procs -exec cat {} + 2>/dev/null | sort -nu
 }
 
-# machine_link_down|up NAME: unplugs the cable, plugs it in again. The machine itself runs on.
+# machine_link_down NAME, machine_link_up NAME: disconnect and reconnect the machine's network. It keeps running.
 machine_link_down() { printf 'link set port-%s down\n' "$1" | _switch_ip; }
 machine_link_up() {
     printf 'link set port-%s up\n' "$1" | _switch_ip
     await 5 _port_forwards "$1"
 }
 
-# machines_far NAME...: from now on these hang on a second switch, 10.78.0.0/24, with a router between the two. Before agents
-# run there: they get other addresses.
+# machines_far NAME...: moves the machines to a second subnet, 10.78.0.0/24, behind a router. Their addresses change, so
+# call this before starting their agents.
 machines_far() {
     local name
     _switch_ip <<'IP'
@@ -314,33 +318,34 @@ IP
     done
 }
 
-# machines_part NAME...: these hang on a switch of their own: they reach each other and nobody else. machines_join
-# NAME...: back on the switch of all.
+# machines_part NAME...: partitions the network, so that these machines can reach only each other.
+# machines_join NAME...: reconnects them to the main switch.
 machines_part() {
     printf 'link add name apart type bridge forward_delay 0 mcast_snooping 0\nlink set apart up\n' | _switch_ip 2>/dev/null || true
     printf 'link set port-%s master apart\n' "$@" | _switch_ip
 }
 machines_join() { printf 'link set port-%s master switch\n' "$@" | _switch_ip; }
 
-# machine_unheard FROM TO...: what FROM sends to them is lost and nobody is told; they still reach FROM. (To a network card
-# that nobody has, so it needs no packet filter in the kernel.) machine_heard FROM TO...: no longer.
+# machine_unheard FROM TO...: silently drops packets from FROM to each TO, in that direction only. The packets go to an
+# unused MAC address, so the kernel needs no packet filter.
+# machine_heard FROM TO...: undoes this.
 machine_unheard() {
     local from=$1 to
     shift
     for to in "$@"; do
-        printf 'neighbour replace %s lladdr 02:73:68:6f:00:00 nud permanent dev eth0\n' "$(machine_address "$to")"
+        printf 'neighbor replace %s lladdr 02:73:68:6f:00:00 nud permanent dev eth0\n' "$(machine_address "$to")"
     done | _machine_ip "$from"
 }
 machine_heard() {
     local from=$1 to
     shift
-    for to in "$@"; do printf 'neighbour delete %s dev eth0\n' "$(machine_address "$to")"; done | _machine_ip "$from"
+    for to in "$@"; do printf 'neighbor delete %s dev eth0\n' "$(machine_address "$to")"; done | _machine_ip "$from"
 }
 _machine_ip() { nsenter -t "$(_machine_pid "$1")" -n ip -batch -; }
 
-# machine_power_off NAME: nothing of it answers any more, not even with a refusal: the cable goes first (a dying
-# socket would send a reset), then SIGKILL to the first process, with which the kernel kills all the others.
-# Sets MACHINE_OFF_US to the moment (now_us) just before.
+# machine_power_off NAME: simulates a power failure. The link goes down first, so that closing sockets cannot send
+# resets. Killing the init process then makes the kernel kill all the others. Sets MACHINE_OFF_US to the time (now_us)
+# just before the failure.
 machine_power_off() {
     local name=$1 dir pid
     dir=$(machine_dir "$name")
@@ -352,10 +357,10 @@ machine_power_off() {
     : >"$dir/pid"
 }
 
-# machine_power_on NAME: boots it again: the same disk and address, nothing else left of its former life.
+# machine_power_on NAME: boots the machine again. Only its disk and address are preserved.
 machine_power_on() {
     local name=$1
-    ! machine_is_on "$name" || die "machine $name is on"
+    ! machine_is_on "$name" || die "machine $name is already on"
     _machine_wait_gone "$name" || return 1
     _machine_spawn_init "$name" "${name#m}"
     _machine_finish_boot "$name"
@@ -373,7 +378,7 @@ _machine_pid() {
 
 _machine_wait_gone() {
     await 10 _machine_is_gone "$1" || {
-        warn "processes of $1 outlived their machine: $(machine_pids "$1" | tr '\n' ' ')"
+        warn "processes are still running after $1 was powered off: $(machine_pids "$1" | tr '\n' ' ')"
         return 1
     }
 }
@@ -381,13 +386,13 @@ _machine_is_gone() {
     [[ -z $(machine_pids "$1") ]] && _cgroups_remove "shoal/$MACHINES_RUN/$1"
 }
 
-# --- the end ----------------------------------------------------------------------------------------------------
+# --- teardown ---------------------------------------------------------------------------------------------------
 
-# machines_unmake: all machines and the switch with everything they ran, and their disks; the run goes on without.
+# machines_unmake: removes the switch and all machines, with their processes and disks. The run stays open.
 machines_unmake() {
     local name pid failed=''
     _machines_snapshot
-    # The namespaces' first processes first, then whoever else carries the run's cgroup (entered from outside).
+    # Kill the init processes first, and then any process that entered the run's cgroups from outside.
     for pid in "$MACHINES_DIR"/machines/*/parent "$MACHINES_DIR/switch.parent"; do
         if [[ -s $pid ]]; then _kill_first "$(<"$pid")"; fi
     done
@@ -405,10 +410,10 @@ machines_unmake() {
     rm -rf --one-file-system -- "$MACHINES_DIR/machines" "$MACHINES_DIR/shared"
     rm -f -- "$MACHINES_DIR"/switch.*
     mkdir "$MACHINES_DIR/machines"
-    : >"$MACHINES_DIR/namespaces" # the kernel gives these names to others
+    : >"$MACHINES_DIR/namespaces" # The kernel reuses these IDs.
 }
 
-# machines_destroy: ends the run: processes, namespaces (with their mounts and links), cgroups, folder. Idempotent.
+# machines_destroy: removes the run's processes, namespaces, mounts, links, cgroups and directory. Idempotent.
 machines_destroy() {
     [[ -n $MACHINES_RUN && -d $MACHINES_DIR ]] || return 0
     machines_unmake
@@ -421,10 +426,10 @@ machines_destroy() {
 # Files that a container marked immutable would survive rm.
 _machines_unseal() { chattr -R -i -a -- "$MACHINES_DIR/machines" >/dev/null 2>&1 || true; }
 
-# machines_check_clean: after machines_destroy: names whatever is left of the run; 1 if anything is.
+# machines_check_clean: prints anything that machines_destroy left behind, and returns 1 in that case.
 machines_check_clean() {
     local left
-    # The kernel takes apart namespaces and reaps after the kill returned: give it a moment.
+    # The kernel reaps processes and destroys namespaces asynchronously.
     await 20 _machines_nothing_left || {
         left=$(_machines_leftovers)
         warn "left behind by run $MACHINES_RUN:"
@@ -454,15 +459,15 @@ _machines_leftovers() {
             esac
         done <"$(_machines_seen)"
     fi
-    [[ ! -e $MACHINES_DIR ]] || printf 'folder %s\n' "$MACHINES_DIR"
+    [[ ! -e $MACHINES_DIR ]] || printf 'directory %s\n' "$MACHINES_DIR"
     { ip -o link show 2>/dev/null | grep -E ' (port-m[0-9]+|switch)[@:]' || true; } | sed 's/^/link of the host: /'
 }
 
-# _process_lives PID BIRTH: says so, with its name. A dead process that the host's first process has not taken note of
-# yet (a zombie) holds nothing any more.
+# _process_lives PID BIRTH: prints a description of the process if it is still running. Zombies are ignored, because
+# they hold no resources.
 _process_lives() {
     local about stat
-    # Without a subshell, for a run of many machines leaves thousands to ask for.
+    # Avoid a subshell, because a large run has thousands of processes to check.
     read -r stat 2>/dev/null <"/proc/$1/stat" || return 0
     read -ra stat <<<"${stat##*) }"
     [[ ${stat[19]} == "$2" && ${stat[0]} != Z ]] || return 0
@@ -470,9 +475,8 @@ _process_lives() {
     [[ -z $about ]] || printf 'process %s: %s\n' "$1" "$about"
 }
 
-# What must be gone after the end: the processes that live in a namespace of the run, and mounts that hold one.
-# The names of namespaces are given anew by the kernel as soon as they are free, so looking for these names later would
-# accuse strangers.
+# Records what must be gone after teardown: the processes in the run's namespaces, and the mounts that pin one. The
+# kernel reuses namespace IDs immediately, so searching for them later would find unrelated processes.
 _machines_seen() { printf '%s/.%s.seen' "$MACHINES_HOME" "$MACHINES_RUN"; }
 _machines_snapshot() {
     local pid
@@ -489,14 +493,14 @@ _processes_of_run() {
         cut -d/ -f3 | sort -nu
 }
 
-# Called at every boot: "net:[4026532008]" a line.
+# Records a machine's namespace IDs at every boot, one per line, such as "net:[4026532008]".
 _record_namespaces() {
     local pid=$1
     shift
     readlink "${@/#//proc/$pid/ns/}" >>"$MACHINES_DIR/namespaces" || true
 }
 
-# Before a machine's power goes off: another run may be given these names.
+# Drops a machine's namespace IDs before it powers off, because the kernel may reuse them for another run.
 _forget_namespaces() {
     local pid=$1 kind
     shift
@@ -507,8 +511,8 @@ _forget_namespaces() {
 
 # --- processes --------------------------------------------------------------------------------------------------
 
-# _process_birth PID: its start time in clock ticks since boot; nothing if there is none. With the pid it names a
-# process for ever.
+# _process_birth PID: prints the start time in clock ticks since boot, or nothing if there is no such process. The PID
+# and the start time together identify a process uniquely.
 _process_birth() {
     local stat
     read -r stat 2>/dev/null <"/proc/$1/stat" || return 0
@@ -520,7 +524,7 @@ _process_birth() {
 
 _children_of() { { grep -lsx "PPid:.$1" /proc/[0-9]*/status || true; } | cut -d/ -f3; }
 
-# _child_of PID: its only child, waited for.
+# _child_of PID: waits for the process to have a child, and prints the child's PID.
 _child_of() {
     local child='' parent=$1
     local -i tries
@@ -533,7 +537,7 @@ _child_of() {
     printf '%s' "$child"
 }
 
-# _kill_first PARENT: the first process that PARENT (unshare) waits for; PARENT then ends by itself.
+# _kill_first PARENT: kills the init process that PARENT (unshare) is waiting for. PARENT then exits.
 _kill_first() {
     local child
     for child in $(_children_of "$1"); do
@@ -543,7 +547,7 @@ _kill_first() {
 
 # --- cgroups ----------------------------------------------------------------------------------------------------
 
-# The mount points of all hierarchies; the v1 memory or the v2 one first.
+# The mount points of all hierarchies, starting with the v1 memory hierarchy or the v2 hierarchy.
 mapfile -t _cgroup_roots < <(
     awk '$3 == "cgroup" || $3 == "cgroup2" { print ($2 ~ /\/(memory|cgroup)$/ ? 0 : 1), $2 }' /proc/self/mounts |
         sort | cut -d' ' -f2
@@ -551,7 +555,7 @@ mapfile -t _cgroup_roots < <(
 
 _is_v2() { [[ -e $1/cgroup.controllers ]]; }
 
-# The group "shoal" is shared by all runs: making below it and removing it when empty exclude each other.
+# All runs share the "shoal" cgroup. The lock keeps one run from removing it while another creates a child in it.
 _cgroups_locked() {
     local fd
     exec {fd}<"${_cgroup_roots[0]}"
@@ -560,7 +564,7 @@ _cgroups_locked() {
     exec {fd}<&-
 }
 
-# _cgroups_make NAME: shoal/<run>/<name> in every hierarchy, able to hold processes and to have children.
+# _cgroups_make NAME: creates shoal/<run>/<name> in every hierarchy, ready for processes and child cgroups.
 _cgroups_make() {
     local root part path file
     mkdir -p "${_cgroup_roots[@]/%//shoal/$MACHINES_RUN/$1}"
@@ -568,7 +572,8 @@ _cgroups_make() {
         path=$root
         for part in shoal "$MACHINES_RUN" "$1"; do
             if _is_v2 "$path"; then
-                # All that are there; a controller that v1 holds or that is threaded away is not.
+                # Enable all available controllers. Ignore failures, such as for domain controllers in a threaded
+                # subtree.
                 for file in $(<"$path/cgroup.controllers"); do
                     echo "+$file" >"$path/cgroup.subtree_control" 2>/dev/null || true
                 done
@@ -585,8 +590,8 @@ _cgroups_make() {
     done
 }
 
-# _cgroups_enter NAME [leaf]: moves the calling (sub)shell. The first process enters the group itself, which so
-# becomes the root of its cgroup namespace, and settles in the v2 leaf after that.
+# _cgroups_enter NAME [leaf]: moves the calling shell into the machine's cgroup. The init process first enters the
+# cgroup itself, to make it the root of its cgroup namespace, and moves to the v2 leaf later.
 _cgroups_enter() {
     local root path
     for root in "${_cgroup_roots[@]}"; do
@@ -604,7 +609,7 @@ _cgroups_settle() {
     done
 }
 
-# _cgroups_remove PATH: the subtree in every hierarchy, deepest first; fails while the kernel still drains one.
+# _cgroups_remove PATH: removes the subtree from every hierarchy. Fails while a cgroup still has exiting processes.
 _cgroups_remove() {
     local root
     local -a paths=()

@@ -1,12 +1,12 @@
 # shellcheck shell=bash
-# Debian packages: installing the missing ones, and unpacking others into a folder without installing them.
+# Installs missing Debian packages, or unpacks packages into a directory without installing them.
 
 packages_missing() {
     comm -23 <(printf '%s\n' "$@" | sort -u) \
         <({ dpkg-query -W -f '${Package} ${db:Status-Status}\n' "$@" 2>/dev/null || true; } | sed -n 's/ installed$//p' | sort -u)
 }
 
-# packages_install NAME...: nothing happens, in a tenth of a second, when all are there.
+# packages_install NAME...: installs the missing packages. Returns quickly if there are none.
 packages_install() {
     local -a missing
     local log=$SHOAL_CACHE/apt.log
@@ -15,16 +15,16 @@ packages_install() {
     need_root
     say "installing ${#missing[@]} packages: ${missing[*]}"
     _apt_lists_present || _apt_update
-    # Lists older than the archive name files that are gone: then, and only then, fetch them anew.
+    # Stale package lists refer to files that no longer exist, so update the lists if the installation fails.
     _apt "$log" install -y --no-install-recommends "${missing[@]}" || {
         _apt_update
         quietly "$log" _apt_run install -y --no-install-recommends "${missing[@]}"
     }
 }
 
-# packages_unpack FOLDER NAME...: downloads the packages and unpacks all into FOLDER; no script of theirs runs.
+# packages_unpack DIR NAME...: downloads the packages and unpacks them into DIR, without running their scripts.
 packages_unpack() {
-    local folder=$1 debs deb
+    local dir=$1 debs deb
     shift
     debs=$(mktemp -d)
     _apt_lists_present || _apt_update
@@ -35,31 +35,31 @@ packages_unpack() {
             quietly "$SHOAL_CACHE/apt.log" _apt_run download "$@"
         }
     )
-    mkdir -p "$folder"
+    mkdir -p "$dir"
     for deb in "$debs"/*.deb; do
-        dpkg-deb --fsys-tarfile "$deb" | tar -x -C "$folder"
+        dpkg-deb --fsys-tarfile "$deb" | tar -x -C "$dir"
     done
     rm -rf -- "$debs"
 }
 
-# packages_unpack_for ARCHITECTURE FOLDER NAME...: the same for another processor than this machine's, with all that they
-# depend on. The machine's own package lists do not learn of it. The .deb files stay in var/cache/apt/archives for scripts/sbom.
+# packages_unpack_for ARCHITECTURE DIR NAME...: unpacks packages of another architecture, with their dependencies. The
+# host's package lists are not changed. The .deb files stay in var/cache/apt/archives for scripts/sbom.
 packages_unpack_for() {
-    local architecture=$1 folder=$2 names
+    local architecture=$1 dir=$2 names
     names=$(IFS=, && printf '%s' "${*:3}")
     packages_install mmdebstrap
     quietly "$SHOAL_CACHE/mmdebstrap-$architecture.log" mmdebstrap --variant=extract --architectures="$architecture" \
-        --skip=essential/unlink --skip=cleanup/apt/cache --include="$names" bookworm "$folder"
+        --skip=essential/unlink --skip=cleanup/apt/cache --include="$names" bookworm "$dir"
 }
 
-# packages_conda FOLDER SPEC: a program that Debian lacks, from conda-forge into FOLDER/bin. Needs micromamba.
+# packages_conda DIR SPEC: installs a program that Debian lacks from conda-forge into DIR/bin. Requires micromamba.
 packages_conda() {
     [[ ! -d $1/bin ]] || return 0
-    command -v micromamba >/dev/null || die "$2 comes from conda-forge: install micromamba, or name the program as an argument"
+    command -v micromamba >/dev/null || die "$2 comes from conda-forge: install micromamba, or pass the program as an argument"
     quietly "$SHOAL_CACHE/conda.log" micromamba create -y -p "$1" -c conda-forge "$2"
 }
 
-# package_depends NAME: the first package that NAME, a name that only points at the current version, depends on.
+# package_depends NAME: prints the first dependency of the metapackage NAME.
 package_depends() {
     _apt_lists_present || _apt_update
     apt-cache depends --no-recommends --no-suggests "$1" | sed -n 's/^ *Depends: //p' | awk 'NR == 1'

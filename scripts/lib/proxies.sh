@@ -1,18 +1,19 @@
 # shellcheck shell=bash
-# The Ingress beside haproxy and nginx, for scripts/bench: one process each on m1, all before the same pod, asked by wrk on m2.
+# Compares the ingress proxy with haproxy and nginx, for scripts/bench. Each runs as one process on m1 and forwards to
+# the same pod. wrk generates the load from m2.
 # shellcheck source=scripts/lib/packages.sh
 source "$SHOAL_ROOT/scripts/lib/packages.sh"
 
 _proxies=$SHOAL_CACHE/proxies
 _proxies_run() { machine_spawn "$1" "$2" env LD_LIBRARY_PATH="$MACHINES_DIR/shared/proxies/usr/lib/x86_64-linux-gnu" "${@:3}"; }
 
-# proxies_start POD_ADDRESS: haproxy at port 8081 and nginx at 8082 of m1, each with one worker and connections that stay open.
+# proxies_start POD_ADDRESS: starts haproxy on port 8081 and nginx on 8082 of m1, each with one worker and keep-alive.
 proxies_start() {
-    local folder=$MACHINES_DIR/shared/proxies
+    local dir=$MACHINES_DIR/shared/proxies
     [[ -x $_proxies/usr/bin/wrk ]] ||
         packages_unpack "$_proxies" haproxy liblua5.3-0 libopentracing-c-wrapper0 libopentracing1 nginx wrk libluajit2-5.1-2
-    cp -r -- "$_proxies" "$folder"
-    cat >"$folder/haproxy.cfg" <<CONFIG
+    cp -r -- "$_proxies" "$dir"
+    cat >"$dir/haproxy.cfg" <<CONFIG
 global
     nbthread 1
 defaults
@@ -26,7 +27,7 @@ listen site
     bind :8081
     server pod $1:8080
 CONFIG
-    cat >"$folder/nginx.conf" <<CONFIG
+    cat >"$dir/nginx.conf" <<CONFIG
 daemon off;
 user root root;
 worker_processes 1;
@@ -52,16 +53,16 @@ http {
     }
 }
 CONFIG
-    _proxies_run m1 haproxy "$folder/usr/sbin/haproxy" -db -f "$folder/haproxy.cfg"
-    _proxies_run m1 nginx "$folder/usr/sbin/nginx" -p /tmp -c "$folder/nginx.conf" -e stderr
+    _proxies_run m1 haproxy "$dir/usr/sbin/haproxy" -db -f "$dir/haproxy.cfg"
+    _proxies_run m1 nginx "$dir/usr/sbin/nginx" -p /tmp -c "$dir/nginx.conf" -e stderr
 }
 
-# proxies_pid NAME: the process that passes requests on, as the host counts.
+# proxies_pid NAME: prints the host PID of the process that forwards the requests.
 proxies_pid() {
     local pid name=$1
     [[ $name != shoal ]] || name=shoal-edge
     for pid in $(machine_pids m1); do
-        # Of nginx the worker, which has a parent of the same name.
+        # For nginx, select the worker, whose parent has the same name.
         [[ $(<"/proc/$pid/comm") == "$name" ]] || continue
         [[ $name != nginx || $(<"/proc/$(awk '/^PPid/ { print $2 }' "/proc/$pid/status")/comm") == nginx ]] || continue
         printf '%s' "$pid"
@@ -70,7 +71,7 @@ proxies_pid() {
     return 1
 }
 
-# proxies_load PORT SECONDS: from m2 over 32 connections; prints how many requests were answered with 200.
+# proxies_load PORT SECONDS: sends requests from m2 over 32 connections, and prints their number. Fails on any error.
 proxies_load() {
     _proxies_run m2 wrk "$MACHINES_DIR/shared/proxies/usr/bin/wrk" -t 1 -c 32 -d "$2" "http://$(machine_address m1):$1/"
     await $(($2 + 30)) grep -q '^Transfer/sec' "$(machine_log m2 wrk)" || return 1

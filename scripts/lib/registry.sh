@@ -1,17 +1,17 @@
 # shellcheck shell=bash
-# An image registry (Debian's docker-registry) on a machine of machines.sh, for the cluster tests: with a CA of its own,
-# TLS and a password. After registry_start NAME it answers at https://registry.lan:5000 to user "shoal" with "secret".
+# Runs an image registry (Debian's docker-registry) on a test machine, with TLS, a private CA and a password. It listens
+# at https://registry.lan:5000. The user is "shoal" and the password is "secret".
 # shellcheck source=scripts/lib/packages.sh
 source "$SHOAL_ROOT/scripts/lib/packages.sh"
 
 REGISTRY_HOST=registry.lan:5000
 _registry_program=$SHOAL_CACHE/docker-registry/usr/bin/docker-registry
 
-# registry_start NAME: makes its certificate, tells all machines its name, and starts it; registry_stop and
-# registry_resume are a restart.
+# registry_start NAME: creates the certificate, configures all machines for the registry, and starts it on NAME. To
+# restart it, use registry_stop and registry_resume.
 registry_start() {
     local name=$1 dir=$MACHINES_DIR/shared/registry other
-    # Unpacked, not installed: the package would start a service.
+    # Only unpack the package, because installing it would start a service.
     [[ -x $_registry_program ]] || packages_unpack "$SHOAL_CACHE/docker-registry" docker-registry
     mkdir -p "$dir/data"
     cp -- "$_registry_program" "$dir/"
@@ -53,18 +53,18 @@ registry_remove() {
     registry_stop "$1"
     for name in $(machine_names); do
         machine_exec "$name" sh -c 'sed -i /registry.lan/d /etc/hosts &&
-            rm -rf /etc/shoal/registries.yaml /etc/shoal/registry-ca.pem /var/lib/containers' # skopeo creates the last.
+            rm -rf /etc/shoal/registries.yaml /etc/shoal/registry-ca.pem /var/lib/containers' # skopeo creates /var/lib/containers.
     done
 }
 
-# registry_push NAME ARCHIVE REPOSITORY:TAG: from the machine NAME, with skopeo.
+# registry_push NAME ARCHIVE REPOSITORY:TAG: pushes an image from the machine NAME with skopeo.
 registry_push() {
     machine_exec "$1" skopeo --insecure-policy copy -q --dest-tls-verify=false --dest-creds shoal:secret \
         "$2" "docker://$REGISTRY_HOST/$3"
 }
 
-# registry_index NAME REPOSITORY:TAG: lets the tag mean an index with the image that it meant, and one for a processor that nobody
-# here has. Prints the index's digest.
+# registry_index NAME REPOSITORY:TAG: points the tag at an index that lists its image for amd64 and for a foreign
+# architecture. Prints the digest of the index.
 registry_index() {
     local url=https://$REGISTRY_HOST/v2/${2%:*}/manifests/${2##*:} type=application/vnd.oci.image file=$MACHINES_DIR/shared/index
     local -a curl=(machine_exec "$1" curl -sSfk -u shoal:secret)
@@ -77,5 +77,5 @@ registry_index() {
 }
 _digest() { printf 'sha256:%s' "$(sha256sum -- "$1" | cut -c-64)"; }
 
-# registry_log NAME: what it was asked, a request a line.
+# registry_log NAME: prints the access log, one request per line.
 registry_log() { cat -- "$(machine_log "$1" registry)"; }

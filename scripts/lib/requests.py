@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Sends requests to URLs until SIGTERM, at a steady rate; then says how many there were and how many failed. Each failure
-is told at once, with the time when its request began."""
+"""Sends requests to URLs at a steady rate until SIGTERM, and then prints how many were sent and how many failed. Each
+failure is printed immediately, with the start time of its request."""
 
 import argparse
 import collections
@@ -15,31 +15,31 @@ THREADS = 10
 
 
 class Client(threading.Thread):
-    """Asks for one URL; every second request has a body."""
+    """Requests one URL repeatedly. Every other request has a body."""
 
-    def __init__(self, number, url, pause_s, keeps, patience_s):
+    def __init__(self, number, url, pause_s, keep_alive, timeout_s):
         super().__init__(daemon=True)
-        self.url, self.pause_s, self.keeps, self.patience_s = url, pause_s, keeps, patience_s
+        self.url, self.pause_s, self.keep_alive, self.timeout_s = url, pause_s, keep_alive, timeout_s
         self.due = time.monotonic() + number * pause_s / THREADS
         self.count, self.failures, self.ended = 0, collections.Counter(), False
 
     def run(self):
         url, due = self.url, self.due
-        connection = http.client.HTTPConnection(url.hostname, url.port or 80, timeout=self.patience_s)
+        connection = http.client.HTTPConnection(url.hostname, url.port or 80, timeout=self.timeout_s)
         while not self.ended:
             began = time.time()
-            wrong = self.ask(connection, url)
-            if wrong is not None:
-                self.failures[f"{url.netloc}: {wrong}"] += 1
-                print(f"{began:.3f} {url.netloc}: {wrong}", flush=True)
-            if wrong is not None or not self.keeps:
+            failure = self.send(connection, url)
+            if failure is not None:
+                self.failures[f"{url.netloc}: {failure}"] += 1
+                print(f"{began:.3f} {url.netloc}: {failure}", flush=True)
+            if failure is not None or not self.keep_alive:
                 connection.close()
             self.count += 1
             due = max(due + self.pause_s, time.monotonic() - 1)
             time.sleep(max(0, due - time.monotonic()))
 
-    def ask(self, connection, url):
-        """None, or what went wrong."""
+    def send(self, connection, url):
+        """Sends one request. Returns None on success, or a description of the failure."""
         try:
             connection.request("GET", url.path or "/", b"body" if self.count % 2 else None)
             response = connection.getresponse()
@@ -51,10 +51,10 @@ class Client(threading.Thread):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--keep", action="store_true", help="half of the clients keep their connections, as browsers do: "
-                        "for servers that say when they close one")
-    parser.add_argument("--patience", type=float, default=20, metavar="SECONDS", help="for one answer")
-    parser.add_argument("rate", type=float, help="requests a second, of all clients together")
+    parser.add_argument("--keep", action="store_true", help="reuse connections in half of the clients, as browsers do; "
+                        "the server must announce when it closes one")
+    parser.add_argument("--patience", type=float, default=20, metavar="SECONDS", help="timeout for each response")
+    parser.add_argument("rate", type=float, help="total requests per second")
     parser.add_argument("urls", nargs="+", type=urllib.parse.urlsplit)
     options = parser.parse_args()
     clients = [Client(number, options.urls[number % len(options.urls)], THREADS / options.rate,
