@@ -1,4 +1,4 @@
-"""Writes the files of the page as C, packed: embed.py OUTPUT.c FILE..."""
+"""Writes the dashboard's files as gzip-compressed C arrays: embed.py OUTPUT.c FILE..."""
 import gzip
 import os
 import sys
