@@ -1,11 +1,14 @@
 """Measures the dashboard with about 1,000 pods in the Deployment `crowd`: browser_speed.py LINK. For each page, checks how soon
 a change appears, and the frame times while scrolling and while 100 pods start or stop."""
 import json
+import os
+import re
 import sys
 import time
 
 from chromium import await_text, console_errors, open_browser, shoal
 
+PAUSE_FILE = "/run/pause-node"  # The test script keeps m4 paused while this file exists.
 SEEN_S_MAX = 1
 FRAME_MS_MAX = 50  # The 95th percentile. One frame at 60 Hz is 17 ms.
 TASK_MS_MAX = 200  # The longest time that the page may be unresponsive.
@@ -95,9 +98,9 @@ def scale(count):
 
 def await_suspicion():
     """Asks the test script to pause a node. Returns the time at which the agent suspects that node."""
-    with open("/run/pause-node", "w", encoding="ascii"):
+    with open(PAUSE_FILE, "w", encoding="ascii"):
         pass
-    while "suspect" not in shoal("gossip", "status"):
+    while not re.search(r"^m4 .* suspect ", shoal("gossip", "status"), re.M):
         pass
     return time.time()
 
@@ -137,7 +140,8 @@ def main():
             visit.moves(f"{title}, while pods stop", STAY)
             scale(count)
             visit.moves(f"{title}, while pods start", STAY)
-        visit.sees("gossip", "gossip", "suspect", await_suspicion)
+        visit.sees("gossip", "gossip", "m4suspect", await_suspicion)  # The text of two adjacent cells.
+        os.remove(PAUSE_FILE)
         # Pod metrics return 404 while their node is too busy to respond.
         visit.faults += [entry for entry in console_errors(browser) if "/metrics.k8s.io/" not in entry]
     finally:
