@@ -1,16 +1,16 @@
-"""The generated header: enums, structs, limits and the functions over them."""
+"""Generates the header: enums, structs, limits and function declarations."""
 from .c_text import GENERATED, comment, declare, default_is_zero, default_literal, number, trailing, upper, wrap
 
 CONVENTIONS = """
-Of each struct:
-- _init: all fields at their defaults. Where every default is zero, {0} does the same.
-- _validate: WIRE_OK, or the verdict a peer would return. The encoders assert it.
-- _equal: same contents, unknown fields included.
-- _encode appends the map form, _size_bytes is its size.
-- _decode reads exactly `in`, or fails and leaves *ret alone. Decoded text, bytes and unknown fields
-  point into `in` (or the arena), lists live in the arena.
-- _dump appends one readable line without a line end; fields at their defaults are left out.
-- of a message, wire_put_X appends the top-level form [id, map].
+Each struct has these functions:
+- _init sets all fields to their defaults. If every default is zero, {0} is equivalent.
+- _validate returns WIRE_OK, or the verdict that a peer would return. The encoders assert WIRE_OK.
+- _equal compares the contents, including unknown fields.
+- _encode appends the map form, and _size_bytes returns its size.
+- _decode consumes all of `in`, or fails and leaves *ret unchanged. Decoded strings, bytes and
+  unknown fields point into `in` or the arena. Lists are allocated in the arena.
+- _dump appends one readable line without a newline, omitting fields that have their defaults.
+Each message also has wire_put_X, which appends the top-level form [id, map].
 """
 
 
@@ -20,7 +20,7 @@ def generate(protocol):
            "#include <stdbool.h>", "#include <stddef.h>", "#include <stdint.h>", "",
            '#include "base/buf.h"', '#include "wire/codec.h"', "",
            "/*", *(" * " + line for line in CONVENTIONS.strip().splitlines()), " */", "",
-           "/* The newest `since` of the schema. */",
+           "/* The highest `since` in the schema. */",
            f"#define WIRE_SCHEMA_VERSION {protocol.version}"]
     for enum in protocol.enums:
         out += ["", *enum_declaration(enum)]
@@ -35,7 +35,7 @@ def enum_declaration(enum):
     lines += [f"enum wire_{enum.name} {{"]
     lines += [f"    {upper(enum.name, name)} = {value}," for name, value in enum.values.items()]
     lines += ["};", f"#define {upper(enum.name)}_VALUES_COUNT {len(enum.values)}",
-              '/* "?" for a value that the schema does not name. */',
+              '/* Returns "?" for a value that is not in the schema. */',
               *wrap(f"const char *wire_{enum.name}_name(enum wire_{enum.name} value);")]
     return lines
 
@@ -52,7 +52,7 @@ def limits(struct):
 
 
 def rules(field):
-    """What a reader of the header must know of a field beside its C type."""
+    """Describes the constraints of a field that its C type does not show."""
     value, words = field.value, []
     if field.required:
         words.append("required")
@@ -68,7 +68,7 @@ def rules(field):
             if not field.required and not field.is_list:
                 words.append("or the default")
     if value.kind == "enum" and value.open:
-        words.append("unknown values pass")
+        words.append("unknown values are accepted")
     if field.since > 1:
         words.append(f"since {field.since}")
     return ", ".join(words)
@@ -88,7 +88,7 @@ def struct_declaration(struct):
                                             field.doc) if part)
         first, *more = declare(field)
         rows += [(f"    {first}", notes), *((f"    {member}", "") for member in more)]
-    rows.append(("    struct bytes unknown;", "fields of a newer version, as key and value pairs"))
+    rows.append(("    struct bytes unknown;", "Fields from a newer version, as key-value pairs."))
     lines += [*trailing(rows), "};", ""]
     name = struct.name
     signatures = [f"void wire_{name}_init(struct wire_{name} *ret);",
@@ -114,16 +114,16 @@ def message_declaration(protocol):
               "struct wire_message {", "    enum wire_message_type type;", "    union {"]
     lines += [f"        struct wire_{message.name} {message.name};" for message in messages]
     lines += ["    } as;", "};", "",
-              '/* "?" for a type that the schema does not name. */',
+              '/* Returns "?" for a type that is not in the schema. */',
               "const char *wire_message_type_name(enum wire_message_type type);",
               "enum wire_verdict wire_message_validate(const struct wire_message *message);",
               "bool wire_message_equal(const struct wire_message *a, const struct wire_message *b);",
               "void wire_message_encode(const struct wire_message *message, struct buf *out);",
               "size_t wire_message_size_bytes(const struct wire_message *message);",
               "/*",
-              " * Reads the first message of `in`. WIRE_OK: *ret is filled. WIRE_OK and WIRE_UNKNOWN_TYPE: the",
-              " * message took *ret_consumed_bytes (> 0). Any other verdict: *ret and *ret_consumed_bytes are",
-              " * untouched and the rest of `in` is worthless.",
+              " * Decodes the first message in `in`. Fills *ret on WIRE_OK. Sets *ret_consumed_bytes (> 0) on",
+              " * WIRE_OK and WIRE_UNKNOWN_TYPE. On any other verdict, both outputs are unchanged and the rest",
+              " * of `in` must be discarded.",
               " */",
               *wrap("enum wire_verdict wire_message_decode(struct bytes in, struct wire_arena *arena, "
                     "struct wire_message *ret, size_t *ret_consumed_bytes);"),

@@ -1,5 +1,5 @@
-"""The generated source. One function of each kind for each struct; the work is done by src/format/wire/{reader,writer,
-rules,dump}.c, so that what is generated stays a readable list of fields."""
+"""Generates the source file, with one function per operation and struct. The logic is in
+src/format/wire/{reader,writer,rules,dump}.c, so that the generated code remains a readable list of fields."""
 from .c_text import GENERATED, base_type, default_is_zero, default_literal, number, upper, wrap
 
 
@@ -45,7 +45,7 @@ def enum_functions(enum, protocol):
 
 
 def absent(field, expression):
-    """The C condition under which an optional field is not encoded."""
+    """Returns the C condition under which an optional field is not encoded."""
     name = f"{expression}->{field.name}"
     kind = field.value.kind
     if field.is_list:
@@ -78,7 +78,7 @@ def present(field, expression):
 
 
 def read_value(value, target):
-    """The statement that reads one value into `target`."""
+    """Returns the statement that reads one value into `target`."""
     if value.kind == "bool":
         return f"{target} = wire_read_bool(reader);"
     if value.kind == "unsigned":
@@ -116,7 +116,7 @@ def write_value(value, name):
 
 
 def check_value(value, name):
-    """The call that returns a verdict over one value; None where its C type admits nothing bad."""
+    """Returns the call that validates one value, or None if every value of its C type is valid."""
     if value.kind == "unsigned":
         bits = int(value.type[1:])
         if value.min == 0 and value.max == (1 << bits) - 1:

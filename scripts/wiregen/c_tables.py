@@ -31,7 +31,7 @@ def check_field(loader, place, name, field, earlier, structs):
     part_of = structs.get(field["type"], {}).get("part_of")
     check_attributes(loader, place, field, {"key", "type"} if part_of else COMMON | optional | mandatory)
     if part_of not in (None, name):
-        loader.fail(place, f"type: '{field['type']}' is part of '{part_of}'")
+        loader.fail(place, f"type: '{field['type']}' can only be used in '{part_of}'")
     for attribute in sorted((mandatory | (set() if part_of else {"name"})) - field.keys()):
         loader.fail(place, f"{attribute}: is missing")
     if not is_int(field.get("key")) or not 1 <= field["key"] <= KEY_MAX:
@@ -74,7 +74,7 @@ def load(paths, root):
 
 def type_check(owner, member, c_types):
     cases = ", ".join(f"{c_type}: 1" for c_type in c_types)
-    return f'_Static_assert(_Generic((({owner} *)0)->{member}, {cases}, default: 0), "{member} has another type");'
+    return f'_Static_assert(_Generic((({owner} *)0)->{member}, {cases}, default: 0), "{member} has the wrong type");'
 
 
 def field_entry(owner, field):

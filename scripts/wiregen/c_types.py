@@ -1,9 +1,8 @@
-"""For tests: all types behind one table of functions (tests/format/wire/types.h), and random values of each."""
+"""Generates test support: a function table for all types (tests/format/wire/types.h), and random value generators."""
 from .c_source import block
 from .c_text import GENERATED, base_type, number, upper
 
-# What a random list or run may have, so that a random message stays small; the limits themselves are tested by
-# the golden vectors.
+# Size limits that keep random messages small. The golden vectors test the schema's own limits.
 ITEMS_MAX = 4
 
 

@@ -1,5 +1,5 @@
-"""Golden vectors: for each type of the schema, samples that must be accepted, and one sample for each way to break each
-rule of each of its fields. Also encodes tests/format/wire/examples.toml."""
+"""Generates the golden vectors: valid samples of each type, and one invalid sample for each way to violate each field
+constraint. Also encodes tests/format/wire/examples.toml."""
 import os
 import tomllib
 
@@ -52,7 +52,7 @@ def most(value):
 
 
 def typical(field, index=0):
-    """A value in the middle that differs from the default."""
+    """Returns a mid-range value that differs from the default."""
     value, seed = field.value, field.key + 10 * index
     if value.kind == "bool":
         return index % 2 == 0 if field.is_list else not field.default
@@ -81,7 +81,7 @@ def full(struct):
 
 
 class Vectors:
-    """The vectors of one type; each starts from the pairs of a good sample and changes one thing."""
+    """The vectors of one type. Each makes a single change to the key-value pairs of a valid sample."""
 
     def __init__(self, struct):
         self.struct = struct
@@ -97,7 +97,7 @@ class Vectors:
         self.items.append((name, verdict, data, None))
 
     def reject_field(self, field, name, verdict, raw, extra=()):
-        """`raw` in place of the field's value; nothing else changes. None: the field is left out."""
+        """Replaces the field's value with `raw`, or omits the field if `raw` is None."""
         pairs = [(key, value) for key, value in self.base if key != field.key] + list(extra)
         if raw is not None:
             pairs = sorted([*pairs, (field.key, raw)])
@@ -120,7 +120,7 @@ def vectors_of(struct):
 
 
 def add_limits(vectors, field):
-    """Exactly at a limit is still good. Large limits are left out: the vectors should stay readable."""
+    """Adds valid samples that are exactly at a limit. Large limits are skipped to keep the vectors readable."""
     value, values = field.value, full(vectors.struct)
     if value.kind in ("text", "bytes") and value.max_bytes <= UNKNOWN_BYTES_MAX or \
             value.kind in ("unsigned", "signed"):
@@ -152,13 +152,13 @@ def add_field_rules(vectors, field):
             verdict = "out-of-range"
         vectors.reject_field(field, "default-encoded", verdict, pack_field(field, default))
     if field.is_list:
-        # The announced count is judged before any element is read, so the elements can be missing here.
+        # The declared count is checked before any element is read, so the elements can be omitted.
         vectors.reject_field(field, "too-many", "too-large", array_head(field.max_items + 1))
         vectors.reject_field(field, "not-shortest", "not-canonical",
                              b"\xdc\x00\x01" + pack_value(field.value, typical(field)))
         if field.min_items > 0:
             vectors.reject_field(field, "too-few", "out-of-range", array_head(field.min_items - 1))
-        # A decoder may say "truncated" when a count cannot fit what is left: an unknown field makes it fit.
+        # A decoder may report "truncated" if the count exceeds the remaining input, so pad with an unknown field.
         count = max(1, field.min_items)
         room = count * value_min_size_bytes(field.value)
         padding = (max(f.key for f in vectors.struct.fields) + 1000, bytes_head(room) + bytes(room))
@@ -171,7 +171,7 @@ def add_field_rules(vectors, field):
 
 
 def value_rules(field):
-    """(name, verdict, bytes) for each rule that a value of this type can break."""
+    """Yields (name, verdict, bytes) for each constraint that a value of this type can violate."""
     value = field.value
     if value.kind == "bool":
         yield "number", "bad-type", b"\x01"
@@ -261,7 +261,7 @@ def add_map_rules(vectors, known):
 
 
 def message_vectors(protocol):
-    """The top-level form, whatever the message."""
+    """Generates the vectors for the top-level form, which all messages share."""
     free = max(message.id for message in protocol.messages) + 1
     good = wrap(protocol.messages[0], pairs_of(protocol.messages[0], full(protocol.messages[0])))
     identity = pack_int(protocol.messages[0].id)
@@ -283,7 +283,7 @@ def message_vectors(protocol):
 
 
 def example_vectors(protocol, path):
-    """What tests/format/wire/examples.toml writes out by hand: [[example]] name, message, fields."""
+    """Encodes the handwritten examples in tests/format/wire/examples.toml. Each has a name, a message and fields."""
     with open(path, "rb") as file:
         document = tomllib.load(file)
     messages = {message.name: message for message in protocol.messages}
@@ -315,7 +315,7 @@ def value_from_toml(value, data):
 
 
 def hex_text(data):
-    """Two digits a byte; a run of more than 8 equal bytes as DD*COUNT."""
+    """Formats bytes as hex. A run of more than 8 equal bytes is written as DD*COUNT."""
     words, at = [], 0
     while at < len(data):
         run = 1
@@ -335,7 +335,7 @@ def render(title, type_line, vectors):
 
 
 def generate(protocol, examples):
-    """{file name: text} of all golden files."""
+    """Returns {file name: text} for all golden files."""
     files = {}
     for struct in protocol.structs:
         form = "struct" if struct.id is None else "message"
@@ -348,7 +348,7 @@ def generate(protocol, examples):
 
 
 def seeds(protocol):
-    """{file name: bytes}: the first inputs of the fuzzer, one message of each type and one datagram of several."""
+    """Returns the fuzzer's seeds as {file name: bytes}: messages of each type, and one datagram with several."""
     files = {}
     for message in protocol.messages:
         files[f"{message.name}-full"] = wrap(message, pairs_of(message, full(message)))

@@ -1,4 +1,4 @@
-"""A reference encoder: values of the schema, as Python has them, to bytes and to what the C dump functions print."""
+"""A reference encoder. Converts Python values of the schema to bytes, and to the output of the C dump functions."""
 
 DUMP_BYTES_MAX, DUMP_TEXT_MAX = 32, 128
 
@@ -21,7 +21,7 @@ def pack_int(value):
 
 
 def pack_int_longer(value):
-    """The next longer spelling of a number; None where there is none."""
+    """Returns the next longer encoding of a number, or None if there is none."""
     packed = pack_int(value)
     if len(packed) == 9:
         return None

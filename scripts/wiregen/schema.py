@@ -1,16 +1,16 @@
-"""Reads proto/*.toml into checked descriptions. Every error names file, line and place."""
+"""Parses and validates proto/*.toml. Every error includes the file, the line and the schema element."""
 import os
 import re
 import tomllib
 from dataclasses import dataclass, field as dataclass_field
 
-# Bounds on what a schema may ask for. A message must fit one stream frame, so nothing may be larger than this.
+# Limits on what a schema may declare. A message must fit in one stream frame.
 BYTES_MAX = 4 << 20
 TEXT_BYTES_MAX = 64 << 10
 FIXED_BYTES_MAX = 256
 ITEMS_MAX = 65536
-FIELDS_MAX = 64  # a decoder notes the keys it has seen in one 64-bit word
-KEY_MAX = 1023  # of a field; the wire allows more, so that later versions have room
+FIELDS_MAX = 64  # a decoder tracks the keys it has seen in one 64-bit word
+KEY_MAX = 1023  # the wire format allows higher field keys, for future versions
 ID_MAX = 1023
 DEPTH_MAX = 8  # decoders recurse along the schema only
 ENUM_VALUE_MAX = (1 << 31) - 1
@@ -29,7 +29,7 @@ FIELD_ATTRIBUTES = {"key", "name", "type", "doc", "required", "since", "default"
 
 
 class SchemaErrors(Exception):
-    """One line for each error found."""
+    """Has one line for each error."""
 
     def __init__(self, lines):
         super().__init__("\n".join(lines))
@@ -47,7 +47,7 @@ class Enum:
 
 @dataclass
 class Value:
-    """One value: a field's, or an element's of a list. kind: bool unsigned signed text bytes fixed enum struct."""
+    """The type of a field or list element. `kind` is bool, unsigned, signed, text, bytes, fixed, enum or struct."""
     kind: str
     type: str
     ref: object = None  # Enum or Struct
@@ -55,10 +55,10 @@ class Value:
     max: int = 0
     min_bytes: int = 0
     max_bytes: int = 0
-    size_bytes: int = 0  # of a fixed one
+    size_bytes: int = 0  # only for fixed-size bytes
     open: bool = False
-    show_hex: bool = False  # in dumps: ids and hashes, with all their digits
-    secret: bool = False  # in dumps: only its size
+    show_hex: bool = False  # dumps show all hex digits, for IDs and hashes
+    secret: bool = False  # dumps show only the size
 
 
 @dataclass
@@ -77,7 +77,8 @@ class Field:
 
     @property
     def has_flag(self):
-        """An optional struct needs a flag; everything else is absent when it equals its default."""
+        """Returns whether the field needs a presence flag. Only optional structs do; others are absent at their
+        default."""
         return not self.required and not self.is_list and self.value.kind == "struct"
 
 
@@ -86,13 +87,13 @@ class Struct:
     name: str
     doc: str
     since: int
-    id: int | None  # of a message
+    id: int | None  # None unless this is a message
     fields: list
     place: str
     depth: int = 1
 
     def min_size_bytes(self):
-        """The least number of bytes of an encoded one, elements of lists not counted."""
+        """Returns the minimum encoded size, excluding list elements."""
         total = 1
         for field in self.fields:
             if field.required:
@@ -116,7 +117,7 @@ def value_min_size_bytes(value):
 @dataclass
 class Protocol:
     enums: list
-    structs: list  # each after everything it refers to
+    structs: list  # in dependency order
     version: int
     files: list
 
@@ -134,7 +135,7 @@ class Loader:
         self.errors.append(f"{place}: {what}")
 
     def locate(self, path, section, name=None):
-        """file:line of [section], or of the line inside it that holds name = "name"."""
+        """Returns the file:line of [section], or of the line in it that contains name = "name"."""
         found = None
         for number, line in enumerate(self.sources[path], 1):
             if re.match(rf"\s*\[+\s*{re.escape(section)}\s*\]", line):
@@ -154,7 +155,7 @@ def is_int(value):
 
 
 def load(paths, root="."):
-    """`paths` are relative to `root`; errors name them as they are given here."""
+    """Loads the schemas. `paths` are relative to `root`, and appear in errors as given."""
     loader = Loader()
     enums, structs = {}, {}
     for path in paths:
@@ -195,7 +196,7 @@ def load_file(loader, root, path, enums, structs):
                 continue
             elif name in enums or name in structs:
                 other = (enums.get(name) or structs.get(name)).place
-                loader.fail(place, f"the name '{name}' is taken already by {other}")
+                loader.fail(place, f"the name '{name}' is already used by {other}")
             elif section == "enum":
                 enums[name] = load_enum(loader, place, name, table)
             else:
@@ -239,7 +240,7 @@ def load_enum(loader, place, name, table):
         if not is_int(number) or not 0 <= number <= ENUM_VALUE_MAX:
             loader.fail(place, f"value '{value_name}': expected a number 0..{ENUM_VALUE_MAX}")
         elif number in seen:
-            loader.fail(place, f"value '{value_name}': {number} is taken already by '{seen[number]}'")
+            loader.fail(place, f"value '{value_name}': {number} is already used by '{seen[number]}'")
         seen.setdefault(number, value_name)
     return Enum(name, table.get("doc", ""), values, table.get("open", False) is True,
                 load_since(loader, place, table), place)
@@ -276,7 +277,7 @@ def check_ids(loader, structs):
         if struct.id is None:
             continue
         if struct.id in seen:
-            loader.fail(struct.place, f"id {struct.id} is taken already by {seen[struct.id].place}")
+            loader.fail(struct.place, f"id {struct.id} is already used by {seen[struct.id].place}")
         seen.setdefault(struct.id, struct)
 
 
@@ -367,7 +368,7 @@ def resolve_number(loader, place, table, type_name):
 
 
 def resolve_run(loader, place, table, type_name):
-    """Text or bytes: a fixed size or a limit."""
+    """Resolves a text or bytes type, which needs a fixed size or a limit."""
     secret = "show" in table
     if secret and table["show"] != "secret":
         loader.fail(place, 'show: expected "secret" (hex is the default)')
@@ -419,21 +420,21 @@ def resolve_default(loader, place, table, value, is_list, required):
 
 
 def check_members(loader, struct):
-    """Keys, and the names of the C members that fields become, are unique."""
+    """Checks that the keys and the generated C member names are unique."""
     keys, members = {}, {"unknown": "the unknown fields"}
     for field in struct.fields:
         if field.key in keys:
-            loader.fail(field.place, f"key {field.key} is taken already by '{keys[field.key]}'")
+            loader.fail(field.place, f"key {field.key} is already used by '{keys[field.key]}'")
         keys.setdefault(field.key, field.name)
         extra = [f"has_{field.name}"] if field.has_flag else [f"{field.name}_count"] if field.is_list else []
         for member in [field.name, *extra]:
             if member in members:
-                loader.fail(field.place, f"the name '{member}' is taken already by {members[member]}")
+                loader.fail(field.place, f"the name '{member}' is already used by {members[member]}")
             members.setdefault(member, f"'{field.name}'")
 
 
 def sort_structs(loader, structs):
-    """Each struct after those it refers to; a cycle is an error, since decoders recurse along the schema."""
+    """Sorts structs after their dependencies. A cycle is an error, because decoders recurse along the schema."""
     order, state = [], {}
 
     def visit(struct, path):

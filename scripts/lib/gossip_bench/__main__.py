@@ -1,5 +1,6 @@
-"""scripts/bench gossip: ROOT RUN RUN_DIR COUNT MEASURES AGENTS [FLAG...]. The machines are there; measures each kind of
-agent on them and prints one table."""
+"""Implements scripts/bench gossip. Arguments: ROOT RUN RUN_DIR COUNT MEASURES AGENTS [FLAG...]
+
+Measures each kind of agent on machines that already exist, and prints one table."""
 
 import math
 import sys
@@ -18,7 +19,7 @@ def shown(value, unit):
 
 
 def ratio(ours, theirs):
-    """How many times theirs is ours, by the medians."""
+    """Returns the ratio of their median to ours."""
     if ours is None or theirs is None or ours.unit == "%" and "within" in ours.text or ours.unit == "":
         return ""
     if math.isinf(ours.shown[1]):
@@ -28,12 +29,12 @@ def ratio(ours, theirs):
 
 def table(count, names, rows):
     print(f"\nN = {count}{'':43}", *[f"{name + ': min':>15} {'median':>8} {'max':>8}" for name in names[:1]],
-          f"  {'must':14}", *[f"{name + ': min':>13} {'median':>8} {'max':>8}" for name in names[1:]], "  theirs/ours")
+          f"  {'target':14}", *[f"{name + ': min':>13} {'median':>8} {'max':>8}" for name in names[1:]], "  theirs/ours")
     for text in dict.fromkeys(row.text for row in rows[names[0]]):
         of = [next((row for row in rows[name] if row.text == text), None) for name in names]
         cells = [" ".join(f"{shown(value, row.unit):>8}" for value in row.shown) if row else f"{'-':>26}" for row in of]
         unit = f" [{of[0].unit}]" if of[0].unit else ""
-        print(f"{text + unit:52} {cells[0]}   {of[0].must:14}", *[f"{cell:>30}" for cell in cells[1:]],
+        print(f"{text + unit:52} {cells[0]}   {of[0].target:14}", *[f"{cell:>30}" for cell in cells[1:]],
               f"  {ratio(of[0], of[-1]) if len(of) > 1 else ''}")
     sys.stdout.flush()
 
@@ -47,7 +48,7 @@ def main():
         here = fleet.Fleet(root, run, run_dir, count)
         bench = measures.Bench(here, agents.AGENTS[name](here, flags), lambda text: print(text, flush=True))
         with open("/proc/loadavg", encoding="ascii") as file:
-            print(f"    {name}, N = {count}; load of this machine before: {file.read().split()[0]}", flush=True)
+            print(f"    {name}, N = {count}; host load average before: {file.read().split()[0]}", flush=True)
         if wanted[0] != "start":
             bench.begin()
         for measure in wanted:

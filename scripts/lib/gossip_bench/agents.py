@@ -1,7 +1,7 @@
-"""What is measured: Shoal's agent and serf's. Each says how it is started, what its lines mean, and how an update is
-made at one machine and seen at another.
+"""Adapters for the agents under test, Shoal and serf. Each defines how to start the agent, how to parse its log, and
+how to write an update on one machine and observe it on the others.
 
-Kinds of events: alive, suspect, dead, restarted, evicted (its work may be taken over), update."""
+The event kinds are alive, suspect, dead, restarted, evicted (its pods may be replaced) and update."""
 
 import base64
 import json
@@ -13,7 +13,7 @@ import time
 
 
 class Connection:
-    """A stream in the fleet's selector; `take` gets what arrived."""
+    """A stream registered with the fleet's selector. `take` is called with the received data."""
 
     def __init__(self, fleet, stream, take):
         self.fleet, self.stream, self.take = fleet, stream, take
@@ -35,10 +35,10 @@ class Connection:
             self.close()
 
     def send(self, data):
-        """What does not fit now goes with the next call."""
+        """Sends data. Whatever does not fit in the socket buffer is sent by the next call."""
         self.unsent += data
         if self.stream is None:
-            raise ConnectionError(f"an agent has hung up; it said last: {self.last[-300:].decode(errors='replace')}")
+            raise ConnectionError(f"an agent closed the connection; last output: {self.last[-300:].decode(errors='replace')}")
         try:
             self.unsent = self.unsent[self.stream.send(self.unsent):]
         except BlockingIOError:
@@ -63,7 +63,7 @@ class Shoal:
         self.token = None
 
     def found(self):
-        """A new cluster of the first machine alone."""
+        """Creates a new cluster that contains only the first machine."""
         fleet = self.fleet
         fleet.wipe_disks()
         first = fleet.machines[0]
@@ -102,7 +102,7 @@ class Shoal:
     # ---- HTTP on the agent's socket
 
     def connect(self, machine):
-        """Clients are let in when the agent knows what its peers know: it may take a moment."""
+        """Connects to the agent. Retries, because the agent accepts clients only after it has synced with its peers."""
         until = time.monotonic() + 10
         while True:
             stream = socket.socket(socket.AF_UNIX)
@@ -110,14 +110,14 @@ class Shoal:
             try:
                 stream.connect(machine.root(machine.socket))
                 return stream
-            except (ConnectionRefusedError, FileNotFoundError, BlockingIOError): # the last: many at once
+            except (ConnectionRefusedError, FileNotFoundError, BlockingIOError): # The last means a full backlog.
                 stream.close()
                 if time.monotonic() > until:
                     raise
                 self.fleet.pass_time(0.05)
 
     def get(self, machine, path):
-        """The body of a GET, or None when nobody answers."""
+        """Returns the body of a GET response, or None if the agent does not respond."""
         try:
             with self.connect(machine) as stream:
                 stream.sendall(f"GET {path} HTTP/1.1\r\nHost: shoal\r\nConnection: close\r\n\r\n".encode())
@@ -139,7 +139,8 @@ class Shoal:
     # ---- updates: a namespace is written at one machine and watched on all
 
     def watch(self, seen):
-        """seen(when, machine, name) for each update that a machine shows. Returns what ends the watching."""
+        """Calls seen(when, machine, name) for each update that a machine reports. Returns a function that stops
+        watching."""
         def one(machine):
             rest = b""
 
@@ -158,7 +159,7 @@ class Shoal:
         return lambda: [connection.close() for connection in connections]
 
     def writer(self, machine):
-        """update(name) at that machine; the answers are counted."""
+        """Provides update(name), which writes on that machine, and counts the responses."""
         answers = {"good": 0, "bad": 0}
 
         def take(data):
@@ -174,7 +175,7 @@ class Shoal:
         return update, answers, connection.close
 
     def count_updates(self, machine):
-        """How many of the objects it holds, and the digest of all that it holds."""
+        """Returns the agent's object count and the digest of its state."""
         status = self.status(machine)
         return (status["protocol"]["objects"], status["digest"]) if status else (0, None)
 
@@ -198,7 +199,7 @@ class Serf:
         fleet.wipe_disks()
         fleet.start(fleet.machines[:1], self.command())
         if not fleet.wait(lambda: any(event[2] == "alive" for event in fleet.events), 30):
-            raise SystemExit("the first serf does not start")
+            raise SystemExit("the first serf agent did not start")
 
     def command(self, join=True):
         first = self.fleet.machines[0]
@@ -218,7 +219,7 @@ class Serf:
         return None
 
     def watch(self, seen):
-        """Its own lines say it: nothing is to be opened."""
+        """Takes the updates from serf's log, so no connection is needed."""
         self.fleet.on_update = seen
 
         def end():
@@ -226,7 +227,7 @@ class Serf:
         return end
 
     def writer(self, machine):
-        """update(name): a user event by serf's RPC (msgpack), 250 bytes with its name."""
+        """Provides update(name), which sends a 250-byte user event through serf's msgpack RPC."""
         answers = {"good": 0, "bad": 0}
 
         def take(data):

@@ -1,5 +1,5 @@
-"""The machines that scripts/lib/machines.sh made, and one agent on each of them: started, stopped, cut off, and what it
-writes, with the moment (time.monotonic) at which each line came. One clock for all machines; one thread."""
+"""Starts, stops and partitions one agent on each machine of scripts/lib/machines.sh, and timestamps its output. A
+single thread reads all output, so all times come from one clock (time.monotonic)."""
 
 import os
 import re
@@ -10,16 +10,16 @@ import subprocess
 import time
 
 BECOME = 'source "$1/scripts/lib/common.sh"; source "$1/scripts/lib/machines.sh"; machines_open "$2"; machine_become "${@:3}"'
-# Everybody stands at the start until a line on standard input lets all of them go at once.
+# A start barrier: each agent waits for a line on standard input, so that all of them start at once.
 AT_THE_START = 'echo at the start >&2; read -r _; exec "$@"'
 
 
 class Ended(Exception):
-    """An agent is gone that nobody killed."""
+    """An agent exited unexpectedly."""
 
 
 def cpu_s(pid):
-    """Processor time that all threads of a process used so far."""
+    """Returns the CPU time of all threads of a process, in seconds."""
     total_ns = 0
     for task in os.listdir(f"/proc/{pid}/task"):
         with open(f"/proc/{pid}/task/{task}/schedstat", encoding="ascii") as file:
@@ -28,7 +28,7 @@ def cpu_s(pid):
 
 
 def wakes(pid):
-    """How often they went to sleep so far, each time to be woken."""
+    """Returns how often the threads of a process have slept and been woken."""
     total = 0
     for task in os.listdir(f"/proc/{pid}/task"):
         with open(f"/proc/{pid}/task/{task}/status", encoding="ascii") as file:
@@ -37,7 +37,7 @@ def wakes(pid):
 
 
 class Machine:
-    """One machine and its agent, which has the machine's name; `process` is the nsenter whose child is the agent."""
+    """A machine and its agent, which share a name. `process` is the nsenter process, whose child is the agent."""
 
     socket = "/run/shoal/shoal.sock"
 
@@ -56,13 +56,13 @@ class Machine:
         return f"/proc/{self.pid}/root{path}"
 
     def enter(self, *command):
-        """Runs it in the machine, quickly: without its cgroup."""
+        """Runs a command in the machine's namespaces. For speed, it does not enter the cgroup."""
         return subprocess.run(
             ["nsenter", "-t", str(self.pid), "--mount", "--net", "--pid", "--root", "--wd", *command],
             check=True, capture_output=True)
 
     def connect_tcp(self, port):
-        """A connection to the machine's own address from inside its network."""
+        """Connects to the machine's own address from inside its network namespace."""
         with open("/proc/self/ns/net", "rb") as here, open(f"/proc/{self.pid}/ns/net", "rb") as there:
             _setns(there.fileno())
             try:
@@ -78,14 +78,14 @@ def _setns(fd):
 
 
 def _youngest_child_of(pid):
-    """The shell that became nsenter may have left it children of its own that have ended and are not waited for."""
+    """Returns the newest child. nsenter may also have inherited zombies from the shell that it replaced."""
     with open(f"/proc/{pid}/task/{pid}/children", encoding="ascii") as file:
         children = file.read().split()
     return int(children[-1]) if children else 0
 
 
 class Fleet:
-    """All machines. `events` are what the agents' lines meant: (time, machine, kind, subject)."""
+    """All machines. `events` holds the parsed log lines as (time, machine, kind, subject)."""
 
     def __init__(self, root, run, run_dir, count):
         self.root, self.run, self.run_dir = root, run, run_dir
@@ -94,7 +94,7 @@ class Fleet:
             self.switch_pid = int(file.read())
         self.selector = selectors.DefaultSelector()
         self.events = []
-        self.view = {machine.name: {} for machine in self.machines}  # who -> of whom -> alive or dead
+        self.view = {machine.name: {} for machine in self.machines}  # observer -> subject -> alive or dead
         self.parse = None
         self.on_update = None
         self.log_dir = os.environ.get("SHOAL_KEEP_LOGS")
@@ -103,7 +103,7 @@ class Fleet:
     # ---- agents
 
     def prepare(self, machines, command_of):
-        """Their agents stand at the start: nothing but an exec is left to do."""
+        """Brings the agents to the start barrier, where only the exec remains."""
         for machine in machines:
             machine.process = subprocess.Popen(
                 ["bash", "-c", BECOME, "become", self.root, self.run, machine.host, "bash", "-c", AT_THE_START, "agent",
@@ -115,12 +115,12 @@ class Fleet:
             os.set_blocking(machine.process.stdout.fileno(), False)
             self.selector.register(machine.process.stdout, selectors.EVENT_READ, machine)
         if not self.wait(lambda: all(machine.ready for machine in machines), 120):
-            raise SystemExit("the agents do not come to the start")
+            raise SystemExit("the agents did not reach the start barrier")
         for machine in machines:
             machine.agent_pid = _youngest_child_of(machine.process.pid)
 
     def release(self, machines):
-        """Lets them go; returns when."""
+        """Releases the start barrier, and returns the time."""
         now = time.monotonic()
         for machine in machines:
             machine.process.stdin.write(b"\n")
@@ -132,7 +132,7 @@ class Fleet:
         return self.release(machines)
 
     def signal(self, machines, number):
-        """To the agents. nsenter stops itself when its child stops, and has to be woken, too."""
+        """Signals the agents. nsenter stops when its child stops, so it must be resumed too."""
         for machine in machines:
             try:
                 os.kill(machine.agent_pid, number)
@@ -142,7 +142,7 @@ class Fleet:
                 pass
 
     def kill(self, machines):
-        """kill -9 of the agents alone; returns when."""
+        """Kills only the agents with SIGKILL, and returns the time."""
         now = time.monotonic()
         self.signal(machines, signal.SIGKILL)
         for machine in machines:
@@ -163,7 +163,7 @@ class Fleet:
         machine.process = None
 
     def stop_all(self):
-        """Nothing runs on the machines any more, keepers included."""
+        """Kills everything that runs on the machines, including shims."""
         self.kill([machine for machine in self.machines if machine.process])
         for machine in self.machines:
             subprocess.run(["nsenter", "-t", str(machine.pid), "--pid", "--mount", "bash", "-c", "kill -KILL -1"],
@@ -173,7 +173,7 @@ class Fleet:
             seen.clear()
 
     def spare(self, machine):
-        """The same machine, for a second agent that stands at the start while the first one runs."""
+        """Returns a copy of the machine, so that a second agent can wait at the barrier while the first one runs."""
         return Machine(self.run_dir, machine.number)
 
     def replace(self, spares):
@@ -185,10 +185,10 @@ class Fleet:
         for machine in self.machines:
             machine.enter("bash", "-c", "rm -rf /var/lib/shoal/* /run/*")
 
-    # ---- what they say
+    # ---- agent output
 
     def drain(self, machine):
-        """Reads what it has written meanwhile."""
+        """Reads the agent's pending output."""
         now = time.monotonic()
         try:
             data = os.read(machine.process.stdout.fileno(), 1 << 20)
@@ -198,7 +198,7 @@ class Fleet:
             if not machine.killed:
                 said = b"\n".join(machine.last).decode(errors="replace")
                 self.forget(machine)
-                raise Ended(f"the agent of {machine.name} ended by itself; it said last:\n{said}")
+                raise Ended(f"the agent of {machine.name} exited unexpectedly; last output:\n{said}")
             return
         if self.log_dir:
             with open(f"{self.log_dir}/{machine.name}.log", "ab") as file:
@@ -227,7 +227,7 @@ class Fleet:
             self.view[machine.name][subject] = "dead" if kind == "dead" else "alive"
 
     def rename(self, subject, name):
-        """Others may have spoken of it by its id before it said its name."""
+        """Replaces a node ID with its name in earlier events. Peers may log the ID before the node logs its name."""
         self.events = [(when, machine, kind, name if about == subject else about)
                        for when, machine, kind, about in self.events]
         for seen in self.view.values():
@@ -246,8 +246,8 @@ class Fleet:
                 key.data()
 
     def wait(self, condition, seconds, pause_s=0):
-        """True when the condition came true in time. It is looked at when something was said; with a pause, what is said
-        meanwhile is read at once: reading line by line takes a tenth of a machine that 64 agents start on."""
+        """Returns True if the condition holds before the timeout. It is checked whenever there is output. With a pause,
+        output is read in batches: reading line by line uses 10% of the host's CPU while 64 agents start."""
         until = time.monotonic() + seconds
         while not condition():
             left = until - time.monotonic()
@@ -267,7 +267,7 @@ class Fleet:
                        check=check, capture_output=True)
 
     def cut(self, machine):
-        """Its cable is out: nothing answers. Returns when."""
+        """Takes the machine's link down, and returns the time."""
         now = time.monotonic()
         self.switch(f"link set port-{machine.name} down")
         return now
@@ -276,13 +276,13 @@ class Fleet:
         self.switch(f"link set port-{machine.name} up")
 
     def part(self, machines, bridge):
-        """Puts them on the bridge `switch` or `apart`. Returns when."""
+        """Moves the machines to the bridge `switch` or `apart`, and returns the time."""
         now = time.monotonic()
         self.switch(*[f"link set port-{machine.name} master {bridge}" for machine in machines])
         return now
 
     def lose(self, percent):
-        """Each machine loses so many of the datagrams that come in."""
+        """Makes each machine drop this share of its incoming datagrams."""
         for machine in self.machines:
             if percent == 0:
                 machine.enter("iptables", "-F", "INPUT")
@@ -290,13 +290,13 @@ class Fleet:
                 machine.enter("iptables", "-A", "INPUT", "-p", "udp", "-m", "statistic", "--mode", "random",
                               "--probability", f"{percent / 100:.4f}", "-j", "DROP")
 
-    # ---- what they cost
+    # ---- resource usage
 
     def rss_mib(self, machine):
         with open(f"/proc/{machine.agent_pid}/status", encoding="ascii") as file:
             return int(re.search(r"VmRSS:\s*(\d+)", file.read()).group(1)) / 1024
 
     def sent_bytes(self, machine):
-        """What its network card has sent, headers included."""
+        """Returns the bytes that the machine's interface has sent, including headers."""
         with open(f"/proc/{machine.agent_pid}/net/dev", encoding="ascii") as file:
             return int(re.search(r"eth0:\s*(.*)", file.read()).group(1).split()[8])

@@ -1,4 +1,4 @@
-"""What is measured, in the order of the table: each is a function of a running Bench that gives rows."""
+"""The measures, in table order. Each is a function that takes a running Bench and yields rows."""
 
 import os
 import random
@@ -14,25 +14,25 @@ NEVER = float("inf")
 
 
 class Row:
-    """`shown`: (min, median, max), or (p50, p99, max) where the text says so; lower is better, unless it is a share."""
+    """`shown` is (min, median, max), or (p50, p99, max) if the label says so. Lower is better, except for shares."""
 
-    def __init__(self, text, values, must="", unit="s", shown=None):
-        self.text, self.must, self.unit = text, must, unit
+    def __init__(self, text, values, target="", unit="s", shown=None):
+        self.text, self.target, self.unit = text, target, unit
         self.shown = shown or (min(values), statistics.median(values), max(values))
 
 
 class Bench:
-    """One kind of agent on all machines, all seeing all between measures."""
+    """Runs one kind of agent on all machines. Membership has converged before each measure."""
 
     def __init__(self, fleet, agents, say):
         self.fleet, self.agents, self.say = fleet, agents, say
         fleet.parse = agents.parse
         self.random = random.Random(1)
         self.trials = int(os.environ.get("SHOAL_BENCH_TRIALS", "5"))
-        self.long_trials = max(1, self.trials // 2)  # of what takes a minute
+        self.long_trials = max(1, self.trials // 2)  # for measures that take a minute
 
     def begin(self):
-        """All of them from nothing; how long until all see all."""
+        """Starts all agents with empty state, and returns the time until membership converges."""
         fleet = self.fleet
         fleet.stop_all()
         self.agents.found()
@@ -43,11 +43,12 @@ class Bench:
 
     def settle(self, what):
         if not self.fleet.wait(self.fleet.all_see_all, 90):
-            self.say(f"    after {what} not all see all; from nothing again")
+            self.say(f"    membership did not converge after {what}; restarting all agents")
             self.begin()
 
     def times_of(self, since, kinds, subject):
-        """Machine -> seconds until it first said one of the kinds of the subject."""
+        """Returns, for each machine, the seconds until it first reported one of these kinds of event for the
+        subject."""
         times = {}
         for when, machine, kind, about in self.fleet.events:
             if when >= since and about == subject and kind in kinds and machine.name != subject:
@@ -62,10 +63,10 @@ class Bench:
 
 
 def start(bench):
-    yield Row("mass start: all see all", [bench.begin() for _ in range(bench.trials)], "<= 2")
+    yield Row("mass start: converged", [bench.begin() for _ in range(bench.trials)], "<= 2")
 
 
-# A connection that nobody has used for ten seconds is closed: until then agents see more of each other than at rest.
+# Idle connections close after ten seconds. Until then, agents exchange more traffic than in the steady state.
 REST_S = 12
 
 
@@ -89,14 +90,14 @@ def _death(bench, silent):
 
 def silent(bench):
     firsts, alls = _death(bench, True)
-    yield Row("death, silent: first says so", firsts, "<= 3.7")
-    yield Row("death, silent: all know", alls, "<= 3.9")
+    yield Row("failure, silent: first detection", firsts, "<= 3.7")
+    yield Row("failure, silent: known to all", alls, "<= 3.9")
 
 
 def refused(bench):
     firsts, alls = _death(bench, False)
-    yield Row("death, host answers: first says so", firsts, "<= 1")
-    yield Row("death, host answers: all know", alls, "<= 1")
+    yield Row("failure, port closed: first detection", firsts, "<= 1")
+    yield Row("failure, port closed: known to all", alls, "<= 1")
 
 
 def restart(bench):
@@ -112,14 +113,14 @@ def restart(bench):
         times = bench.await_all(since, ("restarted", "dead"), victim.name, 8)
         values.append(times[-1])
         shares.append(100 * sum(seconds <= 1 for seconds in times) / len(times))
-        # It may be back before anybody could see it dead; serf says nothing at all then.
+        # The agent may return before any peer detects the failure. In that case serf logs nothing.
         fleet.wait(fleet.all_see_all, 3)
         for name in fleet.view:
             if name != victim.name:
                 fleet.view[name][victim.name] = "alive"
         bench.settle("a restart")
         fleet.pass_time(2)
-    yield Row("kill and restart at once: all saw it", values, "<= 1")
+    yield Row("immediate restart: seen by all", values, "<= 1")
     yield Row("peers that saw it within 1 s", shares, "100", "%")
 
 
@@ -135,7 +136,7 @@ def full(bench):
         values.append(time.monotonic() - since if fleet.wait(fleet.all_see_all, 40) else NEVER)
         if values[-1] == NEVER:
             bench.begin()
-    yield Row("all restarted, no seeds: all see all", values, "<= 5")
+    yield Row("all restarted, no seeds: converged", values, "<= 5")
 
 
 def partition(bench):
@@ -146,7 +147,7 @@ def partition(bench):
         fleet.pass_time(60)
         apart = sum(state == "dead" for seen in fleet.view.values() for state in seen.values())
         if apart != 2 * len(half) * (len(fleet.machines) - len(half)):
-            bench.say(f"    at the end of the partition {apart} of the other side were dead")
+            bench.say(f"    at the end of the partition {apart} peers were marked dead")
         since = fleet.part(half, "switch")
         values.append(time.monotonic() - since if fleet.wait(fleet.all_see_all, 60) else NEVER)
         bench.settle("a partition")
@@ -159,7 +160,7 @@ def _percentile(values, share):
 
 
 def update(bench):
-    """One update at a time, each at a random machine."""
+    """Writes one update at a time, each on a random machine."""
     fleet, count, sent, seen = bench.fleet, 100, {}, {}
 
     def on_seen(when, machine, name):
@@ -187,7 +188,7 @@ def update(bench):
 
 
 def _send_storm(bench, writers, rate, seconds):
-    """Names of what was sent."""
+    """Returns the names of the updates that were sent."""
     sent, begin = {}, time.monotonic()
     while len(sent) < rate * seconds:
         due = begin + len(sent) / rate
@@ -201,7 +202,7 @@ def _send_storm(bench, writers, rate, seconds):
 
 
 def _storm_counted(bench, rate, seconds):
-    """Shoal: what each machine holds in the end, from its own account."""
+    """Measures Shoal by the final state that each agent reports."""
     fleet, agents = bench.fleet, bench.agents
     base = agents.count_updates(fleet.machines[0])[0]
     writers = [agents.writer(machine) for machine in fleet.machines]
@@ -217,14 +218,14 @@ def _storm_counted(bench, rate, seconds):
         fleet.pass_time(0.1)
     bad = sum(answers["bad"] for _, answers, _ in writers)
     if bad:
-        bench.say(f"    {bad} of {len(sent)} writes were refused")
+        bench.say(f"    {bad} of {len(sent)} writes were rejected")
     for _, _, close in writers:
         close()
     return 100 if share is None else share, done
 
 
 def _storm_watched(bench, rate, seconds):
-    """serf: what each machine said."""
+    """Measures serf by the events that each agent logs."""
     fleet, sent = bench.fleet, {}
 
     def on_seen(when, machine, name):
@@ -249,16 +250,16 @@ def storm(bench):
     for rate in (60, 200):
         measure = _storm_counted if hasattr(bench.agents, "count_updates") else _storm_watched
         share, seconds = measure(bench, rate, 15)
-        yield Row(f"{rate} updates/s, 15 s: at all within 2 s", [share], "100", "%")
-        yield Row(f"{rate} updates/s: after the last, all have all", [seconds], "<= 2")
+        yield Row(f"{rate} updates/s, 15 s: everywhere within 2 s", [share], "100", "%")
+        yield Row(f"{rate} updates/s: converged after the last", [seconds], "<= 2")
         bench.fleet.pass_time(5)
     fleet = bench.fleet
     fleet.pass_time(15)
-    yield Row("RSS with what the updates left", [fleet.rss_mib(machine) for machine in fleet.machines], "<= 25", "MiB")
+    yield Row("RSS after the updates", [fleet.rss_mib(machine) for machine in fleet.machines], "<= 25", "MiB")
 
 
 class _Sleeper:
-    """A Python loop that only sleeps, five times a second: what being woken costs on this machine, now."""
+    """A Python loop that wakes five times per second, to measure the current cost of a wakeup on this host."""
 
     def __enter__(self):
         self.process = subprocess.Popen([sys.executable, "-c", "import time\nwhile True: time.sleep(0.2)"])
@@ -278,7 +279,7 @@ class _Sleeper:
 def idle(bench):
     fleet, seconds = bench.fleet, 30
     pids = [machine.agent_pid for machine in fleet.machines]
-    fleet.pass_time(45)  # who has just met asks for more: distances, views, clocks
+    fleet.pass_time(45)  # New peers exchange extra traffic: round-trip times, views and clocks.
     with _Sleeper() as sleeper:
         cpu, wakes = [fleets.cpu_s(pid) for pid in pids], [fleets.wakes(pid) for pid in pids]
         sent = [fleet.sent_bytes(machine) for machine in fleet.machines]
@@ -289,51 +290,51 @@ def idle(bench):
         wakes = [(fleets.wakes(pid) - before) / took for pid, before in zip(pids, wakes)]
         sent = [(fleet.sent_bytes(machine) - before) / took for machine, before in zip(fleet.machines, sent)]
         empty_s = sleeper.cpu_s_a_wake()
-    yield Row("idle: processor", cpu, "<= 0.03", "%")
-    yield Row("  a program that only sleeps, woken as often", [100 * empty_s * count for count in wakes], "", "%")
-    yield Row("  woken", wakes, "", "a second")
+    yield Row("idle: CPU", cpu, "<= 0.03", "%")
+    yield Row("  baseline: the same wakeups without work", [100 * empty_s * count for count in wakes], "", "%")
+    yield Row("  wakeups", wakes, "", "per second")
     yield Row("idle: RSS", [fleet.rss_mib(machine) for machine in fleet.machines], "<= 4", "MiB")
     yield Row("idle: sent", sent, "<= 450", "B/s")
 
 
-def _count(bench, sick):
-    """What was said since the events were cleared, of healthy members and of sick ones."""
+def _count(bench, slow):
+    """Counts the events about healthy and slow members since the events were last cleared."""
     counts = {}
     for _, machine, kind, subject in bench.fleet.events:
-        whose = "sick" if subject in sick else "healthy"
+        whose = "slow" if subject in slow else "healthy"
         counts[whose, kind] = counts.get((whose, kind), 0) + 1
     return counts
 
 
-def _stall_for(bench, sick, stop_s, run_s, seconds):
-    """Each of the sick stops and runs in its own rhythm."""
+def _stall_for(bench, slow, stop_s, run_s, seconds):
+    """Pauses and resumes each slow member on its own schedule."""
     fleet = bench.fleet
     now = time.monotonic()
-    turns = [[now + bench.random.uniform(0, run_s), machine, False] for machine in sick]
+    turns = [[now + bench.random.uniform(0, run_s), machine, False] for machine in slow]
     while time.monotonic() < now + seconds:
         turn = min(turns, key=lambda item: item[0])
         fleet.wait(lambda turn=turn: time.monotonic() >= turn[0], max(0, turn[0] - time.monotonic()))
         turn[2] = not turn[2]
         fleet.signal([turn[1]], signal.SIGSTOP if turn[2] else signal.SIGCONT)
         turn[0] = time.monotonic() + (stop_s if turn[2] else run_s)
-    fleet.signal(sick, signal.SIGCONT)
+    fleet.signal(slow, signal.SIGCONT)
 
 
 def stall(bench):
     fleet = bench.fleet
-    for sick_count, stop_s, run_s in ((1, 8, 1), (2, 8, 1), (4, 8, 1), (8, 8, 1), (4, 2, 0.2), (4, 1, 0.05)):
-        if sick_count * 4 > len(fleet.machines):
+    for slow_count, stop_s, run_s in ((1, 8, 1), (2, 8, 1), (4, 8, 1), (8, 8, 1), (4, 2, 0.2), (4, 1, 0.05)):
+        if slow_count * 4 > len(fleet.machines):
             continue
-        sick = bench.random.sample(fleet.machines[1:], sick_count)
+        slow = bench.random.sample(fleet.machines[1:], slow_count)
         fleet.events.clear()
-        _stall_for(bench, sick, stop_s, run_s, 40)
+        _stall_for(bench, slow, stop_s, run_s, 40)
         bench.settle("stalls")
         fleet.pass_time(5)
-        counts = _count(bench, {machine.name for machine in sick})
-        text = f"{sick_count} stalled {stop_s:g}/{run_s:g} s, 40 s: "
+        counts = _count(bench, {machine.name for machine in slow})
+        text = f"{slow_count} stalled {stop_s:g}/{run_s:g} s, 40 s: "
         yield Row(text + "healthy evicted or dead", [counts.get(("healthy", "evicted"), 0) + counts.get(("healthy", "dead"), 0)],
                   "0", "")
-        yield Row("  said of the sick", [sum(count for (whose, _), count in counts.items() if whose == "sick")], "no storm", "")
+        yield Row("  events about slow members", [sum(count for (whose, _), count in counts.items() if whose == "slow")], "no storm", "")
 
 
 def loss(bench):

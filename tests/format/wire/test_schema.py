@@ -31,8 +31,8 @@ LINE = 13  # of FIELD
 
 # field of message hello -> what the error must say
 FIELD_MISTAKES = [
-    ('{ key = 1, name = "b", type = "u8" },', "message.hello.b: key 1 is taken already by 'seq'"),
-    ('{ key = 2, name = "seq", type = "u8" },', "the name 'seq' is taken already by 'seq'"),
+    ('{ key = 1, name = "b", type = "u8" },', "message.hello.b: key 1 is already used by 'seq'"),
+    ('{ key = 2, name = "seq", type = "u8" },', "the name 'seq' is already used by 'seq'"),
     ('{ key = 0, name = "b", type = "u8" },', "message.hello.b: key: expected a number 1..1023"),
     ('{ key = "2", name = "b", type = "u8" },', "key: expected a number"),
     ('{ name = "b", type = "u8" },', "key: expected a number"),
@@ -40,7 +40,7 @@ FIELD_MISTAKES = [
     ('{ key = 2, name = "b" },', "type: expected the name of a type"),
     ('{ key = 2, name = "B", type = "u8" },', "name: expected lower case"),
     ('{ key = 2, name = "int", type = "u8" },', "no C keyword"),
-    ('{ key = 2, name = "unknown", type = "u8" },', "the name 'unknown' is taken already"),
+    ('{ key = 2, name = "unknown", type = "u8" },', "the name 'unknown' is already used"),
     ('{ key = 2, name = "b", type = "u8", limit = 3 },', "unknown attribute 'limit'"),
     ('{ key = 2, name = "b", type = "u8", required = 1 },', "required: expected true or false"),
     ('{ key = 2, name = "b", type = "u8", max = 256 },', "min, max: expected 0 <= min <= max <= 255"),
@@ -74,17 +74,17 @@ FIELD_MISTAKES = [
 
 # more text at the end -> what the error must say
 SECTION_MISTAKES = [
-    ("[message.other]\nid = 1\n", "message.other: id 1 is taken already by"),
+    ("[message.other]\nid = 1\n", "message.other: id 1 is already used by"),
     ("[message.other]\nid = 0\n", "id: expected a number 1..1023"),
     ("[message.other]\n", "id: expected a number"),
     ("[struct.other]\nid = 3\n", "unknown attribute 'id'"),
-    ("[struct.hello]\n", "the name 'hello' is taken already by"),
+    ("[struct.hello]\n", "the name 'hello' is already used by"),
     ("[struct.message]\n", "the name 'message' is reserved"),
     ("[struct.u8]\n", "the name 'u8' is reserved"),
     ("[struct.Big]\n", "names are lower case"),
     ("[thing.other]\n", "expected [enum.NAME], [struct.NAME] or [message.NAME]"),
     ("[enum.other]\n", "values: expected"),
-    ("[enum.other]\nvalues = { a = 1, b = 1 }\n", "value 'b': 1 is taken already by 'a'"),
+    ("[enum.other]\nvalues = { a = 1, b = 1 }\n", "value 'b': 1 is already used by 'a'"),
     ("[enum.other]\nvalues = { a = -1 }\n", "value 'a': expected a number"),
     ("[struct.other]\nfields = 3\n", "fields: expected a list"),
     ("[struct.other]\nfields = [{ key = 1 }]\n", "fields[0]: a field needs a name"),

@@ -1,4 +1,4 @@
-"""A cluster that holds much: agents that are measured, and others that claim to run pods (tests/load)."""
+"""A cluster with a large state: the measured agents, and load nodes that only pretend to run pods (tests/load)."""
 
 import json
 import os
@@ -14,7 +14,7 @@ import fleet as fleets
 
 NEVER = float("inf")
 REPLICAS = 50
-# A node may have 4,096.
+# A node can have at most 4,096 assignments.
 DEPLOYMENTS_OF_A_LOADER = 80
 
 
@@ -28,7 +28,7 @@ def load():
 
 
 def cpu_busy():
-    """Share of all processors that was busy since the last call, in percent."""
+    """Returns the host's CPU usage since the last call, in percent."""
     with open("/proc/stat", encoding="ascii") as file:
         fields = [int(field) for field in file.readline().split()[1:9]]
     idle, total = fields[3] + fields[4], sum(fields)
@@ -41,7 +41,8 @@ cpu_busy.before = (0, 0)
 
 
 class Loader(fleets.Machine):
-    """One of many agents on a machine, without containers (tests/load); all pods of some Deployments are its."""
+    """A load node (tests/load), which owns all pods of some Deployments but runs no containers. Many share one
+    machine."""
 
     def __init__(self, run_dir, number, index, deployments):
         super().__init__(run_dir, number)
@@ -56,15 +57,15 @@ class Loader(fleets.Machine):
                 "--capacity", "cpu=1000,memory=1Ti,pods=4096", "--listen", f"{self.address}:{self.port}", "--run-dir", self.dir_inside, "--data-dir", f"/var/lib/shoal/{self.name}"]
 
 
-class Town(fleets.Fleet):
-    """The machines in their parts."""
+class Cluster(fleets.Fleet):
+    """The machines, grouped by role."""
 
-    def __init__(self, root, run, run_dir, agents_count, claims, flags):
+    def __init__(self, root, run, run_dir, agents_count, assignments, flags):
         super().__init__(root, run, run_dir, agents_count + 1)
         self.shoal = agents.Shoal(self, flags)
         self.parse = self.shoal.parse
         self.measured, self.late = self.machines[:-1], self.machines[-1]
-        numbers = range(claims // REPLICAS)
+        numbers = range(assignments // REPLICAS)
         self.loaders = [Loader(run_dir, agents_count + 2, index, numbers[first:first + DEPLOYMENTS_OF_A_LOADER])
                         for index, first in enumerate(range(0, len(numbers), DEPLOYMENTS_OF_A_LOADER))]
         self.machines += self.loaders
@@ -82,7 +83,7 @@ class Town(fleets.Fleet):
         return time.monotonic() - since if self.await_members(180) else NEVER
 
     def await_members(self, seconds):
-        """Until all that run see all that run. Each is asked until it does."""
+        """Polls each running agent until it sees all the others."""
         until, last = time.monotonic() + seconds, 0
         running = self.running()
         while time.monotonic() < until:
@@ -100,7 +101,7 @@ class Town(fleets.Fleet):
         return [self.rss_mib(machine) for machine in self.measured]
 
     def rss_parts(self):
-        """Heap, and pages of files: the program and the state on disk."""
+        """Returns the RSS of the heap and of mapped files, which are the binary and the database."""
         parts = {"RssAnon": [], "RssFile": []}
         for machine in self.measured:
             with open(f"/proc/{machine.agent_pid}/status", encoding="ascii") as file:
@@ -111,19 +112,19 @@ class Town(fleets.Fleet):
         return f"{statistics.median(parts['RssAnon']):.1f} {statistics.median(parts['RssFile']):.1f}"
 
     def await_equal(self, seconds, wanted=lambda status: True):
-        """Seconds until all that run show one digest, and the first of them what is wanted. It asks them in turn, and begins
-        anew at the first that differs: what looks must not take the time that it measures."""
+        """Returns the seconds until all running agents have the same digest and the first one satisfies the condition.
+        Each round stops at the first mismatch, so that polling does not distort the measurement."""
         since = time.monotonic()
-        told = since
+        reported = since
         last = self.running()[-1]
         while time.monotonic() < since + seconds:
             first = self.shoal.status(self.running()[0])
-            if time.monotonic() > told + 10:
-                told = time.monotonic()
+            if time.monotonic() > reported + 10:
+                reported = time.monotonic()
                 protocol = first["protocol"] if first else {}
-                say(f"      {told - since:.0f} s: {protocol.get('objects')} objects, {protocol.get('assignments')} claims at the first")
+                say(f"      {reported - since:.0f} s: {protocol.get('objects')} objects, {protocol.get('assignments')} assignments on the first agent")
             if first and wanted(first):
-                # The one that differed last is asked first.
+                # Query the agent that last differed first.
                 order = [last] + [machine for machine in self.running()[1:] if machine is not last]
                 last = next((machine for machine in order
                              if (self.shoal.status(machine) or {}).get("digest") != first["digest"]), None)
@@ -132,30 +133,31 @@ class Town(fleets.Fleet):
             self.pass_time(0.1)
         return NEVER
 
-    def await_claims(self, machine, count):
+    def await_assignments(self, machine, count):
         until = time.monotonic() + 300
         while (self.shoal.status(machine) or {"protocol": {"assignments": 0}})["protocol"]["assignments"] < count:
             if time.monotonic() > until:
-                raise SystemExit(f"{machine.name} does not adopt its pods")
+                raise SystemExit(f"{machine.name} did not adopt its pods")
             self.pass_time(0.2)
 
-    # ---- users
+    # ---- clients
 
     def write(self, bodies):
-        """Each (path, body) at the next machine, many under way at each; returns how many were taken and how long it took."""
+        """Sends each (path, body), pipelined and spread over the machines. Returns the number accepted and the
+        duration."""
         since = time.monotonic()
         writers = [_Writer(self, machine) for machine in self.measured]
         for number, body in enumerate(bodies):
             writers[number % len(writers)].queue.append(body)
         for writer in writers:
-            writer.go_on()
+            writer.advance()
         self.wait(lambda: not any(writer.queue or writer.under_way for writer in writers), 300)
         for writer in writers:
             writer.close()
         return sum(writer.good for writer in writers), time.monotonic() - since
 
     def write_for(self, seconds, rate, name):
-        """One after the other, `rate` a second, each at a random machine of those that run."""
+        """Sends `rate` writes per second, each to a random running agent."""
         writers = [_Writer(self, machine) for machine in self.measured]
         begin, sent = time.monotonic(), 0
         while time.monotonic() < begin + seconds:
@@ -165,7 +167,7 @@ class Town(fleets.Fleet):
                 continue
             writer = self.random.choice(writers)
             writer.queue.append(namespace(f"{name}-{sent}"))
-            writer.go_on()
+            writer.advance()
             sent += 1
         for writer in writers:
             writer.close()
@@ -175,9 +177,9 @@ class Town(fleets.Fleet):
 class _Writer:
     UNDER_WAY_MAX = 8
 
-    def __init__(self, town, machine):
+    def __init__(self, cluster, machine):
         self.queue, self.under_way, self.good, self.rest = [], 0, 0, b""
-        self.connection = agents.Connection(town, town.shoal.connect(machine), self.take)
+        self.connection = agents.Connection(cluster, cluster.shoal.connect(machine), self.take)
 
     def take(self, data):
         data = self.rest + data
@@ -185,9 +187,9 @@ class _Writer:
         answers = data.count(b"HTTP/1.1 ") - self.rest.count(b"HTTP/1.1 ")
         self.good += data.count(b"HTTP/1.1 201") - self.rest.count(b"HTTP/1.1 201")
         self.under_way -= answers
-        self.go_on()
+        self.advance()
 
-    def go_on(self):
+    def advance(self):
         while self.queue and self.under_way < self.UNDER_WAY_MAX:
             path, body = self.queue.pop(0)
             self.under_way += 1
@@ -199,14 +201,14 @@ class _Writer:
 
 
 def namespace(name):
-    """About 400 bytes."""
+    """Returns a request that creates a Namespace of about 400 bytes."""
     return "/api/v1/namespaces", json.dumps({"apiVersion": "v1", "kind": "Namespace", "metadata": {
         "name": name, "labels": {"team": name},
         "annotations": {"note": "".join(random.choices("abcdefghijklmnopqrstuvwxyz", k=250))}}}).encode()
 
 
 def deployment(number, replicas):
-    """About 600 bytes. No node may run its pods: those that a loader has are all that there are."""
+    """Returns a request that creates a Deployment of about 600 bytes. Only load nodes can own its pods."""
     name = f"web-{number}"
     return "/apis/apps/v1/namespaces/default/deployments", json.dumps({
         "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name, "labels": {"app": name}},
@@ -220,14 +222,14 @@ class Table:
     def __init__(self):
         self.rows = []
 
-    def add(self, text, shown, must=""):
-        self.rows.append((text, shown, must))
+    def add(self, text, shown, target=""):
+        self.rows.append((text, shown, target))
         say(f"      {text}: {shown}")
 
     def show(self, heading):
-        print(f"\n{heading:62} {'measured':>34}   must")
-        for text, shown, must in self.rows:
-            print(f"{text:62} {shown:>34}   {must}")
+        print(f"\n{heading:62} {'measured':>34}   target")
+        for text, shown, target in self.rows:
+            print(f"{text:62} {shown:>34}   {target}")
         sys.stdout.flush()
 
 
@@ -239,16 +241,16 @@ def seconds_of(value):
     return "never" if value == NEVER else f"{value:.2f} s"
 
 
-def fill(town, table, objects, claims):
-    deployments = claims // REPLICAS
-    taken, took = town.write([namespace(f"filler-{number}") for number in range(objects - deployments)])
-    table.add("objects without pods written: taken, s, a second", f"{taken} {took:.1f} {taken / took:.0f}")
-    # Not all at once: until its pods are adopted, each is a workload that waits for nodes, which costs.
-    since, taken, claimed = time.monotonic(), 0, 0
-    for loader in town.loaders:
-        taken += town.write([deployment(number, REPLICAS) for number in loader.deployments])[0]
-        claimed += len(loader.deployments) * REPLICAS
-        town.await_claims(loader, claimed)
-        say(f"      {time.monotonic() - since:.0f} s: {claimed} claims at {loader.name}")
-    table.add("Deployments written: taken", f"{taken}")
+def fill(cluster, table, objects, assignments):
+    deployments = assignments // REPLICAS
+    taken, took = cluster.write([namespace(f"filler-{number}") for number in range(objects - deployments)])
+    table.add("objects without pods written: accepted, s, per second", f"{taken} {took:.1f} {taken / took:.0f}")
+    # Write in batches. A Deployment is expensive while its pods are pending, until a load node adopts them.
+    since, taken, assigned = time.monotonic(), 0, 0
+    for loader in cluster.loaders:
+        taken += cluster.write([deployment(number, REPLICAS) for number in loader.deployments])[0]
+        assigned += len(loader.deployments) * REPLICAS
+        cluster.await_assignments(loader, assigned)
+        say(f"      {time.monotonic() - since:.0f} s: {assigned} assignments on {loader.name}")
+    table.add("Deployments written: accepted", f"{taken}")
     return since
