@@ -11,6 +11,7 @@
 
 #include "agent_internal.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "cluster/cluster.h"
 #include "cluster/identity_check.h"
@@ -152,11 +153,6 @@ static int parse_listen(const struct agent *agent, struct address *ret_listen, s
 
 /* ---- the core */
 
-static struct bytes text_bytes(const char *text)
-{
-    return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
-}
-
 /* Determines which pod features this node does not allow. */
 static int find_rejected(const struct agent *agent, struct core_config *config, struct error *error)
 {
@@ -174,13 +170,13 @@ static int open_core(struct agent *agent, struct error *error)
     struct wire_member *self = &config->self;
     self->node = agent->identity.id;
     self->generation = agent->generation;
-    self->name = text_bytes(agent->name);
+    self->name = bytes_of_string(agent->name);
     memcpy(self->address.ip, agent->advertise.ip, sizeof(self->address.ip));
     self->address.port = agent->advertise.port;
     self->api_port = agent->options->api_port;
-    self->zone = text_bytes(agent->options->zone != NULL ? agent->options->zone : "");
+    self->zone = bytes_of_string(agent->options->zone != NULL ? agent->options->zone : "");
     labels_fill(agent, &labels, self);
-    self->software = text_bytes(AGENT_SOFTWARE);
+    self->software = bytes_of_string(AGENT_SOFTWARE);
     uint8_t pod_subnet[5];
     self->pod_subnet = subnet_encode(network_pod_subnet(agent), pod_subnet);
     uint8_t tunnel_key[PODNET_KEY_BYTES];

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "agent/agent.h"
+#include "base/ascii.h"
 #include "base/buf.h"
 #include "cmd_internal.h"
 #include "installation.h"
@@ -70,7 +71,7 @@ static int read_installation(struct installation *installation, struct error *er
     while (fgets(line, sizeof(line), file) != NULL) {
         const char *start = line + strspn(line, " \t");
         size_t used = continued ? strlen(installation->text) : 0;
-        if (!continued && strncmp(start, FLAGS_VARIABLE, strlen(FLAGS_VARIABLE)) != 0)
+        if (!continued && !string_has_prefix(start, FLAGS_VARIABLE))
             continue;
         (void)snprintf(installation->text + used, sizeof(installation->text) - used, "%s",
                        continued ? start : start + strlen(FLAGS_VARIABLE));

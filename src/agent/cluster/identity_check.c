@@ -8,6 +8,7 @@
 
 #include "agent_internal.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "cluster_internal.h"
 #include "disk/disk.h"
@@ -37,11 +38,6 @@ struct identity_run {
     struct effects effects;
     uv_timer_t timer;
 };
-
-static struct bytes text_bytes(const char *text)
-{
-    return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
-}
 
 static void on_message(void *context, const struct net_origin *from, struct bytes payload)
 {
@@ -206,9 +202,9 @@ static int write_meta(struct agent *agent, const char *key, const char *value, s
 {
     struct disk_batch *batch = disk_batch_new();
     if (value != NULL)
-        disk_batch_put(batch, DISK_META, text_bytes(key), text_bytes(value));
+        disk_batch_put(batch, DISK_META, bytes_of_string(key), bytes_of_string(value));
     else
-        disk_batch_delete(batch, DISK_META, text_bytes(key));
+        disk_batch_delete(batch, DISK_META, bytes_of_string(key));
     int result = disk_commit(agent->disk, batch, error);
     disk_batch_free(batch);
     return result;
@@ -232,7 +228,7 @@ static bool was_rejected(struct agent *agent)
     struct buf value = BUF_INIT;
     struct error ignored = ERROR_INIT;
     bool found =
-        disk_get(agent->disk, DISK_META, text_bytes(REJECTED_KEY), &value, &ignored) == 0 &&
+        disk_get(agent->disk, DISK_META, bytes_of_string(REJECTED_KEY), &value, &ignored) == 0 &&
         strcmp(buf_text(&value), format_id(agent, id)) == 0;
     buf_fini(&value);
     return found;

@@ -6,7 +6,9 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/ascii.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "cluster_internal.h"
 #include "key_ring_file.h"
 #include "listeners/api_port.h"
@@ -20,16 +22,10 @@
  * second. */
 #define UNKNOWN_LOG_MS 60000
 
-static struct bytes text_bytes(const char *text)
-{
-    return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
-}
-
 static void set_cluster_id(struct agent *agent, const uint8_t id[static SEAL_CLUSTER_ID_BYTES])
 {
     memcpy(agent->cluster->keys.id, id, SEAL_CLUSTER_ID_BYTES);
-    for (size_t i = 0; i < SEAL_CLUSTER_ID_BYTES; i++)
-        (void)snprintf(agent->cluster_id + 2 * i, 3, "%02x", id[i]);
+    hex_encode(id, SEAL_CLUSTER_ID_BYTES, agent->cluster_id);
 }
 
 /* ---- the key ring */
@@ -88,7 +84,7 @@ void keys_generate(struct agent *agent, struct wire_ring_key *ret_key)
 
 static void put_cluster_id(const struct agent *agent, struct disk_batch *batch)
 {
-    disk_batch_put(batch, DISK_META, text_bytes("cluster-id"),
+    disk_batch_put(batch, DISK_META, bytes_of_string("cluster-id"),
                    (struct bytes){agent->cluster->keys.id, sizeof(agent->cluster->keys.id)});
 }
 
@@ -96,7 +92,7 @@ static void put_cluster_id(const struct agent *agent, struct disk_batch *batch)
 static int put(struct agent *agent, struct disk_batch *batch, struct error *error)
 {
     put_cluster_id(agent, batch);
-    disk_batch_delete(batch, DISK_META, text_bytes("ring"));
+    disk_batch_delete(batch, DISK_META, bytes_of_string("ring"));
     return ring_file_write(
         agent->options->data_dir, agent->cluster->keys.id,
         (struct bytes){agent->cluster->ring.data, agent->cluster->ring.size_bytes}, error);
@@ -107,7 +103,7 @@ static int put(struct agent *agent, struct disk_batch *batch, struct error *erro
 static int load_cluster_id(struct agent *agent, struct error *error)
 {
     struct buf id = BUF_INIT;
-    int result = disk_get(agent->disk, DISK_META, text_bytes("cluster-id"), &id, error);
+    int result = disk_get(agent->disk, DISK_META, bytes_of_string("cluster-id"), &id, error);
     if (result == 0 && id.size_bytes != SEAL_CLUSTER_ID_BYTES)
         result = error_set(error, ERROR_CORRUPT, "the cluster ID in %s has the wrong size",
                            agent->options->data_dir);
@@ -144,7 +140,7 @@ static int load_stored(struct agent *agent, struct disk_batch *batch, bool *ret_
     *ret_stored = false;
     if (load_cluster_id(agent, error) < 0)
         return -1;
-    int result = disk_get(agent->disk, DISK_META, text_bytes("ring"), &ring, error);
+    int result = disk_get(agent->disk, DISK_META, bytes_of_string("ring"), &ring, error);
     bool restored = result == 0;
     if (result < 0 && error->code == ERROR_NOT_FOUND)
         result = load_ring_file(agent, &ring, error);
@@ -273,7 +269,7 @@ int keys_joined(struct agent *agent, struct bytes ring, struct error *error)
 
 int keys_publish(struct agent *agent, struct error *error)
 {
-    struct bytes name = text_bytes("ring");
+    struct bytes name = bytes_of_string("ring");
     if (core_restore(agent->core, EFFECT_TABLE_KEYS, name,
                      (struct bytes){agent->cluster->ring.data, agent->cluster->ring.size_bytes},
                      error) < 0)

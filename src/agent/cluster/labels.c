@@ -5,6 +5,7 @@
 
 #include "agent_internal.h"
 #include "base/architecture.h"
+#include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "cluster_internal.h"
@@ -15,11 +16,6 @@
 #include "step.h"
 
 #define LABELS_KEY "marks" /* JSON in DISK_META. */
-
-static struct bytes text_bytes(const char *text)
-{
-    return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
-}
 
 /* ---- labels */
 
@@ -37,11 +33,11 @@ static size_t initial_labels(const struct agent *agent,
     size_t count = 0;
     for (size_t i = 0; i < sizeof(fixed) / sizeof(fixed[0]); i++)
         if (fixed[i][1] != NULL)
-            labels[count++] = (struct wire_label){.name = text_bytes(fixed[i][0]),
-                                                  .value = text_bytes(fixed[i][1])};
+            labels[count++] = (struct wire_label){.name = bytes_of_string(fixed[i][0]),
+                                                  .value = bytes_of_string(fixed[i][1])};
     for (size_t i = 0; i < options->labels_count; i++)
-        labels[count++] = (struct wire_label){.name = text_bytes(options->labels[i].name),
-                                              .value = text_bytes(options->labels[i].value)};
+        labels[count++] = (struct wire_label){.name = bytes_of_string(options->labels[i].name),
+                                              .value = bytes_of_string(options->labels[i].value)};
     return count;
 }
 
@@ -52,11 +48,6 @@ static size_t find_label(const struct wire_label *labels, size_t count, const ch
                           memcmp(labels[at].name.data, name, strlen(name)) != 0))
         at++;
     return at;
-}
-
-static bool equals_string(struct bytes bytes, const char *text)
-{
-    return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
 }
 
 /* Returns how the labels of `node` differ from the initial ones, as in {"disk": "ssd", "old":
@@ -70,7 +61,7 @@ static json_t *changed_labels(const struct agent *agent, const json_t *node)
     json_object_foreach(labels, name, value)
     {
         size_t at = find_label(first, count, name);
-        if (at == count || !equals_string(first[at].value, json_text(value)))
+        if (at == count || !bytes_equal_string(first[at].value, json_text(value)))
             (void)json_object_set(changes, name, value);
     }
     for (size_t i = 0; i < count; i++) {
@@ -95,8 +86,8 @@ void labels_fill(const struct agent *agent, struct labels *labels, struct wire_m
         if (json_is_null(value) && at < count)
             labels->labels[at] = labels->labels[--count];
         else if (json_is_string(value) && at < WIRE_MEMBER_LABELS_COUNT_MAX) {
-            labels->labels[at] = (struct wire_label){.name = text_bytes(name),
-                                                     .value = text_bytes(json_text(value))};
+            labels->labels[at] = (struct wire_label){.name = bytes_of_string(name),
+                                                     .value = bytes_of_string(json_text(value))};
             count += at == count;
         }
     }
@@ -106,9 +97,10 @@ void labels_fill(const struct agent *agent, struct labels *labels, struct wire_m
         taints_count = WIRE_MEMBER_TAINTS_COUNT_MAX;
     for (size_t i = 0; i < taints_count; i++) {
         const json_t *taint = json_array_get(taints, i);
-        labels->taints[i] = (struct wire_taint){.name = text_bytes(field_text(taint, "key")),
-                                                .value = text_bytes(field_text(taint, "value")),
-                                                .effect = text_bytes(field_text(taint, "effect"))};
+        labels->taints[i] =
+            (struct wire_taint){.name = bytes_of_string(field_text(taint, "key")),
+                                .value = bytes_of_string(field_text(taint, "value")),
+                                .effect = bytes_of_string(field_text(taint, "effect"))};
     }
     ret_record->labels = labels->labels;
     ret_record->labels_count = count;
@@ -122,7 +114,7 @@ void labels_fill(const struct agent *agent, struct labels *labels, struct wire_m
 int labels_load(struct agent *agent, struct error *error)
 {
     struct buf text = BUF_INIT;
-    int result = disk_get(agent->disk, DISK_META, text_bytes(LABELS_KEY), &text, error);
+    int result = disk_get(agent->disk, DISK_META, bytes_of_string(LABELS_KEY), &text, error);
     if (result == 0)
         agent->cluster->labels = json_loadb((const char *)text.data, text.size_bytes, 0, NULL);
     buf_fini(&text);

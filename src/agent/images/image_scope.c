@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/ascii.h"
 #include "model/pipeline/pipeline.h"
 
 #define DIRECTORY "private-images"
@@ -17,7 +18,7 @@
 
 static bool is_files(const char *name)
 {
-    return strncmp(name, MODEL_FILES_IMAGE, strlen(MODEL_FILES_IMAGE)) == 0;
+    return string_has_prefix(name, MODEL_FILES_IMAGE);
 }
 
 static bool is_files_of(const char *name, const char *namespace_name)

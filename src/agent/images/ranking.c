@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/hash.h"
 
 static uint64_t score_of(const struct ranking *ranking, uint64_t node)
@@ -34,19 +35,14 @@ void ranking_add(struct ranking *ranking, uint64_t node)
     ranking->nodes[at] = node;
 }
 
-static bool is_text(struct bytes bytes, const char *text)
-{
-    return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
-}
-
 bool ranking_fits(const struct ranking *ranking, const struct wire_member *record)
 {
     const char *wanted = ranking->architecture;
     if (wanted == NULL || wanted[0] == '\0')
         return true;
     for (size_t i = 0; i < record->labels_count; i++)
-        if (is_text(record->labels[i].name, "kubernetes.io/arch"))
-            return is_text(record->labels[i].value, wanted);
+        if (bytes_equal_string(record->labels[i].name, "kubernetes.io/arch"))
+            return bytes_equal_string(record->labels[i].value, wanted);
     return true;
 }
 

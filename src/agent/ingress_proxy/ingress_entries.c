@@ -6,6 +6,7 @@
 #include "agent_internal.h"
 #include "api/ingress.h"
 #include "api_host.h"
+#include "base/bytes.h"
 #include "ingress/feed.h"
 #include "routing/routes.h"
 #include "service/ingress.h"
@@ -24,8 +25,7 @@ static const uint8_t redirects[] = {[MODEL_INGRESS_REDIRECT_TLS_HOSTS] = INGRESS
 static void put_path(const char *path, struct buf *value)
 {
     struct buf space = BUF_INIT;
-    struct bytes normal =
-        routes_normalize((struct bytes){(const uint8_t *)path, strlen(path)}, &space);
+    struct bytes normal = routes_normalize(bytes_of_string(path), &space);
     buf_append(value, normal.data, normal.size_bytes);
     buf_append_byte(value, 0);
     buf_fini(&space);

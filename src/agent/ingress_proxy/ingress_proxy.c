@@ -8,8 +8,10 @@
 #include "agent_internal.h"
 #include "api/api.h"
 #include "api/ingress.h"
+#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/integer.h"
 #include "base/memory.h"
 #include "drain.h"
 #include "ingress/feed.h"
@@ -304,7 +306,7 @@ static void put_entries(struct ingress_proxy *ingress_proxy, const char *object,
     const char *name = object + strlen(SERVICE_PREFIX), *slash = strchr(name, '/');
     ASSERT(slash != NULL);
     (void)snprintf(namespace_name, sizeof(namespace_name), "%.*s", (int)(slash - name), name);
-    if (strncmp(object, INGRESS_PREFIX, strlen(INGRESS_PREFIX)) == 0) {
+    if (string_has_prefix(object, INGRESS_PREFIX)) {
         char key[MODEL_KEY_TEXT_BYTES_MAX];
         (void)snprintf(key, sizeof(key), "ingresses.networking.k8s.io/%s", name);
         core_enter(ingress_proxy->agent->core, key);
@@ -328,7 +330,7 @@ static bool rebuild_marked(struct ingress_proxy *ingress_proxy, uint64_t end_us,
     while ((object = table_cache_marked(ingress_proxy->mirror)) != NULL) {
         struct buf frames = BUF_INIT;
         put_entries(ingress_proxy, object, &frames);
-        if (strncmp(object, SERVICE_PREFIX, strlen(SERVICE_PREFIX)) == 0 &&
+        if (string_has_prefix(object, SERVICE_PREFIX) &&
             !table_cache_admit(ingress_proxy->mirror, object, &frames))
             agent_log("Service %s has no DNS records and gets no Ingress requests: its namespace "
                       "exceeds the limit of %zu MiB",
@@ -444,11 +446,9 @@ void ingress_proxy_update_listeners(struct agent *agent)
 {
     struct address gateway;
     podnet_gateway(agent->podnet, &gateway);
-    const struct runtime_ingress_proxy served = {
-        .dns_ip = (uint32_t)gateway.ip[12] << 24 | (uint32_t)gateway.ip[13] << 16 |
-                  (uint32_t)gateway.ip[14] << 8 | gateway.ip[15],
-        .http_port = agent->ingress_proxy->ports[0],
-        .https_port = agent->ingress_proxy->ports[1]};
+    const struct runtime_ingress_proxy served = {.dns_ip = load_be32(gateway.ip + 12),
+                                                 .http_port = agent->ingress_proxy->ports[0],
+                                                 .https_port = agent->ingress_proxy->ports[1]};
     runtime_serve_ingress_proxy(agent->runtime, &served);
 }
 

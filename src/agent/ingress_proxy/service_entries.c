@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "dns/zone.h"
 #include "ingress/feed.h"
@@ -237,8 +238,7 @@ static void send_backend(const struct service *service, size_t index, struct buf
         if (names[i][0] == '\0')
             continue;
         (void)ingress_proxy_backend_key(service->namespace_name, service->name, names[i], key);
-        ingress_put_frame(frames, INGRESS_BACKEND,
-                          (struct bytes){(const uint8_t *)key, strlen(key)},
+        ingress_put_frame(frames, INGRESS_BACKEND, bytes_of_string(key),
                           (struct bytes){pods.data, pods.size_bytes});
     }
     buf_fini(&pods);

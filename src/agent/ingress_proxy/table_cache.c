@@ -5,6 +5,7 @@
 
 #include <bsd/sys/queue.h>
 
+#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
@@ -122,7 +123,7 @@ static struct object *first_with(const struct table_cache *cache, const char *pr
         found = before ? found : object;
         object = before ? RB_RIGHT(object, node) : RB_LEFT(object, node);
     }
-    return found != NULL && strncmp(found->name, prefix, strlen(prefix)) == 0 ? found : NULL;
+    return found != NULL && string_has_prefix(found->name, prefix) ? found : NULL;
 }
 
 /* ---- budgets */
@@ -144,7 +145,7 @@ static void retry_rejected(struct table_cache *cache, const struct group *group)
 {
     size_t free_bytes = TABLE_CACHE_GROUP_BYTES_MAX - group->size_bytes;
     for (struct object *object = first_with(cache, group->prefix);
-         object != NULL && strncmp(object->name, group->prefix, strlen(group->prefix)) == 0;
+         object != NULL && string_has_prefix(object->name, group->prefix);
          object = RB_NEXT(objects, &cache->objects, object)) {
         if (object->rejected_bytes == 0 || object->rejected_bytes > free_bytes)
             continue;

@@ -4,6 +4,7 @@
 
 #include "agent_internal.h"
 #include "base/hash.h"
+#include "base/integer.h"
 
 /* Number of nodes that serve as endpoints. More are not needed. */
 #define ENDPOINTS_MAX 16
@@ -23,8 +24,7 @@ static void add(struct collector *collector, const struct core_member *member)
     struct service_endpoint *endpoint = &collector->endpoints[collector->count++];
     *port = record->api_port;
     *endpoint = (struct service_endpoint){.node = member->node,
-                                          .ip = (uint32_t)ip[12] << 24 | (uint32_t)ip[13] << 16 |
-                                                (uint32_t)ip[14] << 8 | ip[15],
+                                          .ip = load_be32(ip + 12),
                                           .pod_name = "",
                                           .hostname = "",
                                           .node_name = "",

@@ -13,6 +13,7 @@
 #include "api_service.h"
 #include "base/arena.h"
 #include "base/assert.h"
+#include "base/integer.h"
 #include "base/memory.h"
 #include "dns/message.h"
 #include "ingress_proxy/service_entries.h"
@@ -72,7 +73,7 @@ static struct probe *add(struct net_check *check, const char *what, uint32_t ip,
 
 static uint32_t number_of(const uint8_t ip[static 16])
 {
-    return (uint32_t)ip[12] << 24 | (uint32_t)ip[13] << 16 | (uint32_t)ip[14] << 8 | ip[15];
+    return load_be32(ip + 12);
 }
 
 static const char *hint_of(const struct agent *agent, const struct address *node)

@@ -5,6 +5,7 @@
 
 #include "agent_internal.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "host_info.h"
 #include "ingress_proxy/ingress_proxy.h"
@@ -125,7 +126,7 @@ static void report_problem(struct agent *agent, const char *problem)
 {
     struct event event = {.kind = EVENT_NETWORK_PROBLEM};
     if (problem != NULL)
-        event.payload = (struct bytes){(const uint8_t *)problem, strlen(problem)};
+        event.payload = bytes_of_string(problem);
     agent_log("pods %s%s", problem != NULL ? "cannot reach other nodes: " : "",
               problem != NULL ? problem : "can reach other nodes again");
     agent_step(agent, &event);

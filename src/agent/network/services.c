@@ -9,6 +9,7 @@
 #include "base/arena.h"
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/integer.h"
 #include "base/memory.h"
 #include "listeners/connections.h"
 #include "network_internal.h"
@@ -67,8 +68,7 @@ static bool is_outside_pod_network(const struct service_feed *feed,
     if (!core_member(feed->agent->core, endpoint->node, &member))
         return false;
     const uint8_t *ip = member.record->address.ip + 12;
-    return endpoint->ip ==
-           ((uint32_t)ip[0] << 24 | (uint32_t)ip[1] << 16 | (uint32_t)ip[2] << 8 | ip[3]);
+    return endpoint->ip == (load_be32(ip));
 }
 
 static bool is_local(const struct service_feed *feed, const struct service_endpoint *endpoint)

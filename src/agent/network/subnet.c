@@ -8,6 +8,7 @@
 
 #include "agent_internal.h"
 #include "base/hash.h"
+#include "base/integer.h"
 #include "model/decode/service.h"
 #include "network/podnet.h"
 #include "subnet.h"
@@ -42,7 +43,7 @@ bool subnet_decode(struct bytes record, struct subnet *ret_subnet)
 static uint32_t number_of(const struct subnet *subnet)
 {
     const uint8_t *ip = subnet->network.ip + 12;
-    return (uint32_t)ip[0] << 24 | (uint32_t)ip[1] << 16 | (uint32_t)ip[2] << 8 | ip[3];
+    return load_be32(ip);
 }
 
 bool subnet_overlaps(const struct subnet *a, const struct subnet *b)

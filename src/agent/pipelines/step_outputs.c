@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
+#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "dirtree/dirtree.h"
@@ -296,8 +297,8 @@ void step_files_prune(struct agent *agent)
         struct image_reference reference;
         struct loaded_image loaded;
         struct error ignored = ERROR_INIT;
-        if (strncmp(name, MODEL_FILES_IMAGE, strlen(MODEL_FILES_IMAGE)) == 0 &&
-            image->pins_count == 0 && image->loaded_wall_s + NEW_S < agent_now().wall_ms / 1000 &&
+        if (string_has_prefix(name, MODEL_FILES_IMAGE) && image->pins_count == 0 &&
+            image->loaded_wall_s + NEW_S < agent_now().wall_ms / 1000 &&
             image_reference_parse(name, &reference, &ignored) == 0 &&
             !loaded_find(agent, &reference, &loaded))
             prune_or_remove(agent, name, on_pruned, NULL);

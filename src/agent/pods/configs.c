@@ -9,6 +9,7 @@
 #include "agent_internal.h"
 #include "api/vault.h"
 #include "api_host.h"
+#include "base/ascii.h"
 #include "base/memory.h"
 #include "config_files.h"
 #include "dirtree/dirtree.h"
@@ -97,7 +98,7 @@ int configs_read(struct agent *agent, struct podspec *podspec, const struct pods
     podspec->configs = json_object();
     json_object_foreach(names, name, none)
     {
-        tokens_count += strncmp(name, MODEL_CONFIG_TOKENS, strlen(MODEL_CONFIG_TOKENS)) == 0;
+        tokens_count += string_has_prefix(name, MODEL_CONFIG_TOKENS);
         if (tokens_count > TOKENS_MAX)
             result =
                 error_set(error, ERROR_LIMIT,

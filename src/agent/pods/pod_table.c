@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/ascii.h"
 #include "base/memory.h"
 #include "configs.h"
 #include "devices.h"
@@ -20,8 +21,7 @@ TREE_GENERATE(agent_pods, agent_pod, by_uid, compare_pods)
 
 void pod_id_format(const uint8_t uid[static 16], char id[static RUNTIME_POD_ID_CHARS + 1])
 {
-    for (int i = 0; i < 16; i++)
-        (void)snprintf(id + 2 * i, 3, "%02x", uid[i]);
+    hex_encode(uid, 16, id);
 }
 
 struct agent_pod *agent_pod_find(struct agent *agent, const uint8_t uid[static 16])

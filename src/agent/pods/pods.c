@@ -6,6 +6,7 @@
 #include "agent_internal.h"
 #include "api/volumes.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "configs.h"
 #include "devices.h"
@@ -371,7 +372,7 @@ static void on_disk_low(void *user, const char *reason)
     struct agent *agent = user;
     struct event event = {.kind = EVENT_PRESSURE};
     if (reason != NULL)
-        event.payload = (struct bytes){(const uint8_t *)reason, strlen(reason)};
+        event.payload = bytes_of_string(reason);
     agent_log("this node accepts %s%s", reason != NULL ? "no new pods: " : "pods again",
               reason != NULL ? reason : "");
     agent_step(agent, &event);

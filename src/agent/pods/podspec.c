@@ -6,6 +6,7 @@
 
 #include <netinet/in.h>
 
+#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -35,8 +36,7 @@ void podspec_format_uid(const uint8_t uid[static 16], char text[static 37])
 /* Formats the runtime's pod ID, which is the UID without dashes. */
 static void format_id(const uint8_t uid[static 16], char id[static RUNTIME_POD_ID_CHARS + 1])
 {
-    for (int i = 0; i < 16; i++)
-        (void)snprintf(id + 2 * i, 3, "%02x", uid[i]);
+    hex_encode(uid, 16, id);
 }
 
 /* Images, ConfigMaps and $(NAME) expansion can make a small pod large. Each container or volume

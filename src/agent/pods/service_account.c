@@ -5,6 +5,7 @@
 
 #include "agent_internal.h"
 #include "api/token.h"
+#include "base/ascii.h"
 #include "base/base64.h"
 #include "cluster/purpose_keys.h"
 #include "listeners/api_port.h"
@@ -226,7 +227,7 @@ static void put_token(const struct agent *agent, const struct model_pod *spec,
 bool service_account_read(const struct agent *agent, const struct model_pod *spec,
                           const struct podspec_place *place, const char *name, json_t *configs)
 {
-    bool is_token = strncmp(name, MODEL_CONFIG_TOKENS, strlen(MODEL_CONFIG_TOKENS)) == 0;
+    bool is_token = string_has_prefix(name, MODEL_CONFIG_TOKENS);
     if (is_token)
         put_token(agent, spec, place, name, configs);
     else if (strcmp(name, CA_OBJECT) == 0)

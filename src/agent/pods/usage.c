@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "base/integer.h"
 #include "base/memory.h"
 #include "ingress_proxy/ingress_proxy.h"
 #include "pod_status.h"
@@ -17,11 +18,6 @@ struct pod_usages {
     struct wire_pod_usage *items;
     size_t count, capacity;
 };
-
-static uint32_t saturate_u32(uint64_t value)
-{
-    return value < UINT32_MAX ? (uint32_t)value : UINT32_MAX;
-}
 
 /* Adds the total usage of the pod's containers. */
 static void add_pod(void *user, const struct pod_usage *usage)

@@ -7,6 +7,7 @@
 #include "agent/backup.h"
 #include "api/host/keys.h"
 #include "api/vault.h"
+#include "base/bytes.h"
 #include "cluster/key_ring_file.h"
 #include "model/encoding/json_parser.h"
 #include "offline_backup.h"
@@ -14,16 +15,11 @@
 #include "volume/manifest.h"
 #include "volume/volume.h"
 
-static struct bytes text_bytes(const char *text)
-{
-    return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
-}
-
 /* Returns an edit that removes all node-specific state and keeps the cluster's. */
 static struct disk_edit omit_identity(struct disk_batch *changes)
 {
-    disk_batch_delete(changes, DISK_META, text_bytes("node-seed"));
-    disk_batch_delete(changes, DISK_META, text_bytes("generation"));
+    disk_batch_delete(changes, DISK_META, bytes_of_string("node-seed"));
+    disk_batch_delete(changes, DISK_META, bytes_of_string("generation"));
     return (struct disk_edit){.tables_emptied =
                                   1U << DISK_ASSIGNMENTS | 1U << DISK_PODS | 1U << DISK_REGISTERS,
                               .changes = changes};
@@ -36,7 +32,7 @@ static int add_ring(const char *data_dir, struct disk_batch *changes, struct err
     struct buf ring = BUF_INIT;
     int result = ring_file_read(data_dir, cluster_id, &ring, error);
     if (result == 0)
-        disk_batch_put(changes, DISK_META, text_bytes("ring"),
+        disk_batch_put(changes, DISK_META, bytes_of_string("ring"),
                        (struct bytes){ring.data, ring.size_bytes});
     buf_fini(&ring);
     return result;
@@ -109,7 +105,7 @@ static void load_keys(struct disk *disk, const char *data_dir, struct reading *r
     uint8_t cluster_id[SEAL_CLUSTER_ID_BYTES];
     struct buf ring = BUF_INIT;
     struct error ignored = ERROR_INIT;
-    if (disk_get(disk, DISK_META, text_bytes("ring"), &ring, &ignored) == 0)
+    if (disk_get(disk, DISK_META, bytes_of_string("ring"), &ring, &ignored) == 0)
         add_keys(reading, &ring);
     buf_clear(&ring);
     if (ring_file_read(data_dir, cluster_id, &ring, &ignored) == 0)
@@ -205,7 +201,7 @@ static int check_disk_owner(const char *data_dir, const char *file, bool *ret_fo
     int result = 0;
     if (disk_open_backup(file, &disk, error) < 0)
         return -1;
-    if (disk_get(disk, DISK_META, text_bytes("node-seed"), &seed, &missing) == 0 &&
+    if (disk_get(disk, DISK_META, bytes_of_string("node-seed"), &seed, &missing) == 0 &&
         seed.size_bytes == SEAL_SEED_BYTES && seal_identity_from_seed(seed.data, &identity)) {
         struct owner_search search = {.node = identity.id};
         result = volume_each(data_dir, note_owner, &search, error);

@@ -9,6 +9,7 @@
 
 #include "agent_internal.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "cluster/key_ring_file.h"
 #include "cluster/keys.h"
@@ -34,18 +35,13 @@ static const enum disk_table disk_tables[] = {
     [EFFECT_TABLE_REGISTER] = DISK_REGISTERS, [EFFECT_TABLE_META] = DISK_META,
 };
 
-static struct bytes text_bytes(const char *text)
-{
-    return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
-}
-
 /* ---- identity */
 
 static int load_identity(struct agent *agent, struct disk_batch *batch, struct error *error)
 {
     struct buf value = BUF_INIT;
     uint8_t seed[SEAL_SEED_BYTES];
-    int result = disk_get(agent->disk, DISK_META, text_bytes("node-seed"), &value, error);
+    int result = disk_get(agent->disk, DISK_META, bytes_of_string("node-seed"), &value, error);
     if (result == 0 && value.size_bytes != sizeof(seed))
         result = error_set(error, ERROR_CORRUPT, "the node key in %s has the wrong size",
                            agent->options->data_dir);
@@ -55,7 +51,7 @@ static int load_identity(struct agent *agent, struct disk_batch *batch, struct e
     else if (result < 0 && error->code == ERROR_NOT_FOUND) {
         seal_random_identity(&agent->identity);
         seal_identity_seed(&agent->identity, seed);
-        disk_batch_put(batch, DISK_META, text_bytes("node-seed"),
+        disk_batch_put(batch, DISK_META, bytes_of_string("node-seed"),
                        (struct bytes){seed, sizeof(seed)});
         /* A new node has no volumes yet. */
         (void)volume_records_exist(agent->options->data_dir, true);
@@ -72,7 +68,7 @@ static int load_generation(struct agent *agent, struct disk_batch *batch, struct
     struct buf value = BUF_INIT;
     char text[32];
     uint64_t last = 0;
-    if (disk_get(agent->disk, DISK_META, text_bytes("generation"), &value, error) == 0)
+    if (disk_get(agent->disk, DISK_META, bytes_of_string("generation"), &value, error) == 0)
         last = strtoull(buf_text(&value), NULL, 10);
     else if (error->code != ERROR_NOT_FOUND)
         return -1;
@@ -82,7 +78,7 @@ static int load_generation(struct agent *agent, struct disk_batch *batch, struct
         now_s = 0;
     agent->generation = last + 1 > now_s ? last + 1 : now_s;
     (void)snprintf(text, sizeof(text), "%" PRIu64, agent->generation);
-    disk_batch_put(batch, DISK_META, text_bytes("generation"), text_bytes(text));
+    disk_batch_put(batch, DISK_META, bytes_of_string("generation"), bytes_of_string(text));
     return 0;
 }
 
@@ -173,7 +169,7 @@ void state_persist(struct agent *agent, const struct effect *effect)
 
 void state_put_meta(struct agent *agent, const char *key, const char *value)
 {
-    disk_batch_put(agent->state->filling, DISK_META, text_bytes(key), text_bytes(value));
+    disk_batch_put(agent->state->filling, DISK_META, bytes_of_string(key), bytes_of_string(value));
     agent->state->filling_urgent = true;
 }
 

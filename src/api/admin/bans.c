@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "admin.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_parser.h"
@@ -159,8 +160,7 @@ void bans_put(struct api_connection *connection)
         respond_failure(connection, 422, "Invalid", NULL,
                         "the reason is too long or is not valid UTF-8");
     else
-        submit(connection, CORE_APPLY, search.node,
-               (struct bytes){(const uint8_t *)text, strlen(text)});
+        submit(connection, CORE_APPLY, search.node, bytes_of_string(text));
     free(text);
     json_decref(json);
 }

@@ -7,6 +7,7 @@
 #include "admin.h"
 #include "api/host/keys.h"
 #include "api/vault.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "model/encoding/json_parser.h"
 
@@ -78,9 +79,8 @@ static bool reseal_object(const struct api *api, const struct core_object *objec
     json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
     bool opened = vault_open(&api->host, object->key, json, &error) == 0;
     char *text = opened ? json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
-    bool done = text != NULL && vault_seal(&api->host, object->key,
-                                           (struct bytes){(const uint8_t *)text, strlen(text)},
-                                           sealed, &error) == 0;
+    bool done = text != NULL &&
+                vault_seal(&api->host, object->key, bytes_of_string(text), sealed, &error) == 0;
     free(text);
     json_decref(json);
     return done;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "admin.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
 
@@ -52,15 +53,13 @@ static json_t *event_of(struct api *api, const struct api_event *event)
     json_t *json = json_pack(
         "{s:I, s:s, s:s, s:o}", "wallMs", (json_int_t)api->host.now(api->host.context).wall_ms,
         "event", event->what[0] != '\0' ? event->what : "note", "direction",
-        directions[event->direction], "detail",
-        present_text((struct bytes){(const uint8_t *)event->text, strlen(event->text)}));
+        directions[event->direction], "detail", present_text(bytes_of_string(event->text)));
     if (event->node == 0)
         return json;
     (void)snprintf(id, sizeof(id), "%016" PRIx64, event->node);
     (void)json_object_set_new(json, "id", json_string(id));
     const char *known = nodes_name(api, event->node, name);
-    (void)json_object_set_new(json, "peer",
-                              present_text((struct bytes){(const uint8_t *)known, strlen(known)}));
+    (void)json_object_set_new(json, "peer", present_text(bytes_of_string(known)));
     return json;
 }
 

@@ -10,6 +10,7 @@
 #include "api/host/keys.h"
 #include "api/token.h"
 #include "authorize.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -258,7 +259,7 @@ bool access_find_token(struct api *api, const char *token, struct access_user *u
     _Static_assert(SEAL_DIGEST_BYTES == ACCESS_HASH_BYTES, "token hashes must be digests");
     if (strchr(token, '.') != NULL)
         return find_account(api, token, user);
-    seal_digest((struct bytes){(const uint8_t *)token, strlen(token)}, hash);
+    seal_digest(bytes_of_string(token), hash);
     return find_hash(api, hash, user);
 }
 

@@ -5,6 +5,8 @@
 
 #include "api/host/node.h"
 #include "authorize.h"
+#include "base/ascii.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_parser.h"
@@ -152,19 +154,13 @@ static void submit(struct api_connection *connection, enum core_verb verb, const
     char *text = credential != NULL ? json_dumps(credential, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
     struct core_request request = {.verb = verb, .key = key};
     if (text != NULL)
-        request.body = (struct bytes){(const uint8_t *)text, strlen(text)};
+        request.body = bytes_of_string(text);
     set_key(name, key);
     *change = (struct change){.connection = connection, .response = response};
     connection->pending =
         (struct pending){.state = change, .cancel = change_cancel, .times_out = true};
     api->host.submit(api->host.context, &request, on_reply, change);
     free(text);
-}
-
-static void put_hex(const uint8_t *data, size_t size_bytes, char *ret_text)
-{
-    for (size_t i = 0; i < size_bytes; i++)
-        (void)snprintf(ret_text + 2 * i, 3, "%02x", data[i]);
 }
 
 /* Adds a new token and removes the expired ones. */
@@ -183,9 +179,9 @@ static void add_token(struct api *api, json_t *credential,
             (void)json_array_remove(tokens, i - 1);
     }
     api->host.random(api->host.context, secret, sizeof(secret));
-    put_hex(secret, sizeof(secret), ret_token);
-    seal_digest((struct bytes){(const uint8_t *)ret_token, strlen(ret_token)}, hash);
-    put_hex(hash, sizeof(hash), hash_text);
+    hex_encode(secret, sizeof(secret), ret_token);
+    seal_digest(bytes_of_string(ret_token), hash);
+    hex_encode(hash, sizeof(hash), hash_text);
     (void)json_array_append_new(
         tokens,
         json_pack("{s:I, s:s}", "ends", (json_int_t)now_wall_ms + ttl_s * 1000, "hash", hash_text));

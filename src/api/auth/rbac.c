@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/token.h"
+#include "base/ascii.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 
@@ -177,10 +178,10 @@ static bool builtin_permits(size_t index, const char *namespace_name,
 static bool is_in_group(const struct access_user *user, const char *group)
 {
     static const char accounts[] = "system:serviceaccounts";
-    bool is_account = strncmp(user->name, TOKEN_ACCOUNT, strlen(TOKEN_ACCOUNT)) == 0;
+    bool is_account = string_has_prefix(user->name, TOKEN_ACCOUNT);
     if (strcmp(group, EVERYONE) == 0)
         return true;
-    if (!is_account || strncmp(group, accounts, strlen(accounts)) != 0)
+    if (!is_account || !string_has_prefix(group, accounts))
         return false;
     const char *rest = group + strlen(accounts), *owner = user->name + strlen(TOKEN_ACCOUNT);
     return rest[0] == '\0' || (rest[0] == ':' && strlen(rest + 1) == strcspn(owner, ":") &&

@@ -4,6 +4,7 @@
 
 #include "api/token.h"
 #include "authorize.h"
+#include "base/ascii.h"
 #include "model/encoding/json_field.h"
 #include "server/route.h"
 
@@ -164,7 +165,7 @@ void rules_review_handle(struct api_connection *connection)
 static json_t *present_user(const char *name)
 {
     json_t *groups = json_array();
-    if (strncmp(name, TOKEN_ACCOUNT, strlen(TOKEN_ACCOUNT)) == 0) {
+    if (string_has_prefix(name, TOKEN_ACCOUNT)) {
         const char *owner = name + strlen(TOKEN_ACCOUNT);
         (void)json_array_append_new(groups, json_string("system:serviceaccounts"));
         (void)json_array_append_new(

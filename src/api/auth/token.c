@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/bytes.h"
 #include "seal/digest.h"
 
 #define HEADER "{\"alg\":\"HS256\",\"typ\":\"JWT\"}"
@@ -44,7 +45,7 @@ static void sign(const struct wire_ring_key *authority, struct bytes text,
 {
     static const char domain[] = "shoal service account tokens";
     uint8_t key[SEAL_DIGEST_BYTES];
-    seal_mac(authority->secret, (struct bytes){(const uint8_t *)domain, strlen(domain)}, key);
+    seal_mac(authority->secret, bytes_of_string(domain), key);
     seal_mac(key, text, ret_mac);
     explicit_bzero(key, sizeof(key));
 }
@@ -82,9 +83,9 @@ void token_format(const struct wire_ring_key *authority, const struct token_clai
     size_t begin = text->size_bytes;
     json_t *payload = payload_of(claims);
     char *json = json_dumps(payload, JSON_COMPACT | JSON_SORT_KEYS);
-    append_encoded((struct bytes){(const uint8_t *)HEADER, strlen(HEADER)}, text);
+    append_encoded(bytes_of_string(HEADER), text);
     buf_append_byte(text, '.');
-    append_encoded((struct bytes){(const uint8_t *)json, strlen(json)}, text);
+    append_encoded(bytes_of_string(json), text);
     sign(authority, (struct bytes){text->data + begin, text->size_bytes - begin}, mac);
     buf_append_byte(text, '.');
     append_encoded((struct bytes){mac, sizeof(mac)}, text);

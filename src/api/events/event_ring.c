@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
@@ -138,7 +139,7 @@ void event_ring_add(struct event_ring *ring, const struct api_object_event *even
 
 static json_t *text_json(const char *text)
 {
-    return present_text((struct bytes){(const uint8_t *)text, strlen(text)});
+    return present_text(bytes_of_string(text));
 }
 
 static json_t *reference(const struct model_kind_info *kind, const char *namespace_name,

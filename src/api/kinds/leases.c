@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "api/volumes.h"
+#include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "kinds.h"
@@ -133,11 +134,6 @@ static void submit(struct lease_op *lease_op, const struct core_register_request
     lease_op->connection->pending =
         (struct pending){.state = lease_op, .cancel = cancel, .times_out = true};
     api->host.submit(api->host.context, &request, on_response, lease_op);
-}
-
-static struct bytes text_bytes(const char *text)
-{
-    return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
 }
 
 static void respond_lease(struct lease_op *lease_op, const struct wire_register_response *response)
@@ -274,7 +270,7 @@ static void write_lease(struct lease_op *lease_op, const char *namespace_name, b
     lease_op->step = creates ? STEP_CREATE : STEP_REPLACE;
     const struct core_register_request strong = {.verb = creates ? CORE_LEASE_ACQUIRE
                                                                  : CORE_LEASE_REPLACE,
-                                                 .holder = text_bytes(lease_op->holder),
+                                                 .holder = bytes_of_string(lease_op->holder),
                                                  .duration_ms = lease_op->duration_ms,
                                                  .check_sequence = creates || lease_op->has_version,
                                                  .sequence = lease_op->version};

@@ -1,15 +1,11 @@
 /* Builds a pod's status from its assignment. */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"
-
-static bool is_text(struct bytes bytes, const char *text)
-{
-    return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
-}
 
 /* ---- Containers */
 
@@ -48,7 +44,7 @@ static const char *image_of(const json_t *spec, struct bytes name)
         for (size_t j = 0; j < json_array_size(list); j++) {
             const json_t *container = json_array_get(list, j);
             const char *text = json_string_value(json_object_get(container, "name"));
-            if (text != NULL && is_text(name, text))
+            if (text != NULL && bytes_equal_string(name, text))
                 return json_string_value(json_object_get(container, "image"));
         }
     }
@@ -62,7 +58,7 @@ static bool is_sidecar(const json_t *spec, struct bytes name)
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *container = json_array_get(list, i);
         const char *text = json_string_value(json_object_get(container, "name"));
-        if (text != NULL && is_text(name, text))
+        if (text != NULL && bytes_equal_string(name, text))
             return json_object_get(container, "restartPolicy") != NULL;
     }
     return false;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"
@@ -12,11 +13,6 @@
 #include "model/object/owner.h"
 #include "model/object/revision.h"
 #include "streams/streams.h"
-
-static bool is_text(struct bytes bytes, const char *text)
-{
-    return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
-}
 
 /* ---- Building a pod */
 
@@ -193,7 +189,7 @@ static void complete_status(struct api *api, const struct wire_assignment *assig
     struct core *core = api->host.core;
     const struct wire_slot slot = assignment->slot;
     char why[512];
-    bool is_lost = is_text(assignment->reason, "NodeLost");
+    bool is_lost = bytes_equal_string(assignment->reason, "NodeLost");
     const json_t *containers = json_object_get(status, "containerStatuses");
     for (size_t i = 0; i < json_array_size(containers) && is_lost; i++)
         (void)json_object_set_new(json_array_get(containers, i), "ready", json_false());
@@ -401,7 +397,7 @@ struct assignment_search {
 static bool match_assignment(void *context, const struct wire_assignment *assignment)
 {
     struct assignment_search *search = context;
-    if (!is_text(assignment->pod_name, search->name))
+    if (!bytes_equal_string(assignment->pod_name, search->name))
         return true;
     if (!search->found || assignment->ready)
         *search->assignment = *assignment;
@@ -444,7 +440,7 @@ static bool match_uid(void *context, const struct wire_assignment *assignment)
 {
     struct uid_search *search = context;
     char uid[MODEL_UID_TEXT_BYTES];
-    search->found = is_text(assignment->pod_name, search->name) &&
+    search->found = bytes_equal_string(assignment->pod_name, search->name) &&
                     (search->uid[0] == '\0' ||
                      strcmp(model_uid_format(assignment->pod_uid, uid), search->uid) == 0);
     return !search->found;

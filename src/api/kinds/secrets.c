@@ -7,6 +7,7 @@
 #include "api/token.h"
 #include "auth/authorize.h"
 #include "base/base64.h"
+#include "base/bytes.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"
 
@@ -25,7 +26,7 @@ static const char *account_of(const json_t *secret)
 static void put(json_t *data, const char *key, const char *text)
 {
     struct buf encoded = BUF_INIT;
-    base64_encode((struct bytes){(const uint8_t *)text, strlen(text)}, &encoded);
+    base64_encode(bytes_of_string(text), &encoded);
     (void)json_object_set_new(data, key, json_string(buf_text(&encoded)));
     buf_fini(&encoded);
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/address.h"
+#include "base/integer.h"
 #include "base/json_text.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"
@@ -296,8 +297,7 @@ static bool check_address(struct api_connection *connection, const struct writin
     if (strcmp(text, field_text(writing->stored, "clusterIP")) == 0)
         return true;
     const uint8_t *bytes = address.ip + 12;
-    uint32_t ip =
-        (uint32_t)bytes[0] << 24 | (uint32_t)bytes[1] << 16 | (uint32_t)bytes[2] << 8 | bytes[3];
+    uint32_t ip = load_be32(bytes);
     if (ip == MODEL_API_SERVICE_IP)
         return reject(connection, "spec.clusterIP", text, MODEL_API_SERVICE_NAMESPACE,
                       MODEL_API_SERVICE_NAME);

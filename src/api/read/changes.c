@@ -6,6 +6,7 @@
 
 #include "auth/authorize.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "events/recorder.h"
 #include "kinds/kinds.h"
@@ -94,7 +95,7 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
     if (!model_key_set(&pod, MODEL_KIND_POD, key.namespace_name, name))
         return;
     (void)model_key_format(&pod, text);
-    credentials_on_change(api, (struct bytes){(const uint8_t *)text, strlen(text)});
+    credentials_on_change(api, bytes_of_string(text));
     /* A Pod object exists even without an assignment, and a pod with this name may now run
      * elsewhere. */
     struct wire_assignment other;

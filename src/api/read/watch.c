@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/hash.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -135,7 +136,7 @@ static void expire(struct watch *watch)
 static bool concerns(const struct watch *watch, const struct journal_entry *entry)
 {
     return watch->name != NULL ? strcmp(entry->key, watch->prefix) == 0
-                               : strncmp(entry->key, watch->prefix, strlen(watch->prefix)) == 0;
+                               : string_has_prefix(entry->key, watch->prefix);
 }
 
 static uint64_t hash_of(const char *key)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "admin/admin.h"
+#include "base/ascii.h"
 #include "route.h"
 
 /* Returns true for routes that describe this node or the membership. New routes are excluded by
@@ -17,7 +18,7 @@ static bool is_about_node(const struct route *route)
         "/shoal/v1/gossip", "/shoal/v1/keys", "/shoal/v1/nodes/", "/shoal/v1/quarantines",
         "/shoal/v1/servers"};
     for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++)
-        if (strncmp(route->path, prefixes[i], strlen(prefixes[i])) == 0)
+        if (string_has_prefix(route->path, prefixes[i]))
             return true;
     return route->rule == RULE_OWNER_OR_NODE || route->rule == RULE_CLUSTER_VIEWER_OR_NODE;
 }

@@ -4,7 +4,9 @@
 
 #include "api/token.h"
 #include "auth/authorize.h"
+#include "base/ascii.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 
 /* Time to receive all request headers, measured from the first byte. */
 #define HEAD_MS_MAX 10000
@@ -116,8 +118,8 @@ static bool is_tenant(const struct api_connection *connection)
 static struct bytes tenant_of(const struct access_user *user)
 {
     const char *name = user->namespace_name[0] != '\0' ? user->namespace_name : user->name;
-    if (strncmp(name, TOKEN_ACCOUNT, strlen(TOKEN_ACCOUNT)) != 0)
-        return (struct bytes){(const uint8_t *)name, strlen(name)};
+    if (!string_has_prefix(name, TOKEN_ACCOUNT))
+        return bytes_of_string(name);
     name += strlen(TOKEN_ACCOUNT);
     return (struct bytes){(const uint8_t *)name, strcspn(name, ":")};
 }

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/ascii.h"
 #include "base/memory.h"
 #include "server.h"
 #include "wire/codec.h"
@@ -32,14 +33,6 @@ void request_clear(struct request *request)
     buf_init(&request->body, API_BODY_BYTES_MAX);
 }
 
-static int hex_digit(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c = (char)(c | 0x20);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 /* Percent-decodes text (RFC 3986 2.1); in queries, '+' is a space. The result must be valid UTF-8,
  * because it is used in lookups, sent to peers and quoted in responses. */
 static char *decode(struct request *request, const char *text, size_t size_bytes, bool query)
@@ -48,9 +41,9 @@ static char *decode(struct request *request, const char *text, size_t size_bytes
     size_t length = 0;
     for (size_t i = 0; i < size_bytes; i++) {
         char c = text[i];
-        if (c == '%' && i + 2 < size_bytes && hex_digit(text[i + 1]) >= 0 &&
-            hex_digit(text[i + 2]) >= 0) {
-            c = (char)(hex_digit(text[i + 1]) * 16 + hex_digit(text[i + 2]));
+        if (c == '%' && i + 2 < size_bytes && hex_digit_value(text[i + 1]) >= 0 &&
+            hex_digit_value(text[i + 2]) >= 0) {
+            c = (char)(hex_digit_value(text[i + 1]) * 16 + hex_digit_value(text[i + 2]));
             i += 2;
         } else if (c == '+' && query) {
             c = ' ';

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "auth/authorize.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
 #include "streams.h"
@@ -40,10 +41,9 @@ static json_t *status_of(int exit_code, const struct error *error)
     char code[16];
     (void)snprintf(code, sizeof(code), "%d", exit_code);
     if (error != NULL)
-        return json_pack(
-            "{s:{}, s:s, s:o, s:s, s:i}", "metadata", "status", "Failure", "message",
-            present_text((struct bytes){(const uint8_t *)error->message, strlen(error->message)}),
-            "reason", "InternalError", "code", 500);
+        return json_pack("{s:{}, s:s, s:o, s:s, s:i}", "metadata", "status", "Failure", "message",
+                         present_text(bytes_of_string(error->message)), "reason", "InternalError",
+                         "code", 500);
     if (exit_code == 0)
         return json_pack("{s:{}, s:s}", "metadata", "status", "Success");
     return json_pack("{s:{}, s:s, s:s+, s:s, s:{s:[{s:s, s:s}]}}", "metadata", "status", "Failure",
@@ -65,8 +65,7 @@ static void on_ended(void *user, int exit_code, const struct error *error)
     struct api_connection *connection = session->connection;
     json_t *status = status_of(exit_code, error);
     char *text = json_dumps(status, JSON_COMPACT);
-    session->wire->send(session->wire_state, EXEC_STATUS,
-                        (struct bytes){(const uint8_t *)text, strlen(text)});
+    session->wire->send(session->wire_state, EXEC_STATUS, bytes_of_string(text));
     session->wire->end(session->wire_state);
     free(text);
     json_decref(status);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "api/host/logs.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
 #include "model/units/timestamp.h"
@@ -101,17 +102,12 @@ static void append_reason(struct buf *why, struct bytes reason, struct bytes mes
         }
 }
 
-static bool is_text(struct bytes bytes, const char *text)
-{
-    return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
-}
-
 /* Returns the status of the requested container, or NULL if it has none yet. */
 static const struct wire_container_status *find_container(const struct wire_assignment *assignment,
                                                           const char *name)
 {
     for (size_t i = 0; i < assignment->containers_count; i++)
-        if (name != NULL ? is_text(assignment->containers[i].name, name)
+        if (name != NULL ? bytes_equal_string(assignment->containers[i].name, name)
                          : !assignment->containers[i].init)
             return &assignment->containers[i];
     return NULL;
@@ -131,8 +127,8 @@ static void explain_none(const struct wire_assignment *assignment, const char *c
     }
     if (status == NULL)
         return;
-    bool failed =
-        is_text(status->reason, "StartError") || is_text(status->last_reason, "StartError");
+    bool failed = bytes_equal_string(status->reason, "StartError") ||
+                  bytes_equal_string(status->last_reason, "StartError");
     bool waits =
         status->state == WIRE_CONTAINER_STATE_WAITING && status->last_reason.size_bytes == 0;
     if (!failed && !waits)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "api/host/exec.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "port_forward.h"
 #include "spdy_link.h"
@@ -102,8 +103,7 @@ static void on_ended(void *user, const struct error *error)
     const char *text = error != NULL ? error->message : "";
     one->dial = NULL;
     pause_client(one->forwarding, false);
-    spdy_link_send(spdy, one->error_stream, (struct bytes){(const uint8_t *)text, strlen(text)},
-                   true);
+    spdy_link_send(spdy, one->error_stream, bytes_of_string(text), true);
     spdy_link_send(spdy, one->data_stream, (struct bytes){.data = NULL}, true);
     free_forwarded(one);
 }

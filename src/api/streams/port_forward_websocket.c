@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "api/host/exec.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "port_forward.h"
 #include "websocket/websocket.h"
@@ -118,8 +119,7 @@ static void on_ended(void *user, const struct error *error)
     port->dial = NULL;
     pause_client(port->ports, false);
     if (error != NULL)
-        send_channel(port, true,
-                     (struct bytes){(const uint8_t *)error->message, strlen(error->message)});
+        send_channel(port, true, bytes_of_string(error->message));
     if (--port->ports->open_count == 0)
         finish(port->ports);
 }

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "api/host/volumes.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "bindings.h"
 #include "kinds/kinds.h"
@@ -51,7 +52,7 @@ static void send_line(const struct move *move, json_t *line)
 {
     char *text = json_dumps(line, JSON_COMPACT);
     json_decref(line);
-    respond_chunk(move->connection, (struct bytes){(const uint8_t *)text, strlen(text)});
+    respond_chunk(move->connection, bytes_of_string(text));
     respond_chunk(move->connection, (struct bytes){(const uint8_t *)"\n", 1});
     free(text);
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/json_text.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_parser.h"
@@ -39,8 +40,7 @@ static void author_init(struct api_connection *connection, const char *subresour
                    manager);
     /* The name may contain any bytes, and truncation may split a character, but JSON requires
      * UTF-8. */
-    json_t *valid =
-        present_text((struct bytes){(const uint8_t *)author->manager, strlen(author->manager)});
+    json_t *valid = present_text(bytes_of_string(author->manager));
     (void)snprintf(author->manager, sizeof(author->manager), "%s", json_text(valid));
     json_decref(valid);
     json_t *time = present_time(connection->api->host.now(connection->api->host.context).wall_ms);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "auth/authorize.h"
+#include "base/ascii.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
@@ -115,7 +116,7 @@ bool safe_mode_excludes(struct api_connection *connection)
     if (route == NULL)
         return request->url.resource != NULL && request->url.subresource[0] != '\0';
     for (size_t i = 0; i < sizeof(served) / sizeof(served[0]); i++)
-        if (strncmp(route->path, served[i], strlen(served[i])) == 0)
+        if (string_has_prefix(route->path, served[i]))
             return false;
     /* Health checks and discovery. */
     return route->rule != RULE_PUBLIC && route->rule != RULE_AUTHENTICATED;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "client/renamed.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
@@ -18,7 +19,7 @@ int access_request(struct client *client, const char *method, const char *path, 
     struct client_request request = {
         .method = method, .path = path, .content_type = "application/json"};
     if (text != NULL)
-        request.body = (struct bytes){(const uint8_t *)text, strlen(text)};
+        request.body = bytes_of_string(text);
     int result = client_request(client, &request, &response, error);
     if (result == 0)
         result = client_response_check(&response, error);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/bytes.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "convert.h"
@@ -175,7 +176,7 @@ static json_t *read_content(struct conversion *conversion, json_t *declared,
     bool directory = false;
     if (text != NULL) {
         struct buf encoded = BUF_INIT;
-        base64_encode((struct bytes){(const uint8_t *)text, strlen(text)}, &encoded);
+        base64_encode(bytes_of_string(text), &encoded);
         content = json_string(buf_text(&encoded));
         buf_fini(&encoded);
     } else if (file == NULL) {

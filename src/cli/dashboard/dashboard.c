@@ -9,6 +9,7 @@
 #include <sys/random.h>
 
 #include "arguments.h"
+#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
 
@@ -27,8 +28,7 @@ static void create_secret(char secret[static DASHBOARD_SECRET_CHARS + 1])
 {
     uint8_t bytes[DASHBOARD_SECRET_CHARS / 2];
     ASSERT(getrandom(bytes, sizeof(bytes), 0) == sizeof(bytes));
-    for (size_t i = 0; i < sizeof(bytes); i++)
-        (void)snprintf(secret + 2 * i, 3, "%02x", bytes[i]);
+    hex_encode(bytes, sizeof(bytes), secret);
 }
 
 static void on_connection(uv_stream_t *listener, int status)

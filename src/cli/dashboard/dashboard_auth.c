@@ -3,6 +3,7 @@
 
 #include <sodium/utils.h>
 
+#include "base/bytes.h"
 #include "dashboard.h"
 
 static struct bytes field(const struct http1_head *head, const char *name)
@@ -11,11 +12,6 @@ static struct bytes field(const struct http1_head *head, const char *name)
         if (http1_equals_nocase(head->fields[i].name, name))
             return head->fields[i].value;
     return (struct bytes){.data = NULL};
-}
-
-static bool is(struct bytes text, const char *wanted)
-{
-    return text.size_bytes == strlen(wanted) && memcmp(text.data, wanted, text.size_bytes) == 0;
 }
 
 /* Compares in constant time. */
@@ -34,7 +30,8 @@ static bool is_own(const struct http1_head *head, uint16_t port)
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         (void)snprintf(host, sizeof(host), "%s:%u", names[i], port);
         (void)snprintf(page, sizeof(page), "http://%s", host);
-        if (is(head->host, host) && (origin.data == NULL || is(origin, page)))
+        if (bytes_equal_string(head->host, host) &&
+            (origin.data == NULL || bytes_equal_string(origin, page)))
             return true;
     }
     return false;

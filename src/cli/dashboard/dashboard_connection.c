@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "dashboard.h"
 #include "dashboard/files.h"
@@ -97,13 +98,7 @@ void browser_respond(struct browser *browser, unsigned status, const char *type,
 
 static void reject(struct browser *browser, unsigned status, const char *text)
 {
-    browser_respond(browser, status, "text/plain; charset=utf-8", "",
-                    (struct bytes){(const uint8_t *)text, strlen(text)});
-}
-
-static bool begins(struct bytes target, const char *prefix)
-{
-    return target.size_bytes >= strlen(prefix) && memcmp(target.data, prefix, strlen(prefix)) == 0;
+    browser_respond(browser, status, "text/plain; charset=utf-8", "", bytes_of_string(text));
 }
 
 /* Restricts the page to its own resources and forbids embedding it in other pages. */
@@ -159,12 +154,12 @@ static void serve(struct browser *browser, const struct http1_head *head)
     case AUTH_ACCEPTED:
         break;
     }
-    if (begins(target, "/api/") || begins(target, "/apis/") || begins(target, "/shoal/") ||
-        begins(target, "/version"))
+    if (bytes_have_prefix(target, "/api/") || bytes_have_prefix(target, "/apis/") ||
+        bytes_have_prefix(target, "/shoal/") || bytes_have_prefix(target, "/version"))
         relay_begin(browser, head);
-    else if (begins(target, "/watch/"))
+    else if (bytes_have_prefix(target, "/watch/"))
         feed_begin(browser, head);
-    else if (begins(target, "/run") && http1_equals_nocase(head->method, "POST"))
+    else if (bytes_have_prefix(target, "/run") && http1_equals_nocase(head->method, "POST"))
         runner_begin(browser, head);
     else if (!serve_file(browser, target))
         reject(browser, 404, "Not found.\n");

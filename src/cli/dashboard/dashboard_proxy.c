@@ -2,6 +2,7 @@
  * removed, and all other bytes pass through unchanged. */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "dashboard.h"
 #include "output/output.h"
@@ -72,23 +73,18 @@ static bool is_forwarded(struct bytes name)
     return false;
 }
 
-static void put(struct buf *text, struct bytes bytes)
-{
-    buf_append(text, bytes.data, bytes.size_bytes);
-}
-
 static void write_head(const struct http1_head *head, struct buf *text)
 {
-    put(text, head->method);
+    buf_append_bytes(text, head->method);
     buf_append_byte(text, ' ');
-    put(text, head->target);
+    buf_append_bytes(text, head->target);
     buf_append_text(text, " HTTP/1.1\r\nHost: shoal\r\n");
     for (size_t i = 0; i < head->fields_count; i++) {
         if (!is_forwarded(head->fields[i].name))
             continue;
-        put(text, head->fields[i].name);
+        buf_append_bytes(text, head->fields[i].name);
         buf_append_text(text, ": ");
-        put(text, head->fields[i].value);
+        buf_append_bytes(text, head->fields[i].value);
         buf_append_text(text, "\r\n");
     }
     buf_printf(text, "Connection: %s\r\n\r\n", head->upgrades ? "Upgrade" : "close");
@@ -106,7 +102,7 @@ void relay_begin(struct browser *browser, const struct http1_head *head)
     if (relay->transport->open(relay->transport->context, &callbacks, &relay->stream, &error) < 0) {
         mem_free(relay);
         browser_respond(browser, 502, "text/plain; charset=utf-8", "",
-                        (struct bytes){(const uint8_t *)error.message, strlen(error.message)});
+                        bytes_of_string(error.message));
         return;
     }
     browser->state = relay;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "dashboard.h"
 
@@ -48,7 +49,7 @@ static void respond(struct runner *runner)
     char *text = json != NULL ? json_dumps(json, JSON_COMPACT) : NULL;
     if (text != NULL && runner->browser != NULL)
         browser_respond(runner->browser, 200, "application/json", "Cache-Control: no-store\r\n",
-                        (struct bytes){(const uint8_t *)text, strlen(text)});
+                        bytes_of_string(text));
     free(text);
     json_decref(json);
 }

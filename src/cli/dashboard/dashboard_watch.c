@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "client/resource.h"
 #include "dashboard.h"
@@ -173,7 +174,7 @@ void feed_begin(struct browser *browser, const struct http1_head *head)
     mem_free(names);
     if (error.code != ERROR_NONE)
         browser_respond(browser, 400, "text/plain; charset=utf-8", "",
-                        (struct bytes){(const uint8_t *)error.message, strlen(error.message)});
+                        bytes_of_string(error.message));
     else
         browser_write(browser, (struct bytes){(const uint8_t *)response, sizeof(response) - 1});
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "client/resource.h"
 #include "events.h"
 #include "model/encoding/json_field.h"
@@ -63,7 +64,7 @@ void describe_pairs(const struct describe *describe, const char *name, json_t *p
     json_object_foreach(pairs, key, value)
     {
         const char *text = json_string_value(value);
-        if (without != NULL && strncmp(key, without, strlen(without)) == 0)
+        if (without != NULL && string_has_prefix(key, without))
             continue;
         describe_format(describe, first ? name : "", "%s=%s", key, text != NULL ? text : "");
         first = false;

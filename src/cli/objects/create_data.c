@@ -6,6 +6,7 @@
 
 #include "base/base64.h"
 #include "base/buf.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 
 #define FILE_BYTES_MAX ((size_t)1 << 20) /* Kubernetes' size limit for a ConfigMap. */
@@ -133,8 +134,7 @@ static int put_login(const struct cli_arguments *arguments, json_t *object, stru
                          "the server, username or password is not valid UTF-8");
     char *text = json_dumps(config, JSON_COMPACT);
     (void)json_object_set_new(object, "type", json_string("kubernetes.io/dockerconfigjson"));
-    put_entry(object, true, ".dockerconfigjson",
-              (struct bytes){(const uint8_t *)text, strlen(text)});
+    put_entry(object, true, ".dockerconfigjson", bytes_of_string(text));
     free(text);
     json_decref(config);
     return 0;

@@ -1,6 +1,7 @@
 /* shoal wait: polls objects until a condition is met. */
 #include <string.h>
 
+#include "base/ascii.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
@@ -50,7 +51,7 @@ static int take_wanted(const char *text, struct waiting *waiting, struct error *
         waiting->wanted = text[0] == 'd' ? WANTED_DELETED : WANTED_CREATED;
         return 0;
     }
-    if (strncmp(text, condition, strlen(condition)) == 0) {
+    if (string_has_prefix(text, condition)) {
         text += strlen(condition);
         const char *equals = strchr(text, '=');
         waiting->wanted = WANTED_CONDITION;
@@ -58,7 +59,7 @@ static int take_wanted(const char *text, struct waiting *waiting, struct error *
         waiting->name = strndup(text, equals != NULL ? (size_t)(equals - text) : strlen(text));
         return 0;
     }
-    if (strncmp(text, path, strlen(path)) != 0)
+    if (!string_has_prefix(text, path))
         return error_set(error, ERROR_INVALID,
                          "--for must be condition=NAME[=VALUE], jsonpath=PATH[=VALUE], create or "
                          "delete, not '%.100s'",

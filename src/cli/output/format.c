@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
@@ -59,9 +60,9 @@ int format_parse(const char *output, const char *sort_by, struct format *ret_for
     *ret_format = (struct format){.template = NULL};
     if (sort_by != NULL && jsonpath_parse_path(sort_by, &ret_format->sort, error) < 0)
         return -1;
-    if (output != NULL && strncmp(output, JSONPATH, strlen(JSONPATH)) == 0)
+    if (output != NULL && string_has_prefix(output, JSONPATH))
         return jsonpath_parse(output + strlen(JSONPATH), &ret_format->template, error);
-    if (output != NULL && strncmp(output, COLUMNS, strlen(COLUMNS)) == 0)
+    if (output != NULL && string_has_prefix(output, COLUMNS))
         return take_columns(ret_format, output + strlen(COLUMNS), error);
     return 0;
 }

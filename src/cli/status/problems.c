@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "model/encoding/json_field.h"
 #include "output/output.h"
 
@@ -16,7 +17,7 @@
 static bool is_same_cause(const char *a, const char *b)
 {
     while (*a != '\0' && *a == *b) {
-        bool pause = strncmp(a, PAUSE, strlen(PAUSE)) == 0 && strncmp(b, PAUSE, strlen(PAUSE)) == 0;
+        bool pause = string_has_prefix(a, PAUSE) && string_has_prefix(b, PAUSE);
         size_t step = pause ? strlen(PAUSE) : 1;
         a += step;
         b += step;

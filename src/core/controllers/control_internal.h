@@ -278,16 +278,6 @@ struct control {
     size_t declines_next; /* Index of the oldest entry once `declines` is full. */
 };
 
-static inline struct bytes text_bytes(const char *text)
-{
-    return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
-}
-
-static inline bool is_text(struct bytes bytes, const char *text)
-{
-    return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
-}
-
 struct candidates;
 
 /* The inputs and outputs of one reconciliation. */

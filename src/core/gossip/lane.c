@@ -1,4 +1,5 @@
 #include "base/assert.h"
+#include "base/integer.h"
 #include "base/memory.h"
 #include "queue.h"
 
@@ -7,28 +8,23 @@
 /* Per-message overhead in fair queueing, so that tiny messages are not free. */
 #define UPDATE_COST_BYTES 16u
 
-static int compare_words(uint64_t a, uint64_t b)
-{
-    return a < b ? -1 : a > b;
-}
-
 static int origin_compare(const struct origin *a, const struct origin *b)
 {
-    return compare_words(a->node, b->node);
+    return compare_u64(a->node, b->node);
 }
 
 static int update_compare_key(const struct update *a, const struct update *b)
 {
-    int order = compare_words(a->key, b->key);
-    return order != 0 ? order : compare_words(a->variant, b->variant);
+    int order = compare_u64(a->key, b->key);
+    return order != 0 ? order : compare_u64(a->variant, b->variant);
 }
 
 static int update_compare_order(const struct update *a, const struct update *b)
 {
-    int order = compare_words(a->sent, b->sent);
+    int order = compare_u64(a->sent, b->sent);
     if (order == 0)
-        order = compare_words(a->tag, b->tag);
-    return order != 0 ? order : compare_words(a->sequence, b->sequence);
+        order = compare_u64(a->tag, b->tag);
+    return order != 0 ? order : compare_u64(a->sequence, b->sequence);
 }
 
 RB_GENERATE(gossip_origins, origin, entry, origin_compare)

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/integer.h"
 #include "base/memory.h"
 
 #include <string.h>
@@ -15,11 +16,6 @@ static int compare_bytes(struct bytes a, struct bytes b)
     if (order != 0)
         return order;
     return a.size_bytes < b.size_bytes ? -1 : a.size_bytes > b.size_bytes;
-}
-
-static int compare_nodes(uint64_t a, uint64_t b)
-{
-    return a < b ? -1 : a > b;
 }
 
 static int compare_address(const struct wire_address *a, const struct wire_address *b)
@@ -44,7 +40,7 @@ static int compare(enum sorting sorting, const struct wire_member *a, const stru
         order = compare_address(&a->address, &b->address);
     else if (sorting == BY_NAME)
         order = compare_bytes(a->name, b->name);
-    return order != 0 ? order : compare_nodes(a->node, b->node);
+    return order != 0 ? order : compare_u64(a->node, b->node);
 }
 
 /* IDs are hashes, so interpolation search needs 3 or 4 cache misses instead of 13 at 10,000

@@ -4,22 +4,18 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "shortage.h"
 
 #define TAINT_TEXT_BYTES_MAX 320
-
-static bool bytes_equal_text(struct bytes bytes, const char *text)
-{
-    return bytes.size_bytes == strlen(text) && memcmp(bytes.data, text, bytes.size_bytes) == 0;
-}
 
 static bool selector_matches(const struct model_pairs *selector, const struct wire_member *member)
 {
     for (size_t i = 0; i < selector->count; i++) {
         bool found = false;
         for (size_t j = 0; j < member->labels_count && !found; j++)
-            found = bytes_equal_text(member->labels[j].name, selector->items[i].key) &&
-                    bytes_equal_text(member->labels[j].value, selector->items[i].value);
+            found = bytes_equal_string(member->labels[j].name, selector->items[i].key) &&
+                    bytes_equal_string(member->labels[j].value, selector->items[i].value);
         if (!found)
             return false;
     }
@@ -32,11 +28,11 @@ static bool requirement_holds(const struct model_node_requirement *requirement,
     const struct bytes *value = NULL;
     int64_t number = 0;
     for (size_t i = 0; i < member->labels_count && value == NULL; i++)
-        if (bytes_equal_text(member->labels[i].name, requirement->key))
+        if (bytes_equal_string(member->labels[i].name, requirement->key))
             value = &member->labels[i].value;
     bool listed = false;
     for (size_t i = 0; i < requirement->values_count && value != NULL; i++)
-        listed = listed || bytes_equal_text(*value, requirement->values[i]);
+        listed = listed || bytes_equal_string(*value, requirement->values[i]);
     switch (requirement->operator) {
     case MODEL_NODE_IN:
         return listed;
@@ -102,9 +98,9 @@ static void copy_text(struct bytes bytes, char text[static TAINT_TEXT_BYTES_MAX]
 
 static enum model_taint_effect effect_of(struct bytes effect)
 {
-    if (bytes_equal_text(effect, "PreferNoSchedule"))
+    if (bytes_equal_string(effect, "PreferNoSchedule"))
         return MODEL_TAINT_PREFER_NO_SCHEDULE;
-    if (bytes_equal_text(effect, "NoExecute"))
+    if (bytes_equal_string(effect, "NoExecute"))
         return MODEL_TAINT_NO_EXECUTE;
     return MODEL_TAINT_NO_SCHEDULE; /* An unknown effect keeps pods away. */
 }
@@ -141,7 +137,7 @@ static bool is_too_small(const struct model_requests *requests,
     for (size_t i = 0; i < requests->extended_count; i++) {
         uint64_t count = 0;
         for (size_t j = 0; j < capacity->devices_count; j++)
-            if (bytes_equal_text(capacity->devices[j].name, requests->extended[i].name))
+            if (bytes_equal_string(capacity->devices[j].name, requests->extended[i].name))
                 count = capacity->devices[j].count;
         if (is_short_of(requests->extended[i].name, AMOUNT_COUNT, requests->extended[i].count, 0,
                         count, reason))
@@ -153,7 +149,7 @@ static bool is_too_small(const struct model_requests *requests,
 enum place_verdict place_eligible(const struct model_workload *workload,
                                   const struct wire_member *member)
 {
-    if (workload->node_name[0] != '\0' && !bytes_equal_text(member->name, workload->node_name))
+    if (workload->node_name[0] != '\0' && !bytes_equal_string(member->name, workload->node_name))
         return PLACE_OTHER_NODE_NAMED;
     if (member->unschedulable &&
         !tolerates(workload, "node.kubernetes.io/unschedulable", "", MODEL_TAINT_NO_SCHEDULE))

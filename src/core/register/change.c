@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "base/bytes.h"
 #include "register_internal.h"
 
 /* Each clock may drift by up to 1% from true time. Another 2 ms cover rounding to milliseconds. */

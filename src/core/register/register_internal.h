@@ -193,11 +193,6 @@ struct registers {
     struct registers_stats stats;
 };
 
-static inline bool bytes_equal(struct bytes a, struct bytes b)
-{
-    return a.size_bytes == b.size_bytes &&
-           (a.size_bytes == 0 || __builtin_memcmp(a.data, b.data, a.size_bytes) == 0);
-}
 struct bytes bytes_copy(struct bytes bytes);
 void bytes_free(struct bytes bytes);
 int bytes_compare(struct bytes a, struct bytes b);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "services_internal.h"
@@ -86,9 +87,7 @@ static const char *hostname_of(struct gathering *gathering, const struct pod_tem
                        ordinal);
         hostname = numbered;
     }
-    return hostname[0] == '\0'
-               ? pod_name
-               : text_of(gathering, (struct bytes){(const uint8_t *)hostname, strlen(hostname)});
+    return hostname[0] == '\0' ? pod_name : text_of(gathering, bytes_of_string(hostname));
 }
 
 static bool visit(void *context, const struct wire_assignment *assignment)
@@ -124,9 +123,7 @@ static bool visit(void *context, const struct wire_assignment *assignment)
 
 static const char *keep_text(struct gathering *gathering, const char *text)
 {
-    return text[0] == '\0'
-               ? ""
-               : text_of(gathering, (struct bytes){(const uint8_t *)text, strlen(text)});
+    return text[0] == '\0' ? "" : text_of(gathering, bytes_of_string(text));
 }
 
 /* Ports are matched by name, as in Kubernetes. */

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/address_scope.h"
+#include "base/integer.h"
 #include "base/ranges.h"
 #include "pod_index.h"
 
@@ -23,8 +24,7 @@ struct connection {
 
 static uint32_t ip_of(const struct address *address)
 {
-    return (uint32_t)address->ip[12] << 24 | (uint32_t)address->ip[13] << 16 |
-           (uint32_t)address->ip[14] << 8 | address->ip[15];
+    return load_be32(address->ip + 12);
 }
 
 static bool is_in(uint32_t ip, struct model_subnet subnet)

@@ -1,6 +1,7 @@
 /* Notifies readers of changes to objects, pods and nodes. */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "core_internal.h"
 
 /* Watchers get the last body of a deleted object only if it is at most this large. */
@@ -23,8 +24,7 @@ static void notify_object(struct core *core, const struct store_change *change)
         change->before->body.size_bytes <= LAST_BODY_BYTES_MAX && !core->config.safe_mode &&
         !store_is_quarantined(core->store, &change->before->version))
         object_encode(change->before, &last);
-    effects_notify(core->effects, EFFECT_TABLE_OBJECT, kind,
-                   (struct bytes){(const uint8_t *)change->key, strlen(change->key)},
+    effects_notify(core->effects, EFFECT_TABLE_OBJECT, kind, bytes_of_string(change->key),
                    (struct bytes){last.data, last.size_bytes});
     buf_fini(&last);
 }

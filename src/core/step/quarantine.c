@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/ascii.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "core_internal.h"
@@ -40,7 +42,7 @@ static bool parse_hex(const char *text, uint64_t *ret_value)
 
 bool quarantine_is_record(const char *key)
 {
-    return strncmp(key, CORE_QUARANTINE_PREFIX, strlen(CORE_QUARANTINE_PREFIX)) == 0;
+    return string_has_prefix(key, CORE_QUARANTINE_PREFIX);
 }
 
 /* ---- the quarantine set */
@@ -110,8 +112,7 @@ static void announce(struct core *core, const struct core_quarantine *item, cons
     if (!is_current(core, item))
         return;
     effects_trace(core->effects, "%s %s", item->key, state);
-    effects_notify(core->effects, EFFECT_TABLE_OBJECT, EFFECT_CHANGED,
-                   (struct bytes){(const uint8_t *)item->key, strlen(item->key)},
+    effects_notify(core->effects, EFFECT_TABLE_OBJECT, EFFECT_CHANGED, bytes_of_string(item->key),
                    (struct bytes){.data = NULL});
     records_mark_object(core, item->key);
 }

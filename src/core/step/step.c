@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/utf8.h"
@@ -302,8 +303,7 @@ static void start(struct core *core)
     store_each_object(core->store, "", mark_restored, core);
     bans_apply(core);
     if (core->config.safe_mode)
-        note_pressure(core, (struct bytes){(const uint8_t *)CORE_SAFE_MODE_PRESSURE,
-                                           strlen(CORE_SAFE_MODE_PRESSURE)});
+        note_pressure(core, bytes_of_string(CORE_SAFE_MODE_PRESSURE));
 }
 
 static void dispatch(struct core *core, const struct event *event)

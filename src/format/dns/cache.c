@@ -5,6 +5,7 @@
 #include <bsd/sys/queue.h>
 
 #include "base/hash.h"
+#include "base/integer.h"
 #include "base/memory.h"
 
 #define BUCKETS_COUNT 4096 /* Must be a power of two. */
@@ -116,8 +117,7 @@ static uint32_t negative_ttl_s(const struct dns_reader *reader, const struct dns
     if (soa->data_bytes < SOA_NUMBERS_BYTES)
         return 0;
     const uint8_t *minimum = reader->packet.data + soa->data_at + soa->data_bytes - 4;
-    uint32_t ttl_s = (uint32_t)minimum[0] << 24 | (uint32_t)minimum[1] << 16 |
-                     (uint32_t)minimum[2] << 8 | minimum[3];
+    uint32_t ttl_s = load_be32(minimum);
     ttl_s = ttl_s < soa->ttl_s ? ttl_s : soa->ttl_s;
     return ttl_s < NEGATIVE_TTL_S_MAX ? ttl_s : NEGATIVE_TTL_S_MAX;
 }

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
+
 /* Fields that are hop-by-hop or regenerated. */
 static const char *const dropped[] = {"connection",        "keep-alive",     "proxy-connection",
                                       "upgrade",           "content-length", "transfer-encoding",
@@ -50,11 +52,6 @@ static bool is_named_by_connection(const struct http1_head *head, struct bytes n
     return false;
 }
 
-static void put_bytes(struct buf *out, struct bytes text)
-{
-    buf_append(out, text.data, text.size_bytes);
-}
-
 static void put_fields(const struct http1_head *head, bool request, struct buf *out)
 {
     for (size_t i = 0; i < head->fields_count; i++) {
@@ -62,9 +59,9 @@ static void put_fields(const struct http1_head *head, bool request, struct buf *
         if (is_one_of(field->name, dropped, COUNT(dropped)) ||
             (request && is_replaced(field->name)) || is_named_by_connection(head, field->name))
             continue;
-        put_bytes(out, field->name);
+        buf_append_bytes(out, field->name);
         buf_append_text(out, ": ");
-        put_bytes(out, field->value);
+        buf_append_bytes(out, field->value);
         buf_append_text(out, "\r\n");
     }
 }
@@ -72,7 +69,7 @@ static void put_fields(const struct http1_head *head, bool request, struct buf *
 static void put_upgrade(const struct http1_head *head, struct buf *out)
 {
     buf_append_text(out, "Connection: Upgrade\r\nUpgrade: ");
-    put_bytes(out, head->protocol);
+    buf_append_bytes(out, head->protocol);
     buf_append_text(out, "\r\n");
 }
 
@@ -87,9 +84,9 @@ static const struct http1_field *find_field(const struct http1_head *head, const
 void http1_forward_request(const struct http1_head *head, const struct http1_client *client,
                            struct bytes target, struct buf *out)
 {
-    put_bytes(out, head->method);
+    buf_append_bytes(out, head->method);
     buf_append_byte(out, ' ');
-    put_bytes(out, target);
+    buf_append_bytes(out, target);
     /* An HTTP/1.0 client cannot read chunks, so the pod must not send any. */
     buf_append_text(out, head->is_1_0 ? " HTTP/1.0\r\n" : " HTTP/1.1\r\n");
     put_fields(head, true, out);
@@ -102,7 +99,7 @@ void http1_forward_request(const struct http1_head *head, const struct http1_cli
         buf_printf(out, "X-Request-ID: %s\r\n", client->request_id);
     if (head->host.size_bytes > 0) {
         buf_append_text(out, "X-Forwarded-Host: ");
-        put_bytes(out, head->host);
+        buf_append_bytes(out, head->host);
         buf_append_text(out, "\r\n");
     }
     if (head->upgrades)
@@ -117,7 +114,7 @@ void http1_forward_request(const struct http1_head *head, const struct http1_cli
 void http1_forward_response(const struct http1_head *head, bool closes, struct buf *out)
 {
     buf_printf(out, "HTTP/1.1 %u ", head->status);
-    put_bytes(out, head->reason);
+    buf_append_bytes(out, head->reason);
     buf_append_text(out, "\r\n");
     put_fields(head, false, out);
     if (head->upgrades)
@@ -154,8 +151,8 @@ void http1_redirect(const struct http1_head *head, bool closes, struct buf *out)
     if (colon != NULL && (bracket == NULL || bracket < colon))
         host.size_bytes = (size_t)(colon - host.data);
     buf_append_text(out, "HTTP/1.1 308 Permanent Redirect\r\nLocation: https://");
-    put_bytes(out, host);
-    put_bytes(out, head->target);
+    buf_append_bytes(out, host);
+    buf_append_bytes(out, head->target);
     buf_printf(out, "\r\nContent-Length: 0\r\n%s\r\n", closes ? "Connection: close\r\n" : "");
 }
 

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
+
 /* Larger sizes do not occur, and 2^63 or more would overflow in some servers. */
 #define BODY_DIGITS_MAX 18
 
@@ -22,7 +24,7 @@ static bool text_equal(struct bytes a, struct bytes b)
 
 bool http1_equals_nocase(struct bytes text, const char *word)
 {
-    return text_equal(text, (struct bytes){(const uint8_t *)word, strlen(word)});
+    return text_equal(text, bytes_of_string(word));
 }
 
 static struct bytes trim(struct bytes text)
@@ -53,7 +55,7 @@ bool http1_list_has(struct bytes list, struct bytes word)
 
 static bool list_has(struct bytes list, const char *word)
 {
-    return http1_list_has(list, (struct bytes){(const uint8_t *)word, strlen(word)});
+    return http1_list_has(list, bytes_of_string(word));
 }
 
 /* RFC 9110 5.6.2 */

@@ -5,6 +5,7 @@
 #include <zlib.h>
 
 #include "base/assert.h"
+#include "base/integer.h"
 #include "base/memory.h"
 
 #define HEAD_BYTES     8
@@ -67,11 +68,6 @@ static void build_dictionary(struct buf *dictionary)
     buf_append_text(dictionary, dictionary_rest);
 }
 
-static uint32_t number_at(const uint8_t *bytes)
-{
-    return (uint32_t)bytes[0] << 24 | (uint32_t)bytes[1] << 16 | (uint32_t)bytes[2] << 8 | bytes[3];
-}
-
 static void append_number(struct buf *out, uint32_t number)
 {
     const uint8_t bytes[4] = {(uint8_t)(number >> 24), (uint8_t)(number >> 16),
@@ -109,7 +105,7 @@ static const char *read_string(uint8_t *block, size_t size_bytes, size_t *at)
 {
     if (size_bytes - *at < 4)
         return NULL;
-    size_t length = number_at(block + *at);
+    size_t length = load_be32(block + *at);
     if (length > size_bytes - *at - 4)
         return NULL;
     char *text = (char *)block + *at;
@@ -122,10 +118,10 @@ static const char *read_string(uint8_t *block, size_t size_bytes, size_t *at)
 static int read_headers(struct spdy *spdy, struct bytes compressed, struct spdy_event *event)
 {
     size_t size_bytes = decompress(spdy, compressed), at = 4;
-    if (size_bytes < 4 || number_at(spdy->block) > SPDY_HEADERS_MAX)
+    if (size_bytes < 4 || load_be32(spdy->block) > SPDY_HEADERS_MAX)
         return -1;
     event->headers = spdy->headers;
-    event->headers_count = number_at(spdy->block);
+    event->headers_count = load_be32(spdy->block);
     for (size_t i = 0; i < event->headers_count; i++) {
         spdy->headers[i].name = read_string(spdy->block, size_bytes, &at);
         spdy->headers[i].value =
@@ -184,7 +180,7 @@ static int parse_control(struct spdy *spdy, struct spdy_event *event)
         return 0;
     if (body->size_bytes < fixed_bytes)
         return -1;
-    event->stream = number_at(body->data) & STREAM_MASK;
+    event->stream = load_be32(body->data) & STREAM_MASK;
     event->last = (spdy->head[4] & LAST) != 0;
     switch ((enum type)type) {
     case TYPE_OPEN:
@@ -199,7 +195,7 @@ static int parse_control(struct spdy *spdy, struct spdy_event *event)
         return 1;
     case TYPE_PING:
         event->kind = SPDY_PING;
-        event->stream = number_at(body->data);
+        event->stream = load_be32(body->data);
         return 1;
     case TYPE_GOAWAY:
         event->kind = SPDY_GOAWAY;
@@ -232,7 +228,7 @@ static bool read_head(struct spdy *spdy, struct bytes *data)
         return false;
     spdy->head_bytes = 0;
     spdy->in_frame = true;
-    spdy->left_bytes = number_at(spdy->head + 4) & 0xffffff;
+    spdy->left_bytes = load_be32(spdy->head + 4) & 0xffffff;
     buf_clear(&spdy->control);
     return true;
 }
@@ -256,7 +252,7 @@ int spdy_read(struct spdy *spdy, struct bytes *data, struct spdy_event *ret_even
             if (result != 0)
                 return result;
         } else if (taken.size_bytes > 0 || !spdy->in_frame) {
-            ret_event->stream = number_at(spdy->head) & STREAM_MASK;
+            ret_event->stream = load_be32(spdy->head) & STREAM_MASK;
             ret_event->data = taken;
             ret_event->last = !spdy->in_frame && (spdy->head[4] & LAST) != 0;
             return 1;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "h2_fields.h"
 
@@ -364,24 +365,19 @@ static void on_later(uv_timer_t *timer)
     flush(h2);
 }
 
-static void put(struct buf *out, struct bytes text)
-{
-    buf_append(out, text.data, text.size_bytes);
-}
-
 static void put_head(struct request *request, bool has_body, struct buf *head)
 {
-    put(head, (struct bytes){request->method.data, request->method.size_bytes});
+    buf_append_bytes(head, (struct bytes){request->method.data, request->method.size_bytes});
     buf_append_text(head, " ");
-    put(head, (struct bytes){request->target.data, request->target.size_bytes});
+    buf_append_bytes(head, (struct bytes){request->target.data, request->target.size_bytes});
     /* The stream ends with its only request. */
     buf_append_text(head, " HTTP/1.1\r\nconnection: close\r\nhost: ");
-    put(head, (struct bytes){request->host.data, request->host.size_bytes});
+    buf_append_bytes(head, (struct bytes){request->host.data, request->host.size_bytes});
     buf_append_text(head, "\r\n");
-    put(head, (struct bytes){request->fields.data, request->fields.size_bytes});
+    buf_append_bytes(head, (struct bytes){request->fields.data, request->fields.size_bytes});
     if (request->cookies.size_bytes > 0) {
         buf_append_text(head, "cookie: ");
-        put(head, (struct bytes){request->cookies.data, request->cookies.size_bytes});
+        buf_append_bytes(head, (struct bytes){request->cookies.data, request->cookies.size_bytes});
         buf_append_text(head, "\r\n");
     }
     request->chunked = has_body && !request->has_length;
@@ -431,20 +427,20 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
 static void take_field(struct request *request, struct bytes name, struct bytes value)
 {
     if (http1_equals_nocase(name, ":method")) {
-        put(&request->method, value);
+        buf_append_bytes(&request->method, value);
     } else if (http1_equals_nocase(name, ":path")) {
-        put(&request->target, value);
+        buf_append_bytes(&request->target, value);
     } else if (http1_equals_nocase(name, ":authority") ||
                (http1_equals_nocase(name, "host") && request->host.size_bytes == 0)) {
-        put(&request->host, value);
+        buf_append_bytes(&request->host, value);
     } else if (http1_equals_nocase(name, "cookie")) { /* RFC 9113 8.2.3 */
         buf_append_text(&request->cookies, request->cookies.size_bytes > 0 ? "; " : "");
-        put(&request->cookies, value);
+        buf_append_bytes(&request->cookies, value);
     } else if (name.data[0] != ':' && !http1_equals_nocase(name, "host")) {
         request->has_length |= http1_equals_nocase(name, "content-length");
-        put(&request->fields, name);
+        buf_append_bytes(&request->fields, name);
         buf_append_text(&request->fields, ": ");
-        put(&request->fields, value);
+        buf_append_bytes(&request->fields, value);
         buf_append_text(&request->fields, "\r\n");
     }
 }

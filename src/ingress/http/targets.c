@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "http_internal.h"
 #include "ingress/feed.h"
@@ -57,8 +58,7 @@ static void put_counts(const struct target *target, struct buf *frames)
     for (size_t i = 0; i <= INGRESS_BUCKETS_COUNT; i++)
         ingress_put_u64(&value, target->buckets[i]);
     ingress_put_u64(&value, target->duration_ms);
-    ingress_put_frame(frames, INGRESS_COUNTS,
-                      (struct bytes){(const uint8_t *)target->key, strlen(target->key)},
+    ingress_put_frame(frames, INGRESS_COUNTS, bytes_of_string(target->key),
                       (struct bytes){value.data, value.size_bytes});
     buf_fini(&value);
 }
@@ -98,8 +98,7 @@ void target_release(struct http *http, struct target *target)
     if (--target->references > 0)
         return;
     RB_REMOVE(targets, &http->targets, target);
-    ingress_put_frame(&http->dropped, INGRESS_COUNTS,
-                      (struct bytes){(const uint8_t *)target->key, strlen(target->key)},
+    ingress_put_frame(&http->dropped, INGRESS_COUNTS, bytes_of_string(target->key),
                       (struct bytes){0});
     backend_release(http->backends, target->backend);
     mem_free(target->replacement);

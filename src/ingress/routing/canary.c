@@ -3,12 +3,8 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/hash.h"
-
-static bool is_same(struct bytes text, const char *word)
-{
-    return text.size_bytes == strlen(word) && memcmp(text.data, word, text.size_bytes) == 0;
-}
 
 /* Returns false if the request has no such field. */
 static bool find_field(const struct http1_head *head, const char *name, struct bytes *ret_value)
@@ -58,15 +54,15 @@ bool canary_selects(const struct canary *canary, const struct http1_head *head, 
     ASSERT(canary->weight_total > 0);
     if (canary->header[0] != '\0' && find_field(head, canary->header, &value)) {
         bool any = canary->header_value[0] == '\0';
-        if (is_same(value, any ? "always" : canary->header_value))
+        if (bytes_equal_string(value, any ? "always" : canary->header_value))
             return true;
-        if (any && is_same(value, "never"))
+        if (any && bytes_equal_string(value, "never"))
             return false;
     }
     if (canary->cookie[0] != '\0' && find_cookie(head, canary->cookie, &value)) {
-        if (is_same(value, "always"))
+        if (bytes_equal_string(value, "always"))
             return true;
-        if (is_same(value, "never"))
+        if (bytes_equal_string(value, "never"))
             return false;
         draw = hash64(value.data, value.size_bytes, 0);
     }

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/ascii.h"
+
 /* Returns the length without trailing slashes, because "/a/" equals "/a" for pathType Prefix. */
 static size_t named_bytes(const char *path)
 {
@@ -179,20 +181,12 @@ bool routes_is_acme_challenge(struct bytes target)
 
 /* ---- path normalization */
 
-static int hex_value(uint8_t byte)
-{
-    static const char digits[] = "0123456789abcdefABCDEF";
-    const char *digit = byte != 0 ? strchr(digits, byte) : NULL;
-    int index = digit != NULL ? (int)(digit - digits) : -1;
-    return index < 16 ? index : index - 6;
-}
-
 /* Returns the byte that is percent-encoded at `at`, or -1. */
 static int escaped_at(struct bytes path, size_t at)
 {
     if (path.data[at] != '%' || at + 2 >= path.size_bytes)
         return -1;
-    int high = hex_value(path.data[at + 1]), low = hex_value(path.data[at + 2]);
+    int high = hex_digit_value(path.data[at + 1]), low = hex_digit_value(path.data[at + 2]);
     return high < 0 || low < 0 ? -1 : 16 * high + low;
 }
 

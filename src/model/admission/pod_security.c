@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/ascii.h"
 #include "decode/decoder.h"
 #include "encoding/json/json.h"
 #include "model/decode/priority.h"
@@ -117,14 +118,6 @@ static void violate(struct walk *walk, enum rule rule, const struct model_path *
     buf_fini(&level);
 }
 
-bool model_is_one_of(const char *text, const char *const *strings)
-{
-    for (; *strings != NULL; strings++)
-        if (strcmp(*strings, text) == 0)
-            return true;
-    return false;
-}
-
 static void forbid_true(struct walk *walk, enum rule rule, const json_t *object, const char *key,
                         const struct model_path *path)
 {
@@ -142,7 +135,7 @@ static void check_se_linux(struct walk *walk, const json_t *security, const stru
     const char *type = model_json_text(options, "type");
     const char *user = model_json_text(options, "user");
     const char *role = model_json_text(options, "role");
-    if ((type != NULL && !model_is_one_of(type, types)) || (user != NULL && user[0] != '\0') ||
+    if ((type != NULL && !string_in_list(type, types)) || (user != NULL && user[0] != '\0') ||
         (role != NULL && role[0] != '\0'))
         violate(walk, RULE_SE_LINUX, MODEL_PATH_KEY(path, "seLinuxOptions"));
 }
@@ -156,7 +149,7 @@ static void check_security(struct walk *walk, const json_t *security, const stru
     } kinds[] = {{"seccompProfile", RULE_SECCOMP}, {"appArmorProfile", RULE_APP_ARMOR}};
     for (size_t i = 0; i < MODEL_COUNT(kinds); i++) {
         const char *type = model_json_text(json_object_get(security, kinds[i].key), "type");
-        if (type != NULL && !model_is_one_of(type, profiles))
+        if (type != NULL && !string_in_list(type, profiles))
             violate(walk, kinds[i].rule,
                     MODEL_PATH_KEY(MODEL_PATH_KEY(path, kinds[i].key), "type"));
     }
@@ -173,7 +166,7 @@ static void check_added(struct walk *walk, enum rule rule, const json_t *capabil
     const json_t *added = json_object_get(capabilities, "add");
     for (size_t i = 0; i < json_array_size(added); i++) {
         const char *name = json_string_value(json_array_get(added, i));
-        if (name != NULL && !model_is_one_of(name, allowed))
+        if (name != NULL && !string_in_list(name, allowed))
             violate(walk, rule, MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "add"), i));
     }
 }
@@ -285,7 +278,7 @@ static void check_volumes(struct walk *walk, const json_t *spec, const struct mo
         {
             if (strcmp(kind, "hostPath") == 0)
                 violate(walk, RULE_HOST_PATH, MODEL_PATH_KEY(at, kind));
-            if (!model_is_one_of(kind, kinds))
+            if (!string_in_list(kind, kinds))
                 violate(walk, RULE_VOLUME_TYPES, MODEL_PATH_KEY(at, kind));
         }
     }
@@ -310,7 +303,7 @@ static void check_sysctls(struct walk *walk, const json_t *security, const struc
     const json_t *sysctls = json_object_get(security, "sysctls");
     for (size_t i = 0; i < json_array_size(sysctls); i++) {
         const char *name = model_json_text(json_array_get(sysctls, i), "name");
-        if (name == NULL || !model_is_one_of(name, safe))
+        if (name == NULL || !string_in_list(name, safe))
             violate(walk, RULE_SYSCTLS, MODEL_PATH_INDEX(MODEL_PATH_KEY(path, "sysctls"), i));
     }
 }

@@ -9,8 +9,6 @@
 struct model_checker;
 struct model_path;
 
-/* Returns true if `text` is in the NULL-terminated list. */
-bool model_is_one_of(const char *text, const char *const *strings);
 /* Returns the privileges that a pod or template requests. `pod` has "metadata" and "spec". */
 model_privileges_t model_pod_privileges(const json_t *pod);
 /* Reports namespace labels with an invalid level or version. */

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_parser.h"
 #include "pod_security.h"
@@ -74,7 +75,7 @@ void model_check_pod_security_labels(struct model_checker *checker, json_t *labe
             continue;
         const char *mode = key + prefix_count;
         const char *dash = strchr(mode, '-');
-        if (model_is_one_of(mode, modes) && !model_is_one_of(text, level_names))
+        if (string_in_list(mode, modes) && !string_in_list(text, level_names))
             model_check_report(checker, MODEL_PATH_MAP_KEY(path, key), MODEL_REASON_NOT_SUPPORTED,
                                "unsupported value '%s': must be privileged, baseline or restricted",
                                text);
@@ -82,7 +83,7 @@ void model_check_pod_security_labels(struct model_checker *checker, json_t *labe
             model_check_report(checker, MODEL_PATH_MAP_KEY(path, key), MODEL_REASON_INVALID,
                                "invalid version '%s': must be latest or a version such as v1.30",
                                text);
-        else if (dash == NULL && !model_is_one_of(mode, modes))
+        else if (dash == NULL && !string_in_list(mode, modes))
             model_check_warn(checker, MODEL_PATH_MAP_KEY(path, key),
                              "ignored: the mode must be enforce, audit or warn");
     }

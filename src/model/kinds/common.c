@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/address.h"
+#include "base/integer.h"
 #include "base/json_text.h"
 #include "decode/decoder.h"
 #include "model/decode/service.h"
@@ -161,7 +162,7 @@ void model_check_unchanged(struct model_checker *checker, const json_t *before, 
 static const char *problem_of(const struct address *address)
 {
     const uint8_t *ip = address->ip + 12;
-    uint32_t number = (uint32_t)ip[0] << 24 | (uint32_t)ip[1] << 16 | (uint32_t)ip[2] << 8 | ip[3];
+    uint32_t number = load_be32(ip);
     if (!address_is_ipv4(address))
         return "must be an IPv4 address; Services do not support IPv6";
     if (number >> (32 - MODEL_SERVICE_PREFIX_BITS) ==

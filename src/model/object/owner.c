@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/memory.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_parser.h"
@@ -22,20 +23,12 @@ const char *model_uid_format(const uint8_t uid[static 16], char text[static MODE
     return text;
 }
 
-static int digit_of(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c = (char)(c | 0x20);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 bool model_uid_parse(const char *text, uint8_t ret_uid[static 16])
 {
     size_t digits = 0;
     memset(ret_uid, 0, 16);
     for (; *text != '\0'; text++) {
-        int value = digit_of(*text);
+        int value = hex_digit_value(*text);
         if (*text == '-')
             continue;
         if (value < 0 || digits == 32)

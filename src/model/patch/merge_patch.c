@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "encoding/json/json.h"
@@ -27,11 +28,6 @@ struct merging {
 
 static int merge_object(struct merging *merging, json_t *object, json_t *patch,
                         const struct model_schema_object *schema);
-
-static bool has_prefix(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
 
 /* Frees the index and charges its work to the patch. */
 static int charge(struct merging *merging, struct list_index *index)
@@ -185,7 +181,7 @@ static int apply_orders(struct merging *merging, json_t *object, json_t *patch,
     json_t *value = NULL;
     json_object_foreach(patch, key, value)
     {
-        if (!has_prefix(key, ORDER_PREFIX))
+        if (!string_has_prefix(key, ORDER_PREFIX))
             continue;
         const char *name = key + strlen(ORDER_PREFIX);
         const struct model_schema_field *field = field_of(schema, name);
@@ -245,7 +241,7 @@ static int merge_object(struct merging *merging, json_t *object, json_t *patch,
     json_object_foreach(patch, key, value)
     {
         bool directs = merging->strategic && key[0] == '$';
-        if (directs && has_prefix(key, DELETE_PREFIX) &&
+        if (directs && string_has_prefix(key, DELETE_PREFIX) &&
             delete_items(merging, json_object_get(object, key + strlen(DELETE_PREFIX)), value) < 0)
             return -1;
         if (!directs && merge_value(merging, object, key, value, field_of(schema, key)) < 0)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "schema/tables.h"
 
 /* ---- numbers, without floating point so that all nodes agree */
@@ -17,11 +18,6 @@ struct decimal {
 
 /* No real measurement has a larger exponent. */
 #define EXPONENT_MAX 100000
-
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
 
 /* Parses an optional exponent such as "e-05". Returns false if it is invalid. */
 static bool parse_exponent(const char *text, long *ret_exponent)
@@ -99,7 +95,7 @@ static const char *const signs[] = {"==", "!=", ">=", "<=", ">", "<"}; /* Longes
 static const char *sign_at(const char *text)
 {
     for (size_t i = 0; i < MODEL_COUNT(signs); i++)
-        if (strncmp(text, signs[i], strlen(signs[i])) == 0)
+        if (string_has_prefix(text, signs[i]))
             return signs[i];
     return NULL;
 }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "validation/checker.h"
@@ -12,29 +13,24 @@
 
 const char reference_unexpanded[] = "";
 
-static bool begins(const char *text, const char *with)
-{
-    return strncmp(text, with, strlen(with)) == 0;
-}
-
 /* Returns the closing ")" if `text` starts with a reference, or NULL. */
 static const char *find_end(const char *text)
 {
-    bool ours = begins(text, "$(" PARAMETER) || begins(text, "$(" STEP);
+    bool ours = string_has_prefix(text, "$(" PARAMETER) || string_has_prefix(text, "$(" STEP);
     return ours ? strchr(text, ')') : NULL;
 }
 
 /* Parses the text between "$(" and `end`. Returns false if it is malformed. */
 static bool parse(const char *text, const char *end, struct reference *ret_reference)
 {
-    if (begins(text, PARAMETER)) {
+    if (string_has_prefix(text, PARAMETER)) {
         text += strlen(PARAMETER);
         *ret_reference = (struct reference){.name = mem_strndup(text, (size_t)(end - text))};
         return true;
     }
     text += strlen(STEP);
     const char *output = text;
-    while (output < end && !begins(output, OUTPUT))
+    while (output < end && !string_has_prefix(output, OUTPUT))
         output++;
     if (output == end)
         return false;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/base64.h"
 #include "base/json_text.h"
@@ -47,13 +48,12 @@ json_t *model_config_names(const struct model_pod *pod)
 
 static bool is_token(const char *name)
 {
-    return strncmp(name, MODEL_CONFIG_TOKENS, strlen(MODEL_CONFIG_TOKENS)) == 0;
+    return string_has_prefix(name, MODEL_CONFIG_TOKENS);
 }
 
 static const struct model_kind_info *kind_of(const char *name)
 {
-    return strncmp(name, "secrets/", strlen("secrets/")) == 0 ? &model_kind_secret
-                                                              : &model_kind_configmap;
+    return string_has_prefix(name, "secrets/") ? &model_kind_secret : &model_kind_configmap;
 }
 
 bool model_config_object(const struct model_pod *pod, const char *name, struct model_key *ret_key)

@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/ascii.h"
+
 #define TEXT_CHARS_MAX     64
 #define FRACTION_DIGITS    18 /* 10^18 * 2^60 still fits in 128 bits. */
 #define EXPONENT_MAGNITUDE 100
@@ -22,11 +24,6 @@ struct number {
     int point; /* Digits before the point; may be negative or exceed `digits_count`. */
     unsigned binary_shift;
 };
-
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
 
 static const char *parse_digits(const char *text, struct number *number)
 {

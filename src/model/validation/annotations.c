@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/ascii.h"
 #include "base/json_text.h"
 #include "checker.h"
 #include "encoding/json/json.h"
@@ -61,7 +62,7 @@ static bool is_step_name(const char *text)
 static bool is_digest(const char *text)
 {
     static const char algorithm[] = "sha256:";
-    if (text == NULL || strncmp(text, algorithm, strlen(algorithm)) != 0)
+    if (text == NULL || !string_has_prefix(text, algorithm))
         return false;
     text += strlen(algorithm);
     return strlen(text) == 64 && strspn(text, "0123456789abcdef") == 64;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/ascii.h"
 #include "model/decode/ingress.h"
 
 #define KEY_BYTES_MAX 320 /* A qualified name: 253 + 1 + 63. */
@@ -141,7 +142,7 @@ static bool is_own(const char *key)
                                            "kubernetes.io/ingress.class", "cert-manager.io/",
                                            "acme.cert-manager.io/",       "external-dns."};
     for (size_t i = 0; i < MODEL_COUNT(prefixes); i++)
-        if (strncmp(key, prefixes[i], strlen(prefixes[i])) == 0)
+        if (string_has_prefix(key, prefixes[i]))
             return true;
     return false;
 }

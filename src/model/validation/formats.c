@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "base/address.h"
+#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/base64.h"
 #include "base/memory.h"
@@ -18,11 +19,6 @@
 static bool is_lower(char c)
 {
     return c >= 'a' && c <= 'z';
-}
-
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
 }
 
 static bool is_alnum(char c)
@@ -221,7 +217,7 @@ enum model_resource_kind model_resource_kind(const char *name)
     const char *slash = strrchr(name, '/');
     name = slash != NULL ? slash + 1 : name;
     for (size_t i = 0; i < 2; i++)
-        if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
+        if (string_has_prefix(name, prefixes[i]))
             name += strlen(prefixes[i]);
     if (strcmp(name, "cpu") == 0 && slash == NULL)
         return MODEL_RESOURCE_CPU;

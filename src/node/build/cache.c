@@ -2,6 +2,7 @@
  * images are the cache, and deleting them clears it. */
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "build_internal.h"
@@ -39,7 +40,7 @@ static void add_image(struct cache *cache, const json_t *config, const json_t *m
         const char *comment = json_string_value(json_object_get(entry, "comment"));
         if (json_is_true(json_object_get(entry, "empty_layer")))
             continue;
-        if (comment != NULL && strncmp(comment, COMMENT, strlen(COMMENT)) == 0)
+        if (comment != NULL && string_has_prefix(comment, COMMENT))
             add(cache, comment, entry, json_array_get(layers, layer),
                 json_text(json_array_get(diff_ids, layer)));
         layer++;

@@ -1,6 +1,7 @@
 /* Plans a build. Resolves every needed stage, base image and source before any step runs. */
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "build_internal.h"
@@ -84,7 +85,7 @@ static int check_platform(const struct scope *scope, const struct dockerfile_ins
     if (scope_expand(scope, flag, &platform, error) < 0)
         return -1;
     const char *known = json_text(json_object_get(scope->arguments, "TARGETPLATFORM"));
-    bool fits = strncmp(platform, known, strlen(known)) == 0;
+    bool fits = string_has_prefix(platform, known);
     int result = fits
                      ? 0
                      : error_set(error, ERROR_UNSUPPORTED,

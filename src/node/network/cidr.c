@@ -4,14 +4,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/integer.h"
 #include "podnet_internal.h"
 
 static const uint8_t mapped[12] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
 
 uint32_t podnet_ip_of(const struct address *address)
 {
-    return (uint32_t)address->ip[12] << 24 | (uint32_t)address->ip[13] << 16 |
-           (uint32_t)address->ip[14] << 8 | address->ip[15];
+    return load_be32(address->ip + 12);
 }
 
 void podnet_address_of(uint32_t ip, struct address *ret_address)

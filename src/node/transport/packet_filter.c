@@ -6,6 +6,7 @@
 #include <linux/filter.h>
 
 #include "base/assert.h"
+#include "base/integer.h"
 #include "net_internal.h"
 
 /* Offsets in the IPv4 header (RFC 791 3.1), which starts at SKF_NET_OFF. */
@@ -18,8 +19,7 @@ int net_block_subnet(struct net *net, const struct address *subnet, uint8_t pref
 {
     ASSERT(address_is_ipv4(subnet) && prefix_bits > 0 && prefix_bits <= 32);
     uint32_t mask = UINT32_MAX << (32 - prefix_bits);
-    uint32_t network = (uint32_t)subnet->ip[12] << 24 | (uint32_t)subnet->ip[13] << 16 |
-                       (uint32_t)subnet->ip[14] << 8 | subnet->ip[15];
+    uint32_t network = load_be32(subnet->ip + 12);
     struct sock_filter code[] = {
         BPF_STMT(BPF_LD | BPF_B | BPF_ABS, VERSION_OFFSET),
         BPF_STMT(BPF_ALU | BPF_RSH | BPF_K, 4),

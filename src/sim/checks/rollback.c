@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "model/decode/workload.h"
@@ -65,8 +66,7 @@ void check_undo(struct sim *sim)
         !template_of(sim, number, &before, &replicas) || replicas == 0)
         return;
     char *body = next_body(sim, number, replicas);
-    if (model_workload_decode((struct bytes){(const uint8_t *)body, strlen(body)}, &spec, &error) ==
-        0) {
+    if (model_workload_decode(bytes_of_string(body), &spec, &error) == 0) {
         sim->broken_template = spec.template_hash;
         model_workload_fini(&spec);
     }

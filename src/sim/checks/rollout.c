@@ -8,6 +8,7 @@
  * or arrives 100 ms late, so the surge is checked only when updates arrive promptly. */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "model/decode/workload.h"
@@ -140,8 +141,7 @@ static void apply(struct sim *sim, const struct change *change, bool works)
     struct model_workload spec;
     struct error error = ERROR_INIT;
     char *body = users_body(sim, change->number, change->replicas, change->strategy);
-    if (model_workload_decode((struct bytes){(const uint8_t *)body, strlen(body)}, &spec, &error) ==
-        0) {
+    if (model_workload_decode(bytes_of_string(body), &spec, &error) == 0) {
         model_strategy_resolve(&spec.strategy, spec.replicas, &rollout->surge,
                                &rollout->unavailable);
         rollout->checked = sim->options.nodes <= NODES_MAX_CHECKED;

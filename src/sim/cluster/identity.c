@@ -3,13 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "sim_internal.h"
-
-static struct bytes text_bytes(const char *text)
-{
-    return (struct bytes){.data = (const uint8_t *)text, .size_bytes = strlen(text)};
-}
 
 /* Fakes a signature with a hash, because a real one costs 60 us. The malicious node signs only as
  * itself. */
@@ -78,7 +74,7 @@ void node_configure(struct sim *sim, struct sim_node *node, char name[static 16]
     config->signer = (struct signer){.context = &node->node_id, .sign = sim_sign, .verify = verify};
     config->self.generation = node->generation;
     config->shared = sim->shared;
-    config->self.name = text_bytes(name);
+    config->self.name = bytes_of_string(name);
     memcpy(config->self.address.ip, address.ip, sizeof(address.ip));
     config->self.address.port = address.port;
     config->self.capacity = (struct wire_resources){.cpu_milli = SIM_CPU_MILLI,

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "trial_internal.h"
@@ -88,7 +89,7 @@ static void choose_lease(struct trial *trial, struct trial_client *client,
                                      : REGISTER_ACQUIRE;
     request->token = client->token;
     request->duration_ms = durations_ms[prng_below(&trial->prng, 3)];
-    request->holder = (struct bytes){(const uint8_t *)client->holder, strlen(client->holder)};
+    request->holder = bytes_of_string(client->holder);
     if (client->holds_lease && prng_chance_ppm(&trial->prng, trial->delete_ppm)) {
         request->verb = REGISTER_DELETE;
         request->check_sequence = true;

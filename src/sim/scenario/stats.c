@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
 
@@ -122,7 +123,7 @@ uint32_t stats_update(struct sim *sim, char key[static 64])
 void stats_object(struct sim *sim, const struct sim_node *node, const char *key)
 {
     struct stats *stats = sim->stats;
-    if (stats->updates_count == 0 || strncmp(key, UPDATE_PREFIX, strlen(UPDATE_PREFIX)) != 0)
+    if (stats->updates_count == 0 || !string_has_prefix(key, UPDATE_PREFIX))
         return;
     unsigned long number = strtoul(key + strlen(UPDATE_PREFIX), NULL, 10);
     if (number < stats->updates[0].number)

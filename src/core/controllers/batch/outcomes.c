@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "control_internal.h"
 #include "index_ranges.h"
@@ -105,14 +106,14 @@ static void merge_object(struct merging *merging, const struct control_workload 
 
 bool assignment_is_evicted(const struct wire_assignment *assignment)
 {
-    return is_text(assignment->reason, "Evicted");
+    return bytes_equal_string(assignment->reason, "Evicted");
 }
 
 /* Returns true if the pod's node lost power and reported the pod after restarting. */
 static bool was_lost(const struct wire_assignment *assignment)
 {
     for (size_t i = 0; i < assignment->containers_count; i++)
-        if (is_text(assignment->containers[i].reason, "ContainerStatusUnknown"))
+        if (bytes_equal_string(assignment->containers[i].reason, "ContainerStatusUnknown"))
             return true;
     return false;
 }
@@ -131,7 +132,8 @@ static bool fits(const struct model_failure_rule *rule, const struct wire_assign
         return assignment_is_evicted(assignment);
     for (size_t i = 0; i < assignment->containers_count; i++) {
         const struct wire_container_status *container = &assignment->containers[i];
-        bool meant = rule->container[0] == '\0' || is_text(container->name, rule->container);
+        bool meant =
+            rule->container[0] == '\0' || bytes_equal_string(container->name, rule->container);
         if (meant && container->exit_code != 0 &&
             is_listed(rule, container->exit_code) != rule->others)
             return true;
@@ -162,7 +164,7 @@ static bool is_disrupted(const struct merging *merging, const struct wire_assign
     if (assignment->state == WIRE_ASSIGNMENT_STATE_FAILED)
         return was_lost(assignment);
     if (assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING)
-        return is_text(assignment->reason, REASON_DISRUPTED);
+        return bytes_equal_string(assignment->reason, REASON_DISRUPTED);
     return merging->node_is_dead && assignment->state != WIRE_ASSIGNMENT_STATE_INTENT;
 }
 

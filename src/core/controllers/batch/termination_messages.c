@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "control_internal.h"
 #include "model/pipeline/grid.h"
 #include "objects/object_controller.h"
@@ -26,11 +27,6 @@ static bool note_newest(void *context, const struct store_assignment_brief *assi
     return true;
 }
 
-static void append(struct buf *text, struct bytes bytes)
-{
-    buf_append(text, bytes.data, bytes.size_bytes);
-}
-
 /* Appends the containers' termination messages, or why the first one failed: "Error (exit code 3):
  * no such file". */
 static void describe(const struct wire_assignment *assignment, bool succeeded, struct buf *message)
@@ -41,17 +37,17 @@ static void describe(const struct wire_assignment *assignment, bool succeeded, s
         if (failed == succeeded || (succeeded && container->init))
             continue;
         if (failed) {
-            append(message, container->reason);
+            buf_append_bytes(message, container->reason);
             buf_printf(message, " (exit code %d)%s", (int)container->exit_code,
                        container->message.size_bytes > 0 ? ": " : "");
         }
-        append(message, container->message);
-        append(message, container->message_rest);
+        buf_append_bytes(message, container->message);
+        buf_append_bytes(message, container->message_rest);
         if (failed)
             return;
     }
     if (!succeeded)
-        append(message, assignment->message); /* For example, the pod was evicted. */
+        buf_append_bytes(message, assignment->message); /* For example, the pod was evicted. */
 }
 
 /* ---- messages per index */

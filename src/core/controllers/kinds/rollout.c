@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/json_text.h"
 #include "control_internal.h"
 #include "model/encoding/json_field.h"
@@ -191,7 +192,7 @@ void rollout_status(const struct control_view *view, const struct control_worklo
     const char *mark = json_text(undone);
     const char *message = NULL;
     (void)model_revision_hash(&model_kind_deployment, workload->template_hash, hash);
-    if (strncmp(mark, hash, strlen(hash)) == 0 && mark[strlen(hash)] == ' ')
+    if (string_has_prefix(mark, hash) && mark[strlen(hash)] == ' ')
         message = mark + strlen(hash) + 1;
     else if (strcmp(json_text(result), FAILED) == 0)
         message = "no new pod became Ready within progressDeadlineSeconds";

@@ -18,6 +18,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "batch/cron.h"
 #include "control_internal.h"
@@ -38,11 +39,6 @@
 #define AGAIN_MS_MAX 1000
 
 /* ---- lease requests */
-
-static struct bytes bytes_of(const struct buf *text)
-{
-    return (struct bytes){text->data, text->size_bytes};
-}
 
 /* Returns "cronjobs/default/backup" for a Job that runs under a lease, else NULL. */
 static char *cron_lease_of(struct bytes body)
@@ -144,8 +140,8 @@ static void send_request(const struct reconcile_context *ctx, struct control_lea
     const struct control_lease_request request = {
         .ticket = verb == CONTROL_LEASE_RELEASE ? 0 : ++ctx->control->tickets_count,
         .verb = verb,
-        .name = text_bytes(lease->name),
-        .holder = bytes_of(&holder),
+        .name = bytes_of_string(lease->name),
+        .holder = bytes_of_buf(&holder),
         .token = lease->token,
         .duration_ms = LEASE_MS,
     };
@@ -317,8 +313,8 @@ static void explain(const struct reconcile_context *ctx, const struct control_po
                                 memcmp(text.data, now->message.data, text.size_bytes) != 0)) {
         struct wire_assignment assignment = *now;
         assignment.reason =
-            text_bytes(pod->workload->cron_lease != NULL ? "WaitingForLease" : "NameInUse");
-        assignment.message = bytes_of(&text);
+            bytes_of_string(pod->workload->cron_lease != NULL ? "WaitingForLease" : "NameInUse");
+        assignment.message = bytes_of_buf(&text);
         (void)pod_publish(ctx, &assignment, NULL, 0);
     }
     buf_fini(&text);

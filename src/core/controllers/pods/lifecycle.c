@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "control_internal.h"
@@ -136,7 +137,7 @@ static struct wire_resources requests_of(const struct model_workload *spec,
         const struct model_resource *extended = &spec->requests.extended[i];
         uint32_t count = extended->count < UINT32_MAX ? (uint32_t)extended->count : UINT32_MAX;
         devices[requests.devices_count++] =
-            (struct wire_device_count){.name = text_bytes(extended->name), .count = count};
+            (struct wire_device_count){.name = bytes_of_string(extended->name), .count = count};
     }
     return requests;
 }
@@ -187,15 +188,16 @@ bool pod_assign(const struct reconcile_context *ctx, struct control_workload *wo
         .object_generation = version->generation,
         .template_hash = spec->template_hash,
         .created_wall_ms = ctx->view->now.wall_ms,
-        .workload_key = text_bytes(workload->key),
+        .workload_key = bytes_of_string(workload->key),
         .rank = options->rank,
         .replaces_stopped = options->stop_first,
         .node_deaths = deaths_known(workload, ctx->view->now.boot_ms),
         .labels_hash = self != NULL ? node_labels_hash(self->record) : 0,
         .state = WIRE_ASSIGNMENT_STATE_INTENT,
-        .message = text_bytes(options->preempts ? "waiting for lower-priority pods to be preempted"
-                              : spec->run.gang  ? "waiting for all pods of the gang to be scheduled"
-                                                : ""),
+        .message =
+            bytes_of_string(options->preempts ? "waiting for lower-priority pods to be preempted"
+                            : spec->run.gang  ? "waiting for all pods of the gang to be scheduled"
+                                              : ""),
         .has_requests = true,
         .requests = requests_of(spec, devices),
     };
@@ -211,7 +213,7 @@ bool pod_assign(const struct reconcile_context *ctx, struct control_workload *wo
     }
     struct buf name = BUF_INIT;
     workload->controller->name_pod(spec, ordinal, assignment.pod_uid, &name);
-    assignment.pod_name = text_bytes(buf_text(&name));
+    assignment.pod_name = bytes_of_string(buf_text(&name));
     struct control_pod *pod = pod_new(control, workload, &assignment);
     pod->grace_ms = (uint64_t)spec->grace_seconds * 1000;
     pod->preempts = options->preempts;
@@ -330,8 +332,8 @@ void pod_stop(const struct reconcile_context *ctx, struct control_pod *pod, cons
     struct wire_assignment assignment = *now;
     assignment.state = WIRE_ASSIGNMENT_STATE_STOPPING;
     assignment.ready = false;
-    assignment.reason = text_bytes(pod->disrupted ? REASON_DISRUPTED : "Stopping");
-    assignment.message = text_bytes(reason);
+    assignment.reason = bytes_of_string(pod->disrupted ? REASON_DISRUPTED : "Stopping");
+    assignment.message = bytes_of_string(reason);
     pod_drain(ctx, pod, &assignment);
 }
 

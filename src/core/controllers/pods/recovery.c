@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "control_internal.h"
 
 /* Builds a minimal spec from an assignment's requests, for the allocator, when the pod's version is
@@ -90,7 +91,7 @@ static void stop_again(const struct reconcile_context *ctx, struct control_pod *
     struct buf reason = BUF_INIT;
     ASSERT(last->state == WIRE_ASSIGNMENT_STATE_STOPPING);
     buf_append(&reason, last->message.data, last->message.size_bytes);
-    if (is_text(last->reason, REASON_DISRUPTED))
+    if (bytes_equal_string(last->reason, REASON_DISRUPTED))
         pod_disrupt(ctx, pod, buf_text(&reason));
     else
         pod_stop(ctx, pod, buf_text(&reason), false);
@@ -189,8 +190,8 @@ void control_resume(struct control *control, const struct control_view *view,
         resumed.state = WIRE_ASSIGNMENT_STATE_RELEASED;
     } else if (!pod->finished) {
         resumed.node_deaths = deaths_known(workload, view->now.boot_ms);
-        resumed.reason = text_bytes("Restarting");
-        resumed.message = text_bytes("the node restarted");
+        resumed.reason = bytes_of_string("Restarting");
+        resumed.message = bytes_of_string("the node restarted");
         pod->intent_until_boot_ms = view->now.boot_ms + wait_ms;
     }
     pod_publish(&ctx, &resumed, NULL, 0);

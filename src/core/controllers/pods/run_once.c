@@ -1,5 +1,6 @@
 #include "run_once.h"
 
+#include "base/bytes.h"
 #include "control_internal.h"
 #include "permits.h"
 #include "scheduling/scheduling.h"
@@ -65,10 +66,10 @@ static void explain_wait(const struct reconcile_context *ctx, const struct contr
     buf_append_text(&text, "it must not run twice, so it waits for unreachable node ");
     why_name_node(ctx->view, holder, &text);
     buf_append_text(&text, " to confirm that it has not started there");
-    if (now != NULL && !is_text(now->message, buf_text(&text))) {
+    if (now != NULL && !bytes_equal_string(now->message, buf_text(&text))) {
         struct wire_assignment assignment = *now;
-        assignment.reason = text_bytes("WaitingForNode");
-        assignment.message = text_bytes(buf_text(&text));
+        assignment.reason = bytes_of_string("WaitingForNode");
+        assignment.message = bytes_of_string(buf_text(&text));
         (void)pod_publish(ctx, &assignment, NULL, 0);
     }
     buf_fini(&text);
@@ -84,7 +85,7 @@ static void use_permit(const struct reconcile_context *ctx, struct control_pod *
         return;
     struct wire_assignment assignment =
         *store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
-    assignment.reason = assignment.message = text_bytes("");
+    assignment.reason = assignment.message = bytes_of_string("");
     pod->once.is_permitted = true;
     pod_await_disk(ctx->control, pod, pod_publish(ctx, &assignment, NULL, 0));
 }

@@ -1,4 +1,5 @@
 /* Builds the status of a run-once Pod, which is recorded so that it outlives the pod's node. */
+#include "base/bytes.h"
 #include "control_internal.h"
 #include "model/units/timestamp.h"
 #include "permits.h"
@@ -24,7 +25,7 @@ static json_t *status_new(const struct control_view *view, uint64_t node, const 
     struct buf name = BUF_INIT;
     why_name_node(view, node, &name);
     json_t *status = json_pack("{s:s, s:o, s:[{s:s, s:s}]}", "phase", phase, "nodeName",
-                               text_json(text_bytes(buf_text(&name))), "conditions", "type",
+                               text_json(bytes_of_string(buf_text(&name))), "conditions", "type",
                                "Ready", "status", "False");
     if (reason.size_bytes > 0)
         (void)json_object_set_new(status, "reason", text_json(reason));
@@ -37,7 +38,7 @@ static json_t *status_new(const struct control_view *view, uint64_t node, const 
 json_t *once_status_failed(const struct control_view *view, uint64_t node, const char *reason,
                            const char *message)
 {
-    return status_new(view, node, "Failed", text_bytes(reason), text_bytes(message));
+    return status_new(view, node, "Failed", bytes_of_string(reason), bytes_of_string(message));
 }
 
 static void add_container(json_t *status, const struct wire_container_status *container)
@@ -64,7 +65,7 @@ json_t *once_status_of_assignment(const struct control_view *view,
     json_t *status =
         status_new(view, assignment->node,
                    assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ? "Succeeded" : "Failed",
-                   assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ? text_bytes("Evicted")
+                   assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ? bytes_of_string("Evicted")
                                                                        : assignment->reason,
                    assignment->message);
     set_time(status, "startTime", assignment->created_wall_ms);
@@ -78,8 +79,8 @@ json_t *once_status_of_assignment(const struct control_view *view,
 void once_fail_lost(struct wire_assignment *assignment)
 {
     assignment->state = WIRE_ASSIGNMENT_STATE_FAILED;
-    assignment->reason = text_bytes("ContainerStatusUnknown");
-    assignment->message = text_bytes("the node restarted, and the pod may already have run");
+    assignment->reason = bytes_of_string("ContainerStatusUnknown");
+    assignment->message = bytes_of_string("the node restarted, and the pod may already have run");
     assignment->ready = false;
     assignment->ready_wall_ms = 0;
     assignment->ip = (struct bytes){.data = NULL};
@@ -105,8 +106,9 @@ static json_t *status_of_absent(const struct control_view *view,
         return NULL;
     struct buf message = BUF_INIT;
     unreachable_describe(view, workload, permit->holder, &message);
-    json_t *status = status_new(view, permit->holder, "Unknown", text_bytes(STORE_REASON_NODE_LOST),
-                                text_bytes(buf_text(&message)));
+    json_t *status =
+        status_new(view, permit->holder, "Unknown", bytes_of_string(STORE_REASON_NODE_LOST),
+                   bytes_of_string(buf_text(&message)));
     buf_fini(&message);
     return status;
 }

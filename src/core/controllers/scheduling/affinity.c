@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "control_internal.h"
 #include "scheduling.h"
@@ -66,7 +67,7 @@ static bool matches_namespace(const struct counter *counter, struct bytes name)
 {
     const struct model_pod_rule *rule = counter->rule;
     for (size_t i = 0; i < rule->namespaces_count; i++)
-        if (is_same(text_bytes(rule->namespaces[i]), name))
+        if (is_same(bytes_of_string(rule->namespaces[i]), name))
             return true;
     if (rule->selects_namespaces)
         return selects_namespace(counter, name);

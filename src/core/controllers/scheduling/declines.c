@@ -3,6 +3,7 @@
  * vacant slots are not retracted, because this node fills those itself (proto/placement.md 2). */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "control_internal.h"
 #include "scheduling.h"
 
@@ -22,7 +23,7 @@ static void publish(const struct reconcile_context *ctx, const struct control_wo
     struct wire_decline decline = {
         .slot.ordinal = ordinal,
         .object_generation = workload->generation,
-        .reason = text_bytes(reason),
+        .reason = bytes_of_string(reason),
         .hold_ms = hold_ms,
     };
     memcpy(decline.slot.workload_uid, workload->uid, sizeof(decline.slot.workload_uid));

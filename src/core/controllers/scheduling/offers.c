@@ -3,6 +3,7 @@
  * offers count as load. After a decline or timeout, it continues down the preference list. */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "control_internal.h"
 #include "scheduling.h"
@@ -151,7 +152,7 @@ static void send_to(const struct reconcile_context *ctx, struct control_workload
         struct wire_offer *offer = &offers[offers_count++];
         memcpy(offer->slot.workload_uid, workload->uid, sizeof(offer->slot.workload_uid));
         offer->slot.ordinal = i;
-        offer->workload_key = (struct bytes){(const uint8_t *)workload->key, strlen(workload->key)};
+        offer->workload_key = bytes_of_string(workload->key);
         offer->object_generation = workload->generation;
         const struct control_offer before = offer_of(workload, i);
         again = again || before.node == node;
@@ -245,7 +246,7 @@ void offer_to(const struct reconcile_context *ctx, struct control_workload *work
               uint32_t ordinal, uint64_t node)
 {
     struct wire_offer offer = {.slot.ordinal = ordinal,
-                               .workload_key = text_bytes(workload->key),
+                               .workload_key = bytes_of_string(workload->key),
                                .object_generation = workload->generation,
                                .rebalance = true};
     memcpy(offer.slot.workload_uid, workload->uid, sizeof(offer.slot.workload_uid));

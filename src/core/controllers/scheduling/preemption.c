@@ -6,6 +6,7 @@
  * rescheduled like any lost pod. */
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/memory.h"
 #include "control_internal.h"
 #include "model/decode/priority.h"
@@ -253,7 +254,7 @@ void preempt_for(const struct reconcile_context *ctx, struct control_workload *w
     workload_schedule(control, workload, now_boot_ms + RETRY_MS);
     if (cheapest_node(ctx, workload, candidates, ordinal) != control->config.node ||
         place_allocator_fits(&control->allocator, workload->spec, reason) ||
-        strncmp(reason, PLACE_SHORTAGE_PREFIX, strlen(PLACE_SHORTAGE_PREFIX)) != 0)
+        !string_has_prefix(reason, PLACE_SHORTAGE_PREFIX))
         return;
     if (pod_assign_current(ctx, workload, ordinal,
                            &(struct assign_options){.round = true, .preempts = true}))

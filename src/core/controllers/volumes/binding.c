@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "constraints.h"
 #include "control_internal.h"
@@ -136,8 +137,8 @@ static void report_waiting(const struct reconcile_context *ctx, const struct con
                         memcmp(now->message.data, message, strlen(message)) == 0))
         return;
     struct wire_assignment pvc = *now;
-    pvc.reason = text_bytes(reason);
-    pvc.message = text_bytes(message);
+    pvc.reason = bytes_of_string(reason);
+    pvc.message = bytes_of_string(message);
     pod_publish(ctx, &pvc, NULL, 0);
 }
 

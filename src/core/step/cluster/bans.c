@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "core_internal.h"
@@ -37,7 +38,7 @@ uint64_t core_ban_node(const char *key)
 {
     uint64_t node = 0;
     size_t digits_count = 0;
-    if (strncmp(key, CORE_BAN_PREFIX, strlen(CORE_BAN_PREFIX)) != 0)
+    if (!string_has_prefix(key, CORE_BAN_PREFIX))
         return 0;
     for (const char *c = key + strlen(CORE_BAN_PREFIX); *c != '\0'; c++, digits_count++) {
         bool digit = *c >= '0' && *c <= '9';

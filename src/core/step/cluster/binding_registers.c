@@ -1,6 +1,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "core_internal.h"
 #include "model/object/binding_register.h"
@@ -21,11 +22,6 @@ struct lookup {
     uint8_t found[REGISTER_BODY_BYTES_MAX];
     char text[400];
 };
-
-static struct bytes bytes_of(const char *text)
-{
-    return (struct bytes){(const uint8_t *)text, strlen(text)};
-}
 
 void bindings_fini(struct bindings *bindings)
 {
@@ -55,10 +51,10 @@ bool bindings_submit(struct core *core, const struct register_request *request,
         memcpy(lookup->body, request->body.data, request->body.size_bytes);
     MEM_GROW(bindings->lookups, bindings->lookups_count, bindings->lookups_capacity);
     bindings->lookups[bindings->lookups_count++] = lookup;
-    const struct register_request read = {.id = lookup->id,
-                                          .verb = REGISTER_READ,
-                                          .key =
-                                              bytes_of(lookup->mixed ? keys.current : keys.legacy)};
+    const struct register_request read = {
+        .id = lookup->id,
+        .verb = REGISTER_READ,
+        .key = bytes_of_string(lookup->mixed ? keys.current : keys.legacy)};
     registers_submit(core->registers, core->now, &read, output);
     bindings_continue(core, output);
     return true;
@@ -95,8 +91,8 @@ bool bindings_take_response(struct core *core, const struct register_result *res
 static bool is_foreign(const struct core *core, const struct lookup *lookup)
 {
     struct model_binding_holder holder;
-    if (lookup->mixed ||
-        !model_binding_holder(bytes_of(lookup->keys.legacy), lookup->result.value.body, &holder))
+    if (lookup->mixed || !model_binding_holder(bytes_of_string(lookup->keys.legacy),
+                                               lookup->result.value.body, &holder))
         return false;
     if (holder.in_claim_register != lookup->keys.is_claim)
         return true;
@@ -133,7 +129,7 @@ static void execute(struct core *core, struct lookup *lookup, struct register_ou
                           .text = "the cluster is completing an upgrade; try again in a moment"});
     } else {
         request->key =
-            bytes_of(found == lookup->mixed ? lookup->keys.current : lookup->keys.legacy);
+            bytes_of_string(found == lookup->mixed ? lookup->keys.current : lookup->keys.legacy);
         registers_submit(core->registers, core->now, request, output);
     }
 }

@@ -3,6 +3,7 @@
  * its departure. A taint in its member record signals the first two steps. */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "core_internal.h"
 #include "placement/eligibility.h"
 #include "shoal/volume_moves.h"
@@ -12,11 +13,6 @@
 /* Covers a successor that has just joined (5 s) and one change of the roster (at most 60 s). */
 #define HANDOVER_MS       75000
 #define HANDOVER_CHECK_MS 250
-
-static struct bytes text_bytes(const char *text)
-{
-    return (struct bytes){(const uint8_t *)text, strlen(text)};
-}
 
 static bool is_leaving_taint(const struct wire_taint *taint)
 {
@@ -51,9 +47,9 @@ static void set_taint(struct core *core, const char *effect)
             taints[count++] = record.taints[i];
     if (effect != NULL) {
         count -= count == WIRE_MEMBER_TAINTS_COUNT_MAX;
-        taints[count++] = (struct wire_taint){.name = text_bytes(PLACE_TAINT_LEAVING),
-                                              .value = text_bytes(""),
-                                              .effect = text_bytes(effect)};
+        taints[count++] = (struct wire_taint){.name = bytes_of_string(PLACE_TAINT_LEAVING),
+                                              .value = bytes_of_string(""),
+                                              .effect = bytes_of_string(effect)};
     }
     record.taints = taints;
     record.taints_count = count;

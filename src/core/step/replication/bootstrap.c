@@ -8,6 +8,7 @@
  */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "core_internal.h"
 
 #define PENDING_KEY EFFECT_META_PREFIX "unsynchronized"
@@ -21,7 +22,7 @@ static void persist_pending(struct core *core)
 {
     static const uint8_t yes[] = {1};
     effects_persist(core->effects, ++core->persist_sequence, EFFECT_TABLE_META,
-                    (struct bytes){(const uint8_t *)PENDING_KEY, strlen(PENDING_KEY)},
+                    bytes_of_string(PENDING_KEY),
                     (struct bytes){yes, core->bootstrap.pending ? sizeof(yes) : 0});
 }
 

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "entries.h"
 #include "serials.h"
@@ -115,15 +116,10 @@ static bool load_range(struct store *store, struct bytes payload)
     return decoded;
 }
 
-static bool has_prefix(struct bytes key, const char *prefix)
-{
-    return key.size_bytes >= strlen(prefix) && memcmp(key.data, prefix, strlen(prefix)) == 0;
-}
-
 bool store_restore_meta(struct store *store, struct bytes key, struct bytes payload)
 {
     store_begin(store);
-    if (has_prefix(key, PERSIST_SERIALS_PREFIX))
+    if (bytes_have_prefix(key, PERSIST_SERIALS_PREFIX))
         return load_range(store, payload);
-    return !has_prefix(key, PERSIST_SET_ASIDE_PREFIX) || set_aside_load(store, payload);
+    return !bytes_have_prefix(key, PERSIST_SET_ASIDE_PREFIX) || set_aside_load(store, payload);
 }

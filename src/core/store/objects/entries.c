@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/integer.h"
 #include "base/memory.h"
 
 struct entry_probe entry_probe_of(const struct entry *entry)
@@ -15,11 +16,6 @@ struct entry_probe entry_probe_of(const struct entry *entry)
                                 .hlc = view->version.hlc,
                                 .node = view->version.node,
                                 .key_hash = entry->key_hash};
-}
-
-static int compare_u64(uint64_t a, uint64_t b)
-{
-    return a < b ? -1 : a > b;
 }
 
 static int compare_uid(const uint8_t *probe, const uint8_t *uid)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/assert.h"
 #include "records/records.h"
 #include "store/deleted_version.h"
@@ -109,7 +110,7 @@ const char *store_key_of_uid(const struct store *store, const char *prefix,
     for (uint32_t id; (id = index_get(&store->entries_by_key, at)) != INDEX_NONE;
          at = index_next(&store->entries_by_key, at)) {
         object = &entry_at(store, id)->head->view;
-        if (strncmp(object->key, prefix, strlen(prefix)) != 0)
+        if (!string_has_prefix(object->key, prefix))
             break;
         if (memcmp(object->uid, uid, 16) == 0)
             return object->key;

@@ -4,7 +4,9 @@
 
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "serials.h"
 #include "store/revision.h"
 
@@ -100,7 +102,7 @@ static bool same_body(const struct store_request *request, const struct version 
 static wall_ms_t creation_wall_ms(const char *key, uint64_t hlc, struct instant now)
 {
     static const char pvc_prefix[] = "persistentvolumeclaims/";
-    bool is_pvc = strncmp(key, pvc_prefix, strlen(pvc_prefix)) == 0;
+    bool is_pvc = string_has_prefix(key, pvc_prefix);
     return !is_pvc && hlc_is_future(hlc_wall_ms(hlc), now.wall_ms) ? now.wall_ms : hlc_wall_ms(hlc);
 }
 
@@ -111,7 +113,7 @@ static struct wire_object next_version(struct store *store, struct instant now,
 {
     struct wire_object object;
     wire_object_init(&object);
-    object.key = (struct bytes){(const uint8_t *)request->key, strlen(request->key)};
+    object.key = bytes_of_string(request->key);
     object.version = (struct wire_version){
         .hlc = hlc_next(&store->hlc, hlc_time_ms(&store->hlc, now)), .node = store->config.node};
     if (before != NULL) {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 
 struct version *persist_primary(const struct store *store, const char *key)
@@ -23,7 +24,7 @@ static void add(struct store *store, enum effect_table table, struct bytes key,
 static struct bytes object_key(const struct version *version)
 {
     const char *key = version->view.key;
-    return (struct bytes){(const uint8_t *)key, strlen(key)};
+    return bytes_of_string(key);
 }
 
 void persist_put_u64(uint8_t out[static 8], uint64_t value)

@@ -4,12 +4,8 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/integer.h"
 #include "base/memory.h"
-
-static int compare_u64(uint64_t a, uint64_t b)
-{
-    return a < b ? -1 : a > b;
-}
 
 static int compare_uid(const uint8_t *probe, const uint8_t *uid)
 {

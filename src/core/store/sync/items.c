@@ -1,5 +1,6 @@
 #include "items.h"
 
+#include "base/integer.h"
 #include "base/memory.h"
 #include "objects/entries.h"
 #include "records/records.h"
@@ -105,11 +106,6 @@ uint64_t items_leaf_first(uint32_t leaf)
 uint64_t items_leaf_last(uint32_t leaf)
 {
     return items_leaf_first(leaf) | (UINT64_MAX >> 12);
-}
-
-static int compare_u64(uint64_t a, uint64_t b)
-{
-    return a < b ? -1 : a > b;
 }
 
 int item_by_age(const void *left, const void *right)

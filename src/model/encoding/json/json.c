@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/buf.h"
+#include "base/bytes.h"
 #include "model/schema/limits.h"
 
 /* Any nonzero value. Zero would make jansson read system randomness. */
@@ -92,6 +93,5 @@ bool model_json_contains(struct bytes canonical, const char *text, size_t rare_a
 json_t *model_json_parse(const char *text, size_t values_max)
 {
     struct error ignored = ERROR_INIT;
-    return model_parse_bounded((struct bytes){(const uint8_t *)text, strlen(text)}, values_max,
-                               &ignored);
+    return model_parse_bounded(bytes_of_string(text), values_max, &ignored);
 }

@@ -6,20 +6,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "encoding/json/json.h"
 
 /* Longer scalars are always strings. */
 #define NUMBER_CHARS_MAX 128
 /* Beyond 2^53 a double no longer holds every integer. */
 #define EXACT_DOUBLE_MAX 9007199254740992.0
-
-static bool one_of(const char *text, const char *const *words)
-{
-    for (; *words != NULL; words++)
-        if (strcmp(text, *words) == 0)
-            return true;
-    return false;
-}
 
 static const char *const words_true[] = {"y",    "Y",    "yes", "Yes", "YES", "true",
                                          "True", "TRUE", "on",  "On",  "ON",  NULL};
@@ -29,11 +22,6 @@ static const char *const words_null[] = {"", "~", "null", "Null", "NULL", NULL};
 static const char *const words_not_finite[] = {".nan",  ".NaN",  ".NAN",  ".inf",  ".Inf",
                                                ".INF",  "+.inf", "+.Inf", "+.INF", "-.inf",
                                                "-.Inf", "-.INF", NULL};
-
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
 
 /* [-+]? ( \.[0-9]+ | [0-9]+ (\.[0-9]*)? ) ([eE][-+]?[0-9]+)? */
 static bool looks_like_float(const char *text)
@@ -114,13 +102,13 @@ static json_t *resolve_number(const char *text)
 json_t *model_scalar_resolve(const char *text, size_t size_bytes)
 {
     if (size_bytes <= NUMBER_CHARS_MAX && strlen(text) == size_bytes) {
-        if (one_of(text, words_null))
+        if (string_in_list(text, words_null))
             return json_null();
-        if (one_of(text, words_true))
+        if (string_in_list(text, words_true))
             return json_true();
-        if (one_of(text, words_false))
+        if (string_in_list(text, words_false))
             return json_false();
-        if (one_of(text, words_not_finite))
+        if (string_in_list(text, words_not_finite))
             return NULL;
         if (is_digit(text[0]) || text[0] == '-' || text[0] == '+' || text[0] == '.')
             return resolve_number(text);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "model/pipeline/grid.h"
@@ -271,7 +272,7 @@ static void check_job(const struct steps *steps, const json_t *object, size_t i,
     model_check_derived(steps->checker, job, &issues);
     for (size_t k = 0; k < issues.count; k++) {
         const struct model_issue *issue = &issues.items[k];
-        bool below = strncmp(issue->path, begin, strlen(begin)) == 0;
+        bool below = string_has_prefix(issue->path, begin);
         if (!issue->warning)
             model_check_report(steps->checker,
                                below ? MODEL_PATH_KEY(path, issue->path + strlen(begin)) : path,

@@ -2,6 +2,7 @@
  * taints. */
 #include <string.h>
 
+#include "base/ascii.h"
 #include "kinds/common.h"
 #include "model/units/display.h"
 #include "model/validation/node.h"
@@ -27,7 +28,7 @@ static void fill_roles(const json_t *node, wall_ms_t now_wall_ms, struct model_c
     (void)now_wall_ms;
     json_object_foreach(field_at(node, "metadata.labels"), key, value)
     {
-        if (strncmp(key, prefix, strlen(prefix)) == 0)
+        if (string_has_prefix(key, prefix))
             buf_printf(&cell->text, "%s%s", cell->text.size_bytes > 0 ? "," : "",
                        key + strlen(prefix));
     }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "json.h"
@@ -37,14 +38,6 @@ static const char *const layer_types[] = {
     "application/vnd.docker.image.rootfs.foreign.diff.tar.gzip",
     NULL,
 };
-
-static bool is_one_of(const char *text, const char *const *types)
-{
-    for (; *types != NULL; types++)
-        if (strcmp(text, *types) == 0)
-            return true;
-    return false;
-}
 
 void descriptor_fini(struct descriptor *descriptor)
 {
@@ -135,14 +128,14 @@ static int parse_image(const json_t *root, struct manifest *manifest, struct err
     char quoted[QUOTED_BYTES_MAX];
     if (parse_descriptor(json_object_get(root, "config"), &manifest->config, error) < 0)
         return error_prefix(error, "config");
-    if (!is_one_of(manifest->config.media_type, config_types))
+    if (!string_in_list(manifest->config.media_type, config_types))
         return error_set(error, ERROR_UNSUPPORTED,
                          "media type \"%s\" is not the configuration of a container image",
                          text_quote(manifest->config.media_type, quoted));
     if (parse_descriptors(root, "layers", &manifest->layers, error) < 0)
         return -1;
     for (size_t i = 0; i < manifest->layers.count; i++)
-        if (!is_one_of(manifest->layers.items[i].media_type, layer_types))
+        if (!string_in_list(manifest->layers.items[i].media_type, layer_types))
             return error_set(error, ERROR_UNSUPPORTED,
                              "layer %s has the unsupported media type \"%s\"",
                              manifest->layers.items[i].digest,
@@ -175,7 +168,8 @@ static int classify_document(const json_t *root, const char *given_type, struct 
                          text_quote(type, quoted));
     if (has_manifests && has_layers)
         return error_set(error, ERROR_CORRUPT, "it is both an index and a manifest");
-    bool known = type[0] == '\0' || is_one_of(type, has_manifests ? index_types : manifest_types);
+    bool known =
+        type[0] == '\0' || string_in_list(type, has_manifests ? index_types : manifest_types);
     if (!known)
         return error_set(error, ERROR_UNSUPPORTED, "unsupported media type \"%s\"",
                          text_quote(type, quoted));

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/ascii.h"
 #include "base/memory.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
@@ -141,7 +142,7 @@ static int sweep_parts(struct image_store *store, struct error *error)
     }
     const struct dirent *entry = NULL;
     while ((entry = readdir(dir)) != NULL)
-        if (strncmp(entry->d_name, PART_PREFIX, strlen(PART_PREFIX)) == 0 &&
+        if (string_has_prefix(entry->d_name, PART_PREFIX) &&
             !holds_has(&store->holds, entry->d_name + strlen(PART_PREFIX)))
             (void)unlinkat(store->tmp_fd, entry->d_name, 0);
     (void)closedir(dir);

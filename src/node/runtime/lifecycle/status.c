@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "policy/pod_phase.h"
 #include "runtime_internal.h"
 
@@ -96,9 +97,8 @@ static void fill_waiting(const struct managed_container *container,
 static const char *termination_message_of(const struct managed_container *container)
 {
     const struct runtime_termination *last = &container_record(container)->last;
-    bool is_current =
-        container->termination_message != NULL && last->exit_code == 0 &&
-        strncmp(container->termination_message, last->message, strlen(last->message)) == 0;
+    bool is_current = container->termination_message != NULL && last->exit_code == 0 &&
+                      string_has_prefix(container->termination_message, last->message);
     return is_current ? container->termination_message : "";
 }
 

@@ -10,6 +10,7 @@
 
 #include <sys/stat.h>
 
+#include "base/ascii.h"
 #include "common/fs.h"
 #include "dirtree/dirtree.h"
 #include "pod/pod_store.h"
@@ -113,7 +114,7 @@ static bool belongs_to_pod(const char *data_dir, const char *id, const char *nam
     char path[FS_PATH_BYTES_MAX], about[ABOUT_BYTES_MAX], wanted[ABOUT_BYTES_MAX];
     (void)snprintf(path, sizeof(path), "%s/ended/%s/pod", data_dir, id);
     (void)snprintf(wanted, sizeof(wanted), "%s/%s\n", namespace_name, name);
-    if (fs_read_text(path, about, sizeof(about)) < 0 || strncmp(about, wanted, strlen(wanted)) != 0)
+    if (fs_read_text(path, about, sizeof(about)) < 0 || !string_has_prefix(about, wanted))
         return false;
     const char *line = about + strlen(wanted);
     (void)snprintf(ret_main, ABOUT_BYTES_MAX, "%.*s", (int)strcspn(line, "\n"), line);

@@ -1,18 +1,14 @@
 #include "history.h"
 
 #include "base/assert.h"
+#include "base/integer.h"
 #include "base/memory.h"
-
-static uint32_t clamp_u32(uint64_t value)
-{
-    return value < UINT32_MAX ? (uint32_t)value : UINT32_MAX;
-}
 
 /* Returns the rate per second. A counter that decreased was reset. */
 static uint32_t rate(uint64_t now, uint64_t before, uint64_t window_ms)
 {
     uint64_t grown = now >= before ? now - before : now;
-    return window_ms > 0 ? clamp_u32(grown * 1000 / window_ms) : 0;
+    return window_ms > 0 ? saturate_u32(grown * 1000 / window_ms) : 0;
 }
 
 void history_add(struct history *history, uint64_t now_ms, const struct history_reading *reading)
@@ -21,8 +17,8 @@ void history_add(struct history *history, uint64_t now_ms, const struct history_
         history->last_ms != 0 && now_ms > history->last_ms ? now_ms - history->last_ms : 0;
     const struct usage_point point = {
         .at_s = (uint32_t)(now_ms / 1000),
-        .cpu_milli = clamp_u32(reading->cpu_milli),
-        .memory_kib = clamp_u32(reading->memory_kib),
+        .cpu_milli = saturate_u32(reading->cpu_milli),
+        .memory_kib = saturate_u32(reading->memory_kib),
         .received = rate(reading->received_bytes, history->last_received_bytes, window_ms),
         .sent = rate(reading->sent_bytes, history->last_sent_bytes, window_ms),
     };

@@ -1,12 +1,8 @@
 #include "meter.h"
 
 #include "base/assert.h"
+#include "base/integer.h"
 #include "base/memory.h"
-
-static uint32_t clamp_u32(uint64_t value)
-{
-    return value < UINT32_MAX ? (uint32_t)value : UINT32_MAX;
-}
 
 static void keep(struct meter *meter, struct meter_point point)
 {
@@ -35,8 +31,9 @@ void meter_add(struct meter *meter, uint64_t now_ms, uint64_t started_ms,
     meter->cpu_nano = used_ns * 1000 / meter->window_ms;
     meter->last = *reading;
     meter->last_ms = now_ms;
-    keep(meter, (struct meter_point){.cpu_milli = clamp_u32((meter->cpu_nano + 999999) / 1000000),
-                                     .memory_kib = clamp_u32(reading->memory_bytes >> 10)});
+    keep(meter,
+         (struct meter_point){.cpu_milli = saturate_u32((meter->cpu_nano + 999999) / 1000000),
+                              .memory_kib = saturate_u32(reading->memory_bytes >> 10)});
 }
 
 void meter_restart(struct meter *meter)

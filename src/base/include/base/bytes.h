@@ -1,0 +1,43 @@
+/* Helpers for borrowed byte ranges. The `data` of an empty range may be NULL. */
+#ifndef SHOAL_BASE_BYTES_H
+#define SHOAL_BASE_BYTES_H
+
+#include <string.h>
+
+#include "base/buf.h"
+
+/* The result borrows from `string` and excludes its NUL. */
+static inline struct bytes bytes_of_string(const char *string)
+{
+    return (struct bytes){(const uint8_t *)string, strlen(string)};
+}
+
+/* The result is valid until `buf` changes. */
+static inline struct bytes bytes_of_buf(const struct buf *buf)
+{
+    return (struct bytes){buf->data, buf->size_bytes};
+}
+
+static inline bool bytes_equal(struct bytes a, struct bytes b)
+{
+    return a.size_bytes == b.size_bytes &&
+           (a.size_bytes == 0 || memcmp(a.data, b.data, a.size_bytes) == 0);
+}
+
+static inline bool bytes_equal_string(struct bytes bytes, const char *string)
+{
+    return bytes_equal(bytes, bytes_of_string(string));
+}
+
+static inline bool bytes_have_prefix(struct bytes bytes, const char *prefix)
+{
+    return bytes.size_bytes >= strlen(prefix) &&
+           bytes_equal_string((struct bytes){bytes.data, strlen(prefix)}, prefix);
+}
+
+static inline void buf_append_bytes(struct buf *buf, struct bytes bytes)
+{
+    buf_append(buf, bytes.data, bytes.size_bytes);
+}
+
+#endif
