@@ -59,7 +59,7 @@ shoal_inc = include_directories('include')
 
 # A module can depend only on modules that are listed before it. See src/README.md.
 modules = [
-  'base',
+  'base', 'base/os',
   'format/wire', 'format/seal', 'format/http1', 'format/websocket', 'format/spdy', 'format/dns', 'format/tar',
   'format/dockerfile',
   'model',

@@ -3,21 +3,15 @@
 #include <time.h>
 
 #include "base/assert.h"
+#include "os/clock.h"
 
 #define WINDOW_NS UINT64_C(30000000000)
 /* No input may keep the loop busy for longer, or peers would begin to suspect this node. */
 #define STALL_CPU_US 200000
 
-static uint64_t cpu_ns(void)
-{
-    struct timespec time;
-    ASSERT(clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time) == 0);
-    return (uint64_t)time.tv_sec * 1000000000 + (uint64_t)time.tv_nsec;
-}
-
 uint64_t iterations_cpu_us(void)
 {
-    return cpu_ns() / 1000;
+    return clock_ns(CLOCK_THREAD_CPUTIME_ID) / 1000;
 }
 
 static uint64_t larger(uint64_t a, uint64_t b)
@@ -40,7 +34,8 @@ static void note(struct iterations *iterations, uint64_t now_ns, uint64_t busy_u
 
 uint64_t iterations_current_cpu_us(const struct iterations *iterations)
 {
-    return iterations->count > 0 ? (cpu_ns() - iterations->cpu_ns) / 1000 : 0;
+    return iterations->count > 0 ? (clock_ns(CLOCK_THREAD_CPUTIME_ID) - iterations->cpu_ns) / 1000
+                                 : 0;
 }
 
 uint64_t iterations_longest_us(const struct iterations *iterations)
@@ -58,7 +53,7 @@ static void on_prepare(uv_prepare_t *prepare)
 {
     struct iterations *iterations = prepare->data;
     uint64_t now_ns = uv_hrtime(), idle_ns = uv_metrics_idle_time(prepare->loop),
-             now_cpu = cpu_ns();
+             now_cpu = clock_ns(CLOCK_THREAD_CPUTIME_ID);
     uint64_t waited_ns = idle_ns - iterations->idle_ns;
     uint64_t took_ns = now_ns - iterations->began_ns;
     uint64_t busy_us = took_ns > waited_ns ? (took_ns - waited_ns) / 1000 : 0;

@@ -11,6 +11,7 @@
 #include "base/buf.h"
 #include "client/client.h"
 #include "model/validation/suggest.h"
+#include "os/clock.h"
 #include "output/output.h"
 
 const struct cli_option cli_options_remote[] = {
@@ -405,13 +406,6 @@ static const char *real_environment(const char *name)
     return getenv(name);
 }
 
-static wall_ms_t real_now(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (wall_ms_t)now.tv_sec * 1000 + (wall_ms_t)now.tv_nsec / 1000000;
-}
-
 void cli_io_standard(struct cli_io *ret_io)
 {
     const char *no_color = getenv("NO_COLOR"); /* https://no-color.org */
@@ -424,7 +418,7 @@ void cli_io_standard(struct cli_io *ret_io)
         .out_terminal = isatty(STDOUT_FILENO) == 1,
         .err_terminal = isatty(STDERR_FILENO) == 1 && !dumb,
         .environment = real_environment,
-        .now_wall_ms = real_now,
+        .now_wall_ms = wall_now_ms,
     };
     ret_io->color = ret_io->out_terminal && !dumb && (no_color == NULL || no_color[0] == '\0');
 }

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "os/file.h"
 #include "sim/sim.h"
 
 #define RUNS_MAX 200
@@ -26,17 +27,7 @@ static void died(struct sim_result *result, int status)
 
 static bool read_whole(int fd, void *data, size_t size_bytes)
 {
-    uint8_t *at = data;
-    while (size_bytes > 0) {
-        ssize_t count = read(fd, at, size_bytes);
-        if (count < 0 && errno == EINTR)
-            continue;
-        if (count <= 0)
-            return false;
-        at += count;
-        size_bytes -= (size_t)count;
-    }
-    return true;
+    return fd_read_full(fd, data, size_bytes) == (ssize_t)size_bytes;
 }
 
 void sim_run_in_child(const struct sim_options *options, struct sim_result *ret_result)

@@ -29,6 +29,7 @@
 #include "image/digest.h"
 #include "image/store.h"
 #include "layer/layer.h"
+#include "os/file.h"
 #include "store/index.h"
 
 int LLVMFuzzerInitialize(int *argument_count, char ***arguments);
@@ -113,7 +114,7 @@ static void repair_tar(uint8_t *data, size_t size_bytes)
 static int descriptor_of(const uint8_t *data, size_t size_bytes)
 {
     int fd = memfd_create("input", MFD_CLOEXEC);
-    ASSERT(fd >= 0 && files_write_all(fd, data, size_bytes) == 0);
+    ASSERT(fd >= 0 && fd_write_all(fd, data, size_bytes) == 0);
     ASSERT(lseek(fd, 0, SEEK_SET) == 0);
     return fd;
 }

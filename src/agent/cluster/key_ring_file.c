@@ -7,22 +7,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "os/file.h"
+
 /* Larger than any ring, including its tombstones. */
 #define FILE_BYTES_MAX ((size_t)64 << 10)
 #define PATH_BYTES_MAX 4096
 
 static int write_whole(int fd, const uint8_t *data, size_t size_bytes)
 {
-    while (size_bytes > 0) {
-        ssize_t written = write(fd, data, size_bytes);
-        if (written < 0 && errno == EINTR)
-            continue;
-        if (written < 0)
-            return errno;
-        data += written;
-        size_bytes -= (size_t)written;
-    }
-    return fsync(fd) == 0 ? 0 : errno;
+    return fd_write_all(fd, data, size_bytes) == 0 && fsync(fd) == 0 ? 0 : errno;
 }
 
 /* Makes the rename survive a power loss. */

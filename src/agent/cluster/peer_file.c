@@ -9,6 +9,7 @@
 #include "agent_internal.h"
 #include "cluster_internal.h"
 #include "disk/disk.h"
+#include "os/file.h"
 #include "transport/net.h"
 
 #define LEFT_LINE      "left\n"
@@ -22,18 +23,14 @@ static void path_of(const struct agent *agent, const char *name, char path[stati
 }
 
 /* Returns an empty string if the file cannot be read. */
-static void read_file(const struct agent *agent, char text[static FILE_BYTES_MAX])
+static void read_peers(const struct agent *agent, char text[static FILE_BYTES_MAX])
 {
     char path[PATH_BYTES_MAX];
     path_of(agent, "peers", path);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t size_bytes = fd < 0 ? 0 : read(fd, text, FILE_BYTES_MAX - 1);
-    text[size_bytes > 0 ? size_bytes : 0] = '\0';
-    if (fd >= 0)
-        (void)close(fd);
+    (void)file_read_string(AT_FDCWD, path, text, FILE_BYTES_MAX);
 }
 
-static void write_file(const struct agent *agent, const struct buf *text)
+static void write_peers(const struct agent *agent, const struct buf *text)
 {
     char path[PATH_BYTES_MAX], new_path[PATH_BYTES_MAX];
     path_of(agent, "peers", path);
@@ -64,7 +61,7 @@ void peer_file_load(struct agent *agent)
     (void)disk_each(agent->disk, DISK_MEMBERS, count_member, &members_count, &ignored);
     if (agent->options->join_count > 0 || members_count > 1)
         return;
-    read_file(agent, text);
+    read_peers(agent, text);
     const char *line = strtok_r(text, "\n", &rest);
     if (line == NULL || strcmp(line, agent->cluster_id) != 0)
         return;
@@ -113,9 +110,9 @@ void peer_file_update(const struct agent *agent)
     core_each_member(agent->core, list_member, &listing);
     if (agent->has_left)
         buf_append_text(&listing.text, LEFT_LINE);
-    read_file(agent, stored);
+    read_peers(agent, stored);
     if (strcmp(stored, buf_text(&listing.text)) != 0)
-        write_file(agent, &listing.text);
+        write_peers(agent, &listing.text);
     buf_fini(&listing.text);
 }
 

@@ -16,6 +16,7 @@
 #include "images/prune.h"
 #include "jobs.h"
 #include "model/pipeline/pipeline.h"
+#include "os/file.h"
 #include "pods/pod_status.h"
 #include "pods/pod_table.h"
 #include "pods/pods.h"
@@ -49,12 +50,7 @@ static int open_directory(const struct agent *agent, const uint8_t pod_uid[stati
 
 static bool read_text(int dir_fd, const char *name, char ret_text[static TEXT_BYTES_MAX])
 {
-    int fd = openat(dir_fd, name, O_RDONLY | O_CLOEXEC);
-    ssize_t size_bytes = fd < 0 ? -1 : read(fd, ret_text, TEXT_BYTES_MAX - 1);
-    if (fd >= 0)
-        (void)close(fd);
-    ret_text[size_bytes > 0 ? size_bytes : 0] = '\0';
-    return size_bytes > 0;
+    return file_read_string(dir_fd, name, ret_text, TEXT_BYTES_MAX) > 0;
 }
 
 /* Writes the file atomically. It is recreated if a host crash loses it. */

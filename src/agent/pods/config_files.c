@@ -13,6 +13,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "dirtree/dirtree.h"
+#include "os/file.h"
 
 #define DATA_LINK     "..data"
 #define DATA_LINK_NEW "..data.new"
@@ -32,14 +33,10 @@ int config_files_write(int dir_fd, const char *name, uint32_t mode, struct bytes
                        struct error *error)
 {
     int fd = openat(dir_fd, name, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
-    ssize_t written = fd >= 0 ? 0 : -1;
-    for (size_t done = 0; written >= 0 && done < data.size_bytes; done += (size_t)written)
-        written = write(fd, data.data + done, data.size_bytes - done);
-    if (written >= 0 && fchmod(fd, mode) < 0)
-        written = -1;
-    int result = written < 0 ? error_set_errno(error, errno, "cannot write %s", name) : 0;
-    if (fd >= 0)
-        (void)close(fd);
+    bool failed =
+        fd < 0 || fd_write_all(fd, data.data, data.size_bytes) < 0 || fchmod(fd, mode) < 0;
+    fd_close(fd);
+    int result = failed ? error_set_errno(error, errno, "cannot write %s", name) : 0;
     return result;
 }
 

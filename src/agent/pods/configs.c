@@ -17,6 +17,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/kind.h"
 #include "model/pod/config_refs.h"
+#include "os/file.h"
 #include "pod_images.h"
 #include "pod_table.h"
 #include "pods.h"
@@ -317,13 +318,8 @@ void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16])
 /* Returns false if the pod has no files. */
 static bool read_description(int pod_fd, struct buf *text)
 {
-    char piece[4096];
-    ssize_t size_bytes = 0;
-    int fd = openat(pod_fd, DESCRIPTION, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-    while (fd >= 0 && (size_bytes = read(fd, piece, sizeof(piece))) > 0)
-        buf_append(text, piece, (size_t)size_bytes);
-    if (fd >= 0)
-        (void)close(fd);
+    struct error ignored = ERROR_INIT;
+    (void)file_read(pod_fd, DESCRIPTION, O_NOFOLLOW, BUF_LIMIT_BYTES_DEFAULT, text, &ignored);
     return strchr(buf_text(text), '\n') != NULL;
 }
 

@@ -7,6 +7,7 @@
 #include "arguments.h"
 #include "cli_internal.h"
 #include "client/client.h"
+#include "os/file.h"
 
 static const struct cli_option options[] = {
     {.name = "data-dir",
@@ -24,18 +25,10 @@ struct download {
 static bool write_all(void *context, struct bytes data)
 {
     struct download *download = context;
-    while (data.size_bytes > 0) {
-        ssize_t written = write(download->fd, data.data, data.size_bytes);
-        if (written < 0 && errno == EINTR)
-            continue;
-        if (written < 0) {
-            download->errnum = errno;
-            return false;
-        }
-        data.data += written;
-        data.size_bytes -= (size_t)written;
-    }
-    return true;
+    if (fd_write_all(download->fd, data.data, data.size_bytes) == 0)
+        return true;
+    download->errnum = errno;
+    return false;
 }
 
 static int fetch(struct client *client, bool with_keys, struct download *download,

@@ -106,7 +106,7 @@ static int read_stream(FILE *stream, const char *name, struct buf *text, struct 
     return ferror(stream) != 0 ? error_set_errno(error, errno, "cannot read %s", name) : 0;
 }
 
-static int read_file(const char *path, struct buf *text, struct error *error)
+static int read_manifest(const char *path, struct buf *text, struct error *error)
 {
     struct stat info;
     FILE *file = fopen(path, "rbe");
@@ -230,7 +230,7 @@ static bool load_file(struct cli *cli, struct manifests *manifests, const char *
     struct model_issues issues;
     bool standard = strcmp(file, "-") == 0;
     if ((standard ? read_stream(cli->io.in, "stdin", &text, &error)
-                  : read_file(file, &text, &error)) < 0) {
+                  : read_manifest(file, &text, &error)) < 0) {
         buf_fini(&text);
         (void)cli_fail(cli, &error);
         return false;

@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "compose/composefile.h"
 #include "model/encoding/yaml_writer.h"
+#include "os/file.h"
 #include "output/output.h"
 
 #define FILES_IN_DIRECTORY_MAX 50
@@ -44,27 +45,6 @@ struct conversion {
 
 /* ---- files */
 
-/* Fails with ERROR_LIMIT if the file is too large to embed in a manifest. */
-static int read_small(const char *path, struct buf *text, struct error *error)
-{
-    char piece[65536];
-    size_t size_bytes = 0;
-    FILE *file = fopen(path, "rbe");
-    if (file == NULL)
-        return error_set_errno(error, errno, "cannot read %s", path);
-    while ((size_bytes = fread(piece, 1, sizeof(piece), file)) > 0 &&
-           text->size_bytes <= COMPOSEFILE_EMBEDDED_BYTES_MAX)
-        buf_append(text, piece, size_bytes);
-    int result = 0;
-    if (ferror(file) != 0)
-        result = error_set_errno(error, errno, "cannot read %s", path);
-    else if (text->size_bytes > COMPOSEFILE_EMBEDDED_BYTES_MAX)
-        result = error_set(error, ERROR_LIMIT, "%s is larger than %zu bytes", path,
-                           COMPOSEFILE_EMBEDDED_BYTES_MAX);
-    (void)fclose(file);
-    return result;
-}
-
 static int add_file(const char *path, json_t *files, struct error *error)
 {
     const char *name = strrchr(path, '/') != NULL ? strrchr(path, '/') + 1 : path;
@@ -73,7 +53,7 @@ static int add_file(const char *path, json_t *files, struct error *error)
     if (name[0] == '\0' || name[strspn(name, NAME_CHARS)] != '\0')
         result = error_set(error, ERROR_LIMIT, "%s: not a valid ConfigMap key", name);
     else
-        result = read_small(path, &text, error);
+        result = file_read(AT_FDCWD, path, 0, COMPOSEFILE_EMBEDDED_BYTES_MAX, &text, error);
     if (result == 0) {
         base64_encode((struct bytes){text.data, text.size_bytes}, &encoded);
         (void)json_object_set_new(files, name, json_string(buf_text(&encoded)));
@@ -174,7 +154,8 @@ static json_t *read_variables(const char *directory)
     struct buf path = BUF_INIT, text = BUF_INIT;
     struct error ignored = ERROR_INIT; /* Most projects have no .env file. */
     buf_printf(&path, "%s/.env", directory);
-    int result = read_small(buf_text(&path), &text, &ignored);
+    int result =
+        file_read(AT_FDCWD, buf_text(&path), 0, COMPOSEFILE_EMBEDDED_BYTES_MAX, &text, &ignored);
     json_t *variables = composefile_variables(result == 0 ? buf_text(&text) : "");
     buf_fini(&path);
     buf_fini(&text);
@@ -211,7 +192,7 @@ static int read_text(struct cli *cli, const char *name, struct buf *text, struct
     char piece[65536];
     size_t size_bytes = 0;
     if (strcmp(name, "-") != 0)
-        return read_small(name, text, error);
+        return file_read(AT_FDCWD, name, 0, COMPOSEFILE_EMBEDDED_BYTES_MAX, text, error);
     while ((size_bytes = fread(piece, 1, sizeof(piece), cli->io.in)) > 0 &&
            text->size_bytes <= COMPOSEFILE_EMBEDDED_BYTES_MAX)
         buf_append(text, piece, size_bytes);

@@ -8,26 +8,10 @@
 #include "base/buf.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "os/file.h"
 
 #define FILE_BYTES_MAX ((size_t)1 << 20) /* Kubernetes' size limit for a ConfigMap. */
 #define DOCKER_HUB     "https://index.docker.io/v1/"
-
-static int read_file(const char *path, struct buf *text, struct error *error)
-{
-    char piece[4096];
-    FILE *file = fopen(path, "re");
-    if (file == NULL)
-        return error_set_errno(error, errno, "cannot read %.200s", path);
-    buf_init(text, FILE_BYTES_MAX);
-    for (size_t count = 0; (count = fread(piece, 1, sizeof(piece), file)) > 0;)
-        buf_append(text, piece, count);
-    bool failed = ferror(file) != 0;
-    (void)fclose(file);
-    if (failed || text->overflowed)
-        return error_set(error, ERROR_INVALID, "%.200s %s", path,
-                         failed ? "cannot be read" : "is larger than 1 MiB");
-    return 0;
-}
 
 /* Adds one entry. Secret values go into `data` as base64, and non-UTF-8 ConfigMap values into
  * `binaryData`. */
@@ -71,7 +55,7 @@ static int put_given(const struct cli_arguments *arguments, json_t *object, bool
         struct buf text = BUF_INIT;
         char *key = equals != NULL ? mem_strndup(given, (size_t)(equals - given))
                                    : mem_strdup(slash != NULL ? slash + 1 : path);
-        int result = read_file(path, &text, error);
+        int result = file_read(AT_FDCWD, path, 0, FILE_BYTES_MAX, &text, error);
         if (result == 0)
             put_entry(object, secret, key, (struct bytes){text.data, text.size_bytes});
         buf_fini(&text);
@@ -97,7 +81,7 @@ static int put_file(const struct cli_arguments *arguments, const char *option, c
     struct buf text = BUF_INIT;
     if (path == NULL)
         return error_set(error, ERROR_INVALID, "--cert FILE and --key FILE are required");
-    int result = read_file(path, &text, error);
+    int result = file_read(AT_FDCWD, path, 0, FILE_BYTES_MAX, &text, error);
     if (result == 0)
         put_entry(object, true, key, (struct bytes){text.data, text.size_bytes});
     buf_fini(&text);

@@ -45,7 +45,7 @@ static int write_file(const struct edit *edit, const char *last_error, const cha
 }
 
 /* Reads the file, skipping lines that start with '#'. */
-static int read_file(const struct edit *edit, struct buf *text, struct error *error)
+static int read_without_comments(const struct edit *edit, struct buf *text, struct error *error)
 {
     char *line = NULL;
     size_t capacity = 0;
@@ -138,7 +138,7 @@ static int edit_until_accepted(struct edit *edit, struct buf *text, struct error
     while (result == 0 && again) {
         result = write_file(edit, last_error[0] != '\0' ? last_error : NULL, buf_text(text), error);
         if (result == 0 && run_editor(edit, error) == 0)
-            result = read_file(edit, &edited, error);
+            result = read_without_comments(edit, &edited, error);
         else
             result = -1;
         if (result < 0)

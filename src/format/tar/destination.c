@@ -12,6 +12,8 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 
+#include "os/file.h"
+
 /* Opens a path that consists only of real directories, without links. */
 static int open_below(int dir_fd, const char *path, uint64_t flags)
 {
@@ -40,13 +42,6 @@ static int open_parent(const struct place *place, const char *path, const char *
     return open_below(place->root_fd, parent, O_PATH | O_DIRECTORY);
 }
 
-static void close_quietly(int fd)
-{
-    int errnum = errno;
-    close(fd);
-    errno = errnum;
-}
-
 int place_directory(struct place *place, const char *path)
 {
     const char *name = NULL;
@@ -66,7 +61,7 @@ int place_directory(struct place *place, const char *path)
         place->root_fd = openat(dir_fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
         result = place->root_fd < 0 ? -1 : 0;
     }
-    close_quietly(dir_fd);
+    fd_close(dir_fd);
     return result;
 }
 
@@ -87,7 +82,7 @@ int place_file(const struct place *place, const char *path)
     }
     if (fd < 0 && errno != ENOSPC && errno != EISDIR && unlinkat(dir_fd, name, 0) == 0)
         fd = openat(dir_fd, name, flags | O_EXCL, 0600);
-    close_quietly(dir_fd);
+    fd_close(dir_fd);
     return fd;
 }
 
@@ -100,7 +95,7 @@ int place_link(const struct place *place, const char *path, const char *to)
     int result = symlinkat(to, dir_fd, name);
     if (result < 0 && errno == EEXIST && unlinkat(dir_fd, name, 0) == 0)
         result = symlinkat(to, dir_fd, name);
-    close_quietly(dir_fd);
+    fd_close(dir_fd);
     return result;
 }
 
@@ -118,7 +113,7 @@ void place_finish_directory(const struct place *place, const char *path,
     if (fd < 0)
         return;
     place_finish_file(fd, metadata);
-    close_quietly(fd);
+    fd_close(fd);
 }
 
 /* ---- the target */

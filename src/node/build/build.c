@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "build_internal.h"
 #include "dirtree/dirtree.h"
+#include "os/file.h"
 
 #define IGNORE_BYTES_MAX ((size_t)1 << 20)
 #define ARENA_BYTES_MAX  (DOCKERFILE_ARENA_BYTES_MAX + ((size_t)16 << 20))
@@ -92,27 +93,10 @@ static int hide_mounts(struct error *error)
 
 /* ---- Inputs */
 
-/* Reads a file. If `optional` is set, a missing file yields an empty string. */
-static int read_text(const char *path, size_t size_bytes_max, bool optional, struct buf *text,
-                     struct error *error)
-{
-    char piece[4096];
-    size_t size_bytes = 0;
-    FILE *file = fopen(path, "re");
-    if (file == NULL)
-        return errno == ENOENT && optional ? 0 : error_set_errno(error, errno, "%s", path);
-    while ((size_bytes = fread(piece, 1, sizeof(piece), file)) > 0 &&
-           text->size_bytes <= size_bytes_max)
-        buf_append(text, piece, size_bytes);
-    int result = ferror(file) ? error_set_errno(error, errno, "%s", path) : 0;
-    (void)fclose(file);
-    return result;
-}
-
 static int read_dockerfile(struct build *build, struct error *error)
 {
     struct buf text = BUF_INIT;
-    int result = read_text(build->file, DOCKERFILE_BYTES_MAX, false, &text, error);
+    int result = file_read(AT_FDCWD, build->file, 0, DOCKERFILE_BYTES_MAX, &text, error);
     json_t *checked = json_stringn(buf_text(&text), text.size_bytes);
     if (result == 0 && checked == NULL)
         result = error_set(error, ERROR_INVALID, "%s: not valid UTF-8", build->file);
@@ -134,7 +118,7 @@ static int read_ignore(struct build *build, struct error *error)
     (void)snprintf(path, sizeof(path), "%s.dockerignore", build->file);
     if (access(path, F_OK) < 0)
         (void)snprintf(path, sizeof(path), "%s/.dockerignore", build->options->directory);
-    int result = read_text(path, IGNORE_BYTES_MAX, true, &text, error);
+    int result = file_read_optional(path, IGNORE_BYTES_MAX, &text, error);
     if (result == 0 && dockerfile_ignore_parse(buf_text(&text), text.size_bytes, &build->arena,
                                                &build->ignore, error) < 0)
         result = error_prefix(error, "%s", path);

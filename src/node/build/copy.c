@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "build_internal.h"
 #include "dirtree/dirtree.h"
+#include "os/file.h"
 #include "runtime/root.h"
 
 #define PIECE_BYTES ((size_t)256 << 10)
@@ -25,12 +26,6 @@ struct copier {
     bool created[DIRECTORIES_DEPTH_MAX]; /* Whether the directory at each depth is new. */
 };
 
-static void close_fd(int fd)
-{
-    if (fd >= 0)
-        (void)close(fd);
-}
-
 int copy_create_directory(int root_fd, const char *path, int *ret_fd, bool *ret_created,
                           struct error *error)
 {
@@ -38,11 +33,11 @@ int copy_create_directory(int root_fd, const char *path, int *ret_fd, bool *ret_
     int before = root_open(root_fd, path, false);
     *ret_created = before < 0;
     if (before >= 0 && fstat(before, &status) == 0 && !S_ISDIR(status.st_mode)) {
-        close_fd(before);
+        fd_close(before);
         return error_set(error, ERROR_EXISTS, "%s exists in the image and is not a directory",
                          path);
     }
-    close_fd(before);
+    fd_close(before);
     int fd = root_open_dir(root_fd, path, false);
     if (fd < 0)
         return error_set_errno(error, errno, "%s", path);
@@ -61,7 +56,7 @@ static int open_parent(struct copier *copier, const char *path, const char **ret
     *ret_name = slash + 1;
     if (copier->directory_fd >= 0 && strcmp(directory, copier->directory) == 0)
         return 0;
-    close_fd(copier->directory_fd);
+    fd_close(copier->directory_fd);
     copier->directory_fd = -1;
     memcpy(copier->directory, directory, sizeof(directory));
     return copy_create_directory(copier->root_fd, directory, &copier->directory_fd, &created,
@@ -148,8 +143,8 @@ static int copy_file(const struct copier *copier, const struct source_entry *ent
         result = set_meta(copier, entry, to_fd, error);
     if (result == 0 && futimens(to_fd, times) < 0)
         result = error_set_errno(error, errno, "cannot set the modification time");
-    close_fd(from_fd);
-    close_fd(to_fd);
+    fd_close(from_fd);
+    fd_close(to_fd);
     return result;
 }
 
@@ -191,8 +186,8 @@ static int copy_directory(struct copier *copier, const struct source_entry *entr
         result = error_set_errno(error, errno, "cannot set the modification time");
     if (!entry->leaving)
         copier->created[entry->depth] = created;
-    close_fd(fd);
-    close_fd(path_fd);
+    fd_close(fd);
+    fd_close(path_fd);
     return result;
 }
 
@@ -267,7 +262,7 @@ static int create_target(struct copying *copying, struct error *error)
         created && copier->owner_is_set && chown(fd_path(fd, path), copier->uid, copier->gid) < 0
             ? error_set_errno(error, errno, "%s", copying->directory)
             : 0;
-    close_fd(fd);
+    fd_close(fd);
     return result;
 }
 
@@ -313,7 +308,7 @@ static int merge_archive(struct copying *copying, int archive_fd, struct error *
         result = source_walk(&unpacked, ".", copy_entry, copier, error);
         copier->has_owners = before;
     }
-    close_fd(directory_fd);
+    fd_close(directory_fd);
     (void)dirtree_remove(work_fd, "archive");
     return result;
 }
@@ -335,8 +330,8 @@ static int add_archive(struct copying *copying, int archive_fd, struct error *er
         result = image_unpack_archive(archive_fd, fd, error);
     else
         result = merge_archive(copying, archive_fd, error);
-    close_fd(fd);
-    close_fd(path_fd);
+    fd_close(fd);
+    fd_close(path_fd);
     return result;
 }
 
@@ -346,7 +341,7 @@ static int try_archive(struct copying *copying, int path_fd, struct error *error
     char text[FD_PATH_BYTES_MAX];
     int fd = open(fd_path(path_fd, text), O_RDONLY | O_CLOEXEC);
     int result = fd < 0 || !image_is_archive(fd) ? 0 : add_archive(copying, fd, error) < 0 ? -1 : 1;
-    close_fd(fd);
+    fd_close(fd);
     return result;
 }
 
@@ -360,7 +355,7 @@ static int copy_path(struct copying *copying, const char *path, struct error *er
     if (result == 0 && copying->step->instruction->verb == DOCKERFILE_ADD &&
         S_ISREG(status.st_mode))
         result = try_archive(copying, path_fd, error);
-    close_fd(path_fd);
+    fd_close(path_fd);
     if (result != 0)
         return result < 0 ? error_prefix(error, "%s", path) : 0;
     if (S_ISDIR(status.st_mode) && create_target(copying, error) < 0)
@@ -386,7 +381,7 @@ static int write_heredoc(struct copying *copying, size_t index, struct error *er
                          fchmod(fd, copier->mode >= 0 ? (mode_t)copier->mode : 0644) < 0
                      ? error_set_errno(error, errno, "%s", copier->target)
                      : 0;
-    close_fd(fd);
+    fd_close(fd);
     return result;
 }
 
@@ -402,7 +397,7 @@ static void inspect_target(struct copying *copying, size_t count)
     int fd = root_open(copying->copier.root_fd, copying->directory, false);
     copying->is_directory =
         has_slash || count > 1 || (fd >= 0 && fstat(fd, &status) == 0 && S_ISDIR(status.st_mode));
-    close_fd(fd);
+    fd_close(fd);
 }
 
 int copy_step(struct build *build, const struct step *step, const struct image_strings *directories,
@@ -432,7 +427,7 @@ int copy_step(struct build *build, const struct step *step, const struct image_s
         result = copy_path(&copying, paths.items[i], error);
     for (size_t i = 0; result == 0 && i < step->instruction->heredocs_count; i++)
         result = write_heredoc(&copying, i, error);
-    close_fd(copying.copier.directory_fd);
+    fd_close(copying.copier.directory_fd);
     image_strings_fini(&paths);
     return result;
 }

@@ -6,15 +6,10 @@
 #include <unistd.h>
 
 #include "build_internal.h"
+#include "os/file.h"
 #include "runtime/root.h"
 
 #define PIECE_BYTES ((size_t)256 << 10)
-
-static void close_fd(int fd)
-{
-    if (fd >= 0)
-        (void)close(fd);
-}
 
 /* Lists a directory's entries in sorted order. `fd` may be an O_PATH descriptor. */
 static int list_names(int fd, struct image_strings *names, struct error *error)
@@ -24,7 +19,7 @@ static int list_names(int fd, struct image_strings *names, struct error *error)
     const struct dirent *entry = NULL;
     if (dir == NULL) {
         (void)error_set_errno(error, errno, "cannot open a directory");
-        close_fd(copy);
+        fd_close(copy);
         return -1;
     }
     while ((entry = readdir(dir)) != NULL)
@@ -61,7 +56,7 @@ static bool is_directory(const struct source *source, const char *path)
     struct stat status;
     int fd = root_open(source->fd, path, false);
     bool found = fd >= 0 && fstat(fd, &status) == 0 && S_ISDIR(status.st_mode);
-    close_fd(fd);
+    fd_close(fd);
     return found;
 }
 
@@ -74,7 +69,7 @@ static void take(struct finder *finder)
     if (fd >= 0 && (!is_ignored(source, finder->path) ||
                     (source->ignore->has_exceptions && is_directory(source, path))))
         image_strings_add(finder->paths, path);
-    close_fd(fd);
+    fd_close(fd);
 }
 
 /* Recurses once per pattern component, at most DIRECTORIES_DEPTH_MAX deep. */
@@ -99,7 +94,7 @@ static int find_below(struct finder *finder, const char *rest, struct error *err
     else if (is_directory(finder->source, path_bytes > 0 ? finder->path : ".")) {
         int fd = root_open(finder->source->fd, path_bytes > 0 ? finder->path : ".", false);
         result = list_names(fd, &names, error);
-        close_fd(fd);
+        fd_close(fd);
     }
     for (size_t i = 0; result == 0 && i < names.count; i++) {
         if (strcmp(names.items[i], component) != 0 &&
@@ -150,7 +145,7 @@ static int walk_one(struct walk *walk, int dir_fd, const char *name, struct erro
     entry.fd = openat(dir_fd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
     if (entry.fd < 0 || fstat(entry.fd, &entry.status) < 0) {
         (void)error_set_errno(error, errno, "%s", walk->path);
-        close_fd(entry.fd);
+        fd_close(entry.fd);
         return -1;
     }
     int result = ignored ? 0 : walk->visit(walk->context, &entry, error);
@@ -160,7 +155,7 @@ static int walk_one(struct walk *walk, int dir_fd, const char *name, struct erro
         if (result == 0 && !ignored)
             result = walk->visit(walk->context, &entry, error);
     }
-    close_fd(entry.fd);
+    fd_close(entry.fd);
     return result;
 }
 
@@ -199,7 +194,7 @@ int source_walk(const struct source *source, const char *path, source_visit *vis
     if (result == 0)
         result = S_ISDIR(entry.status.st_mode) ? walk_directory(&walk, entry.fd, error)
                                                : visit(context, &entry, error);
-    close_fd(entry.fd);
+    fd_close(entry.fd);
     return result;
 }
 
@@ -216,7 +211,7 @@ static int hash_contents(struct digest *digest, int path_fd, struct error *error
     while ((size_bytes = read(fd, piece, sizeof(piece))) > 0)
         digest_add(digest, piece, (size_t)size_bytes);
     int result = size_bytes < 0 ? error_set_errno(error, errno, "read") : 0;
-    close_fd(fd);
+    fd_close(fd);
     return result;
 }
 

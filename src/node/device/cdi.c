@@ -15,6 +15,7 @@
 #include "internal.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/yaml_reader.h"
+#include "os/file.h"
 
 #define FILE_BYTES_MAX ((size_t)1 << 20)
 #define FILES_MAX      64
@@ -190,25 +191,20 @@ static int add_devices(struct device_table *table, const char *root, const json_
     return result;
 }
 
-static int read_file(struct device_table *table, const char *root, const char *path,
-                     struct error *error)
+static int load_cdi_file(struct device_table *table, const char *root, const char *path,
+                         struct error *error)
 {
     struct model_limits limits = MODEL_LIMITS_DEFAULT;
     struct model_documents documents = {.items = NULL};
-    char *text = mem_alloc(1, FILE_BYTES_MAX);
-    FILE *file = fopen(path, "re");
-    size_t size_bytes = file != NULL ? fread(text, 1, FILE_BYTES_MAX, file) : 0;
-    int result = file == NULL ? error_set_errno(error, errno, "cannot read the file") : 0;
-    if (file != NULL)
-        (void)fclose(file);
-    if (result == 0 && size_bytes == FILE_BYTES_MAX)
-        result = error_set(error, ERROR_LIMIT, "the file is larger than %zu bytes", FILE_BYTES_MAX);
+    struct buf text = BUF_INIT;
+    int result = file_read(AT_FDCWD, path, 0, FILE_BYTES_MAX, &text, error);
     if (result == 0)
-        result = model_documents_parse(text, size_bytes, &limits, &documents, error);
+        result =
+            model_documents_parse(buf_text(&text), text.size_bytes, &limits, &documents, error);
     for (size_t i = 0; i < documents.count && result == 0; i++)
         result = add_devices(table, root, documents.items[i].json, error);
     model_documents_fini(&documents);
-    mem_free(text);
+    buf_fini(&text);
     return result;
 }
 
@@ -231,7 +227,7 @@ void device_find_cdi(struct device_table *table, const char *root)
         for (int j = 0; j < count; j++) {
             struct error error = ERROR_INIT;
             (void)snprintf(path, sizeof(path), "%s%s/%s", root, dirs[i], entries[j]->d_name);
-            if (j < FILES_MAX && read_file(table, root, path, &error) < 0)
+            if (j < FILES_MAX && load_cdi_file(table, root, path, &error) < 0)
                 buf_printf(&table->problems, "%s: %s\n", path, error.message);
             if (j == FILES_MAX)
                 buf_printf(&table->problems, "%s%s: only the first %d files are read\n", root,

@@ -1,5 +1,6 @@
 #include "dirtree/dirtree.h"
 #include "open.h"
+#include "os/clock.h"
 #include "walk.h"
 
 /* A hard-linked file is visited once per link, so each visit counts a share. */

@@ -8,6 +8,6 @@ dirtree_lib = static_library('dirtree', files(
     'set_group.c',
     'times.c',
     'walk.c',
-  ), include_directories: dirtree_inc, dependencies: [base_dep],
+  ), include_directories: dirtree_inc, dependencies: [base_dep, os_dep],
   c_args: gnu_source)
 dirtree_dep = declare_dependency(link_with: dirtree_lib, include_directories: dirtree_inc, dependencies: [base_dep])

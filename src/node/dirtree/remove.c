@@ -17,6 +17,8 @@
 #include <unistd.h>
 
 #include "open.h"
+#include "os/clock.h"
+#include "os/file.h"
 
 /* chattr(1) flags that block removal. Immutable and append-only prevent unlinking, and project
  * inheritance prevents renaming into the directory (EXDEV). */
@@ -33,23 +35,9 @@ struct removal {
     int errnum; /* The last removal error. */
 };
 
-static uint64_t monotonic_ns(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-}
-
 static bool is_time_up(const struct removal *removal)
 {
-    return removal->end_ms != 0 && monotonic_ns() / 1000000 >= removal->end_ms;
-}
-
-static void close_keeping_errno(int fd)
-{
-    int errnum = errno;
-    (void)close(fd);
-    errno = errnum;
+    return removal->end_ms != 0 && clock_ns(CLOCK_MONOTONIC) / 1000000 >= removal->end_ms;
 }
 
 /* The ioctl fails on file systems without such flags, which is harmless. */
@@ -128,7 +116,7 @@ static int each_entry(struct removal *removal, int fd, remove_entry_fn *remove_e
 {
     DIR *dir = fdopendir(fd);
     if (dir == NULL) {
-        close_keeping_errno(fd);
+        fd_close(fd);
         return -1;
     }
     const struct dirent *entry = NULL;
@@ -183,7 +171,7 @@ static int remove_with_moved(struct removal *removal, int top_fd, const char *na
 int dirtree_remove_contents(int dir_fd, uint32_t time_ms_max)
 {
     /* Start numbering at the current time, to avoid names left by an earlier call. */
-    uint64_t now_ns = monotonic_ns();
+    uint64_t now_ns = clock_ns(CLOCK_MONOTONIC);
     struct removal removal = {.top_fd = dir_fd, .first_moved = now_ns, .next_moved = now_ns};
     if (time_ms_max > 0)
         removal.end_ms = now_ns / 1000000 + time_ms_max;
@@ -214,6 +202,6 @@ int dirtree_remove(int dir_fd, const char *name)
     if (fd < 0)
         return -1;
     int result = dirtree_remove_contents(fd, 0);
-    close_keeping_errno(fd);
+    fd_close(fd);
     return result < 0 ? -1 : remove_one(dir_fd, name);
 }

@@ -9,6 +9,7 @@
 
 #include "base/memory.h"
 #include "open.h"
+#include "os/clock.h"
 
 /* Each level takes a disk block, so this depth needs 256 MiB on most file systems. */
 #define LEVELS_MAX 65536
@@ -29,13 +30,6 @@ struct walk {
     const struct tree_visitor *visitor;
     bool is_incomplete;
 };
-
-uint64_t monotonic_ms(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 /* Takes ownership of `fd`. */
 static bool enter(struct walk *walk, int fd)

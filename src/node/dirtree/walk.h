@@ -22,6 +22,5 @@ struct tree_visitor {
  * anything was skipped because of the visitor, the deadline, the depth, an I/O error or a
  * concurrent move. */
 bool tree_walk(int fd, uint64_t end_ms, const struct tree_visitor *visitor);
-uint64_t monotonic_ms(void);
 
 #endif

@@ -11,5 +11,5 @@ disk_lib = static_library('disk', files(
     'restore.c',
     'verify.c',
   ),
-  include_directories: disk_inc, dependencies: [base_dep, lmdb_dep], c_args: gnu_source)
+  include_directories: disk_inc, dependencies: [base_dep, os_dep, lmdb_dep], c_args: gnu_source)
 disk_dep = declare_dependency(link_with: disk_lib, include_directories: disk_inc, dependencies: [base_dep, lmdb_dep])

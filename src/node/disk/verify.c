@@ -14,6 +14,7 @@
 
 #include "base/assert.h"
 #include "disk_internal.h"
+#include "os/file.h"
 
 /* Stands for LMDB's free list, which is database 0 and has no checksums. */
 #define FREE_LIST        DISK_TABLES_COUNT
@@ -161,20 +162,6 @@ static _Noreturn void child(const char *state_path, int report_fd)
     _exit(written == (ssize_t)sizeof(error) ? 0 : 1);
 }
 
-static size_t read_all(int fd, void *ret_data, size_t size_bytes)
-{
-    size_t done_bytes = 0;
-    while (done_bytes < size_bytes) {
-        ssize_t got = read(fd, (char *)ret_data + done_bytes, size_bytes - done_bytes);
-        if (got < 0 && errno == EINTR)
-            continue;
-        if (got <= 0)
-            break;
-        done_bytes += (size_t)got;
-    }
-    return done_bytes;
-}
-
 int state_verify(const char *state_path, struct error *error)
 {
     int fds[2];
@@ -191,7 +178,7 @@ int state_verify(const char *state_path, struct error *error)
         child(state_path, fds[1]);
     (void)close(fds[1]);
     struct error report = ERROR_INIT;
-    bool reported = read_all(fds[0], &report, sizeof(report)) == sizeof(report);
+    bool reported = (size_t)fd_read_full(fds[0], &report, sizeof(report)) == sizeof(report);
     (void)close(fds[0]);
     int status = 0;
     while (waitpid(pid, &status, 0) < 0 && errno == EINTR)

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "os/file.h"
 
 void files_close(int fd)
 {
@@ -35,37 +36,6 @@ int files_open_beneath(int dir_fd, const char *path, int flags, mode_t mode)
     return (int)fd;
 }
 
-int files_write_all(int fd, const void *data, size_t size_bytes)
-{
-    const char *from = data;
-    while (size_bytes > 0) {
-        ssize_t done = write(fd, from, size_bytes);
-        if (done < 0 && errno == EINTR)
-            continue;
-        if (done < 0)
-            return -1;
-        from += done;
-        size_bytes -= (size_t)done;
-    }
-    return 0;
-}
-
-ssize_t files_read_full(int fd, void *data, size_t size_bytes)
-{
-    size_t have_bytes = 0;
-    while (have_bytes < size_bytes) {
-        ssize_t done = read(fd, (char *)data + have_bytes, size_bytes - have_bytes);
-        if (done < 0 && errno == EINTR)
-            continue;
-        if (done < 0)
-            return -1;
-        if (done == 0)
-            break;
-        have_bytes += (size_t)done;
-    }
-    return (ssize_t)have_bytes;
-}
-
 static int read_open_file(int fd, const char *path, size_t size_bytes_max, struct buf *contents,
                           struct error *error)
 {
@@ -78,7 +48,7 @@ static int read_open_file(int fd, const char *path, size_t size_bytes_max, struc
         return error_set(error, ERROR_LIMIT, "%s is larger than %zu bytes", path, size_bytes_max);
     size_t size_bytes = (size_t)status.st_size;
     char *data = mem_alloc(size_bytes + 1, 1);
-    ssize_t done = files_read_full(fd, data, size_bytes);
+    ssize_t done = fd_read_full(fd, data, size_bytes);
     if (done >= 0)
         buf_append(contents, data, (size_t)done);
     mem_free(data);
@@ -105,7 +75,7 @@ int files_create(int dir_fd, const char *name, const void *data, size_t size_byt
     int fd = files_open_beneath(dir_fd, name, O_WRONLY | O_CREAT | O_EXCL, 0600);
     if (fd < 0)
         return error_set_errno(error, errno, "create %s", name);
-    int result = files_write_all(fd, data, size_bytes);
+    int result = fd_write_all(fd, data, size_bytes);
     if (result == 0)
         result = fsync(fd);
     int errnum = errno;

@@ -15,10 +15,6 @@
  * anywhere gives ELOOP. */
 int files_open_beneath(int dir_fd, const char *path, int flags, mode_t mode);
 
-/* Writes all the data, retrying after short writes and EINTR. */
-int files_write_all(int fd, const void *data, size_t size_bytes);
-/* Reads until the buffer is full or EOF. Returns the number of bytes read, or -1. */
-ssize_t files_read_full(int fd, void *data, size_t size_bytes);
 /* Reads a whole regular file below `dir_fd`. Fails with ERROR_LIMIT above `size_bytes_max`. */
 int files_read(int dir_fd, const char *path, size_t size_bytes_max, struct buf *contents,
                struct error *error);

@@ -26,6 +26,6 @@ network_lib = static_library('network', files(
   ),
   c_args: gnu_source,
   include_directories: network_inc,
-  dependencies: [base_dep, nl_dep, dependency('threads')])
+  dependencies: [base_dep, os_dep, nl_dep, dependency('threads')])
 network_dep = declare_dependency(link_with: network_lib, include_directories: network_inc,
   dependencies: [base_dep, nl_dep, dependency('threads')])

@@ -8,17 +8,12 @@
 #include <netlink/route/link.h>
 
 #include "base/assert.h"
+#include "os/file.h"
 #include "podnet_internal.h"
 
 static int write_setting(const char *path, const char *value, struct error *error)
 {
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
-    if (fd < 0)
-        return error_set_errno(error, errno, "%s", path);
-    ssize_t written = write(fd, value, strlen(value));
-    int errnum = errno;
-    close(fd);
-    return written < 0 ? error_set_errno(error, errnum, "%s", path) : 0;
+    return file_write_setting(path, value) < 0 ? error_set_errno(error, errno, "%s", path) : 0;
 }
 
 int podnet_sysctl(const char *family, const char *interface, const char *name, const char *value,

@@ -8,6 +8,7 @@
 #include "base/buf.h"
 #include "base/memory.h"
 #include "model/encoding/yaml_reader.h"
+#include "os/file.h"
 
 #define FILE_BYTES_MAX ((size_t)1 << 20)
 
@@ -20,23 +21,6 @@ struct config {
 };
 
 /* ---- Reading the files */
-
-/* A missing file is not an error, and leaves the buffer empty. */
-static int read_file(const char *path, struct buf *text, struct error *error)
-{
-    char piece[4096];
-    size_t size_bytes = 0;
-    FILE *file = fopen(path, "re");
-    if (file == NULL)
-        return errno == ENOENT ? 0 : error_set_errno(error, errno, "%s", path);
-    while ((size_bytes = fread(piece, 1, sizeof(piece), file)) > 0)
-        buf_append(text, piece, size_bytes);
-    int result = ferror(file) != 0 ? error_set_errno(error, errno, "%s", path) : 0;
-    (void)fclose(file);
-    if (result == 0 && text->overflowed)
-        result = error_set(error, ERROR_LIMIT, "%s is larger than %zu bytes", path, FILE_BYTES_MAX);
-    return result;
-}
 
 /* The allowed keys. Unknown keys are rejected, because a typo would otherwise show up as "access
  * denied". */
@@ -101,7 +85,7 @@ static int read_yaml(const char *path, json_t **ret_root, struct error *error)
     struct model_documents documents;
     const struct model_limits limits = MODEL_LIMITS_DEFAULT;
     buf_init(&text, FILE_BYTES_MAX);
-    int result = path == NULL ? 0 : read_file(path, &text, error);
+    int result = path == NULL ? 0 : file_read_optional(path, FILE_BYTES_MAX, &text, error);
     if (result == 0 && text.size_bytes > 0) {
         result = model_documents_parse(text.data, text.size_bytes, &limits, &documents, error);
         if (result == 0 && documents.count > 0) {
@@ -124,7 +108,7 @@ static int read_docker(const char *path, json_t **ret_root, struct error *error)
 {
     struct buf text;
     buf_init(&text, FILE_BYTES_MAX);
-    int result = path == NULL ? 0 : read_file(path, &text, error);
+    int result = path == NULL ? 0 : file_read_optional(path, FILE_BYTES_MAX, &text, error);
     if (result == 0 && text.size_bytes > 0) {
         *ret_root = json_loadb(buf_text(&text), text.size_bytes, 0, NULL);
         if (*ret_root == NULL)

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "connection_internal.h"
 #include "net_internal.h"
+#include "os/clock.h"
 #include "seal/random.h"
 #include "sockaddr.h"
 
@@ -161,14 +162,6 @@ void connection_tune_socket(struct connection *connection)
         (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
 }
 
-static uint64_t wall_s(void)
-{
-    struct timespec now;
-    int failed = clock_gettime(CLOCK_REALTIME, &now);
-    ASSERT(failed == 0);
-    return (uint64_t)now.tv_sec;
-}
-
 void connection_begin_handshake(struct connection *connection)
 {
     struct net *net = connection->net;
@@ -179,7 +172,8 @@ void connection_begin_handshake(struct connection *connection)
                                            .expected_id = connection->expected_id,
                                            .is_client = net->is_client,
                                            .key_id = connection->key_id,
-                                           .now_wall_s = wall_s()};
+                                           .now_wall_s =
+                                               (uint64_t)clock_read(CLOCK_REALTIME).tv_sec};
     connection->state = CONNECTION_HANDSHAKE;
     connection->handshake = MEM_NEW(struct seal_handshake);
     (void)uv_timer_start(&connection->timer, on_setup_timeout, net->config.handshake_timeout_ms, 0);

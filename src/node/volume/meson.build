@@ -9,5 +9,5 @@ volume_lib = static_library('volume', files(
     'trash.c',
     'volume.c',
   ),
-  include_directories: volume_inc, dependencies: [base_dep, dirtree_dep, jansson_dep], c_args: gnu_source)
+  include_directories: volume_inc, dependencies: [base_dep, os_dep, dirtree_dep, jansson_dep], c_args: gnu_source)
 volume_dep = declare_dependency(link_with: volume_lib, include_directories: volume_inc, dependencies: [base_dep, dirtree_dep])

@@ -11,16 +11,11 @@
 #include <unistd.h>
 
 #include "dirtree/dirtree.h"
+#include "os/file.h"
 #include "volume_internal.h"
 
 /* Marks the creation records as incomplete. No volume can have this name. */
 #define INCOMPLETE ".incomplete"
-
-static void close_fd(int fd)
-{
-    if (fd >= 0)
-        (void)close(fd);
-}
 
 static int open_directory(int dir_fd, const char *name, bool create)
 {
@@ -34,7 +29,7 @@ int volume_open_below(const char *data_dir, const char *name, bool create, struc
     int data_fd = open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int fd = data_fd < 0 ? -1 : open_directory(data_fd, name, create);
     int errnum = errno;
-    close_fd(data_fd);
+    fd_close(data_fd);
     return fd >= 0 ? fd : error_set_errno(error, errnum, "%s/%s", data_dir, name);
 }
 
@@ -53,7 +48,7 @@ static int write_about(int volume_fd, struct bytes about)
     bool written = fd >= 0 &&
                    write(fd, about.data, about.size_bytes) == (ssize_t)about.size_bytes &&
                    fsync(fd) == 0;
-    close_fd(fd);
+    fd_close(fd);
     return written && renameat(volume_fd, ABOUT ".new", volume_fd, ABOUT) == 0 ? fsync(volume_fd)
                                                                                : -1;
 }
@@ -70,8 +65,8 @@ int volume_set_about(const char *data_dir, const char *name, struct bytes about,
     int result = fd < 0 || write_about(fd, about) < 0
                      ? error_set_errno(error, errno, "cannot write the manifest of volume %s", name)
                      : 0;
-    close_fd(fd);
-    close_fd(volumes_fd);
+    fd_close(fd);
+    fd_close(volumes_fd);
     return result;
 }
 
@@ -82,7 +77,7 @@ bool volume_records_exist(const char *data_dir, bool create)
     if (fd >= 0 && create)
         (void)unlinkat(fd, INCOMPLETE, 0);
     bool exist = fd >= 0 && faccessat(fd, INCOMPLETE, F_OK, 0) < 0;
-    close_fd(fd);
+    fd_close(fd);
     return exist;
 }
 
@@ -98,7 +93,7 @@ bool volume_was_created(const char *data_dir, const char *name)
     struct stat status;
     int fd = volume_open_below(data_dir, CREATED_DIR, false, &ignored);
     bool created = fd >= 0 && fstatat(fd, name, &status, AT_SYMLINK_NOFOLLOW) == 0;
-    close_fd(fd);
+    fd_close(fd);
     return created;
 }
 
@@ -109,8 +104,8 @@ int volume_note_created(const char *data_dir, const char *name, struct error *er
         return -1;
     int fd = openat(created_fd, name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     int result = fd >= 0 && fsync(created_fd) == 0 ? 0 : error_set_errno(error, errno, CREATED_DIR);
-    close_fd(fd);
-    close_fd(created_fd);
+    fd_close(fd);
+    fd_close(created_fd);
     return result;
 }
 
@@ -132,7 +127,7 @@ static int create(int volumes_fd, const char *name, struct bytes about, bool cre
     else if (fd < 0 || (!exists && create_data(fd) < 0) || write_about(fd, about) < 0 ||
              fsync(fd) < 0 || fsync(volumes_fd) < 0)
         result = error_set_errno(error, errno, "volume %s", name);
-    close_fd(fd);
+    fd_close(fd);
     return result;
 }
 
@@ -143,7 +138,7 @@ int volume_create(const char *data_dir, const char *name, struct bytes about, st
     int fd = volume_open_below(data_dir, VOLUMES, true, error);
     bool created = volume_was_created(data_dir, name);
     int result = fd < 0 ? -1 : create(fd, name, about, created, error);
-    close_fd(fd);
+    fd_close(fd);
     return result < 0 || created ? result : volume_note_created(data_dir, name, error);
 }
 
@@ -171,8 +166,8 @@ static struct bytes read_about(int volumes_fd, const char *name,
     ssize_t size_bytes = fd < 0 ? 0 : read(fd, data, VOLUME_ABOUT_BYTES_MAX);
     if (size_bytes > 0)
         about.size_bytes = (size_t)size_bytes;
-    close_fd(fd);
-    close_fd(volume_fd);
+    fd_close(fd);
+    fd_close(volume_fd);
     return about;
 }
 
@@ -182,7 +177,7 @@ struct bytes volume_about(const char *data_dir, const char *name,
     struct error missing = ERROR_INIT;
     int fd = volume_is_name(name) ? volume_open_below(data_dir, VOLUMES, false, &missing) : -1;
     struct bytes about = fd >= 0 ? read_about(fd, name, data) : (struct bytes){.data = data};
-    close_fd(fd);
+    fd_close(fd);
     return about;
 }
 
@@ -192,7 +187,7 @@ static DIR *list(int fd, struct error *error)
     DIR *dir = fdopendir(fd);
     if (dir == NULL) {
         (void)error_set_errno(error, errno, VOLUMES);
-        close_fd(fd);
+        fd_close(fd);
     }
     return dir;
 }
@@ -234,9 +229,9 @@ int volume_receive(const char *data_dir, const char *name, struct buf *path, str
     if (staging_fd >= 0)
         buf_printf(path, "%s/" VOLUMES "/" INCOMING "/%s/" DATA, data_dir, name);
     int result = staging_fd < 0 ? -1 : 0;
-    close_fd(staging_fd);
-    close_fd(incoming_fd);
-    close_fd(fd);
+    fd_close(staging_fd);
+    fd_close(incoming_fd);
+    fd_close(fd);
     return result;
 }
 
@@ -254,7 +249,7 @@ static int accept(int volumes_fd, const char *name, struct bytes about)
                      ? 0
                      : -1;
     int errnum = errno;
-    close_fd(volume_fd);
+    fd_close(volume_fd);
     errno = errnum;
     return result;
 }
@@ -267,7 +262,7 @@ int volume_accept(const char *data_dir, const char *name, struct bytes about, st
     int result = fd < 0 ? -1 : accept(fd, name, about);
     if (fd >= 0 && result < 0)
         (void)error_set_errno(error, errno, "volume %s", name);
-    close_fd(fd);
+    fd_close(fd);
     return result < 0 ? -1 : volume_note_created(data_dir, name, error);
 }
 
@@ -277,7 +272,7 @@ void volume_forget_received(const char *data_dir)
     int fd = volume_open_below(data_dir, VOLUMES, false, &missing);
     if (fd >= 0)
         (void)dirtree_remove(fd, INCOMING); /* Leftovers are removed the next time. */
-    close_fd(fd);
+    fd_close(fd);
 }
 
 /* ---- The trash */
@@ -322,6 +317,6 @@ struct dirtree_size volume_measure(const char *data_dir, const char *name, uint6
     int fd = volume_is_name(name) ? volume_open_below(data_dir, path, false, &missing) : -1;
     if (fd >= 0)
         dirtree_measure(fd, DATA, time_ms_max, &size);
-    close_fd(fd);
+    fd_close(fd);
     return size;
 }

@@ -1,6 +1,7 @@
 #include "image_fixture.h"
 #include "base/architecture.h"
 #include "dirtree/dirtree.h"
+#include "os/file.h"
 
 #include <archive.h>
 #include <archive_entry.h>
@@ -187,7 +188,7 @@ static void write_file(const char *path, const struct buf *data)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     ck_assert_int_ge(fd, 0);
-    ck_assert_int_eq(files_write_all(fd, data->data, data->size_bytes), 0);
+    ck_assert_int_eq(fd_write_all(fd, data->data, data->size_bytes), 0);
     (void)close(fd);
 }
 
@@ -360,7 +361,7 @@ int load_bytes(struct image_store *store, const struct buf *data,
 {
     int fd = memfd_create("archive", MFD_CLOEXEC);
     ck_assert_int_ge(fd, 0);
-    ck_assert_int_eq(files_write_all(fd, data->data, data->size_bytes), 0);
+    ck_assert_int_eq(fd_write_all(fd, data->data, data->size_bytes), 0);
     ck_assert_int_eq((int)lseek(fd, 0, SEEK_SET), 0);
     int result = image_store_load_fd(store, fd, options, ret_result, &fixture_error);
     (void)close(fd);
@@ -416,7 +417,7 @@ char *read_text(const char *path)
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     ck_assert_msg(fd >= 0, "cannot open %s", path);
     char *text = calloc(1, room_bytes);
-    ck_assert_int_ge((int)files_read_full(fd, text, room_bytes - 1), 0);
+    ck_assert_int_ge((int)fd_read_full(fd, text, room_bytes - 1), 0);
     (void)close(fd);
     return text;
 }

@@ -5,6 +5,7 @@
 
 #include "format/decompress.h"
 #include "image_fixture.h"
+#include "os/file.h"
 
 static const struct stream_limits roomy = {
     .input_bytes_max = UINT64_MAX, .output_bytes_max = UINT64_MAX, .ratio_max = UINT32_MAX};
@@ -12,7 +13,7 @@ static const struct stream_limits roomy = {
 static int descriptor_of(const struct buf *data)
 {
     int fd = memfd_create("stream", MFD_CLOEXEC);
-    ck_assert_int_eq(files_write_all(fd, data->data, data->size_bytes), 0);
+    ck_assert_int_eq(fd_write_all(fd, data->data, data->size_bytes), 0);
     ck_assert_int_eq((int)lseek(fd, 0, SEEK_SET), 0);
     return fd;
 }

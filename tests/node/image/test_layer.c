@@ -10,6 +10,7 @@
 
 #include "image_fixture.h"
 #include "layer/layer.h"
+#include "os/file.h"
 
 static struct layer_info info;
 static struct image_strings warnings;
@@ -30,7 +31,7 @@ static int unpack(struct buf tar)
 {
     uint64_t bytes_left = limits.unpacked_bytes_max;
     int fd = memfd_create("layer", MFD_CLOEXEC);
-    ck_assert_int_eq(files_write_all(fd, tar.data, tar.size_bytes), 0);
+    ck_assert_int_eq(fd_write_all(fd, tar.data, tar.size_bytes), 0);
     ck_assert_int_eq((int)lseek(fd, 0, SEEK_SET), 0);
     (void)mkdir(fixture_path("fs"), 0755);
     int dir_fd = open(fixture_path("fs"), O_RDONLY | O_DIRECTORY | O_CLOEXEC);

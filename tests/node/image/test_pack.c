@@ -9,6 +9,7 @@
 #include "image/pack.h"
 #include "image_fixture.h"
 #include "layer/layer.h"
+#include "os/file.h"
 
 /* A tar header's name field holds 100 bytes. */
 #define TEN       "0123456789"
@@ -18,7 +19,7 @@ static void make_file(const char *name, const char *text, mode_t mode)
 {
     int fd = open(fixture_path("upper/%s", name), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
     ck_assert_int_ge(fd, 0);
-    ck_assert_int_eq(files_write_all(fd, text, strlen(text)), 0);
+    ck_assert_int_eq(fd_write_all(fd, text, strlen(text)), 0);
     ck_assert_int_eq(fchmod(fd, mode), 0);
     (void)close(fd);
 }
@@ -146,7 +147,7 @@ START_TEST(non_archives_are_rejected)
 {
     int fd = memfd_create("text", MFD_CLOEXEC);
     ck_assert(!image_is_archive(fd));
-    ck_assert_int_eq(files_write_all(fd, "#!/bin/sh\necho\n", 15), 0);
+    ck_assert_int_eq(fd_write_all(fd, "#!/bin/sh\necho\n", 15), 0);
     ck_assert(!image_is_archive(fd));
     (void)close(fd);
 }

@@ -16,6 +16,7 @@
 #include "base/memory.h"
 #include "common/fs.h"
 #include "network/podnet.h"
+#include "os/file.h"
 #include "remove_dir.h"
 #include "runtime/shim.h"
 
@@ -49,7 +50,8 @@ static void make_image(struct rig *rig)
     }
     snprintf(path, sizeof(path), "%s/tmp", rig->image_dir);
     chmod(path, 01777);
-    ck_assert_msg(fs_read_all(BUSYBOX, 16 << 20, &busybox, &error) == 0, "needs busybox-static");
+    ck_assert_msg(file_read(AT_FDCWD, BUSYBOX, O_NONBLOCK, 16 << 20, &busybox, &error) == 0,
+                  "needs busybox-static");
     snprintf(path, sizeof(path), "%s/bin/busybox", rig->image_dir);
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0755);
     ck_assert_int_eq(write(fd, busybox.data, busybox.size_bytes), (ssize_t)busybox.size_bytes);
@@ -282,7 +284,8 @@ static void check_no_mounts(struct rig *rig)
 {
     struct buf mounts = BUF_INIT;
     struct error error;
-    ck_assert_int_eq(fs_read_all("/proc/self/mountinfo", 16 << 20, &mounts, &error), 0);
+    ck_assert_int_eq(
+        file_read(AT_FDCWD, "/proc/self/mountinfo", O_NONBLOCK, 16 << 20, &mounts, &error), 0);
     ck_assert_msg(strstr(buf_text(&mounts), rig->dir) == NULL, "a mount is left");
     buf_fini(&mounts);
 }
@@ -294,7 +297,7 @@ static void check_shim_log(struct rig *rig)
     struct error error;
     snprintf(path, sizeof(path), "%s/keeper/keeper.log", rig->run_dir);
     /* If no pod was started, there was no shim. */
-    if (fs_read_all(path, 1 << 20, &text, &error) < 0)
+    if (file_read(AT_FDCWD, path, O_NONBLOCK, 1 << 20, &text, &error) < 0)
         ck_assert_int_eq(error.errnum, ENOENT);
     ck_assert_msg(text.size_bytes == 0, "the shim logged: %s", buf_text(&text));
     buf_fini(&text);
@@ -524,7 +527,7 @@ pid_t rig_shim_pid(struct rig *rig)
                  rig->cgroup_parent);
     if (access(path, F_OK) < 0)
         snprintf(path, sizeof(path), "/sys/fs/cgroup/%s/keeper/cgroup.procs", rig->cgroup_parent);
-    ck_assert_int_gt(fs_read_text(path, line, sizeof(line)), 0);
+    ck_assert_int_gt(file_read_string(AT_FDCWD, path, line, sizeof(line)), 0);
     return (pid_t)strtol(line, NULL, 10);
 }
 

@@ -13,6 +13,7 @@
 
 #include "cgroup/device_filter.h"
 #include "common/fs.h"
+#include "os/file.h"
 
 static char group[256], below[300], cgroup_path[64];
 
@@ -44,7 +45,8 @@ static int open_in(const char *directory, unsigned major, unsigned minor)
     snprintf(path, sizeof(path), "%s/%u.%u", cgroup_path, major, minor);
     pid_t child = fork();
     if (child == 0) {
-        if (fs_put_text(procs, "0") < 0 || mknod(path, S_IFCHR | 0666, makedev(major, minor)) < 0)
+        if (file_write_setting(procs, "0") < 0 ||
+            mknod(path, S_IFCHR | 0666, makedev(major, minor)) < 0)
             _exit(255);
         _exit(open(path, O_RDONLY | O_CLOEXEC) < 0 ? errno : 0);
     }

@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "common/fs.h"
 #include "network/podnet.h"
+#include "os/file.h"
 #include "rig.h"
 
 static struct rig rig;
@@ -164,7 +165,7 @@ START_TEST(host_network_pods_get_the_host_hosts_file)
 {
     struct rig_spec spec;
     char hosts[65536];
-    ck_assert_int_gt(fs_read_text("/etc/hosts", hosts, sizeof(hosts) - 32), 0);
+    ck_assert_int_gt(file_read_string(AT_FDCWD, "/etc/hosts", hosts, sizeof(hosts) - 32), 0);
     strcat(hosts, "10.9.8.7\tneighbor\n"); /* NOLINT: room was left for it */
     rig_script(&rig, &spec, 1, "cat /etc/hosts");
     spec.pod.host_network = true;

@@ -8,6 +8,7 @@
 
 #include "base/memory.h"
 #include "common/fs.h"
+#include "os/file.h"
 #include "rig.h"
 
 static struct rig rig;
@@ -158,7 +159,7 @@ static void check_secret(const char *text)
     char read[64];
     ck_assert_msg(strstr(text, "the secret") == NULL, "%s", text);
     snprintf(path, sizeof(path), "%s/word", secret_dir);
-    ck_assert_int_gt(fs_read_text(path, read, sizeof(read)), 0);
+    ck_assert_int_gt(file_read_string(AT_FDCWD, path, read, sizeof(read)), 0);
     ck_assert_str_eq(read, "the secret\n");
     snprintf(path, sizeof(path), "%s/new", secret_dir);
     ck_assert_int_lt(access(path, F_OK), 0);
@@ -286,7 +287,8 @@ static void copy_into_image(const char *from, const char *name)
     char path[512];
     struct buf program = BUF_INIT;
     struct error error;
-    ck_assert_msg(fs_read_all(from, 16 << 20, &program, &error) == 0, "%s", error.message);
+    ck_assert_msg(file_read(AT_FDCWD, from, O_NONBLOCK, 16 << 20, &program, &error) == 0, "%s",
+                  error.message);
     snprintf(path, sizeof(path), "%s/%s", rig.image_dir, name);
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0755);
     ck_assert_int_eq(write(fd, program.data, program.size_bytes), (ssize_t)program.size_bytes);

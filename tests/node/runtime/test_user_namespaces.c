@@ -7,6 +7,7 @@
 
 #include "base/memory.h"
 #include "common/fs.h"
+#include "os/file.h"
 #include "policy/id_ranges.h"
 #include "rig.h"
 
@@ -141,7 +142,7 @@ static void check_ids_on_node(pid_t pid, uint32_t base)
     char path[64], text[4096], expected[64];
     snprintf(path, sizeof(path), "/proc/%d/status", (int)pid);
     snprintf(expected, sizeof(expected), "Uid:\t%u\t%u\t%u\t%u\n", base, base, base, base);
-    ck_assert_int_gt(fs_read_text(path, text, sizeof(text)), 0);
+    ck_assert_int_gt(file_read_string(AT_FDCWD, path, text, sizeof(text)), 0);
     ck_assert_msg(strstr(text, expected) != NULL, "not %s but %s", expected, text);
 }
 

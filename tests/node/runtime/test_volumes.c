@@ -9,6 +9,7 @@
 
 #include "base/memory.h"
 #include "common/fs.h"
+#include "os/file.h"
 #include "rig.h"
 
 static struct rig rig;
@@ -211,7 +212,8 @@ static unsigned count_mounts(const char *text)
     struct buf mounts = BUF_INIT;
     struct error error;
     unsigned count = 0;
-    ck_assert_int_eq(fs_read_all("/proc/self/mountinfo", 16 << 20, &mounts, &error), 0);
+    ck_assert_int_eq(
+        file_read(AT_FDCWD, "/proc/self/mountinfo", O_NONBLOCK, 16 << 20, &mounts, &error), 0);
     for (const char *at = buf_text(&mounts); (at = strstr(at, text)) != NULL; at++)
         count++;
     buf_fini(&mounts);

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "files.h"
+#include "os/file.h"
 
 #define INPUT_BYTES  ((size_t)128 << 10)
 #define OUTPUT_BYTES ((size_t)256 << 10)
@@ -71,7 +72,7 @@ static int sniff(struct stream *stream)
         {"BZh", 3, STREAM_PLAIN, "bzip2"},
         {"\x04\x22\x4d\x18", 4, STREAM_PLAIN, "lz4"},
     };
-    ssize_t size = files_read_full(stream->fd, stream->input, MAGIC_BYTES);
+    ssize_t size = fd_read_full(stream->fd, stream->input, MAGIC_BYTES);
     if (size < 0)
         return error_set_errno(&stream->failure, errno, "read");
     stream->input_end = (size_t)size;

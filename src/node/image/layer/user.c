@@ -57,8 +57,8 @@ static bool parse_id(const char *text, uint32_t *ret_id)
 }
 
 /* Treats a missing file as empty, since images built from scratch have neither file. */
-static int read_file(const struct image *image, const char *path, struct buf *contents,
-                     struct error *error)
+static int read_from_image(const struct image *image, const char *path, struct buf *contents,
+                           struct error *error)
 {
     if (rootfs_read(image, path, FILE_BYTES_MAX, contents, error) == 0)
         return 0;
@@ -72,7 +72,7 @@ static int find_user(const struct image *image, const char *text, struct image_u
     struct fields fields;
     uint32_t wanted = 0;
     bool is_number = parse_id(text, &wanted);
-    if (read_file(image, "/etc/passwd", &contents, error) < 0) {
+    if (read_from_image(image, "/etc/passwd", &contents, error) < 0) {
         buf_fini(&contents);
         return -1;
     }
@@ -156,7 +156,7 @@ static int resolve_groups(const struct image *image, const char *group, struct i
                           struct error *error)
 {
     struct buf contents = BUF_INIT;
-    int result = read_file(image, "/etc/group", &contents, error);
+    int result = read_from_image(image, "/etc/group", &contents, error);
     if (result == 0 && group != NULL)
         result = find_group((char *)contents.data, group, &user->gid, error);
     else if (result == 0 && user->name != NULL)

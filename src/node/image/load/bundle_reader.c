@@ -13,6 +13,7 @@
 #include "format/decompress.h"
 #include "format/tar_reader.h"
 #include "image/digest.h"
+#include "os/file.h"
 #include "string_list.h"
 
 #define COPY_BYTES ((size_t)128 << 10)
@@ -50,7 +51,7 @@ static int copy_add(struct bundle *bundle, struct copy *copy, const void *data, 
     if (bundle->bytes > bundle->bytes_max)
         return error_set(error, ERROR_LIMIT, "the contents exceed %llu bytes",
                          (unsigned long long)bundle->bytes_max);
-    if (files_write_all(copy->fd, data, size_bytes) < 0)
+    if (fd_write_all(copy->fd, data, size_bytes) < 0)
         return error_set_errno(error, errno, "cannot write a temporary file");
     digest_add(copy->digest, data, size_bytes);
     copy->size_bytes += size_bytes;
@@ -200,7 +201,7 @@ static int copy_file(struct bundle *bundle, int fd, const char *name, struct err
     int result = copy_begin(bundle, &copy, error);
     ssize_t size = 1;
     while (result == 0 && size > 0) {
-        size = files_read_full(fd, data, COPY_BYTES);
+        size = fd_read_full(fd, data, COPY_BYTES);
         if (size < 0)
             result = error_set_errno(error, errno, "read %s", name);
         else

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
+#include "os/file.h"
 #include "store/store_internal.h"
 #include "string_list.h"
 
@@ -144,7 +145,7 @@ int image_load_write(struct image_load *load, const void *data, size_t size_byte
     if (size_bytes > max_bytes - load->size_bytes)
         return error_set(error, ERROR_LIMIT, "image archive: it is larger than %llu bytes",
                          (unsigned long long)max_bytes);
-    if (files_write_all(load->fd, data, size_bytes) < 0)
+    if (fd_write_all(load->fd, data, size_bytes) < 0)
         return error_set_errno(error, errno, "image archive: cannot write to %s/tmp",
                                load->store->root_path);
     load->size_bytes += size_bytes;

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "files.h"
 #include "image/digest.h"
+#include "os/file.h"
 
 #define PIECE_BYTES ((size_t)256 << 10)
 /* zstd's default: over 200 MB/s on one core, and a third smaller than gzip -1. */
@@ -30,7 +31,7 @@ static int compress(struct compressor *compressor, const void *data, size_t size
         left = ZSTD_compressStream2(compressor->zstd, &output, &input, directive);
         ASSERT(!ZSTD_isError(left)); /* Fails only if memory is exhausted. */
         digest_add(compressor->packed, compressor->output, output.pos);
-        if (files_write_all(compressor->fd, compressor->output, output.pos) < 0)
+        if (fd_write_all(compressor->fd, compressor->output, output.pos) < 0)
             return -1;
         compressor->size_bytes += output.pos;
     }

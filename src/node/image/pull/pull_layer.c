@@ -14,6 +14,7 @@
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "image/digest.h"
+#include "os/file.h"
 #include "pull.h"
 #include "store/unpacked.h"
 
@@ -97,7 +98,7 @@ static int feed_unpacker(struct fetch *fetch, const void *data, size_t size_byte
 static int on_bytes(void *context, const void *data, size_t size_bytes, struct error *error)
 {
     struct fetch *fetch = context;
-    if (files_write_all(fetch->part_fd, data, size_bytes) < 0)
+    if (fd_write_all(fetch->part_fd, data, size_bytes) < 0)
         return error_set_errno(error, errno, "cannot write to the image store");
     digest_add(fetch->digest, data, size_bytes);
     if (feed_unpacker(fetch, data, size_bytes, error) < 0)
@@ -112,7 +113,7 @@ static int read_part(struct fetch *fetch, struct error *error)
     uint8_t *data = mem_alloc(READ_BYTES, 1);
     ssize_t size = 0;
     int result = 0;
-    while (result == 0 && (size = files_read_full(fetch->part_fd, data, READ_BYTES)) > 0) {
+    while (result == 0 && (size = fd_read_full(fetch->part_fd, data, READ_BYTES)) > 0) {
         digest_add(fetch->digest, data, (size_t)size);
         fetch->have_bytes += (uint64_t)size;
         atomic_fetch_add(&fetch->pull->progress->done_bytes, (uint64_t)size);

@@ -10,6 +10,7 @@
 #include "common/fs.h"
 #include "groups_internal.h"
 #include "kill.h"
+#include "os/file.h"
 
 const char *groups_any_mount(const struct groups *groups)
 {
@@ -145,7 +146,8 @@ uint64_t groups_oom_kills(const struct groups *groups, const char *pod_id, const
         return 0;
     size_t used = strlen(path);
     snprintf(path + used, sizeof(path) - used, v2 ? "/memory.events" : "/memory.oom_control");
-    return fs_read_text(path, text, sizeof(text)) > 0 ? counter_of(text, "oom_kill") : 0;
+    return file_read_string(AT_FDCWD, path, text, sizeof(text)) > 0 ? counter_of(text, "oom_kill")
+                                                                    : 0;
 }
 
 struct pod_walk {

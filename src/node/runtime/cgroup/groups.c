@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "common/fs.h"
 #include "groups_internal.h"
+#include "os/file.h"
 
 int groups_library_error(struct error *error, int code, const char *name)
 {
@@ -99,17 +100,18 @@ static int fill_cpuset(const char *mount, const char *name, struct error *error)
         snprintf(directory, sizeof(directory), "%s/%.*s", mount, (int)(at - name), name);
         for (size_t i = 0; i < 2; i++) {
             snprintf(path, sizeof(path), "%s/%s", directory, names[i]);
-            if (fs_read_text(path, text, sizeof(text)) > 0 && text[0] != '\n')
+            if (file_read_string(AT_FDCWD, path, text, sizeof(text)) > 0 && text[0] != '\n')
                 continue;
             char from[GROUPS_NAME_BYTES_MAX + 600];
             snprintf(from, sizeof(from), "%s/%s", above, names[i]);
-            if (fs_read_text(from, text, sizeof(text)) <= 0 || fs_put_text(path, text) < 0)
+            if (file_read_string(AT_FDCWD, from, text, sizeof(text)) <= 0 ||
+                file_write_setting(path, text) < 0)
                 return error_set_errno(error, errno, "%s", path);
         }
         snprintf(above, sizeof(above), "%s", directory);
     }
     snprintf(path, sizeof(path), "%s/cgroup.clone_children", directory);
-    if (fs_put_text(path, "1") < 0)
+    if (file_write_setting(path, "1") < 0)
         return error_set_errno(error, errno, "%s", path);
     return 0;
 }
@@ -121,7 +123,7 @@ static int enable_below(const char *directory, const char *controller, struct er
     char text[4096];
     char word[72];
     snprintf(path, sizeof(path), "%s/cgroup.subtree_control", directory);
-    if (fs_read_text(path, text + 1, sizeof(text) - 2) < 0)
+    if (file_read_string(AT_FDCWD, path, text + 1, sizeof(text) - 2) < 0)
         return error_set_errno(error, errno, "%s", path);
     text[0] = ' ';
     text[strcspn(text, "\n")] = 0;
@@ -130,7 +132,7 @@ static int enable_below(const char *directory, const char *controller, struct er
     if (strstr(text, word) != NULL)
         return 0;
     snprintf(word, sizeof(word), "+%s", controller);
-    if (fs_put_text(path, word) == 0)
+    if (file_write_setting(path, word) == 0)
         return 0;
     error_set_errno(error, errno, "cannot enable the %s controller in %s", controller, directory);
     if (error->errnum == EBUSY)
@@ -224,7 +226,7 @@ static int limit_pods(const struct groups *groups, const char *controller, const
         snprintf(text, sizeof(text), "%llu", (unsigned long long)value);
         /* v1 returns EBUSY if usage already exceeds the limit. That must not prevent pods from
          * running. */
-        if (fs_put_text(path, text) < 0 && errno != EBUSY)
+        if (file_write_setting(path, text) < 0 && errno != EBUSY)
             return error_set_errno(error, errno, "cannot set the limit for all pods in %s", path);
     }
     return 0;

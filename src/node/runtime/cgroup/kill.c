@@ -11,6 +11,7 @@
 #include <sys/types.h>
 
 #include "common/fs.h"
+#include "os/file.h"
 
 #define PROCS_MAX 65536
 
@@ -33,7 +34,7 @@ static bool still_member(pid_t pid, const char *name)
     char path[64];
     char text[8192];
     snprintf(path, sizeof(path), "/proc/%d/cgroup", (int)pid);
-    return fs_read_text(path, text, sizeof(text)) > 0 && strstr(text, name) != NULL;
+    return file_read_string(AT_FDCWD, path, text, sizeof(text)) > 0 && strstr(text, name) != NULL;
 }
 
 static void signal_member(pid_t pid, const char *name, int signal)
@@ -97,6 +98,6 @@ void groups_kill(const char *path, const char *name)
     char file[GROUPS_PATH_BYTES];
     snprintf(file, sizeof(file), "%s/cgroup.kill", path);
     /* Fall back for cgroup v1 and for kernels before 5.14. */
-    if (fs_put_text(file, "1") < 0)
+    if (file_write_setting(file, "1") < 0)
         (void)groups_signal(path, name, SIGKILL);
 }

@@ -5,26 +5,15 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "os/file.h"
 #include "setup.h"
-
-static int write_file(const char *path, const char *text)
-{
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
-    if (fd < 0)
-        return -1;
-    ssize_t written = write(fd, text, strlen(text));
-    int errnum = errno;
-    close(fd);
-    errno = errnum;
-    return written < 0 ? -1 : 0;
-}
 
 int setup_cgroups(const struct launch_cgroups *cgroups, struct step_failure *failure)
 {
     for (size_t i = 0; i < cgroups->v1_count; i++) {
         char path[PATH_MAX];
         snprintf(path, sizeof(path), "%s/cgroup.procs", cgroups->v1[i]);
-        if (write_file(path, "0") < 0)
+        if (file_write_setting(path, "0") < 0)
             return step_fail(failure, STEP_CGROUP, errno, "cannot join cgroup %s", cgroups->v1[i]);
     }
     return 0;
@@ -36,7 +25,8 @@ int setup_oom_score(int32_t oom_score_adj, struct step_failure *failure)
     snprintf(text, sizeof(text), "%d", oom_score_adj);
     /* Going below the shim's score requires CAP_SYS_RESOURCE, which a nested node may lack. Ignore
      * that failure. */
-    if (write_file("/proc/self/oom_score_adj", text) < 0 && errno != EACCES && errno != EPERM)
+    if (file_write_setting("/proc/self/oom_score_adj", text) < 0 && errno != EACCES &&
+        errno != EPERM)
         return step_fail(failure, STEP_LIMITS, errno, "cannot set oom_score_adj to %d",
                          oom_score_adj);
     return 0;

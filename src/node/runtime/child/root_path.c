@@ -9,6 +9,7 @@
 
 #include <sys/stat.h>
 
+#include "os/file.h"
 #include "sys.h"
 
 #define LINKS_MAX 40 /* The kernel's limit (path_resolution(7)). */
@@ -78,13 +79,6 @@ static int cursor_follow(struct cursor *cursor, int parent_fd, size_t start, siz
     return 0;
 }
 
-static void close_keeping_errno(int fd)
-{
-    int errnum = errno;
-    close(fd);
-    errno = errnum;
-}
-
 /* Creates a directory with `mode`, whatever the umask. Another container of the pod may replace it
  * with a symbolic link at once, so the mode is set through a descriptor. */
 static int create_dir(int parent_fd, const char *name, mode_t mode)
@@ -97,7 +91,7 @@ static int create_dir(int parent_fd, const char *name, mode_t mode)
     if (fd < 0)
         return -1;
     int result = fchmod(fd, mode);
-    close_keeping_errno(fd);
+    fd_close(fd);
     return result;
 }
 
@@ -136,7 +130,7 @@ static int walk(int root_fd, struct cursor *cursor, bool no_links)
             next_fd = open_dir(root_fd, "/", no_links);
             end = 0;
         }
-        close_keeping_errno(fd);
+        fd_close(fd);
         fd = next_fd;
     }
     return fd;
@@ -193,7 +187,7 @@ int root_open_file(int root_fd, const char *path)
         }
         int result =
             errno == ENOENT ? cursor_follow(&cursor, parent_fd, start, strlen(cursor.path)) : -1;
-        close_keeping_errno(parent_fd);
+        fd_close(parent_fd);
         if (result < 0)
             return -1;
     }

@@ -14,6 +14,7 @@
 #include <sys/pidfd.h>
 #include <sys/wait.h>
 
+#include "os/file.h"
 #include "runtime/pod.h"
 #include "sys.h"
 
@@ -33,15 +34,8 @@ static int write_map(const char *holder, const char *name, uint32_t base)
 {
     char path[64], text[64];
     (void)snprintf(path, sizeof(path), "/proc/%s/%s", holder, name);
-    int length = snprintf(text, sizeof(text), "0 %u %u", base, RUNTIME_USERS_COUNT);
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
-    if (fd < 0)
-        return -1;
-    ssize_t written = write(fd, text, (size_t)length);
-    int errnum = errno;
-    close(fd);
-    errno = errnum;
-    return written == length ? 0 : -1;
+    (void)snprintf(text, sizeof(text), "0 %u %u", base, RUNTIME_USERS_COUNT);
+    return file_write_setting(path, text);
 }
 
 static int take_over(const char *holder, int pidfd, uint32_t base, uint64_t namespaces)

@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "fs.h"
+#include "os/file.h"
 
 /* Guards against PID reuse by checking that the process is in the pod's cgroup. */
 int netns_open(pid_t pause_pid, const char *pod_id, struct error *error)
@@ -22,7 +23,7 @@ int netns_open(pid_t pause_pid, const char *pod_id, struct error *error)
     if (fd < 0)
         return error_set_errno(error, errno, "cannot open the pod's network namespace");
     snprintf(path, sizeof(path), "/proc/%d/cgroup", (int)pause_pid);
-    if (fs_read_text(path, text, sizeof(text)) <= 0 || strstr(text, pod_id) == NULL) {
+    if (file_read_string(AT_FDCWD, path, text, sizeof(text)) <= 0 || strstr(text, pod_id) == NULL) {
         close(fd);
         return error_set(error, ERROR_NOT_FOUND, "the pause process exited");
     }

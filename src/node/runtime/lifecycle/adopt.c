@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "codecs.h"
+#include "os/clock.h"
 #include "pod/pod_store.h"
 #include "runtime_internal.h"
 #include "shim_client/connect.h"
@@ -115,13 +116,6 @@ static void load_one(void *user, const char *pod_id)
 int adopt_load(struct runtime *runtime, struct error *error)
 {
     return pod_store_each(runtime->data_dir, load_one, runtime, error);
-}
-
-static wall_ms_t wall_now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (wall_ms_t)now.tv_sec * 1000 + (wall_ms_t)now.tv_nsec / 1000000;
 }
 
 /* Resumes the previous agent's backoff. The current delay is half of the next one

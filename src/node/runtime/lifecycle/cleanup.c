@@ -8,6 +8,7 @@
 #include "common/ip.h"
 #include "logs/log_files.h"
 #include "logs/retained_logs.h"
+#include "os/file.h"
 #include "pod/pod_store.h"
 #include "runtime_internal.h"
 #include "storage/volumes.h"
@@ -42,7 +43,7 @@ static void read_message(const struct managed_container *container,
     char rest[RUNTIME_NAME_CHARS_MAX + 32];
     (void)snprintf(rest, sizeof(rest), "logs/%s/message", container_spec(container)->name);
     managed_pod_path(container->pod, path, rest);
-    if (fs_read_text(path, text, RUNTIME_TERMINATION_BYTES_MAX + 1) < 0)
+    if (file_read_string(AT_FDCWD, path, text, RUNTIME_TERMINATION_BYTES_MAX + 1) < 0)
         text[0] = '\0';
     for (char *c = text; *c != '\0'; c++)
         if (((unsigned char)*c < ' ' && *c != '\n' && *c != '\t') || *c == 0x7f)

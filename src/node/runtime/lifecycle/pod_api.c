@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/memory.h"
+#include "os/clock.h"
 #include "runtime_internal.h"
 
 int runtime_start_pod(struct runtime *runtime, const struct runtime_pod *spec, struct error *error)
@@ -62,10 +63,7 @@ void runtime_limit_pod(struct runtime *runtime, const char *id, boot_ms_t until_
 
 bool managed_pod_is_expired(const struct managed_pod *pod)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_BOOTTIME, &now);
-    return pod->until_boot_ms != 0 &&
-           pod->until_boot_ms <= (boot_ms_t)now.tv_sec * 1000 + (boot_ms_t)now.tv_nsec / 1000000;
+    return pod->until_boot_ms != 0 && pod->until_boot_ms <= clock_ms(CLOCK_BOOTTIME);
 }
 
 int runtime_set_tag(struct runtime *runtime, const char *id, const uint8_t *tag, size_t tag_bytes,

@@ -12,6 +12,7 @@
 #include "child/mount_tree.h"
 #include "child/user_namespace.h"
 #include "common/fs.h"
+#include "os/file.h"
 #include "policy/id_ranges.h"
 #include "runtime_internal.h"
 
@@ -64,7 +65,8 @@ static void take_accounts(struct id_ranges *ranges)
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
         struct buf text = BUF_INIT;
         struct error missing;
-        if (fs_read_all(files[i].path, ACCOUNTS_BYTES_MAX, &text, &missing) == 0)
+        if (file_read(AT_FDCWD, files[i].path, O_NONBLOCK, ACCOUNTS_BYTES_MAX, &text, &missing) ==
+            0)
             files[i].take(ranges, buf_text(&text));
         buf_fini(&text);
     }

@@ -13,6 +13,7 @@
 #include "base/ascii.h"
 #include "common/fs.h"
 #include "dirtree/dirtree.h"
+#include "os/file.h"
 #include "pod/pod_store.h"
 
 /* Allows for the pods that were removed since the last pruning. */
@@ -114,7 +115,8 @@ static bool belongs_to_pod(const char *data_dir, const char *id, const char *nam
     char path[FS_PATH_BYTES_MAX], about[ABOUT_BYTES_MAX], wanted[ABOUT_BYTES_MAX];
     (void)snprintf(path, sizeof(path), "%s/ended/%s/pod", data_dir, id);
     (void)snprintf(wanted, sizeof(wanted), "%s/%s\n", namespace_name, name);
-    if (fs_read_text(path, about, sizeof(about)) < 0 || !string_has_prefix(about, wanted))
+    if (file_read_string(AT_FDCWD, path, about, sizeof(about)) < 0 ||
+        !string_has_prefix(about, wanted))
         return false;
     const char *line = about + strlen(wanted);
     (void)snprintf(ret_main, ABOUT_BYTES_MAX, "%.*s", (int)strcspn(line, "\n"), line);

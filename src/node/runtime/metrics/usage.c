@@ -7,6 +7,8 @@
 #include <unistd.h>
 
 #include "common/fs.h"
+#include "os/clock.h"
+#include "os/file.h"
 #include "runtime_internal.h"
 
 /* Reads a file in the container's cgroup. Returns false if it is missing. */
@@ -24,7 +26,7 @@ static bool read_counter(const struct managed_container *container, const char *
         return false;
     size_t used = strlen(path);
     snprintf(path + used, sizeof(path) - used, "/%s", *ret_v2 ? v2_file : v1_file);
-    return fs_read_text(path, text, size_bytes) > 0;
+    return file_read_string(AT_FDCWD, path, text, size_bytes) > 0;
 }
 
 static uint64_t number_after(const char *text, const char *word)
@@ -85,7 +87,7 @@ static struct traffic read_pod_traffic(const struct managed_pod *pod)
     if (pod->spec.host_network || pod->pause_pid <= 0)
         return traffic;
     snprintf(path, sizeof(path), "/proc/%d/net/dev", (int)pod->pause_pid);
-    if (fs_read_text(path, text, sizeof(text)) <= 0)
+    if (file_read_string(AT_FDCWD, path, text, sizeof(text)) <= 0)
         return traffic;
     for (const char *at = strchr(text, ':'); at != NULL; at = strchr(at + 1, ':')) {
         unsigned long long received = 0, sent = 0;
@@ -103,7 +105,7 @@ static uint64_t read_interface(const char *name, const char *file)
 {
     char path[128], text[32];
     snprintf(path, sizeof(path), "/sys/class/net/%s/statistics/%s", name, file);
-    return fs_read_text(path, text, sizeof(text)) > 0 ? strtoull(text, NULL, 10) : 0;
+    return file_read_string(AT_FDCWD, path, text, sizeof(text)) > 0 ? strtoull(text, NULL, 10) : 0;
 }
 
 /* Reads only the default route's interface, because bridges, tunnels and pods would count traffic
@@ -111,7 +113,7 @@ static uint64_t read_interface(const char *name, const char *file)
 static struct traffic read_node_traffic(void)
 {
     char text[4096], name[64];
-    if (fs_read_text("/proc/net/route", text, sizeof(text)) <= 0)
+    if (file_read_string(AT_FDCWD, "/proc/net/route", text, sizeof(text)) <= 0)
         return (struct traffic){.sent_bytes = 0};
     for (const char *line = strchr(text, '\n'); line != NULL; line = strchr(line + 1, '\n')) {
         unsigned destination = 1, mask = 1;
@@ -131,7 +133,7 @@ static uint64_t read_node_cpu_ns(void)
     char text[512];
     unsigned long long user = 0, nice = 0, system = 0, idle = 0, wait = 0, irq = 0, softirq = 0;
     uint64_t tick_ns = 1000000000 / (uint64_t)sysconf(_SC_CLK_TCK);
-    if (fs_read_text("/proc/stat", text, sizeof(text)) <= 0 ||
+    if (file_read_string(AT_FDCWD, "/proc/stat", text, sizeof(text)) <= 0 ||
         sscanf(text, "cpu %llu %llu %llu %llu %llu %llu %llu", &user, &nice, &system, &idle, &wait,
                &irq, &softirq) != 7)
         return 0;
@@ -141,7 +143,7 @@ static uint64_t read_node_cpu_ns(void)
 static uint64_t read_node_memory_bytes(void)
 {
     char text[2048];
-    if (fs_read_text("/proc/meminfo", text, sizeof(text)) <= 0)
+    if (file_read_string(AT_FDCWD, "/proc/meminfo", text, sizeof(text)) <= 0)
         return 0;
     uint64_t total_kib = number_after(text, "MemTotal:");
     uint64_t available_kib = number_after(text, "MemAvailable:");
@@ -152,13 +154,6 @@ static uint64_t read_node_memory_bytes(void)
 
 /* Pods sampled per event loop iteration. */
 #define PODS_AT_ONCE 8
-
-static uint64_t wall_now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 /* Samples the pod's running containers or, with `unread`, only those that have no rate yet. */
 static void read_pod(struct managed_pod *pod, bool unread)

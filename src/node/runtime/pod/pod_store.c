@@ -15,6 +15,7 @@
 #include "codecs.h"
 #include "common/fs.h"
 #include "dirtree/dirtree.h"
+#include "os/file.h"
 #include "runtime/pod.h"
 
 #define MAGIC          "shoalpod"
@@ -46,20 +47,6 @@ static uint64_t get_number(const uint8_t *at, int bytes)
     return value;
 }
 
-static int write_all(int fd, const void *data, size_t size_bytes)
-{
-    size_t at = 0;
-    while (at < size_bytes) {
-        ssize_t count = write(fd, (const char *)data + at, size_bytes - at);
-        if (count < 0 && errno == EINTR)
-            continue;
-        if (count < 0)
-            return -1;
-        at += (size_t)count;
-    }
-    return 0;
-}
-
 /* Writes the header and contents to a new file and syncs it. */
 static int write_fresh(int dir_fd, const char *name, const struct buf *contents)
 {
@@ -71,8 +58,8 @@ static int write_fresh(int dir_fd, const char *name, const struct buf *contents)
     int fd = openat(dir_fd, name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0)
         return -1;
-    int result = write_all(fd, header, sizeof(header)) < 0 ||
-                         write_all(fd, contents->data, contents->size_bytes) < 0 ||
+    int result = fd_write_all(fd, header, sizeof(header)) < 0 ||
+                         fd_write_all(fd, contents->data, contents->size_bytes) < 0 ||
                          fdatasync(fd) < 0
                      ? -1
                      : 0;
@@ -112,7 +99,7 @@ int pod_store_read(const char *data_dir, const char *pod_id, const char *name,
     struct buf file;
     buf_init(&file, FILE_BYTES_MAX + 16384);
     pod_store_path(path, sizeof(path), data_dir, pod_id, name);
-    if (fs_read_all(path, FILE_BYTES_MAX, &file, error) < 0) {
+    if (file_read(AT_FDCWD, path, O_NONBLOCK, FILE_BYTES_MAX, &file, error) < 0) {
         buf_fini(&file);
         return -1;
     }

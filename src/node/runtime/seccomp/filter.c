@@ -10,6 +10,7 @@
 #include "common/fs.h"
 #include "default_profile.h"
 #include "localhost_profile.h"
+#include "os/file.h"
 #include "policy/capabilities.h"
 #include "runtime/root.h"
 
@@ -60,7 +61,8 @@ static int read_profile(const char *directory, const char *name, struct buf *tex
     int fd = open_profile(directory, name, error);
     if (fd < 0)
         return -1;
-    int result = fs_read_all(fd_path(fd, path), SECCOMP_LOCALHOST_BYTES_MAX, text, error);
+    int result = file_read(AT_FDCWD, fd_path(fd, path), O_NONBLOCK, SECCOMP_LOCALHOST_BYTES_MAX,
+                           text, error);
     (void)close(fd);
     return result;
 }
@@ -86,9 +88,9 @@ static int choose_localhost(const struct managed_pod *pod,
 {
     char kept[RUNTIME_PATH_BYTES_MAX];
     name_kept(pod, container, kept);
-    int result = use == FILTER_START
-                     ? compile(pod, container->seccomp_profile, filter, error)
-                     : fs_read_all(kept, SECCOMP_BPF_BYTES_MAX, &filter->own, error);
+    int result = use == FILTER_START ? compile(pod, container->seccomp_profile, filter, error)
+                                     : file_read(AT_FDCWD, kept, O_NONBLOCK, SECCOMP_BPF_BYTES_MAX,
+                                                 &filter->own, error);
     if (result == 0 && use == FILTER_START)
         result = keep(kept, &filter->own, error);
     if (result < 0)

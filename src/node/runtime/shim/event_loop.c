@@ -14,18 +14,12 @@
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 
+#include "os/clock.h"
 #include "pause_image.h"
 #include "protocol.h"
 #include "runtime/shim.h"
 #include "shim_args.h"
 #include "shim_internal.h"
-
-static uint64_t clock_ns(clockid_t clock)
-{
-    struct timespec now;
-    clock_gettime(clock, &now);
-    return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
-}
 
 uint64_t shim_boot_ms(void)
 {

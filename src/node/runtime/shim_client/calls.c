@@ -6,14 +6,8 @@
 #include "child/step.h"
 #include "codecs.h"
 #include "launch/launch_build.h"
+#include "os/clock.h"
 #include "runtime_internal.h"
-
-static wall_ms_t wall_now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (wall_ms_t)now.tv_sec * 1000 + (wall_ms_t)now.tv_nsec / 1000000;
-}
 
 struct managed_container *managed_pod_find_container(struct managed_pod *pod, const char *name)
 {

@@ -11,6 +11,7 @@
 #include "common/fs.h"
 #include "common/ip.h"
 #include "launch/launch_build.h"
+#include "os/file.h"
 #include "policy/resolv_conf.h"
 
 #define RESOLV_CONF_BYTES_MAX ((size_t)64 << 10)
@@ -107,7 +108,7 @@ static bool copy_host_names(const struct managed_pod *pod, struct buf *text)
     struct error ignored;
     if (!pod->spec.host_network)
         return false;
-    if (fs_read_all("/etc/hosts", HOSTS_BYTES_MAX, text, &ignored) < 0)
+    if (file_read(AT_FDCWD, "/etc/hosts", O_NONBLOCK, HOSTS_BYTES_MAX, text, &ignored) < 0)
         buf_clear(text);
     if (text->size_bytes == 0)
         return false;
@@ -151,12 +152,13 @@ static void read_resolver(bool host_network, struct buf *ret_text)
     struct buf text;
     buf_init(&text, RESOLV_CONF_BYTES_MAX + 1);
     if (host_network) {
-        (void)fs_read_all(paths[0], RESOLV_CONF_BYTES_MAX, ret_text, &ignored);
+        (void)file_read(AT_FDCWD, paths[0], O_NONBLOCK, RESOLV_CONF_BYTES_MAX, ret_text, &ignored);
         return;
     }
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
         buf_clear(&text);
-        if (fs_read_all(paths[i], RESOLV_CONF_BYTES_MAX, &text, &ignored) == 0 &&
+        if (file_read(AT_FDCWD, paths[i], O_NONBLOCK, RESOLV_CONF_BYTES_MAX, &text, &ignored) ==
+                0 &&
             resolver_filter(buf_text(&text), ret_text) > 0)
             break;
         buf_clear(ret_text);

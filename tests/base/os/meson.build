@@ -1,0 +1,2 @@
+test('base/os/file', executable('test_os_file', 'test_file.c', dependencies: [os_dep, check_dep], c_args: gnu_source),
+  suite: 'unit')
