@@ -113,7 +113,7 @@ static void on_watch_lost(void *context, uint64_t id)
     agent_step(context, &(struct event){.kind = EVENT_WATCH_LOST, .node = id});
 }
 
-static void on_twin(void *context, const struct address *from)
+static void on_duplicate_identity(void *context, const struct address *from)
 {
     agent_step(context, &(struct event){.kind = EVENT_DUPLICATE_IDENTITY, .address = *from});
 }
@@ -128,7 +128,7 @@ static int open_net(struct agent *agent, const struct address *listen, struct er
         .on_stream_failed = on_stream_failed,
         .on_watch_lost = on_watch_lost,
         .on_tunnel = listeners_on_tunnel,
-        .on_duplicate_identity = on_twin,
+        .on_duplicate_identity = on_duplicate_identity,
         .on_unknown_key = on_unknown_key,
         .admits = admits,
         .find_key = find_key,

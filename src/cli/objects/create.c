@@ -324,7 +324,7 @@ const struct cli_command command_create = {
     .examples = "shoal create deployment web --image registry.example/web:1 --replicas 3\n"
                 "shoal create cronjob clean --image busybox:1 --schedule '@daily' -- rm -r /tmp/x\n"
                 "shoal create job nightly-now --from cronjob/nightly\n"
-                "shoal create configmap settings --from-literal colour=blue --from-file app.conf\n"
+                "shoal create configmap settings --from-literal color=blue --from-file app.conf\n"
                 "shoal create secret tls shop-tls --cert shop.crt --key shop.key\n"
                 "shoal create deployment web --image web:1 -o yaml > web.yaml",
     .options = create_options,

@@ -17,7 +17,7 @@
 #define REORDER_DELAY_MS 100
 /* A stream with this much buffered is paused until the others catch up. */
 #define QUEUED_BYTES_MAX ((size_t)1 << 20)
-#define COLOURS_COUNT    6
+#define COLORS_COUNT    6
 
 struct source {
     TAILQ_ENTRY(source) link;
@@ -100,7 +100,7 @@ static void write_line(struct source *source, struct bytes line)
         return;
     size_t from = is_stamped && !merge->options.timestamps ? STAMP_CHARS + 1 : 0;
     if (merge->options.prefix && io->color)
-        (void)fprintf(io->out, "\033[%um[pod/%s/%s]\033[0m ", 31 + source->number % COLOURS_COUNT,
+        (void)fprintf(io->out, "\033[%um[pod/%s/%s]\033[0m ", 31 + source->number % COLORS_COUNT,
                       source->pod, source->container);
     else if (merge->options.prefix)
         (void)fprintf(io->out, "[pod/%s/%s] ", source->pod, source->container);

@@ -1,6 +1,6 @@
 /*
  * Chooses the time that the core uses (proto/state.md 2.2, docs/adr/0064). It is the system clock
- * unless that is in doubt. Everything in the core reads `brain->now`, so a wrong system clock
+ * unless that is in doubt. Everything in the core reads `core->now`, so a wrong system clock
  * reaches no version, schedule, deadline or TTL.
  */
 #include <stdio.h>

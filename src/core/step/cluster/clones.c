@@ -13,7 +13,7 @@ static void report_copy(struct core *core, const struct address *address)
     char text[WIRE_PROBLEM_MESSAGE_BYTES_MAX + 1], where[ADDRESS_TEXT_BYTES_MAX];
     (void)snprintf(text, sizeof(text),
                    "a copy of this node's disk tried to start at %s and was rejected. Shut that "
-                   "machine down, or join it with a new, empty --data-dir",
+                   "host down, or join it with a new, empty --data-dir",
                    address_format(address, where));
     if (core_set_problem(core, "ClonedDisk", PROBLEM_WARNING, text))
         effects_trace(core->effects, "%s", text);

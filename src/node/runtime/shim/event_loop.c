@@ -236,7 +236,7 @@ int shim_main(int argc, char **argv)
     if (child != 0)
         _exit(child < 0 ? 1 : 0);
     if (shim_init(&shim, &args) < 0) {
-        perror("keeper");
+        perror("shim");
         return 1;
     }
     shim_run(&shim);
