@@ -338,18 +338,18 @@ static void tell_counts(struct request_counts *counts, uint64_t good_count, uint
     buf_fini(&frame);
 }
 
-struct judgement {
+struct judgment {
     uint64_t requests_count, failed_count;
     bool too_many;
 };
 
 static bool judge(void *user, const char *ingress, uint64_t requests_count, uint64_t failed_count)
 {
-    struct judgement *judgement = user;
+    struct judgment *judgment = user;
     ck_assert_str_eq(ingress, "default/canary");
-    judgement->requests_count = requests_count;
-    judgement->failed_count = failed_count;
-    return judgement->too_many;
+    judgment->requests_count = requests_count;
+    judgment->failed_count = failed_count;
+    return judgment->too_many;
 }
 
 START_TEST(error_rate_covers_recent_requests)
@@ -365,11 +365,11 @@ START_TEST(error_rate_covers_recent_requests)
     };
     struct request_counts *counts = request_counts_new();
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
-        struct judgement judgement = {.too_many = steps[i].too_many};
+        struct judgment judgment = {.too_many = steps[i].too_many};
         tell_counts(counts, steps[i].good_count, steps[i].failed_count);
-        request_counts_check_canaries(counts, judge, &judgement);
-        ck_assert_uint_eq(judgement.requests_count, steps[i].asked_count);
-        ck_assert_uint_eq(judgement.failed_count, steps[i].asked_failed_count);
+        request_counts_check_canaries(counts, judge, &judgment);
+        ck_assert_uint_eq(judgment.requests_count, steps[i].asked_count);
+        ck_assert_uint_eq(judgment.failed_count, steps[i].asked_failed_count);
     }
     request_counts_free(counts);
 }

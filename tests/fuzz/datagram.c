@@ -65,9 +65,9 @@ static bool read_plan(struct bytes in, struct plan *ret_plan)
 {
     if (in.size_bytes < 6)
         return false;
-    const size_t froms[4] = {ALICE, CAROL, SELF, DAVE};
+    const size_t senders[4] = {ALICE, CAROL, SELF, DAVE};
     const uint64_t to_ids[4] = {nodes[SELF].id, 0, nodes[CAROL].id, nodes[SELF].id};
-    size_t from = froms[in.data[0] & 3];
+    size_t from = senders[in.data[0] & 3];
     size_t edits_bytes = ((size_t)in.data[4] << 8 | in.data[5]) % 64 * 3;
     if (edits_bytes > in.size_bytes - 6)
         edits_bytes = 0;
@@ -136,13 +136,13 @@ static void open_plan(const struct seal_cluster *cluster, struct seal_pairs *pai
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
 {
-    static bool initialised;
+    static bool initialized;
     struct error error = ERROR_INIT;
-    if (!initialised) {
+    if (!initialized) {
         ASSERT(seal_init(&error) == 0);
         make_nodes();
     }
-    initialised = true;
+    initialized = true;
     /* Raw bytes are tried against a key that seals nothing, because libFuzzer could learn a valid
      * datagram from our memcmp(). */
     struct seal_cluster unused = make_cluster(0x99);

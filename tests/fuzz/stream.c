@@ -174,10 +174,10 @@ static void run_plan(struct bytes in)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
 {
-    static bool initialised;
-    if (!initialised)
+    static bool initialized;
+    if (!initialized)
         set_up();
-    initialised = true;
+    initialized = true;
     if (size_bytes == 0)
         return 0;
     struct bytes rest = {data + 1, size_bytes - 1};

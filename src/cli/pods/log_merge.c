@@ -17,7 +17,7 @@
 #define REORDER_DELAY_MS 100
 /* A stream with this much buffered is paused until the others catch up. */
 #define QUEUED_BYTES_MAX ((size_t)1 << 20)
-#define COLORS_COUNT    6
+#define COLORS_COUNT     6
 
 struct source {
     TAILQ_ENTRY(source) link;
