@@ -130,7 +130,7 @@ class Schema(unittest.TestCase):
         for field, expected in FIELD_MISTAKES:
             with self.subTest(field):
                 errors = self.refused(GOOD.replace("FIELD", field), expected)
-                if "contain itself" not in expected and "'seq' is taken" not in expected:
+                if "contain itself" not in expected and "'seq' is already used" not in expected:
                     self.assertIn(f"bad.toml:{LINE}: message.hello.", errors)
 
     def test_sections(self):
