@@ -20,7 +20,7 @@ docker=${DOCKER:-docker}
 workloads=$(sed "s|image: IMAGE\$|image: $image|" "$manifest" | kubectl apply -o name -f - | grep -E '^(deployment|statefulset|daemonset)' || true)
 for workload in $workloads; do
     kubectl rollout status "$workload" --timeout "${TIMEOUT:-5m}" && continue
-    echo "$workload does not run $image:" >&2
+    echo "the rollout of $image to $workload failed:" >&2
     kubectl get pods -o 'jsonpath={range .items[*]}{.metadata.name}{range .status.containerStatuses[*]}{"\t"}{.state.waiting.reason}{" "}{.state.waiting.message}{end}{"\n"}{end}' |
         grep -E '	.*[A-Z]' >&2 || true
     kubectl rollout undo "$workload" >&2

@@ -37,7 +37,7 @@ def items():
         if known := cache.get("items"):
             return known, "cache"
     except redis.RedisError as error:
-        print(f"the cache does not answer: {error}", flush=True)
+        print(f"the cache is unavailable: {error}", flush=True)
     text = json.dumps({"items": [{"name": name, "ordered": ordered} for name, ordered in query(ITEMS)]}).encode()
     try:
         cache.set("items", text, ex=CACHED_S)
@@ -82,8 +82,8 @@ class Handler(BaseHTTPRequestHandler):
         return self.answer(201, json.dumps({"order": number, "item": item}).encode())
 
     def fail(self, error):
-        print(f"the database does not answer: {error}", flush=True)
-        self.answer(503, b'{"error": "the database does not answer; try again"}')
+        print(f"the database is unavailable: {error}", flush=True)
+        self.answer(503, b'{"error": "the database is unavailable; try again"}')
 
     def answer(self, status, body, source="api"):
         self.send_response(status)
