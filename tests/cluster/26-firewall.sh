@@ -5,7 +5,7 @@
 # A page on port 8080 of three kinds of pods, each on two machines.
 talkers() {
     local app
-    for app in db web stranger; do
+    for app in db web outsider; do
         cat <<YAML
 apiVersion: apps/v1
 kind: Deployment
@@ -59,12 +59,12 @@ case_network_policies_are_kept() {
     given_cluster
     talkers | machine_exec m1 shoal apply -f -
     await_ready m1 6
-    expect_equal "without a policy" 2 "$(admitted stranger db)"
+    expect_equal "without a policy" 2 "$(admitted outsider db)"
     db_policy | machine_exec m3 shoal apply -f -
-    expect_soon 5 "strangers are kept out" eval '[[ $(admitted stranger db) == 0 ]]'
+    expect_soon 5 "outsiders are kept out" eval '[[ $(admitted outsider db) == 0 ]]'
     expect_equal "who may, may" 2 "$(admitted web db)"
-    expect_equal "the database begins nothing" 0 "$(admitted db stranger)"
-    expect_equal "others are as before" 2 "$(admitted stranger web)"
+    expect_equal "the database begins nothing" 0 "$(admitted db outsider)"
+    expect_equal "others are as before" 2 "$(admitted outsider web)"
     port=$(service_get m1 db '.spec.ports[0].nodePort')
     expect_fail 28 machine_exec m6 curl -sS -m 2 "http://$(machine_address m1):$port/"
     # New pods are in both lists before they are asked for anything.
@@ -73,12 +73,12 @@ case_network_policies_are_kept() {
     machine_exec m2 shoal rollout status deployment/web
     await_ready m1 6
     expect_soon 5 "new ones that may" eval '[[ $(admitted web db) == 2 ]]'
-    expect_equal "new ones that are fenced" 0 "$(admitted stranger db)"
+    expect_equal "new ones that are fenced" 0 "$(admitted outsider db)"
     # Somebody empties the firewall, and the agent makes it again.
     machine_exec m1 sh -c 'nft list tables | grep policies | while read -r table; do nft delete $table; done'
-    expect_soon 5 "it is made again" eval '[[ $(admitted stranger db) == 0 ]]'
+    expect_soon 5 "it is made again" eval '[[ $(admitted outsider db) == 0 ]]'
     machine_exec m4 shoal delete networkpolicy db
-    expect_soon 5 "without it again" eval '[[ $(admitted stranger db) == 2 ]]'
+    expect_soon 5 "without it again" eval '[[ $(admitted outsider db) == 2 ]]'
     expect_equal "no table is left" "" "$(machine_exec m1 nft list tables | grep policies || true)"
     talkers | machine_exec m1 shoal delete -f -
     then_clean
@@ -165,7 +165,7 @@ case_a_tenant_cannot_get_around_the_network_rules() {
     done
     machine_exec m1 sysctl -qw net.ipv6.conf.all.disable_ipv6=0
     expect_soon 5 "IPv6 is disabled again" eval '! machine_exec m1 ip -6 -o address | grep -qE " sh[0-9a-f]{13} "'
-    mac=$(_in_tenant ip -j neighbour show nud permanent | jq -r '.[0].lladdr')
+    mac=$(_in_tenant ip -j neigh show nud permanent | jq -r '.[0].lladdr')
     link_local=$(printf 'fe80::%02x%s:%sff:fe%s:%s%s' $((0x${mac:0:2} ^ 2)) "${mac:3:2}" "${mac:6:2}" "${mac:9:2}" "${mac:12:2}" "${mac:15:2}")
     for address in "$link_local" ff02::1; do _tenant_sends "$address%eth0" 7600; done
     _tenant_sends "$second" 7603

@@ -53,15 +53,15 @@ then_no_shop() {
 }
 
 case_an_ingress_serves_at_every_machine() {
-    local folder name output
+    local dir name output
     given_cluster
     ingress_shop shoal.example/web:1 2 | machine_exec m1 shoal apply -f -
     await_ready m1 2
     expect_soon 5 "every machine has the page" _page_everywhere "version 1"
 
-    folder=$MACHINES_DIR/shared
+    dir=$MACHINES_DIR/shared
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=shop.example \
-        -addext subjectAltName=DNS:shop.example -out "$folder/tls.crt" -keyout "$folder/tls.key" 2>/dev/null
+        -addext subjectAltName=DNS:shop.example -out "$dir/tls.crt" -keyout "$dir/tls.key" 2>/dev/null
     machine_exec m2 shoal apply -f - <<YAML
 apiVersion: networking.k8s.io/v1
 kind: Ingress
@@ -82,10 +82,10 @@ apiVersion: v1
 kind: Secret
 metadata: {name: shop-tls}
 type: kubernetes.io/tls
-data: {tls.crt: $(base64 -w0 "$folder/tls.crt"), tls.key: $(base64 -w0 "$folder/tls.key")}
+data: {tls.crt: $(base64 -w0 "$dir/tls.crt"), tls.key: $(base64 -w0 "$dir/tls.key")}
 YAML
     for name in m1 m5; do
-        expect_soon 5 "$name has the certificate" eval '[[ $(machine_exec m6 curl -sS -m 5 --cacert "$folder/tls.crt" \
+        expect_soon 5 "$name has the certificate" eval '[[ $(machine_exec m6 curl -sS -m 5 --cacert "$dir/tls.crt" \
             --connect-to "::$(machine_address "$name"):" https://shop.example/ </dev/null 2>/dev/null) == *"version 1"* ]]'
     done
     expect_match "by http" "308 https://shop.example/" \
@@ -385,11 +385,11 @@ case_a_failing_canary_is_stopped() {
         '[[ $(machine_exec m6 curl -sS "http://$(machine_address m5)/?[1-50]" </dev/null | grep -c "version 1") == 50 ]]'
     expect_match "status" "ingress/canary: this canary is stopped: .* requests failed on one node" "$(machine_exec m3 shoal status)"
     expect_match "events" "CanaryStopped" "$(machine_exec m3 shoal get events)"
-    # It goes on with copies: these fail, too, but no client sees it.
+    # It continues with copies: these fail, too, but no client sees it.
     load_begin m6 --keep 100 "http://$(machine_address m2)/"
     machine_exec m1 shoal annotate ingress canary shoal.dev/canary-stopped- shoal.dev/canary-mirror=true
     output=$(machine_exec m1 shoal describe ingress canary)
-    expect_match "it goes on" "copies of 50 of 100" "$output"
+    expect_match "it continues" "copies of 50 of 100" "$output"
     expect_soon 15 "it is stopped again" _canary_is_stopped m1
     expect_match "requests" '[0-9]{2,} requests, 0 failed' "$(load_end m6)"
     machine_exec m1 shoal delete ingress canary

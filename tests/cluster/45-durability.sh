@@ -128,7 +128,7 @@ case_a_full_disk_is_reported_and_survived() {
     machine_agent_start "$spare" --join "$(machine_address m1)" --token-file /etc/shoal/token
     expect_soon 10 "$spare answers" machine_exec "$spare" shoal status
     apply_namespace "$spare" before
-    machine_exec "$spare" shoal apply -f - <<<'{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: door},
+    machine_exec "$spare" shoal apply -f - <<<'{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {name: entry},
         spec: {defaultBackend: {service: {name: none, port: {number: 80}}}}}'
     machine_exec "$spare" dd if=/dev/zero of=/var/lib/shoal/filler bs=64k status=none 2>/dev/null || true
     machine_exec "$spare" dd if=/dev/zero of=/var/lib/shoal/filler2 bs=1k status=none 2>/dev/null || true

@@ -2,9 +2,9 @@
 # shellcheck disable=SC2016,SC2034 # The pods' shells expand their variables; conditions are given to expect_soon.
 # Fields of pods that need a real container to be seen at work.
 
-# One pod with a group for its volumes, folders of volumes, both hooks, and a gRPC probe. The probe asks a shell that
+# One pod with a group for its volumes, directories of volumes, both hooks, and a gRPC probe. The probe asks a shell that
 # answers each question with one frame: DATA with the status SERVING.
-case_a_pod_has_its_group_its_folders_and_its_hooks() {
+case_a_pod_has_its_group_its_directories_and_its_hooks() {
     local said
     given_cluster
     machine_exec m1 shoal apply -f - <<'YAML'
@@ -127,7 +127,7 @@ spec:
   containers:
   - {name: main, image: 'shoal.example/busybox:1', command: [/bin/sh, -c, 'grep -ql "[a]gent" /proc/[0-9]*/cmdline && echo sees it; sleep 1000 & sleep 1000']}
 YAML
-    expect_soon 20 "a neighbour's process, and its own setting" eval '[[ $(machine_exec m3 shoal logs shared -c two | tail -n 1) == 600 ]]'
+    expect_soon 20 "a neighbor's process, and its own setting" eval '[[ $(machine_exec m3 shoal logs shared -c two | tail -n 1) == 600 ]]'
     expect_soon 20 "the machine's processes" eval 'machine_exec m3 shoal logs host | grep -qx "sees it"'
     expect_soon 20 "its time is over" eval '[[ $(machine_exec m4 shoal get pod late) == *DeadlineExceeded* ]]'
     machine_exec m1 shoal delete pod/shared pod/host pod/late

@@ -1,9 +1,9 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are given to expect_soon as text.
-# The network falls apart and comes together again (design 6): every side serves and takes writes, and afterwards all
+# The network falls apart and comes together again: every side serves and takes writes, and afterwards all
 # machines hold the same, byte by byte; what lost is said; what was deleted stays deleted.
 
-# How long all may take to be one again: measured 1 to 8 s; a busy machine of two processors has its own pace.
+# How long all may take to be one again: measured 1 to 8 s; a busy machine of two CPUs has its own pace.
 merge_s=45
 
 # put_namespace VIA NAME NOTE: written at that machine; fails when it is not taken at once.
@@ -134,7 +134,7 @@ case_a_machine_that_is_not_heard_works_on_and_comes_back() {
     then_deleted web
 }
 
-# m1, m2 and m4, m5 do not reach each other; m3 reaches all. Nobody is dead then, and news goes through m3.
+# m1, m2 and m4, m5 do not reach each other; m3 reaches all. Nobody is dead then, and updates go through m3.
 case_a_bridge_between_two_sides_keeps_them_one() {
     local before pods_before
     given_cluster
@@ -149,8 +149,8 @@ case_a_bridge_between_two_sides_keeps_them_one() {
     for round in 1 2 3 4 5; do
         put_namespace m1 "left-$round" "$round"
         put_namespace m5 "right-$round" "$round"
-        expect_soon 20 "the right side has the left side's news" eval '[[ $(note m5 left-'"$round"') == '"$round"' ]]'
-        expect_soon 20 "the left side has the right side's news" eval '[[ $(note m1 right-'"$round"') == '"$round"' ]]'
+        expect_soon 20 "the right side has the left side's update" eval '[[ $(note m5 left-'"$round"') == '"$round"' ]]'
+        expect_soon 20 "the left side has the right side's update" eval '[[ $(note m1 right-'"$round"') == '"$round"' ]]'
     done
     machine_heard m1 m4 m5
     machine_heard m2 m4 m5

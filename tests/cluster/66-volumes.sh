@@ -125,7 +125,7 @@ case_a_volume_moves_with_its_data() {
     machine_exec "$other" sh -c 'mv /var/lib/shoal/volumes /var/lib/shoal/away 2>/dev/null; : >/var/lib/shoal/volumes'
     said=$(! machine_exec m5 shoal volume move diary "$other" 2>&1)
     expect_match "the failure" "the data stays on $node: .*Not a directory" "$said"
-    expect_soon 20 "the pod goes on where it was" diary_says 2
+    expect_soon 20 "the pod resumes where it was" diary_says 2
     expect_equal "the machine" "$node" "$(diary_node)"
     machine_exec "$other" sh -c 'rm /var/lib/shoal/volumes; mv /var/lib/shoal/away /var/lib/shoal/volumes 2>/dev/null; :'
     said=$(machine_exec m5 shoal volume move diary "$other" 2>&1)
@@ -206,7 +206,7 @@ YAML
 }
 _tuesday_says() { machine_exec m3 shoal logs tuesday | tr '\n' ' ' | sed 's/ $//' | grep -qE "$1"; }
 
-case_a_claim_gets_the_folder_that_a_user_describes() {
+case_a_claim_gets_the_directory_that_a_user_describes() {
     given_cluster
     machine_exec m3 sh -c 'mkdir -p /var/lib/photos; echo "of m3" >/var/lib/photos/name'
     machine_exec m1 shoal apply -f - <<'YAML'
@@ -232,10 +232,10 @@ metadata: {name: more}
 spec: {accessModes: [ReadWriteMany], storageClassName: manual, resources: {requests: {storage: 3Gi}}}
 YAML
     _photos_pod first photos
-    expect_soon 20 "the pod sees the folder of m3" _photos_says first "of m3"
+    expect_soon 20 "the pod sees the directory of m3" _photos_says first "of m3"
     expect_match "the volume" "photos +10Gi +RWX +Retain +Bound" "$(machine_exec m2 shoal get pv)"
     _photos_pod second more
-    expect_soon 20 "the folder is taken" _photos_waits second 'no PersistentVolume matches claim "more"'
+    expect_soon 20 "the directory is taken" _photos_waits second 'no PersistentVolume matches claim "more"'
     machine_exec m1 shoal delete pod/first pod/second pvc/photos pvc/more pv/photos
     expect_equal "the user's file" "of m3" "$(machine_exec m3 cat /var/lib/photos/name)"
     machine_exec m3 rm -r /var/lib/photos

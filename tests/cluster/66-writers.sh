@@ -4,13 +4,13 @@
 # _writer_pod: a pod spec. Its processes hold a lock on the volume and take two seconds to terminate; each start is noted
 # in the volume, as "alone" or as "second".
 _writer_pod() {
-    echo "{volumes: [{name: data, persistentVolumeClaim: {claimName: ledger}}], containers: [{name: main,
+    echo "{volumes: [{name: data, persistentVolumeClaim: {claimName: records}}], containers: [{name: main,
         image: 'shoal.example/busybox:1', volumeMounts: [{name: data, mountPath: /data}], command: [/bin/sh, -c,
         'trap \"sleep 2; rmdir /data/lock; exit\" TERM; if mkdir /data/lock; then echo alone; else echo second; fi >>/data/starts;
         echo \$(cat /data/starts); while :; do sleep 0.1; done']}]}"
 }
 _writer_claim() { # MODE
-    echo "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: ledger}, spec: {accessModes: [$1], resources: {requests: {storage: 1Mi}}}}"
+    echo "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: records}, spec: {accessModes: [$1], resources: {requests: {storage: 1Mi}}}}"
 }
 _writer() { # KIND [FIELDS]
     echo "{apiVersion: apps/v1, kind: $1, metadata: {name: writer}, spec: {${2:-} selector: {matchLabels: {app: writer}},
@@ -46,7 +46,7 @@ case_a_pod_waits_for_the_one_that_it_replaces() {
     _expect_start 6 "another workload"
     machine_exec m2 shoal delete pod --all --wait=false
     _expect_start 7 "a ReplicaSet"
-    machine_exec m1 shoal delete replicaset/writer pvc/ledger
+    machine_exec m1 shoal delete replicaset/writer pvc/records
     then_clean
 }
 
@@ -66,7 +66,7 @@ case_read_write_once_pod_admits_one_pod() {
     expect_soon 20 "the next pod says why it waits" _waits_for_volume
     machine_exec m1 shoal delete pod first --wait=false
     _expect_start 2 "after the first"
-    machine_exec m1 shoal delete pod/next pvc/ledger
+    machine_exec m1 shoal delete pod/next pvc/records
     then_clean
 }
 
@@ -81,6 +81,6 @@ case_a_claim_applied_on_both_sides_of_a_partition_keeps_its_data() {
     machines_join m5
     _expect_start 2 "the later Deployment, on the same volume"
     expect_equal "volumes" 1 "$(machine_exec m1 shoal get pv -o name | wc -l)"
-    machine_exec m1 shoal delete deployment/writer pvc/ledger
+    machine_exec m1 shoal delete deployment/writer pvc/records
     then_clean
 }

@@ -68,7 +68,7 @@ case_a_disruption_fails_a_job_only_by_its_rule() {
     machine_exec m1 shoal delete pods -l batch.kubernetes.io/job-name=deleted
     expect_soon 20 "a deleted pod ends its Job" _jobs_are "PodFailurePolicy 1 1"
     machine_power_off m5
-    expect_soon 30 "a lost pod ends one Job, and has an heir in the other" _jobs_are "PodFailurePolicy PodFailurePolicy 1"
+    expect_soon 30 "a lost pod ends one Job, and has a replacement in the other" _jobs_are "PodFailurePolicy PodFailurePolicy 1"
     machine_power_on m5
     cluster_agent_start m5
     expect_soon 30 "the machine tells what it lost" eval 'machine_exec m1 shoal get pods | grep ContainerStatusUnknown'

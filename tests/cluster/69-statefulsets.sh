@@ -56,7 +56,7 @@ case_members_of_a_statefulset_keep_their_names() {
     k m3 scale statefulset db --replicas=1
     expect_soon 20 "the first is left" _members_run m1 'db-0=1'
 
-    # Nobody can tell a dead machine from one that is cut off: the heir waits, and says so.
+    # Nobody can tell a dead machine from one that is cut off: the successor waits, and says so.
     node=$(_node_of m1 db-0)
     local via=m1
     [[ $node != m1 ]] || via=m2

@@ -150,7 +150,7 @@ case_a_moved_tag_gives_one_version_the_same_bytes() {
     deploy_tag 1 1
     await_ready m1 1
     before=$(image_ids)
-    expect_match "what every processor finds its image by" "$index" "$before"
+    expect_match "the multi-architecture index" "$index" "$before"
     registry_push m6 "oci-archive:$MACHINES_DIR/shared/web-2.tar" moving:latest
     deploy_tag 2 1
     await_ready m1 2

@@ -2,7 +2,7 @@
 # shellcheck disable=SC2016 # Conditions are given to expect_soon as text.
 # Images made from Dockerfiles, and containers without a manifest.
 
-# make_context FOLDER: a small program of two stages, seen by all machines.
+# make_context DIR: a small program of two stages, seen by all machines.
 make_context() {
     mkdir -p "$1/src"
     printf 'hello from %%s\n' >"$1/src/format"

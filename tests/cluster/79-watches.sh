@@ -4,7 +4,7 @@
 # agent_socket NAME: as this machine of all machines reaches it.
 agent_socket() { printf '/proc/%s/root/run/shoal/shoal.sock' "$(_machine_pid "$1")"; }
 
-case_a_watch_goes_on_at_another_peer() {
+case_a_watch_resumes_at_another_peer() {
     local follower
     given_cluster
     machine_exec m1 shoal get nodes >/dev/null

@@ -125,7 +125,7 @@ STEPS
 
 # No image needs a tar, and both sides may be any machine.
 case_files_are_copied_into_containers_and_out() {
-    local folder=$MACHINES_DIR/shared/copies
+    local dir=$MACHINES_DIR/shared/copies
     given_cluster
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
@@ -140,25 +140,25 @@ spec:
   volumes: [{name: data, emptyDir: {}}]
 YAML
     machine_exec m1 shoal wait pod/box --for=condition=Ready --timeout=60s
-    mkdir -p "$folder/site/deep"
-    head -c 5000000 /dev/urandom >"$folder/site/deep/bytes"
-    printf 'exit 7\n' >"$folder/site/run"
-    chmod 750 "$folder/site/run"
-    machine_exec m2 shoal cp "$folder/site" default/box:/data -c main
+    mkdir -p "$dir/site/deep"
+    head -c 5000000 /dev/urandom >"$dir/site/deep/bytes"
+    printf 'exit 7\n' >"$dir/site/run"
+    chmod 750 "$dir/site/run"
+    machine_exec m2 shoal cp "$dir/site" default/box:/data -c main
     expect_equal "mode and owner" "750 1000" "$(machine_exec m3 shoal exec box -c main -- stat -c '%a %u' /data/site/run)"
-    machine_exec m4 shoal cp box:/data/site "$folder/back" -c main
-    expect_equal "there and back" "" "$(diff -r "$folder/site" "$folder/back" 2>&1)"
+    machine_exec m4 shoal cp box:/data/site "$dir/back" -c main
+    expect_equal "there and back" "" "$(diff -r "$dir/site" "$dir/back" 2>&1)"
     # The copy would block on this FIFO if it read the container's iconv configuration (docs/adr/0072).
     machine_exec m1 shoal exec box -c other -- sh -c 'mkdir -p "$0" && mkfifo "$0/gconv-modules"' "/usr/lib/$(uname -m)-linux-gnu/gconv"
-    machine_exec m5 timeout 30 shoal cp box:/etc/passwd "$folder" -c other
-    expect_match "a file into a folder" "root" "$(cat "$folder/passwd")"
-    expect_match "not there" "/none: No such file" "$(machine_exec m5 shoal cp box:/none "$folder" -c other 2>&1 || true)"
-    expect_match "not allowed" "ermission denied" "$(machine_exec m5 shoal cp "$folder/passwd" box:/etc/passwd -c other 2>&1 || true)"
+    machine_exec m5 timeout 30 shoal cp box:/etc/passwd "$dir" -c other
+    expect_match "a file into a directory" "root" "$(cat "$dir/passwd")"
+    expect_match "not there" "/none: No such file" "$(machine_exec m5 shoal cp box:/none "$dir" -c other 2>&1 || true)"
+    expect_match "not allowed" "ermission denied" "$(machine_exec m5 shoal cp "$dir/passwd" box:/etc/passwd -c other 2>&1 || true)"
     machine_exec m1 shoal delete pod box
     then_clean
 }
 
-# Tools come in an image of their own; the pod goes on.
+# Tools come in an image of their own; the pod continues.
 case_a_running_pod_is_looked_into() {
     given_cluster
     machine_exec m1 shoal apply -f - <<'YAML'

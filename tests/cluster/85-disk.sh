@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2016,SC2034 # Conditions are given to expect_soon as text.
-# Pods that take too much disk are evicted, and all else goes on.
+# Pods that take too much disk are evicted, and all else continues.
 
 _pod() { machine_exec "$1" shoal get pods -o json | jq -r ".items[] | select(.metadata.name | startswith(\"$2\")) | $3"; }
 
@@ -33,7 +33,7 @@ YAML
 }
 
 # m6 is a cluster of one here, with a small disk of its own.
-case_a_pod_that_fills_the_disk_is_evicted_and_the_node_goes_on() {
+case_a_pod_that_fills_the_disk_is_evicted_and_the_node_keeps_running() {
     given_cluster
     machine_exec m6 mount -t tmpfs -o size=120m tmpfs /var/lib/shoal
     machine_agent_start m6

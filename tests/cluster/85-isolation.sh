@@ -4,11 +4,11 @@
 
 # _reach_of_docker NAME CAPABILITIES: what tests/node/runtime/reach.c tells under crun on m1, to the file docker.NAME.
 _reach_of_docker() {
-    local folder=$MACHINES_DIR/shared/reach
-    mkdir -p "$folder/root.$1/tmp"
-    cp -- "$folder/reach" "$folder/node" "$folder/root.$1/"
-    crun_run "$folder/root.$1" "$2" /reach 2> >(cat >"$folder/docker.$1.errors") | sort -u >"$folder/docker.$1" ||
-        fail "crun says: $(cat "$folder/docker.$1.errors")"
+    local dir=$MACHINES_DIR/shared/reach
+    mkdir -p "$dir/root.$1/tmp"
+    cp -- "$dir/reach" "$dir/node" "$dir/root.$1/"
+    crun_run "$dir/root.$1" "$2" /reach 2> >(cat >"$dir/docker.$1.errors") | sort -u >"$dir/docker.$1" ||
+        fail "crun says: $(cat "$dir/docker.$1.errors")"
 }
 
 _reach_pod() {
@@ -33,23 +33,23 @@ YAML
 _reach_has_ended() { [[ $(pods m1 '[.items[] | select(.status.phase == "Succeeded")] | length') == 2 ]]; }
 
 case_a_container_reaches_no_more_than_docker_lets_it() {
-    local folder name more
+    local dir name more
     given_cluster
-    folder=$MACHINES_DIR/shared/reach
+    dir=$MACHINES_DIR/shared/reach
     crun_prepare
-    mkdir -p "$folder"
-    gcc -O1 -static -D_GNU_SOURCE -o "$folder/reach" "$SHOAL_ROOT/tests/node/runtime/reach.c"
+    mkdir -p "$dir"
+    gcc -O1 -static -D_GNU_SOURCE -o "$dir/reach" "$SHOAL_ROOT/tests/node/runtime/reach.c"
     # The node's namespaces, for the program to know them by.
-    machine_exec m1 bash -c 'readlink /proc/self/ns/*' >"$folder/node"
+    machine_exec m1 bash -c 'readlink /proc/self/ns/*' >"$dir/node"
     { _reach_pod plain '' && _reach_pod tracer SYS_PTRACE; } | machine_exec m1 shoal apply -f -
     _reach_of_docker plain '' &
     _reach_of_docker tracer SYS_PTRACE
     wait $!
     expect_soon 60 "both pods have told what they reach" _reach_has_ended
     for name in plain tracer; do
-        machine_exec m1 shoal logs "$name" | sed 's/eth0/lo/g' | grep -vE '^mount /(reach|node) ' | sort -u >"$folder/shoal.$name"
-        expect_match "what $name tells" 'call 0' "$(<"$folder/shoal.$name")"
-        more=$(comm -23 "$folder/shoal.$name" "$folder/docker.$name" |
+        machine_exec m1 shoal logs "$name" | sed 's/eth0/lo/g' | grep -vE '^mount /(reach|node) ' | sort -u >"$dir/shoal.$name"
+        expect_match "what $name tells" 'call 0' "$(<"$dir/shoal.$name")"
+        more=$(comm -23 "$dir/shoal.$name" "$dir/docker.$name" |
             grep -vxE -f <(grep -vE '^(#|$)' "$SHOAL_ROOT/tests/cluster/isolation-allowed") || true)
         expect_equal "what $name reaches beyond Docker's container" '' "$more"
     done
@@ -67,14 +67,14 @@ metadata: {name: confined}
 spec:
   nodeName: m3
   terminationGracePeriodSeconds: 0
-  securityContext: {seccompProfile: {type: Localhost, localhostProfile: profiles/no-folders.json}}
+  securityContext: {seccompProfile: {type: Localhost, localhostProfile: profiles/no-mkdir.json}}
   containers:
   - {name: main, image: 'shoal.example/busybox:1', command: [/bin/sh, -c, 'mkdir /new; exec sleep 1000']}
 YAML
     expect_soon 20 "it says what it waits for" eval \
-        'machine_exec m2 shoal describe pod confined | grep "profile profiles/no-folders.json: not found in /var/lib/shoal/seccomp"'
+        'machine_exec m2 shoal describe pod confined | grep "profile profiles/no-mkdir.json: not found in /var/lib/shoal/seccomp"'
     expect_match "why" "not found in" "$(machine_exec m4 shoal why pod/confined)"
-    machine_exec m3 sh -c 'mkdir -p /var/lib/shoal/seccomp/profiles && cat >/var/lib/shoal/seccomp/profiles/no-folders.json' <<'JSON'
+    machine_exec m3 sh -c 'mkdir -p /var/lib/shoal/seccomp/profiles && cat >/var/lib/shoal/seccomp/profiles/no-mkdir.json' <<'JSON'
 {"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [{"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO", "errnoRet": 95}]}
 JSON
     expect_soon 60 "it starts" eval '[[ $(pods m1 "[.items[] | select(ready)] | length") == 1 ]]'

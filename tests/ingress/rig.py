@@ -1,4 +1,4 @@
-"""Runs the edge process (src/ingress) as the keeper does, on free ports of the loopback, and feeds it as the agent does."""
+"""Runs the ingress proxy (src/ingress) as the shim does, on free ports of the loopback, and feeds it as the agent does."""
 
 import os
 import pathlib
@@ -61,8 +61,8 @@ def frame2(kind, flags, stream, payload=b""):
 
 def make_certificate(name):
     """Its chain and its key."""
-    with tempfile.TemporaryDirectory() as folder:
-        chain, key = (pathlib.Path(folder) / end for end in ("chain", "key"))
+    with tempfile.TemporaryDirectory() as directory:
+        chain, key = (pathlib.Path(directory) / end for end in ("chain", "key"))
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
                         "-subj", f"/CN={name}", "-out", chain, "-keyout", key], check=True, capture_output=True)
         return chain.read_text(), key.read_text()
@@ -103,8 +103,8 @@ def same_port():
 class Edge:
     def __init__(self, exe, files_max=None):
         self.exe, self.files_max = exe, files_max
-        self.folder = tempfile.TemporaryDirectory()
-        self.path = str(pathlib.Path(self.folder.name) / "edge")
+        self.directory = tempfile.TemporaryDirectory()
+        self.path = str(pathlib.Path(self.directory.name) / "edge")
         table = socket.socket(socket.AF_UNIX)
         table.bind(self.path)
         os.chmod(self.path, 0o777)
@@ -154,4 +154,4 @@ class Edge:
         self.process.wait()
         for held in [self.agent, *self.sockets]:
             held.close()
-        self.folder.cleanup()
+        self.directory.cleanup()

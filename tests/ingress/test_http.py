@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The HTTP proxy of the edge process: routes, bodies, upgrades, failures of clients and pods."""
+"""The HTTP side of the ingress proxy: routes, bodies, upgrades, failures of clients and pods."""
 
 import collections
 import contextlib

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""DNS of the edge process, by UDP and TCP, with and without an agent."""
+"""DNS of the ingress proxy, by UDP and TCP, with and without an agent."""
 
 import os
 import pathlib
@@ -82,7 +82,7 @@ class Names(unittest.TestCase):
         self.edge.feed(frame(NAME, name("b.x.svc.cluster.local")))
         self.expect("b.x.svc.cluster.local", (3, []))
 
-    def test_goes_on_without_an_agent(self):
+    def test_keeps_serving_without_an_agent(self):
         self.feed_all("a.x.svc.cluster.local")
         self.expect("a.x.svc.cluster.local", (0, ["10.1.1.1"]))
         self.edge.agent.close()

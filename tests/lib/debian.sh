@@ -2,7 +2,7 @@
 # A Debian image made from packages, and images that are built on it without a network. Sourced after common.sh, machines.sh,
 # packages.sh and expect.sh.
 
-# debian_fetch EXAMPLE...: the parts that need a network, kept for the next night: the base, and the packages of each of these folders
+# debian_fetch EXAMPLE...: the parts that need a network, kept for the next night: the base, and the packages of each of these directories
 # of examples/.
 debian_fetch() {
     local debian=$SHOAL_CACHE/debian-12.tar example
@@ -25,7 +25,7 @@ debian_image() {
     image_build "$1" -t debian:12-slim "$base"
 }
 
-# debian_example NAME FOLDER: a copy of examples/NAME with its packages.
+# debian_example NAME DIR: a copy of examples/NAME with its packages.
 debian_example() {
     mkdir -p "$2"
     cp -r -- "$SHOAL_ROOT/examples/$1/." "$2"

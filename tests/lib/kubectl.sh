@@ -53,7 +53,7 @@ kubectl() {
     k "m$_kubectl_turn" "$@"
 }
 
-# try WHAT REGEX ARGUMENT...: the call succeeds and says so. refused: it fails and says so. Goes on after a failure.
+# try WHAT REGEX ARGUMENT...: the call succeeds and says so. refused: it fails and says so. Continues after a failure.
 try() { _try 0 "$@"; }
 refused() { _try 1 "$@"; }
 _try() {
@@ -75,7 +75,7 @@ _changed() {
     printf '%s' "$MACHINES_DIR/shared/changed.yaml"
 }
 
-# kubectl_watch FILE ARGUMENT...: `kubectl get` that goes on, at m1, until kubectl_unwatch FILE; FILE.said has what it says.
+# kubectl_watch FILE ARGUMENT...: `kubectl get` that continues, at m1, until kubectl_unwatch FILE; FILE.said has what it says.
 kubectl_watch() {
     local file=$1
     shift

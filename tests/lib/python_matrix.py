@@ -1,5 +1,5 @@
-"""What programs do with Kubernetes' Python client, for each manifest of a folder, at each context of the kubeconfig in
-turn: create, read, list, watch, patch, replace, delete one and all. Arguments: the folder. Prints what did not work."""
+"""What programs do with Kubernetes' Python client, for each manifest of a directory, at each context of the kubeconfig in
+turn: create, read, list, watch, patch, replace, delete one and all. Arguments: the directory. Prints what did not work."""
 
 import pathlib
 import re

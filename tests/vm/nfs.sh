@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs in the virtual machine: its kernel is the NFS server, too. Two pods share a folder, and end although it is gone.
+# Runs in the virtual machine: its kernel is the NFS server, too. Two pods share a directory, and end although it is gone.
 set -u
 
 say() { echo "[$(cut -d' ' -f1 /proc/uptime)] $*"; }

@@ -3,7 +3,7 @@
 
     check_imports.py [--expect SYMBOL]... ARCHIVE...
 
-Each ARCHIVE is lib<module>.a. Whatever an object of them leaves undefined and no archive defines must stand in ALLOWED for
+Each ARCHIVE is lib<module>.a. Whatever an object of them leaves undefined and no archive defines must be in ALLOWED for
 its module; an object's .data and .bss must be empty. Of base only the objects count that the others use. Prints a line a
 finding; exits 1 if there is one. With --expect the findings must be exactly those symbols: how the check is checked.
 """
@@ -23,7 +23,7 @@ ALLOWED = [
     ("snprintf vsnprintf", EVERYWHERE,
      "format into memory; the core sets no locale and prints no floating point"),
     ("bsearch qsort", EVERYWHERE, "every comparison is a total order, so the result does not depend on the algorithm"),
-    ("panic", EVERYWHERE, "an invariant of our own is broken: the process ends, nothing goes on"),
+    ("panic", EVERYWHERE, "an internal invariant is broken, so the process exits"),
     ("abort fprintf stderr", {"base/panic"}, "the end itself"),
     ("calloc realloc malloc free", {"base/memory", "base/hash"},
      "memory through base/memory only (docs/adr/0003); xxhash's header brings allocators for streaming, which is unused"),

@@ -88,7 +88,7 @@ class SecretStream:
         self.inonce = bytes(a ^ b for a, b in zip(self.inonce, mac))
         self.counter += 1
         if tag & 2:
-            self.key = None  # a new key would be next; no vector goes on after the final chunk
+            self.key = None  # a new key would be next; no vector continues after the final chunk
         return block[:1] + sealed + mac
 
 

@@ -99,11 +99,11 @@ SECTION_MISTAKES = [
 
 class Schema(unittest.TestCase):
     def errors(self, text):
-        with tempfile.TemporaryDirectory() as folder:
-            with open(os.path.join(folder, "bad.toml"), "w", encoding="utf-8") as file:
+        with tempfile.TemporaryDirectory() as directory:
+            with open(os.path.join(directory, "bad.toml"), "w", encoding="utf-8") as file:
                 file.write(text)
             try:
-                schema.load(["bad.toml"], folder)
+                schema.load(["bad.toml"], directory)
             except schema.SchemaErrors as errors:
                 return str(errors)
         return ""
@@ -117,8 +117,8 @@ class Schema(unittest.TestCase):
         self.assertEqual(self.errors(GOOD.replace("FIELD", "")), "")
 
     def test_command(self):
-        with tempfile.TemporaryDirectory() as folder:
-            path = os.path.join(folder, "bad.toml")
+        with tempfile.TemporaryDirectory() as directory:
+            path = os.path.join(directory, "bad.toml")
             with open(path, "w", encoding="utf-8") as file:
                 file.write("[struct.u8]\n")
             result = subprocess.run([sys.executable, GENERATOR, "--check", path], capture_output=True, text=True,

@@ -22,7 +22,7 @@ case_another_clusters_token_is_refused_and_counted() {
     then_clean
 }
 
-case_a_mangled_token_is_refused_at_the_door() {
+case_a_mangled_token_is_rejected_at_once() {
     given_cluster
     machine_exec m6 bash -c 'umask 077; echo no-token-at-all >/etc/shoal/mangled'
     expect_fail 1 machine_exec m6 timeout 10 shoal agent --name m6 --join "$(machine_address m1)" --token-file /etc/shoal/mangled
