@@ -315,7 +315,7 @@ static void init(struct trial *trial, const struct trial_options *options,
                  struct trial_result *result)
 {
     static const uint32_t losses[] = {0, 0, 10000, 100000, 250000};
-    static const uint32_t late_count[] = {0, 10000, 100000};
+    static const uint32_t late_rates_ppm[] = {0, 10000, 100000};
     static const uint32_t torn[] = {0, 5000, 50000};
     static const uint64_t syncs_us[] = {1000, 6000, 60000};
     static const uint64_t thinks_us[] = {15000, 100000, 900000};
@@ -325,7 +325,7 @@ static void init(struct trial *trial, const struct trial_options *options,
     wire_arena_init(&trial->arena, (size_t)1 << 20);
     voter_output_init(trial);
     trial->loss_ppm = losses[prng_below(&trial->prng, 5)];
-    trial->late_ppm = late_count[prng_below(&trial->prng, 3)];
+    trial->late_ppm = late_rates_ppm[prng_below(&trial->prng, 3)];
     trial->duplicate_ppm = prng_below(&trial->prng, 2) == 0 ? 0 : 50000;
     trial->torn_ppm = torn[prng_below(&trial->prng, 3)];
     trial->sync_us_max = syncs_us[prng_below(&trial->prng, 3)];

@@ -140,7 +140,7 @@ struct launch_exec {
 struct launch_ingress_proxy {
     const char *exe;                /* Absolute path of the executable. */
     const char *build;              /* Build ID of `exe`. */
-    const char *dir;                /* Directory for the "edge" socket. */
+    const char *dir;                /* Directory for its socket. */
     uint32_t dns_ip;                /* IPv4 in host byte order; 0 disables DNS. */
     uint16_t http_port, https_port; /* 0 disables the listener. */
 };
