@@ -1,10 +1,10 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are given to expect_soon as text.
-# The machines themselves, without an agent: what the other cases stand on.
+# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are passed to expect_soon as strings.
+# Tests the simulated machines that all other cases depend on. No agent runs here.
 
 case_machines_reach_each_other_and_nothing_else() {
     (
-        # A run of its own inside this one's process.
+        # Start a separate run of machines within this process.
         MACHINES_RUN='' MACHINES_DIR=''
         machines_begin inner
         machines_make 3
@@ -14,7 +14,7 @@ case_machines_reach_each_other_and_nothing_else() {
         expect_equal "links" "eth0 lo" "$(machine_exec m2 ls /sys/class/net | sort | tr '\n' ' ' | sed 's/ $//')"
         expect_match "the root cannot be written to through /usr" "Read-only" "$(machine_exec m2 touch /usr/x 2>&1 || true)"
 
-        # A power cut: all processes die, nothing answers, the disk stays, /run does not.
+        # A power failure kills all processes and disconnects the machine. The disk survives, but /run does not.
         machine_exec m2 bash -c 'echo kept >/var/lib/shoal/file; echo lost >/run/file; (setsid sleep 1000 &)'
         machine_power_off m2
         expect_soon 5 "every process of m2 is dead" eval '[[ -z $(machine_pids m2) ]]'
@@ -33,7 +33,7 @@ case_machines_reach_each_other_and_nothing_else() {
 
 case_a_killed_script_leaves_machines_that_the_next_one_sweeps() {
     local pid run note=$MACHINES_DIR/orphan
-    # A home of its own: whoever else makes machines just now would sweep too.
+    # Use a private directory, because any concurrent run that creates machines would also clean up stale ones.
     export SHOAL_MACHINES=$MACHINES_HOME/sweep-$$
     bash -c 'set -euo pipefail
         source "$1/scripts/lib/common.sh"; source "$1/scripts/lib/machines.sh"

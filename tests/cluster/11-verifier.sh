@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2154 # expect_fail sets $output.
-# The check that the runner makes after every case (state.py) notices each kind of leak.
+# Tests that the check after every case (state.py) detects each kind of leak.
 
 case_the_verifier_names_what_a_case_leaves_behind() {
     local leak

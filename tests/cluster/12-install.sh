@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# A bare machine becomes a member by one command, as a service.
+# One command installs Shoal as a service on a bare machine and joins it to the cluster.
 source "$SHOAL_ROOT/tests/lib/systemd.sh"
 source "$SHOAL_ROOT/tests/lib/traces.sh"
 
@@ -18,11 +18,11 @@ case_one_command_makes_a_machine_a_member() {
     expect_equal "the agent's options" 'SHOAL_AGENT="--join m1 --token-file /etc/shoal/token --label disk=ssd"' \
         "$(machine_exec m6 grep '^SHOAL' /etc/shoal/agent.conf)"
     expect_equal "the token is for root alone" 600 "$(machine_exec m6 stat -c %a /etc/shoal/token)"
-    # The README's page at every machine, with an image that is here.
+    # Serve the README's example page on every machine, using a local image.
     machine_exec m6 env PATH="$SYSTEMD_PATH" bash -euc 'shoal create deployment web --image shoal.example/web:1 --replicas 3
         shoal expose deployment/web --port 80 --target-port 8080 --type LoadBalancer'
     expect_soon 20 "the page at a machine" machine_exec m2 curl -sSf http://m6/
-    # An upgrade: nothing has to be said again, and no pod ends.
+    # An upgrade needs none of the original options and stops no pods.
     expect_match "again" "This node is in the cluster" "$(installs)"
     expect_equal "its label is still there" ssd "$(machine_exec m2 shoal get node m6 -o 'jsonpath={.metadata.labels.disk}')"
     expect_match "what systemd was told" $'daemon-reload\nenable shoal\nrestart shoal' "$(machine_exec m6 cat /run/systemd/calls)"

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are given to expect_soon as text.
-# A manifest given to any peer becomes containers, changes with it, and goes with it.
+# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are passed to expect_soon as strings.
+# Applying a manifest on any node creates containers. Changing or deleting it updates or removes them.
 
 case_five_agents_are_one_cluster() {
     local name
@@ -78,7 +78,7 @@ case_delete_at_a_fourth_peer_removes_all_everywhere() {
     then_clean
 }
 
-# The container's own view: command, args, env, workingDir, user, and what the runtime must have taken away.
+# Checks from inside the container: command, args, env, workingDir, user, and the privileges that the runtime must drop.
 case_a_pod_runs_as_its_spec_says_and_confined() {
     local log
     given_cluster
@@ -170,7 +170,7 @@ YAML
     then_deleted web
 }
 
-# then_deleted NAME: the deployment goes, and the case ends well.
+# then_deleted NAME: deletes the Deployment at the end of a case.
 then_deleted() {
     machine_exec m1 shoal delete deployment "$1"
     then_clean
@@ -187,7 +187,7 @@ spec:
   containers:
     - {name: main, image: 'shoal.example/busybox:1', command: [/no/such/program]}
 YAML
-    # Also while it only waits for the next try.
+    # The container is also reported while it waits for its next restart.
     expect_soon 10 "it is named beside the pause" eval 'machine_exec m2 shoal describe pod lost | grep -E "back-off.*main: .*/no/such/program"'
     machine_exec m1 shoal delete pod lost
     then_clean

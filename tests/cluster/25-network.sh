@@ -1,9 +1,9 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are given to expect_soon as text.
-# Pods and the world: m6 is a machine that runs no agent.
+# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are passed to expect_soon as strings.
+# Traffic between pods and the outside world. m6 runs no agent.
 
-# serve_world: a page on m6, and on each machine a resolver on its loopback, as systemd-resolved is one, that says that m6
-# has every name. end_world ends them.
+# serve_world: starts a web server on m6, and on each machine a loopback resolver (like systemd-resolved) that resolves
+# every name to m6. end_world stops them.
 serve_world() {
     local name
     machine_spawn m6 page python3 -c '
@@ -58,7 +58,7 @@ YAML
     expect_match "the DNS server sees no files of the node" '^dev$' \
         "$(machine_exec "$node" sh -c 'ls "$(dirname "$(grep -lx shoal-edge /proc/[0-9]*/comm | head -n 1)")/root" | xargs')"
     expect_soon 5 "m6 reaches the published port" eval '[[ $(machine_exec m6 curl -sS -m 2 "http://$(machine_address "$node"):8088/" </dev/null) == inside ]]'
-    # Somebody takes the network apart: the agent makes it again.
+    # The agent restores the network configuration after someone deletes it.
     machine_exec "$node" sh -c 'ip link delete shoal0 && nft flush ruleset'
     expect_soon 5 "m6 reaches the port again" eval '[[ $(machine_exec m6 curl -sS -m 2 "http://$(machine_address "$node"):8088/" </dev/null) == inside ]]'
     machine_exec m1 shoal delete pod traveller
@@ -66,7 +66,7 @@ YAML
     then_clean
 }
 
-# m5 NEW OLD: as DHCP does it, the new address comes after the old one has gone.
+# readdress_m5 NEW OLD: removes the old address before it adds the new one, as DHCP does.
 readdress_m5() {
     machine_exec m5 sh -c "ip address del $2/24 dev eth0; sleep 0.5; ip address add $1/24 dev eth0; ip route replace default via 10.77.0.1"
 }

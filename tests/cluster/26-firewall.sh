@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034 # Conditions are given to expect_soon as text.
-# NetworkPolicies: who may talk to whom, on whichever machines the pods are.
+# shellcheck disable=SC2016,SC2034 # Conditions are passed to expect_soon as strings.
+# NetworkPolicies control which pods can connect to each other, regardless of their nodes.
 
-# A page on port 8080 of three kinds of pods, each on two machines.
+# Deploys three apps that serve a page on port 8080, each on two machines.
 talkers() {
     local app
     for app in db web outsider; do
@@ -44,7 +44,7 @@ spec:
 YAML
 }
 
-# admitted APP NAME: how many of APP's two pods get both of two answers from the Service.
+# admitted APP NAME: prints how many of APP's two pods get responses to both of their requests to Service NAME.
 admitted() {
     local pod
     local -i count=0
@@ -67,14 +67,14 @@ case_network_policies_are_kept() {
     expect_equal "others are as before" 2 "$(admitted outsider web)"
     port=$(service_get m1 db '.spec.ports[0].nodePort')
     expect_fail 28 machine_exec m6 curl -sS -m 2 "http://$(machine_address m1):$port/"
-    # New pods are in both lists before they are asked for anything.
+    # New pods must be in both address lists before they receive any traffic.
     machine_exec m2 shoal rollout restart deployment/db deployment/web
     machine_exec m2 shoal rollout status deployment/db
     machine_exec m2 shoal rollout status deployment/web
     await_ready m1 6
     expect_soon 5 "new ones that may" eval '[[ $(admitted web db) == 2 ]]'
     expect_equal "new ones that are fenced" 0 "$(admitted outsider db)"
-    # Somebody empties the firewall, and the agent makes it again.
+    # The agent restores the firewall rules after someone flushes them.
     machine_exec m1 sh -c 'nft list tables | grep policies | while read -r table; do nft delete $table; done'
     expect_soon 5 "it is made again" eval '[[ $(admitted outsider db) == 0 ]]'
     machine_exec m4 shoal delete networkpolicy db
@@ -84,7 +84,7 @@ case_network_policies_are_kept() {
     then_clean
 }
 
-# _pod_on NAMESPACE NAME MACHINE: a pod with a page on port 8080.
+# _pod_on NAMESPACE NAME MACHINE: a pod that serves a page on port 8080.
 _pod_on() {
     machine_exec m1 shoal apply -f - <<YAML
 apiVersion: v1
@@ -97,7 +97,7 @@ spec:
 YAML
     await 30 machine_exec m1 shoal exec -n "$1" "$2" -- nc 127.0.0.1 8080 -e true </dev/null
 }
-# _service_to NAME ADDRESS PORT NODE_PORT: a Service whose hand-written endpoint is that TCP and UDP port.
+# _service_to NAME ADDRESS PORT NODE_PORT: a Service with a manually defined TCP and UDP endpoint.
 _service_to() {
     machine_exec m1 shoal apply -f - <<YAML
 apiVersion: v1
@@ -113,7 +113,7 @@ YAML
 }
 _in_tenant() { machine_exec m1 nsenter -t "$TENANT_PID" -n "$@"; }
 _tenant_connects() { _in_tenant timeout 0.5 bash -c "exec 3<>/dev/tcp/$1/$2" 2>/dev/null; }
-# A connection that is refused has arrived, too.
+# A refused connection also counts, because its packet reached the destination.
 _tenant_reaches() { _tenant_connects "$@" || (($? == 1)); }
 _tenant_sends() { _in_tenant bash -c "printf evil >/dev/udp/$1/$2" 2>/dev/null || true; }
 _evil_count() { machine_exec "$1" nft -j list chain inet evil input | jq '[.. | .packets? // empty] | add'; }
@@ -153,7 +153,7 @@ case_a_tenant_cannot_get_around_the_network_rules() {
     _service_to victim "$victim" 8080 30808
     expect_soon 5 "a Service leads to the victim" _tenant_connects "$(machine_address m1)" 30808
 
-    # The ports of nodes.
+    # Try the ports of the nodes themselves.
     for address in "$(machine_address m1)" "$(machine_address m2)" "$second" "${victim%.*}.1"; do
         expect_soon 5 "another port of $address" _tenant_reaches "$address" 6443
         expect_fail 124 _tenant_connects "$address" 7600
@@ -171,7 +171,7 @@ case_a_tenant_cannot_get_around_the_network_rules() {
     _tenant_sends "$second" 7603
     expect_soon 5 "only the datagram to another port arrives" eval '[[ "$(_evil_count m1) $(_evil_count m2)" == "0 1" ]]'
 
-    # The victim's policy holds against Services and against the agent.
+    # Neither a Service nor the agent can be used to bypass the victim's policy.
     machine_exec m1 shoal apply -f - <<<'{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: deny, namespace: bank}, spec: {podSelector: {}}}'
     expect_soon 5 "the victim is closed" eval '! _tenant_connects "$victim" 8080'
     for machine in m1 m2 m3; do expect_fail 124 _tenant_connects "$(machine_address "$machine")" 30808; done
@@ -182,7 +182,7 @@ case_a_tenant_cannot_get_around_the_network_rules() {
     expect_soon 30 "nor through a Service" eval '[[ $(_mlflow_problem service) == *"do not allow ingress"* ]]'
     expect_soon 30 "nor to an agent" eval '[[ $(_mlflow_problem gossip) == *reserved* ]]'
 
-    # A namespace over its budget is isolated, and is told so.
+    # A namespace that exceeds its rule budget is isolated, and the reason is reported.
     _flood_policies | machine_exec m1 shoal apply -f -
     expect_soon 10 "an Event" eval '[[ $(machine_exec m3 shoal get events) == *NamespaceIsolated*"too many rules"* ]]'
     expect_soon 10 "status" eval '[[ $(machine_exec m3 shoal status) == *"namespace default is isolated"* ]]'

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034 # Conditions are given to expect_soon as text.
-# Pods find Services and each other by name.
+# shellcheck disable=SC2016,SC2034 # Conditions are passed to expect_soon as strings.
+# Pods resolve Services and other pods by name.
 
-# A page that fetches another one by its name, so that a pod can be asked without the agent of its machine.
+# Serves a page that fetches another page by name, so that a test can query the pod while its node's agent is down.
 names_asker() {
     cat <<'YAML'
 apiVersion: v1
@@ -25,7 +25,7 @@ spec:
 YAML
 }
 
-# asked TOOL QUERY: what the pod at $asker says.
+# asked TOOL QUERY: runs the query in the pod at $asker and prints the result.
 asked() { machine_exec m1 curl -sS -m 5 "http://$asker:8080/cgi-bin/$1?$2" </dev/null; }
 
 case_pods_find_services_and_pods_by_name() {
@@ -58,7 +58,7 @@ YAML
     expect_match "its address as a name" 'version 1' "$(asked get "${ip//./-}.default.pod.cluster.local:8080/")"
     expect_match "a name that nobody has" NXDOMAIN "$(asked find nobody.default.svc.cluster.local)"
 
-    # Without the agent of its machine it finds them all the same.
+    # Names still resolve while the node's agent is down.
     machine_signal "$node" agent KILL
     expect_match "while no agent runs" 'version 1' "$(asked get web:8080/)"
     cluster_agent_start "$node"

@@ -1,8 +1,9 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034 # Conditions are given to expect_soon as text.
-# Services without a selector: they lead to addresses outside of the cluster. m6 is the database.
+# shellcheck disable=SC2016,SC2034 # Conditions are passed to expect_soon as strings.
+# Services without a selector forward to addresses outside the cluster. m6 acts as the database.
 
-# Everybody asks m6 for "/": from a pod, a machine, m6 itself at a node port, by name and through the Ingress.
+# Requests "/" from m6 in every way: from a pod, from a node, from m6 itself through a node port, by name, and through
+# the Ingress.
 _outside_answers() {
     local port asker=$1
     port=$(service_get m1 db '.spec.ports[0].nodePort')

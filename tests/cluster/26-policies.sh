@@ -1,9 +1,10 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034 # Conditions are given to expect_soon as text.
-# What a Service's fields say about who is behind it, and who gets which connection. Pods tell who they are and who asks.
+# shellcheck disable=SC2016,SC2034 # Conditions are passed to expect_soon as strings.
+# Service fields that select endpoints and distribute connections. Each pod responds with its name and the client's
+# address.
 
-# echo_pods COUNT: python from the machine's /usr; "NAME CLIENT" by HTTP on the port named page and by UDP on the port named talk.
-# Not Ready until /tmp/ready is there.
+# echo_pods COUNT: pods that respond with "NAME CLIENT", over HTTP on the port named page and over UDP on the port named
+# talk. They use Python from the machine's /usr and become Ready when /tmp/ready exists.
 echo_pods() {
     cat <<YAML
 apiVersion: apps/v1
@@ -45,7 +46,8 @@ spec:
 YAML
 }
 
-# talk FROM ADDRESS PORT: what the UDP server there answers. echoes FROM URL: "NAME CLIENT" of 12 requests, one of each.
+# talk FROM ADDRESS PORT: prints the response of the UDP server.
+# echoes FROM URL: prints the distinct "NAME CLIENT" responses to 12 requests.
 talk() {
     machine_exec "$1" python3 -c 'import socket, sys
 client = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
@@ -55,7 +57,7 @@ print(client.recv(100).decode(), end="")' "$2" "$3" 2>/dev/null
 }
 echoes() { machine_exec "$1" sh -c 'for i in $(seq 12); do curl -sS -m 2 "$0" || echo "failed $?"; done' "$2" </dev/null 2>/dev/null | sort -u; }
 
-# Its pod has the address of its machine: answers to m6 must come from the machine that m6 asked.
+# The pod uses its node's address. Responses to m6 must still come from the node that m6 connected to.
 case_a_node_port_leads_to_the_network_of_another_machine() {
     local port name
     given_cluster
@@ -120,7 +122,7 @@ metadata: {name: alias}
 spec: {type: ExternalName, externalName: early.default.svc.cluster.local}
 YAML
     expect_soon 20 "two pods run" eval '[[ $(pods m1 "[.items[] | select(.metadata.labels.app == \"echo\" and .status.phase == \"Running\")] | length") == 2 ]]'
-    # None is Ready: only the Service that publishes them all the same leads there.
+    # No pod is Ready, so only the Service with publishNotReadyAddresses has endpoints.
     address=$(service_get m1 early .spec.clusterIP)
     expect_soon 10 "two that are not Ready answer" eval '[[ $(echoes m1 "http://$address/" | grep -c ^echo-) == 2 ]]'
     expect_fail 7 machine_exec m1 curl -sS -m 2 "http://$(service_get m1 same .spec.clusterIP)/"

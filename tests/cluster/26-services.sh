@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016 # Conditions are given to expect_soon as text.
-# Services: virtual addresses, node ports and what stands behind them, from pods, machines and the outside (m6).
+# shellcheck disable=SC2016 # Conditions are passed to expect_soon as strings.
+# Services: virtual IPs, node ports and their endpoints, accessed from pods, nodes and outside the cluster (m6).
 
-# web_deployment REPLICAS [VERSION]: Ready only once it answers.
+# web_deployment REPLICAS [VERSION]: its pods become Ready only when they respond.
 web_deployment() {
     cat <<YAML
 apiVersion: apps/v1
@@ -22,17 +22,17 @@ spec:
 YAML
 }
 
-# service_get VIA NAME PATH: a field of the Service, as jq reads it.
+# service_get VIA NAME PATH: prints the Service's field at that jq path.
 service_get() { machine_exec "$1" shoal get service "$2" -o json | jq -r "$3"; }
 
-# answers FROM URL: the hosts that answer 30 requests, one a line.
+# answers FROM URL: sends 30 requests and prints the hosts that responded, one per line.
 answers() {
     machine_exec "$1" sh -c 'for i in $(seq 30); do curl -sS -m 5 "$0" || echo "failed: $?"; done' "$2" </dev/null |
         sed -n 's/.*Hello from \(.*\)<.h1>/\1/p; /failed/p' | sort -u
 }
 _answer_from() { [[ $(answers "$1" "$2" | grep -c '^web-') == "$3" && $(answers "$1" "$2" | grep -c failed) == 0 ]]; }
 
-# One machine drops what another one sends to its pods' network.
+# One node drops the packets that another node sends to its pod network.
 _net_check_names_a_pair() {
     expect_soon 10 "all connections work" machine_exec m2 shoal net check
     machine_exec m4 nft -f - <<RULES
@@ -95,7 +95,7 @@ YAML
     expect_match "expose" "service/exposed exposed" "$(k m2 expose deployment web --name exposed --port 80 --target-port 8080)"
     expect_match "kubectl describes it" "Endpoints: +([0-9.]+:8080,?){3}" "$(k m3 describe service exposed)"
     k m4 delete service exposed
-    # An ordinary apply leaves what was chosen as it is.
+    # Applying the manifest again preserves the allocated values.
     machine_exec m3 shoal get service web -o yaml | machine_exec m4 shoal apply -f -
     expect_equal "the same address" "$address $port" "$(service_get m5 web '.spec | "\(.clusterIP) \(.ports[0].nodePort)"')"
     machine_exec m1 shoal delete service web front empty
@@ -134,7 +134,7 @@ YAML
     then_clean
 }
 
-# traces NAME: what agents add to a machine's network.
+# traces NAME: prints the network configuration that the agent added to the machine.
 traces() { machine_exec "$1" sh -c 'ip -o link show type bridge; ip -o link show type veth | grep -v eth0; ip route show proto 83; nft list tables' 2>&1; }
 
 case_a_node_leaves_without_a_gap() {
@@ -162,7 +162,7 @@ YAML
     expect_equal "four members" 4 "$(members_alive m1)"
     cluster_agent_start m3
     cluster_await_members m1 5
-    # In the same way pods leave a node that a user taints so.
+    # Pods also leave a node when a user adds a NoExecute taint.
     kubectl_start
     k m2 taint node m4 service=now:NoExecute
     await_ready m1 5 m4

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016 # Conditions are given to expect_soon as text.
+# shellcheck disable=SC2016 # Conditions are passed to expect_soon as strings.
 # One namespace cannot take the hosts or the ports of another.
 
 # tenant_ingress NAMESPACE HOST PATH: its Service has no pods, so a request that finds the route gets 503.
@@ -17,7 +17,7 @@ tenant_service() {
     printf '%s\n' --- "{apiVersion: v1, kind: Service, metadata: {name: $1, namespace: red}, spec: {type: $2, ports: [{port: 80}]}}"
 }
 
-# _only_path_served PATH OTHER: on every node, a.example has the first path and not the second.
+# _only_path_served PATH OTHER: checks that every node serves PATH of a.example, but not OTHER.
 _only_path_served() {
     local name url
     for name in $(cluster_names); do

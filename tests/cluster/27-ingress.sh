@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016 # Conditions are given to expect_soon as text.
-# Ingresses: requests from the outside (m6) to every machine, and what must not disturb them.
+# shellcheck disable=SC2016 # Conditions are passed to expect_soon as strings.
+# Ingresses: requests from outside the cluster (m6) reach every node and survive disruptions.
 # shellcheck source=scripts/lib/registry.sh
 source "$SHOAL_ROOT/scripts/lib/registry.sh"
 # shellcheck source=tests/lib/kubectl.sh
@@ -38,7 +38,7 @@ spec:
 YAML
 }
 
-# ingress_page NAME [CURL ARGUMENT...]: what m6 gets from the machine.
+# ingress_page NAME [CURL ARGUMENT...]: requests a page from that machine, with m6 as the client.
 ingress_page() { machine_exec m6 curl -sS -m 5 "${@:2}" "http://$(machine_address "$1")/" </dev/null; }
 _page_everywhere() {
     local name
@@ -97,7 +97,8 @@ YAML
     expect_soon 5 "the port is closed" eval '! ingress_page m1 2>/dev/null'
 }
 
-# A Service of type LoadBalancer that comes later takes no request of the Ingresses, and says so; and the other way round.
+# A later LoadBalancer Service cannot take traffic from the Ingresses, and the conflict is reported. The reverse also
+# holds.
 late_service() {
     cat <<YAML
 apiVersion: v1
@@ -120,7 +121,7 @@ _a_service_waits_for_port_80() {
     expect_soon 10 "and back to the Ingresses" _page_everywhere "version 1"
 }
 
-# A pod behind /echo, and behind a node port, that sends back what comes.
+# An echo server, exposed at /echo and on a node port.
 echo_pod() {
     cat <<'YAML'
 apiVersion: v1
@@ -163,8 +164,9 @@ then_no_echo() {
     machine_exec m1 shoal delete pod echo
 }
 
-# socket_open MACHINE TITLE ADDRESS PORT: a WebSocket from the machine to the echo pod, on which something comes and goes
-# until its end. It is opened once. socket_lives MACHINE TITLE: answers still come.
+# socket_open MACHINE TITLE ADDRESS PORT: opens a WebSocket from the machine to the echo pod and exchanges messages
+# until it closes. It never reconnects.
+# socket_lives MACHINE TITLE: checks that responses still arrive.
 socket_open() {
     machine_spawn "$1" "$2" python3 -c '
 import socket, sys, time
@@ -189,7 +191,7 @@ socket_lives() {
 }
 _pings() { (($(grep -c ping "$(machine_log "$1" "$2")") >= $3)); }
 
-# name_at MACHINE NAME: what pods there are told.
+# name_at MACHINE NAME: resolves the name as a pod on that machine would.
 name_at() {
     # shellcheck disable=SC2016
     machine_exec "$1" sh -c 'busybox nslookup "$0" "$(ip -4 -o address show shoal0 | sed "s/.*inet \([0-9.]*\).*/\1/")"' "$2"
@@ -254,7 +256,8 @@ case_no_request_fails_while_everything_changes() {
     then_no_shop
 }
 
-# One pod that is slow to be Ready, and the agents restart as systemd does it: that of the pod, and that of a machine without pods.
+# Runs one pod that is slow to become Ready. Restarts the agents of its node and of a node without pods, as systemd
+# would.
 case_a_restart_of_agents_fails_no_connection() {
     local holder other port name pod
     given_cluster
@@ -271,7 +274,7 @@ case_a_restart_of_agents_fails_no_connection() {
         cluster_agent_start "$name"
     done
     expect_match "requests" '[0-9]{2,} requests, 0 failed' "$(load_end m6)"
-    # The pod is deleted, and its agent dies while the pod still serves its last second.
+    # Delete the pod, and kill its agent during the last second in which the pod still serves requests.
     machine_exec "$holder" shoal delete pod "$pod" --wait=false
     expect_soon 5 "the pod stops" eval '[[ $(machine_exec "$other" shoal get pods) == *Terminating* ]]'
     machine_signal "$holder" agent KILL
@@ -280,7 +283,7 @@ case_a_restart_of_agents_fails_no_connection() {
     then_no_shop
 }
 
-# ingress_canary WEIGHT: a second version of the shop.
+# ingress_canary WEIGHT: deploys a second version of the shop.
 ingress_canary() {
     cat <<YAML
 apiVersion: networking.k8s.io/v1
@@ -297,7 +300,7 @@ spec:
     - http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: canary, port: {name: web}}}}]}
 YAML
 }
-# canary_share MACHINE COUNT [CURL ARGUMENT...]: how many of so many requests get version 2.
+# canary_share MACHINE COUNT [CURL ARGUMENT...]: prints how many of COUNT requests reach version 2.
 canary_share() { machine_exec m6 curl -sS -m 10 "${@:3}" "http://$(machine_address "$1")/?[1-$2]" </dev/null | grep -c "version 2"; }
 
 _canary_counted() {
@@ -345,7 +348,7 @@ case_a_canary_goes_step_by_step() {
     await_ready m1 2
     expect_soon 20 "it reaches its last step" _canary_says '50 of 100 \(step 2 of 2\)'
     expect_soon 10 "it gets requests" canary_share m3 20
-    # The command ends with the container.
+    # The exec session terminates along with the container.
     machine_exec m1 shoal exec deployment/canary -- /usr/sbin/nginx -s stop </dev/null || true
     expect_soon 20 "it is stopped" _canary_says "canary is stopped: pod canary-"
     expect_soon 10 "an event tells it" eval 'machine_exec m3 shoal get events | grep "CanaryStopped.*pod canary-"'
@@ -361,7 +364,7 @@ case_a_canary_goes_step_by_step() {
     then_no_shop
 }
 
-# A version whose every answer is 500.
+# Deploys a version that responds to every request with status 500.
 ingress_broken() {
     echo_pod | sed 's/101 Switching.*websocket/500 Broken\\r\\nContent-Length: 0\\r\\nConnection: close/; s/exec cat/exit/
         /^apiVersion: networking/,$d'
@@ -385,7 +388,7 @@ case_a_failing_canary_is_stopped() {
         '[[ $(machine_exec m6 curl -sS "http://$(machine_address m5)/?[1-50]" </dev/null | grep -c "version 1") == 50 ]]'
     expect_match "status" "ingress/canary: this canary is stopped: .* requests failed on one node" "$(machine_exec m3 shoal status)"
     expect_match "events" "CanaryStopped" "$(machine_exec m3 shoal get events)"
-    # It continues with copies: these fail, too, but no client sees it.
+    # The rollout continues with mirrored requests. They also fail, but no client sees the errors.
     load_begin m6 --keep 100 "http://$(machine_address m2)/"
     machine_exec m1 shoal annotate ingress canary shoal.dev/canary-stopped- shoal.dev/canary-mirror=true
     output=$(machine_exec m1 shoal describe ingress canary)
@@ -398,7 +401,7 @@ case_a_failing_canary_is_stopped() {
     then_no_shop
 }
 
-# What a user of Kubernetes brings along: manifests, an image in a registry, and kubectl.
+# Uses only what a Kubernetes user already has: manifests, an image in a registry, and kubectl.
 case_a_site_needs_nothing_but_kubectl() {
     local name file=$MACHINES_DIR/shared/site.yaml
     local -a urls=()

@@ -1,8 +1,9 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034 # Conditions are given to expect_soon as text.
-# Five machines on two links, with a router between them: m4 and m5 are on the far one.
+# shellcheck disable=SC2016,SC2034 # Conditions are passed to expect_soon as strings.
+# Five machines on two links that a router connects. m4 and m5 are on the second link.
 
-# A pod on every machine that serves a large file: packets of every size have to pass, and TCP never lets them be split.
+# Runs a pod on every machine that serves a large file. Full-size packets must get through, because TCP forbids
+# fragmentation.
 links_pods() {
     cat <<'YAML'
 apiVersion: apps/v1
@@ -27,7 +28,7 @@ spec: {type: NodePort, selector: {app: all}, ports: [{port: 80, targetPort: 8080
 YAML
 }
 
-# fetch_all POD URL...: names those that do not give the whole file.
+# fetch_all POD URL...: prints the URLs that do not return the whole file.
 fetch_all() {
     machine_exec m1 shoal exec "$1" -- sh -c 'for url; do
         [ "$(timeout 5 wget -qO- "$url" | wc -c)" = 300000 ] || echo "$url"; done' sh "${@:2}" </dev/null
@@ -39,7 +40,7 @@ case_machines_on_two_links() {
     discard_cluster
     machines_make 6
     machines_far m4 m5
-    for name in $(machine_names); do # as on users' machines
+    for name in $(machine_names); do # as on production hosts
         machine_exec "$name" sh -c '[ ! -e /proc/sys/net/bridge/bridge-nf-call-iptables ] || echo 0 >/proc/sys/net/bridge/bridge-nf-call-iptables'
     done
     cluster_start "$CLUSTER_SIZE" "${agent_flags[@]}"
@@ -57,11 +58,11 @@ case_machines_on_two_links() {
     done
     expect_match "direct routes on one link" "via $(machine_address m2) dev eth0" "$(machine_exec m1 ip route show proto 83)"
     expect_no_match "and only there" "via $(machine_address m4) dev eth0" "$(machine_exec m1 ip route show proto 83)"
-    # Where the kernel has no WireGuard, users are told what that means.
+    # If the kernel lacks WireGuard, Shoal reports the consequences.
     expect_equal "plain VXLAN is named" "$(machine_exec m1 ip link | grep -c ' vxshoal0')" \
         "$(machine_exec m3 shoal net check | grep -c 'unencrypted VXLAN')"
 
-    # The router loses what goes between the pods of two machines.
+    # The router drops the pod traffic between two machines.
     machine_exec m4 nft -f - <<RULES
 table ip cut {
     chain input { type filter hook prerouting priority raw; ip saddr $(machine_address m1) udp dport { 7601, 7602 } drop; }

@@ -1,10 +1,10 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016 # Conditions are given to expect_soon as text.
-# A machine that was a node for a while is what it was before.
+# shellcheck disable=SC2016 # Conditions are passed to expect_soon as strings.
+# Leaving the cluster restores a machine to its original state.
 # shellcheck source=tests/lib/traces.sh
 source "$SHOAL_ROOT/tests/lib/traces.sh"
 
-# m6 leaves while its Ingress has a request that takes a pod elsewhere three seconds.
+# m6 leaves while its ingress proxy is handling a three-second request to a pod on another node.
 _leaves_after_its_last_request() {
     local answer=$MACHINES_DIR/shared/answer
     local -i client
@@ -41,7 +41,7 @@ case_a_machine_that_leaves_is_as_it_was() {
     machine_exec m6 ip route delete 10.100.0.0/16
     expect_soon 5 "until it is gone" eval '[[ $(machine_exec m1 shoal status) != *overlaps* ]]'
     for name in $(cluster_names) m6; do cluster_await_members "$name" 6; done
-    # Sooner than the five seconds after which a node without pods starts its name server by itself.
+    # Run the check within five seconds, before a node without pods would start its DNS server anyway.
     expect_match "net check after a first join" "^[0-9]+ of [0-9]+ connections work" "$(machine_exec m1 shoal net check)"
     machine_exec m1 shoal apply -f - <<'YAML'
 apiVersion: v1
@@ -63,7 +63,7 @@ spec: {type: LoadBalancer, selector: {app: nobody}, ports: [{port: 8000}]}
 YAML
     await_ready m1 1
     expect_match "forwarding is on" 1 "$(machine_exec m6 cat /proc/sys/net/ipv4/ip_forward)"
-    # Killed and started again, it still knows how the machine was.
+    # The agent remembers the machine's original settings after it is killed and restarted.
     machine_signal m6 agent KILL
     machine_agent_start m6
     expect_soon 10 "the next agent has the pod" eval '[[ $(machine_exec m6 shoal get pods 2>&1) == *guest*Running* ]]'

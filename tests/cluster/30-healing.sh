@@ -1,8 +1,9 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are given to expect_soon as text.
-# A machine dies; its work, and only its work, runs elsewhere. Target: 3 s; asserted loosely, scripts/bench heal measures.
+# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are passed to expect_soon as strings.
+# When a node fails, its pods move to other nodes and no other pods are affected. The target is 3 s. These cases allow
+# more, and `scripts/bench heal` measures the actual time.
 
-# The pods that NODE does not run, without their restarts being allowed to change: "name node ip 0 image" each.
+# Prints "name node ip 0 image" for each pod that is not on NODE. These pods must not restart.
 pods_not_on() { pods_table "$1" | awk -v node="$2" '$2 != node'; }
 busiest() { pods m1 '[.items[].spec.nodeName | select(. != "m1")] | group_by(.) | sort_by(-length) | .[0][0]'; }
 
@@ -21,7 +22,7 @@ case_a_dead_machine_is_replaced_and_comes_back() {
     cluster_agent_start "$victim"
     cluster_await_members m1 5
     await_ready m1 10
-    # It gets work, and the new pods start first.
+    # The node receives pods again, and new pods start before old ones stop.
     expect_soon 20 "pods are not doubled" eval '[[ $(pods_count "$victim") == 10 ]]'
     then_deleted web
 }
@@ -30,13 +31,13 @@ case_the_death_of_the_submitter_stops_nothing() {
     given_cluster
     machine_exec m5 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
     machine_power_off m5
-    # Other peers take writes at once.
+    # The other nodes accept writes immediately.
     sed 's|name: web$|name: other|; s|replicas: 10|replicas: 2|' "$SHOAL_ROOT/examples/web.yaml" | machine_exec m2 shoal apply -f -
     await_ready m1 12 m5 20
     machine_power_on m5
     cluster_agent_start m5
     cluster_await_members m1 5
-    # What it missed reaches it, and it may speak about it.
+    # The node catches up on the writes that it missed, and can then modify those objects.
     expect_soon 10 "m5 knows the other deployment" machine_exec m5 shoal get deployments other
     machine_exec m5 shoal delete deployment other
     then_deleted web
@@ -64,7 +65,7 @@ case_both_sides_of_a_cut_cable_serve_and_merge() {
     await_ready m1 10
     machine_link_down m4
     await_ready m1 10 m4 15
-    # The lonely one keeps serving what it runs.
+    # The isolated node keeps running its pods.
     expect_match "pods of m4 seen by itself" '^[1-9]' "$(pods m4 '[.items[] | select(ready and .spec.nodeName == "m4")] | length')"
     machine_link_up m4
     cluster_await_members m4 5

@@ -1,15 +1,15 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are given to expect_soon as text.
-# Where replicas go, and rollouts that need what an old pod still has.
+# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are passed to expect_soon as strings.
+# Replica placement, and rollouts that need a resource that an old pod still holds.
 
-# spread_web N [SED]: deployment web-N with four replicas, changed by SED.
+# spread_web N [SED]: the Deployment web-N with four replicas, edited by the SED script.
 spread_web() { sed "s|name: web\$|name: web-$1|; s|replicas: 10|replicas: 4|; ${2:-}" "$SHOAL_ROOT/examples/web.yaml"; }
-# The most pods of one deployment on one machine other than NOT_ON.
+# Prints the largest number of pods that one Deployment has on one machine, ignoring NOT_ON.
 most_together() {
     pods m1 "[.items[] | select(.spec.nodeName != \"${1:-}\") | .metadata.ownerReferences[0].name + .spec.nodeName] | group_by(.) | map(length) | max"
 }
 
-# All four pods run IMAGE, and no others are there.
+# Succeeds if exactly four pods exist and all of them run IMAGE.
 all_run() { [[ $(pods m1 "[.items[] | select(ready and image == \"$1\")] | length") == 4 && $(pods_count m1) == 4 ]]; }
 
 case_replicas_are_on_different_machines_also_after_a_death() {
@@ -28,7 +28,7 @@ case_replicas_are_on_different_machines_also_after_a_death() {
     then_clean
 }
 
-# Each step needs the port that the step before has set free; a bad image holds the only free one.
+# Each step needs the port that the previous step released. A pod with a bad image holds the only free port.
 case_a_rollout_with_host_ports_and_its_repair_wait_for_nothing() {
     local on_host='s|^    spec:$|    spec:\n      hostNetwork: true|'
     given_cluster
@@ -66,7 +66,7 @@ case_pods_that_must_be_apart_wait_with_the_reason() {
     then_clean
 }
 
-# Each machine has room for one of these.
+# Each machine has capacity for one of these pods.
 case_an_important_pod_takes_the_place_of_another() {
     local milli class='s|^    spec:$|    spec:\n      priorityClassName: important|'
     given_cluster
@@ -86,7 +86,7 @@ case_an_important_pod_takes_the_place_of_another() {
     then_clean
 }
 
-# on_machine MACHINE: how many Ready pods it has.
+# on_machine MACHINE: prints the number of Ready pods on the machine.
 on_machine() { pods m1 "[.items[] | select(ready and .spec.nodeName == \"$1\")] | length"; }
 
 case_a_machine_that_comes_back_gets_work() {
@@ -123,7 +123,7 @@ case_a_plan_says_what_apply_then_does() {
     then_clean
 }
 
-# As kubectl says it, and with the version that worked back in its place.
+# The failure is reported in kubectl's words, and a rollback restores the working version.
 case_a_rollout_that_fails_is_told_and_undone() {
     local broken='s|^spec:$|spec:\n  progressDeadlineSeconds: 4|; s|web:1|none:1|'
     given_cluster

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016 # Conditions are given to expect_soon as text.
-# Devices that pods ask for by name. Harmless ones of the kernel play the GPUs.
+# shellcheck disable=SC2016 # Conditions are passed to expect_soon as strings.
+# Devices that pods request by name. Harmless kernel devices simulate GPUs.
 
-# Two of them on a machine: what is read from one is endless zeros, as from the other.
+# Gives a machine two devices, both of which read as endless zeros.
 accelerators() {
     jq -n '{cdiVersion: "0.6.0", kind: "example.com/gpu", containerEdits: {env: ["ACCELERATED=yes"]},
         devices: [range(2) | {name: "gpu-\(.)", containerEdits: {
@@ -27,7 +27,7 @@ spec:
         resources: {limits: {example.com/gpu: 1}}
 YAML
 }
-# node/device of each ready pod.
+# Prints node/device for each Ready pod.
 accelerators_used() {
     local pod node
     while read -r pod node; do
@@ -46,7 +46,7 @@ case_each_pod_has_devices_of_its_own() {
     expect_match "describe tells which" 'Devices: +example.com/gpu gpu-[01]' "$(machine_exec m5 shoal describe pods)"
     machine_exec m1 shoal scale deployment train --replicas 5
     expect_soon 10 "the fifth waits and says why" eval 'machine_exec m5 shoal status | grep -q "not enough example.com/gpu"'
-    # Whoever comes next gets what has come free, also from an agent that did not give it.
+    # The next pod gets the released device, even if the agent has restarted since it was allocated.
     machine_signal m2 agent KILL
     cluster_agent_start m2
     machine_exec m1 shoal scale deployment train --replicas 4

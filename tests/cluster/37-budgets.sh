@@ -1,12 +1,12 @@
 # shellcheck shell=bash
-# PodDisruptionBudgets while machines are worked on.
+# PodDisruptionBudgets during node maintenance.
 
-# record_healthy FILE: how many pods are Ready as m5 sees it, a line each time, until FILE.stop is there.
+# record_healthy FILE: repeatedly appends the number of Ready pods that m5 sees, until FILE.stop exists.
 record_healthy() {
     while [[ ! -e $1.stop ]]; do pods_ready m5 >>"$1"; done
 }
 
-# budget AMOUNT: of the pods of web.yaml.
+# budget AMOUNT: a PodDisruptionBudget for the pods of web.yaml.
 budget() {
     machine_exec m2 shoal apply --ack all -f - <<YAML
 apiVersion: policy/v1
@@ -36,7 +36,7 @@ case_a_budget_keeps_a_machine_and_lets_one_pod_go() {
 case_two_drains_at_once_share_a_budget() {
     local seen=$MACHINES_DIR/healthy-seen recorder first second
     given_cluster
-    # Each pod takes a moment to be Ready, so that one which went too early is missed.
+    # Delay each pod's readiness, so that a premature eviction shows up as a drop in Ready pods.
     sed 's|replicas: 10|replicas: 5|; s|^        imagePullPolicy.*|&\n        readinessProbe: {tcpSocket: {port: 8080}, initialDelaySeconds: 1, periodSeconds: 1}|' \
         "$SHOAL_ROOT/examples/web.yaml" | machine_exec m1 shoal apply -f -
     budget 'minAvailable: 4'

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are given to expect_soon as text.
-# The agent is not the workload: it dies, restarts, is upgraded, and the containers do not notice.
+# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are passed to expect_soon as strings.
+# Containers are unaffected when their agent crashes, restarts or is upgraded.
 
 case_containers_outlive_their_agent_and_are_adopted() {
     local node before address pod
@@ -20,7 +20,7 @@ case_containers_outlive_their_agent_and_are_adopted() {
     then_deleted web
 }
 
-# traces_of NAME: what an agent has on a machine besides its disk: processes, cgroups below the machine's, the bridge.
+# traces_of NAME: prints the agent's processes, cgroups and bridge on that machine. Files are not included.
 traces_of() {
     machine_pids "$1" | while read -r pid; do tr '\0' ' ' <"/proc/$pid/cmdline" 2>/dev/null || true; done | grep -o 'shoal [a-z-]*' || true
     find "${_cgroup_roots[0]}/shoal/$MACHINES_RUN/$1" -mindepth 1 -type d -printf '%P\n'
@@ -41,7 +41,7 @@ case_an_agent_that_ends_takes_what_holds_no_pod_with_it() {
     expect_soon 10 "the agent has ended" eval '! machine_spawned m2 agent'
     expect_equal "container processes" "$before" "$(container_pids m2)"
     expect_match "traces" 'shoal0' "$(traces_of m2)"
-    # It has joined long ago: that its token was thrown away is no reason not to start.
+    # A node that has already joined must start even if its token was deleted.
     mv "$(machine_dir m2)/disk/etc-shoal/token" "$(machine_dir m2)/disk/etc-shoal/away"
     cluster_agent_start m2
     mv "$(machine_dir m2)/disk/etc-shoal/away" "$(machine_dir m2)/disk/etc-shoal/token"

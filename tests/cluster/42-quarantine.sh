@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034,SC2317 # Conditions are given to expect_soon as text.
-# An object that crashes agents costs that object, not the cluster. The agents are those of tests/planted.
+# shellcheck disable=SC2016,SC2034,SC2317 # Conditions are passed to expect_soon as strings.
+# An object that crashes agents is quarantined, and the cluster survives. The agents are built from tests/planted.
 
 # given_planted_cluster: three agents that are restarted a second after they fail, as systemd does, and three pods of
 # the Deployment "good". The next case gets a new cluster.

@@ -1,9 +1,10 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034 # Conditions are given to expect_soon as text.
-# What was acknowledged stays: over kill -9 of everybody, a lost disk, a torn file, a full disk, a restored backup.
+# shellcheck disable=SC2016,SC2034 # Conditions are passed to expect_soon as strings.
+# Acknowledged writes survive kill -9 of all agents, a lost disk, a torn file, a full disk, and a restore from backup.
 
-# write_on VIA LEVEL FILE: makes and deletes namespaces with --ack LEVEL until killed. FILE gets "+ NAME" when one was
-# acknowledged, "? NAME" before a deletion is asked for, "- NAME" when that was acknowledged.
+# write_on VIA LEVEL FILE: creates and deletes namespaces with --ack LEVEL until it is killed. Appends "+ NAME" to FILE
+# when a creation is acknowledged, "? NAME" before requesting a deletion, and "- NAME" when the deletion is
+# acknowledged.
 write_on() {
     local name
     local -i i
@@ -23,7 +24,7 @@ namespaces_on() { machine_exec "$1" shoal get namespaces -o json | jq -r '.items
 digest_on() { machine_exec "$1" shoal gossip status -o json | jq -r .digest; }
 digests_agree() { [[ $(for name in $(cluster_names); do digest_on "$name"; done | sort -u | wc -l) == 1 ]]; }
 
-# expect_acknowledged FILE...: every machine shows what was acknowledged, and nothing whose deletion was.
+# expect_acknowledged FILE...: checks that every machine reflects all acknowledged creations and deletions.
 expect_acknowledged() {
     local name there kept gone
     kept=$(comm -23 <(sed -n 's/^+ //p' "$@" | sort) <(sed -n 's/^? //p' "$@" | sort))
@@ -35,7 +36,7 @@ expect_acknowledged() {
     done
 }
 
-# ROUNDS=200 for a long run; SEED=N repeats one.
+# Set ROUNDS=200 for a long run, or SEED=N to repeat a run.
 case_kill_9_of_all_agents_under_writes_loses_nothing_acknowledged() {
     local -i round rounds=${ROUNDS:-3} seed=${SEED:-$RANDOM}
     local -a writers
@@ -77,7 +78,7 @@ case_a_majority_outlives_the_machine_that_took_the_write_and_its_disk() {
     rm -rf -- "$(machine_dir m2)/disk/var-lib-shoal"
     mkdir -p "$(machine_dir m2)/disk/var-lib-shoal"
     expect_match "namespaces on m4" precious "$(namespaces_on m4)"
-    # Two of five more away: no majority, and it says so.
+    # With two more of the five nodes down there is no majority, and the error reports that.
     machine_power_off m3
     machine_power_off m5
     expect_fail 1 apply_namespace m1 lonely --ack majority --ack-timeout 2
@@ -92,7 +93,7 @@ case_a_torn_state_file_is_refused_and_replaced_by_the_others() {
     apply_namespace m1 shared --ack all
     machine_signal m3 agent KILL
     state=$(machine_dir m3)/disk/var-lib-shoal/state.mdb
-    # Every page after the two meta pages: which of them are in use depends on the cluster's history.
+    # Corrupt every page after the two meta pages, because the cluster's history determines which pages are in use.
     dd if=/dev/urandom of="$state" bs=4096 seek=2 count=$(($(stat -c %s "$state") / 4096 - 2)) conv=notrunc status=none
     truncate -s -4096 "$state"
     cluster_agent_spawn m3
@@ -132,7 +133,8 @@ case_a_full_disk_is_reported_and_survived() {
         spec: {defaultBackend: {service: {name: none, port: {number: 80}}}}}'
     machine_exec "$spare" dd if=/dev/zero of=/var/lib/shoal/filler bs=64k status=none 2>/dev/null || true
     machine_exec "$spare" dd if=/dev/zero of=/var/lib/shoal/filler2 bs=1k status=none 2>/dev/null || true
-    # The state file may have room left. These are more than the whole disk, so one of them is refused.
+    # The state file may still have free pages. These objects exceed the size of the disk, so one of them must be
+    # rejected.
     for ((i = 0; i < 200; i++)); do
         machine_exec "$spare" shoal create configmap "full-$i" --from-literal "text=$(printf '%032000d' "$i")" \
             >/dev/null 2>"$MACHINES_DIR/full" || break
@@ -169,7 +171,7 @@ case_a_backup_is_restored_and_what_was_deleted_stays_deleted() {
     expect_soon 10 "all agree" digests_agree
     expect_match "namespaces on m1" 'kept.*later' "$(namespaces_on m1 | tr '\n' ' ')"
     expect_no_match "namespaces everywhere" doomed "$(for name in $(cluster_names); do namespaces_on "$name"; done)"
-    # One without keys makes another node of the cluster.
+    # A backup without keys restores as a different node of the cluster.
     machine_exec m1 shoal apply -f - <<<'{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {password: open-sesame}}'
     expect_soon 5 "m2 has the Secret" machine_exec m2 shoal get secret db
     machine_exec m2 shoal backup /var/lib/shoal/open
@@ -179,7 +181,7 @@ case_a_backup_is_restored_and_what_was_deleted_stays_deleted() {
     expect_soon 10 "$spare answers" machine_exec "$spare" shoal status
     cluster_await_members m1 $((CLUSTER_SIZE + 1))
     expect_soon 10 "$spare knows what came later" eval '[[ $(namespaces_on "$spare") == *later* && $(namespaces_on "$spare") != *doomed* ]]'
-    # And one of a machine that does not run.
+    # Back up a node whose agent is not running.
     machine_signal "$spare" agent KILL
     machine_exec "$spare" shoal backup /var/lib/shoal/second --data-dir /var/lib/shoal
 }
@@ -217,8 +219,8 @@ YAML
     then_clean
 }
 
-# Both sides of a partition write the same object: one wins everywhere, the other is told of and kept where it was
-# written (the winner's side need not ever have seen it: proto/state.md 3.5).
+# Both sides of a partition write the same object, and one version wins everywhere. The losing version is reported and
+# kept on the node that accepted it. The winning side may never see it (proto/state.md 3.5).
 case_a_write_that_lost_is_told_of() {
     local web loser
     given_cluster

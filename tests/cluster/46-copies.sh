@@ -1,14 +1,14 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016 # Conditions are given to expect_soon as text.
+# shellcheck disable=SC2016 # Conditions are passed to expect_soon as strings.
 # A copy of a node's disk does not displace its original (docs/adr/0065).
 
 # copy_disk FROM TO
 copy_disk() {
-    # Files come and go while the agent runs.
+    # The running agent creates and deletes files during the copy.
     cp -a -- "$(machine_dir "$1")/disk/var-lib-shoal/." "$(machine_dir "$2")/disk/var-lib-shoal/" 2>/dev/null || true
 }
 
-# expect_agent_exits NAME PATTERN: the last line of its log matches.
+# expect_agent_exits NAME PATTERN: the last line of the agent's log must match PATTERN.
 expect_agent_exits() {
     expect_soon 30 "the agent of $1 exits" eval "! machine_spawned $1 agent"
     expect_match "why the agent of $1 exits" "$2" "$(tail -n 1 -- "$(machine_log "$1")")"
@@ -30,7 +30,7 @@ case_a_copy_of_a_disk_is_rejected_until_it_takes_over() {
     expect_agent_exits "$spare" "copy of a node that is running at $(machine_address m2)"
     expect_soon 10 "status reports the copy" eval 'machine_exec m3 shoal status | grep "copy of this node"'
 
-    # A restart of the original is not the copy's chance.
+    # The copy must not take over while the original restarts.
     machine_signal m2 agent KILL
     machine_agent_start "$spare"
     expect_agent_exits "$spare" "previously rejected"

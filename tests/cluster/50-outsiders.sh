@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are given to expect_soon as text.
-# Who does not hold the cluster's key changes nothing, and is counted.
+# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are passed to expect_soon as strings.
+# A client without the cluster key cannot change anything, and its attempts are counted.
 
-# refused_by VIA: how many datagrams and streams it counts as refused, of all reasons together.
+# refused_by VIA: prints how many datagrams and streams the node has rejected, for any reason.
 refused_by() { machine_exec "$1" shoal gossip status -o json | jq '[.rejected[]] | add // 0'; }
 
 case_another_clusters_token_is_refused_and_counted() {
@@ -47,7 +47,7 @@ case_noise_at_the_port_is_counted_and_changes_nothing() {
     then_clean
 }
 
-# From a pod no connection to the port of a member comes about, be it its own node or another.
+# A pod cannot connect to the gossip port of its own node or of any other node.
 case_a_pod_does_not_reach_the_port_of_the_members() {
     given_cluster
     machine_exec m1 shoal apply -f - <<YAML

@@ -1,18 +1,19 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are given to expect_soon as text.
-# The cluster's key changes while it works; tokens end; banned nodes are out.
+# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are passed to expect_soon as strings.
+# Key rotation in a running cluster, token expiry, and node bans.
 
-# keys VIA FILTER: of the ring as VIA shows it. sealing_key VIA: the id.
+# keys VIA FILTER: applies the jq filter to VIA's key ring.
+# sealing_key VIA: prints the ID of the sealing key.
 keys() { machine_exec "$1" shoal key list -o json | jq -r "$2"; }
 sealing_key() { keys "$1" '.keys[] | select(.state == "sealing").id'; }
-# refusals VIA REASON: of all kinds of packets together.
+# refusals VIA REASON: prints how many packets of any kind were rejected for that reason.
 refusals() {
     machine_exec "$1" shoal gossip status -o json |
         jq --arg reason "$2" '[.refused | to_entries[] | select(.key | endswith($reason)) | .value] | add // 0'
 }
 member_state() { machine_exec "$1" shoal gossip status -o json | jq -r --arg name "$2" '.members[] | select(.name == $name).state'; }
 
-# authority VIA: the certificate authority that clients of VIA have to trust.
+# authority VIA: prints the certificate authority that VIA's clients must trust.
 authority() { machine_exec "$1" curl -s --unix-socket /run/shoal/shoal.sock http://shoal/shoal/v1/servers | jq -r .certificateAuthorityData; }
 
 case_the_key_is_rotated_under_load_and_nobody_is_lost() {
@@ -25,7 +26,7 @@ case_the_key_is_rotated_under_load_and_nobody_is_lost() {
     before=$(deaths)
     for turn in 1 2 3; do
         old=$(sealing_key m1)
-        # Writes at another agent all the while.
+        # Keep writing through another agent during the rotation.
         machine_spawn m3 writer bash -c 'for i in $(seq 200); do shoal apply -f "$0" >/dev/null || echo failed; done' \
             "$SHOAL_ROOT/examples/web.yaml"
         machine_exec "m$turn" shoal key rotate
@@ -38,7 +39,7 @@ case_the_key_is_rotated_under_load_and_nobody_is_lost() {
     expect_equal "members held dead on the way" "$before" "$(deaths)"
     expect_equal "members" 5 "$(members_alive m5)"
     await_ready m1 10
-    # Secrets are sealed with the newest key alone; what older ones sealed is shown as it is.
+    # Secrets are sealed only with the newest key. Versions that older keys sealed are shown undecrypted.
     expect_equal "versions of a Secret" "b3Blbi1zZXNhbWU= ! ! !" "$(machine_exec m4 shoal history secret db -o json |
         jq -r '[.items[].object.data.password | sub("^!.*"; "!")] | join(" ")')"
     machine_exec m1 shoal delete deployment/web secret/db
@@ -82,11 +83,11 @@ case_an_expired_token_admits_nobody() {
     machine_exec m1 shoal token --ttl 1s >"$MACHINES_DIR/short"
     install -m 600 "$MACHINES_DIR/short" "$(machine_dir m6)/disk/etc-shoal/short"
     expect_no_match "what a token contains" "$(machine_exec m1 tail -c 40 /var/lib/shoal/key)" "$(cat "$MACHINES_DIR/short")"
-    sleep 2 # its second is over
+    sleep 2 # wait until the token has expired
     expect_fail 1 machine_exec m6 timeout 20 shoal agent --name m6 --data-dir /var/lib/shoal/late \
         --join "$(machine_address m1)" --token-file /etc/shoal/short
     expect_match "what the joiner says" 'rejected the token .*has expired .*shoal token' "$output"
-    # So is a command.
+    # A command with that token is also rejected.
     before=$(refusals m1 expired_token)
     expect_fail 1 machine_exec m6 shoal --server "$(machine_address m1)" --token-file /etc/shoal/short status
     expect_match "what the command says" 'rejected the token' "$output"
@@ -108,7 +109,7 @@ case_a_banned_node_is_out_until_it_is_unbanned() {
     expect_equal "m5 as m2 sees it" banned "$(member_state m2 m5)"
     expect_soon 10 "m1 counts what m5 sends" eval '(( $(refusals m1 banned) > before ))'
     expect_match "the list" 'm5 .*found rooted' "$(machine_exec m3 shoal node ban)"
-    # The ban is on disk.
+    # The ban persists across a restart.
     machine_signal m2 agent KILL
     cluster_agent_start m2
     cluster_await_members m2 4
@@ -126,7 +127,8 @@ case_a_banned_node_is_out_until_it_is_unbanned() {
     machine_exec m1 shoal delete deployment web
 }
 
-# proto/ is enough to read along: a decoder in Python that shares no code with the agents opens what they send.
+# Verifies that proto/ fully specifies the protocol: an independent Python decoder must be able to read the agents'
+# traffic.
 case_a_second_implementation_opens_what_agents_send() {
     local captured=$MACHINES_DIR/captured said pid name
     local -a states=()

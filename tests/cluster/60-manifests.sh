@@ -1,7 +1,8 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are given to expect_soon as text.
-# A bad manifest: one error with file, line, column and field, exit 1, nothing applied. Each file of manifests/bad says
-# in its first line what must be named: "# expect: LINE:COLUMN REGEX". The shape is FILE:LINE:COLUMN: MESSAGE.
+# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are passed to expect_soon as strings.
+# An invalid manifest produces one error of the form FILE:LINE:COLUMN: MESSAGE that names the field. The command exits
+# with status 1 and applies nothing. The first line of each file in manifests/bad gives the expected error as "# expect:
+# LINE:COLUMN REGEX".
 
 case_bad_manifests_are_refused_with_their_place() {
     local file expected line text message
@@ -22,7 +23,7 @@ case_a_manifest_without_end_is_refused_quickly() {
     local since
     given_cluster
     since=$(now_us)
-    # Ends by SIGPIPE when head has enough.
+    # `yes` is killed by SIGPIPE when `head` exits.
     { yes -- '- aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa' || true; } | head -c 50000000 >"$MACHINES_DIR/shared/large.yaml"
     expect_fail 1 machine_exec m1 shoal apply -f "$MACHINES_DIR/shared/large.yaml"
     expect_match "what it says" 'large.yaml' "$output"

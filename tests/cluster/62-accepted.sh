@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are given to expect_soon as text.
-# What is accepted runs; what a node or a namespace forbids does not, and says why.
+# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are passed to expect_soon as strings.
+# Every accepted workload runs. If a node or a namespace forbids a workload, Shoal reports the reason.
 
-# Whole workloads that are not Ready, of all namespaces.
+# Prints the workloads in all namespaces that are not Ready.
 not_ready() {
     machine_exec m1 shoal get deployments,pods -A -o json | jq -r '.items[] |
         select(.status.phase != "Succeeded") | select(if .kind == "Deployment" then .status.readyReplicas != .spec.replicas
@@ -13,7 +13,8 @@ case_every_example_becomes_ready() {
     local file
     local -a files=()
     given_cluster
-    # The image of database.yaml is built by tests/nightly/shop, which runs it; that of mlflow.yaml is in a registry.
+    # Skip database.yaml, whose image is built and run by tests/nightly/shop, and mlflow.yaml, whose image is in a
+    # registry.
     for file in "$SHOAL_ROOT"/examples/*.yaml; do [[ $file == */@(database|mlflow).yaml ]] || files+=("$file"); done
     for file in "${files[@]}"; do
         sed 's|image: busybox:1|image: shoal.example/busybox:1|' "$file" | machine_exec m2 shoal apply -f -

@@ -1,9 +1,9 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2016,SC2034 # The pods' shells expand their variables; conditions are given to expect_soon.
-# Fields of pods that need a real container to be seen at work.
+# Pod fields that can only be tested with a real container.
 
-# One pod with a group for its volumes, directories of volumes, both hooks, and a gRPC probe. The probe asks a shell that
-# answers each question with one frame: DATA with the status SERVING.
+# Runs one pod with an fsGroup, volume subpaths, both lifecycle hooks, and a gRPC probe. The probe's server is a shell
+# that responds to each request with a single DATA frame with the status SERVING.
 case_a_pod_has_its_group_its_directories_and_its_hooks() {
     local said
     given_cluster
@@ -59,7 +59,7 @@ YAML
     then_clean
 }
 
-# What a sidecar writes shows the order: before the main container, and to its end, after it.
+# The sidecar's output shows that it starts before the main container and stops after it.
 case_a_sidecar_runs_beside_the_others_to_their_end() {
     given_cluster
     machine_exec m1 shoal apply -f - <<'YAML'
@@ -134,8 +134,8 @@ YAML
     then_clean
 }
 
-# By TLS the probe asks what every machine has: its API. The machine mounts something after the pod has begun. Without
-# DNS, variables tell the pod where the Services of its namespace are.
+# The HTTPS probe targets the node's API, which every node has. The host mounts a file system after the pod has started.
+# Environment variables give the pod the addresses of its namespace's Services without DNS.
 case_a_pod_is_asked_by_tls_and_sees_later_mounts_and_services() {
     given_cluster
     machine_exec m2 sh -c 'mkdir /tmp/media && mount --bind /tmp/media /tmp/media && mount --make-shared /tmp/media'
@@ -170,7 +170,7 @@ YAML
     then_clean
 }
 
-# Files that only their owner may read are the pod's root's, whether they lie on a disk or in memory.
+# In a user namespace, the pod's root user owns files with owner-only permissions, both on disk and in memory.
 case_a_pod_has_users_of_its_own() {
     local uid
     given_cluster

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# ConfigMaps and Secrets as variables and files, and what a pod without its ConfigMap says.
+# ConfigMaps and Secrets as environment variables and files, and the status of a pod whose ConfigMap is missing.
 
 apply_settings() { # LEVEL
     machine_exec m2 shoal apply -f - <<YAML
@@ -38,7 +38,7 @@ YAML
     then_clean
 }
 
-# follower_says TEXT: the one pod that is Ready.
+# follower_says TEXT: checks the log of the only Ready pod.
 follower_says() { [[ $(machine_exec m3 shoal logs "$(pods m3 '[.items[] | select(ready) | .metadata.name] | join(" ")')") == "$1" ]]; }
 
 case_a_deployment_restarts_when_its_config_changes() {
@@ -70,7 +70,7 @@ YAML
     then_clean
 }
 
-# disks_with TEXT: the files on the machines' disks that hold it, also encoded as the API shows it.
+# disks_with TEXT: lists the files on the machines' disks that contain TEXT, either plain or in base64.
 disks_with() { grep -rlaF -e "$1" -e "$(printf %s "$1" | base64)" "$MACHINES_DIR"/machines/*/disk || true; }
 
 case_a_pod_reads_its_secret_and_no_disk_shows_it() {

@@ -1,33 +1,34 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are given to expect_soon as text.
-# The network falls apart and comes together again: every side serves and takes writes, and afterwards all
-# machines hold the same, byte by byte; what lost is said; what was deleted stays deleted.
+# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are passed to expect_soon as strings.
+# Network partitions. Each side keeps serving and accepting writes. After the partition heals, all nodes have identical
+# state, losing writes are reported, and deleted objects stay deleted.
 
-# How long all may take to be one again: measured 1 to 8 s; a busy machine of two CPUs has its own pace.
+# The time allowed for convergence. It typically takes 1 to 8 s, but much longer on a busy host with two CPUs.
 merge_s=45
 
-# put_namespace VIA NAME NOTE: written at that machine; fails when it is not taken at once.
+# put_namespace VIA NAME NOTE: writes through that machine, and fails unless the write is accepted immediately.
 put_namespace() {
     printf 'apiVersion: v1\nkind: Namespace\nmetadata:\n  name: %s\n  annotations:\n    note: "%s"\n' "$2" "$3" |
         machine_exec "$1" timeout 10 shoal apply -f -
 }
-# note VIA NAME: what it shows; nothing when it has no such namespace.
+# note VIA NAME: prints the namespace's note, or nothing if the namespace does not exist there.
 note() { machine_exec "$1" shoal get namespace "$2" -o json 2>/dev/null | jq -r '.metadata.annotations.note'; }
 
-# digests: of all that each machine holds and of whom it holds to be alive, a line for each different one.
+# digests: prints the distinct digests of the machines' state and live members, one per line.
 digests() {
     local name
     for name in $(cluster_names); do
         machine_exec "$name" shoal gossip status -o json | jq -r '.digest + " " + .view'
     done | sort -u
 }
-# objects VIA: every object with its identity and version, and the pods with their nodes: equal text on equal machines.
+# objects VIA: prints every object with its UID and version, and every pod with its node. Converged nodes print the
+# same.
 objects() {
     machine_exec "$1" shoal get namespaces,deployments -A -o json | jq -rS '.items[].metadata | [.namespace, .name, .uid, .resourceVersion, .annotations.note] | @tsv'
     pods_table "$1" | cut -f 1,2
 }
 
-# All see all, hold the same, and say the same.
+# Waits until all nodes see each other, have the same state, and return the same objects.
 then_all_agree() {
     local name first
     for name in $(cluster_names); do
@@ -40,7 +41,8 @@ then_all_agree() {
     done
 }
 
-# conflicts_lost: how many losers all machines have reported, together. deaths: how many members they held dead.
+# conflicts_lost: prints the total number of losing writes that the nodes have reported.
+# deaths: prints the total number of members that they have declared dead.
 conflicts_lost() { _sum_of conflictsLost; }
 deaths() { _sum_of deathsDeclared; }
 _sum_of() {
@@ -48,14 +50,14 @@ _sum_of() {
     for name in $(cluster_names); do machine_exec "$name" shoal gossip status -o json; done | jq -s "[.[].protocol.$1] | add"
 }
 
-# ready_on VIA NODE...: Ready pods on these nodes.
+# ready_on VIA NODE...: prints the number of Ready pods on these nodes.
 ready_on() {
     local nodes
     nodes=$(printf '"%s",' "${@:2}")
     pods "$1" "[.items[] | select(ready and (.spec.nodeName | IN(${nodes%,})))] | length"
 }
 
-# record_ready FILE VIA...: until FILE.stop is there, how many replicas each of them shows as Ready, a line each time.
+# record_ready FILE VIA...: repeatedly appends the number of Ready replicas that each node sees, until FILE.stop exists.
 record_ready() {
     local file=$1 name
     shift
@@ -77,7 +79,7 @@ case_both_sides_of_a_partition_work_and_become_one() {
     expect_soon 40 "m1 sees two" _members_are m1 2
     expect_soon 40 "m4 sees three" _members_are m4 3
 
-    # Both serve, and take what contradicts the other side.
+    # Both sides keep serving, and accept conflicting writes.
     put_namespace m1 only-left 'left'
     put_namespace m4 only-right 'right'
     put_namespace m1 shared 'left'
@@ -86,7 +88,7 @@ case_both_sides_of_a_partition_work_and_become_one() {
     put_namespace m5 made-twice 'right'
     machine_exec m4 shoal delete namespace doomed
     put_namespace m1 doomed 'edited after its deletion'
-    # The larger loss waits for the isolation guard, then both have their ten.
+    # The side that lost more nodes waits for the isolation guard. Then each side runs ten replicas.
     expect_soon 60 "ten on the left" eval '[[ $(ready_on m1 m1 m2) == 10 ]]'
     expect_soon 60 "ten on the right" eval '[[ $(ready_on m4 m3 m4 m5) == 10 ]]'
 
@@ -98,7 +100,8 @@ case_both_sides_of_a_partition_work_and_become_one() {
     expect_soon 60 "ten pods and no more" eval '[[ $(pods_count m1) == 10 && $(pods_ready m1) == 10 && $(pods_count m4) == 10 ]]'
     : >"$seen.stop"
     wait "$recorder"
-    # Who has not heard yet that a member lives counts its pods out: a moment is one when neither side sees ten.
+    # A node ignores the pods of a member that it still considers dead, so a sample counts only if neither side sees
+    # ten.
     expect_equal "moments with fewer than ten Ready while the surplus went" '' \
         "$(awk '{ ready[$1] = $2 } NR > 1 && ready["m1"] < 10 && ready["m4"] < 10' "$seen")"
 
@@ -134,7 +137,7 @@ case_a_machine_that_is_not_heard_works_on_and_comes_back() {
     then_deleted web
 }
 
-# m1, m2 and m4, m5 do not reach each other; m3 reaches all. Nobody is dead then, and updates go through m3.
+# m1 and m2 cannot reach m4 and m5, but m3 reaches all of them. No node is declared dead, and m3 relays the updates.
 case_a_bridge_between_two_sides_keeps_them_one() {
     local before pods_before
     given_cluster
@@ -171,7 +174,7 @@ case_a_network_that_flaps_every_three_seconds_loses_nothing() {
         machines_part m1 m2
         put_namespace m1 "flap-left-$round" "$round"
         put_namespace m4 "flap-right-$round" "$round"
-        sleep 3 # the rhythm of the fault, not a wait for anything
+        sleep 3 # this sets the duration of the fault; it does not wait for a condition
         machines_join m1 m2
         put_namespace m2 "flap-again-$round" "$round"
         sleep 3

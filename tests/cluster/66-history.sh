@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The revisions of a Deployment, and what goes with a namespace or an owner. kubectl as in 77-kubectl.sh.
+# Deployment revisions, and cascading deletion by namespace or owner. Uses kubectl as in 77-kubectl.sh.
 
 web_image() { machine_exec "$1" shoal get deployment web -o json | jq -r '.spec.template.spec.containers[0].image'; }
 replica_sets() { machine_exec "$1" shoal get replicasets -o json | jq "$2"; }
@@ -59,7 +59,7 @@ case_a_namespace_takes_along_what_is_in_it() {
     k m1 create namespace lab
     k m2 create configmap settings -n lab --from-literal=a=b
     k m3 create deployment web -n lab --image=shoal.example/web:1 --replicas=2
-    k m3 rollout status deployment/web -n lab # a server that has just begun does not hear SIGTERM
+    k m3 rollout status deployment/web -n lab # a server that has just started does not handle SIGTERM yet
     machine_exec m4 shoal delete namespace lab
     expect_soon 20 "the Deployment" _is_gone m5 deployments -n lab
     expect_soon 20 "the ConfigMap" _is_gone m1 configmaps -n lab

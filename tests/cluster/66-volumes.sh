@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# PersistentVolumeClaims: data outlives pods and machines, and pods run where it is.
+# PersistentVolumeClaims: data survives pod and node restarts, and pods run on the node that has their data.
 
 apply_diary() { # [SED]: writes a line into its volume at each start
     sed "${1:-}" <<'YAML' | machine_exec m1 shoal apply -f -
@@ -27,7 +27,7 @@ spec:
         volumeMounts: [{name: data, mountPath: /data}]
 YAML
 }
-diary_says() { # LINES, of the Ready pod
+diary_says() { # LINES (in the Ready pod)
     [[ $(machine_exec "${2:-m1}" shoal logs "$(pods "${2:-m1}" '[.items[] | select(ready) | .metadata.name] | join(" ")')" | head -n 1) == "$1" ]]
 }
 diary_node() { pods m1 '[.items[] | select(ready) | .spec.nodeName] | join(" ")'; }
@@ -121,7 +121,7 @@ case_a_volume_moves_with_its_data() {
     expect_soon 20 "the first pod" diary_says 1
     node=$(diary_node)
     other="m4"; [[ $node != m4 ]] || other="m3"
-    # The other machine cannot take it: everything is as before.
+    # If the target node cannot accept the volume, nothing changes.
     machine_exec "$other" sh -c 'mv /var/lib/shoal/volumes /var/lib/shoal/away 2>/dev/null; : >/var/lib/shoal/volumes'
     said=$(! machine_exec m5 shoal volume move diary "$other" 2>&1)
     expect_match "the failure" "the data stays on $node: .*Not a directory" "$said"

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
 # One writer for each volume, and one volume for each claim.
 
-# _writer_pod: a pod spec. Its processes hold a lock on the volume and take two seconds to terminate; each start is noted
-# in the volume, as "alone" or as "second".
+# _writer_pod: prints a pod spec. Its processes hold a lock on the volume and take two seconds to terminate. Each start
+# is recorded in the volume as "alone" or "second".
 _writer_pod() {
     echo "{volumes: [{name: data, persistentVolumeClaim: {claimName: records}}], containers: [{name: main,
         image: 'shoal.example/busybox:1', volumeMounts: [{name: data, mountPath: /data}], command: [/bin/sh, -c,

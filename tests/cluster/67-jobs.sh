@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Jobs: pods that end. kubectl as in 77-kubectl.sh.
+# Jobs, whose pods run to completion. Uses kubectl as in 77-kubectl.sh.
 
 apply_job() { # NAME SPEC COMMAND [POD SPEC]
     machine_exec m2 shoal apply -f - <<YAML

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016 # Conditions are given to expect_soon as text.
+# shellcheck disable=SC2016 # Conditions are passed to expect_soon as strings.
 # Work that must not run twice, as users see it. The simulator covers the long waits and the races (--run-once).
 
 _sleeper='terminationGracePeriodSeconds: 1, containers: [{name: c, image: "shoal.example/busybox:1", command: [sleep, "600"]}]'

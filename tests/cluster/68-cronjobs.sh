@@ -1,6 +1,7 @@
 # shellcheck shell=bash
-# CronJobs. Their times are tested in tests/model and tests/core/controllers, since a minute is long. kubectl as in 77-kubectl.sh: it is
-# older than batch/v1 CronJobs, which it shows but does not copy.
+# CronJobs. Schedules are tested in tests/model and tests/core/controllers, which need not wait for real minutes. Uses
+# kubectl as in 77-kubectl.sh. That version predates batch/v1 CronJobs, so it can show them but not create Jobs from
+# them.
 
 case_a_cronjob_runs_when_asked() {
     given_cluster

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# DaemonSets: a pod on each machine.
+# DaemonSets, which run one pod on each node.
 
 apply_daemon() { # VIA IMAGE [AT_A_TIME]
     machine_exec "$1" shoal apply -f - <<YAML
@@ -21,7 +21,7 @@ metadata: {name: watch}
 spec: {clusterIP: None, selector: {app: watch}, ports: [{port: 8080}]}
 YAML
 }
-# Where Ready pods with that image are.
+# Prints the nodes that have a Ready pod with that image.
 _daemons() { pods "$1" "[.items[] | select(ready and image == \"shoal.example/$2\") | .spec.nodeName] | sort | join(\" \")"; }
 _daemons_are() { [[ $(_daemons "$1" "$2") == "$3" ]]; }
 

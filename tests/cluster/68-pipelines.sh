@@ -54,7 +54,7 @@ YAML
     then_clean
 }
 
-# On another machine than the step before, which other members tell where its files are.
+# A step runs on a different node than the previous step, and learns from other nodes where its input files are.
 case_a_pipeline_hands_on_files() {
     local digest
     given_cluster
@@ -96,7 +96,7 @@ YAML
 }
 # neighbor_sees POD PATTERN
 neighbor_sees() { machine_exec m1 shoal -n neighbor describe pod "$1" | grep -E "$2"; }
-# _files_are_private DIGEST: another namespace gets them neither by name nor by the digest of their manifest.
+# _files_are_private DIGEST: checks that another namespace cannot get the files by name or by manifest digest.
 _files_are_private() {
     local manifest node
     manifest=$(machine_exec m1 shoal get images.shoal.dev -o json | jq -r --arg hex "${1#*:}" '.items[] | select(.image | endswith($hex)) | .manifest')
@@ -116,7 +116,7 @@ case_a_run_is_sent_to_mlflow() {
     cp -- "$SHOAL_ROOT/tests/cluster/mlflow.py" "$MACHINES_DIR/shared/"
     rm -f -- "$log"
     machine_spawn m6 mlflow python3 "$MACHINES_DIR/shared/mlflow.py" "$log"
-    _apply_tracked "$(machine_address m6)" # a Service as users have it
+    _apply_tracked "$(machine_address m6)" # a typical user-defined Service
     machine_exec m2 shoal pipeline run tracked --name one --wait
     expect_soon 30 "MLflow's name of the run" _is_tracked m3 one .runID abc
     expect_equal "requests" "experiments/create runs/search runs/create runs/log-batch runs/update" "$(jq -r .path "$log" | xargs)"

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# ReplicaSets that users write themselves.
+# ReplicaSets that users create directly.
 
 _frontends() { pods "$1" "[.items[] | select(ready) | image | ltrimstr(\"shoal.example/\")] | sort | join(\" \")"; }
 _frontends_are() { [[ $(_frontends "$1") == "$2" ]]; }

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034 # Conditions are given to expect_soon as text.
-# StatefulSets: pods with names that last, each of which runs once.
+# shellcheck disable=SC2016,SC2034 # Conditions are passed to expect_soon as strings.
+# StatefulSets: pods have stable names, and at most one pod runs under each name.
 
 apply_members() { # VIA REPLICAS IMAGE [SPEC_LINE]
     machine_exec "$1" shoal apply -f - <<YAML
@@ -29,7 +29,7 @@ spec:
       containers: [{name: main, image: 'shoal.example/$3'}]
 YAML
 }
-# Name and image of the members that are Ready.
+# Prints the name and image of each Ready pod.
 _members() { pods "$1" '[.items[] | select(ready) | .metadata.name + "=" + (image | sub(".*:"; ""))] | sort | join(" ")'; }
 _members_run() { [[ $(_members "$1") == "$2" ]]; }
 _node_of() { pods "$1" ".items[] | select(.metadata.name == \"$2\").spec.nodeName"; }
@@ -56,7 +56,7 @@ case_members_of_a_statefulset_keep_their_names() {
     k m3 scale statefulset db --replicas=1
     expect_soon 20 "the first is left" _members_run m1 'db-0=1'
 
-    # Nobody can tell a dead machine from one that is cut off: the successor waits, and says so.
+    # A dead node is indistinguishable from a partitioned one, so the replacement pod waits and reports why.
     node=$(_node_of m1 db-0)
     local via=m1
     [[ $node != m1 ]] || via=m2
@@ -71,7 +71,7 @@ case_members_of_a_statefulset_keep_their_names() {
     then_clean
 }
 
-# Each member writes its name and counts its starts.
+# Each pod writes its name and counts its starts.
 apply_diarists() { # REPLICAS WHEN_SCALED
     machine_exec m1 shoal apply -f - <<YAML
 apiVersion: apps/v1

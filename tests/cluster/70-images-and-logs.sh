@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are given to expect_soon as text.
-# Images that come late, and logs from anywhere.
+# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are passed to expect_soon as strings.
+# Images that are loaded after their pods are created, and reading logs through any node.
 
 case_a_missing_image_is_said_and_starts_when_it_arrives() {
     local tag=late-$RANDOM
@@ -65,7 +65,7 @@ YAML
     then_clean
 }
 
-# Three pods of four parts each count to 300; their lines come as one log in the order of their times.
+# Three pods with four containers each count to 300. Their lines are merged into one log in timestamp order.
 case_logs_of_a_workload_come_as_one() {
     local pod
     given_cluster
@@ -92,7 +92,7 @@ YAML
     expect_equal "the last of each" "3" "$(machine_exec m4 shoal logs -l app=choir -c main --tail 1 | grep -c 'line 300$')"
     expect_fail 1 machine_exec m4 shoal logs -l app=choir --max-log-requests 5
     expect_match "too many" "6 containers match" "$output"
-    # New pods join a log that somebody follows, and those that are gone leave theirs.
+    # A followed log picks up new pods, and the logs of deleted pods stay readable.
     machine_spawn m5 follow shoal logs -f deployment/choir -c other
     expect_soon 20 "three are followed" eval '[[ $(grep -c "low voice" "$(machine_log m5 follow)") == 3 ]]'
     pod=$(pods m1 '.items[0].metadata.name')

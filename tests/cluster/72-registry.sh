@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034 # REGISTRY_HOST and others are read by the libraries.
-# Images that come by themselves, from a registry with TLS and a password.
+# Pulling images from a registry that requires TLS and a password.
 source "$SHOAL_ROOT/scripts/lib/registry.sh"
 
 # pull_pod NAME IMAGE: a pod that sleeps.
@@ -34,7 +34,7 @@ case_an_image_comes_from_a_registry_or_says_why_not() {
     then_clean
 }
 
-# login_secret NAME PASSWORD: as `kubectl create secret docker-registry` makes it.
+# login_secret NAME PASSWORD: a Secret in the format of `kubectl create secret docker-registry`.
 login_secret() {
     local auth config
     auth=$(printf 'shoal:%s' "$2" | base64)
@@ -54,7 +54,7 @@ _unique_image() {
     mv -- "$1/new" "$1/manifest.json"
 }
 
-# One image, five machines: those that ask the registry for others do so by the pods' Secret.
+# Five nodes need one image. A node that pulls on behalf of others authenticates with the pods' Secret.
 case_a_private_image_comes_by_the_pods_secret() {
     local name digest
     given_cluster
@@ -83,7 +83,7 @@ YAML
         "machine_exec m2 shoal describe deployment private | grep -q 'secrets/default/right not found'"
     login_secret right secret
     await_ready m1 5 "" 60
-    # Every node has the image now, but not for another namespace, by name or by digest.
+    # Every node has the image now, but another namespace cannot use it, either by name or by digest.
     digest=$(machine_exec m1 shoal get pods -o 'jsonpath={.items[0].status.containerStatuses[0].imageID}')
     machine_exec m1 shoal create namespace neighbor
     for name in "$REGISTRY_HOST/private/web:1" "$REGISTRY_HOST/private/web@${digest##*@}"; do
@@ -120,7 +120,7 @@ YAML
     remove_added_images
 }
 
-# deploy_tag REPLICAS VERSION: of the tag "moving", on as many machines.
+# deploy_tag REPLICAS VERSION: deploys the tag "moving", with one replica per machine.
 deploy_tag() {
     machine_exec m1 shoal apply -f - <<YAML
 apiVersion: apps/v1

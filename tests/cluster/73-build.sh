@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016 # Conditions are given to expect_soon as text.
-# Images made from Dockerfiles, and containers without a manifest.
+# shellcheck disable=SC2016 # Conditions are passed to expect_soon as strings.
+# Building images from Dockerfiles, and running containers without a manifest.
 
-# make_context DIR: a small program of two stages, seen by all machines.
+# make_context DIR: creates the context of a small two-stage build, which all machines can read.
 make_context() {
     mkdir -p "$1/src"
     printf 'hello from %%s\n' >"$1/src/format"
@@ -38,7 +38,7 @@ case_an_image_is_built_and_runs_anywhere() {
         "$(machine_exec m3 shoal run shoal.example/built:1 sh -c 'stat -c %u:%g /etc/greeting/greeting; test -e /etc/group || echo gone')"
 
     sed -i 's/^CMD.*/RUN --network=none echo once more \&\& touch mine/' "$context/Dockerfile"
-    touch "$context/src/format" # its contents count, not its time
+    touch "$context/src/format" # the cache depends on file contents, not on modification times
     told=$(machine_exec m1 shoal image build -t shoal.example/built:2 "$context")
     expect_equal "steps that ran" $'11/11 RUN --network=none echo once more && touch mine' \
         "$(grep -E '^[0-9]+/[0-9]+ (RUN|COPY)' <<<"$told" | grep -v ' cached$')"

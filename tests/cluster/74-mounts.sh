@@ -1,11 +1,11 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034 # Conditions are given to expect_soon as text.
-# What is mounted for a pod, or by one: the files of an image, and what a driver mounts for others.
+# shellcheck disable=SC2016,SC2034 # Conditions are passed to expect_soon as strings.
+# Image volumes, and mounts that a driver pod propagates to other pods.
 
-# mounts_of MACHINE TEXT: how many mounts that its agent sees have TEXT in their line.
+# mounts_of MACHINE TEXT: prints how many lines of the machine's mount table contain TEXT.
 mounts_of() { machine_exec "$1" grep -c -- "$2" /proc/self/mountinfo || true; }
 
-# The image is loaded at m1 alone, and has two layers. The pod has users of its own, and outlives its agent.
+# The image has two layers and is loaded only on m1. The pod has a user namespace and outlives its agent.
 case_a_volume_has_the_files_of_an_image() {
     local model=model-$RANDOM
     given_cluster
@@ -42,8 +42,8 @@ YAML
     expect_equal "mounts of the pod on its machine" 0 "$(mounts_of m5 /volumes/model)"
 }
 
-# A driver mounts one disk for its own pod, and one for its machine: another pod there sees it, also after the driver has
-# gone.
+# A driver mounts one disk for its own pod and one for the host. Another pod on that node sees the host mount, even
+# after the driver has exited.
 case_a_driver_mounts_for_others() {
     given_cluster
     machine_exec m2 sh -c 'mkdir /tmp/disks && mount --bind /tmp/disks /tmp/disks && mount --make-shared /tmp/disks'

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2016
-# Clients that an agent cannot choose.
+# Compatibility with third-party API clients.
 
-# Three hundred writes on one connection, none of which waits for the answer to the one before.
+# Pipelines 300 writes on one connection without waiting for responses.
 case_requests_that_do_not_wait_are_all_answered() {
     local answers
     given_cluster

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# Kubernetes' own clients against any agent, by TLS and with the files that `shoal kubeconfig` writes. They run on m6,
-# which has no agent.
+# Runs the official Kubernetes clients against any agent over TLS, with the output of `shoal kubeconfig`. The clients
+# run on m6, which has no agent.
 # shellcheck source=tests/lib/kubectl.sh
 source "$SHOAL_ROOT/tests/lib/kubectl.sh"
 
@@ -61,7 +61,7 @@ case_access_has_roles_and_can_be_revoked() {
     then_clean
 }
 
-# Its own commands for ConfigMaps and Secrets, and what it makes of them afterwards.
+# Tests kubectl's commands that create ConfigMaps and Secrets, and how it displays the results.
 case_kubectl_makes_secrets_and_configs() {
     local files=$MACHINES_DIR/shared/files
     given_cluster

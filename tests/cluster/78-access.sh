@@ -1,7 +1,7 @@
 # shellcheck shell=bash
-# Service accounts: a program in a pod uses the API with Kubernetes' own library, and roles say what it may.
+# Service accounts: a program in a pod calls the API with the official client library, and RBAC limits what it can do.
 
-# The library is that of the machine: its files are mounted into the pod.
+# The client library is mounted into the pod from the host.
 _reporter() {
     cat <<'YAML'
 apiVersion: v1

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
-# What a client follows by a watch is what there is, also when the agent that it asks dies (tests/cluster/follow.py).
+# A watch stays consistent with the stored objects, even if the agent that serves it dies (tests/cluster/follow.py).
 
-# agent_socket NAME: as this machine of all machines reaches it.
+# agent_socket NAME: prints the path of the machine's API socket as seen from the host.
 agent_socket() { printf '/proc/%s/root/run/shoal/shoal.sock' "$(_machine_pid "$1")"; }
 
 case_a_watch_resumes_at_another_peer() {

@@ -1,14 +1,14 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are given to expect_soon as text.
-# Leases: one holder at a time, wherever one asks, and no answer without a majority of the voters.
+# shellcheck disable=SC2016,SC2034,SC2030,SC2031 # Conditions are passed to expect_soon as strings.
+# Leases: all nodes agree on a single holder, and requests fail without a majority of the voters.
 
-# lease VIA METHOD PATH [BODY]: the API's answer, its status on a last line.
+# lease VIA METHOD PATH [BODY]: prints the API response, followed by a line with its status code.
 lease() {
     machine_exec "$1" curl -sS -m 20 --unix-socket /run/shoal/shoal.sock -w '\n%{http_code}' -X "$2" \
         -H 'Content-Type: application/json' ${4:+-d "$4"} \
         "http://shoal/apis/coordination.k8s.io/v1/namespaces/default/leases$3" </dev/null
 }
-# claim NAME HOLDER SECONDS [VERSION]: the body of a write.
+# claim NAME HOLDER SECONDS [VERSION]: prints the request body of a write.
 claim() {
     printf '{"metadata":{"name":"%s"%s},"spec":{"holderIdentity":"%s","leaseDurationSeconds":%s}}' \
         "$1" "${4:+,\"resourceVersion\":\"$4\"}" "$2" "$3"
@@ -27,14 +27,14 @@ case_a_lease_has_one_holder_and_needs_a_majority() {
     expect_match "renewing it by way of another machine" '200$' "$(lease m5 PUT /ctl "$(claim ctl me 5)")"
     expect_equal "the token after a renewal" "$first" "$(token m2 ctl)"
 
-    # Two of five voters lose power: three decide.
+    # Two of the five voters lose power. The other three are still a majority.
     machine_power_off m4
     machine_power_off m5
     expect_match "renewing with three of five" '200$' "$(lease m2 PUT /ctl "$(claim ctl me 5)")"
     expect_soon 10 "another may have it when it has expired" eval '[[ $(lease m3 PUT /ctl "$(claim ctl you 60)") == *200 ]]'
     (($(token m1 ctl) > first)) || fail "the token did not rise"
 
-    # A third: nobody decides, and says so.
+    # After a third voter fails there is no majority, and the error reports that.
     machine_power_off m3
     expect_fail 1 machine_exec m1 shoal lease list
     expect_match "without a majority" 'a majority of 3 is required; nothing was changed' "$output"

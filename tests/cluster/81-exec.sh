@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Programs that people run in containers, from any agent.
+# Running commands in containers through any agent.
 # shellcheck source=tests/lib/kubectl.sh
 source "$SHOAL_ROOT/tests/lib/kubectl.sh"
 
@@ -20,15 +20,15 @@ YAML
     machine_exec m2 shoal exec box -- sh -c 'exit 7' || code=$?
     expect_equal "exit code" 7 "$code"
     expect_match "no such program" 'exec "bash": no such file' "$(machine_exec m2 shoal exec box bash 2>&1 || true)"
-    # More than all queues on the way hold, in both directions.
+    # Send more data in each direction than all the buffers along the path can hold.
     head -c 10000000 /dev/urandom >"$bytes"
     for name in $(cluster_names); do
         expect_equal "$name" "box" "$(machine_exec "$name" shoal exec box hostname)"
         expect_equal "$name, 10 MB" "$(sha256sum <"$bytes")" "$(machine_exec "$name" shoal exec -i box cat <"$bytes" | sha256sum)"
     done
-    # A terminal here and one there.
+    # Use a terminal on both the client and the container side.
     expect_match "terminal" "/dev/pts/0" "$(machine_exec m3 script -qec 'shoal exec -it box tty' /dev/null </dev/null)"
-    # Kubernetes' Python client, and kubectl: by SPDY before 1.31, then by WebSocket.
+    # Test the Kubernetes Python client and kubectl, which uses SPDY before 1.31 and WebSocket since then.
     kubectl_start "${KUBECTL:-}"
     expect_equal "Python" "hello 3" "$(machine_exec m6 env KUBECONFIG="$MACHINES_DIR/shared/admin.conf" python3 - <<'PYTHON'
 from kubernetes import client, config, stream
@@ -63,13 +63,13 @@ PYTHON
     then_clean
 }
 
-# _terminal MACHINE COMMAND... <<STEPS: in a terminal there (terminal.py).
+# _terminal MACHINE COMMAND... <<STEPS: runs the command in a terminal on that machine (terminal.py).
 _terminal() {
     local name=$1
     shift
     machine_exec "$name" python3 "$SHOAL_ROOT/tests/cluster/terminal.py" "$@"
 }
-# _kubectl_terminal ARGUMENT... <<STEPS: kubectl in a terminal on m6, by the agent of m4.
+# _kubectl_terminal ARGUMENT... <<STEPS: runs kubectl in a terminal on m6, connected to m4's agent.
 _kubectl_terminal() {
     _terminal m6 env KUBECONFIG="$MACHINES_DIR/shared/admin.conf" "$MACHINES_DIR/shared/kubectl" --context m4 "$@"
 }
@@ -86,8 +86,8 @@ spec:
   - {name: main, image: shoal.example/busybox:1, command: [/bin/sh], stdin: true, tty: true}
 YAML
     machine_exec m1 shoal wait pod/console --for=condition=Ready --timeout=60s
-    # Sizes and keys travel apart, so the shell waits for its size.
-    # A terminal that vanishes leaves the shell and what it knows.
+    # Window sizes and keystrokes use separate streams, so the shell waits for the new size. When the terminal
+    # disconnects abruptly, the shell keeps running and keeps its state.
     _terminal m2 shoal attach -it console >/dev/null <<'STEPS'
 wait #
 size 33 99
@@ -123,7 +123,7 @@ STEPS
     then_clean
 }
 
-# No image needs a tar, and both sides may be any machine.
+# Copying does not require tar in the image, and the client and the pod can be on any nodes.
 case_files_are_copied_into_containers_and_out() {
     local dir=$MACHINES_DIR/shared/copies
     given_cluster
@@ -158,7 +158,7 @@ YAML
     then_clean
 }
 
-# Tools come in an image of their own; the pod continues.
+# The debugging tools come from a separate image, and the pod keeps running.
 case_a_running_pod_is_looked_into() {
     given_cluster
     machine_exec m1 shoal apply -f - <<'YAML'

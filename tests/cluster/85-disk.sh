@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2034 # Conditions are given to expect_soon as text.
-# Pods that take too much disk are evicted, and all else continues.
+# shellcheck disable=SC2016,SC2034 # Conditions are passed to expect_soon as strings.
+# Pods that use too much disk space are evicted, and everything else keeps running.
 
 _pod() { machine_exec "$1" shoal get pods -o json | jq -r ".items[] | select(.metadata.name | startswith(\"$2\")) | $3"; }
 
@@ -32,7 +32,7 @@ YAML
     then_deleted scratch
 }
 
-# m6 is a cluster of one here, with a small disk of its own.
+# In this case m6 is a single-node cluster with a small dedicated disk.
 case_a_pod_that_fills_the_disk_is_evicted_and_the_node_keeps_running() {
     given_cluster
     machine_exec m6 mount -t tmpfs -o size=120m tmpfs /var/lib/shoal
@@ -58,7 +58,7 @@ YAML
     expect_match "why" 'The node was low on resource: ephemeral-storage' "$(_pod m6 fill .status.message)"
     expect_match "status" 'node m6: takes no new pods: disk is almost full' "$(machine_exec m6 shoal status)"
     expect_equal "the other pod" "Running 0" "$(_pod m6 calm '"\(.status.phase) \(.status.containerStatuses[0].restartCount)"')"
-    # Now by something that is no pod's: a restart and deletions need no room.
+    # Now fill the disk with a file that belongs to no pod. Restarts and deletions must work without free space.
     machine_exec m6 sh -c 'dd if=/dev/zero of=/var/lib/shoal/ballast bs=1M || true' 2>/dev/null
     machine_signal m6 agent KILL
     machine_agent_start m6

@@ -1,8 +1,9 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016 # Conditions are given to expect_soon as text.
-# What a container can reach, beside what crun with Docker's defaults would let it.
+# shellcheck disable=SC2016 # Conditions are passed to expect_soon as strings.
+# Compares what a container can access with what crun allows under Docker's defaults.
 
-# _reach_of_docker NAME CAPABILITIES: what tests/node/runtime/reach.c tells under crun on m1, to the file docker.NAME.
+# _reach_of_docker NAME CAPABILITIES: runs tests/node/runtime/reach.c under crun on m1, and saves its output as
+# docker.NAME.
 _reach_of_docker() {
     local dir=$MACHINES_DIR/shared/reach
     mkdir -p "$dir/root.$1/tmp"
@@ -39,7 +40,7 @@ case_a_container_reaches_no_more_than_docker_lets_it() {
     crun_prepare
     mkdir -p "$dir"
     gcc -O1 -static -D_GNU_SOURCE -o "$dir/reach" "$SHOAL_ROOT/tests/node/runtime/reach.c"
-    # The node's namespaces, for the program to know them by.
+    # Record the node's namespaces, so that the program can recognize them.
     machine_exec m1 bash -c 'readlink /proc/self/ns/*' >"$dir/node"
     { _reach_pod plain '' && _reach_pod tracer SYS_PTRACE; } | machine_exec m1 shoal apply -f -
     _reach_of_docker plain '' &
@@ -57,7 +58,7 @@ case_a_container_reaches_no_more_than_docker_lets_it() {
     then_clean
 }
 
-# The machine has the profile later than the pod.
+# The profile is installed on the node after the pod is created.
 case_a_profile_of_the_machine_confines_a_container() {
     given_cluster
     machine_exec m1 shoal apply -f - <<'YAML'

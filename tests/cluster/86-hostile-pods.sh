@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016 # Conditions are given to expect_soon as text.
+# shellcheck disable=SC2016 # Conditions are passed to expect_soon as strings.
 # Pods that once crashed or hung their node's agent, or filled its disk unnoticed.
 
 hostile_pod() { machine_exec m2 shoal get pod "$1" -o json | jq -r "$2"; }
@@ -48,7 +48,7 @@ apply_many_keys() { # VALUE
 }
 many_says() { machine_exec m3 shoal logs many | grep -qx "$1"; }
 
-# A job writes this many files, not the event loop.
+# This many files are written by a background job, not by the event loop.
 case_a_pod_gets_hundreds_of_config_files_and_sees_them_change() {
     given_cluster
     apply_many_keys old

@@ -1,4 +1,4 @@
-"""Makes a Deployment in the way of the tutorials of Kubernetes' Python client; $KUBECONFIG says where."""
+"""Creates a Deployment in the cluster of $KUBECONFIG, as the tutorials of the Kubernetes Python client do."""
 
 from kubernetes import client, config
 

@@ -1,4 +1,4 @@
-"""evict.py SOCKET...: evicts one pod by each agent, all in the same moment, and prints how many evictions were let through."""
+"""evict.py SOCKET...: evicts one pod through each agent simultaneously, and prints how many evictions were allowed."""
 import http.client
 import json
 import socket

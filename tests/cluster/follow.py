@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
-"""follow.py SOCKET...: one client writes ConfigMaps at all agents in turn while another follows them by a watch, at the first
-agent and, when that is gone, at the next. Nothing may be lost, and nothing older may come after something newer."""
+"""follow.py SOCKET...: one client writes ConfigMaps through each agent in turn, while another client watches them.
+
+The watcher starts at the first agent and fails over to the next. No event may be lost or arrive out of order.
+"""
 
 import json
 import socket
@@ -14,11 +16,11 @@ WRITES = 300
 
 
 class Gone(Exception):
-    """The agent does not answer any more."""
+    """The agent no longer responds."""
 
 
 def request(path, method, url, document=None):
-    """An open stream whose answer begins."""
+    """Sends a request and returns the stream from which to read the response."""
     stream = socket.socket(socket.AF_UNIX)
     stream.settimeout(10)
     body = json.dumps(document).encode() if document else b""
@@ -31,7 +33,7 @@ def request(path, method, url, document=None):
 
 
 def lines(answer):
-    """Status code, then the lines of the body."""
+    """Yields the status code, and then the lines of the body."""
     try:
         status = answer.readline()
         if not status:
@@ -69,7 +71,7 @@ class Writer(threading.Thread):
         for step in range(len(self.agents)):
             agent = self.agents[(number + step) % len(self.agents)]
             try:
-                # What was written at one agent is changed at the next at once.
+                # Update each object through the next agent immediately after writing it.
                 code, current = ask(agent, "GET", f"{PATH}/{key}")
                 if code == 404:
                     code, _ = ask(agent, "POST", PATH, document)

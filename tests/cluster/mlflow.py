@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Answers on port 5000 as an MLflow tracking server does (REST API 2.0), and writes each request as a line of JSON to the
-file that is named: mlflow.py FILE"""
+"""mlflow.py FILE: emulates an MLflow tracking server (REST API 2.0) on port 5000, and logs each request to FILE as
+JSON.
+"""
 
 import json
 import sys

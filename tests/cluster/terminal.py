@@ -1,10 +1,14 @@
-"""Runs a command in a terminal and talks to it: terminal.py COMMAND... <<STEPS, a step a line:
-  wait TEXT     until it has written that, after what the step before waited for
-  say TEXT      types it, and enter
-  size R C      the window changes
-  vanish        the terminal is gone, and nobody closes anything in order
-  end CODE      until it ends, with that code
-Writes what the command wrote; a step that fails ends with 1 and says which."""
+"""Runs a command in a terminal and interacts with it: terminal.py COMMAND... <<STEPS
+
+Each line is one step:
+    wait TEXT     waits until the command prints TEXT, after the previous match
+    say TEXT      types TEXT and presses Enter
+    size R C      resizes the window
+    vanish        disconnects the terminal without a clean shutdown
+    end CODE      waits until the command exits with that status
+
+Prints the command's output. If a step fails, names that step and exits with status 1.
+"""
 import fcntl
 import os
 import pty
@@ -24,7 +28,7 @@ def fail(why):
 
 
 def read_more(fd, until):
-    """False: it has ended."""
+    """Returns False if the command has exited."""
     global seen
     if not select.select([fd], [], [], max(0, until - time.monotonic()))[0]:
         return None

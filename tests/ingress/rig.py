@@ -1,4 +1,4 @@
-"""Runs the ingress proxy (src/ingress) as the shim does, on free ports of the loopback, and feeds it as the agent does."""
+"""Starts the ingress proxy (src/ingress) on free loopback ports as the shim does, and configures it as the agent does."""
 
 import os
 import pathlib
@@ -34,14 +34,17 @@ def frame(kind, key=b"", value=b""):
 
 
 def backend(key, *addresses, finishing=()):
-    """Each address: (ip, port)."""
+    """Each address is (ip, port)."""
     pods = [(address, 1) for address in addresses] + [(address, 0) for address in finishing]
     return frame(BACKEND, key.encode(), b"".join(socket.inet_aton(ip) + struct.pack(">HB", port, takes) for (ip, port), takes in pods))
 
 
 def routes(key, *rules, order=0, redirects=False, h2=False, body_max=1 << 60, silence_ms=60000,
            owner="me", canary=(0, 0, "", "", ""), mirrors=False):
-    """Each rule: (host, path, exact, backend[, replacement, replaces all]). Canary: total, weight, header, value, cookie."""
+    """Each rule is (host, path, exact, backend[, replacement, replaces all]).
+
+    A canary is (total, weight, header, value, cookie).
+    """
     body = struct.pack(">QBQQ", order, h2, body_max, silence_ms) + text(owner)
     body += struct.pack(">II", *canary[:2]) + bytes([mirrors]) + b"".join(text(rule) for rule in canary[2:])
     for host, path, exact, to, *change in rules:
@@ -55,12 +58,12 @@ def certificate(key, chain, private_key, *hosts, order=0, owner="me"):
 
 
 def frame2(kind, flags, stream, payload=b""):
-    """Of HTTP/2."""
+    """Builds an HTTP/2 frame."""
     return len(payload).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + payload
 
 
 def make_certificate(name):
-    """Its chain and its key."""
+    """Returns a certificate chain and its key."""
     with tempfile.TemporaryDirectory() as directory:
         chain, key = (pathlib.Path(directory) / end for end in ("chain", "key"))
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
@@ -69,7 +72,7 @@ def make_certificate(name):
 
 
 def counts(edge):
-    """The next report: {routes: numbers}."""
+    """Returns the next report as {routes: numbers}."""
     found = {}
     data = edge.agent.recv(1 << 20)
     while data:
@@ -90,7 +93,7 @@ def listen(port=0):
 
 
 def same_port():
-    """Sockets for UDP and TCP; another program may have the port for one of them."""
+    """Binds UDP and TCP sockets to one port. Another program may already use the port for either protocol."""
     while True:
         udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         udp.bind(("127.0.0.1", 0))
@@ -140,11 +143,11 @@ class Edge:
         self.agent.sendall(b"".join(frames))
 
     def replace(self):
-        """Another process takes over the sockets; the old one finishes what it has begun."""
+        """Hands the sockets to a new process. The old process finishes its pending requests."""
         old = self.process
         self.process = self.start()
         old.send_signal(signal.SIGTERM)
-        while self.agent.recv(1 << 20):  # until the old one takes no agents any more
+        while self.agent.recv(1 << 20):  # until the old process stops accepting agents
             pass
         self.connect()
         return old

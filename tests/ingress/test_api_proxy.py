@@ -47,7 +47,7 @@ def h2_frame(kind, flags, stream, payload=b""):
 
 
 def h2_requests(count):
-    """GET / on `count` streams, by HPACK's static table."""
+    """Sends GET / on `count` streams, encoded with HPACK's static table."""
     return PREFACE + h2_frame(4, 0, 0) + b"".join(h2_frame(1, 5, 2 * i + 1, b"\x82\x87\x84\x01\x01x") for i in range(count))
 
 
@@ -103,7 +103,7 @@ class ApiProxy(unittest.TestCase):
         return self.enterContext(self.context.wrap_socket(link) if tls else link)
 
     def accept(self):
-        """The next request at the agent: its channel and head. The proxy closes channels that it no longer needs."""
+        """Returns the channel and head of the agent's next request. The proxy closes channels that it no longer needs."""
         while True:
             channel = self.enterContext(self.channels.get(timeout=30))
             if head := read_head(channel):

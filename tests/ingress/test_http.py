@@ -23,7 +23,7 @@ EXE = sys.argv.pop(1)
 
 
 class Pod(http.server.ThreadingHTTPServer):
-    """Says its name and what it was sent."""
+    """Responds with its name and a summary of the request."""
 
     daemon_threads = True
     request_queue_size = 128
@@ -39,7 +39,7 @@ class Pod(http.server.ThreadingHTTPServer):
         return self.server_address
 
     def handle_error(self, request, client_address):
-        """The proxy closes connections that it does not need."""
+        """Ignores errors, because the proxy closes connections that it no longer needs."""
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -47,7 +47,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
     disable_nagle_algorithm = True
 
     def log_message(self, *arguments):
-        """Says nothing."""
+        """Suppresses the request log."""
 
     def body(self):
         if self.headers.get("Transfer-Encoding") != "chunked":
@@ -93,7 +93,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
     do_POST = do_PUT = do_HEAD = do_GET
 
     def upgrade(self):
-        """Sends everything back."""
+        """Echoes everything that it receives."""
         self.send_response(101)
         self.send_header("Connection", "Upgrade")
         self.send_header("Upgrade", self.headers["Upgrade"])
@@ -105,7 +105,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class Grpc(socketserver.ThreadingTCPServer):
-    """Speaks HTTP/2 alone. Answers a call when all of it has come with its size, and says by trailers that it went well."""
+    """An HTTP/2-only server. Responds to each complete call with its size, and reports success in the trailers."""
 
     daemon_threads = allow_reuse_address = True
 
@@ -115,7 +115,7 @@ class Grpc(socketserver.ThreadingTCPServer):
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
     def handle_error(self, request, client_address):
-        """The proxy closes connections that it does not need."""
+        """Ignores errors, because the proxy closes connections that it no longer needs."""
 
 
 class GrpcHandler(socketserver.StreamRequestHandler):
@@ -166,7 +166,7 @@ class Http(unittest.TestCase):
             client.close()
 
     def raw(self, data, port=None):
-        """All that comes back until the proxy closes."""
+        """Returns everything that the proxy sends until it closes the connection."""
         with socket.create_connection(("127.0.0.1", port or self.edge.http), 10) as client:
             client.sendall(data)
             answer = b""
@@ -233,12 +233,12 @@ class Http(unittest.TestCase):
         self.assertEqual(self.ask("/x", "POST", b"a" * 1000)[1], "one /x 1000 127.0.0.1")
         self.ask("/slow", "HEAD")
         await_copies(22)
-        self.assertEqual(self.ask("/x", "POST", b"a" * 100000)[0], 200)  # too long to be kept
+        self.assertEqual(self.ask("/x", "POST", b"a" * 100000)[0], 200)  # too large to buffer
         with socket.socket() as mute:
             mute.bind(("127.0.0.1", 0))
             mute.listen()
             self.feed(backend("one", one.address), backend("two", mute.getsockname()), routes("a", ("", "/", False, "one")), canary)
-            for _ in range(400):  # more than there may be copies
+            for _ in range(400):  # exceeds the limit on mirrored requests
                 self.assertEqual(self.ask("/x")[0], 200)
         self.assertEqual(two.requests, 22)
 
@@ -261,7 +261,7 @@ class Http(unittest.TestCase):
             client.request("GET", f"/{number}")
             self.assertIn(f"/{number} ", client.getresponse().read().decode())
         client.close()
-        # Many at once, in one packet: answered one after the other.
+        # Requests that are pipelined in one packet get their responses in order.
         answer = self.raw(b"GET /a HTTP/1.1\r\nHost: a\r\n\r\n" * 999 + b"GET /a HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n")
         self.assertEqual(answer.count(b"HTTP/1.1 200"), 1000)
         self.feed()
@@ -299,7 +299,7 @@ class Http(unittest.TestCase):
         old.wait(10)
 
     def connect(self, stack):
-        """A client that has had an answer, and keeps its connection until the stack is closed."""
+        """Returns a client that has received a response. Its connection stays open until the stack is closed."""
         client = stack.enter_context(contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.edge.http, timeout=10)))
         client.request("GET", "/none")
         self.assertEqual(client.getresponse().read(), b"")
@@ -347,7 +347,7 @@ class Http(unittest.TestCase):
             self.assertIn(b" /x 0 ", self.curl("/x"))
 
     def test_idle_clients_make_room(self):
-        """Also run against the file that ships, which filters its system calls."""
+        """This test also runs against the release binary, which has a seccomp filter."""
         resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
         self.edge.close()
         self.edge = Edge(EXE, files_max=256 + 2 * 500)
@@ -368,7 +368,7 @@ class Http(unittest.TestCase):
         for _ in range(20):
             self.assertEqual(self.ask("/", "POST", b"body")[0], 200)
         self.assertEqual(self.ask("/gone")[0], 502)
-        # A pod that is about to stop finishes its requests and gets no more.
+        # A terminating pod finishes its pending requests and receives no new ones.
         self.feed(backend("web", one.address), routes("a", ("", "/", False, "web")))
         answers = []
         thread = threading.Thread(target=lambda: answers.append(self.ask("/slow")))
@@ -380,7 +380,7 @@ class Http(unittest.TestCase):
         self.assertIn("one", answers[0][1])
 
     def test_dead_machine(self):
-        """It closes no connection. Once the table lacks its pods, others get what may be sent again."""
+        """The dead node closes no connections. Once its pods leave the table, retryable requests go to other pods."""
         with socket.create_server(("127.0.0.1", 0)) as mute:
             self.feed(backend("web", mute.getsockname()), routes("a", ("", "/", False, "web")))
             answers = []
@@ -461,7 +461,7 @@ class Http(unittest.TestCase):
                 while piece := client.recv(65536):
                     answer += piece
                 self.assertIn(b"one / 100000", answer)
-        # By TLS the client says that it speaks HTTP/2 (ALPN), and sends many requests at once.
+        # The client negotiates HTTP/2 with ALPN and sends many requests concurrently.
         answers = self.curl("-Z", "--parallel-max", "60", "-w", "\\n%{http_version} %{num_connects}\\n",
                             *(f"/{i}" if i % 5 else "/slow" for i in range(100)), scheme="https")
         self.assertEqual(answers.count(b" /slow "), 20)
@@ -526,7 +526,7 @@ class Http(unittest.TestCase):
         self.assertIn(b"renewed", served())
 
     def curl(self, *arguments, scheme="http", stdin=None):
-        """What curl prints of requests by HTTP/2."""
+        """Sends HTTP/2 requests with curl and returns its output."""
         option = "--http2" if scheme == "https" else "--http2-prior-knowledge"
         urls = [argument if argument[0] != "/" else f"{scheme}://127.0.0.1:{self.edge.https if scheme == 'https' else self.edge.http}{argument}"
                 for argument in arguments]
@@ -568,22 +568,22 @@ class Http(unittest.TestCase):
         self.feed_web()
         with socket.create_connection(("127.0.0.1", self.edge.http), 10) as client:
             client.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame2(4, 0, 0) + frame2(1, 1, 1, b"\x82\x86\x84"))
-            time.sleep(1.2)  # longer than between two sweeps
+            time.sleep(1.2)  # longer than the sweep interval
             client.sendall(frame2(9, 4, 1, b"\x41\x01a") + frame2(7, 0, 0, bytes(8)))
             self.assertIn(b" / 0 127.0.0.1", client.makefile("rb").read())
 
     def test_http2_is_limited(self):
-        """A head that is small on the wire and large when it is decoded, and requests that are taken back at once."""
+        """Sends a header block that expands greatly when decoded, and requests that are reset immediately."""
         self.feed_web()
         begin = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame2(4, 0, 0, b"")
-        head = b"\x82\x86\x84\x41\x01a"  # GET, http, /, and a as authority
-        bomb = b"\x40\x01b\x7f\xa1\x1e" + b"c" * 4000 + b"\xbe" * 10000  # a field of 4,000 bytes, then its number
+        head = b"\x82\x86\x84\x41\x01a"  # GET, http, /, and the authority "a"
+        bomb = b"\x40\x01b\x7f\xa1\x1e" + b"c" * 4000 + b"\xbe" * 10000  # a 4,000-byte field, then references to its index
         answer = self.raw(begin + frame2(1, 5, 1, head + bomb) + frame2(1, 5, 3, head) + frame2(7, 0, 0, bytes(8)))
         self.assertIn(frame2(3, 0, 1, b"")[3:9], answer)  # RST_STREAM
         self.assertIn(b"one / " if b"one / " in answer else b"two / ", answer)
         resets = b"".join(frame2(1, 5, stream, head) + frame2(3, 0, stream, b"\0\0\0\x08") for stream in range(1, 8001, 2))
         started = time.monotonic()
-        self.assertIn(b"\x07\0", self.raw(begin + resets))  # GOAWAY, and the end
+        self.assertIn(b"\x07\0", self.raw(begin + resets))  # GOAWAY, then the connection closes
         self.assertLess(time.monotonic() - started, 9)
         self.assertEqual(self.ask("/")[0], 200)
 

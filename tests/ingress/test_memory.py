@@ -25,7 +25,7 @@ LARGE_FIELD = b"\x40\x01x\x7f\xbd\x1d" + b"a" * 3900  # becomes entry 62 of the 
 
 
 def serve(listener, size):
-    """Answers each request with `size` bytes."""
+    """Responds to each request with `size` bytes."""
 
     def answer(connection):
         with connection, contextlib.suppress(OSError):
@@ -66,12 +66,12 @@ class Memory(unittest.TestCase):
     def tearDown(self):
         self.expect_served()
         process = pathlib.Path(f"/proc/{self.edge.process.pid}")
-        if "libasan" not in (process / "maps").read_text():  # it keeps freed memory
+        if "libasan" not in (process / "maps").read_text():  # ASan retains freed memory
             status = dict(line.split(":", 1) for line in (process / "status").read_text().splitlines())
             self.assertLess(int(status["VmHWM"].split()[0]) // 1024, PEAK_MB_MAX)
 
     def expect_served(self):
-        """Always on the same connection, from the same address as the attack."""
+        """Always uses the same connection, from the same address as the attack."""
         self.ordinary.request("GET", "/", headers={"Host": "l"})
         self.assertEqual(len(self.ordinary.getresponse().read()), 1 << 20)
 

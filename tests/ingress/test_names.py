@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""DNS of the ingress proxy, by UDP and TCP, with and without an agent."""
+"""The DNS server of the ingress proxy, over UDP and TCP, with and without an agent."""
 
 import os
 import pathlib
@@ -56,7 +56,7 @@ class Names(unittest.TestCase):
         self.edge.close()
 
     def expect(self, host, answer, **options):
-        """What was fed last may not have arrived yet."""
+        """Retries, because the latest configuration may not have arrived yet."""
         deadline = time.monotonic() + 5
         while (got := ask(self.edge.port, host, **options)) != answer and time.monotonic() < deadline:
             time.sleep(0.01)
@@ -69,7 +69,7 @@ class Names(unittest.TestCase):
     def test_answers(self):
         early = []
         thread = threading.Thread(target=lambda: early.append(ask(self.edge.port, "a.x.svc.cluster.local")))
-        thread.start()  # it knows nothing yet
+        thread.start()  # the server has no records yet
         time.sleep(0.1)
         self.feed_all("a.x.svc.cluster.local", "b.x.svc.cluster.local")
         self.expect("a.x.svc.cluster.local", (0, ["10.1.1.1"]))

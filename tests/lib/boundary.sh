@@ -12,7 +12,7 @@ boundary_bystanders() {
 
 boundary_bystanders_ready() { [[ $(pods m1 '[.items[] | select(ready and (.metadata.name | startswith("thing-")))] | length') == 2 ]]; }
 
-# boundary_test short|full [OPTION...]: makes two nodes, and removes them if the test passes.
+# boundary_test short|full [OPTION...]: creates two nodes, and removes them if the test passes.
 boundary_test() {
     machines_unmake
     machines_make 2

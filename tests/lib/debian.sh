@@ -1,9 +1,9 @@
 # shellcheck shell=bash
-# A Debian image made from packages, and images that are built on it without a network. Sourced after common.sh, machines.sh,
-# packages.sh and expect.sh.
+# Builds a Debian image from packages, and other images on top of it without network access. Source it after common.sh,
+# machines.sh, packages.sh and expect.sh.
 
-# debian_fetch EXAMPLE...: the parts that need a network, kept for the next night: the base, and the packages of each of these directories
-# of examples/.
+# debian_fetch EXAMPLE...: downloads and caches the base image's packages and those of the given directories in
+# examples/. This is the only step that needs network access.
 debian_fetch() {
     local debian=$SHOAL_CACHE/debian-12.tar example
     if [[ ! -e $debian ]]; then
@@ -16,7 +16,7 @@ debian_fetch() {
     done
 }
 
-# debian_image VIA: debian:12-slim, for all nodes.
+# debian_image VIA: makes debian:12-slim available to all nodes.
 debian_image() {
     local base=$MACHINES_DIR/shared/debian
     mkdir -p "$base"
@@ -25,7 +25,7 @@ debian_image() {
     image_build "$1" -t debian:12-slim "$base"
 }
 
-# debian_example NAME DIR: a copy of examples/NAME with its packages.
+# debian_example NAME DIR: copies examples/NAME and its packages to DIR.
 debian_example() {
     mkdir -p "$2"
     cp -r -- "$SHOAL_ROOT/examples/$1/." "$2"
@@ -33,7 +33,7 @@ debian_example() {
     cp -r -- "$SHOAL_CACHE/$1" "$2/packages"
 }
 
-# image_build VIA ARGUMENT...: what it says is left in $said.
+# image_build VIA ARGUMENT...: builds an image and stores the output in $said.
 image_build() {
     machine_exec "$1" shoal image build "${@:2}" >"$MACHINES_DIR/said" 2>&1 || fail "$(tail -n 20 -- "$MACHINES_DIR/said")"
     # shellcheck disable=SC2034 # For the caller.

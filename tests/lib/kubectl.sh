@@ -1,8 +1,9 @@
 # shellcheck shell=bash
-# Kubernetes' clients against the agents of a cluster (scripts/lib/cluster.sh), by TLS and with the files that
-# `shoal kubeconfig` writes. They run on m6, which has no agent. Sourced after machines.sh, cluster.sh and packages.sh.
-#   kubectl_start; then k MACHINE ARGUMENT..., or kubectl ARGUMENT..., which asks another agent each time
-#   kubectl_matrix: what users do, for every kind that is offered; then $kubectl_passed and ${kubectl_failed[@]}
+# Runs Kubernetes clients against a cluster's agents (scripts/lib/cluster.sh) over TLS, with the output of `shoal
+# kubeconfig`. The clients run on m6, which has no agent. Source it after machines.sh, cluster.sh and packages.sh.
+#
+# Call kubectl_start first. Then use `k MACHINE ARGUMENT...`, or `kubectl ARGUMENT...` to rotate through the agents.
+# kubectl_matrix runs common operations on every supported kind, and sets $kubectl_passed and ${kubectl_failed[@]}.
 
 kubectl_passed=0
 kubectl_failed=()
@@ -10,16 +11,16 @@ _kubectl_turn=0
 _kubectl_minor=0
 _kubectl_kinds=$SHOAL_ROOT/tests/cluster/kinds
 
-# kubectl_start [PROGRAM]: Debian's kubectl, or that one; and a file for everything, as m1 writes it.
+# kubectl_start [PROGRAM]: sets up PROGRAM or Debian's kubectl, with an administrator's kubeconfig from m1.
 kubectl_start() {
     local program=${1:-$SHOAL_CACHE/kubernetes-client/usr/bin/kubectl}
-    # Unpacked, not installed: other packages bring a kubectl of their own.
+    # Unpack the package instead of installing it, because other packages also provide kubectl.
     [[ -x $program ]] || packages_unpack "$SHOAL_CACHE/kubernetes-client" kubernetes-client
     cp -r -- "$_kubectl_kinds" "$MACHINES_DIR/shared/"
     kubectl_use "$program"
     kubeconfig_make admin
 }
-# kubectl_use PROGRAM: from now on this one.
+# kubectl_use PROGRAM: uses this kubectl binary from now on.
 kubectl_use() {
     rm -f -- "$MACHINES_DIR/shared/kubectl"
     cp -- "$1" "$MACHINES_DIR/shared/kubectl"
@@ -27,7 +28,8 @@ kubectl_use() {
     _kubectl_minor=${BASH_REMATCH[1]}
 }
 
-# kubeconfig_make NAME [FLAG...]: for an access that is made with FLAGS; without: the administrator's.
+# kubeconfig_make NAME [FLAG...]: writes a kubeconfig for a credential with these flags, or by default for the
+# administrator.
 kubeconfig_make() {
     local name=$1
     local -a named=(--access "$name")
@@ -35,25 +37,27 @@ kubeconfig_make() {
     if (($# > 0)); then
         machine_exec m1 shoal access create "$name" "$@" >/dev/null 2>&1
     else
-        named=() # it is made by itself
+        named=() # this credential is created automatically
     fi
     machine_exec m1 shoal kubeconfig "${named[@]}" >"$MACHINES_DIR/shared/$name.conf" 2>/dev/null
 }
 
-# k NAME ARGUMENT...: asks the agent of that machine as an administrator. k_as ACCESS NAME ARGUMENT...
+# k NAME ARGUMENT...: runs kubectl against that machine's agent as an administrator.
+# k_as ACCESS NAME ARGUMENT...: does the same with another credential.
 k() { k_as admin "$@"; }
 k_as() {
     machine_exec m6 env KUBECONFIG="$MACHINES_DIR/shared/$1.conf" KUBE_EDITOR="${KUBE_EDITOR:-true}" \
         "$MACHINES_DIR/shared/kubectl" --context "$2" --cache-dir /tmp/kube "${@:3}" 2>&1
 }
 
-# kubectl ARGUMENT...: at the next agent; both streams.
+# kubectl ARGUMENT...: runs kubectl against the next agent, and merges stderr into stdout.
 kubectl() {
     _kubectl_turn=$((_kubectl_turn % CLUSTER_SIZE + 1))
     k "m$_kubectl_turn" "$@"
 }
 
-# try WHAT REGEX ARGUMENT...: the call succeeds and says so. refused: it fails and says so. Continues after a failure.
+# try WHAT REGEX ARGUMENT...: the call must succeed with matching output. With `refused`, it must fail with matching
+# output. Both record a failure and continue.
 try() { _try 0 "$@"; }
 refused() { _try 1 "$@"; }
 _try() {
@@ -69,13 +73,13 @@ _try() {
     fi
 }
 
-# _changed FILE SED: the manifest with another text, as a file for kubectl.
+# _changed FILE SED: writes an edited copy of the manifest for kubectl.
 _changed() {
     sed -E "$2" "$1" >"$MACHINES_DIR/shared/changed.yaml"
     printf '%s' "$MACHINES_DIR/shared/changed.yaml"
 }
 
-# kubectl_watch FILE ARGUMENT...: `kubectl get` that continues, at m1, until kubectl_unwatch FILE; FILE.said has what it says.
+# kubectl_watch FILE ARGUMENT...: watches through m1 until `kubectl_unwatch FILE`. The output goes to FILE.said.
 kubectl_watch() {
     local file=$1
     shift
@@ -87,7 +91,7 @@ kubectl_watch() {
 }
 kubectl_unwatch() { machine_exec m6 kill "$(cat "$1")"; }
 
-# said WHAT REGEX FILE: the watch says so, soon.
+# said WHAT REGEX FILE: waits until the output of the watch matches.
 _has_said() { [[ $(tr '\n' ' ' <"$2") =~ $1 ]]; }
 said() {
     if await 10 _has_said "$2" "$3.said"; then
@@ -98,7 +102,7 @@ said() {
     fi
 }
 
-# Deletion in all forms, and watches that see it.
+# Tests every form of deletion, and that watches report it.
 _kubectl_endings() {
     local plural=$1 file=$2 one=$1/thing watch=$MACHINES_DIR/shared/watch
     try "$plural: create for a finalizer" "created" create -f "$file"
@@ -113,7 +117,7 @@ _kubectl_endings() {
     try "$plural: without it" "patched" patch "$one" --type json -p '[{"op":"remove","path":"/metadata/finalizers"}]'
     try "$plural: it goes" "^$" delete "$one" --ignore-not-found --timeout=60s
     said "$plural: watch" "ADDED +.*thing.*MODIFIED +.*thing.*DELETED +.*thing" "$watch-1"
-    said "$plural: watch only" "/thing" "$watch-2" # it begins later than the other, or not
+    said "$plural: watch only" "/thing" "$watch-2" # this watch may start later than the other one
     kubectl_unwatch "$watch-1"
     kubectl_unwatch "$watch-2"
     try "$plural: create for the foreground" "created" create -f "$file"
@@ -123,16 +127,16 @@ _kubectl_endings() {
     try "$plural: delete by force" "deleted" delete -f "$file" --force --grace-period=0 --timeout=60s
 }
 
-# Everything that works the same for all kinds.
+# Tests the operations that are the same for all kinds.
 _kubectl_kind() {
     local plural=$1 file=$MACHINES_DIR/shared/kinds/$1.yaml one=$1/thing changed known=yes
     changed=$(_changed "$file" '0,/app: thing/s//app: thing, tier: front/')
     try "$plural: create" "created" create -f "$file"
     refused "$plural: create again" "AlreadyExists.* \"thing\" already exists" create -f "$file"
     try "$plural: apply what is there" "configured" apply -f "$file"
-    # 1.20 knows CronJobs as v1beta1 only: it cannot describe them, nor see that nothing has changed.
+    # kubectl 1.20 knows only v1beta1 CronJobs, so it cannot describe them or detect that they are unchanged.
     [[ $plural != cronjobs ]] || ((_kubectl_minor >= 21)) || known=no
-    # Of kinds that it does not know it sends lists as a whole, which have defaults by now.
+    # For kinds that it does not know, kubectl replaces whole lists, which differ once the server has added defaults.
     [[ $known == no || $plural == pipeline* ]] || try "$plural: apply again" "unchanged" apply -f "$file"
     refused "$plural: diff" "tier: front" diff -f "$changed"
     try "$plural: apply a change" "configured" apply -f "$changed"
@@ -161,7 +165,7 @@ _kubectl_kind() {
     try "$plural: get sorted" "thing" get "$plural" --sort-by .metadata.name
     try "$plural: get everywhere" "thing" get "$plural" -A
     try "$plural: get by file" "thing" get -f "$file"
-    # It asks for versions of these that Kubernetes has withdrawn.
+    # Old versions of kubectl request API versions of these kinds that Kubernetes has removed.
     [[ $known == no || ($_kubectl_minor -lt 21 && $plural =~ ^(endpointslices|poddisruptionbudgets)$) ]] ||
         try "$plural: describe" "Name: +thing" describe "$one"
     ((_kubectl_minor < 23)) || try "$plural: wait" "condition met" wait "$one" '--for=jsonpath={.metadata.name}=thing' --timeout=10s
@@ -250,7 +254,7 @@ _kubectl_rest() {
     refused "an unknown kind" "doesn't have a resource type" get unicorns
 }
 
-# Who may what. Debian's kubectl is older than "create token" and "auth whoami".
+# Tests authorization. Debian's kubectl predates `create token` and `auth whoami`.
 _kubectl_access() {
     local account=system:serviceaccount:default:typed
     try "can-i" "^yes" auth can-i create pods
@@ -277,7 +281,7 @@ _kubectl_access() {
     try "delete roles" "deleted" delete serviceaccount/typed role/typed rolebinding/typed clusterrolebinding/typed
 }
 
-# kubectl_matrix: all of it. Set KINDS to have some kinds only.
+# kubectl_matrix: runs all of these tests. Set KINDS to test only some kinds.
 kubectl_matrix() {
     local plural
     kubectl_passed=0 kubectl_failed=()
@@ -293,7 +297,7 @@ kubectl_matrix() {
     _kubectl_access
 }
 
-# python_matrix: the same with Kubernetes' Python client.
+# python_matrix: runs the same operations with the Kubernetes Python client.
 python_matrix() {
     cp -- "$SHOAL_ROOT/tests/lib/python_matrix.py" "$MACHINES_DIR/shared/"
     machine_exec m6 env KUBECONFIG="$MACHINES_DIR/shared/admin.conf" python3 "$MACHINES_DIR/shared/python_matrix.py" \

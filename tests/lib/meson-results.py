@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
-"""meson-results.py TESTLOG.json RESULTS: counts what `meson test` ran. A program that uses Check counts as many tests as
-it checked, any other one as one; what was skipped, timed out or expected to fail counts as failed, by name."""
+"""meson-results.py TESTLOG.json RESULTS: counts the tests that `meson test` ran.
+
+A program that uses Check counts once per check, and any other program counts once. Tests that were skipped, timed out
+or were expected to fail are listed by name as failures.
+"""
 
 import json
 import re

@@ -1,5 +1,8 @@
-"""What programs do with Kubernetes' Python client, for each manifest of a directory, at each context of the kubeconfig in
-turn: create, read, list, watch, patch, replace, delete one and all. Arguments: the directory. Prints what did not work."""
+"""python_matrix.py DIRECTORY: tests the Kubernetes Python client with each manifest in the directory.
+
+Creates, reads, lists, watches, patches, replaces and deletes objects and collections, rotating through the contexts of
+the kubeconfig. Prints the operations that failed.
+"""
 
 import pathlib
 import re
@@ -16,7 +19,7 @@ NAMESPACE = "default"
 
 
 class Calls:
-    """The client's functions for one kind, each call at another agent."""
+    """The client's functions for one kind. Each call goes to a different agent."""
 
     def __init__(self, manifest, contexts):
         self.api = APIS[manifest["apiVersion"]]
@@ -87,7 +90,7 @@ def wait_gone(call, name):
 
 
 def main():
-    # The context for all agents together needs a name in the DNS.
+    # Skip the context that covers all agents, because it needs a DNS name.
     contexts = [context["name"] for context in config.list_kube_config_contexts()[0]
                 if re.fullmatch(r"m[0-9]+", context["name"])]
     failures = 0

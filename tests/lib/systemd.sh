@@ -1,12 +1,12 @@
 # shellcheck shell=bash
-# The machines of machines.sh have no systemd, so `shoal install` finds programs that do the same for one service. Sourced after
+# Emulates systemd for a single service, so that `shoal install` works on the simulated machines. Source it after
 # machines.sh.
 
 # shellcheck disable=SC2034 # For the caller.
-# What a shell there has as PATH: what was installed comes first.
+# The PATH of a shell on those machines. Installed programs come first.
 SYSTEMD_PATH=/run/systemd/bin:/usr/local/bin:/usr/sbin:/usr/bin
 
-# systemd_make NAME: for that machine. It notes what it is told in /run/systemd/calls.
+# systemd_make NAME: sets up the emulation on that machine. Calls are logged to /run/systemd/calls.
 systemd_make() {
     machine_exec "$1" bash -c 'mkdir -p /run/systemd/{system,bin} /etc/systemd/system && mount -t tmpfs none /usr/local/bin'
     machine_exec "$1" install -m 755 /dev/stdin /run/systemd/bin/systemctl <<'BASH'

@@ -1,7 +1,9 @@
 # shellcheck shell=bash
-# What an agent and its pods leave on a machine (scripts/lib/machines.sh). Sourced after cluster.sh.
+# Lists the resources that an agent and its pods leave on a machine (scripts/lib/machines.sh). Source it after
+# cluster.sh.
 
-# shoal_processes NAME: "PID COMMAND" of each process of Shoal's own there, pauses of pods included; as the host counts.
+# shoal_processes NAME: prints "PID COMMAND" for each Shoal process on the machine, including pause processes. The PIDs
+# are those of the host.
 shoal_processes() {
     local pid words
     for pid in $(machine_pids "$1"); do
@@ -14,14 +16,15 @@ shoal_processes() {
 }
 shoal_processes_count() { shoal_processes "$1" | cut -d ' ' -f 2 | sort | uniq -c | awk '{ print $2 "=" $1 }' | xargs; }
 
-# network_of NAME: its links, addresses, routes, rules and settings, without what changes by itself.
+# network_of NAME: prints the machine's links, addresses, routes, rules and sysctls, without volatile values.
 network_of() {
     machine_exec "$1" sh -c 'ip -o link; ip -o address; ip rule; ip route show table all; ip -6 route show table all; nft -s list ruleset
         grep -rs . /proc/sys/net | grep -vE "conntrack_count|/random|uuid|stable_secret|dev_weight|route/flush|neigh/"' |
         sed -E 's/(valid_lft|preferred_lft|expires) [0-9a-z]+//g' | sort
 }
 
-# traces_of_pods NAME: processes, cgroups, mounts, the network and files. The logs of pods that have ended are kept on purpose.
+# traces_of_pods NAME: prints processes, cgroups, mounts, network state and files. Logs of terminated pods are kept on
+# purpose.
 traces_of_pods() {
     shoal_processes_count "$1"
     container_pids "$1"

@@ -100,7 +100,7 @@ def build_encoder():
 
 
 class Generator:
-    """Makes random values. Each is a pair: the value for JSON, and the value for the protobuf library."""
+    """Generates random values. Each is a pair: the value for JSON, and the value for the protobuf library."""
 
     def __init__(self, seed):
         self.random = random.Random(seed)

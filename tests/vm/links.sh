@@ -1,6 +1,6 @@
 #!/bin/sh
-# Runs in the virtual machine, whose kernel has WireGuard: five agents on two links with a router in between. Each is in a network
-# namespace; a, b and c are on one link, d and e on the other. /opt/ip is iproute2's.
+# Runs in the virtual machine, whose kernel has WireGuard. Five agents, each in a network namespace, are on two links
+# that a router connects: a, b and c on one, and d and e on the other. /opt/ip is from iproute2.
 set -u
 
 say() { echo "[$(cut -d' ' -f1 /proc/uptime)] $*"; }
@@ -22,14 +22,14 @@ soon() {
     done
     say "ok: $what"
 }
-# inside NAME COMMAND...: in that machine's network.
+# inside NAME COMMAND...: runs the command in that machine's network namespace.
 inside() {
     machine=$1
     shift
     nsenter -n -t "$(cat "/run/$machine.pid")" "$@"
 }
 
-# machine NAME LINK: an interface on that link, with the router as its way out.
+# machine NAME LINK: creates an interface on that link, with the router as its default gateway.
 machine() {
     number=$((number + 1))
     unshare -n sh -c "echo \$\$ >/run/$1.pid; exec sleep 100000" &
@@ -62,7 +62,7 @@ echo 1 >/proc/sys/net/ipv4/ip_forward
 for name in a b c; do machine "$name" 1; done
 for name in d e; do machine "$name" 2; done
 mkdir -p /run/www && head -c 100000 /dev/zero >/run/www/big
-httpd -p 8080 -h /run/www # the outside
+httpd -p 8080 -h /run/www # a server outside the cluster
 
 export SHOAL_SERVER=unix:/run/a/shoal.sock
 agent a
@@ -99,7 +99,7 @@ places="$(field service/all '{.spec.clusterIP}'):80 all:80 10.1.0.1:8080"
 for address in $(field pods '{.items[*].status.podIP}'); do places="$places $address:8080"; done
 for name in a b c d e; do places="$places $(cat "/run/$name.address"):$port"; done
 for pod in $(field pods '{.items[*].metadata.name}'); do
-    # shellcheck disable=SC2016,SC2086 # for the pod's shell; a word each
+    # shellcheck disable=SC2016,SC2086 # The pod's shell expands the variables, and word splitting is intended.
     lost=$(shoal exec "$pod" -- sh -c 'for place; do
         [ "$(printf "GET /big HTTP/1.0\r\n\r\n" | nc -w 20 ${place/:/ } | tail -c 100000 | tr -dc "\000" | wc -c)" = 100000 ] || echo "$place"
     done' sh $places) ||
@@ -108,7 +108,7 @@ for pod in $(field pods '{.items[*].metadata.name}'); do
     say "ok: $pod reaches all pods, machines, the Service, its name and the outside"
 done
 
-# Between the links the packets of pods are encrypted, on one link they are routed as they are.
+# Pod traffic is encrypted between the links, and routed directly within a link.
 tunnels=$(inside a /opt/ip -d link show type wireguard)
 [ -n "$tunnels" ] || fail "there is no WireGuard device"
 inside a /opt/ip route show proto 83 | grep -q "via $(cat /run/b.address) dev eth0" || fail "no direct route to b"

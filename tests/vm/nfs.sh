@@ -1,5 +1,6 @@
 #!/bin/sh
-# Runs in the virtual machine: its kernel is the NFS server, too. Two pods share a directory, and end although it is gone.
+# Runs in the virtual machine, whose kernel is also the NFS server. Two pods share a directory, and must terminate even
+# when the server is down.
 set -u
 
 say() { echo "[$(cut -d' ' -f1 /proc/uptime)] $*"; }
@@ -30,7 +31,7 @@ logged() { shoal logs "$1" | grep -qx "$2"; }
 no_pods() { [ -z "$(shoal get pods -o name)" ]; }
 none_mounted() { ! grep -q '^v4' /proc/fs/nfsfs/volumes; }
 
-# What exportfs and rpc.mountd would tell the kernel (nfsd(7)): who may come, to what, and what the root is.
+# Gives the kernel what exportfs and rpc.mountd would (nfsd(7)): the allowed clients, the export and its root.
 # Flags: rw, insecure, no_root_squash, async, no_subtree_check, fsid.
 server_on() { echo 'tcp 2049' >/proc/fs/nfsd/portlist && echo 4 >/proc/fs/nfsd/threads; }
 server_off() { echo 0 >/proc/fs/nfsd/threads; }
@@ -102,7 +103,7 @@ sed 's/name: reader/name: late/' /run/reader.yaml | shoal apply -f - || fail "ap
 soon 30 "a new pod says that the server does not answer" described late 'cannot connect to NFS server 127.0.0.1 (127.0.0.1)'
 shoal delete pod writer late || fail "delete"
 soon 60 "the pods end without the server" no_pods
-# What they have written last is still on its way there.
+# The pods' last writes have not reached the server yet.
 server_on || fail "the server does not start again"
 soon 60 "nothing is mounted any more" none_mounted
 say "all is well"

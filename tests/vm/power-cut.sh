@@ -28,7 +28,7 @@ inside() { (pid=$(cat "/run/$1.pid") && shift && exec nsenter -n -t "$pid" "$@")
 # promised KIND: the remaining words of those promises.
 promised() { sed -n "s/^promise $1 //p" /promises; }
 
-# boot_node NAME DISK ADDRESS: its cable is not plugged in yet.
+# boot_node NAME DISK ADDRESS: starts the node with its network still disconnected.
 boot_node() {
     mkdir "/var/lib/$1"
     # Nothing reaches the disk unless a program asks for it.

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs in the virtual machine: only busybox, the kernel's modules and /bin/shoal are there.
+# Runs in the virtual machine, which has only busybox, the kernel modules and /bin/shoal.
 set -u
 
 say() { echo "[$(cut -d' ' -f1 /proc/uptime)] $*"; }
@@ -22,7 +22,7 @@ soon() {
 }
 phase_is() { shoal get pod "$1" -o json | grep -q "\"phase\": *\"$2\""; }
 is_ready() { shoal get pod "$1" | grep -q ' 1/1 '; }
-# running COMMAND_LINE: the pids of the processes with it.
+# running COMMAND_LINE: prints the PIDs of the processes with that command line.
 running() { ps -o pid,args | awk -v wanted="$1" '{ pid = $1; $1 = ""; if (substr($0, 2) == wanted) print pid }'; }
 # shellcheck disable=SC2009 # the pattern must not match the command line of pgrep itself
 none_runs() { [ -z "$(running 'sleep 1000')" ] && ! ps -o args | grep -q '[n]ginx'; }
@@ -31,7 +31,7 @@ described() { shoal describe pod "$1" | grep -q "$2"; }
 [ -e /sys/fs/cgroup/cgroup.controllers ] || fail "this is not cgroup v2"
 say "kernel $(uname -r), $(wc -c </bin/shoal) bytes of shoal"
 
-# Memory cannot show the ids of other users before Linux 6.3, a disk can.
+# Use a disk, because tmpfs does not support ID-mapped mounts before Linux 6.3.
 dd if=/dev/zero of=/tmp/disk bs=1M count=0 seek=300 2>/dev/null
 losetup /dev/loop0 /tmp/disk
 mke2fs /dev/loop0 >/dev/null
@@ -142,7 +142,7 @@ uid=$(sed -n 's/^Uid:[[:space:]]*\([0-9]*\).*/\1/p' "/proc/$(running 'sleep 3000
 say "ok: its root is user $uid here"
 
 kill -9 "$agent"
-# The containers live on, and the next agent finds them.
+# The containers keep running, and the next agent adopts them.
 worker=$(running 'sleep 1000')
 [ -n "$worker" ] || fail "the container died with its agent"
 shoal agent --name vm >>/run/agent.log 2>&1 &

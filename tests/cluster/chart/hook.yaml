@@ -1,4 +1,4 @@
-# Runs before each version, as the migration of a database does.
+# Runs before each release, like a database migration.
 apiVersion: batch/v1
 kind: Job
 metadata:

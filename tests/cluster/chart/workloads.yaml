@@ -1,4 +1,4 @@
-# Helm judges each kind by other fields of its status.
+# Helm checks different status fields for each kind.
 {{- range $kind := list "StatefulSet" "DaemonSet" }}
 ---
 apiVersion: apps/v1

@@ -1,4 +1,4 @@
-# With its defaults: inside of lists, kubectl takes them for a change each time.
+# Defaults are spelled out, because kubectl would otherwise see a change in the list on every apply.
 apiVersion: v1
 kind: LimitRange
 metadata:

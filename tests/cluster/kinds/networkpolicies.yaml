@@ -7,4 +7,4 @@ spec:
   podSelector: {matchLabels: {app: thing}}
   ingress:
     - from: [{podSelector: {matchLabels: {app: client}}}]
-      ports: [{port: 80, protocol: TCP}] # lists of it have no merge key: with a default, kubectl always sees a change
+      ports: [{port: 80, protocol: TCP}] # this list has no merge key, so kubectl always sees a change if a default is omitted

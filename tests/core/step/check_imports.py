@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""Proves that the pure core imports no I/O, clock, randomness or global mutable state (src/README.md).
+"""Verifies that the pure core uses no I/O, clock, randomness or global mutable state (src/README.md).
 
     check_imports.py [--expect SYMBOL]... ARCHIVE...
 
-Each ARCHIVE is lib<module>.a. Whatever an object of them leaves undefined and no archive defines must be in ALLOWED for
-its module; an object's .data and .bss must be empty. Of base only the objects count that the others use. Prints a line a
-finding; exits 1 if there is one. With --expect the findings must be exactly those symbols: how the check is checked.
+Each ARCHIVE is lib<module>.a. Every undefined symbol that no archive defines must be listed in ALLOWED for its module,
+and each object's .data and .bss must be empty. Objects of base are checked only if the other modules use them. Prints
+one line per finding and exits with status 1 if there is any. With --expect, the findings must be exactly those symbols,
+which is how this check itself is tested.
 """
 
 import argparse
@@ -40,14 +41,14 @@ ALLOWED = [
     ("yaml_parser_set_input_file yaml_emitter_set_output_file", set(), "libyaml on files"),
     ("msgpack_*", {"wire", "wire_runtime"}, "msgpack-c on memory"),
 ]
-# What compilers put in: 128-bit division, stack protector, position independence, sanitizers, coverage and fuzzing.
+# Symbols that compilers add for 128-bit division, the stack protector, PIC, sanitizers, coverage and fuzzing.
 COMPILER = re.compile(r"^(_GLOBAL_OFFSET_TABLE_|__stack_chk_fail|__(u)?(div|mod)ti3|__mulodi4|__popcountdi2"
                       r"|__(asan|ubsan|sanitizer|sancov|gcov|llvm|start___sancov|stop___sancov).*)$")
 COMPILER_STATE = re.compile(r"^(__(asan|ubsan|sancov|gcov|llvm|odr_asan|profc|profd).*|\.L.*|)$")
 
 
 class Object:
-    """One .o: what it leaves undefined, what it defines, and its symbols in writable sections."""
+    """One object file, with its undefined symbols, its defined symbols, and its symbols in writable sections."""
 
     def __init__(self, module, name):
         self.module, self.name = module, name
@@ -80,7 +81,7 @@ def load(archive):
 
 
 def reachable(objects):
-    """All of the core, and of base what the core needs."""
+    """Returns all objects of the core, and the objects of base that the core needs."""
     chosen = [one for one in objects if one.module != "base"]
     rest = [one for one in objects if one.module == "base"]
     wanted = set().union(*(one.undefined for one in chosen))

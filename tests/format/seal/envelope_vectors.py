@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
-"""A second implementation of proto/envelope.md, from its text and the RFCs alone, to see that the text is enough.
+"""An independent implementation of proto/envelope.md, based only on that document and the RFCs, to show that they
+suffice.
 
-usage: envelope_vectors.py FILE          compares every value of FILE with what is computed here
-       envelope_vectors.py --print       prints the values
-Slow and not constant-time: for tests only.
+    envelope_vectors.py FILE      compares every value in FILE with the computed one
+    envelope_vectors.py --print   prints the values
+
+This code is slow and not constant-time. Use it only for tests.
 """
 import base64
 import struct
@@ -81,14 +83,14 @@ class SecretStream:
         poly_key = chacha20(self.key, 0, nonce, bytes(32))
         block = chacha20(self.key, 1, nonce, bytes([tag]) + bytes(63))
         sealed = chacha20(self.key, 2, nonce, plain)
-        # The padding counts from 64 + the size as libsodium computes it: (0x10 - 64 + mlen) & 0xf bytes.
+        # libsodium computes the padding as (0x10 - 64 + mlen) & 0xf bytes.
         padding = bytes((0x10 - 64 + len(plain)) & 0xF)
         lengths = struct.pack("<QQ", len(aad), 64 + len(plain))
         mac = poly1305(poly_key, pad16(aad) + block + sealed + padding + lengths)
         self.inonce = bytes(a ^ b for a, b in zip(self.inonce, mac))
         self.counter += 1
         if tag & 2:
-            self.key = None  # a new key would be next; no vector continues after the final chunk
+            self.key = None  # rekeying would follow, but no vector continues after the final chunk
         return block[:1] + sealed + mac
 
 
@@ -202,7 +204,7 @@ def key_file(cluster_id, key_id, key):
 
 
 def read_key_file(line):
-    """(cluster id, key id, key)"""
+    """Returns (cluster ID, key ID, key)."""
     prefix, _, encoded = line.strip().partition(b".")
     data = base64.urlsafe_b64decode(encoded + b"=" * (-len(encoded) % 4))
     if prefix != b"shoalkey1" or len(data) != 54 or data[0] != 1 or h(32, data[:50])[:4] != data[50:]:
@@ -211,7 +213,7 @@ def read_key_file(line):
 
 
 def pair_secret(seed, other_public):
-    """What a node with this seed shares with the other one. u = (1 + y) / (1 - y): RFC 7748 4.1."""
+    """Returns the secret that a node with this seed shares with its peer. u = (1 + y) / (1 - y), per RFC 7748 4.1."""
     public = ed25519_public(seed)
     y = int.from_bytes(other_public, "little") % 2**255
     u = (1 + y) * pow(1 - y, P - 2, P) % P
@@ -247,7 +249,7 @@ def make_hello(cluster_id, key_id, key, purpose, ephemeral, expires=bytes(8)):
 
 
 def handshake(v, cluster_id, key_id, key):
-    """Returns hello, answer, proof and the two directions' streams."""
+    """Returns the three handshake messages and the streams for both directions."""
     seeds = [v["initiator.seed"], v["responder.seed"]]
     secrets = [v["initiator.ephemeral"], v["responder.ephemeral"]]
     publics = [x25519(s, (9).to_bytes(32, "little")) for s in secrets]

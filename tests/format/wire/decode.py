@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""A second decoder, after proto/README.md, that shares no code with the generator or the C codec: reads proto/*.toml,
-decodes the golden vectors and compares verdicts and fields.
+"""An independent decoder, based on proto/README.md, that shares no code with the generator or the C codec.
 
-usage: decode.py [--schema FILE] VECTORS...
-       decode.py --hex 92 01 81 01 00        shows one message
+Reads proto/*.toml, decodes the golden vectors, and compares the verdicts and fields.
+
+    decode.py [--schema FILE] VECTORS...
+    decode.py --hex 92 01 81 01 00        prints one message
 """
 import glob
 import os
@@ -17,7 +18,7 @@ NUMBERS = {"u8": (0, 2**8 - 1), "u16": (0, 2**16 - 1), "u32": (0, 2**32 - 1), "u
 
 
 class Bad(Exception):
-    """The verdict on what was read."""
+    """Reports why the input was rejected."""
 
 
 class Cursor:
@@ -34,7 +35,7 @@ class Cursor:
         return int.from_bytes(self.take(size), "big", signed=signed)
 
     def head(self):
-        """(family, number or size or count, shortest form?) of the next value; its body is not read."""
+        """Returns (family, number or size or count, is shortest form) for the next value, without reading its body."""
         byte = self.number(1)
         if byte < 0x80:
             return "int", byte, True
@@ -53,7 +54,7 @@ class Cursor:
             if first <= byte < first + len(sizes):
                 index = byte - first
                 value = self.number(sizes[index])
-                # The next shorter form holds everything below: the one before in the table, or the fix form.
+                # Smaller values fit the next shorter form, which is the previous table entry or the fix form.
                 return family, value, value >= (fits if index == 0 else 2**(8 * sizes[index - 1]))
         if 0xd0 <= byte <= 0xd3:
             index = byte - 0xd0
@@ -115,7 +116,7 @@ class Protocol:
         return self.ids[identity], self.struct(cursor, self.ids[identity])
 
     def struct(self, cursor, name):
-        """{field name: value, "unknown": bytes}: only what differs from defaults."""
+        """Returns {field name: value, "unknown": bytes}, omitting fields that have their default value."""
         fields = {field["key"]: field for field in self.structs[name].get("fields", [])}
         values, unknown, last = {}, b"", 0
         pairs = cursor.expect("map")
@@ -234,7 +235,7 @@ def parse_hex(text):
 
 
 def decode(protocol, form, name, data):
-    """(verdict, text)"""
+    """Returns (verdict, text)."""
     cursor = Cursor(data)
     try:
         if form == "struct":
@@ -249,7 +250,7 @@ def decode(protocol, form, name, data):
 
 
 def vectors(path):
-    """(form, type name, vector name, {verdict, hex, dump}) of one golden file."""
+    """Reads one golden file as (form, type name, vector name, {verdict, hex, dump}) entries."""
     form, type_name, name, lines = None, None, None, {}
     with open(path, encoding="utf-8") as file:
         for line in [*file, "vector end\n"]:

@@ -1,11 +1,14 @@
 #!/usr/bin/env python3
-"""Opens what real agents send, with nothing but proto/*.md: a second implementation of the envelope (tests/format/seal/envelope_vectors.py)
-and of the messages (decode.py).
+"""Decodes the traffic of real agents with independent implementations of proto/*.md.
 
-usage: live.py capture SECONDS PORT FILE     keeps the UDP payloads to that port that come to or leave this network
-                                             namespace (root), one a line, in hex
-       live.py open KEY-FILE FILE STATE...   unseals and decodes them with the secrets in the members' state files; exits 1 if one does
-                                             not open or decode, or a member's record is not signed by it
+The envelope is implemented in tests/format/seal/envelope_vectors.py, and the messages in decode.py.
+
+usage: live.py capture SECONDS PORT FILE
+           Saves the UDP payloads to that port that enter or leave this network namespace, one per line in hex.
+           Requires root.
+       live.py open KEY-FILE FILE STATE...
+           Unseals and decodes the payloads with the secrets in the nodes' state files. Exits with status 1 if a
+           payload cannot be opened or decoded, or if a member record is not signed by that member.
 """
 import collections
 import os
@@ -43,7 +46,7 @@ def capture(seconds, port, path):
 
 
 def unseal(key, nonce, sealed, aad):
-    """The payload, or None: the tag does not verify."""
+    """Returns the payload, or None if the authentication tag is invalid."""
     subkey, nonce12 = envelope.hchacha20(key, nonce[:16]), bytes(4) + nonce[16:]
     text, tag = sealed[:-TAG], sealed[-TAG:]
     lengths = struct.pack("<QQ", len(aad), len(text))
@@ -53,7 +56,7 @@ def unseal(key, nonce, sealed, aad):
 
 
 def seed_of(path):
-    """The node's seed: in a page of the state file, behind its name and eight bytes of checksum."""
+    """Returns the node's seed, which follows its name and an eight-byte checksum in a page of the state file."""
     with open(path, "rb") as file:
         data = file.read()
     at = data.index(b"node-seed") + len(b"node-seed") + 8
@@ -61,7 +64,7 @@ def seed_of(path):
 
 
 def decompress(encoded):
-    """A point of Ed25519 (RFC 8032 5.1.3)."""
+    """Decodes an Ed25519 point (RFC 8032 5.1.3)."""
     number = int.from_bytes(encoded, "little")
     y, sign = number % 2**255, number >> 255
     square = (y * y - 1) * pow(envelope.D * y * y + 1, envelope.P - 2, envelope.P) % envelope.P
@@ -74,7 +77,7 @@ def decompress(encoded):
 
 
 def verify(public, domain, message, signature):
-    """RFC 8032 5.1.7."""
+    """Verifies a signature (RFC 8032 5.1.7)."""
     digest = envelope.h(64, bytes([len(domain)]), domain, message)
     point, r = decompress(public), decompress(signature[:32])
     s = int.from_bytes(signature[32:], "little")
@@ -85,9 +88,9 @@ def verify(public, domain, message, signature):
 
 
 def statement(message):
-    """The map of a member message without its signature (proto/gossip.md 3.5)."""
+    """Returns the map of a member message without its signature (proto/gossip.md 3.5)."""
     at = message.index(SIGNATURE_FIELD)
-    body = message[3 if message[1] == 0xcc else 2:]  # behind [id,
+    body = message[3 if message[1] == 0xcc else 2:]  # skip the array header and the ID
     at -= len(message) - len(body)
     pairs, rest = (body[0] & 15, 1) if body[0] < 0x90 else (struct.unpack(">H", body[1:3])[0], 3)
     head = bytes([0x80 | pairs - 1]) if pairs - 1 < 16 else b"\xde" + struct.pack(">H", pairs - 1)
@@ -110,7 +113,7 @@ class Reader:
         return self.pairs[sender, to_id]
 
     def open(self, datagram):
-        """A datagram does not name its destination: it is one of the others."""
+        """Tries each of the other nodes as the recipient, because a datagram does not name its destination."""
         flags, sender = datagram[2], datagram[3:11]
         if datagram[0] != 2 or datagram[1] != self.key_id or flags not in (0, 2, 3) or sender not in self.seeds:
             return None
@@ -131,7 +134,7 @@ class Reader:
         return None
 
     def member(self, message, values):
-        """Each record once: a verification takes a tenth of a second here."""
+        """Verifies each record only once, because a verification takes about 0.1 s in Python."""
         if self.signed.get(message) is None:
             good = "signature" in values and envelope.node_id(values["public_key"]) == values["node"].to_bytes(8, "big") \
                 and verify(values["public_key"], b"shoal member 1", statement(message), values["signature"])

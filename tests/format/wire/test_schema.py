@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Each mistake in a schema is an error that names file, line, place and what is wrong."""
+"""Each mistake in a schema must produce an error that names the file, the line, the location and the problem."""
 import os
 import subprocess
 import sys
@@ -27,9 +27,9 @@ fields = [
   FIELD
 ]
 """
-LINE = 13  # of FIELD
+LINE = 13  # the line number of FIELD
 
-# field of message hello -> what the error must say
+# A field of the hello message, and the expected error.
 FIELD_MISTAKES = [
     ('{ key = 1, name = "b", type = "u8" },', "message.hello.b: key 1 is already used by 'seq'"),
     ('{ key = 2, name = "seq", type = "u8" },', "the name 'seq' is already used by 'seq'"),
@@ -72,7 +72,7 @@ FIELD_MISTAKES = [
     ('{ key = 2, name = "b", type = "text", max_bytes = 4, show = "hex" },', "show: has no meaning for 'text'"),
 ]
 
-# more text at the end -> what the error must say
+# Text appended to the schema, and the expected error.
 SECTION_MISTAKES = [
     ("[message.other]\nid = 1\n", "message.other: id 1 is already used by"),
     ("[message.other]\nid = 0\n", "id: expected a number 1..1023"),

@@ -5,8 +5,8 @@ metadata:
   name: training
   annotations:
     shoal.dev/gang: "true"
-# One of them would wait for
-# the others for ever.
+# One pod would wait for
+# the others forever.
 spec:
   completionMode: Indexed
   completions: 4
