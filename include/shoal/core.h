@@ -356,9 +356,6 @@ bool core_member(const struct core *core, uint64_t node, struct core_member *ret
 /* Returns true if every member that has not left, including dead ones, implements this version of
  * the wire schema. A feature that older agents would misunderstand stays off until then. O(n). */
 bool core_all_support(const struct core *core, uint16_t schema);
-/* Estimates the round-trip time between two members (proto/gossip.md 4.10). Returns false if either
- * has no known coordinate. O(log n). */
-bool core_latency_us(const struct core *core, uint64_t a, uint64_t b, uint32_t *ret_latency_us);
 /* Returns the network coordinate that this node advertises. */
 struct wire_coordinate core_coordinate(const struct core *core);
 

@@ -180,7 +180,7 @@ static void play_event(struct game *game, const uint8_t *step)
         member_unreachable(game->table, game->now, &address, step[0] % 8 == 0, &game->output);
         break;
     case 2:
-        member_stream_failed(game->table, game->now, step[1] % NODES, &address, &game->output);
+        member_stream_failed(game->table, game->now, step[1] % NODES);
         break;
     case 3:
         member_set_seeds(game->table, game->now, &address, step[2] % 2);

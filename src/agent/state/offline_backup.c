@@ -49,7 +49,7 @@ int backup_copy(struct disk *disk, const char *data_dir, const char *file, bool 
     else
         edit = omit_identity(changes);
     if (result == 0)
-        result = disk_backup_edited(disk, file, &edit, error);
+        result = disk_backup(disk, file, &edit, error);
     disk_batch_free(changes);
     return result;
 }

@@ -176,11 +176,6 @@ enum gossip_verdict gossip_enqueue(struct gossip *gossip, struct instant now,
     return GOSSIP_QUEUED;
 }
 
-void gossip_forget(struct gossip *gossip, enum gossip_class class, uint64_t key)
-{
-    supersede(gossip, &gossip->lanes[class], key, 0);
-}
-
 /* ---- Sending */
 
 static void count_sent(struct gossip *gossip, struct lane *lane, struct update *update,

@@ -342,12 +342,9 @@ void member_unreachable(struct member_table *table, struct instant now,
     }
 }
 
-void member_stream_failed(struct member_table *table, struct instant now, uint64_t node,
-                          const struct address *address, struct member_output *output)
+void member_stream_failed(struct member_table *table, struct instant now, uint64_t node)
 {
     clock_enter(table, now);
-    (void)address;
-    (void)output;
     if (table->reply_to == node)
         table->reply_to = 0;
     /* Retry a failed exchange without backoff. */

@@ -79,15 +79,6 @@ bool member_find(const struct member_table *table, uint64_t node, struct member_
     return true;
 }
 
-bool member_address(const struct member_table *table, uint64_t node, struct address *ret_address)
-{
-    uint32_t slot = roster_find(&table->roster, node);
-    if (slot == SLOT_NONE)
-        return false;
-    *ret_address = record_address(table->roster.entries[slot].record);
-    return true;
-}
-
 size_t member_live_count(const struct member_table *table)
 {
     return roster_live_count(&table->roster);
@@ -109,18 +100,6 @@ bool member_is_live(const struct member_table *table, uint64_t node)
 {
     enum member_status status = status_of(table, node);
     return status == MEMBER_ALIVE || status == MEMBER_SUSPECT;
-}
-
-bool member_is_dead_or_left(const struct member_table *table, uint64_t node)
-{
-    enum member_status status = status_of(table, node);
-    return status == MEMBER_DEAD || status == MEMBER_LEFT;
-}
-
-bool member_is_evictable(const struct member_table *table, uint64_t node)
-{
-    uint32_t slot = roster_find(&table->roster, node);
-    return slot != SLOT_NONE && table->roster.entries[slot].evictable;
 }
 
 uint64_t member_gaps(const struct member_table *table)

@@ -14,8 +14,7 @@
 #define PAGE_BYTES_MAX 65536
 /* The first round timeout, which covers a WAN round trip and two slow fsyncs. Retries wait
  * longer. */
-#define ROUND_MS     500
-#define ROUND_MS_MAX 4000
+#define ROUND_MS 500
 /* Randomized exponential backoff after a conflict, so that one competing proposer can finish both
  * rounds. */
 #define BACKOFF_MS     10

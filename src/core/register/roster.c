@@ -77,14 +77,6 @@ bool register_roster_supersedes(const struct register_roster *a, const struct re
     return a->origin < b->origin;
 }
 
-bool register_roster_equal(const struct register_roster *a, const struct register_roster *b)
-{
-    return a->origin == b->origin && a->resets == b->resets && a->epoch == b->epoch &&
-           a->voters_count == b->voters_count && a->next_count == b->next_count &&
-           memcmp(a->voters, b->voters, a->voters_count * sizeof(a->voters[0])) == 0 &&
-           memcmp(a->next, b->next, a->next_count * sizeof(a->next[0])) == 0;
-}
-
 void register_roster_validate(const struct register_roster *roster)
 {
     ASSERT(roster->voters_count <= ROSTER_VOTERS_MAX && roster->next_count <= ROSTER_VOTERS_MAX);

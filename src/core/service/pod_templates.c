@@ -94,18 +94,12 @@ struct workload *services_workload(const struct services *services, const uint8_
     return NULL;
 }
 
-static struct pod_template *find_template(const struct workload *workload, uint64_t template_hash)
+struct pod_template *services_template(const struct workload *workload, uint64_t template_hash)
 {
     for (size_t i = 0; i < workload->templates_count; i++)
         if (workload->templates[i].template_hash == template_hash)
             return &workload->templates[i];
     return NULL;
-}
-
-const struct pod_template *services_template(const struct workload *workload,
-                                             uint64_t template_hash)
-{
-    return find_template(workload, template_hash);
 }
 
 bool services_may_route_to(const struct services *services,
@@ -207,7 +201,7 @@ static bool visit(void *context, const struct wire_assignment *assignment)
     if (reading->workload == NULL)
         add_workload(reading, assignment);
     struct workload *workload = reading->workload;
-    struct pod_template *pod_template = find_template(workload, assignment->template_hash);
+    struct pod_template *pod_template = services_template(workload, assignment->template_hash);
     if (pod_template == NULL || (reading->reload && !pod_template->used)) {
         bool known = read_template(reading, assignment, &read);
         if (pod_template != NULL)

@@ -144,8 +144,7 @@ bool services_pod_selected(const struct entry *entry, const struct pod_template 
 /* Returns NULL if none of the workload's pods is known. */
 struct workload *services_workload(const struct services *services, const uint8_t uid[static 16],
                                    size_t *ret_place);
-const struct pod_template *services_template(const struct workload *workload,
-                                             uint64_t template_hash);
+struct pod_template *services_template(const struct workload *workload, uint64_t template_hash);
 /* Reloads the templates that the workload's pods run, and marks the Services that select or
  * selected one. */
 void services_read_workload(struct services *services, const struct services_source *source,

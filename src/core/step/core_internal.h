@@ -371,7 +371,6 @@ struct address swim_address_of(const struct wire_address *address);
 bool swim_address(const struct core *core, uint64_t node, struct address *ret_address);
 /* Returns true once this node has stopped waiting for the members it knew before its restart. */
 bool swim_start_hold_over(const struct core *core);
-bool swim_all_support(const struct core *core, uint16_t schema); /* See `core_all_support`. */
 /* Returns true if a member that has been alive for `alive_ms` has the name and the address of one
  * that is down. The node then has a new identity, and the old one will not come back. O(members).
  */

@@ -309,11 +309,6 @@ void core_each_member(const struct core *core, core_member_visit visit, void *co
     }
 }
 
-bool core_all_support(const struct core *core, uint16_t schema)
-{
-    return swim_all_support(core, schema);
-}
-
 bool core_member(const struct core *core, uint64_t node, struct core_member *ret_member)
 {
     struct member_view view;
@@ -321,11 +316,6 @@ bool core_member(const struct core *core, uint64_t node, struct core_member *ret
         return false;
     *ret_member = member_of_view(core, &view);
     return true;
-}
-
-bool core_latency_us(const struct core *core, uint64_t a, uint64_t b, uint32_t *ret_latency_us)
-{
-    return member_latency_us(core->members, a, b, ret_latency_us);
 }
 
 struct wire_coordinate core_coordinate(const struct core *core)

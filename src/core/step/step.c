@@ -325,8 +325,7 @@ static void dispatch(struct core *core, const struct event *event)
                            &core->member_output);
         return;
     case EVENT_STREAM_FAILED:
-        member_stream_failed(core->members, core->now, event->node, &event->address,
-                             &core->member_output);
+        member_stream_failed(core->members, core->now, event->node);
         return;
     case EVENT_WATCH_LOST:
         member_watch_lost(core->members, core->now, event->node, &core->member_output);

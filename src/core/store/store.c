@@ -105,23 +105,6 @@ bool store_bytes_fit(const struct store *store, size_t more_bytes)
     return held_bytes <= max && more_bytes <= max - held_bytes;
 }
 
-const char *store_verdict_name(enum store_verdict verdict)
-{
-    static const char *const names[STORE_VERDICTS_COUNT] = {
-        [STORE_NEW] = "new",
-        [STORE_REPLACED] = "replaced",
-        [STORE_DUPLICATE] = "duplicate",
-        [STORE_STALE] = "stale",
-        [STORE_CONFLICT_LOST] = "conflict-lost",
-        [STORE_DEAD] = "dead",
-        [STORE_FOREIGN_OWN] = "foreign-own",
-        [STORE_LIMIT] = "limit",
-        [STORE_INVALID] = "invalid",
-        [STORE_AHEAD] = "ahead",
-    };
-    return (unsigned)verdict < STORE_VERDICTS_COUNT ? names[verdict] : "?";
-}
-
 enum store_verdict store_apply(struct store *store, struct instant now, enum store_origin origin,
                                const struct wire_message *message, struct store_change *ret_change)
 {

@@ -22,7 +22,7 @@ struct node {
 struct dns_zone {
     uint64_t seed;
     struct node **buckets;
-    size_t buckets_count, nodes_count, names_count;
+    size_t buckets_count, nodes_count;
 };
 
 struct dns_zone *dns_zone_new(uint64_t seed)
@@ -156,8 +156,6 @@ bool dns_zone_set(struct dns_zone *zone, const struct dns_name *name, struct byt
     struct node *node = find_or_add(zone, name);
     if (is_new)
         add_ancestors(zone, name);
-    zone->names_count += records.size_bytes > 0;
-    zone->names_count -= node->records_bytes > 0;
     mem_free(node->records);
     node->records_bytes = (uint32_t)records.size_bytes;
     node->records = records.size_bytes > 0 ? mem_dup(records.data, records.size_bytes) : NULL;
@@ -174,11 +172,6 @@ bool dns_zone_find(const struct dns_zone *zone, const struct dns_name *name,
         return false;
     *ret_records = (struct bytes){node->records, node->records_bytes};
     return true;
-}
-
-size_t dns_zone_names_count(const struct dns_zone *zone)
-{
-    return zone->names_count;
 }
 
 void dns_record_put(struct buf *records, enum dns_type type, struct bytes data)

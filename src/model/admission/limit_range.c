@@ -151,12 +151,12 @@ static void reject(struct range_check *range_check, const struct model_path *pat
     const struct model_path *at =
         MODEL_PATH_MAP_KEY(MODEL_PATH_KEY(MODEL_PATH_KEY(path, "resources"), list), resource);
     const char *what = strcmp(list, "limits") == 0 ? "limit" : "request";
-    (void)model_amount_format(resource, bound_milli, most);
+    (void)model_quota_format(resource, bound_milli, most);
     range_check->count++;
     if (given)
         model_check_report(range_check->checker, at, MODEL_REASON_FORBIDDEN,
                            "%s %s usage per %s is %s, but %s is %s", bound, resource,
-                           range_check->type, most, what, model_amount_format(resource, milli, is));
+                           range_check->type, most, what, model_quota_format(resource, milli, is));
     else
         model_check_report(range_check->checker, at, MODEL_REASON_FORBIDDEN,
                            "%s %s usage per %s is %s, but no %s is set", bound, resource,
@@ -172,7 +172,7 @@ static void check_resource(struct range_check *range_check, const struct model_p
     const json_t *max = json_object_get(json_object_get(range_check->item, "max"), resource);
     const json_t *ratio =
         json_object_get(json_object_get(range_check->item, "maxLimitRequestRatio"), resource);
-    uint64_t min_milli = model_amount_milli(min), max_milli = model_amount_milli(max);
+    uint64_t min_milli = model_quota_milli(min), max_milli = model_quota_milli(max);
     if (min != NULL && (!requested->requests || requested->request_milli < min_milli))
         reject(range_check, path, "minimum", resource, min_milli, "requests", requested->requests,
                requested->request_milli);
@@ -184,7 +184,7 @@ static void check_resource(struct range_check *range_check, const struct model_p
     /* Requires limit / request <= ratio, in thousandths. */
     if (!requested->limits || !requested->requests || requested->request_milli == 0 ||
         (__uint128_t)requested->limit_milli * 1000 >
-            (__uint128_t)requested->request_milli * model_amount_milli(ratio)) {
+            (__uint128_t)requested->request_milli * model_quota_milli(ratio)) {
         model_check_report(range_check->checker, MODEL_PATH_KEY(path, "resources"),
                            MODEL_REASON_FORBIDDEN,
                            "the %s limit per %s must be at most %s times the request", resource,

@@ -153,7 +153,7 @@ static uint64_t pvc_usage(const json_t *claim, const char *resource)
         return 0;
     const char *what = class != NULL ? class + strlen(CLASS_INFIX) : resource;
     return strcmp(what, "requests.storage") == 0
-               ? model_amount_milli(field_at(claim, "spec.resources.requests.storage"))
+               ? model_quota_milli(field_at(claim, "spec.resources.requests.storage"))
                : 1000;
 }
 
@@ -216,15 +216,4 @@ const char *model_quota_unset_container(const json_t *quota, const char *resourc
         return NULL;
     (void)model_pod_amount(pod_spec, list, amount, &unset);
     return unset;
-}
-
-uint64_t model_quota_milli(const json_t *quantity)
-{
-    return model_amount_milli(quantity);
-}
-
-const char *model_quota_format(const char *resource, uint64_t milli,
-                               char text[static MODEL_QUANTITY_TEXT_BYTES_MAX])
-{
-    return model_amount_format(resource, milli, text);
 }

@@ -5,7 +5,7 @@
 #include "encoding/json/json.h"
 #include "validation/formats.h"
 
-uint64_t model_amount_milli(const json_t *quantity)
+uint64_t model_quota_milli(const json_t *quantity)
 {
     uint64_t milli = 0;
     const char *text = json_string_value(quantity);
@@ -14,8 +14,8 @@ uint64_t model_amount_milli(const json_t *quantity)
     return milli;
 }
 
-const char *model_amount_format(const char *resource, uint64_t milli,
-                                char text[static MODEL_QUANTITY_TEXT_BYTES_MAX])
+const char *model_quota_format(const char *resource, uint64_t milli,
+                               char text[static MODEL_QUANTITY_TEXT_BYTES_MAX])
 {
     return model_resource_kind(resource) == MODEL_RESOURCE_BYTES
                ? model_quantity_format_whole(milli / 1000, text)
@@ -29,7 +29,7 @@ bool model_container_amount(const json_t *container, const char *list, const cha
     const json_t *amount = json_object_get(json_object_get(resources, list), resource);
     if (amount == NULL && strcmp(list, "requests") == 0)
         amount = json_object_get(json_object_get(resources, "limits"), resource);
-    *ret_milli = model_amount_milli(amount);
+    *ret_milli = model_quota_milli(amount);
     return amount != NULL;
 }
 

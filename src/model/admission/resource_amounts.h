@@ -7,13 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "model/admission/quota.h"
 #include "model/units/quantity.h"
-
-/* Returns 0 if `quantity` is invalid. */
-uint64_t model_amount_milli(const json_t *quantity);
-/* Formats an amount of `resource`, such as "500m" of CPU or "1Gi" of memory. Returns `text`. */
-const char *model_amount_format(const char *resource, uint64_t milli,
-                                char text[static MODEL_QUANTITY_TEXT_BYTES_MAX]);
 
 /* Reads a container's amount from `list` ("requests" or "limits"). A missing request defaults to
  * the limit. Returns false if the amount is unset. */

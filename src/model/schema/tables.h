@@ -19,7 +19,6 @@ extern const struct model_schema_object model_schema_affinity;
 extern const struct model_schema_object model_schema_spread; /* TopologySpreadConstraint */
 extern const struct model_schema_object model_schema_security_context;
 extern const struct model_schema_object model_schema_seccomp_profile;
-extern const struct model_schema_object model_schema_app_armor_profile;
 extern const struct model_schema_object model_schema_node_selector;
 extern const struct model_schema_object model_schema_host_path;
 extern const char *const model_pull_policies[]; /* NULL-terminated. */

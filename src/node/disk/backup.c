@@ -43,8 +43,8 @@ static int copy_edited(struct disk *disk, const char *part, const struct disk_ed
 }
 
 /* Writes to a temporary file and renames it, so that a backup is never partial. */
-int disk_backup_edited(struct disk *disk, const char *path, const struct disk_edit *edit,
-                       struct error *error)
+int disk_backup(struct disk *disk, const char *path, const struct disk_edit *edit,
+                struct error *error)
 {
     char part[PATH_BYTES_MAX];
     if (strlen(path) + sizeof(".part.draft-lock") > sizeof(part))
@@ -59,11 +59,6 @@ int disk_backup_edited(struct disk *disk, const char *path, const struct disk_ed
     if (result != 0)
         (void)unlink(part);
     return result;
-}
-
-int disk_backup(struct disk *disk, const char *path, struct error *error)
-{
-    return disk_backup_edited(disk, path, NULL, error);
 }
 
 static int open_read_only(struct disk *disk)

@@ -121,7 +121,6 @@ struct managed_pod {
     uint32_t epoch;
     uint64_t begun_number; /* `pods_begun_count` when the sandbox was last started. */
     bool stored;           /* The spec is on disk. */
-    bool tag_is_newer;     /* The tag changed during the first write of the spec. */
     bool adopting;         /* Found at startup and not yet reported. */
     bool pause_started;
     bool network_done;

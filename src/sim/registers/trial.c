@@ -351,7 +351,6 @@ void trial_run(const struct trial_options *options, struct trial_result *ret_res
     run_until(trial, trial->now_us + 5000000 + 20 * trial->think_us);
     if (!ret_result->broken)
         finish(trial);
-    ret_result->virtual_us = trial->now_us;
     for (uint32_t i = 0; i < trial->nodes_count; i++)
         voter_fini(&trial->nodes[i]);
     for (size_t i = 0; i < trial->heap_count; i++) {

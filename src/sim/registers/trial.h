@@ -19,7 +19,6 @@ struct trial_result {
     uint64_t hash; /* Hash of all messages and results. */
     uint64_t operations, done, conflicts, unknown, unavailable, grants, messages, faults, rosters,
         undecided, deletions;
-    uint64_t virtual_us;
 };
 
 void trial_run(const struct trial_options *options, struct trial_result *ret_result);

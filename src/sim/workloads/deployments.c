@@ -57,7 +57,7 @@ static bool takes_writes(const struct sim_node *node)
     return !clocks.rejects_writes;
 }
 
-static struct sim_node *pick_live(struct sim *sim)
+struct sim_node *users_pick(struct sim *sim)
 {
     for (int tries = 0; tries < 100; tries++) {
         struct sim_node *node = &sim->nodes[prng_below(&sim->write_prng, sim->options.nodes)];
@@ -82,7 +82,7 @@ static void send(struct sim *sim, struct sim_node *node, const struct core_reque
 
 void users_write(struct sim *sim)
 {
-    struct sim_node *node = pick_live(sim);
+    struct sim_node *node = users_pick(sim);
     uint32_t number = (uint32_t)prng_below(&sim->write_prng, sim->workloads_count);
     struct sim_workload *workload = &sim->workloads[number];
     uint64_t choice = prng_below(&sim->write_prng, 10);
@@ -133,7 +133,7 @@ void users_write(struct sim *sim)
 
 void users_apply(struct sim *sim, uint32_t replicas)
 {
-    struct sim_node *node = pick_live(sim);
+    struct sim_node *node = users_pick(sim);
     struct sim_workload *workload = &sim->workloads[0];
     size_t size_bytes = 0;
     if (node == NULL)
@@ -153,11 +153,6 @@ char *users_body(struct sim *sim, uint32_t number, uint32_t replicas, const char
                    &size_bytes);
 }
 
-struct sim_node *users_pick(struct sim *sim)
-{
-    return pick_live(sim);
-}
-
 void users_put(struct sim *sim, uint32_t number, const char *body, uint32_t replicas)
 {
     struct sim_node *node = users_pick(sim);
@@ -174,7 +169,7 @@ void users_put(struct sim *sim, uint32_t number, const char *body, uint32_t repl
 
 void users_update(struct sim *sim, size_t size_bytes)
 {
-    struct sim_node *node = pick_live(sim);
+    struct sim_node *node = users_pick(sim);
     char key[64];
     sim->updates_left--;
     if (node == NULL)

@@ -206,9 +206,6 @@ START_TEST(test_a_newer_update_replaces_an_older_one)
     ck_assert_uint_eq(queued(gossip), 4);
     enqueue(gossip, GOSSIP_SYSTEM, 1, 0, 1, 50); /* The refutation replaces all accusations. */
     ck_assert_uint_eq(queued(gossip), 3);
-    gossip_forget(gossip, GOSSIP_SYSTEM, 1);
-    ck_assert_uint_eq(queued(gossip), 2);
-    gossip_forget(gossip, GOSSIP_SYSTEM, 99);
     gossip_validate(gossip);
     gossip_free(gossip);
 }

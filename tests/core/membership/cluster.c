@@ -205,7 +205,7 @@ static void flush_updates(struct cluster *cluster, size_t from)
     for (size_t i = 0; i < count; i++) {
         struct address address;
         bool fresh = true;
-        ASSERT(member_address(host->table, targets[i].node, &address));
+        ASSERT(table_address(host->table, targets[i].node, &address));
         for (int j = 0; j < GOSSIP_PACKETS_MAX; j++, fresh = false) {
             if (gossip_fill(host->gossip, &packet, DATAGRAM_BYTES_MAX, members, fresh) == 0)
                 break;
@@ -217,7 +217,7 @@ static void flush_updates(struct cluster *cluster, size_t from)
     while (gossip_take_large(host->gossip, &packet)) {
         for (size_t i = 0; i < count; i++) {
             struct address address;
-            ASSERT(member_address(host->table, targets[i].node, &address));
+            ASSERT(table_address(host->table, targets[i].node, &address));
             network_stream(cluster, from, targets[i].node, &address,
                            (struct bytes){packet.data, packet.size_bytes});
         }
@@ -337,7 +337,7 @@ static void take_event(struct cluster *cluster, struct event *event)
         member_watch_lost(host->table, now, event->to_id, &host->output);
         break;
     case EVENT_STREAM_FAILED:
-        member_stream_failed(host->table, now, event->from_id, &event->address, &host->output);
+        member_stream_failed(host->table, now, event->from_id);
         break;
     }
     settle(cluster, event->to);
@@ -534,4 +534,27 @@ enum member_verdict cluster_deliver_record(struct cluster *cluster, size_t from,
     struct wire_message message = {.type = WIRE_MESSAGE_MEMBER};
     message.as.member = *record;
     return cluster_deliver(cluster, from, to, MEMBER_VIA_DATAGRAM, &message);
+}
+
+bool table_is_dead_or_left(const struct member_table *table, uint64_t node)
+{
+    struct member_view view;
+    return member_find(table, node, &view) &&
+           (view.status == MEMBER_DEAD || view.status == MEMBER_LEFT);
+}
+
+bool table_is_evictable(const struct member_table *table, uint64_t node)
+{
+    struct member_view view;
+    return member_find(table, node, &view) && view.evictable;
+}
+
+bool table_address(const struct member_table *table, uint64_t node, struct address *ret_address)
+{
+    struct member_view view;
+    if (!member_find(table, node, &view))
+        return false;
+    *ret_address = (struct address){.port = view.record->address.port};
+    memcpy(ret_address->ip, view.record->address.ip, sizeof(ret_address->ip));
+    return true;
 }

@@ -153,4 +153,9 @@ struct member_view cluster_view(struct cluster *cluster, size_t observer, size_t
 struct instant cluster_instant(const struct cluster *cluster);
 struct wire_member cluster_record(struct cluster *cluster, size_t host);
 
+/* These return false for a node that is not in the table. */
+bool table_address(const struct member_table *table, uint64_t node, struct address *ret_address);
+bool table_is_dead_or_left(const struct member_table *table, uint64_t node);
+bool table_is_evictable(const struct member_table *table, uint64_t node);
+
 #endif

@@ -47,7 +47,7 @@ uint64_t cluster_wait_evictable_everywhere(struct cluster *cluster, size_t subje
     uint64_t start_ms = cluster->now_ms;
     for (size_t i = 0; i < cluster->hosts_count; i++)
         while (i != subject && is_running(cluster, i) &&
-               !member_is_evictable(cluster->hosts[i].table, cluster->hosts[subject].id))
+               !table_is_evictable(cluster->hosts[i].table, cluster->hosts[subject].id))
             if (!cluster_step(cluster, start_ms + timeout_ms))
                 return NEVER_MS;
     return cluster->now_ms - start_ms;

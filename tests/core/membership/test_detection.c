@@ -51,7 +51,7 @@ static struct trial silent_death(size_t members, uint32_t loss_ppm, uint64_t see
     for (size_t i = 0; i < members; i++)
         for (size_t j = 0; j < members; j++)
             if (j != victim && i != victim)
-                ck_assert(!member_is_dead_or_left(cluster->hosts[i].table, cluster->hosts[j].id));
+                ck_assert(!table_is_dead_or_left(cluster->hosts[i].table, cluster->hosts[j].id));
     cluster_free(cluster);
     return trial;
 }
@@ -123,8 +123,8 @@ static uint64_t rejected_death_ms(size_t members, uint64_t seed, uint64_t *ret_f
         size_t dead_count = 0;
         cluster_run(cluster, 10);
         for (size_t i = 0; i < members; i++)
-            dead_count += i != victim && member_is_dead_or_left(cluster->hosts[i].table,
-                                                                cluster->hosts[victim].id);
+            dead_count += i != victim &&
+                          table_is_dead_or_left(cluster->hosts[i].table, cluster->hosts[victim].id);
         if (dead_count > 0 && *ret_first_ms == NEVER_MS)
             *ret_first_ms = cluster->now_ms - death_ms;
         if (dead_count == members - 1)

@@ -225,8 +225,8 @@ START_TEST(test_ping_for_an_old_identity_is_not_answered)
     cluster->hosts[2].id = old_id ^ 0x5555;
     cluster_start(cluster, 2);
     cluster_run(cluster, 10000);
-    ck_assert(member_is_dead_or_left(cluster->hosts[0].table, old_id));
-    ck_assert(member_is_dead_or_left(cluster->hosts[1].table, old_id));
+    ck_assert(table_is_dead_or_left(cluster->hosts[0].table, old_id));
+    ck_assert(table_is_dead_or_left(cluster->hosts[1].table, old_id));
     ck_assert(cluster_sees(cluster, 0, 2, MEMBER_ALIVE));
     cluster_free(cluster);
 }
@@ -245,7 +245,7 @@ START_TEST(test_same_address_new_id_replaces_the_old_quickly)
         cluster_run(cluster, 900);
         for (size_t i = 0; i < 4; i++) {
             ck_assert(cluster_sees(cluster, i, 4, MEMBER_ALIVE));
-            ck_assert(member_is_dead_or_left(cluster->hosts[i].table, old_id));
+            ck_assert(table_is_dead_or_left(cluster->hosts[i].table, old_id));
         }
         cluster_free(cluster);
     }
@@ -269,7 +269,7 @@ START_TEST(test_a_restarted_member_does_not_wait_for_a_replaced_id)
         cluster_start(cluster, i);
     cluster_run(cluster, 5000);
     for (size_t i = 0; i < 2; i++)
-        ck_assert(member_is_dead_or_left(cluster->hosts[i].table, old_id));
+        ck_assert(table_is_dead_or_left(cluster->hosts[i].table, old_id));
     cluster_free(cluster);
 }
 END_TEST
@@ -345,12 +345,12 @@ START_TEST(test_leave_is_not_a_failure_and_rejoin_in_the_same_process_works)
     cluster_run(cluster, 8000);
     ck_assert_uint_eq(cluster_count_changes(cluster, 3, MEMBER_DEAD), 0);
     ck_assert_uint_eq(cluster_count_changes(cluster, 3, MEMBER_SUSPECT), 0);
-    ck_assert(member_is_evictable(cluster->hosts[0].table, cluster->hosts[3].id));
+    ck_assert(table_is_evictable(cluster->hosts[0].table, cluster->hosts[3].id));
     member_start(cluster->hosts[3].table, cluster_instant(cluster), &cluster->hosts[3].output);
     cluster_run(cluster, 1);
     ck_assert_uint_le(cluster_wait_agreed(cluster, 5000), 600);
     ck_assert_uint_eq(count_change(cluster, 0, 3, MEMBER_CHANGE_JOINED), 1);
-    ck_assert(!member_is_evictable(cluster->hosts[0].table, cluster->hosts[3].id));
+    ck_assert(!table_is_evictable(cluster->hosts[0].table, cluster->hosts[3].id));
     cluster_free(cluster);
 }
 END_TEST

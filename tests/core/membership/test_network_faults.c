@@ -58,8 +58,8 @@ START_TEST(test_three_members_lose_two)
     uint64_t dead_ms = cluster_wait_status_everywhere(cluster, 1, MEMBER_DEAD, 20000);
     ck_assert_uint_ne(dead_ms, NEVER_MS);
     ck_assert_uint_ne(cluster_wait_status_everywhere(cluster, 2, MEMBER_DEAD, 20000), NEVER_MS);
-    ck_assert(!member_is_evictable(cluster->hosts[0].table, cluster->hosts[1].id));
-    ck_assert(!member_is_evictable(cluster->hosts[0].table, cluster->hosts[2].id));
+    ck_assert(!table_is_evictable(cluster->hosts[0].table, cluster->hosts[1].id));
+    ck_assert(!table_is_evictable(cluster->hosts[0].table, cluster->hosts[2].id));
     ck_assert(member_is_healing_paused(cluster->hosts[0].table));
     uint64_t held_ms = cluster_wait_evictable_everywhere(cluster, 1, 20000);
     ck_assert_uint_ge(held_ms, 9900);

@@ -54,8 +54,8 @@ START_TEST(test_left_outranks_alive_of_the_same_age)
     unknown.status = WIRE_MEMBER_STATUS_LEFT;
     unknown.name = (struct bytes){(const uint8_t *)"gone", 4};
     ck_assert_int_eq(cluster_deliver_record(cluster, 1, 0, &unknown), MEMBER_OK);
-    ck_assert(member_is_dead_or_left(cluster->hosts[0].table, unknown.node));
-    ck_assert(member_is_evictable(cluster->hosts[0].table, unknown.node));
+    ck_assert(table_is_dead_or_left(cluster->hosts[0].table, unknown.node));
+    ck_assert(table_is_evictable(cluster->hosts[0].table, unknown.node));
     cluster_free(cluster);
 }
 END_TEST
@@ -237,7 +237,7 @@ START_TEST(test_nothing_happens_before_the_start)
     ck_assert_uint_eq(view.record->zone.size_bytes, 1);
     ck_assert_uint_eq(view.record->incarnation, 0);
     struct address nowhere;
-    ck_assert(!member_address(table, 0x1234, &nowhere));
+    ck_assert(!table_address(table, 0x1234, &nowhere));
     member_output_fini(&output);
     member_table_free(table);
     cluster_free(cluster);

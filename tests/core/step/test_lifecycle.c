@@ -401,12 +401,12 @@ END_TEST
 /* Checks the core's network coordinates and latency estimates. */
 START_TEST(distances_are_learned)
 {
-    uint32_t latency_us = 0;
+    struct core_member member;
     start(3, CORE_PROFILE_LAN);
     cluster_run(&c, 20000);
-    ck_assert(core_latency_us(c.peers[0].core, c.peers[1].node, c.peers[2].node, &latency_us));
-    ck_assert_uint_le(latency_us, 20000);
-    ck_assert(!core_latency_us(c.peers[0].core, 1, 2, &latency_us));
+    ck_assert(core_member(c.peers[0].core, c.peers[1].node, &member));
+    ck_assert_uint_gt(member.distance_us, 0);
+    ck_assert_uint_le(member.distance_us, 20000);
     ck_assert_uint_lt(core_coordinate(c.peers[0].core).error_ppm, 1500000);
     cluster_fini(&c);
 }

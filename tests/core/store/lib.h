@@ -48,9 +48,6 @@ enum store_verdict put_decline(struct store *store, uint64_t ms,
 enum store_verdict put_status(struct store *store, const struct wire_node_status *status);
 
 void fill_uid(uint8_t uid[static 16], uint8_t value);
-/* Compares verdicts by name, for readable failures. */
-#define ck_verdict(verdict, expected)                                                              \
-    ck_assert_str_eq(store_verdict_name(verdict), store_verdict_name(expected))
 
 /* A set of records, stored as messages. */
 struct records {

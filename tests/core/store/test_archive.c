@@ -108,7 +108,7 @@ START_TEST(a_returning_node_sets_aside_what_was_deleted)
     const struct wire_object old = make_object("binding", 1, 9, 0, 7, "{}");
     write_body(stays, "kept", "{}");
     if (_i == FROM_AN_OLDER_AGENT)
-        ck_verdict(put_object(away, &old), STORE_NEW);
+        ck_assert_int_eq(put_object(away, &old), STORE_NEW);
     else
         write_body(away, "binding", "{}");
     if (_i == CREATED_TWICE) {
@@ -272,7 +272,7 @@ START_TEST(ranges_hold_exactly_the_serials_that_were_added)
         struct wire_object object = make_object(key, 1, 2, 0, 1, "{}");
         object.serial_epoch = 5;
         object.serial_number = base + k;
-        ck_verdict(put_object(store, &object), added[k] ? STORE_DEAD : STORE_NEW);
+        ck_assert_int_eq(put_object(store, &object), added[k] ? STORE_DEAD : STORE_NEW);
     }
     finish(store);
 }
@@ -290,7 +290,7 @@ START_TEST(the_set_aside_gauge_counts_bytes)
         struct wire_object object = make_object(key, 1, 2, 0, 1, body);
         object.serial_epoch = 9;
         object.serial_number = k;
-        ck_verdict(put_object(store, &object), STORE_NEW);
+        ck_assert_int_eq(put_object(store, &object), STORE_NEW);
     }
     take_range(store, 9, 0, UINT64_MAX);
     sweep(store);

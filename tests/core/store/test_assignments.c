@@ -90,8 +90,8 @@ START_TEST(the_newest_record_wins)
         const struct step *step = &scenarios[_i].steps[i];
         enum store_verdict verdict =
             assignment_arrives(2, step->generation, step->seq, step->released);
-        ck_assert_msg(verdict == step->verdict, "%s, step %zu: %s", scenarios[_i].name, i,
-                      store_verdict_name(verdict));
+        ck_assert_msg(verdict == step->verdict, "%s, step %zu: verdict %d", scenarios[_i].name, i,
+                      (int)verdict);
     }
     ck_assert_int_eq(held(2), scenarios[_i].held);
     ck_assert_uint_eq(shown(), scenarios[_i].held);
@@ -116,15 +116,15 @@ START_TEST(a_complete_generation_ends_older_assignments)
 {
     assignment_arrives(2, 5, 7, false);
     struct wire_node_status status = make_status(2, 6, 1, false);
-    ck_verdict(put_status(store, &status), STORE_NEW);
+    ck_assert_int_eq(put_status(store, &status), STORE_NEW);
     ck_assert(held(2)); /* The node may still be adopting the pod. */
     status = make_status(2, 6, 5, true);
-    ck_verdict(put_status(store, &status), STORE_REPLACED);
+    ck_assert_int_eq(put_status(store, &status), STORE_REPLACED);
     ck_assert(!held(2));
     struct store_change change;
     struct wire_assignment assignment = make_assignment(2, 5, 8, 1, 9, 0);
-    ck_verdict(store_put_assignment(store, at_ms(0), &assignment, STORE_REMOTE, &change),
-               STORE_DEAD);
+    ck_assert_int_eq(store_put_assignment(store, at_ms(0), &assignment, STORE_REMOTE, &change),
+                     STORE_DEAD);
     /* A peer that still has the assignment is sent the status that ended it. */
     ck_assert(change.response);
     struct buf out = BUF_INIT, expected = BUF_INIT;
@@ -134,7 +134,7 @@ START_TEST(a_complete_generation_ends_older_assignments)
     ck_assert_mem_eq(out.data, expected.data, out.size_bytes);
     buf_fini(&out);
     buf_fini(&expected);
-    ck_verdict(assignment_arrives(2, 6, 6, false), STORE_NEW);
+    ck_assert_int_eq(assignment_arrives(2, 6, 6, false), STORE_NEW);
     ck_assert(store_assignment_is_stale(store, 2, 5) && !store_assignment_is_stale(store, 2, 6));
 }
 END_TEST
@@ -152,7 +152,7 @@ START_TEST(a_node_with_only_a_status_uses_no_extra_memory)
                             complete = make_status(2, 6, 3, true);
     put_status(store, &first);
     ck_assert(!takes_more(2));
-    ck_verdict(assignment_arrives(2, 5, 6, false), STORE_NEW);
+    ck_assert_int_eq(assignment_arrives(2, 5, 6, false), STORE_NEW);
     ck_assert(takes_more(2));
     put_status(store, &next);
     store_set_node_stale(store, 2, 5);
@@ -177,23 +177,23 @@ START_TEST(the_newest_complete_status_is_not_lost)
     struct wire_node_status space;
     ck_assert_uint_eq(store_node_status_transient(store, 2, &space)->generation, 7);
     ck_assert_ptr_null(store_node_status_transient(store, 99, &space));
-    ck_verdict(assignment_arrives(2, 5, 7, false), STORE_DEAD);
-    ck_verdict(put_status(store, &complete), STORE_DUPLICATE);
+    ck_assert_int_eq(assignment_arrives(2, 5, 7, false), STORE_DEAD);
+    ck_assert_int_eq(put_status(store, &complete), STORE_DUPLICATE);
     struct store *other = make_store(3);
     put_status(other, &next);
     ck_assert(store_digest(store, NULL) != store_digest(other, NULL));
-    ck_verdict(put_status(other, &complete), STORE_NEW);
+    ck_assert_int_eq(put_status(other, &complete), STORE_NEW);
     ck_assert_uint_eq(store_node_status(other, 2)->generation, 7);
     ck_assert_uint_eq(store_digest(store, NULL), store_digest(other, NULL));
     struct wire_assignment assignment = make_assignment(2, 5, 7, 1, 9, 0);
-    ck_verdict(put_assignment(other, 0, &assignment), STORE_DEAD);
+    ck_assert_int_eq(put_assignment(other, 0, &assignment), STORE_DEAD);
     struct wire_node_status older = make_status(2, 6, 4, true),
                             incomplete = make_status(2, 6, 2, false);
-    ck_verdict(put_status(other, &older), STORE_STALE);
-    ck_verdict(put_status(other, &incomplete), STORE_STALE);
+    ck_assert_int_eq(put_status(other, &older), STORE_STALE);
+    ck_assert_int_eq(put_status(other, &incomplete), STORE_STALE);
     next.assignments_complete = true;
     next.seq = 2;
-    ck_verdict(put_status(other, &next), STORE_REPLACED);
+    ck_assert_int_eq(put_status(other, &next), STORE_REPLACED);
     store_validate(other);
     store_free(other);
 }
@@ -332,30 +332,31 @@ START_TEST(local_assignments_received_from_peers)
 {
     struct wire_assignment assignment = make_assignment(0, 0, 0, 1, 9, 0);
     struct store_change change;
-    ck_verdict(store_write_assignment(store, at_ms(0), &assignment, &change), STORE_NEW);
+    ck_assert_int_eq(store_write_assignment(store, at_ms(0), &assignment, &change), STORE_NEW);
     ck_assert_uint_eq(assignment.node, 1);
     ck_assert_uint_eq(assignment.node_generation, 100);
     ck_assert_uint_eq(change.persists_count, 1);
     ck_assert_int_eq(change.persists[0].table, EFFECT_TABLE_ASSIGNMENT);
-    ck_verdict(assignment_arrives(1, 100, assignment.seq, false), STORE_DUPLICATE);
-    ck_verdict(assignment_arrives(1, 99, 5, false), STORE_STALE);
+    ck_assert_int_eq(assignment_arrives(1, 100, assignment.seq, false), STORE_DUPLICATE);
+    ck_assert_int_eq(assignment_arrives(1, 99, 5, false), STORE_STALE);
     /* An unknown assignment, and one that is newer than ours. Fails if incoming_foreign_own()
      * stores them. */
     struct wire_assignment unknown = make_assignment(1, 99, 50, 2, 9, 1);
-    ck_verdict(store_put_assignment(store, at_ms(0), &unknown, STORE_REMOTE, &change),
-               STORE_FOREIGN_OWN);
+    ck_assert_int_eq(store_put_assignment(store, at_ms(0), &unknown, STORE_REMOTE, &change),
+                     STORE_FOREIGN_OWN);
     ck_assert_uint_eq(shown(), 1);
-    ck_verdict(assignment_arrives(1, 100, hlc_at(1000), false), STORE_FOREIGN_OWN);
+    ck_assert_int_eq(assignment_arrives(1, 100, hlc_at(1000), false), STORE_FOREIGN_OWN);
     /* Our next record supersedes it. */
     struct wire_assignment released;
-    ck_verdict(store_release_foreign(store, at_ms(0), &unknown, &released, &change), STORE_NEW);
+    ck_assert_int_eq(store_release_foreign(store, at_ms(0), &unknown, &released, &change),
+                     STORE_NEW);
     ck_assert_uint_gt(released.seq, hlc_at(1000));
     ck_assert(change.spread);
-    ck_verdict(put_assignment(store, 0, &unknown), STORE_STALE);
+    ck_assert_int_eq(put_assignment(store, 0, &unknown), STORE_STALE);
     /* The release of an unknown assignment is ignored. */
     unknown = make_assignment(1, 99, 50, 3, 9, 1);
     unknown.state = WIRE_ASSIGNMENT_STATE_RELEASED;
-    ck_verdict(put_assignment(store, 0, &unknown), STORE_STALE);
+    ck_assert_int_eq(put_assignment(store, 0, &unknown), STORE_STALE);
 }
 END_TEST
 
@@ -365,7 +366,7 @@ START_TEST(local_assignments_are_persisted_and_erased)
     struct store_change change;
     /* An assignment restored from the previous run. */
     struct wire_assignment old = make_assignment(1, 99, 7, 2, 9, 1);
-    ck_verdict(store_put_assignment(store, at_ms(0), &old, STORE_DISK, &change), STORE_NEW);
+    ck_assert_int_eq(store_put_assignment(store, at_ms(0), &old, STORE_DISK, &change), STORE_NEW);
     store_write_assignment(store, at_ms(0), &assignment, &change);
     assignment.state = WIRE_ASSIGNMENT_STATE_RELEASED;
     store_write_assignment(store, at_ms(0), &assignment, &change);
@@ -389,13 +390,13 @@ END_TEST
 START_TEST(local_status_received_from_peers)
 {
     struct wire_node_status old = make_status(1, 99, 5, true), same = make_status(1, 100, 9, false);
-    ck_verdict(put_status(store, &old), STORE_NEW);
-    ck_verdict(put_status(store, &same), STORE_FOREIGN_OWN);
+    ck_assert_int_eq(put_status(store, &old), STORE_NEW);
+    ck_assert_int_eq(put_status(store, &same), STORE_FOREIGN_OWN);
     struct wire_node_status status = make_status(0, 0, 0, false);
     struct store_change change;
-    ck_verdict(store_write_node_status(store, at_ms(0), &status, &change), STORE_REPLACED);
+    ck_assert_int_eq(store_write_node_status(store, at_ms(0), &status, &change), STORE_REPLACED);
     ck_assert_uint_gt(status.seq, 9);
-    ck_verdict(put_status(store, &same), STORE_STALE);
+    ck_assert_int_eq(put_status(store, &same), STORE_STALE);
 }
 END_TEST
 
@@ -410,7 +411,7 @@ START_TEST(returned_assignments_can_be_written_back)
     for (int i = 0; i < 100; i++) {
         struct wire_assignment next = *store_assignment_of_pod(store, pod);
         next.ready = i % 2 == 0;
-        ck_verdict(store_write_assignment(store, at_ms(0), &next, &change), STORE_REPLACED);
+        ck_assert_int_eq(store_write_assignment(store, at_ms(0), &next, &change), STORE_REPLACED);
         ck_assert_int_eq(memcmp(change.assignment->pod_name.data, "web-1", 5), 0);
         ck_assert_int_eq(store_assignment_of_pod(store, pod)->ready, next.ready);
     }
@@ -441,21 +442,21 @@ static size_t declines_at(uint64_t ms)
 START_TEST(declines_expire)
 {
     struct wire_decline decline = make_decline(2, 5, 1, 9, 0, 1000);
-    ck_verdict(put_decline(store, 0, &decline), STORE_NEW);
+    ck_assert_int_eq(put_decline(store, 0, &decline), STORE_NEW);
     ck_assert_uint_eq(declines_at(999), 1);
     ck_assert_uint_eq(declines_at(1000), 0);
-    ck_verdict(put_decline(store, 500, &decline),
-               STORE_DUPLICATE); /* A duplicate does not extend it. */
+    ck_assert_int_eq(put_decline(store, 500, &decline),
+                     STORE_DUPLICATE); /* A duplicate does not extend it. */
     ck_assert_uint_eq(store_deadline(store), at_ms(1000).boot_ms);
     store_tick(store, at_ms(1000));
     store_validate(store);
     ck_assert_uint_eq(declines_at(0), 0);
-    ck_verdict(put_decline(store, 1500, &decline), STORE_DUPLICATE);
+    ck_assert_int_eq(put_decline(store, 1500, &decline), STORE_DUPLICATE);
     ck_assert_uint_eq(declines_at(1500), 0);
     struct wire_decline older = make_decline(2, 4, 9, 9, 0, 1000),
                         newer = make_decline(2, 5, 2, 9, 0, 1000);
-    ck_verdict(put_decline(store, 1500, &older), STORE_STALE);
-    ck_verdict(put_decline(store, 1500, &newer), STORE_REPLACED);
+    ck_assert_int_eq(put_decline(store, 1500, &older), STORE_STALE);
+    ck_assert_int_eq(put_decline(store, 1500, &newer), STORE_REPLACED);
     ck_assert_uint_eq(declines_at(2499), 1);
     store_set_node_stale(store, 2, 5);
     ck_assert_uint_eq(declines_at(2000), 0);
@@ -476,11 +477,11 @@ START_TEST(declines_of_an_earlier_generation_are_dropped)
     struct wire_node_status status = make_status(2, 6, 1, true);
     put_status(store, &status);
     ck_assert_uint_eq(declines_at(1), 0);
-    ck_verdict(put_decline(store, 0, &decline), STORE_DEAD);
+    ck_assert_int_eq(put_decline(store, 0, &decline), STORE_DEAD);
     struct wire_decline own = make_decline(1, 100, 1, 9, 0, 1000);
-    ck_verdict(put_decline(store, 0, &own), STORE_STALE);
+    ck_assert_int_eq(put_decline(store, 0, &own), STORE_STALE);
     struct store_change change;
-    ck_verdict(store_write_decline(store, at_ms(0), &own, &change), STORE_NEW);
+    ck_assert_int_eq(store_write_decline(store, at_ms(0), &own, &change), STORE_NEW);
     ck_assert_uint_eq(declines_at(1), 1);
 }
 END_TEST
@@ -499,11 +500,11 @@ START_TEST(a_forgotten_node_does_not_reappear)
     ck_assert_uint_eq(store_digest(store, NULL), root);
     ck_assert(!held(2));
     /* Without `rejected_generation`, both would be STORE_NEW. */
-    ck_verdict(assignment_arrives(2, 5, 1, false), STORE_DEAD);
-    ck_verdict(put_status(store, &status), STORE_DEAD);
-    ck_verdict(assignment_arrives(2, 6, 1, false), STORE_NEW); /* The node has restarted. */
+    ck_assert_int_eq(assignment_arrives(2, 5, 1, false), STORE_DEAD);
+    ck_assert_int_eq(put_status(store, &status), STORE_DEAD);
+    ck_assert_int_eq(assignment_arrives(2, 6, 1, false), STORE_NEW); /* The node has restarted. */
     store_tick(store, at_ms(STORE_TOMBSTONE_KEEP_MS));
-    ck_verdict(put_status(store, &status), STORE_NEW);
+    ck_assert_int_eq(put_status(store, &status), STORE_NEW);
     store_forget_node(store, at_ms(0), 77); /* An unknown node. */
 }
 END_TEST

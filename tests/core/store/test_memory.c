@@ -57,7 +57,7 @@ static void put_deployment(struct store *store, struct prng *prng, uint32_t i)
              i, i, i % 100, i, i, i % 50);
     struct wire_object object = make_object(key, 10 + i, 3, 0, 1, body);
     random_uid(prng, object.uid);
-    ck_verdict(put_object(store, &object), STORE_NEW);
+    ck_assert_int_eq(put_object(store, &object), STORE_NEW);
 }
 
 /* Stores the assignment of a running single-container pod, about 330 bytes. */
@@ -96,7 +96,7 @@ static void put_pod(struct store *store, struct prng *prng, const uint8_t *workl
     assignment.requests =
         (struct wire_resources){.cpu_milli = 100, .memory_bytes = 64 << 20, .pods = 1};
     assignment.rank = (uint32_t)(i % 4);
-    ck_verdict(put_assignment(store, 0, &assignment), STORE_NEW);
+    ck_assert_int_eq(put_assignment(store, 0, &assignment), STORE_NEW);
 }
 
 static size_t heap_bytes(void)

@@ -147,8 +147,8 @@ START_TEST(merge_rules)
     for (size_t i = 0; scenario->arrivals[i].ms != 0; i++) {
         struct wire_object object = object_of(&scenario->arrivals[i]);
         enum store_verdict verdict = put_object(store, &object);
-        ck_assert_msg(verdict == scenario->arrivals[i].verdict, "%s, arrival %zu: %s",
-                      scenario->name, i, store_verdict_name(verdict));
+        ck_assert_msg(verdict == scenario->arrivals[i].verdict, "%s, arrival %zu: verdict %d",
+                      scenario->name, i, (int)verdict);
         store_validate(store);
     }
     const struct store_object *current = store_object(store, KEY);
@@ -169,19 +169,21 @@ START_TEST(inconsistent_records_are_rejected)
     struct store *store = make_store(1);
     struct wire_object object = make_tombstone(KEY, 20, 1, 10, 1);
     object.body = (struct bytes){(const uint8_t *)"{}", 2};
-    ck_verdict(put_object(store, &object), STORE_INVALID); /* A tombstone with a body. */
+    ck_assert_int_eq(put_object(store, &object), STORE_INVALID); /* A tombstone with a body. */
     object = make_object(KEY, 20, 1, 20, 1, "{}");
-    ck_verdict(put_object(store, &object), STORE_INVALID); /* A version that is its own parent. */
+    ck_assert_int_eq(put_object(store, &object),
+                     STORE_INVALID); /* A version that is its own parent. */
     object = make_object(KEY, 20, 1, 30, 1, "{}");
-    ck_verdict(put_object(store, &object), STORE_INVALID); /* A parent from the future. */
+    ck_assert_int_eq(put_object(store, &object), STORE_INVALID); /* A parent from the future. */
     object = make_object(KEY, 20, 1, 0, 1, "{}");
     object.created_wall_ms = WALL_0 + 21;
-    ck_verdict(put_object(store, &object), STORE_INVALID); /* Written before it was created. */
+    ck_assert_int_eq(put_object(store, &object),
+                     STORE_INVALID); /* Written before it was created. */
     object = make_object("", 20, 1, 0, 1, "{}");
-    ck_verdict(put_object(store, &object), STORE_INVALID);
+    ck_assert_int_eq(put_object(store, &object), STORE_INVALID);
     object = make_object(KEY, 20, 1, 0, 1, "{}");
     object.version.hlc = UINT64_C(1) << 63;
-    ck_verdict(put_object(store, &object), STORE_INVALID);
+    ck_assert_int_eq(put_object(store, &object), STORE_INVALID);
     store_validate(store);
     ck_assert_ptr_null(store_object(store, KEY));
     store_free(store);
@@ -193,17 +195,20 @@ START_TEST(clocks_ahead_are_reported_then_rejected)
     struct store *store = make_store(1);
     struct store_change change;
     struct wire_object object = make_object(KEY, 500, 2, 0, 1, "{}");
-    ck_verdict(store_put_object(store, at_ms(0), &object, STORE_REMOTE, &change), STORE_NEW);
+    ck_assert_int_eq(store_put_object(store, at_ms(0), &object, STORE_REMOTE, &change), STORE_NEW);
     ck_assert_uint_eq(change.ahead_ms, 0);
     object = make_object(KEY, 1100, 2, 500, 1, "{}");
-    ck_verdict(store_put_object(store, at_ms(0), &object, STORE_REMOTE, &change), STORE_REPLACED);
+    ck_assert_int_eq(store_put_object(store, at_ms(0), &object, STORE_REMOTE, &change),
+                     STORE_REPLACED);
     ck_assert_uint_eq(change.ahead_ms, 600);
     object = make_object(KEY, 26 * HOUR_MS, 2, 1100, 1, "{}");
-    ck_verdict(store_put_object(store, at_ms(0), &object, STORE_REMOTE, &change), STORE_AHEAD);
+    ck_assert_int_eq(store_put_object(store, at_ms(0), &object, STORE_REMOTE, &change),
+                     STORE_AHEAD);
     ck_assert_uint_eq(store_object(store, KEY)->version.hlc, hlc_at(1100));
     /* The local disk is trusted, because the clock may have been set back while the node was
      * off. */
-    ck_verdict(store_put_object(store, at_ms(0), &object, STORE_DISK, &change), STORE_REPLACED);
+    ck_assert_int_eq(store_put_object(store, at_ms(0), &object, STORE_DISK, &change),
+                     STORE_REPLACED);
     ck_assert_uint_eq(store_hlc(store), hlc_at(26 * HOUR_MS + 2)); /* Generation 1. */
     /* A write on top of it would never reach nodes that run an older release. */
     struct error error = ERROR_INIT;
@@ -212,7 +217,8 @@ START_TEST(clocks_ahead_are_reported_then_rejected)
     ck_assert_int_eq(error.code, ERROR_UNAVAILABLE);
     store_set_clock(store, (struct store_clock){.accepts_future = true});
     object = make_object(KEY, 9000 * HOUR_MS, 2, 26 * HOUR_MS, 1, "{}");
-    ck_verdict(store_put_object(store, at_ms(0), &object, STORE_REMOTE, &change), STORE_REPLACED);
+    ck_assert_int_eq(store_put_object(store, at_ms(0), &object, STORE_REMOTE, &change),
+                     STORE_REPLACED);
     ck_assert_int_eq(store_write(store, at_ms(0), &request, &change, &error), 0);
     store_free(store);
 }
@@ -279,7 +285,8 @@ START_TEST(conflict_losers_are_kept_and_reported)
     struct wire_object theirs = make_object(KEY, 30, 2, 10, 1, "{\"a\":3}");
     put_object(store, &first);
     put_object(store, &ours);
-    ck_verdict(store_put_object(store, at_ms(0), &theirs, STORE_REMOTE, &change), STORE_REPLACED);
+    ck_assert_int_eq(store_put_object(store, at_ms(0), &theirs, STORE_REMOTE, &change),
+                     STORE_REPLACED);
     ck_assert_ptr_nonnull(change.loser);
     ck_assert_uint_eq(change.loser->version.hlc, hlc_at(20));
     ck_assert_uint_eq(change.loser->version.node, 1);
@@ -316,12 +323,13 @@ START_TEST(creation_and_deletion_conflicts)
     ck_assert_ptr_null(change.object);
     ck_assert_uint_eq(change.before->uid[0], 2);
     struct wire_object edit = make_object(KEY, 30, 3, 12, 2, "{}");
-    ck_verdict(store_put_object(store, at_ms(0), &edit, STORE_REMOTE, &change), STORE_DEAD);
+    ck_assert_int_eq(store_put_object(store, at_ms(0), &edit, STORE_REMOTE, &change), STORE_DEAD);
     ck_assert_uint_eq(change.loser->version.hlc, hlc_at(30));
     ck_assert(change.response);
     /* A version that the deleter had seen is not a conflict. */
     struct wire_object seen_by_it = make_object(KEY, 12, 1, 0, 2, "{}");
-    ck_verdict(store_put_object(store, at_ms(0), &seen_by_it, STORE_REMOTE, &change), STORE_DEAD);
+    ck_assert_int_eq(store_put_object(store, at_ms(0), &seen_by_it, STORE_REMOTE, &change),
+                     STORE_DEAD);
     ck_assert_ptr_null(change.loser);
     store_free(store);
 }
@@ -336,8 +344,8 @@ START_TEST(a_fifth_competing_uid_is_rejected_or_displaces_the_oldest)
     }
     struct wire_object older = make_object(KEY, 5, 9, 0, 9, "{}"),
                        newer = make_object(KEY, 45, 8, 0, 8, "{}");
-    ck_verdict(put_object(store, &older), STORE_LIMIT);
-    ck_verdict(put_object(store, &newer), STORE_REPLACED);
+    ck_assert_int_eq(put_object(store, &older), STORE_LIMIT);
+    ck_assert_int_eq(put_object(store, &newer), STORE_REPLACED);
     store_validate(store);
     struct seen seen = {.count = 0};
     store_each_version(store, KEY, see, &seen);
@@ -446,7 +454,8 @@ START_TEST(records_are_sent_as_received)
             object.has_parent = false;
         struct buf came = BUF_INIT, told = BUF_INIT;
         struct store_change change;
-        ck_verdict(store_put_object(store, at_ms(30), &object, STORE_REMOTE, &change), STORE_NEW);
+        ck_assert_int_eq(store_put_object(store, at_ms(30), &object, STORE_REMOTE, &change),
+                         STORE_NEW);
         store_put_record(store, &change, &told);
         wire_put_object(&came, &object);
         ck_assert_uint_eq(came.size_bytes, told.size_bytes);
@@ -474,26 +483,27 @@ START_TEST(limits_have_a_verdict)
     struct wire_object a = make_object("a", 10, 1, 0, 1, "{}"),
                        b = make_object("b", 10, 1, 0, 2, "{}");
     struct wire_object c = make_object("c", 10, 1, 0, 3, "{}");
-    ck_verdict(put_object(store, &a), STORE_NEW);
-    ck_verdict(put_object(store, &b), STORE_NEW);
-    ck_verdict(put_object(store, &c), STORE_LIMIT);
+    ck_assert_int_eq(put_object(store, &a), STORE_NEW);
+    ck_assert_int_eq(put_object(store, &b), STORE_NEW);
+    ck_assert_int_eq(put_object(store, &c), STORE_LIMIT);
     char body[1901];
     memset(body, ' ', 1900);
     body[1900] = 0;
     a = make_object("a", 20, 1, 10, 1, body);
-    ck_verdict(put_object(store, &a), STORE_LIMIT);
+    ck_assert_int_eq(put_object(store, &a), STORE_LIMIT);
     /* Existing objects can still be changed and deleted, which frees capacity. */
     a = make_object("a", 20, 1, 10, 1, "{ }");
-    ck_verdict(put_object(store, &a), STORE_REPLACED);
+    ck_assert_int_eq(put_object(store, &a), STORE_REPLACED);
     a = make_tombstone("a", 30, 1, 20, 1);
-    ck_verdict(put_object(store, &a), STORE_REPLACED);
-    ck_verdict(put_object(store, &c), STORE_NEW);
+    ck_assert_int_eq(put_object(store, &a), STORE_REPLACED);
+    ck_assert_int_eq(put_object(store, &c), STORE_NEW);
     b = make_tombstone("b", 40, 1, 10, 2);
-    ck_verdict(put_object(store, &b), STORE_REPLACED);
+    ck_assert_int_eq(put_object(store, &b), STORE_REPLACED);
     c = make_tombstone("c", 40, 1, 10, 3);
-    ck_verdict(put_object(store, &c), STORE_REPLACED);
+    ck_assert_int_eq(put_object(store, &c), STORE_REPLACED);
     a = make_tombstone("e", 40, 1, 10, 4);
-    ck_verdict(put_object(store, &a), STORE_NEW); /* Tombstones are never rejected by a limit. */
+    ck_assert_int_eq(put_object(store, &a),
+                     STORE_NEW); /* Tombstones are never rejected by a limit. */
     store_validate(store);
     struct store_request request = {
         .verb = STORE_CREATE, .key = "d", .body = {(const uint8_t *)"{}", 2}};

@@ -111,31 +111,32 @@ START_TEST(limits_have_a_verdict)
     struct wire_assignment a = make_assignment(2, 5, 1, 1, 9, 0),
                            b = make_assignment(2, 5, 2, 2, 9, 1),
                            c = make_assignment(2, 5, 3, 3, 9, 2);
-    ck_verdict(put_assignment(store, 0, &a), STORE_NEW);
-    ck_verdict(put_assignment(store, 0, &b), STORE_NEW);
-    ck_verdict(put_assignment(store, 0, &c), STORE_LIMIT);
+    ck_assert_int_eq(put_assignment(store, 0, &a), STORE_NEW);
+    ck_assert_int_eq(put_assignment(store, 0, &b), STORE_NEW);
+    ck_assert_int_eq(put_assignment(store, 0, &c), STORE_LIMIT);
     a.seq = 4;
-    ck_verdict(put_assignment(store, 0, &a), STORE_REPLACED);
+    ck_assert_int_eq(put_assignment(store, 0, &a), STORE_REPLACED);
     struct wire_decline d = make_decline(2, 5, 5, 9, 0, 1000),
                         e = make_decline(2, 5, 6, 9, 1, 1000);
-    ck_verdict(put_decline(store, 0, &d), STORE_NEW);
-    ck_verdict(put_decline(store, 0, &e), STORE_LIMIT);
+    ck_assert_int_eq(put_decline(store, 0, &d), STORE_NEW);
+    ck_assert_int_eq(put_decline(store, 0, &e), STORE_LIMIT);
     struct wire_node_status third = make_status(3, 5, 1, true), fourth = make_status(4, 5, 1, true);
-    ck_verdict(put_status(store, &third), STORE_NEW);
-    ck_verdict(put_status(store, &fourth), STORE_LIMIT);
+    ck_assert_int_eq(put_status(store, &third), STORE_NEW);
+    ck_assert_int_eq(put_status(store, &fourth), STORE_LIMIT);
     /* The local node is exempt from the node limit. */
     struct wire_node_status own = make_status(0, 0, 0, true);
     struct store_change change;
-    ck_verdict(store_write_node_status(store, at_ms(0), &own, &change), STORE_NEW);
+    ck_assert_int_eq(store_write_node_status(store, at_ms(0), &own, &change), STORE_NEW);
     /* Local assignments are exempt from the limit too. */
     struct wire_assignment mine = make_assignment(0, 0, 0, 4, 9, 3);
-    ck_verdict(store_write_assignment(store, at_ms(0), &mine, &change), STORE_NEW);
+    ck_assert_int_eq(store_write_assignment(store, at_ms(0), &mine, &change), STORE_NEW);
     mine.state = WIRE_ASSIGNMENT_STATE_RELEASED;
-    ck_verdict(store_write_assignment(store, at_ms(0), &mine, &change), STORE_REPLACED);
+    ck_assert_int_eq(store_write_assignment(store, at_ms(0), &mine, &change), STORE_REPLACED);
     /* Releasing an unknown assignment is subject to the limit. */
     struct wire_assignment foreign = make_assignment(1, 100, 900, 5, 9, 4);
     struct wire_assignment released;
-    ck_verdict(store_release_foreign(store, at_ms(0), &foreign, &released, &change), STORE_LIMIT);
+    ck_assert_int_eq(store_release_foreign(store, at_ms(0), &foreign, &released, &change),
+                     STORE_LIMIT);
 }
 END_TEST
 
@@ -157,7 +158,7 @@ START_TEST(packed_assignments_are_lossless)
         assignment.containers_count = 1;
         if (i % 5 == 0)
             assignment.unknown = (struct bytes){unknown, sizeof(unknown)};
-        ck_verdict(put_assignment(store, 0, &assignment), STORE_NEW);
+        ck_assert_int_eq(put_assignment(store, 0, &assignment), STORE_NEW);
         if (i == 29990)
             wire_assignment_encode(&assignment, &expected);
     }
@@ -195,7 +196,7 @@ START_TEST(an_assignment_that_was_read_can_be_packed)
 {
     struct buf expected = BUF_INIT, out = BUF_INIT;
     struct wire_assignment first = make_assignment(2, 5, 1, 1, 9, 0);
-    ck_verdict(put_assignment(store, 0, &first), STORE_NEW);
+    ck_assert_int_eq(put_assignment(store, 0, &first), STORE_NEW);
     wire_assignment_encode(store_assignment(store, 2, first.pod_uid), &expected);
     for (uint32_t i = 1; i < 20000; i++) {
         /* Every second assignment is the first of its workload, so it is stored whole. It has the
@@ -206,7 +207,7 @@ START_TEST(an_assignment_that_was_read_can_be_packed)
         memcpy(assignment.pod_uid, &i, sizeof(i));
         memcpy(assignment.slot.workload_uid, &i, alone ? sizeof(i) : 0);
         assignment.pod_name = (struct bytes){(const uint8_t *)"?????", alone ? 3 : 5};
-        ck_verdict(put_assignment(store, 0, &assignment), STORE_NEW);
+        ck_assert_int_eq(put_assignment(store, 0, &assignment), STORE_NEW);
         buf_clear(&out);
         wire_assignment_encode(store_assignment(store, 2, first.pod_uid), &out);
         ck_assert_uint_eq(out.size_bytes, expected.size_bytes);

@@ -209,7 +209,7 @@ static void fill(struct store *store, uint32_t first, uint32_t count, size_t bod
         snprintf(key, sizeof(key), "pods/default/%u", i);
         struct wire_object object = make_object(key, 10 + i, 3, 0, 1, body);
         memcpy(object.uid, &i, sizeof(i));
-        ck_verdict(put_object(store, &object), STORE_NEW);
+        ck_assert_int_eq(put_object(store, &object), STORE_NEW);
     }
     mem_free(body);
 }
@@ -383,7 +383,7 @@ START_TEST(malicious_messages_get_bounded_responses)
     message = (struct wire_message){.type = WIRE_MESSAGE_PING};
     ck_assert(!store_anti_entropy(a, at_ms(0), &message, &datagram, &stream));
     struct store_change change;
-    ck_verdict(store_apply(a, at_ms(0), STORE_REMOTE, &message, &change), STORE_INVALID);
+    ck_assert_int_eq(store_apply(a, at_ms(0), STORE_REMOTE, &message, &change), STORE_INVALID);
     wire_arena_fini(&arena);
     buf_fini(&stream);
     buf_fini(&datagram);

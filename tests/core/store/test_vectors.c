@@ -61,7 +61,7 @@ static void take_object(const char *const words[static 10])
     uint64_t before[STORE_BUCKETS_COUNT];
     store_digest(store, before);
     struct store_change change;
-    ck_verdict(store_put_object(store, at_ms(0), &object, STORE_DISK, &change), STORE_NEW);
+    ck_assert_int_eq(store_put_object(store, at_ms(0), &object, STORE_DISK, &change), STORE_NEW);
     ck_assert_uint_eq(change.key_hash, number(words[7]));
     uint32_t id = entry_find(store, words[1], object.uid);
     ck_assert_uint_eq(entry_high(entry_at(store, id)->head), number(words[8]));
@@ -78,11 +78,11 @@ static void take_t2(const char *const words[static 9])
     if (strcmp(words[0], "assignment") == 0) {
         struct wire_assignment assignment = make_assignment(node, generation, seq, 0, 9, 0);
         parse_uid(words[2], assignment.pod_uid);
-        ck_verdict(put_assignment(store, 0, &assignment), STORE_NEW);
+        ck_assert_int_eq(put_assignment(store, 0, &assignment), STORE_NEW);
     } else {
         struct wire_node_status status =
             make_status(node, generation, seq, strcmp(words[0], "complete") == 0);
-        ck_verdict(put_status(store, &status), STORE_NEW);
+        ck_assert_int_eq(put_status(store, &status), STORE_NEW);
     }
     check_item(before, number(words[6]), number(words[8]));
 }

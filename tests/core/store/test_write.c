@@ -49,7 +49,7 @@ START_TEST(create_replace_apply_delete)
     struct store *store = make_store(7);
     struct store_change change;
     uint64_t first = write_ok(store, 10, request_of(STORE_CREATE, "{}", 1), &change);
-    ck_verdict(change.verdict, STORE_NEW);
+    ck_assert_int_eq(change.verdict, STORE_NEW);
     ck_assert(change.spread && change.visible && change.before == NULL);
     ck_assert_uint_eq(change.object->generation, 1);
     ck_assert_uint_eq(change.object->created_wall_ms, WALL_0 + 10);
@@ -93,7 +93,7 @@ START_TEST(a_write_that_changes_nothing_keeps_the_version)
     struct store_request request = request_of(STORE_APPLY, "{}", 2);
     request.spec_changed = true;
     ck_assert_uint_eq(write_ok(store, 20, request, &change), first);
-    ck_verdict(change.verdict, STORE_DUPLICATE);
+    ck_assert_int_eq(change.verdict, STORE_DUPLICATE);
     ck_assert(!change.spread && !change.visible && change.persists_count == 0);
     store_free(store);
 }

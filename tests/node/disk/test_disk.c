@@ -191,8 +191,8 @@ START_TEST(a_backup_restores_the_state)
     (void)snprintf(backup, sizeof(backup), "%s", fixture_path("backup"));
     (void)snprintf(restored, sizeof(restored), "%s", fixture_path("restored"));
     commit_one(disk, DISK_OBJECTS, "a", "1");
-    ck_assert_int_eq(disk_backup(disk, backup, &fixture_error), 0);
-    ck_assert_int_eq(disk_backup(disk, backup, &fixture_error), -1);
+    ck_assert_int_eq(disk_backup(disk, backup, NULL, &fixture_error), 0);
+    ck_assert_int_eq(disk_backup(disk, backup, NULL, &fixture_error), -1);
     ck_assert_int_eq(fixture_error.code, ERROR_EXISTS);
     commit_one(disk, DISK_OBJECTS, "b", "later");
     disk_close(disk);
@@ -291,8 +291,7 @@ START_TEST(an_edited_backup_contains_no_removed_data)
     disk_batch_delete(changes, DISK_META, text_bytes("small"));
     const struct disk_edit edit = {.tables_emptied = 1U << DISK_PODS, .changes = changes};
     (void)snprintf(file, sizeof(file), "%s", fixture_path("edited"));
-    ck_assert_msg(disk_backup_edited(disk, file, &edit, &fixture_error) == 0, "%s",
-                  fixture_error.message);
+    ck_assert_msg(disk_backup(disk, file, &edit, &fixture_error) == 0, "%s", fixture_error.message);
     disk_close(disk);
     disk_batch_free(changes);
     ck_assert(file_has(fixture_path("state.mdb"), "ssssssss"));

@@ -40,7 +40,7 @@ START_TEST(a_full_disk_loses_nothing)
         ck_assert(has(disk, DISK_OBJECTS, "before", "kept"));
         ck_assert_uint_eq(disk_count(disk, DISK_OBJECTS), 1);
     }
-    ck_assert_int_eq(disk_backup(disk, fixture_path("backup"), &fixture_error), -1);
+    ck_assert_int_eq(disk_backup(disk, fixture_path("backup"), NULL, &fixture_error), -1);
     ck_assert_msg(fixture_error.code == ERROR_NO_SPACE, "%s", fixture_error.message);
     disk_close(disk);
     disk = fixture_open(); /* A full disk can still be opened for reading. */

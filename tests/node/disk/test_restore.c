@@ -11,7 +11,7 @@ static void make_backup(void)
     commit_one(disk, DISK_META, "node-seed", "s");
     commit_one(disk, DISK_OBJECTS, "a", "1");
     commit_one(disk, DISK_ASSIGNMENTS, "c", "1");
-    ck_assert_int_eq(disk_backup(disk, fixture_path("backup"), &fixture_error), 0);
+    ck_assert_int_eq(disk_backup(disk, fixture_path("backup"), NULL, &fixture_error), 0);
     commit_one(disk, DISK_OBJECTS, "a", "2");
     disk_close(disk);
 }

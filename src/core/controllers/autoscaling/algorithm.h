@@ -15,7 +15,6 @@
 #define SCALING_STEP_MS 15000
 
 #define SCALING_POLICIES_MAX 8
-#define SCALING_METRICS_MAX  8
 /* Covers one hour, the longest window. */
 #define SCALING_PROPOSALS_MAX 240
 #define SCALING_CHANGES_MAX   64

@@ -314,7 +314,7 @@ static bool has_missed_objects(const struct object_writer *writer)
     return store_hidden_count(writer->ctx->view->store) != writer->hidden_count;
 }
 
-static void submit(const struct object_writer *writer, const struct control_write *write)
+void object_submit(const struct object_writer *writer, const struct control_write *write)
 {
     const struct control_output *output = writer->ctx->output;
     if (has_missed_objects(writer) || !output->write_object(output->context, write))
@@ -364,7 +364,7 @@ static void put(const struct object_writer *writer, const char *key, struct byte
     if (current != NULL && !is_own(writer, current) && !is_left_over(writer, current))
         object_report(writer, "cannot create a dependent: a user's object has the same name");
     else if (current != NULL || !store_is_deleted(ctx->view->store, key, write.uid))
-        submit(writer, &write);
+        object_submit(writer, &write);
 }
 
 /* Returns the canonical body and sets `ret_key`, or reports the problem and returns NULL. Takes
@@ -461,14 +461,9 @@ void object_track(const struct object_writer *writer)
     effects_track(writer->ctx->output->effects, model_key_format(&writer->key, text));
 }
 
-void object_submit(const struct object_writer *writer, const struct control_write *write)
-{
-    submit(writer, write);
-}
-
 void object_delete(const struct object_writer *writer, const char *key)
 {
-    submit(writer, &(struct control_write){.key = key});
+    object_submit(writer, &(struct control_write){.key = key});
 }
 
 void object_change(const struct object_writer *writer, json_t *document)
@@ -488,8 +483,8 @@ void object_change(const struct object_writer *writer, json_t *document)
         return;
     }
     char *body = model_dump_generated(document, &size_bytes);
-    submit(writer, &(struct control_write){.key = model_key_format(&key, text),
-                                           .body = {(const uint8_t *)body, size_bytes}});
+    object_submit(writer, &(struct control_write){.key = model_key_format(&key, text),
+                                                  .body = {(const uint8_t *)body, size_bytes}});
     mem_free(body);
     json_decref(document);
 }
@@ -504,7 +499,8 @@ void object_own(const struct object_writer *writer, const char *key, bool owns)
         model_add_owner(object->body, &writer->key, writer->uid, &body);
     else
         model_remove_owner(object->body, writer->uid, &body);
-    submit(writer, &(struct control_write){.key = key, .body = {body.data, body.size_bytes}});
+    object_submit(writer,
+                  &(struct control_write){.key = key, .body = {body.data, body.size_bytes}});
     buf_fini(&body);
 }
 
@@ -523,7 +519,8 @@ void object_release(const struct object_writer *writer, const char *finalizer)
     struct buf body = BUF_INIT;
     if (object != NULL) {
         model_deletion_release(object->body, finalizer, &body);
-        submit(writer, &(struct control_write){.key = text, .body = {body.data, body.size_bytes}});
+        object_submit(writer,
+                      &(struct control_write){.key = text, .body = {body.data, body.size_bytes}});
     }
     buf_fini(&body);
 }

@@ -54,7 +54,7 @@ void clocks_start(struct core *core)
         core->clock.trust = CLOCK_TRUST_ASSUMED;
     else
         core->clock.unverified = !core->alone_at_start;
-    core->clock.accepts_future = swim_all_support(core, 10);
+    core->clock.accepts_future = core_all_support(core, 10);
     doubt(core);
 }
 
@@ -96,7 +96,7 @@ void clocks_tick(struct core *core)
     bool is_due = is_in_doubt(clock) && (clock->poll_boot_ms <= core->now.boot_ms ||
                                          (clock->unverified && core->members_changed));
     if (core->members_changed)
-        clock->accepts_future = swim_all_support(core, 10);
+        clock->accepts_future = core_all_support(core, 10);
     if (!is_due && !core->members_changed)
         return;
     drop_samples(core, is_in_doubt(clock) ? SAMPLE_FRESH_MS : SAMPLE_MS);

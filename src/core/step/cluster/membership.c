@@ -67,7 +67,7 @@ bool swim_address(const struct core *core, uint64_t node, struct address *ret_ad
     return address_is_set(ret_address);
 }
 
-bool swim_all_support(const struct core *core, uint16_t schema)
+bool core_all_support(const struct core *core, uint16_t schema)
 {
     for (size_t i = 0; i < member_count(core->members); i++) {
         struct member_view view;
@@ -101,7 +101,7 @@ void swim_refresh_candidates(struct core *core)
     core->unknown_count = 0;
     core->repelled = false;
     core->expected_count = 0;
-    core->has_old_members = !swim_all_support(core, CONTROL_SCHEMA_PERMITS);
+    core->has_old_members = !core_all_support(core, CONTROL_SCHEMA_PERMITS);
     for (size_t i = 0; i < member_count(core->members); i++) {
         struct member_view view;
         struct wire_node_status space;

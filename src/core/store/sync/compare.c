@@ -115,7 +115,6 @@ static void put_wanted(struct comparison *comparison)
     for (size_t i = 0; i < wanted->count; i++)
         message.key_hashes[i] = wanted->items[i].key_hash;
     wire_put_want(comparison->response.stream, &message);
-    comparison->response.store->stats.records_wanted += wanted->count;
     mem_free(message.key_hashes);
 }
 

@@ -102,7 +102,6 @@ void hints_take(struct store *store, struct instant now, const struct wire_summa
     }
     if (want.key_hashes_count > 0)
         wire_put_want(datagram, &want);
-    store->stats.records_wanted += want.key_hashes_count;
     mem_free(space.items);
 }
 

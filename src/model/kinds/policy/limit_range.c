@@ -39,7 +39,7 @@ static void check_order(struct model_checker *checker, const json_t *item,
     json_object_foreach(json_object_get(item, low), name, amount)
     {
         const json_t *other = json_object_get(json_object_get(item, high), name);
-        if (other != NULL && model_amount_milli(amount) > model_amount_milli(other))
+        if (other != NULL && model_quota_milli(amount) > model_quota_milli(other))
             model_check_report(checker, MODEL_PATH_MAP_KEY(MODEL_PATH_KEY(path, low), name),
                                MODEL_REASON_INVALID, "%s exceeds %s, which is %s",
                                json_text(amount), high, json_text(other));

@@ -100,7 +100,6 @@ static int parse_descriptor(const json_t *object, struct descriptor *descriptor,
         json_get_count(object, "size", &descriptor->size_bytes, error) < 0 ||
         json_get_object(object, "platform", &platform, error) < 0)
         return -1;
-    descriptor->has_platform = platform != NULL;
     if (copy_text(platform, "architecture", &descriptor->architecture, error) < 0 ||
         copy_text(platform, "os", &descriptor->os, error) < 0 ||
         copy_text(platform, "variant", &descriptor->variant, error) < 0)

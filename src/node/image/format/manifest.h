@@ -16,7 +16,6 @@ struct descriptor {
     char *media_type;
     char digest[IMAGE_DIGEST_BYTES_MAX];
     uint64_t size_bytes;
-    bool has_platform;
     char *architecture, *os, *variant; /* The platform. */
     char *name;                        /* io.containerd.image.name, a full reference. */
     char *ref_name;      /* org.opencontainers.image.ref.name, a tag or a reference. */

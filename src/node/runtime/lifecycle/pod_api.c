@@ -66,23 +66,6 @@ bool managed_pod_is_expired(const struct managed_pod *pod)
     return pod->until_boot_ms != 0 && pod->until_boot_ms <= clock_ms(CLOCK_BOOTTIME);
 }
 
-int runtime_set_tag(struct runtime *runtime, const char *id, const uint8_t *tag, size_t tag_bytes,
-                    struct error *error)
-{
-    struct managed_pod *pod = find_or_fail(runtime, id, error);
-    if (pod == NULL)
-        return -1;
-    if (tag_bytes > RUNTIME_TAG_BYTES_MAX)
-        return error_set(error, ERROR_LIMIT, "a tag must not exceed %d bytes",
-                         RUNTIME_TAG_BYTES_MAX);
-    buf_clear(&pod->tag);
-    buf_append(&pod->tag, tag, tag_bytes);
-    pod->tag_is_newer = !pod->stored;
-    if (pod->stored && !pod->record.stopping) /* A stopping pod's spec is not read again. */
-        job_save_pod(pod);
-    return 0;
-}
-
 int runtime_pod_status(const struct runtime *runtime, const char *id,
                        struct runtime_status *ret_status, struct error *error)
 {

@@ -120,9 +120,6 @@ void managed_pod_prepared(struct managed_pod *pod, uint32_t epoch, const struct 
         return;
     }
     pod->stored = true;
-    if (pod->tag_is_newer)
-        job_save_pod(pod);
-    pod->tag_is_newer = false;
     pod->stage = POD_PAUSE;
     call_start_pod(pod);
 }

@@ -74,8 +74,6 @@ enum gossip_verdict gossip_enqueue(struct gossip *gossip, struct instant now,
 /* Notes a duplicate of the update from a peer. In a storm, it is then sent only as a hint. O(log
  * n). */
 void gossip_heard_again(struct gossip *gossip, enum gossip_class class, uint64_t key);
-/* Drops all variants of an obsolete key. */
-void gossip_forget(struct gossip *gossip, enum gossip_class class, uint64_t key);
 void gossip_clear(struct gossip *gossip);
 
 /* Appends small updates to `packet`, up to a total of `packet_bytes_max`, and returns how many. The

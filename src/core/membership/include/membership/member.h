@@ -103,8 +103,7 @@ enum member_verdict member_receive(struct member_table *table, struct instant no
 void member_unreachable(struct member_table *table, struct instant now,
                         const struct address *address, bool refused, struct member_output *output);
 /* Reports that a stream to `node` (0 for a seed) failed before its message was delivered. */
-void member_stream_failed(struct member_table *table, struct instant now, uint64_t node,
-                          const struct address *address, struct member_output *output);
+void member_stream_failed(struct member_table *table, struct instant now, uint64_t node);
 
 /* Reports that the connection requested by `MEMBER_WATCH` has closed, so the peer's agent may have
  * exited. */
@@ -164,19 +163,12 @@ size_t member_count(const struct member_table *table);
 void member_at(const struct member_table *table, size_t index, struct member_view *ret_view);
 /* Returns false if there is no such member. O(log n). */
 bool member_find(const struct member_table *table, uint64_t node, struct member_view *ret_view);
-/* Gets the member's advertised address. Returns false if there is no such member. O(log n). */
-bool member_address(const struct member_table *table, uint64_t node, struct address *ret_address);
 /* Returns the number of alive and suspect members, including this node unless it has left. This is
  * N in the protocol's formulas. */
 size_t member_live_count(const struct member_table *table);
 uint64_t member_self(const struct member_table *table);
 /* Returns true if the member is alive or suspect. */
 bool member_is_live(const struct member_table *table, uint64_t node);
-/* Returns false for a node that is not in the table. */
-bool member_is_dead_or_left(const struct member_table *table, uint64_t node);
-/* Returns true if the member's assignments may be taken over: it has left, or its death is
- * confirmed, the hold time has passed, and the isolation guard allows it (proto/gossip.md 7). */
-bool member_is_evictable(const struct member_table *table, uint64_t node);
 /* Returns true if another live member has the same name. */
 bool member_name_is_shared(const struct member_table *table, uint64_t node);
 /* Estimates the round-trip time between any two members from their network coordinates

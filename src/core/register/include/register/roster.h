@@ -39,7 +39,6 @@ bool register_roster_has(const struct register_roster *roster,
 bool register_roster_is_voter(const struct register_roster *roster, uint64_t node);
 /* Returns true if `a` replaces `b` (proto/registers.md 4.5). */
 bool register_roster_supersedes(const struct register_roster *a, const struct register_roster *b);
-bool register_roster_equal(const struct register_roster *a, const struct register_roster *b);
 void register_roster_validate(const struct register_roster *roster);
 
 /* ---- Quorums. A mask has one bit per target. */

@@ -73,9 +73,6 @@ enum store_verdict {
 };
 #define STORE_VERDICTS_COUNT (STORE_AHEAD + 1)
 
-/* Returns a name such as "new" or "replaced", never NULL. */
-const char *store_verdict_name(enum store_verdict verdict);
-
 /* One disk write. All writes of a change belong in one transaction, and can be restored in any
  * order. Of the tables in effect/effects.h, OBJECT holds each key's current version or newest
  * tombstone, HISTORY holds the other versions, and ASSIGNMENT holds this node's unreleased
@@ -150,7 +147,7 @@ struct store_stats {
     uint64_t conflicts_lost;
     uint64_t verdicts[STORE_VERDICTS_COUNT];
     uint64_t exchanges, exchanges_equal; /* Digests compared. */
-    uint64_t records_sent, records_wanted;
+    uint64_t records_sent;
     uint64_t digest_root;
 };
 void store_stats(const struct store *store, struct store_stats *ret_stats);

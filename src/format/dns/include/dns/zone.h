@@ -28,7 +28,6 @@ bool dns_zone_set(struct dns_zone *zone, const struct dns_name *name, struct byt
  * the next change. */
 bool dns_zone_find(const struct dns_zone *zone, const struct dns_name *name,
                    struct bytes *ret_records);
-size_t dns_zone_names_count(const struct dns_zone *zone); /* Counts names with records. */
 
 /* Appends a record in the format above. */
 void dns_record_put(struct buf *records, enum dns_type type, struct bytes data);

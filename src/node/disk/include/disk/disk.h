@@ -98,10 +98,6 @@ struct disk_usage {
 };
 void disk_usage(struct disk *disk, struct disk_usage *ret_usage);
 
-/* Writes a consistent, compacted snapshot to the new file `path`, or fails with ERROR_EXISTS.
- * Placing it in an empty data directory as "state.mdb" restores the node's state. */
-int disk_backup(struct disk *disk, const char *path, struct error *error);
-
 /* Verifies a backup in this or an older format, and opens its DISK_META and DISK_OBJECTS read-only,
  * without locking. Fails with ERROR_NOT_FOUND, or with ERROR_CORRUPT or ERROR_UNSUPPORTED like
  * `disk_open`. */
@@ -112,9 +108,11 @@ struct disk_edit {
     uint32_t tables_emptied;          /* Bit i empties table i. */
     const struct disk_batch *changes; /* May be NULL. */
 };
-/* Like `disk_backup`, but applies `edit`. No trace of the deleted data remains in the file. */
-int disk_backup_edited(struct disk *disk, const char *path, const struct disk_edit *edit,
-                       struct error *error);
+/* Writes a consistent, compacted snapshot to the new file `path`, or fails with ERROR_EXISTS.
+ * Placing it in an empty data directory as "state.mdb" restores the node's state. Applies `edit`
+ * unless it is NULL. No trace of the deleted data remains in the file. */
+int disk_backup(struct disk *disk, const char *path, const struct disk_edit *edit,
+                struct error *error);
 
 struct disk_restore {
     const char *file; /* A backup in this or an older format. */

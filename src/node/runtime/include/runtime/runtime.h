@@ -175,10 +175,6 @@ int runtime_stop_pod(struct runtime *runtime, const char *id, uint32_t grace_ms,
  * later call extends the deadline and restarts a pod that was killed. Unknown IDs are ignored. */
 void runtime_limit_pod(struct runtime *runtime, const char *id, boot_ms_t until_boot_ms);
 
-/* Replaces the pod's tag. The change reaches the disk asynchronously. */
-int runtime_set_tag(struct runtime *runtime, const char *id, const uint8_t *tag, size_t tag_bytes,
-                    struct error *error);
-
 /* Returns a snapshot that is valid until the next runtime call or event loop iteration. */
 int runtime_pod_status(const struct runtime *runtime, const char *id,
                        struct runtime_status *ret_status, struct error *error);
