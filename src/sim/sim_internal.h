@@ -315,6 +315,16 @@ void sim_disk_each(struct sim *sim, struct sim_node *node, enum effect_table tab
 /* The node must be powered off. */
 void node_lose_disk(struct sim *sim, struct sim_node *node);
 
+/* ---- workloads/requests.c */
+/* Assigns the request's ID. */
+void request_send(struct sim *sim, struct sim_node *node, struct core_request request);
+void request_delete(struct sim *sim, struct sim_node *node, const char *key);
+/* Returns the canonical form of a valid manifest with one object. The caller frees it. */
+char *request_canonical(const char *manifest, size_t *ret_size_bytes);
+/* Sends the canonical form of `manifest`. */
+void request_write(struct sim *sim, struct sim_node *node, enum core_verb verb, const char *key,
+                   const char *manifest);
+
 /* ---- workloads/deployments.c */
 void users_init(struct sim *sim);
 /* Returns a random node that accepts writes, or NULL. */
@@ -340,8 +350,6 @@ bool runs_settled(const struct sim_node *node, uint32_t number, char *reason);
 /* ---- workloads/jobs.c */
 /* Occasionally creates a Job. */
 void jobs_write(struct sim *sim, struct sim_node *node);
-/* Creates an object from the manifest in `text`. */
-void jobs_create(struct sim *sim, struct sim_node *node, const char *key, const char *text);
 bool jobs_has(const struct wire_assignment *assignment); /* True for a Job's pod. */
 void jobs_pod_started(struct sim *sim, const struct sim_node *node,
                       const struct wire_assignment *assignment);

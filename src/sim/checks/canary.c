@@ -55,7 +55,7 @@ static void write_canary(struct sim *sim, struct sim_node *node, uint32_t number
                    MODEL_INGRESS_ANNOTATION, MODEL_ANNOTATION_CANARY_STEPS, STEPS, number);
     sim_trace(sim, "user creates a canary of w%u at m%u", number, node->index);
     users_write_service(sim, node, number);
-    jobs_create(sim, node, KEY, text);
+    request_write(sim, node, CORE_CREATE, KEY, text);
 }
 
 static void inject_fault(struct sim *sim, struct prng *prng)

@@ -6,7 +6,6 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "model/load.h"
 #include "sim_internal.h"
 
 #define LOW  "deployments.apps/default/low"
@@ -15,21 +14,16 @@
 #define POD_CPU_MILLI (SIM_CPU_MILLI * 2 / 5)
 #define TIMEOUT_MS    60000
 
-static void request(struct sim *sim, enum core_verb verb, const char *key, struct bytes body)
+static void remove_workload(struct sim *sim, const char *key)
 {
     struct sim_node *node = users_pick(sim);
-    struct event event = {
-        .kind = EVENT_REQUEST,
-        .request = {.id = ++sim->requests, .verb = verb, .key = key, .body = body}};
     if (node != NULL)
-        node_step(sim, node, &event);
+        request_delete(sim, node, key);
 }
 
 static void apply(struct sim *sim, const char *key, uint32_t replicas, const char *priority)
 {
     char text[1024];
-    struct model_objects objects;
-    struct model_issues issues;
     const char *name = strrchr(key, '/') + 1;
     int size = snprintf(
         text, sizeof(text),
@@ -39,13 +33,9 @@ static void apply(struct sim *sim, const char *key, uint32_t replicas, const cha
         "\"name\":\"c\",\"image\":\"i:1\",\"resources\":{\"requests\":{\"cpu\":\"%um\"}}}]}}}}",
         name, replicas, name, name, priority, (unsigned)POD_CPU_MILLI);
     ASSERT(size > 0 && (size_t)size < sizeof(text));
-    ASSERT(model_load(text, (size_t)size, NULL, NULL, &objects, &issues) == 0 &&
-           objects.count == 1);
-    request(
-        sim, CORE_APPLY, key,
-        (struct bytes){(const uint8_t *)objects.items[0].canonical, objects.items[0].size_bytes});
-    model_objects_fini(&objects);
-    model_issues_fini(&issues);
+    struct sim_node *node = users_pick(sim);
+    if (node != NULL)
+        request_write(sim, node, CORE_APPLY, key, text);
 }
 
 /* Counts the workload's Ready pods on all nodes. */
@@ -109,9 +99,9 @@ void check_priority(struct sim *sim)
     if (count_ready(sim, LOW) != capacity - high)
         sim_break(sim, "invariant 22: %u pods of low priority are Ready, not %u",
                   count_ready(sim, LOW), capacity - high);
-    request(sim, CORE_DELETE, HIGH, (struct bytes){.data = NULL});
+    remove_workload(sim, HIGH);
     if (!await_ready(sim, LOW, capacity, 0))
         return;
-    request(sim, CORE_DELETE, LOW, (struct bytes){.data = NULL});
+    remove_workload(sim, LOW);
     (void)sim_await_quiet(sim, "after pods of different priorities");
 }

@@ -8,12 +8,10 @@
 
 static void apply(struct sim *sim, struct sim_node *node, const char *key, const char *body)
 {
-    struct event event = {.kind = EVENT_REQUEST,
-                          .request = {.id = ++sim->requests,
-                                      .verb = CORE_APPLY,
-                                      .key = key,
-                                      .body = {(const uint8_t *)body, strlen(body)}}};
-    node_step(sim, node, &event);
+    request_send(sim, node,
+                 (struct core_request){.verb = CORE_APPLY,
+                                       .key = key,
+                                       .body = {(const uint8_t *)body, strlen(body)}});
 }
 
 /* Writes a user-managed EndpointSlice. */

@@ -115,9 +115,7 @@ static bool runs(const struct subject *subject)
 
 static void delete_at(struct sim *sim, struct sim_node *node, const char *key)
 {
-    node_step(sim, node,
-              &(struct event){.kind = EVENT_REQUEST,
-                              .request = {.id = ++sim->requests, .verb = CORE_DELETE, .key = key}});
+    request_delete(sim, node, key);
 }
 
 static void check_toleration(struct sim *sim)
@@ -132,7 +130,7 @@ static void check_toleration(struct sim *sim)
         "tolerations: [{%s, operator: Exists, effect: NoExecute, tolerationSeconds: %d}], "
         "containers: [{name: c, image: 'i:0'}]}}}}",
         tolerations[sim->options.seed % 3], TOLERATED_MS / 1000);
-    jobs_create(sim, &sim->nodes[0], DEPLOYMENT_KEY, text);
+    request_write(sim, &sim->nodes[0], CORE_CREATE, DEPLOYMENT_KEY, text);
     pass(sim, SLACK_MS);
     struct subject subject = subject_of(sim, DEPLOYMENT_KEY);
     isolate(sim, &subject, TOLERATED_MS - 1000);

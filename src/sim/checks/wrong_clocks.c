@@ -32,12 +32,10 @@ static const char *key_of(const char *name, char key[static 64])
 static void put(struct sim *sim, struct sim_node *node, const char *name, const char *body)
 {
     char key[64];
-    const struct event event = {.kind = EVENT_REQUEST,
-                                .request = {.id = ++sim->requests,
-                                            .verb = CORE_APPLY,
-                                            .key = key_of(name, key),
-                                            .body = {(const uint8_t *)body, strlen(body)}}};
-    node_step(sim, node, &event);
+    request_send(sim, node,
+                 (struct core_request){.verb = CORE_APPLY,
+                                       .key = key_of(name, key),
+                                       .body = {(const uint8_t *)body, strlen(body)}});
 }
 
 static bool is_now(const struct sim *sim, wall_ms_t wall_ms)

@@ -86,12 +86,9 @@ static void write_object(struct sim *sim, struct sim_node *node, const char *key
     bool deletes = body[0] == '\0';
     for (uint32_t i = 0; i < WRITE_TRIES && !sim->result->broken; i++) {
         if (deletes)
-            node_step(sim, node,
-                      &(struct event){
-                          .kind = EVENT_REQUEST,
-                          .request = {.id = ++sim->requests, .verb = CORE_DELETE, .key = key}});
+            request_delete(sim, node, key);
         else
-            jobs_create(sim, node, key, body);
+            request_write(sim, node, CORE_CREATE, key, body);
         if (shows(node, key) != deletes)
             return;
         (void)sim_run_until(sim, sim->now_ms + 100);

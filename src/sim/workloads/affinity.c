@@ -7,7 +7,6 @@
 
 #include "base/assert.h"
 #include "model/decode/workload.h"
-#include "model/load.h"
 #include "sim_internal.h"
 
 #define PREFIX      "deployments.apps/default/"
@@ -55,21 +54,10 @@ bool affinity_has(const struct wire_assignment *assignment)
     return false;
 }
 
-static void request(struct sim *sim, struct sim_node *node, enum core_verb verb, const char *key,
-                    struct bytes body)
-{
-    struct event event = {
-        .kind = EVENT_REQUEST,
-        .request = {.id = ++sim->requests, .verb = verb, .key = key, .body = body}};
-    node_step(sim, node, &event);
-}
-
 /* Sets maxUnavailable, because a rule may leave no place for a new pod until an old one stops. */
 static void apply(struct sim *sim, struct sim_node *node, enum ruled ruled, uint32_t replicas)
 {
     char text[1024], key[64];
-    struct model_objects objects;
-    struct model_issues issues;
     const char *name = table[ruled].name;
     int size = snprintf(
         text, sizeof(text),
@@ -80,15 +68,9 @@ static void apply(struct sim *sim, struct sim_node *node, enum ruled ruled, uint
         "\"name\":\"c\",\"image\":\"i:%u\"}]}}}}",
         name, replicas, name, name, table[ruled].rule, ++sim->affinity_writes_count / 3);
     ASSERT(size > 0 && (size_t)size < sizeof(text));
-    ASSERT(model_load(text, (size_t)size, NULL, NULL, &objects, &issues) == 0 &&
-           objects.count == 1);
     key_of(ruled, key);
     sim_trace(sim, "user applies %s at m%u: %u replicas", key, node->index, replicas);
-    request(
-        sim, node, CORE_APPLY, key,
-        (struct bytes){(const uint8_t *)objects.items[0].canonical, objects.items[0].size_bytes});
-    model_objects_fini(&objects);
-    model_issues_fini(&issues);
+    request_write(sim, node, CORE_APPLY, key, text);
 }
 
 void affinity_write(struct sim *sim, struct sim_node *node)
@@ -103,7 +85,7 @@ void affinity_write(struct sim *sim, struct sim_node *node)
         replicas_max = sim->options.nodes;
     if (choice == 0 && core_object(node->core, key, &object)) {
         sim_trace(sim, "user deletes %s at m%u", key, node->index);
-        request(sim, node, CORE_DELETE, key, (struct bytes){.data = NULL});
+        request_delete(sim, node, key);
     } else if (choice < 6) {
         apply(sim, node, ruled, (uint32_t)prng_between(&sim->affinity_prng, 1, replicas_max));
     }

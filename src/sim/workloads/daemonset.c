@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "model/decode/workload.h"
-#include "model/load.h"
 #include "sim_internal.h"
 
 #define KEY "daemonsets.apps/default/d"
@@ -16,23 +15,9 @@ bool daemons_has(const struct wire_assignment *assignment)
            memcmp(assignment->workload_key.data, KEY, strlen(KEY)) == 0;
 }
 
-static void request(struct sim *sim, struct sim_node *node, enum core_verb verb, struct bytes body)
-{
-    struct event event = {.kind = EVENT_REQUEST,
-                          .request = {.id = ++sim->requests,
-                                      .verb = verb,
-                                      .key = KEY,
-                                      .body = body,
-                                      /* Applies only to deletions. */
-                                      .foreground = sim->daemons_count % 3 > 0}};
-    node_step(sim, node, &event);
-}
-
 static void apply(struct sim *sim, struct sim_node *node, bool fast)
 {
     char text[1024];
-    struct model_objects objects;
-    struct model_issues issues;
     sim->daemons_count++;
     int size =
         snprintf(text, sizeof(text),
@@ -44,15 +29,9 @@ static void apply(struct sim *sim, struct sim_node *node, bool fast)
                  sim->daemons_count % 2 > 0 ? "\"maxSurge\":1,\"maxUnavailable\":0" : "",
                  fast ? "\"nodeSelector\":{\"disk\":\"fast\"}," : "", sim->daemons_count);
     ASSERT(size > 0 && (size_t)size < sizeof(text));
-    ASSERT(model_load(text, (size_t)size, NULL, NULL, &objects, &issues) == 0 &&
-           objects.count == 1);
     sim_trace(sim, "user applies %s at m%u, version %u%s", KEY, node->index, sim->daemons_count,
               fast ? ", on fast disks" : "");
-    request(
-        sim, node, CORE_APPLY,
-        (struct bytes){(const uint8_t *)objects.items[0].canonical, objects.items[0].size_bytes});
-    model_objects_fini(&objects);
-    model_issues_fini(&issues);
+    request_write(sim, node, CORE_APPLY, KEY, text);
 }
 
 void daemons_write(struct sim *sim, struct sim_node *node)
@@ -61,7 +40,10 @@ void daemons_write(struct sim *sim, struct sim_node *node)
     struct core_object object;
     if (choice == 0 && core_object(node->core, KEY, &object)) {
         sim_trace(sim, "user deletes %s at m%u", KEY, node->index);
-        request(sim, node, CORE_DELETE, (struct bytes){.data = NULL});
+        request_send(sim, node,
+                     (struct core_request){.verb = CORE_DELETE,
+                                           .key = KEY,
+                                           .foreground = sim->daemons_count % 3 > 0});
     } else if (choice < 4) {
         apply(sim, node, choice == 3);
     }

@@ -4,7 +4,6 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "model/load.h"
 #include "scenario/stats.h"
 #include "sim_internal.h"
 
@@ -23,8 +22,6 @@ static char *body_of(uint32_t workload, uint32_t replicas, uint32_t template_num
                      const char *strategy, size_t *ret_size_bytes)
 {
     char text[1024];
-    struct model_objects objects;
-    struct model_issues issues;
     int size = snprintf(
         text, sizeof(text),
         "{\"apiVersion\":\"apps/"
@@ -38,13 +35,7 @@ static char *body_of(uint32_t workload, uint32_t replicas, uint32_t template_num
         strategy != NULL ? strategy : "", strategy != NULL ? "," : "", workload, workload,
         sim_wants_fast(workload) ? "\"nodeSelector\":{\"disk\":\"fast\"}," : "", template_number);
     ASSERT(size > 0 && (size_t)size < sizeof(text));
-    ASSERT(model_load(text, (size_t)size, NULL, NULL, &objects, &issues) == 0 &&
-           objects.count == 1);
-    char *canonical = mem_strndup(objects.items[0].canonical, objects.items[0].size_bytes);
-    *ret_size_bytes = objects.items[0].size_bytes;
-    model_objects_fini(&objects);
-    model_issues_fini(&issues);
-    return canonical;
+    return request_canonical(text, ret_size_bytes);
 }
 
 /* A node that cannot issue versions rejects writes, so the user tries another. */
@@ -181,12 +172,9 @@ void users_update(struct sim *sim, size_t size_bytes)
     while (body.size_bytes + 3 < size_bytes)
         buf_append_byte(&body, 'x');
     buf_printf(&body, "\"}}");
-    struct event event = {.kind = EVENT_REQUEST,
-                          .request = {.id = ++sim->requests,
-                                      .verb = CORE_APPLY,
-                                      .key = key,
-                                      .body = {body.data, body.size_bytes}}};
-    node_step(sim, node, &event);
+    request_send(sim, node,
+                 (struct core_request){
+                     .verb = CORE_APPLY, .key = key, .body = {body.data, body.size_bytes}});
     buf_fini(&body);
 }
 

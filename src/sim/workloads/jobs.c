@@ -7,7 +7,6 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "model/load.h"
 #include "sim_internal.h"
 
 #define KEY_PREFIX     "jobs.batch/default/j"
@@ -32,31 +31,14 @@ static struct sim_job *job_of(struct sim *sim, const struct wire_assignment *ass
     return &sim->jobs[number];
 }
 
-void jobs_create(struct sim *sim, struct sim_node *node, const char *key, const char *text)
-{
-    struct model_objects objects;
-    struct model_issues issues;
-    ASSERT(model_load(text, strlen(text), NULL, NULL, &objects, &issues) == 0 &&
-           objects.count == 1);
-    struct event event = {.kind = EVENT_REQUEST,
-                          .request = {.id = ++sim->requests,
-                                      .verb = CORE_CREATE,
-                                      .key = key,
-                                      .body = {(const uint8_t *)objects.items[0].canonical,
-                                               objects.items[0].size_bytes}}};
-    node_step(sim, node, &event);
-    model_objects_fini(&objects);
-    model_issues_fini(&issues);
-}
-
 static void write_cronjob(struct sim *sim, struct sim_node *node)
 {
     if (sim->has_cronjob)
         return;
     sim->has_cronjob = true;
     sim_trace(sim, "user creates %s at m%u", CRONJOB_KEY, node->index);
-    jobs_create(
-        sim, node, CRONJOB_KEY,
+    request_write(
+        sim, node, CORE_CREATE, CRONJOB_KEY,
         "{\"apiVersion\":\"batch/v1\",\"kind\":\"CronJob\",\"metadata\":{\"name\":\"c\"},\"spec\":{"
         "\"schedule\":\"* * * * *\",\"jobTemplate\":{\"spec\":{\"parallelism\":0,\"template\":{"
         "\"spec\":{\"restartPolicy\":\"Never\",\"containers\":[{\"name\":\"c\",\"image\":\"i:0\"}]"
@@ -95,7 +77,7 @@ void jobs_write(struct sim *sim, struct sim_node *node)
     sim->jobs[sim->jobs_count++].gang = gang ? (uint8_t)completions : 0;
     sim_trace(sim, "user creates %s at m%u: %u completions", key, node->index,
               (unsigned)completions);
-    jobs_create(sim, node, key, text);
+    request_write(sim, node, CORE_CREATE, key, text);
 }
 
 static bool note_place(void *context, const struct wire_assignment *assignment)

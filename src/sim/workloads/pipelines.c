@@ -24,7 +24,7 @@ void runs_write(struct sim *sim, struct sim_node *node, uint32_t number)
                        "b", "\"after\":[\"a\"],") "," STEP("a", "") "]}}",
                    number);
     sim_trace(sim, "user creates %s at m%u", key, node->index);
-    jobs_create(sim, node, key, text);
+    request_write(sim, node, CORE_CREATE, key, text);
 }
 
 bool runs_settled(const struct sim_node *node, uint32_t number, char *reason)

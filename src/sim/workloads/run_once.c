@@ -8,7 +8,6 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
-#include "model/load.h"
 #include "sim_internal.h"
 
 #define POD_PREFIX  "pods/default/o"
@@ -39,26 +38,14 @@ static struct sim_once *once_of(struct sim *sim)
 static void apply_pod(struct sim *sim, struct sim_node *node, uint32_t number, uint64_t image)
 {
     char key[64], text[512];
-    struct model_objects objects;
-    struct model_issues issues;
     (void)snprintf(key, sizeof(key), POD_PREFIX "%u", number);
     (void)snprintf(
         text, sizeof(text),
         "{apiVersion: v1, kind: Pod, metadata: {name: o%u}, spec: {restartPolicy: Never, "
         "containers: [{name: c, image: 'i:%u'}]}}",
         number, (unsigned)image);
-    ASSERT(model_load(text, strlen(text), NULL, NULL, &objects, &issues) == 0 &&
-           objects.count == 1);
     sim_trace(sim, "user applies %s at m%u: i:%u", key, node->index, (unsigned)image);
-    const struct bytes body = {(const uint8_t *)objects.items[0].canonical,
-                               objects.items[0].size_bytes};
-    node_step(
-        sim, node,
-        &(struct event){
-            .kind = EVENT_REQUEST,
-            .request = {.id = ++sim->requests, .verb = CORE_APPLY, .key = key, .body = body}});
-    model_objects_fini(&objects);
-    model_issues_fini(&issues);
+    request_write(sim, node, CORE_APPLY, key, text);
 }
 
 uint32_t once_create(struct sim *sim, struct sim_node *node, bool ends)
@@ -80,7 +67,7 @@ void once_create_cronjob(struct sim *sim, struct sim_node *node, const char *pol
                    "parallelism: %u, completions: %u, template: {spec: {restartPolicy: Never, "
                    "containers: [{name: c, image: 'i:0'}]}}}}}}",
                    policy, parallelism, parallelism);
-    jobs_create(sim, node, CRONJOB_KEY, text);
+    request_write(sim, node, CORE_CREATE, CRONJOB_KEY, text);
 }
 
 static bool find_pod(const struct sim_node *node, uint32_t number, struct core_object *ret_object)

@@ -6,7 +6,6 @@
 
 #include "base/assert.h"
 #include "model/decode/workload.h"
-#include "model/load.h"
 #include "sim_internal.h"
 
 #define KEY         "statefulsets.apps/default/s"
@@ -20,19 +19,9 @@ bool statefulset_has(const struct wire_assignment *assignment)
            memcmp(assignment->workload_key.data, KEY, strlen(KEY)) == 0;
 }
 
-static void request(struct sim *sim, struct sim_node *node, enum core_verb verb, struct bytes body)
-{
-    struct event event = {
-        .kind = EVENT_REQUEST,
-        .request = {.id = ++sim->requests, .verb = verb, .key = KEY, .body = body}};
-    node_step(sim, node, &event);
-}
-
 static void apply(struct sim *sim, struct sim_node *node)
 {
     char text[1024];
-    struct model_objects objects;
-    struct model_issues issues;
     uint32_t replicas = (uint32_t)prng_between(&sim->statefulset_prng, 1, MEMBERS_MAX);
     sim->sets_count += prng_below(&sim->statefulset_prng, 2) == 0;
     int size = snprintf(
@@ -43,15 +32,9 @@ static void apply(struct sim *sim, struct sim_node *node)
         "\"containers\":[{\"name\":\"c\",\"image\":\"i:%u\"}]}}}}",
         replicas, sim->options.seed % 2 == 0 ? "Parallel" : "OrderedReady", sim->sets_count);
     ASSERT(size > 0 && (size_t)size < sizeof(text));
-    ASSERT(model_load(text, (size_t)size, NULL, NULL, &objects, &issues) == 0 &&
-           objects.count == 1);
     sim_trace(sim, "user applies %s at m%u: %u replicas of i:%u", KEY, node->index, replicas,
               sim->sets_count);
-    request(
-        sim, node, CORE_APPLY,
-        (struct bytes){(const uint8_t *)objects.items[0].canonical, objects.items[0].size_bytes});
-    model_objects_fini(&objects);
-    model_issues_fini(&issues);
+    request_write(sim, node, CORE_APPLY, KEY, text);
 }
 
 void statefulset_write(struct sim *sim, struct sim_node *node)
@@ -59,7 +42,7 @@ void statefulset_write(struct sim *sim, struct sim_node *node)
     uint64_t choice = prng_below(&sim->statefulset_prng, 16);
     if (choice == 0) {
         sim_trace(sim, "user deletes %s at m%u", KEY, node->index);
-        request(sim, node, CORE_DELETE, (struct bytes){.data = NULL});
+        request_delete(sim, node, KEY);
     } else if (choice < 6) {
         apply(sim, node);
     }
@@ -73,7 +56,7 @@ void statefulset_faults_end(struct sim *sim)
         durability_lost_disks(sim) && sim_run_until(sim, sim->now_ms + SPREAD_MS) ? users_pick(sim)
                                                                                   : NULL;
     if (node != NULL)
-        request(sim, node, CORE_DELETE, (struct bytes){.data = NULL});
+        request_delete(sim, node, KEY);
 }
 
 void statefulset_pod_started(struct sim *sim, const struct sim_node *node,

@@ -7,7 +7,6 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "model/decode/workload.h"
-#include "model/load.h"
 #include "model/object/volume.h"
 #include "sim_internal.h"
 
@@ -39,32 +38,23 @@ static const char *pvc_key(const struct wire_assignment *assignment, char text[s
     return text;
 }
 
-static void request(struct sim *sim, struct sim_node *node, enum core_verb verb, const char *key,
-                    const char *text)
+/* Applies `text`, or deletes the object if it is NULL. */
+static void request(struct sim *sim, struct sim_node *node, const char *key, const char *text)
 {
-    struct model_objects objects = {.count = 0};
-    struct model_issues issues;
-    struct event event = {.kind = EVENT_REQUEST,
-                          .request = {.id = ++sim->requests, .verb = verb, .key = key}};
-    if (node->core == NULL)
+    if (node->core == NULL) {
+        sim->requests++;
         return;
-    if (text != NULL) {
-        ASSERT(model_load(text, strlen(text), NULL, NULL, &objects, &issues) == 0);
-        ASSERT(objects.count == 1);
-        event.request.body = (struct bytes){(const uint8_t *)objects.items[0].canonical,
-                                            objects.items[0].size_bytes};
     }
     sim_trace(sim, "user %s %s at m%u", text != NULL ? "applies" : "deletes", key, node->index);
-    node_step(sim, node, &event);
-    if (text == NULL)
-        return;
-    model_objects_fini(&objects);
-    model_issues_fini(&issues);
+    if (text != NULL)
+        request_write(sim, node, CORE_APPLY, key, text);
+    else
+        request_delete(sim, node, key);
 }
 
 static void apply_pvc(struct sim *sim, struct sim_node *node)
 {
-    request(sim, node, CORE_APPLY, PVC_KEY,
+    request(sim, node, PVC_KEY,
             "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\",\"metadata\":{\"name\":"
             "\"v\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],\"resources\":{\"requests\":{"
             "\"storage\":\"1Gi\"}}}}");
@@ -81,7 +71,7 @@ static void apply_deployment(struct sim *sim, struct sim_node *node, uint32_t im
         "\"persistentVolumeClaim\":{\"claimName\":\"v\"}}],\"containers\":[{\"name\":\"c\","
         "\"image\":\"i:%u\"}]}}}}",
         (unsigned)PODS_COUNT, image);
-    request(sim, node, CORE_APPLY, KEY, text);
+    request(sim, node, KEY, text);
 }
 
 static void apply_set(struct sim *sim, struct sim_node *node, uint32_t replicas, uint32_t image)
@@ -96,14 +86,14 @@ static void apply_set(struct sim *sim, struct sim_node *node, uint32_t replicas,
         "\"volumeClaimTemplates\":[{\"metadata\":{\"name\":\"v\"},\"spec\":{\"accessModes\":["
         "\"ReadWriteOnce\"],\"resources\":{\"requests\":{\"storage\":\"1Gi\"}}}}]}}",
         replicas, image);
-    request(sim, node, CORE_APPLY, SET_KEY, text);
+    request(sim, node, SET_KEY, text);
 }
 
 void volumes_write(struct sim *sim, struct sim_node *node)
 {
     uint64_t choice = prng_below(&sim->volume_prng, 12);
     if (choice == 0) /* It is then re-created with a new UID. */
-        request(sim, node, CORE_DELETE, PVC_KEY, NULL);
+        request(sim, node, PVC_KEY, NULL);
     if (choice < 4)
         apply_pvc(sim, node);
     if (choice < 8)
@@ -115,9 +105,9 @@ void volumes_write_set(struct sim *sim, struct sim_node *node)
 {
     uint64_t choice = prng_below(&sim->volume_prng, 12);
     if (choice == 0)
-        request(sim, node, CORE_DELETE, SET_PVC "0", NULL);
+        request(sim, node, SET_PVC "0", NULL);
     if (choice == 1)
-        request(sim, node, CORE_DELETE, SET_KEY, NULL);
+        request(sim, node, SET_KEY, NULL);
     if (choice < 6)
         apply_set(sim, node, (uint32_t)prng_between(&sim->volume_prng, 1, SET_MAX),
                   ++sim->pvc_users_count);
@@ -133,14 +123,14 @@ void volumes_apply_all(struct sim *sim, struct sim_node *node)
 void volumes_delete_all(struct sim *sim, struct sim_node *node)
 {
     char key[64];
-    request(sim, node, CORE_DELETE, KEY, NULL);
-    request(sim, node, CORE_DELETE, SET_KEY, NULL);
+    request(sim, node, KEY, NULL);
+    request(sim, node, SET_KEY, NULL);
     if (!sim_await_quiet(sim, "after the workloads with PVCs were deleted"))
         return;
-    request(sim, node, CORE_DELETE, PVC_KEY, NULL);
+    request(sim, node, PVC_KEY, NULL);
     for (uint32_t i = 0; i < SET_MAX; i++) {
         (void)snprintf(key, sizeof(key), SET_PVC "%u", i);
-        request(sim, node, CORE_DELETE, key, NULL);
+        request(sim, node, key, NULL);
     }
 }
 
