@@ -65,11 +65,18 @@ struct search {
     uint32_t runs;
 };
 
-/* Compares two violations up to their first digit or colon. */
-static bool same_kind(const char *a, const char *b)
+/* Returns the length of the part that identifies a violation: "invariant N", or else the text
+ * before the first digit or colon. */
+static size_t kind_bytes(const char *violation)
 {
-    return strncmp(a, b, strcspn(a, ":0123456789")) == 0 &&
-           strcspn(a, ":0123456789") == strcspn(b, ":0123456789");
+    static const char numbered[] = "invariant";
+    bool is_numbered = strncmp(violation, numbered, strlen(numbered)) == 0;
+    return strcspn(violation, is_numbered ? ":" : ":0123456789");
+}
+
+bool sim_same_kind(const char *a, const char *b)
+{
+    return kind_bytes(a) == kind_bytes(b) && strncmp(a, b, kind_bytes(a)) == 0;
 }
 
 static bool attempt(struct search *search, struct sim_options options)
@@ -77,7 +84,7 @@ static bool attempt(struct search *search, struct sim_options options)
     for (uint64_t i = 0; i < SEEDS_EACH && search->runs < RUNS_MAX; i++, search->runs++) {
         struct sim_result result;
         sim_run_in_child(&options, &result);
-        if (result.broken && same_kind(result.invariant, search->result.invariant)) {
+        if (result.broken && sim_same_kind(result.invariant, search->result.invariant)) {
             search->best = options;
             search->result = result;
             search->runs++;

@@ -75,6 +75,10 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result);
  * violation. */
 void sim_run_in_child(const struct sim_options *options, struct sim_result *ret_result);
 
+/* Returns true if two violations are of the same invariant, whatever nodes and objects they name.
+ */
+bool sim_same_kind(const char *a, const char *b);
+
 /* Searches, in about 200 runs at most, for a smaller run that violates the same invariant: fewer
  * fault kinds, nodes, seconds or writes, or a nearby seed. Updates `*options`. */
 void sim_shrink(struct sim_options *options, struct sim_result *result);
