@@ -476,6 +476,8 @@ struct pod_info pod_info_of(const struct store_assignment_brief *assignment);
  * template, Ready, earliest start, rank. */
 bool pod_info_is_better(const struct pod_info *a, const struct pod_info *b, uint64_t template_hash);
 bool pod_info_is_finished(const struct pod_info *pod_info);
+/* An assignment visitor that stops at the first unfinished pod and sets the bool at `context`. */
+bool note_unfinished_pod(void *context, const struct store_assignment_brief *assignment);
 /* Reports that an autoscaler's decision for the workload with this key has changed. */
 void workloads_rescaled(struct control *control, const char *key, boot_ms_t boot_ms);
 /* Overrides the replica count in `spec` with an autoscaler's decision, if there is one. */

@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "core_internal.h"
+#include "model/object/owner.h"
 #include "model/object/quarantine.h"
 
 /* A record outlives its version by this long, because it counts toward blocking the namespace. */
@@ -25,19 +26,6 @@ static const char *record_key(const struct wire_version *version,
                    CORE_QUARANTINE_PREFIX "%016" PRIx64 "-%016" PRIx64, version->hlc,
                    version->node);
     return text;
-}
-
-static bool parse_hex(const char *text, uint64_t *ret_value)
-{
-    static const char digits[] = "0123456789abcdef";
-    *ret_value = 0;
-    for (size_t i = 0; i < 16; i++) {
-        const char *digit = text[i] != '\0' ? strchr(digits, text[i]) : NULL;
-        if (digit == NULL)
-            return false;
-        *ret_value = *ret_value << 4 | (uint64_t)(digit - digits);
-    }
-    return true;
 }
 
 bool quarantine_is_record(const char *key)
@@ -68,8 +56,9 @@ static bool add_record(void *context, const struct store_object *record)
     const char *name = record->key + strlen(CORE_QUARANTINE_PREFIX);
     struct wire_version version = {.hlc = 0};
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    if (strlen(name) != 33 || !parse_hex(name, &version.hlc) ||
-        !parse_hex(name + 17, &version.node) || !model_quarantine_read(record->body, key))
+    if (strlen(name) != 33 || model_node_id_parse(name, 16, &version.hlc) != 16 ||
+        model_node_id_parse(name + 17, 16, &version.node) != 16 ||
+        !model_quarantine_read(record->body, key))
         return true;
     struct core_quarantine *item = add(context, key, &version);
     if (item != NULL) {

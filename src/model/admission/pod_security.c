@@ -354,7 +354,7 @@ size_t model_pod_security_check(struct bytes canonical, const struct model_pod_s
     if (security->level == MODEL_POD_SECURITY_PRIVILEGED)
         return 0;
     model_json_prepare();
-    json_t *root = model_stored_parse(canonical.data, canonical.size_bytes);
+    json_t *root = model_body_parse(canonical);
     const char *api_version = model_json_text(root, "apiVersion");
     const char *kind = model_json_text(root, "kind");
     const struct model_kind_info *info =
@@ -400,7 +400,7 @@ static const json_t *pod_of(json_t *root)
 
 model_privileges_t model_privileges_of(struct bytes canonical)
 {
-    json_t *root = model_stored_parse(canonical.data, canonical.size_bytes);
+    json_t *root = model_body_parse(canonical);
     const json_t *pod = pod_of(root);
     model_privileges_t privileges = pod != NULL ? model_pod_privileges(pod) : 0;
     json_decref(root);
@@ -418,7 +418,7 @@ static bool has_nfs_volume(const json_t *spec)
 
 bool model_needs_administrator(struct bytes canonical, struct buf *reason)
 {
-    json_t *root = model_stored_parse(canonical.data, canonical.size_bytes);
+    json_t *root = model_body_parse(canonical);
     const json_t *pod = pod_of(root), *spec = json_object_get(pod, "spec");
     const char *priority = model_json_text(spec, "priorityClassName");
     model_privileges_t privileges =

@@ -39,7 +39,7 @@ struct model_pod_security model_pod_security_of(struct bytes canonical_namespace
     if (canonical_namespace.data == NULL)
         return security;
     model_json_prepare();
-    json_t *json = model_stored_parse(canonical_namespace.data, canonical_namespace.size_bytes);
+    json_t *json = model_body_parse(canonical_namespace);
     const char *level = label_of(json, mode, "");
     const char *version = label_of(json, mode, "-version");
     for (int i = 0; level != NULL && level_names[i] != NULL; i++)

@@ -212,7 +212,7 @@ struct model_pairs model_labels_decode(struct bytes canonical, void **ret_memory
 {
     struct model_decoder decoder = {.invalid_field = ""};
     model_json_prepare();
-    json_t *json = model_stored_parse(canonical.data, canonical.size_bytes);
+    json_t *json = model_body_parse(canonical);
     const struct model_pairs labels =
         model_decode_pairs(&decoder, json_object_get(json, "metadata"), "labels");
     json_decref(json);

@@ -240,7 +240,7 @@ int model_decode_begin(struct bytes canonical, struct model_decoder *ret_decoder
                        enum model_kind *ret_kind, json_t **ret_template, struct error *error)
 {
     model_json_prepare();
-    json_t *root = model_stored_parse(canonical.data, canonical.size_bytes);
+    json_t *root = model_body_parse(canonical);
     if (root == NULL)
         return error_set(error, ERROR_CORRUPT, "stored object is not valid JSON");
     const char *api_version = model_json_text(root, "apiVersion");

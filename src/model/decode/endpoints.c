@@ -114,7 +114,7 @@ int model_endpoints_decode(struct bytes canonical, struct model_endpoints *ret_e
 {
     struct model_decoder decoder = {.invalid_field = ""};
     model_json_prepare();
-    json_t *root = model_stored_parse(canonical.data, canonical.size_bytes);
+    json_t *root = model_body_parse(canonical);
     const json_t *meta = model_decode_object(&decoder, root, "metadata");
     const struct model_pairs labels = model_decode_pairs(&decoder, meta, "labels");
     struct model_endpoints endpoints = {.namespace_name =

@@ -286,7 +286,7 @@ static void decode_certificates(struct model_decoder *decoder, const json_t *spe
 
 bool model_ingress_class_served(struct bytes body)
 {
-    json_t *class = model_stored_parse(body.data, body.size_bytes);
+    json_t *class = model_body_parse(body);
     bool served = strcmp(field_text(class, "spec.controller"), MODEL_INGRESS_CONTROLLER) == 0;
     json_decref(class);
     return served;
@@ -297,7 +297,7 @@ int model_ingress_decode(struct bytes canonical, struct model_ingress *ret_ingre
 {
     struct model_decoder decoder = {.invalid_field = ""};
     model_json_prepare();
-    json_t *root = model_stored_parse(canonical.data, canonical.size_bytes);
+    json_t *root = model_body_parse(canonical);
     const json_t *spec = model_decode_object(&decoder, root, "spec");
     const json_t *meta = model_decode_object(&decoder, root, "metadata");
     if (spec == NULL || meta == NULL)

@@ -141,7 +141,7 @@ int model_network_policy_decode(struct bytes canonical, struct model_network_pol
 {
     struct model_decoder decoder = {.invalid_field = ""};
     model_json_prepare();
-    json_t *root = model_stored_parse(canonical.data, canonical.size_bytes);
+    json_t *root = model_body_parse(canonical);
     const json_t *spec = model_decode_object(&decoder, root, "spec");
     const json_t *meta = model_decode_object(&decoder, root, "metadata");
     size_t types_count;

@@ -25,7 +25,7 @@ size_t model_priority_builtin_find(const char *name)
 struct model_priority model_priority_read(struct bytes canonical, bool *ret_is_default)
 {
     model_json_prepare();
-    json_t *json = model_stored_parse(canonical.data, canonical.size_bytes);
+    json_t *json = model_body_parse(canonical);
     const char *policy = model_json_text(json, "preemptionPolicy");
     struct model_priority priority = {
         .value = (int32_t)json_integer_value(json_object_get(json, "value")),

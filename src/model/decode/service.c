@@ -75,7 +75,7 @@ int model_service_decode(struct bytes canonical, struct model_service *ret_servi
     static const char *const policies[] = {"Cluster", "Local", NULL};
     struct model_decoder decoder = {.invalid_field = ""};
     model_json_prepare();
-    json_t *root = model_stored_parse(canonical.data, canonical.size_bytes);
+    json_t *root = model_body_parse(canonical);
     json_t *spec = model_decode_object(&decoder, root, "spec");
     const json_t *meta = model_decode_object(&decoder, root, "metadata");
     if (spec == NULL || meta == NULL)

@@ -12,7 +12,7 @@ static json_t *begin(struct bytes canonical, struct model_decoder *ret_decoder)
 {
     *ret_decoder = (struct model_decoder){.invalid_field = ""};
     model_json_prepare();
-    return model_stored_parse(canonical.data, canonical.size_bytes);
+    return model_body_parse(canonical);
 }
 
 static model_access_modes_t decode_modes(const json_t *spec)
@@ -30,7 +30,7 @@ static model_access_modes_t decode_modes(const json_t *spec)
 
 model_access_modes_t model_claim_modes(struct bytes canonical)
 {
-    json_t *json = model_stored_parse(canonical.data, canonical.size_bytes);
+    json_t *json = model_body_parse(canonical);
     model_access_modes_t modes = decode_modes(json_object_get(json, "spec"));
     json_decref(json);
     return modes;

@@ -401,3 +401,11 @@ void model_workload_fini(struct model_workload *workload)
     model_arena_free(workload->memory);
     *workload = (struct model_workload){.memory = NULL};
 }
+
+bool model_has_claim_templates(const struct model_workload *spec)
+{
+    for (size_t i = 0; i < spec->claims_count; i++)
+        if (spec->claims[i].per_slot)
+            return true;
+    return false;
+}

@@ -61,7 +61,7 @@ bool model_binding_holder(struct bytes key, struct bytes value,
     char rest[MODEL_KEY_TEXT_BYTES_MAX];
     if (!take_rest(key, rest))
         return false;
-    json_t *json = model_stored_parse(value.data, value.size_bytes);
+    json_t *json = model_body_parse(value);
     ret_holder->in_claim_register = json_object_get(json, "claim") != NULL;
     bool valid = model_uid_parse(field_text(json, ret_holder->in_claim_register ? "claim" : "uid"),
                                  ret_holder->uid);

@@ -8,21 +8,6 @@
 #include "model/encoding/json_parser.h"
 #include "model/units/timestamp.h"
 
-static json_t *parse(struct bytes body)
-{
-    model_json_prepare();
-    return model_stored_parse(body.data, body.size_bytes);
-}
-
-static void dump(json_t *object, struct buf *ret_body)
-{
-    size_t size_bytes = 0;
-    char *text = model_json_dump(object, &size_bytes);
-    buf_append(ret_body, text, size_bytes);
-    mem_free(text);
-    json_decref(object);
-}
-
 /* Returns the index of `text`, or the size of the list if it is missing. */
 static size_t find(const json_t *list, const char *text)
 {
@@ -50,7 +35,7 @@ struct model_deletion model_deletion_of(struct bytes body)
     /* A terminating object always has finalizers. */
     if (!model_json_contains(body, "\"finalizers\":[", 7))
         return (struct model_deletion){.marked = false};
-    json_t *object = parse(body);
+    json_t *object = model_body_parse(body);
     struct model_deletion deletion =
         model_deletion_of_metadata(json_object_get(object, "metadata"));
     json_decref(object);
@@ -60,7 +45,7 @@ struct model_deletion model_deletion_of(struct bytes body)
 void model_deletion_mark(struct bytes body, bool foreground, wall_ms_t now_wall_ms,
                          struct buf *ret_body)
 {
-    json_t *object = parse(body), *metadata = json_object_get(object, "metadata");
+    json_t *object = model_body_parse(body), *metadata = json_object_get(object, "metadata");
     json_t *finalizers = json_object_get(metadata, "finalizers");
     char text[TIMESTAMP_TEXT_BYTES_MAX];
     if (json_object_get(metadata, "deletionTimestamp") == NULL)
@@ -72,13 +57,13 @@ void model_deletion_mark(struct bytes body, bool foreground, wall_ms_t now_wall_
     }
     if (foreground && !has(finalizers, MODEL_FINALIZER_FOREGROUND))
         model_json_push(finalizers, model_json_require(json_string(MODEL_FINALIZER_FOREGROUND)));
-    dump(object, ret_body);
+    model_json_dump_into(object, ret_body);
 }
 
 int model_deletion_keep(struct bytes before, struct bytes after, struct buf *ret_body,
                         struct error *error)
 {
-    json_t *old = parse(before), *object = parse(after);
+    json_t *old = model_body_parse(before), *object = model_body_parse(after);
     const json_t *old_metadata = json_object_get(old, "metadata");
     json_t *metadata = json_object_get(object, "metadata");
     const json_t *finalizers = json_object_get(metadata, "finalizers");
@@ -93,17 +78,17 @@ int model_deletion_keep(struct bytes before, struct bytes after, struct buf *ret
     model_json_put(metadata, "deletionTimestamp",
                    json_incref(json_object_get(old_metadata, "deletionTimestamp")));
     json_decref(old);
-    dump(object, ret_body);
+    model_json_dump_into(object, ret_body);
     return result;
 }
 
 void model_deletion_release(struct bytes body, const char *finalizer, struct buf *ret_body)
 {
-    json_t *object = parse(body), *metadata = json_object_get(object, "metadata");
+    json_t *object = model_body_parse(body), *metadata = json_object_get(object, "metadata");
     json_t *finalizers = json_object_get(metadata, "finalizers");
     if (has(finalizers, finalizer))
         (void)json_array_remove(finalizers, find(finalizers, finalizer));
     if (json_array_size(finalizers) == 0)
         (void)json_object_del(metadata, "finalizers");
-    dump(object, ret_body);
+    model_json_dump_into(object, ret_body);
 }

@@ -26,8 +26,8 @@ bool model_changed(struct bytes canonical_old, struct bytes canonical_new)
         return false;
     if (same_around_metadata(canonical_old, canonical_new))
         return false;
-    json_t *before = model_stored_parse(canonical_old.data, canonical_old.size_bytes);
-    json_t *after = model_stored_parse(canonical_new.data, canonical_new.size_bytes);
+    json_t *before = model_body_parse(canonical_old);
+    json_t *after = model_body_parse(canonical_new);
     bool changed = true;
     if (json_is_object(before) && json_is_object(after)) {
         (void)json_object_del(before, "metadata");

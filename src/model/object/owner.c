@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/hash.h"
 #include "base/memory.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_parser.h"
@@ -44,16 +45,31 @@ bool model_uid_is_generated(const uint8_t uid[static 16])
     return uid[6] >> 4 == 8;
 }
 
+void model_uid_generate(const uint64_t words[static 4], uint64_t seed, uint8_t ret_uid[static 16])
+{
+    const uint64_t halves[2] = {hash64(words, 4 * sizeof(*words), seed),
+                                hash64(words, 4 * sizeof(*words), seed + 1)};
+    for (int i = 0; i < 16; i++)
+        ret_uid[i] = (uint8_t)(halves[i / 8] >> (56 - 8 * (i % 8)));
+    ret_uid[6] = (uint8_t)((ret_uid[6] & 0x0f) | 0x40);
+    ret_uid[8] = (uint8_t)((ret_uid[8] & 0x3f) | 0x80);
+}
+
+size_t model_node_id_parse(const char *text, size_t digits_max, uint64_t *ret_node)
+{
+    static const char digits[] = "0123456789abcdef";
+    const char *digit = NULL;
+    size_t count = 0;
+    *ret_node = 0;
+    for (; count < digits_max && (digit = memchr(digits, text[count], 16)) != NULL; count++)
+        *ret_node = *ret_node << 4 | (uint64_t)(digit - digits);
+    return count;
+}
+
 /* Checks for owners without parsing, since most objects have none. */
 static bool mentions_owners(struct bytes canonical)
 {
     return model_json_contains(canonical, "\"ownerReferences\":[{", 6);
-}
-
-static json_t *parse(struct bytes canonical)
-{
-    model_json_prepare();
-    return model_stored_parse(canonical.data, canonical.size_bytes);
 }
 
 static json_t *references_of(const json_t *object)
@@ -110,6 +126,16 @@ size_t model_owners_of(struct bytes canonical,
     return count;
 }
 
+bool model_is_owned_by(struct bytes canonical, const uint8_t uid[static 16])
+{
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    size_t count = model_owners_of(canonical, owners);
+    for (size_t i = 0; i < count; i++)
+        if (memcmp(owners[i].uid, uid, sizeof(owners[i].uid)) == 0)
+            return true;
+    return false;
+}
+
 json_t *model_owner_reference(const struct model_key *owner, const uint8_t uid[static 16])
 {
     const struct model_kind_info *info = model_kind_info(owner->kind);
@@ -120,20 +146,10 @@ json_t *model_owner_reference(const struct model_key *owner, const uint8_t uid[s
                                         model_uid_format(uid, text)));
 }
 
-/* Takes ownership of `object`. */
-static void dump(json_t *object, struct buf *ret_body)
-{
-    size_t size_bytes = 0;
-    char *text = model_json_dump(object, &size_bytes);
-    buf_append(ret_body, text, size_bytes);
-    mem_free(text);
-    json_decref(object);
-}
-
 void model_add_owner(struct bytes canonical, const struct model_key *owner,
                      const uint8_t uid[static 16], struct buf *ret_body)
 {
-    json_t *object = parse(canonical);
+    json_t *object = model_body_parse(canonical);
     json_t *references = references_of(object);
     if (references == NULL) {
         references = model_json_require(json_array());
@@ -141,12 +157,12 @@ void model_add_owner(struct bytes canonical, const struct model_key *owner,
     }
     if (json_array_size(references) < MODEL_OWNERS_MAX)
         model_json_push(references, model_owner_reference(owner, uid));
-    dump(object, ret_body);
+    model_json_dump_into(object, ret_body);
 }
 
 void model_remove_owner(struct bytes canonical, const uint8_t uid[static 16], struct buf *ret_body)
 {
-    json_t *object = parse(canonical);
+    json_t *object = model_body_parse(canonical);
     json_t *references = references_of(object);
     for (size_t i = json_array_size(references); i > 0; i--) {
         const char *text = model_json_text(json_array_get(references, i - 1), "uid");
@@ -156,5 +172,5 @@ void model_remove_owner(struct bytes canonical, const uint8_t uid[static 16], st
     }
     if (references != NULL && json_array_size(references) == 0)
         (void)json_object_del(json_object_get(object, "metadata"), "ownerReferences");
-    dump(object, ret_body);
+    model_json_dump_into(object, ret_body);
 }

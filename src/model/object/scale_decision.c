@@ -51,7 +51,7 @@ uint32_t model_decided_replicas(struct bytes body, uint32_t replicas)
 {
     if (body.size_bytes == 0 || replicas == 0)
         return replicas;
-    json_t *json = model_stored_parse(body.data, body.size_bytes);
+    json_t *json = model_body_parse(body);
     json_int_t decided =
         json_integer_value(json_object_get(json_object_get(json, "spec"), "replicas"));
     json_decref(json);

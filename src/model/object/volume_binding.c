@@ -75,14 +75,7 @@ json_t *model_binding_encode(const struct model_binding *binding)
 
 static bool parse_node(const char *text, uint64_t *ret_node)
 {
-    *ret_node = 0;
-    for (; *text != '\0'; text++) {
-        bool digit = *text >= '0' && *text <= '9';
-        if (!digit && (*text < 'a' || *text > 'f'))
-            return false;
-        *ret_node = *ret_node << 4 | (uint64_t)(digit ? *text - '0' : *text - 'a' + 10);
-    }
-    return *ret_node != 0;
+    return text[model_node_id_parse(text, SIZE_MAX, ret_node)] == '\0' && *ret_node != 0;
 }
 
 bool model_binding_decode(const json_t *spec, struct model_binding *ret_binding)
@@ -110,7 +103,7 @@ bool model_binding_decode(const json_t *spec, struct model_binding *ret_binding)
 
 bool model_binding_read(struct bytes canonical, struct model_binding *ret_binding)
 {
-    json_t *json = model_stored_parse(canonical.data, canonical.size_bytes);
+    json_t *json = model_body_parse(canonical);
     bool valid = model_binding_decode(json_object_get(json, "spec"), ret_binding);
     json_decref(json);
     return valid;

@@ -8,8 +8,8 @@ int model_check_update(struct bytes canonical_old, struct bytes canonical_new,
                        struct model_issues *issues)
 {
     model_json_prepare();
-    json_t *before = model_stored_parse(canonical_old.data, canonical_old.size_bytes);
-    json_t *after = model_stored_parse(canonical_new.data, canonical_new.size_bytes);
+    json_t *before = model_body_parse(canonical_old);
+    json_t *after = model_body_parse(canonical_new);
     ASSERT(after != NULL);
     struct model_checker checker;
     model_checker_init(&checker, NULL, NULL, 0, issues);

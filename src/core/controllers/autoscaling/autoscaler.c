@@ -22,11 +22,6 @@ static const json_t *member(const json_t *json, const char *first, const char *s
     return json_object_get(json_object_get(json, first), second);
 }
 
-static json_t *parse(struct bytes body)
-{
-    return model_stored_parse(body.data, body.size_bytes);
-}
-
 /* Formats the key of a `scaleTargetRef` or `describedObject`. Returns false if the reference is
  * invalid. */
 static bool reference_key(const struct store_object *autoscaler, const json_t *reference,
@@ -113,7 +108,7 @@ static bool report_autoscaler(void *context, const struct store_object *object)
 {
     const struct reporter *reporter = context;
     const struct reconcile_context *ctx = reporter->ctx;
-    json_t *json = parse(object->body);
+    json_t *json = model_body_parse(object->body);
     const struct store_object *target =
         referred(ctx->view->store, object, member(json, "spec", "scaleTargetRef"));
     if (target != NULL) {
@@ -244,7 +239,7 @@ static bool is_to_be_written(const struct object_view *view, const struct store_
 {
     if (before == NULL || decision->replicas != current)
         return true;
-    json_t *json = parse(before->body);
+    json_t *json = model_body_parse(before->body);
     bool same = json_equal(member(json, "spec", "currentMetrics"), decision->metrics) == 1;
     json_decref(json);
     wall_ms_t written_wall_ms = store_written_wall_ms(view->store, view->now, before->version.hlc);
@@ -297,7 +292,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
 {
     struct error error = ERROR_INIT;
     struct model_workload workload;
-    json_t *json = parse(view->object->body);
+    json_t *json = model_body_parse(view->object->body);
     const struct store_object *target =
         referred(view->store, view->object, member(json, "spec", "scaleTargetRef"));
     if (target != NULL && model_workload_decode(target->body, &workload, &error) == 0) {

@@ -142,7 +142,7 @@ static void read_progress(struct scheduled *scheduled)
         store_object(scheduled->store, model_key_format(&key, text));
     if (object == NULL)
         return;
-    json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
+    json_t *json = model_body_parse(object->body);
     const json_t *status = json_object_get(json, "status");
     scheduled->last_minute =
         history_minute(scheduled, time_in(status, "lastScheduleTime") / MINUTE_MS);
@@ -150,13 +150,6 @@ static void read_progress(struct scheduled *scheduled)
     if (hlc_is_future(scheduled->succeeded_wall_ms, scheduled->now_wall_ms))
         scheduled->succeeded_wall_ms = 0;
     json_decref(json);
-}
-
-static void set_time(json_t *status, const char *key, wall_ms_t wall_ms)
-{
-    char text[TIMESTAMP_TEXT_BYTES_MAX];
-    if (wall_ms > 0)
-        (void)json_object_set_new(status, key, json_string(timestamp_format(wall_ms, text)));
 }
 
 /* Writes the status that users see. */
@@ -180,8 +173,8 @@ static void write_progress(const struct scheduled *scheduled, const struct objec
     if (json_array_size(active) > 0)
         (void)json_object_set(status, "active", active);
     json_decref(active);
-    set_time(status, "lastScheduleTime", scheduled->last_minute * MINUTE_MS);
-    set_time(status, "lastSuccessfulTime", scheduled->succeeded_wall_ms);
+    field_set_time(status, "lastScheduleTime", scheduled->last_minute * MINUTE_MS);
+    field_set_time(status, "lastSuccessfulTime", scheduled->succeeded_wall_ms);
     object_write(writer,
                  json_pack("{s:s, s:s, s:{s:s, s:s}, s:o}", "apiVersion", "shoal.dev/v1", "kind",
                            "CronJobProgress", "metadata", "name", progress.name, "namespace",
@@ -281,7 +274,7 @@ boot_ms_t schedule_reconcile(const struct schedule_kind *kind, const struct obje
         .kind = kind, .store = view->store, .now_wall_ms = view->now.wall_ms};
     struct model_schedule schedule;
     struct error error = ERROR_INIT;
-    json_t *json = model_stored_parse(view->object->body.data, view->object->body.size_bytes);
+    json_t *json = model_body_parse(view->object->body);
     const json_t *spec = json_object_get(json, "spec");
     boot_ms_t next_boot_ms = BOOT_MS_NEVER;
     if (json_object_get(spec, "schedule") == NULL) { /* The object runs only on demand. */

@@ -89,7 +89,7 @@ static void merge_object(struct merging *merging, const struct control_workload 
     if (object == NULL || object->version.hlc == run->progress_hlc)
         return;
     run->progress_hlc = object->version.hlc;
-    json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
+    json_t *json = model_body_parse(object->body);
     const char *result = json_string_value(json_object_get(json, "result"));
     const char *succeeded = json_string_value(json_object_get(json, "succeeded"));
     run->progress.started_wall_ms = (wall_ms_t)json_integer_value(json_object_get(json, "started"));

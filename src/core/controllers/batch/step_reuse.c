@@ -24,16 +24,6 @@ static const struct store_object *files_of(const struct store *store, const stru
     return store_object(store, model_key_format(&key, text));
 }
 
-static bool is_owner(const struct store_object *object, const uint8_t run_uid[static 16])
-{
-    struct model_owner owners[MODEL_OWNERS_MAX];
-    size_t count = model_owners_of(object->body, owners);
-    for (size_t i = 0; i < count; i++)
-        if (memcmp(owners[i].uid, run_uid, sizeof(owners[i].uid)) == 0)
-            return true;
-    return false;
-}
-
 void reuse_own_files(const struct store *store, const struct object_writer *writer,
                      const struct model_key *run, const uint8_t run_uid[static 16],
                      const json_t *status)
@@ -42,7 +32,7 @@ void reuse_own_files(const struct store *store, const struct object_writer *writ
     for (size_t i = 0; i < json_array_size(steps); i++) {
         const struct store_object *files = files_of(store, run, json_array_get(steps, i));
         char key[MODEL_KEY_TEXT_BYTES_MAX];
-        if (files == NULL || is_owner(files, run_uid))
+        if (files == NULL || model_is_owned_by(files->body, run_uid))
             continue;
         (void)snprintf(key, sizeof(key), "%s", files->key);
         object_own(writer, key, true);
@@ -93,7 +83,7 @@ static bool visit_progress(void *context, const struct store_object *progress)
     if (progress->created_wall_ms < search->created_wall_ms ||
         !mentions(progress->body, search->digest))
         return true;
-    json_t *json = model_stored_parse(progress->body.data, progress->body.size_bytes);
+    json_t *json = model_body_parse(progress->body);
     const json_t *steps = field_at(json, "status.steps");
     for (size_t i = 0; i < json_array_size(steps); i++) {
         json_t *step = json_array_get(steps, i);

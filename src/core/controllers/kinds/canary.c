@@ -41,7 +41,7 @@ static json_t *parse(const struct store_object *object)
 {
     if (object == NULL)
         return NULL;
-    return model_stored_parse(object->body.data, object->body.size_bytes);
+    return model_body_parse(object->body);
 }
 
 /* ---- pods */

@@ -9,9 +9,9 @@
 #include "base/hash.h"
 #include "batch/index_ranges.h"
 #include "control_internal.h"
+#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
-#include "model/units/timestamp.h"
 #include "objects/object_controller.h"
 
 /* Kubernetes' delay after a failure, which doubles each time. */
@@ -257,13 +257,6 @@ static bool has_succeeded(const struct workload_view *workload, const struct slo
     return slot->outcome.succeeded;
 }
 
-static void set_time(json_t *status, const char *key, wall_ms_t wall_ms)
-{
-    char text[TIMESTAMP_TEXT_BYTES_MAX];
-    if (wall_ms > 0)
-        (void)json_object_set_new(status, key, json_string(timestamp_format(wall_ms, text)));
-}
-
 static void set_indexes(json_t *status, const char *key, const struct workload_view *workload,
                         ranges_test is_in)
 {
@@ -282,7 +275,8 @@ static void set_end(json_t *status, const struct run_progress *progress, const c
     status_condition(status, early_type, true, reason, message);
     const json_t *conditions = json_object_get(status, "conditions");
     for (size_t i = 0; i < json_array_size(conditions); i++)
-        set_time(json_array_get(conditions, i), "lastTransitionTime", progress->ended_wall_ms);
+        field_set_time(json_array_get(conditions, i), "lastTransitionTime",
+                       progress->ended_wall_ms);
 }
 
 static void status(const struct workload_view *workload, json_t *status)
@@ -297,9 +291,9 @@ static void status(const struct workload_view *workload, json_t *status)
         (json_int_t)run.failures, "terminating", (json_int_t)0, "uncountedTerminatedPods");
     (void)json_object_update(status, counts);
     json_decref(counts);
-    set_time(status, "startTime", progress->started_wall_ms);
+    field_set_time(status, "startTime", progress->started_wall_ms);
     if (complete)
-        set_time(status, "completionTime", progress->ended_wall_ms);
+        field_set_time(status, "completionTime", progress->ended_wall_ms);
     if (workload->spec->run.indexed)
         set_indexes(status, "completedIndexes", workload, has_succeeded);
     if (workload->spec->run.retries_per_index != UINT32_MAX)
@@ -384,7 +378,7 @@ json_t *job_progress(const struct store *store, const struct model_key *job,
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     model_progress_key(&key, MODEL_KIND_JOBPROGRESS, uid);
     const struct store_object *object = store_object(store, model_key_format(&key, text));
-    return object == NULL ? NULL : model_stored_parse(object->body.data, object->body.size_bytes);
+    return object == NULL ? NULL : model_body_parse(object->body);
 }
 
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)

@@ -347,7 +347,7 @@ static boot_ms_t advance_run(const struct run *run, struct instant now)
 
 static json_t *read_json(const struct store_object *object)
 {
-    return object == NULL ? NULL : model_stored_parse(object->body.data, object->body.size_bytes);
+    return object == NULL ? NULL : model_body_parse(object->body);
 }
 
 json_t *pipelinerun_progress(const struct store *store, const struct model_key *run,

@@ -44,11 +44,6 @@ static void copy_hash(const struct model_kind_info *workload, struct bytes revis
                      MODEL_REVISION_HASH_BYTES);
 }
 
-static json_t *parse(struct bytes body)
-{
-    return model_stored_parse(body.data, body.size_bytes);
-}
-
 bool revision_is_of(const uint8_t uid[static 16], const struct store_object *object)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
@@ -263,7 +258,7 @@ static void record(const struct object_view *view, const struct object_writer *w
     long newest = revisions->count > 0 ? revisions->items[0].number : 0;
     bool is_newest = revisions->count > 0 && strcmp(revisions->items[0].hash, hash) == 0;
     struct subject subject = {.kind = revisions->workload,
-                              .workload = parse(view->object->body),
+                              .workload = model_body_parse(view->object->body),
                               .hash = hash,
                               .number = is_newest ? newest : newest + 1};
     struct buf name = BUF_INIT;

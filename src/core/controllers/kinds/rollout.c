@@ -20,11 +20,6 @@
 #define COMPLETE "complete"
 #define FAILED   "failed"
 
-static json_t *parse(const struct store_object *object)
-{
-    return model_stored_parse(object->body.data, object->body.size_bytes);
-}
-
 static const char *annotation(const json_t *object, const char *name)
 {
     const char *text =
@@ -89,7 +84,7 @@ static void find_complete(void *context, const char *key)
     if (object == NULL || model_key_kind(key) != &model_kind_replicaset ||
         !revision_is_of(search->owner_uid, object))
         return;
-    json_t *revision = parse(object);
+    json_t *revision = model_body_parse(object->body);
     long number = model_revision_of(revision);
     if (number > search->newest &&
         strcmp(annotation(revision, MODEL_ANNOTATION_ROLLOUT), COMPLETE) == 0) {
@@ -105,7 +100,7 @@ static void find_complete(void *context, const char *key)
 static json_t *undo(const struct object_view *view, const struct object_writer *writer, long failed)
 {
     struct search search = {.store = view->store, .owner_uid = view->object->uid};
-    json_t *deployment = parse(view->object);
+    json_t *deployment = model_body_parse(view->object->body);
     if (strcmp(annotation(deployment, MODEL_ANNOTATION_UNDO), "true") == 0)
         object_each_owned(writer, find_complete, &search);
     if (search.revision == NULL) {
@@ -159,7 +154,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
                      sizeof(before));
     const char *result = result_of(view, before, &next_boot_ms);
     if (strcmp(result, before) != 0) {
-        json_t *revision = parse(object);
+        json_t *revision = model_body_parse(object->body);
         json_t *undone =
             strcmp(result, FAILED) == 0 ? undo(view, writer, model_revision_of(revision)) : NULL;
         annotate(revision, MODEL_ANNOTATION_ROLLOUT, result);

@@ -96,13 +96,6 @@ static void note_dependent(void *context, const char *key)
         (void)snprintf(dependents->keys[dependents->count++], MODEL_KEY_TEXT_BYTES_MAX, "%s", key);
 }
 
-static bool note_pod(void *context, const struct store_assignment_brief *pvc)
-{
-    const struct pod_info pod_info = pod_info_of(pvc);
-    *(bool *)context = !pod_info_is_finished(&pod_info);
-    return pod_info_is_finished(&pod_info);
-}
-
 static bool is_deleting_in_foreground(const struct object_view *view)
 {
     const struct model_deletion deletion = model_deletion_of(view->object->body);
@@ -114,7 +107,7 @@ static boot_ms_t end_dependents(const struct object_view *view, const struct obj
     struct dependents *dependents = MEM_NEW(struct dependents);
     bool has_pods = false;
     dependents->owner = view->object->key;
-    store_each_assignment_brief_of(view->store, view->object->uid, note_pod, &has_pods);
+    store_each_assignment_brief_of(view->store, view->object->uid, note_unfinished_pod, &has_pods);
     object_each_owned(writer, note_dependent, dependents);
     for (size_t i = 0; i < dependents->count; i++)
         object_delete(writer, dependents->keys[i]);

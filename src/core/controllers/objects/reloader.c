@@ -81,7 +81,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     if (change.node != view->control->config.node || change.hlc <= restarted_hlc(workload) ||
         hlc_wall_ms(workload->version.hlc) > hlc_wall_ms(change.hlc) + RACE_MS)
         return BOOT_MS_NEVER;
-    json_t *root = model_stored_parse(workload->body.data, workload->body.size_bytes);
+    json_t *root = model_body_parse(workload->body);
     json_t *template = root;
     for (const char *const *key = model_key_kind(workload->key)->pod_keys; *key != NULL; key++)
         template = json_object_get(template, *key);

@@ -46,7 +46,7 @@ static char *cron_lease_of(struct bytes body)
     struct model_owner owners[MODEL_OWNERS_MAX];
     if (model_owners_of(body, owners) == 0 || model_key_kind(owners[0].key) != &model_kind_cronjob)
         return NULL;
-    json_t *json = model_stored_parse(body.data, body.size_bytes);
+    json_t *json = model_body_parse(body);
     bool leased =
         json_object_get(field_at(json, "metadata.annotations"), SCHEDULE_ANNOTATION_LEASED) != NULL;
     struct buf name = BUF_INIT;

@@ -3,10 +3,10 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "base/hash.h"
 #include "base/memory.h"
 #include "control_internal.h"
 #include "model/decode/pod.h"
+#include "model/object/owner.h"
 #include "scheduling/scheduling.h"
 
 static int compare_pods(const struct control_pod *a, const struct control_pod *b)
@@ -74,11 +74,7 @@ static void generate_uid(struct control *control, uint8_t ret_uid[static 16])
 {
     const uint64_t words[] = {control->config.node, control->config.generation,
                               control->pods_created_count++, prng_next(&control->prng)};
-    uint64_t halves[2] = {hash64(words, sizeof(words), 1), hash64(words, sizeof(words), 2)};
-    for (int i = 0; i < 16; i++)
-        ret_uid[i] = (uint8_t)(halves[i / 8] >> (56 - 8 * (i % 8)));
-    ret_uid[6] = (uint8_t)((ret_uid[6] & 0x0f) | 0x40); /* RFC 9562 5.4: version 4. */
-    ret_uid[8] = (uint8_t)((ret_uid[8] & 0x3f) | 0x80);
+    model_uid_generate(words, 1, ret_uid);
 }
 
 struct control_pod *pod_new(struct control *control, struct control_workload *workload,

@@ -49,7 +49,7 @@ json_t *verdict_read(const struct store *store, const struct control_workload *w
     struct model_key key;
     const struct store_object *object =
         key_of(workload, ordinal, &key) ? store_object(store, model_key_format(&key, text)) : NULL;
-    return object != NULL ? model_stored_parse(object->body.data, object->body.size_bytes) : NULL;
+    return object != NULL ? model_body_parse(object->body) : NULL;
 }
 
 void verdict_write(const struct reconcile_context *ctx, const struct control_workload *workload,
@@ -69,11 +69,8 @@ static json_t *node_json(uint64_t node)
 
 static uint64_t node_in(const json_t *json, const char *name)
 {
-    static const char digits[] = "0123456789abcdef";
-    const char *text = field_text(json, name), *digit = NULL;
     uint64_t node = 0;
-    for (; *text != '\0' && (digit = strchr(digits, *text)) != NULL; text++)
-        node = node << 4 | (uint64_t)(digit - digits);
+    (void)model_node_id_parse(field_text(json, name), SIZE_MAX, &node);
     return node;
 }
 
@@ -90,8 +87,8 @@ static bool note_version(void *context, const struct store_object *object)
 {
     struct versions *versions = context;
     MEM_GROW(versions->items, versions->count, versions->capacity);
-    versions->items[versions->count++] = (struct permit_version){
-        model_stored_parse(object->body.data, object->body.size_bytes), object->version.node};
+    versions->items[versions->count++] =
+        (struct permit_version){model_body_parse(object->body), object->version.node};
     return true;
 }
 

@@ -1,7 +1,7 @@
 /* Builds the status of a run-once Pod, which is recorded so that it outlives the pod's node. */
 #include "base/bytes.h"
 #include "control_internal.h"
-#include "model/units/timestamp.h"
+#include "model/encoding/json_field.h"
 #include "permits.h"
 
 /* Returns "" for bytes that are not UTF-8. */
@@ -10,13 +10,6 @@ static json_t *text_json(struct bytes text)
     json_t *json =
         text.size_bytes > 0 ? json_stringn((const char *)text.data, text.size_bytes) : NULL;
     return json != NULL ? json : json_string("");
-}
-
-static void set_time(json_t *json, const char *name, wall_ms_t wall_ms)
-{
-    char text[TIMESTAMP_TEXT_BYTES_MAX];
-    if (wall_ms > 0)
-        (void)json_object_set_new(json, name, json_string(timestamp_format(wall_ms, text)));
 }
 
 static json_t *status_new(const struct control_view *view, uint64_t node, const char *phase,
@@ -47,8 +40,8 @@ static void add_container(json_t *status, const struct wire_container_status *co
     json_t *terminated =
         json_pack("{s:I, s:o, s:o}", "exitCode", (json_int_t)container->exit_code, "reason",
                   text_json(container->reason), "message", text_json(container->message));
-    set_time(terminated, "startedAt", container->started_wall_ms);
-    set_time(terminated, "finishedAt", container->finished_wall_ms);
+    field_set_time(terminated, "startedAt", container->started_wall_ms);
+    field_set_time(terminated, "finishedAt", container->finished_wall_ms);
     if (json_object_get(status, list) == NULL)
         (void)json_object_set_new(status, list, json_array());
     (void)json_array_append_new(
@@ -68,7 +61,7 @@ json_t *once_status_of_assignment(const struct control_view *view,
                    assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ? bytes_of_string("Evicted")
                                                                        : assignment->reason,
                    assignment->message);
-    set_time(status, "startTime", assignment->created_wall_ms);
+    field_set_time(status, "startTime", assignment->created_wall_ms);
     for (size_t i = 0; i < assignment->containers_count; i++)
         if (assignment->containers[i].state == WIRE_CONTAINER_STATE_TERMINATED &&
             assignment->containers[i].ephemeral.size_bytes == 0)

@@ -82,16 +82,6 @@ static json_t *pvc_of(const struct claim_sync *claim_sync, const struct model_cl
     return pvc;
 }
 
-static bool owns(const struct claim_sync *claim_sync, const struct store_object *pvc)
-{
-    struct model_owner owners[MODEL_OWNERS_MAX];
-    size_t count = model_owners_of(pvc->body, owners);
-    for (size_t i = 0; i < count; i++)
-        if (memcmp(owners[i].uid, claim_sync->uid, sizeof(claim_sync->uid)) == 0)
-            return true;
-    return false;
-}
-
 /* Creates one replica's missing PVCs and updates their ownership. */
 static void ensure_pvcs(struct claim_sync *claim_sync, uint32_t ordinal, bool owned)
 {
@@ -103,7 +93,7 @@ static void ensure_pvcs(struct claim_sync *claim_sync, uint32_t ordinal, bool ow
             continue;
         const struct store_object *pvc =
             store_object(claim_sync->view->store, model_key_format(&key, text));
-        if (pvc != NULL && owns(claim_sync, pvc) == owned)
+        if (pvc != NULL && model_is_owned_by(pvc->body, claim_sync->uid) == owned)
             continue;
         if (pvc == NULL)
             object_write_once(claim_sync->writer, pvc_of(claim_sync, use, &key));
@@ -117,19 +107,13 @@ static void ensure_pvcs(struct claim_sync *claim_sync, uint32_t ordinal, bool ow
 
 /* ---- removed replicas */
 
-static bool note_pod(void *context, const struct store_assignment_brief *pvc)
-{
-    const struct pod_info pod_info = pod_info_of(pvc);
-    *(bool *)context = !pod_info_is_finished(&pod_info);
-    return pod_info_is_finished(&pod_info);
-}
-
 static bool has_pod(const struct claim_sync *claim_sync, uint32_t ordinal)
 {
     struct wire_slot slot = {.ordinal = ordinal};
     bool found = false;
     memcpy(slot.workload_uid, claim_sync->uid, sizeof(slot.workload_uid));
-    store_each_assignment_brief_of_slot(claim_sync->view->store, &slot, note_pod, &found);
+    store_each_assignment_brief_of_slot(claim_sync->view->store, &slot, note_unfinished_pod,
+                                        &found);
     return found;
 }
 
@@ -198,14 +182,6 @@ static void sync_pvcs(struct claim_sync *claim_sync)
         delete_unneeded(claim_sync);
 }
 
-static bool has_templates(const struct model_workload *spec)
-{
-    for (size_t i = 0; i < spec->claims_count; i++)
-        if (spec->claims[i].per_slot)
-            return true;
-    return false;
-}
-
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
 {
     struct claim_sync claim_sync = {.view = view, .writer = writer, .again_boot_ms = BOOT_MS_NEVER};
@@ -215,15 +191,14 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
         return BOOT_MS_NEVER;
     bool waits = view->now.wall_ms < begin_wall_ms &&
                  begin_wall_ms - view->now.wall_ms <= USERS_FIRST_MS_MAX;
-    if (has_templates(&claim_sync.spec) && waits) {
+    if (model_has_claim_templates(&claim_sync.spec) && waits) {
         requeue_after(&claim_sync, begin_wall_ms - view->now.wall_ms);
-    } else if (has_templates(&claim_sync.spec) && is_namespace_deleted(&claim_sync)) {
+    } else if (model_has_claim_templates(&claim_sync.spec) && is_namespace_deleted(&claim_sync)) {
         requeue_after(&claim_sync, NAMESPACE_WAIT_MS);
-    } else if (has_templates(&claim_sync.spec)) {
+    } else if (model_has_claim_templates(&claim_sync.spec)) {
         workload_apply_autoscaling(view->store, view->object->key, &claim_sync.spec);
         memcpy(claim_sync.uid, view->object->uid, sizeof(claim_sync.uid));
-        claim_sync.json =
-            model_stored_parse(view->object->body.data, view->object->body.size_bytes);
+        claim_sync.json = model_body_parse(view->object->body);
         sync_pvcs(&claim_sync);
         json_decref(claim_sync.json);
     }

@@ -95,19 +95,11 @@ static bool can_run(const struct control *control, const struct control_view *vi
     return can;
 }
 
-static bool has_claim_templates(const struct model_workload *spec)
-{
-    for (size_t i = 0; i < spec->claims_count; i++)
-        if (spec->claims[i].per_slot)
-            return true;
-    return false;
-}
-
 /* Finds a slot of the workload whose pod mounts the PVC. */
 static bool find_slot(const struct control_view *view, const char *key, struct mounter *mounter)
 {
-    bool slots_differ =
-        has_claim_templates(mounter->spec) || mounter->workload->controller->runs_to_completion;
+    bool slots_differ = model_has_claim_templates(mounter->spec) ||
+                        mounter->workload->controller->runs_to_completion;
     for (uint32_t i = 0; i < mounter->workload->slots_count && (i == 0 || slots_differ); i++) {
         mounter->ordinal = i;
         if (mounts(view, mounter, key) && needs_data(view, mounter))

@@ -14,11 +14,6 @@
  * written just before the PVC was deleted. */
 #define RECLAIM_DELAY_MS 2000
 
-static json_t *parse(struct bytes body)
-{
-    return model_stored_parse(body.data, body.size_bytes);
-}
-
 /* Returns the policy of the PVC's StorageClass, or Delete if it has none. A volume that replaces a
  * deleted one is retained, because the old policy is no longer known. */
 static const char *reclaim_policy(const struct store *store, const json_t *pvc, const char *volume)
@@ -32,7 +27,7 @@ static const char *reclaim_policy(const struct store *store, const json_t *pvc, 
     const struct store_object *object = model_key_set(&key, MODEL_KIND_STORAGECLASS, "", name)
                                             ? store_object(store, model_key_format(&key, text))
                                             : NULL;
-    json_t *class = object != NULL ? parse(object->body) : NULL;
+    json_t *class = object != NULL ? model_body_parse(object->body) : NULL;
     bool retains = strcmp(field_text(class, "reclaimPolicy"), "Retain") == 0;
     json_decref(class);
     return retains ? "Retain" : "Delete";
@@ -43,7 +38,7 @@ static json_t *volume_of(const struct store *store, const struct store_object *p
 {
     struct model_key key;
     char uid[MODEL_UID_TEXT_BYTES];
-    json_t *json = parse(pvc->body);
+    json_t *json = model_body_parse(pvc->body);
     json_t *spec = json_object_get(json, "spec");
     (void)model_key_parse(pvc->key, &key);
     json_t *volume = json_pack(
@@ -75,7 +70,7 @@ static void set_claim_ref(const struct object_view *view, const struct object_wr
         model_key_set(&key, MODEL_KIND_PERSISTENTVOLUME, "", binding->volume)
             ? store_object(view->store, model_key_format(&key, text))
             : NULL;
-    json_t *volume = object != NULL ? parse(object->body) : NULL;
+    json_t *volume = object != NULL ? model_body_parse(object->body) : NULL;
     if (field_at(volume, "spec.csi") != NULL && field_at(volume, "spec.claimRef.uid") == NULL) {
         json_t *created = volume_of(view->store, pvc, binding);
         (void)json_object_set(json_object_get(volume, "spec"), "claimRef",
@@ -126,7 +121,7 @@ static uint64_t pvc_deletion(const struct object_view *view, const json_t *volum
 
 static boot_ms_t reclaim(const struct object_view *view, const struct object_writer *writer)
 {
-    json_t *volume = parse(view->object->body);
+    json_t *volume = model_body_parse(view->object->body);
     bool own = strcmp(field_text(volume, "spec.csi.driver"), MODEL_VOLUME_DRIVER) == 0;
     bool deletes = strcmp(field_text(volume, "spec.persistentVolumeReclaimPolicy"), "Delete") == 0;
     uint64_t hlc = own && deletes ? pvc_deletion(view, volume) : 0;

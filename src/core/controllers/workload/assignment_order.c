@@ -28,6 +28,13 @@ bool pod_info_is_finished(const struct pod_info *pod_info)
            pod_info->state == WIRE_ASSIGNMENT_STATE_FAILED;
 }
 
+bool note_unfinished_pod(void *context, const struct store_assignment_brief *assignment)
+{
+    const struct pod_info pod_info = pod_info_of(assignment);
+    *(bool *)context = !pod_info_is_finished(&pod_info);
+    return pod_info_is_finished(&pod_info);
+}
+
 /* A succeeded pod outranks a running one of the same template, so that finished work is not
  * repeated. A failed pod does not: it was lost with its node, and the running pod is its
  * replacement. */

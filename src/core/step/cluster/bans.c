@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "core_internal.h"
+#include "model/object/owner.h"
 
 static int compare_nodes(const void *a, const void *b)
 {
@@ -37,16 +38,10 @@ bool core_is_banned(const struct core *core, uint64_t node)
 uint64_t core_ban_node(const char *key)
 {
     uint64_t node = 0;
-    size_t digits_count = 0;
     if (!string_has_prefix(key, CORE_BAN_PREFIX))
         return 0;
-    for (const char *c = key + strlen(CORE_BAN_PREFIX); *c != '\0'; c++, digits_count++) {
-        bool digit = *c >= '0' && *c <= '9';
-        if (!digit && !(*c >= 'a' && *c <= 'f'))
-            return 0;
-        node = node << 4 | (uint64_t)(digit ? *c - '0' : *c - 'a' + 10);
-    }
-    return digits_count == 16 ? node : 0;
+    const char *id = key + strlen(CORE_BAN_PREFIX);
+    return model_node_id_parse(id, 16, &node) == 16 && id[16] == '\0' ? node : 0;
 }
 
 static bool collect(void *context, const struct store_object *object)

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "core_internal.h"
+#include "model/object/owner.h"
 #include "shoal/volume_moves.h"
 
 /* See proto/registers.md 4.3. The first outlasts an agent's startup and a flapping link. The second
@@ -169,14 +170,8 @@ static void deliver_register_response(struct core *core, const struct register_r
 static uint64_t node_of(struct bytes holder)
 {
     uint64_t node = 0;
-    for (size_t i = 0; i < 16 && i < holder.size_bytes; i++) {
-        const char *digits = "0123456789abcdef";
-        const char *digit = strchr(digits, holder.data[i]);
-        if (digit == NULL || *digit == '\0')
-            return 0;
-        node = node << 4 | (uint64_t)(digit - digits);
-    }
-    return node;
+    size_t count = holder.size_bytes < 16 ? holder.size_bytes : 16;
+    return model_node_id_parse((const char *)holder.data, count, &node) == count ? node : 0;
 }
 
 /* Returns the name of the holder's node, even a dead one, or else the holder itself. */

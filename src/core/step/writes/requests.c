@@ -1,11 +1,11 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/hash.h"
 #include "base/memory.h"
 #include "core_internal.h"
 #include "model/kind.h"
 #include "model/object/generation.h"
+#include "model/object/owner.h"
 
 static const enum store_verb store_verbs[] = {
     [CORE_CREATE] = STORE_CREATE,
@@ -14,17 +14,12 @@ static const enum store_verb store_verbs[] = {
     [CORE_DELETE] = STORE_DELETE,
 };
 
-/* Generates a unique UID from the node ID, generation, a counter and random bits (RFC 9562 5.4:
- * version 4). */
+/* Generates a unique UID from the node ID, generation, a counter and random bits. */
 static void generate_uid(struct core *core, uint8_t ret_uid[static 16])
 {
     const uint64_t words[] = {core->node, core->config.self.generation, core->uids_count++,
                               prng_next(&core->prng)};
-    uint64_t halves[2] = {hash64(words, sizeof(words), 3), hash64(words, sizeof(words), 4)};
-    for (int i = 0; i < 16; i++)
-        ret_uid[i] = (uint8_t)(halves[i / 8] >> (56 - 8 * (i % 8)));
-    ret_uid[6] = (uint8_t)((ret_uid[6] & 0x0f) | 0x40);
-    ret_uid[8] = (uint8_t)((ret_uid[8] & 0x3f) | 0x80);
+    model_uid_generate(words, 3, ret_uid);
 }
 
 void object_encode(const struct store_object *object, struct buf *payload)

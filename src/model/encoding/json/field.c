@@ -1,4 +1,5 @@
 #include "model/encoding/json_field.h"
+#include "model/units/timestamp.h"
 
 #include <string.h>
 
@@ -59,4 +60,11 @@ json_t *field_selector(const json_t *workload)
     return json_is_object(labels) || strcmp(field_text(workload, "apiVersion"), "v1") != 0
                ? labels
                : selector;
+}
+
+void field_set_time(json_t *object, const char *key, uint64_t wall_ms)
+{
+    char text[TIMESTAMP_TEXT_BYTES_MAX];
+    if (wall_ms > 0)
+        (void)json_object_set_new(object, key, json_string(timestamp_format(wall_ms, text)));
 }

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/buf.h"
 #include "base/bytes.h"
+#include "base/memory.h"
 #include "model/schema/limits.h"
 
 /* Any nonzero value. Zero would make jansson read system randomness. */
@@ -94,4 +95,13 @@ json_t *model_json_parse(const char *text, size_t values_max)
 {
     struct error ignored = ERROR_INIT;
     return model_parse_bounded(bytes_of_string(text), values_max, &ignored);
+}
+
+void model_json_dump_into(json_t *object, struct buf *ret_body)
+{
+    size_t size_bytes = 0;
+    char *text = model_json_dump(object, &size_bytes);
+    buf_append(ret_body, text, size_bytes);
+    mem_free(text);
+    json_decref(object);
 }

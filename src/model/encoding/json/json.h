@@ -33,4 +33,7 @@ json_t *model_json_parse(const char *text, size_t values_max);
 /* Serializes compact JSON with sorted keys. Free the result with `mem_free`. */
 char *model_json_dump(const json_t *json, size_t *ret_size_bytes);
 
+/* Appends `object` to `ret_body` as canonical JSON. Takes ownership of `object`. */
+void model_json_dump_into(json_t *object, struct buf *ret_body);
+
 #endif

@@ -205,4 +205,7 @@ bool model_claim_of_slot(const struct model_workload *workload, const struct mod
                          uint32_t ordinal, struct model_key *ret_key);
 void model_workload_fini(struct model_workload *workload); /* Accepts a zeroed struct. */
 
+/* Returns true if the workload creates a PVC for each slot. */
+bool model_has_claim_templates(const struct model_workload *spec);
+
 #endif

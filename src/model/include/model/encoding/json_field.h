@@ -18,4 +18,7 @@ json_t *field_selector(const json_t *workload);
 /* Returns the status of a condition ("True", "False" or "Unknown"), or "" if it is missing. */
 const char *field_condition(const json_t *object, const char *type);
 
+/* Sets `key` to an RFC 3339 timestamp, unless `wall_ms` is 0. */
+void field_set_time(json_t *object, const char *key, uint64_t wall_ms);
+
 #endif

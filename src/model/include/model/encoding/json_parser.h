@@ -5,8 +5,15 @@
 
 #include <jansson.h>
 
+#include "base/buf.h"
+
 /* Returns the same as json_loadb() with JSON_REJECT_DUPLICATES for any input: a new reference, or
  * NULL. Compact JSON, which is how objects are stored, is parsed 2 to 20 times faster. */
 json_t *model_stored_parse(const void *text, size_t size_bytes);
+
+static inline json_t *model_body_parse(struct bytes body)
+{
+    return model_stored_parse(body.data, body.size_bytes);
+}
 
 #endif

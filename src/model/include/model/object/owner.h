@@ -17,6 +17,11 @@ bool model_uid_parse(const char *text, uint8_t ret_uid[static 16]);
 /* Returns true if a controller created the object. Only those objects have version 8 UIDs (RFC 9562
  * 5.8). */
 bool model_uid_is_generated(const uint8_t uid[static 16]);
+/* Generates a version 4 UID (RFC 9562 5.4) by hashing `words` with `seed` and `seed` + 1. */
+void model_uid_generate(const uint64_t words[static 4], uint64_t seed, uint8_t ret_uid[static 16]);
+/* Parses the lowercase hexadecimal digits of a node ID, reading at most `digits_max` of them.
+ * Returns the number of digits read. */
+size_t model_node_id_parse(const char *text, size_t digits_max, uint64_t *ret_node);
 
 struct model_owner {
     uint8_t uid[16];
@@ -32,6 +37,7 @@ void model_progress_key(struct model_key *key, enum model_kind progress,
  * owners. */
 size_t model_owners_of(struct bytes canonical,
                        struct model_owner ret_owners[static MODEL_OWNERS_MAX]);
+bool model_is_owned_by(struct bytes canonical, const uint8_t uid[static 16]);
 /* Builds a controller owner reference. */
 json_t *model_owner_reference(const struct model_key *owner, const uint8_t uid[static 16]);
 /* Appends the object to `ret_body` with `owner` added, unless it already has MODEL_OWNERS_MAX
