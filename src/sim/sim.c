@@ -192,6 +192,7 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
     mem_free(sim->nodes);
     mem_free(sim->side);
     mem_free(sim->pending);
+    mem_free(sim->replied);
     mem_free(sim->volumes);
     mem_free(sim->once);
     durability_free(sim);

@@ -224,6 +224,8 @@ struct sim {
     struct sim_pending *pending;
     size_t pending_count, pending_capacity;
     uint64_t requests;
+    bool *replied; /* Indexed by request ID. */
+    size_t replied_count, replied_capacity;
     struct sim_leases *leases;
     struct sim_absences *absences; /* NULL outside the `absences` statement. */
     struct sim_once *once;         /* NULL without `options.run_once`. */
@@ -319,6 +321,8 @@ void node_lose_disk(struct sim *sim, struct sim_node *node);
 /* Assigns the request's ID. */
 void request_send(struct sim *sim, struct sim_node *node, struct core_request request);
 void request_delete(struct sim *sim, struct sim_node *node, const char *key);
+/* Checks that the request was sent and has had no other reply. */
+void request_check_reply(struct sim *sim, const struct sim_node *node, uint64_t request);
 /* Returns the canonical form of a valid manifest with one object. The caller frees it. */
 char *request_canonical(const char *manifest, size_t *ret_size_bytes);
 /* Sends the canonical form of `manifest`. */

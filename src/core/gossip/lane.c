@@ -90,7 +90,7 @@ struct update *lane_add(struct lane *lane, uint64_t sequence, const struct gossi
     update->origin->tag = update->tag;
     update->size_bytes = (uint32_t)entry->message.size_bytes;
     memcpy(update->message, entry->message.data, entry->message.size_bytes);
-    RB_INSERT(gossip_by_key, &lane->by_key, update);
+    ASSERT(RB_INSERT(gossip_by_key, &lane->by_key, update) == NULL);
     RB_INSERT(gossip_by_order, update_order(lane, update), update);
     lane->count++;
     lane->small_count += update->size_bytes <= GOSSIP_SMALL_BYTES_MAX;
@@ -103,6 +103,7 @@ void lane_drop(struct lane *lane, struct update *update)
     RB_REMOVE(gossip_by_key, &lane->by_key, update);
     RB_REMOVE(gossip_by_order, update_order(lane, update), update);
     origin_leave(lane, update->origin);
+    ASSERT(lane->count > 0 && lane->bytes >= update->size_bytes);
     lane->count--;
     lane->small_count -= update->size_bytes <= GOSSIP_SMALL_BYTES_MAX;
     lane->bytes -= update->size_bytes;

@@ -232,6 +232,7 @@ void roster_set_status(struct roster *roster, uint32_t slot, enum member_status 
     struct entry *entry = roster_at(roster, slot);
     struct slots *set = set_of(roster, slot);
     roster->view_hash ^= hash_of(entry);
+    ASSERT(roster->count_of[entry->status] > 0);
     roster->count_of[entry->status]--;
     entry->status = (uint8_t)status;
     roster->count_of[status]++;

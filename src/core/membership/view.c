@@ -225,6 +225,7 @@ void member_validate(const struct member_table *table)
         if (entry->record == NULL)
             continue;
         of_entries += entry_inquiry(entry) != NULL;
+        ASSERT(!entry->evictable || entry->status == MEMBER_DEAD || entry->status == MEMBER_LEFT);
         if (slot == table->roster.self)
             ASSERT(entry_inquiry(entry) == NULL && entry->status != MEMBER_UNKNOWN);
         else if (!table->left)

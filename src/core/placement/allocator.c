@@ -174,7 +174,7 @@ static void reserve(struct place_allocator *allocator, struct place_entry *entry
         entry->host_ports[i].host_ip = mem_strdup(workload->host_ports[i].host_ip);
         entry->host_ports_count++;
     }
-    RB_INSERT(place_entries, &allocator->entries, entry);
+    ASSERT(RB_INSERT(place_entries, &allocator->entries, entry) == NULL);
 }
 
 bool place_allocator_admit(struct place_allocator *allocator, const uint8_t pod_uid[static 16],
@@ -189,6 +189,11 @@ bool place_allocator_admit(struct place_allocator *allocator, const uint8_t pod_
     struct place_entry *entry = MEM_NEW(struct place_entry);
     memcpy(entry->pod_uid, pod_uid, sizeof(entry->pod_uid));
     reserve(allocator, entry, workload);
+    /* A pod that requests none of a resource fits even if forced pods have overcommitted it. */
+    const struct wire_resources *capacity = &allocator->capacity;
+    ASSERT(force || allocator->pods <= capacity->pods);
+    ASSERT(force || entry->cpu_milli == 0 || allocator->cpu_milli <= capacity->cpu_milli);
+    ASSERT(force || entry->memory_bytes == 0 || allocator->memory_bytes <= capacity->memory_bytes);
     return true;
 }
 
@@ -197,6 +202,7 @@ void place_allocator_release(struct place_allocator *allocator, const uint8_t po
     struct place_entry *entry = find(allocator, pod_uid);
     if (entry == NULL)
         return;
+    ASSERT(allocator->pods > 0);
     allocator->pods--;
     allocator->cpu_milli -= entry->cpu_milli;
     allocator->memory_bytes -= entry->memory_bytes;
@@ -205,6 +211,8 @@ void place_allocator_release(struct place_allocator *allocator, const uint8_t po
         allocator->devices[i].used -= entry->devices[i];
     RB_REMOVE(place_entries, &allocator->entries, entry);
     entry_free(entry);
+    ASSERT(allocator->pods > 0 || (allocator->cpu_milli == 0 && allocator->memory_bytes == 0 &&
+                                   allocator->ephemeral_bytes == 0));
 }
 
 bool place_allocator_holds(const struct place_allocator *allocator,
@@ -249,6 +257,7 @@ void place_allocator_validate(const struct place_allocator *allocator)
     uint64_t cpu_milli = 0;
     uint64_t memory_bytes = 0;
     uint64_t ephemeral_bytes = 0;
+    uint64_t devices[PLACE_DEVICES_MAX] = {0};
     uint32_t pods = 0;
     struct place_entry *entry = NULL;
     struct place_allocator *mutable = NULL;
@@ -257,8 +266,12 @@ void place_allocator_validate(const struct place_allocator *allocator)
         cpu_milli += entry->cpu_milli;
         memory_bytes += entry->memory_bytes;
         ephemeral_bytes += entry->ephemeral_bytes;
+        for (size_t i = 0; i < allocator->devices_count; i++)
+            devices[i] += entry->devices[i];
         pods++;
     }
+    for (size_t i = 0; i < allocator->devices_count; i++)
+        ASSERT(devices[i] == allocator->devices[i].used);
     ASSERT(cpu_milli == allocator->cpu_milli);
     ASSERT(memory_bytes == allocator->memory_bytes);
     ASSERT(ephemeral_bytes == allocator->ephemeral_bytes);

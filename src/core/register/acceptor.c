@@ -59,6 +59,13 @@ static bool rejects_below_floor(struct registers *registers, uint64_t to, uint64
 
 /* ---- Prepare and accept */
 
+static void raise_promise(struct registers *registers, struct record *record, struct ballot ballot)
+{
+    ASSERT(ballot_compare(&ballot, &record->promised) >= 0);
+    note_counter(registers, ballot.counter);
+    record->promised = ballot;
+}
+
 static void promise(struct registers *registers, uint64_t to,
                     const struct wire_register_prepare *prepare, const struct record *record)
 {
@@ -115,8 +122,7 @@ void acceptor_prepare(struct registers *registers, uint64_t from,
         reject(registers, from, prepare->operation, WIRE_REGISTER_REJECTION_FULL, requested, NULL);
         return;
     }
-    note_counter(registers, ballot.counter);
-    record->promised = ballot;
+    raise_promise(registers, record, ballot);
     if (record->value_bytes == 0)
         record->since_boot_ms = registers->now.boot_ms; /* Keeps the collector from freeing it. */
     record_persist(registers, record);
@@ -173,11 +179,11 @@ void acceptor_accept(struct registers *registers, uint64_t from,
                NULL);
         return;
     }
-    note_counter(registers, ballot.counter);
+    raise_promise(registers, record, ballot);
     /* Accepting the same value at a new ballot does not reset its age. */
     if (!is_same_value(registers, record, &accept->value))
         record->since_boot_ms = registers->now.boot_ms;
-    record->promised = record->accepted = ballot;
+    record->accepted = ballot;
     record_set_value(record, &accept->value);
     record_persist(registers, record);
     confirm(registers, from, accept, record->sequence);

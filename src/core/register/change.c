@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "register_internal.h"
 
@@ -142,8 +143,14 @@ static enum change change_value(const struct operation *operation,
     default:
         return CHANGE_NOTHING; /* Reads and copies. */
     }
-    if (change == CHANGE_WRITE)
-        *ret_value = value;
+    if (change != CHANGE_WRITE)
+        return change;
+    /* Fencing tokens never decrease, and a new holder gets a greater one. */
+    if (seen != NULL && seen->has_lease && value.has_lease)
+        ASSERT(value.lease.token > seen->lease.token ||
+               (value.lease.token == seen->lease.token &&
+                bytes_equal(value.lease.holder, seen->lease.holder)));
+    *ret_value = value;
     return change;
 }
 

@@ -59,7 +59,7 @@ struct record *acceptor_add(struct registers *registers, struct bytes key)
     struct record *record = MEM_NEW(struct record);
     record->key = bytes_copy(key);
     record->since_boot_ms = registers->now.boot_ms;
-    RB_INSERT(records, &registers->records, record);
+    ASSERT(RB_INSERT(records, &registers->records, record) == NULL);
     registers->records_count++;
     registers->pool_counts[register_pool_of(key)]++;
     return record;
@@ -68,6 +68,7 @@ struct record *acceptor_add(struct registers *registers, struct bytes key)
 static void drop(struct registers *registers, struct record *record)
 {
     RB_REMOVE(records, &registers->records, record);
+    ASSERT(registers->pool_counts[register_pool_of(record->key)] > 0);
     registers->records_count--;
     registers->pool_counts[register_pool_of(record->key)]--;
     bytes_free(record->key);

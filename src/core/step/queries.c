@@ -362,7 +362,13 @@ void core_validate(struct core *core)
     store_validate(core->store);
     control_validate(core->control, &view);
     registers_validate(core->registers);
+    services_validate(core->services);
+    if (core->keys.ring.count > 0)
+        ring_validate(&core->keys.ring);
     ASSERT(core->persisted_sequence <= core->persist_sequence);
     ASSERT(core->replies_count <= REPLIES_MAX);
+    for (size_t i = 0; i < core->replies_count; i++)
+        ASSERT(core->replies[i].sequence > core->persisted_sequence &&
+               core->replies[i].sequence <= core->persist_sequence);
     acks_validate(core);
 }

@@ -60,7 +60,7 @@ uint64_t hlc_next(struct hlc *hlc, wall_ms_t wall_ms)
     /* Counter overflow carries into the milliseconds, which preserves order. A rate of 65,536
      * writes per millisecond cannot be sustained. */
     uint64_t next = wall > hlc->latest ? wall : hlc->latest + 1;
-    ASSERT(next < UINT64_C(1) << 63);
+    ASSERT(next > hlc->latest && next < UINT64_C(1) << 63);
     hlc->latest = next;
     return next;
 }

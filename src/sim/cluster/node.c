@@ -71,6 +71,7 @@ static void apply_effect(struct sim *sim, struct sim_node *node, const struct ef
         sim_pods_limit(sim, node, effect, undrifted_ms(node, effect->until_boot_ms));
         return;
     case EFFECT_REPLY:
+        request_check_reply(sim, node, effect->request);
         if (!leases_reply(sim, effect))
             users_reply(sim, node, effect);
         return;

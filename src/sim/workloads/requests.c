@@ -1,4 +1,4 @@
-/* Sends client requests to a node. */
+/* Sends client requests to a node, and checks the replies. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -38,4 +38,17 @@ void request_write(struct sim *sim, struct sim_node *node, enum core_verb verb, 
     request.body.data = (const uint8_t *)canonical;
     request_send(sim, node, request);
     mem_free(canonical);
+}
+
+void request_check_reply(struct sim *sim, const struct sim_node *node, uint64_t request)
+{
+    while (sim->replied_count <= sim->requests) {
+        MEM_GROW(sim->replied, sim->replied_count, sim->replied_capacity);
+        sim->replied[sim->replied_count++] = false;
+    }
+    if (request == 0 || request > sim->requests || sim->replied[request])
+        sim_break(sim, "unexpected reply: m%u answers request %llu, which is not waiting",
+                  node->index, (unsigned long long)request);
+    else
+        sim->replied[request] = true;
 }

@@ -97,6 +97,7 @@ static void pod_free(struct control *control, struct control_pod *pod)
     lease_detach(control, pod);
     RB_REMOVE(control_pods, &control->pods, pod);
     RB_REMOVE(control_workload_pods, &pod->workload->pods, pod);
+    ASSERT(control->pods_count > 0);
     control->pods_count--;
     mem_free(pod);
 }

@@ -183,8 +183,8 @@ struct control_workload *workload_ensure(struct control *control, const uint8_t 
     workload->leased = workload->controller->leased;
     workload->due_boot_ms = BOOT_MS_NEVER;
     RB_INIT(&workload->pods);
-    RB_INSERT(control_workloads, &control->workloads, workload);
-    RB_INSERT(control_names, &control->names, workload);
+    ASSERT(RB_INSERT(control_workloads, &control->workloads, workload) == NULL);
+    ASSERT(RB_INSERT(control_names, &control->names, workload) == NULL);
     RB_INSERT(control_due, &control->due, workload);
     return workload;
 }
@@ -194,6 +194,7 @@ static void remove_from_idle(struct control *control, struct control_workload *w
     if (!workload->is_idle)
         return;
     TAILQ_REMOVE(&control->idle, workload, idle);
+    ASSERT(control->idle_count > 0);
     control->idle_count--;
     workload->is_idle = false;
 }

@@ -91,6 +91,7 @@ void acks_add(struct core *core, const struct core_request *request, struct buf 
 {
     struct wire_message message;
     size_t consumed_bytes = 0;
+    ASSERT(request->ack != CORE_ACK_LOCAL && !acks_full(core));
     wire_arena_reset(&core->arena);
     ASSERT(wire_message_decode((struct bytes){record->data, record->size_bytes}, &core->arena,
                                &message, &consumed_bytes) == WIRE_OK);
@@ -219,11 +220,18 @@ static const char *describe_shortfall(const struct core *core, const struct tall
     return "a live member has not confirmed it";
 }
 
+/* The write must be durable: on the local disk, or else on a peer's. */
+static void acknowledge(struct core *core, const struct ack *ack)
+{
+    ASSERT(ack->own_stored || (ack->level != CORE_ACK_SHOWN && ack->holders_count > 0));
+    effects_reply(core->effects, ack->request, ERROR_NONE,
+                  (struct bytes){ack->payload.data, ack->payload.size_bytes}, "%s", "");
+}
+
 static void give_up(struct core *core, const struct ack *ack)
 {
     if (ack->level == CORE_ACK_SHOWN) {
-        effects_reply(core->effects, ack->request, ERROR_NONE,
-                      (struct bytes){ack->payload.data, ack->payload.size_bytes}, "%s", "");
+        acknowledge(core, ack);
         return;
     }
     struct tally tally = tally_of(core, ack);
@@ -366,8 +374,7 @@ static bool ack_settle(struct core *core, struct ack *ack)
     bool late = ack->deadline_boot_ms <= core->now.boot_ms && !waits_for_own_disk(ack);
     bool due = ack->query_boot_ms <= core->now.boot_ms;
     if ((ack->changed || late || due) && is_enough(core, ack)) {
-        effects_reply(core->effects, ack->request, ERROR_NONE,
-                      (struct bytes){ack->payload.data, ack->payload.size_bytes}, "%s", "");
+        acknowledge(core, ack);
         return false;
     }
     ack->changed = false;
@@ -411,7 +418,8 @@ void acks_validate(const struct core *core)
     for (size_t i = 0; i < core->acks_count; i++) {
         const struct ack *ack = &core->acks[i];
         ASSERT(ack->level != CORE_ACK_LOCAL && ack->request != 0);
-        ASSERT(ack->sequence <= core->persist_sequence);
+        ASSERT(ack->sequence <=
+               (ack->own_stored ? core->persisted_sequence : core->persist_sequence));
         for (size_t k = 0; k < ack->holders_count; k++)
             ASSERT(ack->holders[k].node != core->node &&
                    (k == 0 || ack->holders[k - 1].node < ack->holders[k].node));
