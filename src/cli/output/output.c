@@ -110,3 +110,10 @@ int output_finish(struct cli *cli, int code)
                       errno != 0 ? strerror(errno) : "unknown error");
     return CLI_FAILURE;
 }
+
+bool output_body(void *context, struct bytes data)
+{
+    struct cli *cli = context;
+    return fwrite(data.data, 1, data.size_bytes, cli->io.out) == data.size_bytes &&
+           fflush(cli->io.out) == 0;
+}

@@ -31,4 +31,7 @@ void output_warning(struct cli *cli, const char *text);
  * unless the pipe was closed. */
 int output_finish(struct cli *cli, int code);
 
+/* An `on_body` callback that prints a response unmodified. `context` is the `struct cli`. */
+bool output_body(void *context, struct bytes data);
+
 #endif

@@ -132,13 +132,6 @@ static int await_start(const struct debugging *debugging, int *ret_code, struct 
     }
 }
 
-static bool on_text(void *context, struct bytes data)
-{
-    struct cli *cli = context;
-    return fwrite(data.data, 1, data.size_bytes, cli->io.out) == data.size_bytes &&
-           fflush(cli->io.out) == 0;
-}
-
 /* Prints the container's output from the beginning until it exits. */
 static int follow_log(const struct debugging *debugging, struct error *error)
 {
@@ -151,7 +144,7 @@ static int follow_log(const struct debugging *debugging, struct error *error)
     const struct client_request request = {
         .method = "GET",
         .path = buf_text(&path),
-        .on_body = on_text,
+        .on_body = output_body,
         .context = debugging->cli,
         .idle_timeout_ms = CLIENT_IDLE_TIMEOUT_NEVER,
     };

@@ -69,14 +69,6 @@ static void build_path(const struct cli_arguments *arguments, const char *pod,
                cli_flag(arguments, "timestamps", false) ? "true" : "false");
 }
 
-/* Prints log data unmodified. */
-static bool on_text(void *context, struct bytes data)
-{
-    struct cli *cli = context;
-    return fwrite(data.data, 1, data.size_bytes, cli->io.out) == data.size_bytes &&
-           fflush(cli->io.out) == 0;
-}
-
 static int stream(struct cli *cli, struct client *client, const struct cli_arguments *arguments,
                   const char *path, struct error *error)
 {
@@ -84,7 +76,7 @@ static int stream(struct cli *cli, struct client *client, const struct cli_argum
     const struct client_request request = {
         .method = "GET",
         .path = path,
-        .on_body = on_text,
+        .on_body = output_body,
         .context = cli,
         .idle_timeout_ms = cli_flag(arguments, "follow", false) ? CLIENT_IDLE_TIMEOUT_NEVER : 0,
     };

@@ -234,13 +234,6 @@ static int await_start(struct running *running, struct error *error)
     return result;
 }
 
-static bool on_text(void *context, struct bytes data)
-{
-    struct cli *cli = context;
-    return fwrite(data.data, 1, data.size_bytes, cli->io.out) == data.size_bytes &&
-           fflush(cli->io.out) == 0;
-}
-
 static int show_output(struct running *running, struct error *error)
 {
     struct client_response response;
@@ -251,7 +244,7 @@ static int show_output(struct running *running, struct error *error)
     const struct client_request request = {
         .method = "GET",
         .path = buf_text(&path),
-        .on_body = on_text,
+        .on_body = output_body,
         .context = running->cli,
         .idle_timeout_ms = CLIENT_IDLE_TIMEOUT_NEVER,
     };
