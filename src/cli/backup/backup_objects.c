@@ -5,7 +5,6 @@
 #include "arguments.h"
 #include "base/memory.h"
 #include "client/resource.h"
-#include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "model/units/timestamp.h"
 #include "output/table.h"

@@ -2,7 +2,6 @@
 
 #include "base/assert.h"
 #include "convert.h"
-#include "model/encoding/json_field.h"
 
 /* ---- manifests */
 

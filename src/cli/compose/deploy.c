@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/json_text.h"
-#include "base/memory.h"
 #include "convert.h"
 #include "model/encoding/json_field.h"
 #include "model/units/quantity.h"

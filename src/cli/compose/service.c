@@ -1,7 +1,6 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/json_text.h"
 #include "convert.h"
 #include "model/encoding/json_field.h"

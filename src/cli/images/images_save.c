@@ -5,7 +5,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/memory.h"
 #include "cli_internal.h"
 #include "client/client.h"
 #include "client/resource.h"

@@ -3,7 +3,6 @@
 
 #include "apply.h"
 #include "client/resource.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/yaml_writer.h"
 #include "output/line_diff.h"
 

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "client/resource.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/yaml_writer.h"
 #include "output/output.h"
 

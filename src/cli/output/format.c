@@ -6,7 +6,6 @@
 #include "base/ascii.h"
 #include "base/json_text.h"
 #include "base/memory.h"
-#include "model/encoding/json_field.h"
 
 #define JSONPATH "jsonpath="
 #define COLUMNS  "custom-columns="

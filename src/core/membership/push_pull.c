@@ -1,7 +1,6 @@
 /* The full membership exchange (push_pull) over a stream (proto/gossip.md 6). It runs at a join,
  * after a partition, and when two view hashes stay different. There is no periodic exchange: pings
  * and acks carry the hash, so a lost update is noticed within about two periods. */
-#include "base/assert.h"
 #include "table.h"
 
 #include <string.h>

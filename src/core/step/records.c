@@ -1,7 +1,6 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/memory.h"
 #include "core_internal.h"
 #include "model/kind.h"
 #include "model/object/generation.h"

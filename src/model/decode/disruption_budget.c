@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "decoder.h"
-#include "model/encoding/json_field.h"
 
 bool model_budget_decode(const json_t *budget, struct model_budget *ret_budget)
 {

@@ -1,5 +1,4 @@
 #include "model/decode/service.h"
-#include "model/encoding/json_field.h"
 
 #include <string.h>
 

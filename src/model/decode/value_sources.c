@@ -5,7 +5,6 @@
 
 #include "base/buf.h"
 #include "model/pod/config_refs.h"
-#include "model/units/quantity.h"
 
 #define MODE_DEFAULT 0644
 

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/json_text.h"
-#include "base/memory.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_parser.h"
 #include "model/units/timestamp.h"

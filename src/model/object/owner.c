@@ -5,7 +5,6 @@
 
 #include "base/ascii.h"
 #include "base/hash.h"
-#include "base/memory.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "base/buf.h"
 #include "base/memory.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"

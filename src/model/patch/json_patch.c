@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/buf.h"
-#include "base/memory.h"
 #include "encoding/json/json.h"
 #include "model/patch/patch.h"
 #include "model/schema/limits.h"

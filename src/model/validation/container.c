@@ -10,7 +10,6 @@
 #include "encoding/json/json.h"
 #include "formats.h"
 #include "model/units/quantity.h"
-#include "model/validation/suggest.h"
 
 /* --- environment --- */
 

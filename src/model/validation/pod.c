@@ -2,10 +2,10 @@
 #include <string.h>
 
 #include "base/json_text.h"
+#include "base/pod_rules.h"
 #include "checker.h"
 #include "encoding/json/json.h"
 #include "formats.h"
-#include "model/decode/pod.h"
 #include "model/encoding/json_field.h"
 #include "model/schema/limits.h"
 #include "pod/pvc_templates.h"

@@ -3,7 +3,6 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "base/memory.h"
 #include "checker.h"
 #include "model/decode/pod.h"
 #include "model/pod/process.h"

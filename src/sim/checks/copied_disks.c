@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/memory.h"
 #include "shoal/identity.h"
 #include "sim_internal.h"
 

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/memory.h"
 #include "sim_internal.h"
 
 #define LOW  "deployments.apps/default/low"

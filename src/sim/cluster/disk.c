@@ -2,7 +2,6 @@
  * crashes. */
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/memory.h"
 #include "sim_internal.h"
 

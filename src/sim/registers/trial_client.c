@@ -1,10 +1,8 @@
 /* The clients of a trial. Each sends one operation at a time to the agent on its own node. */
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/hash.h"
-#include "base/memory.h"
 #include "trial_internal.h"
 
 #define KEY_PLAIN 0

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/memory.h"
 #include "sim_internal.h"
 
 #define KEY_PREFIX     "jobs.batch/default/j"

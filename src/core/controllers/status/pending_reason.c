@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/memory.h"
 #include "control_internal.h"
 #include "scheduling/scheduling.h"
 

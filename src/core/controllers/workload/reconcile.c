@@ -1,6 +1,5 @@
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/memory.h"
 #include "control_internal.h"
 #include "scheduling/scheduling.h"

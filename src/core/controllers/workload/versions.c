@@ -3,7 +3,6 @@
  * never an existing assignment (docs/adr/0009). */
 #include <string.h>
 
-#include "base/memory.h"
 #include "control_internal.h"
 
 struct version_search {

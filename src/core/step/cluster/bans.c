@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/ascii.h"
-#include "base/assert.h"
 #include "base/memory.h"
 #include "core_internal.h"
 #include "model/object/owner.h"

@@ -3,7 +3,6 @@
  * forward secrecy. */
 #include <string.h>
 
-#include "base/assert.h"
 #include "core_internal.h"
 
 /* Check intervals for members whose keys differ, and for unreachable members that may lack the

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/memory.h"
 
 /* One page, including malloc's header. */

@@ -6,7 +6,6 @@
 
 #include <string.h>
 
-#include "base/assert.h"
 #include "serials.h"
 
 /* The state of merging one version. */

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/ascii.h"
-#include "base/assert.h"
 #include "records/records.h"
 #include "store/deleted_version.h"
 #include "store/quarantine.h"

@@ -4,7 +4,6 @@
 
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/memory.h"
 
 int incoming_compare(const struct incoming *incoming, uint64_t generation, uint64_t seq)

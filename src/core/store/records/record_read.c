@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "base/assert.h"
 #include "wire/peek.h"
 
 /* A finished pod keeps its slot even if its node is lost (proto/placement.md 4). */

@@ -2,7 +2,6 @@
  * with a digest that has `more` set, and the peer continues as long as it makes progress. */
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/memory.h"
 #include "exchange.h"
 #include "hints.h"

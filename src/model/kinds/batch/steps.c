@@ -5,7 +5,6 @@
 #include "base/ascii.h"
 #include "base/json_text.h"
 #include "base/memory.h"
-#include "model/pipeline/grid.h"
 #include "model/validation/suggest.h"
 #include "pipeline/references.h"
 
