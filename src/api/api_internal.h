@@ -52,7 +52,7 @@ struct api {
     struct event_ring *events;
     struct recorder *recorder;
     struct volumes_review *volumes_review;
-    struct trace *traces;
+    LIST_HEAD(, trace) traces;
     size_t traces_count;
     uint64_t generated_names_count; /* For metadata.generateName. */
     struct credentials credentials;

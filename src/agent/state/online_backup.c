@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "agent_internal.h"
@@ -66,7 +65,7 @@ static void backup_begin(void *context, bool with_keys,
 }
 
 static int backup_read(void *context, void *handle, struct buf *out, size_t size_bytes_max,
-                       struct error *error)
+                       enum api_log_state *ret_state, struct error *error)
 {
     struct backup *backup = handle;
     char data[65536];
@@ -76,6 +75,7 @@ static int backup_read(void *context, void *handle, struct buf *out, size_t size
     if (size_bytes < 0)
         return error_set_errno(error, errno, "cannot read the backup");
     buf_append(out, data, (size_t)size_bytes);
+    *ret_state = size_bytes > 0 ? API_LOG_MORE : API_LOG_END;
     return 0;
 }
 

@@ -6,9 +6,9 @@
 
 #include "admin.h"
 #include "base/bytes.h"
-#include "base/memory.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_parser.h"
+#include "server/pending.h"
 
 /* ---- Reading */
 
@@ -23,16 +23,11 @@ static bool add_ban(void *context, const struct core_object *object)
     return true;
 }
 
-static json_t *present_bans(struct api *api)
-{
-    json_t *items = json_array();
-    core_each_object(api->host.core, CORE_BAN_PREFIX, add_ban, items);
-    return json_pack("{s:s, s:o}", "kind", "BanList", "items", items);
-}
-
 void bans_list(struct api_connection *connection)
 {
-    respond_json(connection, 200, present_bans(connection->api));
+    json_t *items = json_array();
+    core_each_object(connection->api->host.core, CORE_BAN_PREFIX, add_ban, items);
+    respond_json(connection, 200, json_pack("{s:s, s:o}", "kind", "BanList", "items", items));
 }
 
 /* ---- Finding a member or banned node by name or ID */
@@ -49,9 +44,7 @@ static bool match_member(void *context, const struct core_member *member)
 {
     struct search *search = context;
     const struct wire_member *record = member->record;
-    bool named = record->name.size_bytes == strlen(search->text) &&
-                 memcmp(record->name.data, search->text, record->name.size_bytes) == 0;
-    if (!named && member->node != search->id)
+    if (!bytes_equal_string(record->name, search->text) && member->node != search->id)
         return true;
     search->node = member->node;
     search->count++;
@@ -101,41 +94,13 @@ static bool find(struct api_connection *connection, const char *text, struct sea
 
 /* ---- Writing */
 
-struct change {
-    struct api_connection *connection; /* NULL if the client has disconnected. */
-};
-
-static void change_cancel(void *state)
-{
-    ((struct change *)state)->connection = NULL;
-}
-
-static void on_reply(void *user, enum error_code code, const char *message, struct bytes object)
-{
-    struct change *change = user;
-    (void)object;
-    if (change->connection != NULL) {
-        change->connection->pending = (struct pending){.state = NULL};
-        if (code != ERROR_NONE)
-            respond_error(change->connection, code, message);
-        else
-            respond_json(change->connection, 200, present_bans(change->connection->api));
-    }
-    mem_free(change);
-}
-
 static void submit(struct api_connection *connection, enum core_verb verb, uint64_t node,
                    struct bytes body)
 {
-    struct api *api = connection->api;
     char key[64];
-    struct change *change = MEM_NEW(struct change);
-    change->connection = connection;
     (void)snprintf(key, sizeof(key), CORE_BAN_PREFIX "%016" PRIx64, node);
     const struct core_request request = {.verb = verb, .key = key, .body = body};
-    connection->pending =
-        (struct pending){.state = change, .cancel = change_cancel, .times_out = true};
-    api->host.submit(api->host.context, &request, on_reply, change);
+    pending_submit(connection, &request, bans_list);
 }
 
 void bans_put(struct api_connection *connection)

@@ -6,6 +6,7 @@
 #include "api/host/images.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
+#include "server/pending.h"
 
 static void add_image(void *user, const struct api_image *image)
 {
@@ -123,11 +124,6 @@ struct removal {
     struct api_connection *connection; /* NULL if the client has disconnected. */
 };
 
-static void removal_cancel(void *state)
-{
-    ((struct removal *)state)->connection = NULL;
-}
-
 static void on_removed(void *user, const char *names, uint64_t freed_bytes,
                        const struct error *error)
 {
@@ -155,8 +151,7 @@ static void remove_images(struct api_connection *connection, bool unused)
         return;
     }
     struct removal *removal = MEM_NEW(struct removal);
-    removal->connection = connection;
-    connection->pending = (struct pending){.state = removal, .cancel = removal_cancel};
+    pending_wait(connection, &removal->connection, false);
     api->host.images->remove(api->host.context, unused ? NULL : name, on_removed, removal);
 }
 
@@ -185,30 +180,19 @@ static void pulling_cancel(void *state)
     mem_free(pulling);
 }
 
-static void put_line(struct api_connection *connection, json_t *json)
-{
-    char *text = json_dumps(json, JSON_COMPACT);
-    struct buf line = BUF_INIT;
-    buf_printf(&line, "%s\n", text != NULL ? text : "{}");
-    respond_chunk(connection, (struct bytes){line.data, line.size_bytes});
-    buf_fini(&line);
-    free(text);
-    json_decref(json);
-}
-
 static void on_pulling(void *user, const struct api_pull *state)
 {
     struct pulling *pulling = user;
     struct api_connection *connection = pulling->connection;
     if (!state->ended) {
-        put_line(connection, json_pack("{s:I, s:I}", "doneBytes", (json_int_t)state->done_bytes,
-                                       "totalBytes", (json_int_t)state->total_bytes));
+        respond_line(connection, json_pack("{s:I, s:I}", "doneBytes", (json_int_t)state->done_bytes,
+                                           "totalBytes", (json_int_t)state->total_bytes));
         return;
     }
     if (state->error != NULL)
-        put_line(connection, json_pack("{s:s}", "error", state->error->message));
+        respond_line(connection, json_pack("{s:s}", "error", state->error->message));
     else
-        put_line(connection, json_pack("{s:s}", "node", connection->api->host.node_name));
+        respond_line(connection, json_pack("{s:s}", "node", connection->api->host.node_name));
     connection->pending = (struct pending){.state = NULL};
     pulling_cancel(pulling);
     respond_end(connection);

@@ -7,6 +7,7 @@
 #include "api/host/keys.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
+#include "server/pending.h"
 
 /* ---- Reading */
 
@@ -95,11 +96,6 @@ struct step {
     bool renewed;
 };
 
-static void step_cancel(void *state)
-{
-    ((struct step *)state)->connection = NULL;
-}
-
 static void on_reply(void *user, enum error_code code, const char *message, struct bytes object)
 {
     struct step *step = user;
@@ -137,8 +133,8 @@ static void submit(struct api_connection *connection, const struct core_request 
 {
     struct api *api = connection->api;
     struct step *step = MEM_NEW(struct step);
-    *step = (struct step){.connection = connection, .key_id = key_id, .renewed = renewed};
-    connection->pending = (struct pending){.state = step, .cancel = step_cancel, .times_out = true};
+    *step = (struct step){.key_id = key_id, .renewed = renewed};
+    pending_wait(connection, &step->connection, true);
     api->host.submit(api->host.context, request, on_reply, step);
 }
 

@@ -7,6 +7,7 @@
 #include "api/host/node.h"
 #include "api/host/volumes.h"
 #include "base/memory.h"
+#include "server/pending.h"
 #include "volumes/stranded.h"
 
 /* Time for the node's pods to start elsewhere, which may include pulling images. */
@@ -19,11 +20,6 @@ struct leaving {
     uint32_t move_ms;
     bool force, keeps_volumes;
 };
-
-static void cancel(void *state)
-{
-    ((struct leaving *)state)->connection = NULL;
-}
 
 static void on_reply(void *user, enum error_code code, const char *message, struct bytes object)
 {
@@ -115,7 +111,7 @@ static void begin(struct api_connection *connection, uint32_t move_ms,
                                 .move_ms = move_ms,
                                 .force = request_flag(&connection->request, "force"),
                                 .keeps_volumes = request_flag(&connection->request, "keepVolumes")};
-    connection->pending = (struct pending){.state = leaving, .cancel = cancel};
+    pending_wait(connection, &leaving->connection, false);
     api->host.volumes->measure(api->host.context, measured, leaving);
 }
 

@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "model/encoding/json_parser.h"
+#include "server/pending.h"
 
 /* Secrets resealed per step, to keep each step short. */
 #define OBJECTS_MAX 32
@@ -93,8 +94,7 @@ static bool collect(void *context, const struct core_object *object)
     if (vault_is_sealed_with(object->body, stale->fingerprint))
         return true;
     if (!reseal_object(stale->api, object, &sealed) ||
-        (sealed.size_bytes == object->body.size_bytes &&
-         memcmp(sealed.data, object->body.data, sealed.size_bytes) == 0)) {
+        bytes_equal(bytes_of_buf(&sealed), object->body)) {
         buf_fini(&sealed);
         return true;
     }
@@ -102,13 +102,6 @@ static bool collect(void *context, const struct core_object *object)
     stale->items[stale->count].hlc = object->version.hlc;
     stale->items[stale->count++].sealed = sealed;
     return stale->count < OBJECTS_MAX;
-}
-
-/* Errors are ignored. A concurrent write used the new key, and the next step retries other
- * failures. */
-static void on_written(void *user, enum error_code code, const char *message, struct bytes object)
-{
-    (void)user, (void)code, (void)message, (void)object;
 }
 
 /* Reseals a batch of objects and returns its size. */
@@ -130,7 +123,8 @@ static size_t seal_some(struct api *api, const struct wire_ring_key *key)
                                              .key = stale->items[i].key,
                                              .body = {sealed->data, sealed->size_bytes},
                                              .precondition_hlc = stale->items[i].hlc};
-        api->host.submit(api->host.context, &request, on_written, NULL);
+        /* A concurrent write used the new key, and the next step retries other failures. */
+        api->host.submit(api->host.context, &request, pending_ignore_reply, NULL);
         buf_fini(sealed);
         mem_free(stale->items[i].key);
     }

@@ -2,8 +2,8 @@
 #include "shoal/set_aside.h"
 
 #include "auth/authorize.h"
-#include "base/memory.h"
 #include "kinds/kinds.h"
+#include "server/pending.h"
 #include "server/route.h"
 #include "set_aside.h"
 
@@ -30,37 +30,9 @@ void set_aside_list(struct api_connection *connection)
     respond_json(connection, 200, json_pack("{s:s, s:o}", "kind", "SetAsideList", "items", items));
 }
 
-struct operation {
-    struct api_connection *connection; /* NULL if the client has disconnected. */
-};
-
-static void cancel(void *state)
-{
-    ((struct operation *)state)->connection = NULL;
-}
-
-static void on_done(void *user, enum error_code code, const char *message, struct bytes object)
-{
-    struct api_connection *connection = ((struct operation *)user)->connection;
-    (void)object;
-    mem_free(user);
-    if (connection == NULL)
-        return;
-    connection->pending = (struct pending){.state = NULL};
-    if (code == ERROR_NONE)
-        respond_success(connection);
-    else
-        respond_error(connection, code, message);
-}
-
 static void submit(struct api_connection *connection, enum core_verb verb, const char *key)
 {
-    struct api *api = connection->api;
-    struct operation *operation = MEM_NEW(struct operation);
-    operation->connection = connection;
-    connection->pending = (struct pending){.state = operation, .cancel = cancel, .times_out = true};
-    api->host.submit(api->host.context, &(struct core_request){.verb = verb, .key = key}, on_done,
-                     operation);
+    pending_submit(connection, &(struct core_request){.verb = verb, .key = key}, respond_success);
 }
 
 void set_aside_restore(struct api_connection *connection)

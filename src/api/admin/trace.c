@@ -15,7 +15,7 @@
 #define TRACES_MAX 16
 
 struct trace {
-    struct trace *next, **link;
+    LIST_ENTRY(trace) entry;
     struct api_connection *connection;
     boot_ms_t end_boot_ms; /* BOOT_MS_NEVER to run until the client disconnects. */
     uint64_t lost_count;
@@ -25,24 +25,10 @@ static void trace_cancel(void *state)
 {
     struct trace *trace = state;
     struct api *api = trace->connection->api;
-    *trace->link = trace->next;
-    if (trace->next != NULL)
-        trace->next->link = trace->link;
+    LIST_REMOVE(trace, entry);
     api->traces_count--;
-    core_watch_protocol(api->host.core, api->traces != NULL);
+    core_watch_protocol(api->host.core, !LIST_EMPTY(&api->traces));
     mem_free(trace);
-}
-
-/* Takes ownership of `json`. */
-static void send_line(struct trace *trace, json_t *json)
-{
-    struct buf line = BUF_INIT;
-    char *text = json_dumps(json, JSON_COMPACT);
-    buf_printf(&line, "%s\n", text != NULL ? text : "{}");
-    respond_chunk(trace->connection, (struct bytes){line.data, line.size_bytes});
-    buf_fini(&line);
-    free(text);
-    json_decref(json);
 }
 
 static json_t *event_of(struct api *api, const struct api_event *event)
@@ -65,24 +51,26 @@ static json_t *event_of(struct api *api, const struct api_event *event)
 
 void api_traced(struct api *api, const struct api_event *event)
 {
-    for (struct trace *trace = api->traces; trace != NULL; trace = trace->next) {
+    struct trace *trace;
+    LIST_FOREACH (trace, &api->traces, entry) {
         const struct api_transport *transport = &trace->connection->transport;
         if (transport->queued_bytes(transport->context) >= WRITE_AHEAD_BYTES) {
             trace->lost_count++;
             continue;
         }
         if (trace->lost_count > 0)
-            send_line(trace, json_pack("{s:s, s:I}", "event", "lost", "count",
-                                       (json_int_t)trace->lost_count));
+            respond_line(trace->connection, json_pack("{s:s, s:I}", "event", "lost", "count",
+                                                      (json_int_t)trace->lost_count));
         trace->lost_count = 0;
-        send_line(trace, event_of(api, event));
+        respond_line(trace->connection, event_of(api, event));
     }
 }
 
 boot_ms_t traces_deadline(const struct api *api)
 {
     boot_ms_t deadline_boot_ms = BOOT_MS_NEVER;
-    for (const struct trace *trace = api->traces; trace != NULL; trace = trace->next)
+    const struct trace *trace;
+    LIST_FOREACH (trace, &api->traces, entry)
         if (trace->end_boot_ms < deadline_boot_ms)
             deadline_boot_ms = trace->end_boot_ms;
     return deadline_boot_ms;
@@ -92,14 +80,14 @@ void traces_tick(struct api *api)
 {
     boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
     struct trace *next = NULL;
-    for (struct trace *trace = api->traces; trace != NULL; trace = next) {
-        next = trace->next;
+    for (struct trace *trace = LIST_FIRST(&api->traces); trace != NULL; trace = next) {
+        next = LIST_NEXT(trace, entry);
         if (trace->end_boot_ms > now_boot_ms)
             continue;
         struct api_connection *connection = trace->connection;
         if (trace->lost_count > 0)
-            send_line(trace, json_pack("{s:s, s:I}", "event", "lost", "count",
-                                       (json_int_t)trace->lost_count));
+            respond_line(trace->connection, json_pack("{s:s, s:I}", "event", "lost", "count",
+                                                      (json_int_t)trace->lost_count));
         connection->pending = (struct pending){.state = NULL};
         trace_cancel(trace);
         respond_end(connection);
@@ -118,11 +106,7 @@ static void serve_local(struct api_connection *connection, uint64_t duration_ms)
     trace->connection = connection;
     trace->end_boot_ms =
         duration_ms > 0 ? api->host.now(api->host.context).boot_ms + duration_ms : BOOT_MS_NEVER;
-    trace->next = api->traces;
-    trace->link = &api->traces;
-    if (trace->next != NULL)
-        trace->next->link = &trace->next;
-    api->traces = trace;
+    LIST_INSERT_HEAD(&api->traces, trace, entry);
     api->traces_count++;
     connection->pending = (struct pending){.state = trace, .cancel = trace_cancel};
     core_watch_protocol(api->host.core, true);
@@ -139,9 +123,7 @@ static bool find_node(void *context, const struct core_member *member)
     struct search *search = context;
     char id[17];
     (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
-    bool named = member->record->name.size_bytes == strlen(search->name) &&
-                 memcmp(member->record->name.data, search->name, strlen(search->name)) == 0;
-    if (named || strcmp(id, search->name) == 0)
+    if (bytes_equal_string(member->record->name, search->name) || strcmp(id, search->name) == 0)
         search->node = member->node;
     return search->node == 0 || member->status != CORE_MEMBER_ALIVE; /* Prefer a live node. */
 }

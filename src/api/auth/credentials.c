@@ -7,11 +7,11 @@
 #include "authorize.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
-#include "base/memory.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_parser.h"
 #include "model/validation/name.h"
 #include "seal/digest.h"
+#include "server/pending.h"
 
 #define TOKEN_BYTES   32
 #define TTL_S_DEFAULT (30 * 24 * 3600)
@@ -119,47 +119,17 @@ void credentials_list(struct api_connection *connection)
 
 /* ---- Writing */
 
-struct change {
-    struct api_connection *connection; /* NULL if the client has disconnected. */
-    json_t *response;
-};
-
-static void change_cancel(void *state)
-{
-    ((struct change *)state)->connection = NULL;
-}
-
-static void on_reply(void *user, enum error_code code, const char *message, struct bytes object)
-{
-    struct change *change = user;
-    (void)object;
-    if (change->connection != NULL) {
-        change->connection->pending = (struct pending){.state = NULL};
-        if (code != ERROR_NONE)
-            respond_error(change->connection, code, message);
-        else
-            respond_json(change->connection, 200, json_incref(change->response));
-    }
-    json_decref(change->response);
-    mem_free(change);
-}
-
 /* Takes ownership of `response`. */
 static void submit(struct api_connection *connection, enum core_verb verb, const char *name,
                    const json_t *credential, json_t *response)
 {
-    struct api *api = connection->api;
     char key[ACCESS_KEY_BYTES];
-    struct change *change = MEM_NEW(struct change);
     char *text = credential != NULL ? json_dumps(credential, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
     struct core_request request = {.verb = verb, .key = key};
     if (text != NULL)
         request.body = bytes_of_string(text);
     set_key(name, key);
-    *change = (struct change){.connection = connection, .response = response};
-    connection->pending =
-        (struct pending){.state = change, .cancel = change_cancel, .times_out = true};
-    api->host.submit(api->host.context, &request, on_reply, change);
+    pending_submit_json(connection, &request, response);
     free(text);
 }
 
@@ -220,14 +190,6 @@ static bool note_expired(void *context, const struct core_object *object)
     return true;
 }
 
-static void ignore_reply(void *user, enum error_code code, const char *message, struct bytes object)
-{
-    (void)user;
-    (void)code;
-    (void)message;
-    (void)object;
-}
-
 /* Deletes a few long-expired credentials. Returns the total number of credentials. */
 static size_t sweep(struct api *api)
 {
@@ -235,7 +197,7 @@ static size_t sweep(struct api *api)
     core_each_object(api->host.core, ACCESS_PREFIX, note_expired, &expired);
     for (size_t i = 0; i < expired.count; i++) {
         const struct core_request request = {.verb = CORE_DELETE, .key = expired.keys[i]};
-        api->host.submit(api->host.context, &request, ignore_reply, NULL);
+        api->host.submit(api->host.context, &request, pending_ignore_reply, NULL);
     }
     return expired.all_count;
 }

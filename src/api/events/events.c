@@ -188,17 +188,10 @@ static void respond_events(void *state, struct api_connection *connection)
 static void send_event(struct reading *reading, struct api_connection *connection, const char *type,
                        json_t *event)
 {
-    struct buf line = BUF_INIT;
     json_t *shown =
         view_standalone(&reading->view, connection->api, json_incref(event), !reading->sent_any);
-    json_t *json = json_pack("{s:s, s:o}", "type", type, "object", shown);
-    char *text = json_dumps(json, JSON_COMPACT);
-    buf_printf(&line, "%s\n", text != NULL ? text : "{}");
-    respond_chunk(connection, (struct bytes){line.data, line.size_bytes});
+    respond_line(connection, json_pack("{s:s, s:o}", "type", type, "object", shown));
     reading->sent_any = true;
-    buf_fini(&line);
-    free(text);
-    json_decref(json);
 }
 
 /* Sends the new and modified Events. The first round skips Events up to the client's

@@ -9,16 +9,7 @@
 #include "model/decode/ingress.h"
 #include "model/encoding/json_parser.h"
 #include "model/validation/canonical.h"
-
-/* A conflict needs no handling: another node stopped the canary first, or the Ingress has
- * changed. */
-static void ignore_reply(void *user, enum error_code code, const char *message, struct bytes object)
-{
-    (void)user;
-    (void)code;
-    (void)message;
-    (void)object;
-}
+#include "server/pending.h"
 
 static void stop(struct api *api, const struct core_object *object, const char *reason)
 {
@@ -33,7 +24,9 @@ static void stop(struct api *api, const struct core_object *object, const char *
                                              .key = object->key,
                                              .body = {(const uint8_t *)body, body_bytes},
                                              .precondition_hlc = object->version.hlc};
-        api->host.submit(api->host.context, &request, ignore_reply, NULL);
+        /* A conflict needs no handling: another node stopped the canary first, or the Ingress has
+         * changed. */
+        api->host.submit(api->host.context, &request, pending_ignore_reply, NULL);
     }
     mem_free(body);
     json_decref(json);

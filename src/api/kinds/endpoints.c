@@ -15,18 +15,6 @@
 
 /* ---- Single endpoints */
 
-static json_t *address_of(const struct service_endpoint *endpoint)
-{
-    char text[ADDRESS_TEXT_BYTES_MAX];
-    const struct address address = {.ip = {[10] = 0xff,
-                                           0xff,
-                                           (uint8_t)(endpoint->ip >> 24),
-                                           (uint8_t)(endpoint->ip >> 16),
-                                           (uint8_t)(endpoint->ip >> 8),
-                                           (uint8_t)endpoint->ip}};
-    return json_string(address_format_ip(address.ip, text));
-}
-
 static json_t *reference_of(const struct service *service, const struct service_endpoint *endpoint)
 {
     char uid[MODEL_UID_TEXT_BYTES];
@@ -121,7 +109,7 @@ static json_t *subset_of(const struct service *service, size_t first)
         if (!has_same_ports(service, i, first) ||
             (endpoint->terminating && !is_ready(service, endpoint)))
             continue;
-        json_t *address = json_pack("{s:o, s:o}", "ip", address_of(endpoint), "targetRef",
+        json_t *address = json_pack("{s:o, s:o}", "ip", present_ipv4(endpoint->ip), "targetRef",
                                     reference_of(service, endpoint));
         if (endpoint->hostname[0] != '\0')
             (void)json_object_set_new(address, "hostname", json_string(endpoint->hostname));
@@ -174,7 +162,7 @@ static json_t *endpoint_in_slice(struct api *api, const struct service *service,
                                  const struct service_endpoint *endpoint)
 {
     char node[256];
-    json_t *json = json_pack("{s:[o], s:{s:b, s:b, s:b}}", "addresses", address_of(endpoint),
+    json_t *json = json_pack("{s:[o], s:{s:b, s:b, s:b}}", "addresses", present_ipv4(endpoint->ip),
                              "conditions", "ready", (int)is_ready(service, endpoint), "serving",
                              (int)endpoint->serving, "terminating", (int)endpoint->terminating);
     const char *node_name =

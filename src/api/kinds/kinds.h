@@ -17,6 +17,7 @@ json_t *progress_status(struct api *api, const struct core_object *object, enum 
 json_t *cronjob_status(struct api *api, const struct core_object *object);
 json_t *workload_status(struct api *api, const struct core_object *object);
 json_t *present_time(wall_ms_t wall_ms);
+json_t *present_ipv4(uint32_t ip);
 /* Returns a JSON string, never NULL. Invalid UTF-8, as in a termination message, becomes '?'. */
 json_t *present_text(struct bytes text);
 bool pods_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
@@ -124,6 +125,8 @@ bool priorityclasses_is_builtin(const char *name);
 /* Adds a warning if `name` is not empty and no PriorityClass has that name. */
 void priorityclasses_check(struct api_connection *connection, const char *name);
 const char *nodes_name(struct api *api, uint64_t node, char text[static 256]);
+/* Returns how many members are named `name`. `*ret_node` is the first of them, or 0. */
+size_t nodes_count_named(struct api *api, const char *name, bool only_alive, uint64_t *ret_node);
 
 /* ---- services.c: hooks for `struct api_kind` */
 void service_describe_ports_taken(const struct services *services, const char *key,

@@ -13,6 +13,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "kinds.h"
+#include "server/pending.h"
 #include "write/delete.h"
 
 #define API_VERSION   "coordination.k8s.io/v1"
@@ -118,11 +119,6 @@ static void respond_list(struct lease_op *lease_op, const struct wire_register_r
 
 /* ---- Register operations */
 
-static void cancel(void *state)
-{
-    ((struct lease_op *)state)->connection = NULL;
-}
-
 static void on_response(void *user, enum error_code code, const char *message,
                         struct bytes encoded);
 
@@ -131,8 +127,7 @@ static void submit(struct lease_op *lease_op, const struct core_register_request
     struct api *api = lease_op->connection->api;
     const struct core_request request = {
         .verb = CORE_REGISTER, .key = lease_op->key, .strong = strong};
-    lease_op->connection->pending =
-        (struct pending){.state = lease_op, .cancel = cancel, .times_out = true};
+    pending_wait(lease_op->connection, &lease_op->connection, true);
     api->host.submit(api->host.context, &request, on_response, lease_op);
 }
 
@@ -350,20 +345,6 @@ void leases_handle(struct api_connection *connection)
 
 /* ---- POST /shoal/v1/roster/reset?voters-are-lost=true */
 
-static void on_reset(void *user, enum error_code code, const char *message, struct bytes encoded)
-{
-    struct lease_op *lease_op = user;
-    (void)encoded;
-    if (lease_op->connection != NULL) {
-        lease_op->connection->pending = (struct pending){.state = NULL};
-        if (code != ERROR_NONE)
-            respond_error(lease_op->connection, code, message);
-        else
-            respond_success(lease_op->connection);
-    }
-    mem_free(lease_op);
-}
-
 void roster_reset_handle(struct api_connection *connection)
 {
     struct api *api = connection->api;
@@ -374,9 +355,6 @@ void roster_reset_handle(struct api_connection *connection)
                         "set voters-are-lost=true to confirm that the voters are permanently lost");
         return;
     }
-    struct lease_op *lease_op = MEM_NEW(struct lease_op);
-    lease_op->connection = connection;
-    connection->pending = (struct pending){.state = lease_op, .cancel = cancel, .times_out = true};
-    api->host.submit(api->host.context, &request, on_reset, lease_op);
+    pending_submit(connection, &request, respond_success);
     api_review_volumes(api);
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/json_text.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"
@@ -93,9 +94,7 @@ static json_t *conditions(const struct core_member *member, struct instant now)
                   "reason", core_member_status_name(member->status), "lastHeartbeatTime",
                   time_of(now, member->self ? 0 : member->last_heard_boot_ms), "lastTransitionTime",
                   time_of(now, member->since_boot_ms));
-    bool is_safe =
-        member->pressure.size_bytes == strlen(CORE_SAFE_MODE_PRESSURE) &&
-        memcmp(member->pressure.data, CORE_SAFE_MODE_PRESSURE, member->pressure.size_bytes) == 0;
+    bool is_safe = bytes_equal_string(member->pressure, CORE_SAFE_MODE_PRESSURE);
     json_t *disk = is_safe ? condition("SafeMode", member->pressure, "AgentInSafeMode", "", ready)
                            : condition("DiskPressure", member->pressure, "NodeHasDiskPressure",
                                        "NodeHasNoDiskPressure", ready);
@@ -192,9 +191,7 @@ static bool visit(void *context, const struct core_member *member)
     struct node_listing *listing = context;
     if (listing->name == NULL)
         return member->node <= listing->after || add_node(listing, member);
-    struct bytes name = member->record->name;
-    if (name.size_bytes != strlen(listing->name) ||
-        memcmp(name.data, listing->name, name.size_bytes) != 0)
+    if (!bytes_equal_string(member->record->name, listing->name))
         return true;
     json_decref(listing->found);
     listing->found = present(listing->api, member);
@@ -221,6 +218,30 @@ json_t *nodes_find(struct api *api, const char *namespace_name, const char *name
     (void)namespace_name;
     core_each_member(api->host.core, visit, &listing);
     return listing.found;
+}
+
+struct name_search {
+    const char *name;
+    bool only_alive;
+    uint64_t first;
+    size_t count;
+};
+
+static bool count_named(void *context, const struct core_member *member)
+{
+    struct name_search *search = context;
+    if ((!search->only_alive || member->status == CORE_MEMBER_ALIVE) &&
+        bytes_equal_string(member->record->name, search->name) && search->count++ == 0)
+        search->first = member->node;
+    return true;
+}
+
+size_t nodes_count_named(struct api *api, const char *name, bool only_alive, uint64_t *ret_node)
+{
+    struct name_search search = {.name = name, .only_alive = only_alive};
+    core_each_member(api->host.core, count_named, &search);
+    *ret_node = search.first;
+    return search.count;
 }
 
 const char *nodes_name(struct api *api, uint64_t node, char text[static 256])

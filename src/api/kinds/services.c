@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/address.h"
+#include "base/bytes.h"
 #include "base/integer.h"
 #include "base/json_text.h"
 #include "kinds.h"
@@ -18,18 +19,6 @@ static const struct services *table_of(struct api *api)
     return core_services(api->host.core);
 }
 
-static json_t *address_text(uint32_t ip)
-{
-    char text[ADDRESS_TEXT_BYTES_MAX];
-    const struct address address = {.ip = {[10] = 0xff,
-                                           0xff,
-                                           (uint8_t)(ip >> 24),
-                                           (uint8_t)(ip >> 16),
-                                           (uint8_t)(ip >> 8),
-                                           (uint8_t)ip}};
-    return json_string(address_format_ip(address.ip, text));
-}
-
 /* ---- Reading */
 
 void service_enrich(struct api *api, const struct core_object *object, json_t *json)
@@ -41,7 +30,7 @@ void service_enrich(struct api *api, const struct core_object *object, json_t *j
     if (service == NULL || memcmp(service->uid, object->uid, sizeof(service->uid)) != 0)
         return; /* This happens in a dry run. */
     if (service->cluster_ip != 0)
-        (void)json_object_set_new(spec, "clusterIP", address_text(service->cluster_ip));
+        (void)json_object_set_new(spec, "clusterIP", present_ipv4(service->cluster_ip));
     if (service->spec->type != MODEL_SERVICE_EXTERNAL_NAME) {
         (void)json_object_set_new(spec, "clusterIPs",
                                   json_pack("[O]", json_object_get(spec, "clusterIP")));
@@ -64,8 +53,7 @@ static bool has_endpoint(const struct service *service, const struct core_member
     const struct bytes name = member->record->name;
     for (size_t i = 0; i < service->endpoints_count; i++) {
         const struct service_endpoint *endpoint = &service->endpoints[i];
-        bool named = strlen(endpoint->node_name) == name.size_bytes &&
-                     memcmp(endpoint->node_name, name.data, name.size_bytes) == 0;
+        bool named = bytes_equal_string(name, endpoint->node_name);
         if (endpoint->ready && (endpoint->node == member->node || named))
             return true;
     }
@@ -240,7 +228,7 @@ static void complete_address(const struct writing *writing, bool external)
     json_t *stored = field_at(writing->stored, "clusterIP");
     json_t *shown = NULL;
     if (writing->current != NULL && writing->current->cluster_ip != 0)
-        shown = address_text(writing->current->cluster_ip);
+        shown = present_ipv4(writing->current->cluster_ip);
     bool same = given[0] == '\0' || (shown != NULL && strcmp(given, json_text(shown)) == 0);
     json_decref(shown);
     if (!same)
@@ -253,7 +241,7 @@ static void complete_address(const struct writing *writing, bool external)
     if (!external && stored != NULL)
         (void)json_object_set(writing->spec, "clusterIP", stored);
     else if (ip != 0)
-        (void)json_object_set_new(writing->spec, "clusterIP", address_text(ip));
+        (void)json_object_set_new(writing->spec, "clusterIP", present_ipv4(ip));
 }
 
 /* Removes type-specific fields that a client sent back unchanged when it changed the type. */

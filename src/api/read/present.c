@@ -21,6 +21,11 @@ json_t *present_time(wall_ms_t wall_ms)
     return json_string(text);
 }
 
+json_t *present_ipv4(uint32_t ip)
+{
+    return json_sprintf("%u.%u.%u.%u", ip >> 24, ip >> 16 & 255, ip >> 8 & 255, ip & 255);
+}
+
 json_t *present_text(struct bytes text)
 {
     if (text.size_bytes == 0)

@@ -123,6 +123,13 @@ void connection_close(struct api_connection *connection)
     connection->transport.close(connection->transport.context);
 }
 
+void connection_pause_input(struct api_connection *connection, bool *state, bool paused)
+{
+    if (*state != paused)
+        connection->transport.pause(connection->transport.context, paused);
+    *state = paused;
+}
+
 /* Fails the request and ignores all further input from the client. */
 static void reject(struct api_connection *connection, int status, const char *reason,
                    const char *message)

@@ -135,8 +135,7 @@ bool limits_admit(const struct api_connection *connection)
         if (!is_tenant(other))
             continue;
         struct bytes name = tenant_of(&other->user);
-        own_count += name.size_bytes == tenant.size_bytes &&
-                     memcmp(name.data, tenant.data, name.size_bytes) == 0;
+        own_count += bytes_equal(name, tenant);
         all_count++;
     }
     return own_count <= TENANT_REQUESTS_MAX && all_count <= TENANTS_REQUESTS_MAX;

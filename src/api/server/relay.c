@@ -42,17 +42,10 @@ static void relay_writable(void *state)
     host->peers->pause(host->context, relay->peer, false);
 }
 
-static void pause_client(struct relay *relay, bool paused)
-{
-    const struct api_transport *transport = &relay->connection->transport;
-    if (relay->paused != paused)
-        transport->pause(transport->context, paused);
-    relay->paused = paused;
-}
-
 static void relay_on_writable(void *context)
 {
-    pause_client(context, false);
+    struct relay *relay = context;
+    connection_pause_input(relay->connection, &relay->paused, false);
 }
 
 /* Forwards client input. A failed write would corrupt the stream, so it aborts the connection. May
@@ -74,7 +67,7 @@ static void relay_input(void *state, struct bytes data)
     if (host->peers->write(host->context, relay->peer, data, &error) < 0)
         connection->transport.abort(connection->transport.context);
     else if (!host->peers->is_writable(host->context, relay->peer))
-        pause_client(relay, true);
+        connection_pause_input(relay->connection, &relay->paused, true);
 }
 
 static void relay_on_data(void *context, struct bytes data)

@@ -195,6 +195,17 @@ void respond_chunk(struct api_connection *connection, struct bytes data)
     buf_fini(&chunk);
 }
 
+void respond_line(struct api_connection *connection, json_t *json)
+{
+    char *text = json_dumps(json, JSON_COMPACT);
+    struct buf line = BUF_INIT;
+    buf_printf(&line, "%s\n", text != NULL ? text : "{}");
+    respond_chunk(connection, (struct bytes){line.data, line.size_bytes});
+    buf_fini(&line);
+    free(text);
+    json_decref(json);
+}
+
 void respond_end(struct api_connection *connection)
 {
     ASSERT(connection->chunked);

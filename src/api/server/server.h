@@ -135,6 +135,8 @@ void work_tick(struct api *api);
 void connection_feed(struct api_connection *connection);
 /* Closes the connection after flushing its output. */
 void connection_close(struct api_connection *connection);
+/* Stops or resumes reading from the client, unless `*state` shows that this is already done. */
+void connection_pause_input(struct api_connection *connection, bool *state, bool paused);
 
 /* ---- limits.c */
 void limits_enter(struct api_connection *connection, enum phase phase);
@@ -177,6 +179,8 @@ void respond_not_found(struct api_connection *connection, const struct model_kin
 void respond_begin(struct api_connection *connection, int status,
                    const char *content_type); /* Starts a chunked response. */
 void respond_chunk(struct api_connection *connection, struct bytes data);
+/* Sends `json` as one line of a chunked response. Takes ownership of it. */
+void respond_line(struct api_connection *connection, json_t *json);
 void respond_end(struct api_connection *connection);
 /* Sends raw bytes of a response produced elsewhere. The connection closes after that response. */
 void respond_raw(struct api_connection *connection, struct bytes data);

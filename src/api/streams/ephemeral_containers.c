@@ -9,6 +9,7 @@
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "server/pending.h"
 #include "streams.h"
 #include "upgrade.h"
 #include "write/write.h"
@@ -17,11 +18,6 @@ struct addition {
     struct api_connection *connection; /* NULL if the client has disconnected. */
     json_t *pod;                       /* The pod to return, with the new container. */
 };
-
-static void cancel(void *state)
-{
-    ((struct addition *)state)->connection = NULL;
-}
 
 static void on_added(void *user, const struct error *error)
 {
@@ -130,7 +126,7 @@ static void add(struct api_connection *connection, const struct wire_assignment 
         addition->connection = connection;
         addition->pod = json_incref(pod);
         append_container(pod, container);
-        connection->pending = (struct pending){.state = addition, .cancel = cancel};
+        pending_wait(connection, &addition->connection, false);
         (void)snprintf(key, sizeof(key), "%s/%s", object.key.namespace_name, object.key.name);
         host->exec->add_container(
             host->context, assignment->pod_uid, key,

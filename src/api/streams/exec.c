@@ -92,17 +92,10 @@ void exec_abort(struct exec_session *session)
 
 /* ---- Input from the client */
 
-static void pause_client(struct exec_session *session, bool paused)
-{
-    const struct api_transport *transport = &session->connection->transport;
-    if (session->paused != paused)
-        transport->pause(transport->context, paused);
-    session->paused = paused;
-}
-
 static void on_input_sent(void *user)
 {
-    pause_client(user, false);
+    struct exec_session *session = user;
+    connection_pause_input(session->connection, &session->paused, false);
 }
 
 static void resize(struct exec_session *session)
@@ -126,7 +119,7 @@ void exec_receive(struct exec_session *session, enum exec_channel channel, struc
         if (last)
             host->exec->end_input(host->context, session->exec);
         if (host->exec->queued_bytes(host->context, session->exec) >= WRITE_AHEAD_BYTES)
-            pause_client(session, true);
+            connection_pause_input(session->connection, &session->paused, true);
     } else if (channel == EXEC_SIZE) {
         buf_append(&session->size, data.data, data.size_bytes);
         if (last)

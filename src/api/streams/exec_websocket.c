@@ -1,9 +1,7 @@
 /* Exec over WebSocket. The first byte of each message is its channel number. */
-#include <string.h>
-
 #include "base/memory.h"
 #include "exec.h"
-#include "websocket/websocket.h"
+#include "upgrade.h"
 
 /* In v5, closes the channel whose number follows. */
 #define CHANNEL_CLOSE 255
@@ -17,25 +15,20 @@ struct socket {
     uint8_t channel; /* Channel of the message being received. */
 };
 
-static void send_frame(struct socket *socket, enum websocket_opcode opcode, struct bytes head,
-                       struct bytes body)
-{
-    struct buf frame = BUF_INIT;
-    websocket_write(&frame, opcode, head, body, NULL);
-    connection_send(socket->session->connection, (struct bytes){frame.data, frame.size_bytes});
-    buf_fini(&frame);
-}
-
 static void socket_send(void *state, enum exec_channel channel, struct bytes data)
 {
+    const struct socket *socket = state;
     const uint8_t number = (uint8_t)channel;
-    send_frame(state, WEBSOCKET_BINARY, (struct bytes){&number, 1}, data);
+    upgrade_send_frame(socket->session->connection, WEBSOCKET_BINARY, (struct bytes){&number, 1},
+                       data);
 }
 
 static void socket_end(void *state)
 {
-    send_frame(state, WEBSOCKET_CLOSE, (struct bytes){close_normal, sizeof(close_normal)},
-               (struct bytes){.data = NULL});
+    const struct socket *socket = state;
+    upgrade_send_frame(socket->session->connection, WEBSOCKET_CLOSE,
+                       (struct bytes){close_normal, sizeof(close_normal)},
+                       (struct bytes){.data = NULL});
 }
 
 static const struct exec_framing wire = {.send = socket_send, .end = socket_end, .free = mem_free};
@@ -63,7 +56,8 @@ static void on_input(void *state, struct bytes data)
     int result = 0;
     while ((result = websocket_read(&socket->reader, &data, &part)) > 0) {
         if (part.opcode == WEBSOCKET_PING)
-            send_frame(socket, WEBSOCKET_PONG, part.data, (struct bytes){.data = NULL});
+            upgrade_send_frame(socket->session->connection, WEBSOCKET_PONG, part.data,
+                               (struct bytes){.data = NULL});
         else if (part.opcode == WEBSOCKET_TEXT || part.opcode == WEBSOCKET_BINARY)
             on_message(socket, &part);
         else if (part.opcode == WEBSOCKET_CLOSE)

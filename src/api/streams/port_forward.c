@@ -83,17 +83,10 @@ static void writable(void *state)
     pause_pods(state, false);
 }
 
-static void pause_client(struct forwarding *forwarding, bool paused)
-{
-    const struct api_transport *transport = &forwarding->connection->transport;
-    if (forwarding->paused != paused)
-        transport->pause(transport->context, paused);
-    forwarding->paused = paused;
-}
-
 static void on_sent(void *user)
 {
-    pause_client(((struct forwarded *)user)->forwarding, false);
+    struct forwarding *forwarding = ((struct forwarded *)user)->forwarding;
+    connection_pause_input(forwarding->connection, &forwarding->paused, false);
 }
 
 static void on_ended(void *user, const struct error *error)
@@ -102,7 +95,7 @@ static void on_ended(void *user, const struct error *error)
     struct spdy_link *spdy = &one->forwarding->spdy;
     const char *text = error != NULL ? error->message : "";
     one->dial = NULL;
-    pause_client(one->forwarding, false);
+    connection_pause_input(one->forwarding->connection, &one->forwarding->paused, false);
     spdy_link_send(spdy, one->error_stream, bytes_of_string(text), true);
     spdy_link_send(spdy, one->data_stream, (struct bytes){.data = NULL}, true);
     free_forwarded(one);
@@ -184,7 +177,7 @@ static void on_stream_data(struct forwarding *forwarding, const struct spdy_even
     if (event->last)
         host->dial->shutdown(host->context, one->dial);
     if (host->dial->queued_bytes(host->context, one->dial) >= WRITE_AHEAD_BYTES)
-        pause_client(forwarding, true);
+        connection_pause_input(forwarding->connection, &forwarding->paused, true);
 }
 
 static bool on_event(void *context, const struct spdy_event *event)

@@ -9,7 +9,7 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "port_forward.h"
-#include "websocket/websocket.h"
+#include "upgrade.h"
 
 #define PORTS_MAX 64
 /* Closes the client's side of the channel whose number follows. */
@@ -39,19 +39,11 @@ static const struct api_host *host_of(const struct ports *ports)
     return &ports->connection->api->host;
 }
 
-static void send_frame(const struct ports *ports, enum websocket_opcode opcode, struct bytes head,
-                       struct bytes body)
-{
-    struct buf frame = BUF_INIT;
-    websocket_write(&frame, opcode, head, body, NULL);
-    connection_send(ports->connection, (struct bytes){frame.data, frame.size_bytes});
-    buf_fini(&frame);
-}
-
 static void send_channel(const struct port *port, bool is_error, struct bytes data)
 {
     const uint8_t channel = (uint8_t)(2 * (port - port->ports->items) + (is_error ? 1 : 0));
-    send_frame(port->ports, WEBSOCKET_BINARY, (struct bytes){&channel, 1}, data);
+    upgrade_send_frame(port->ports->connection, WEBSOCKET_BINARY, (struct bytes){&channel, 1},
+                       data);
 }
 
 /* ---- Closing */
@@ -69,8 +61,9 @@ static void cancel(void *state)
 static void finish(struct ports *ports)
 {
     struct api_connection *connection = ports->connection;
-    send_frame(ports, WEBSOCKET_CLOSE, (struct bytes){close_normal, sizeof(close_normal)},
-               (struct bytes){.data = NULL});
+    upgrade_send_frame(ports->connection, WEBSOCKET_CLOSE,
+                       (struct bytes){close_normal, sizeof(close_normal)},
+                       (struct bytes){.data = NULL});
     connection->pending = (struct pending){.state = NULL};
     cancel(ports);
     respond_raw_end(connection);
@@ -100,24 +93,17 @@ static void writable(void *state)
     pause_pods(state, false);
 }
 
-static void pause_client(struct ports *ports, bool paused)
-{
-    const struct api_transport *transport = &ports->connection->transport;
-    if (ports->paused != paused)
-        transport->pause(transport->context, paused);
-    ports->paused = paused;
-}
-
 static void on_sent(void *user)
 {
-    pause_client(((struct port *)user)->ports, false);
+    struct ports *ports = ((struct port *)user)->ports;
+    connection_pause_input(ports->connection, &ports->paused, false);
 }
 
 static void on_ended(void *user, const struct error *error)
 {
     struct port *port = user;
     port->dial = NULL;
-    pause_client(port->ports, false);
+    connection_pause_input(port->ports->connection, &port->ports->paused, false);
     if (error != NULL)
         send_channel(port, true, bytes_of_string(error->message));
     if (--port->ports->open_count == 0)
@@ -145,7 +131,7 @@ static void on_message(struct ports *ports, const struct websocket_part *part)
     }
     host->dial->write(host->context, dial, data);
     if (host->dial->queued_bytes(host->context, dial) >= WRITE_AHEAD_BYTES)
-        pause_client(ports, true);
+        connection_pause_input(ports->connection, &ports->paused, true);
 }
 
 static void on_input(void *state, struct bytes data)
@@ -157,7 +143,8 @@ static void on_input(void *state, struct bytes data)
         if (part.opcode == WEBSOCKET_CLOSE)
             break;
         if (part.opcode == WEBSOCKET_PING)
-            send_frame(ports, WEBSOCKET_PONG, part.data, (struct bytes){.data = NULL});
+            upgrade_send_frame(ports->connection, WEBSOCKET_PONG, part.data,
+                               (struct bytes){.data = NULL});
         else if (part.opcode == WEBSOCKET_BINARY)
             on_message(ports, &part);
     }

@@ -6,7 +6,6 @@
 
 #include "auth/authorize.h"
 #include "streams.h"
-#include "websocket/websocket.h"
 
 enum upgrade_kind upgrade_kind(const struct request *request)
 {
@@ -55,6 +54,15 @@ void upgrade_accept(struct api_connection *connection, const char *protocol)
     }
     connection_send(connection, (struct bytes){head.data, head.size_bytes});
     buf_fini(&head);
+}
+
+void upgrade_send_frame(struct api_connection *connection, enum websocket_opcode opcode,
+                        struct bytes head, struct bytes body)
+{
+    struct buf frame = BUF_INIT;
+    websocket_write(&frame, opcode, head, body, NULL);
+    connection_send(connection, (struct bytes){frame.data, frame.size_bytes});
+    buf_fini(&frame);
 }
 
 void upgrade_route(struct api_connection *connection, const struct resource_path *path,

@@ -3,6 +3,7 @@
 #define SHOAL_API_STREAMS_UPGRADE_H
 
 #include "server/server.h"
+#include "websocket/websocket.h"
 
 enum upgrade_kind { UPGRADE_NONE, UPGRADE_WEBSOCKET, UPGRADE_SPDY };
 
@@ -12,6 +13,9 @@ const char *upgrade_choose(const struct request *request, const char *const *pro
                            size_t count);
 /* Sends the 101 response. All further input goes to `connection->pending.input`. */
 void upgrade_accept(struct api_connection *connection, const char *protocol);
+/* Sends one WebSocket frame whose payload is `head` followed by `body`. */
+void upgrade_send_frame(struct api_connection *connection, enum websocket_opcode opcode,
+                        struct bytes head, struct bytes body);
 
 /* Calls `serve` if the pod is local, and otherwise forwards the request to the pod's node. `verb`
  * is for the audit log. `consequence` completes the error message for an unscheduled pod. */

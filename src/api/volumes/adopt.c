@@ -9,7 +9,9 @@
 #include "api/host/volumes.h"
 #include "base/memory.h"
 #include "bindings.h"
+#include "kinds/kinds.h"
 #include "model/object/owner.h"
+#include "server/pending.h"
 
 struct adoption {
     struct binding_change change;      /* Must be first, because callbacks cast it. */
@@ -188,11 +190,6 @@ static void adopt_unbound(struct adoption *adoption, const struct core_object *o
         binding_read_unbound(change, on_read_unbound);
 }
 
-static void cancel(void *state)
-{
-    ((struct adoption *)state)->connection = NULL;
-}
-
 static const char *query(const struct api_connection *connection, const char *name)
 {
     const char *value = request_query(&connection->request, name);
@@ -218,7 +215,7 @@ static void adopt_local(struct api_connection *connection)
     memcpy(wanted.pvc_uid, pvc.uid, sizeof(pvc.uid));
     struct adoption *adoption = MEM_NEW(struct adoption);
     *adoption = (struct adoption){.connection = connection, .assignment = wanted};
-    connection->pending = (struct pending){.state = adoption, .cancel = cancel, .times_out = true};
+    pending_wait(connection, &adoption->connection, true);
     adoption->is_bound = binding_find(api, &pvc, &adoption->change);
     if (adoption->is_bound)
         binding_read(&adoption->change, on_read);
@@ -226,37 +223,20 @@ static void adopt_local(struct api_connection *connection)
         adopt_unbound(adoption, &pvc);
 }
 
-struct node_search {
-    const char *name;
-    uint64_t node;
-    size_t count;
-};
-
-static bool note_node(void *context, const struct core_member *member)
-{
-    struct node_search *search = context;
-    const struct bytes name = member->record->name;
-    if (member->status == CORE_MEMBER_ALIVE && name.size_bytes == strlen(search->name) &&
-        memcmp(name.data, search->name, name.size_bytes) == 0) {
-        search->node = member->node;
-        search->count++;
-    }
-    return true;
-}
-
 void volumes_adopt(struct api_connection *connection)
 {
-    struct node_search search = {.name = query(connection, "node")};
-    core_each_member(connection->api->host.core, note_node, &search);
-    if (search.count == 0)
+    const char *name = query(connection, "node");
+    uint64_t node;
+    size_t count = nodes_count_named(connection->api, name, true, &node);
+    if (count == 0)
         respond_failure(connection, 404, "NotFound", NULL, "node \"%s\" is down or does not exist",
-                        search.name);
-    else if (search.count > 1)
+                        name);
+    else if (count > 1)
         respond_error(connection, ERROR_CONFLICT, "several nodes have that name; rename one first");
-    else if (search.node == relay_self(connection->api))
+    else if (node == relay_self(connection->api))
         adopt_local(connection);
     else if (connection->from_peer)
         respond_error(connection, ERROR_UNAVAILABLE, "the membership is changing; try again");
     else
-        relay(connection, search.node, "the volume's node");
+        relay(connection, node, "the volume's node");
 }

@@ -8,6 +8,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
+#include "server/pending.h"
 
 #define ARENA_BYTES_MAX ((size_t)64 << 10)
 #define DELETED         "the PVC was deleted during the operation"
@@ -52,12 +53,6 @@ static void replace(struct binding_change *change, const char *key, uint64_t hlc
     mem_free(text);
 }
 
-/* The change may already have been freed. */
-static void ignore_reply(void *user, enum error_code code, const char *message, struct bytes object)
-{
-    (void)user, (void)code, (void)message, (void)object;
-}
-
 /* Updates the node name in the PersistentVolume's node affinity. */
 static void publish_volume(struct binding_change *change)
 {
@@ -75,7 +70,8 @@ static void publish_volume(struct binding_change *change)
     if (now != NULL && field_at(json, "spec.csi") != NULL &&
         strcmp(now, change->binding.node_name) != 0) {
         (void)json_array_set_new(values, 0, json_string(change->binding.node_name));
-        replace(change, text, object.version.hlc, json, ignore_reply);
+        /* The change may be freed before the reply arrives. */
+        replace(change, text, object.version.hlc, json, pending_ignore_reply);
     }
     json_decref(json);
 }

@@ -4,16 +4,12 @@
 #include "api/host/volumes.h"
 #include "base/memory.h"
 #include "server/gather.h"
+#include "server/pending.h"
 
 struct listing {
     struct api_connection *connection; /* NULL if the client has disconnected. */
     bool only_here;
 };
-
-static void cancel(void *state)
-{
-    ((struct listing *)state)->connection = NULL;
-}
 
 /* ---- All nodes */
 
@@ -56,8 +52,8 @@ static void begin(struct api_connection *connection, bool only_here)
 {
     const struct api_host *host = &connection->api->host;
     struct listing *listing = MEM_NEW(struct listing);
-    *listing = (struct listing){.connection = connection, .only_here = only_here};
-    connection->pending = (struct pending){.state = listing, .cancel = cancel, .times_out = true};
+    listing->only_here = only_here;
+    pending_wait(connection, &listing->connection, true);
     host->volumes->measure(host->context, on_measured, listing);
 }
 

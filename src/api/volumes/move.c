@@ -48,15 +48,6 @@ static struct core *core_of(const struct move *move)
 
 /* ---- The response */
 
-static void send_line(const struct move *move, json_t *line)
-{
-    char *text = json_dumps(line, JSON_COMPACT);
-    json_decref(line);
-    respond_chunk(move->connection, bytes_of_string(text));
-    respond_chunk(move->connection, (struct bytes){(const uint8_t *)"\n", 1});
-    free(text);
-}
-
 /* Sends the final response and frees the move. Takes ownership of `json`. */
 static void finish(struct move *move, enum error_code code, const char *message, json_t *json)
 {
@@ -64,7 +55,7 @@ static void finish(struct move *move, enum error_code code, const char *message,
     if (connection != NULL)
         connection->pending = (struct pending){.state = NULL};
     if (connection != NULL && move->streams) {
-        send_line(move, json_incref(json));
+        respond_line(connection, json_incref(json));
         respond_end(connection);
     } else if (connection != NULL && code != ERROR_NONE) {
         respond_error(connection, code, message);
@@ -170,34 +161,16 @@ static void read_binding(struct move *move, binding_done done)
     binding_read(&move->change, done);
 }
 
-struct search {
-    const char *name;
-    struct core_member member;
-    bool found;
-};
-
-static bool match(void *context, const struct core_member *member)
-{
-    struct search *search = context;
-    const struct bytes name = member->record->name;
-    search->found = member->status == CORE_MEMBER_ALIVE &&
-                    name.size_bytes == strlen(search->name) &&
-                    memcmp(name.data, search->name, name.size_bytes) == 0;
-    if (search->found)
-        search->member = *member;
-    return !search->found;
-}
-
 /* Returns the live node named in the request, or 0 after sending an error response. */
 static uint64_t find_target(struct api_connection *connection)
 {
     const char *node_name = request_query(&connection->request, "machine");
-    struct search search = {.name = node_name != NULL ? node_name : ""};
-    core_each_member(connection->api->host.core, match, &search);
-    if (search.found)
-        return search.member.node;
+    const char *name = node_name != NULL ? node_name : "";
+    uint64_t node;
+    if (nodes_count_named(connection->api, name, true, &node) > 0)
+        return node;
     respond_failure(connection, 404, "NotFound", NULL, "node \"%s\" is down or does not exist",
-                    search.name);
+                    name);
     return 0;
 }
 
@@ -355,8 +328,9 @@ static void on_progress(void *state)
     const struct api_host *host = host_of(move);
     volumes_review_renew(move->change.api->volumes_review);
     move->connection->pending.due_boot_ms = host->now(host->context).boot_ms + PROGRESS_MS;
-    send_line(move, json_pack("{s:I}", "copiedBytes",
-                              (json_int_t)host->volumes->copied_bytes(host->context, move->copy)));
+    respond_line(move->connection,
+                 json_pack("{s:I}", "copiedBytes",
+                           (json_int_t)host->volumes->copied_bytes(host->context, move->copy)));
 }
 
 static void copy(struct move *move)

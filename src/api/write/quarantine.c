@@ -6,9 +6,9 @@
 
 #include "auth/authorize.h"
 #include "base/ascii.h"
-#include "base/memory.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
+#include "server/pending.h"
 #include "server/route.h"
 
 /* ---- Objects */
@@ -159,39 +159,11 @@ void quarantines_list(struct api_connection *connection)
                  json_pack("{s:s, s:o}", "kind", "QuarantineList", "items", listing.items));
 }
 
-struct release {
-    struct api_connection *connection; /* NULL if the client has disconnected. */
-};
-
-static void release_cancel(void *state)
-{
-    ((struct release *)state)->connection = NULL;
-}
-
-static void on_released(void *user, enum error_code code, const char *message, struct bytes object)
-{
-    struct api_connection *connection = ((struct release *)user)->connection;
-    (void)object;
-    mem_free(user);
-    if (connection == NULL)
-        return;
-    connection->pending = (struct pending){.state = NULL};
-    if (code == ERROR_NONE)
-        quarantines_list(connection);
-    else
-        respond_error(connection, code, message);
-}
-
 void quarantines_release(struct api_connection *connection)
 {
-    struct api *api = connection->api;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     (void)snprintf(key, sizeof(key), CORE_QUARANTINE_PREFIX "%s", connection->request.name);
     const struct core_request request = {.verb = CORE_DELETE, .key = key};
-    struct release *release = MEM_NEW(struct release);
-    release->connection = connection;
     access_log(connection, "DELETE", key);
-    connection->pending =
-        (struct pending){.state = release, .cancel = release_cancel, .times_out = true};
-    api->host.submit(api->host.context, &request, on_released, release);
+    pending_submit(connection, &request, quarantines_list);
 }

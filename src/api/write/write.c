@@ -5,6 +5,7 @@
 #include "api/vault.h"
 #include "auth/authorize.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "events/recorder.h"
 #include "kinds/kinds.h"
@@ -15,6 +16,7 @@
 #include "model/patch/patch.h"
 #include "model/validation/canonical.h"
 #include "quarantine.h"
+#include "server/pending.h"
 #include "write.h"
 
 /* ---- Writes in progress */
@@ -31,11 +33,6 @@ struct write {
     struct buf body;                    /* The body that a dry run would have written. */
     json_t *(*present)(json_t *object); /* See `write_submit`. */
 };
-
-static void write_cancel(void *state)
-{
-    ((struct write *)state)->connection = NULL;
-}
 
 /* Returns the object as clients read it, for kinds with a `find` hook. Otherwise returns NULL. */
 static json_t *find_presented(const struct write *write)
@@ -114,8 +111,7 @@ static void respond_dry_run(struct write *write)
     struct core_object view = {.created_wall_ms = api->host.now(api->host.context).wall_ms};
     bool exists = core_raw_object(api->host.core, write->key, &view);
     struct bytes body = {write->body.data, write->body.size_bytes};
-    bool same = exists && view.body.size_bytes == body.size_bytes &&
-                memcmp(view.body.data, body.data, body.size_bytes) == 0;
+    bool same = exists && bytes_equal(view.body, body);
     view.key = write->key;
     if (write->verb != CORE_DELETE)
         view.body = body;
@@ -185,8 +181,7 @@ static void submit(struct api_connection *connection, const struct model_kind_in
         buf_append(&write->body, request->body.data, request->body.size_bytes);
     else
         access_log(connection, http1_method_str(connection->request.method), request->key);
-    connection->pending =
-        (struct pending){.state = write, .cancel = write_cancel, .times_out = true};
+    pending_wait(connection, &write->connection, true);
     api->host.submit(api->host.context, request, on_reply, write);
 }
 
