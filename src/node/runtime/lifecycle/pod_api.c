@@ -3,7 +3,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/memory.h"
 #include "os/clock.h"
 #include "runtime_internal.h"
 
