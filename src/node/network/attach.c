@@ -53,16 +53,6 @@ static void name_link(const char *pod_id, char name[static IFNAMSIZ])
     snprintf(name, IFNAMSIZ, PODNET_LINK_PREFIX "%013llx", (unsigned long long)(hash >> 12));
 }
 
-static void set_mac(struct rtnl_link *link, uint32_t ip)
-{
-    uint8_t mac[PODNET_MAC_BYTES];
-    podnet_mac_of(ip, mac);
-    struct nl_addr *address = nl_addr_build(AF_LLC, mac, sizeof(mac));
-    ASSERT(address != NULL);
-    rtnl_link_set_addr(link, address);
-    nl_addr_put(address);
-}
-
 static int create_pair(struct podnet *podnet, int netns_fd, const struct podnet_attached *pod,
                        struct error *error)
 {
@@ -70,10 +60,10 @@ static int create_pair(struct podnet *podnet, int netns_fd, const struct podnet_
     ASSERT(link != NULL);
     struct rtnl_link *peer = rtnl_link_veth_get_peer(link);
     rtnl_link_set_name(link, pod->link);
-    set_mac(link, podnet_gateway_ip(podnet));
+    podnet_set_mac(link, podnet_gateway_ip(podnet));
     rtnl_link_set_name(peer, POD_INTERFACE);
     rtnl_link_set_ns_fd(peer, netns_fd);
-    set_mac(peer, pod->ip);
+    podnet_set_mac(peer, pod->ip);
     if (podnet->mtu > 0) {
         rtnl_link_set_mtu(link, podnet->mtu);
         rtnl_link_set_mtu(peer, podnet->mtu);

@@ -80,30 +80,19 @@ void podnet_close(struct podnet *podnet)
     mem_free(podnet);
 }
 
-static int remove_gateway(struct podnet *podnet, struct error *error)
-{
-    struct rtnl_link *link = rtnl_link_alloc();
-    ASSERT(link != NULL);
-    rtnl_link_set_name(link, podnet->name);
-    int code = rtnl_link_delete(podnet->socket, link);
-    rtnl_link_put(link);
-    return code < 0 && code != -NLE_NODEV
-               ? podnet_nl_error(error, code, "cannot remove %s", podnet->name)
-               : 0;
-}
-
 int podnet_destroy(struct podnet *podnet, struct error *error)
 {
     pthread_mutex_lock(&podnet->lock);
-    int result =
-        podnet_remove_rules(podnet, error) < 0 || podnet_remove_frontends(podnet, error) < 0 ||
-                podnet_remove_policies(podnet, error) < 0 ||
-                podnet_forget_routes(podnet, true, error) < 0 ||
-                podnet_remove_tunnel(podnet, error) < 0 ||
-                podnet_remove_wireguard(podnet, error) < 0 ||
-                podnet_restore_forwarding(podnet, error) < 0 || remove_gateway(podnet, error) < 0
-            ? -1
-            : 0;
+    int result = podnet_remove_rules(podnet, error) < 0 ||
+                         podnet_remove_frontends(podnet, error) < 0 ||
+                         podnet_remove_policies(podnet, error) < 0 ||
+                         podnet_forget_routes(podnet, true, error) < 0 ||
+                         podnet_remove_tunnel(podnet, error) < 0 ||
+                         podnet_remove_wireguard(podnet, error) < 0 ||
+                         podnet_restore_forwarding(podnet, error) < 0 ||
+                         podnet_remove_link(podnet->socket, podnet->name, error) < 0
+                     ? -1
+                     : 0;
     pthread_mutex_unlock(&podnet->lock);
     return result;
 }

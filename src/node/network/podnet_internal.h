@@ -127,6 +127,10 @@ struct nl_addr *podnet_nl_addr(uint32_t ip, int prefix_bits);
 /* Derives a locally administered MAC address from the IP, so that cached entries stay valid when
  * the IP is reused. */
 void podnet_mac_of(uint32_t ip, uint8_t mac[static PODNET_MAC_BYTES]);
+struct rtnl_link;
+void podnet_set_mac(struct rtnl_link *link, uint32_t ip);
+/* Succeeds if the link does not exist. */
+int podnet_remove_link(struct nl_sock *socket, const char *name, struct error *error);
 int podnet_link_up(struct nl_sock *socket, const char *name, int *ret_index, struct error *error);
 void podnet_await_carrier(struct nl_sock *socket, const char *name);
 int podnet_add_address(struct nl_sock *socket, int index, uint32_t ip, struct error *error);

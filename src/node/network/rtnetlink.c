@@ -47,6 +47,27 @@ void podnet_mac_of(uint32_t ip, uint8_t mac[static PODNET_MAC_BYTES])
     memcpy(mac, bytes, sizeof(bytes));
 }
 
+void podnet_set_mac(struct rtnl_link *link, uint32_t ip)
+{
+    uint8_t mac[PODNET_MAC_BYTES];
+    podnet_mac_of(ip, mac);
+    struct nl_addr *address = nl_addr_build(AF_LLC, mac, sizeof(mac));
+    ASSERT(address != NULL);
+    rtnl_link_set_addr(link, address);
+    nl_addr_put(address);
+}
+
+int podnet_remove_link(struct nl_sock *socket, const char *name, struct error *error)
+{
+    struct rtnl_link *link = rtnl_link_alloc();
+    ASSERT(link != NULL);
+    rtnl_link_set_name(link, name);
+    int code = rtnl_link_delete(socket, link);
+    rtnl_link_put(link);
+    return code < 0 && code != -NLE_NODEV ? podnet_nl_error(error, code, "cannot remove %s", name)
+                                          : 0;
+}
+
 int podnet_link_up(struct nl_sock *socket, const char *name, int *ret_index, struct error *error)
 {
     struct rtnl_link *link;

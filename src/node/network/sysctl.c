@@ -39,8 +39,7 @@ static bool is_off(const char *path)
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd >= 0 && read(fd, &value, 1) < 0)
         value = '1';
-    if (fd >= 0)
-        close(fd);
+    fd_close(fd);
     return value == '0';
 }
 

@@ -15,16 +15,6 @@
 /* Outer IPv4, UDP and VXLAN headers, and the inner Ethernet header. */
 #define VXLAN_HEADERS_BYTES 50
 
-static void set_mac(struct rtnl_link *link, uint32_t ip)
-{
-    uint8_t mac[PODNET_MAC_BYTES];
-    podnet_mac_of(ip, mac);
-    struct nl_addr *address = nl_addr_build(AF_LLC, mac, sizeof(mac));
-    ASSERT(address != NULL);
-    rtnl_link_set_addr(link, address);
-    nl_addr_put(address);
-}
-
 unsigned podnet_mtu_of(struct podnet *podnet, int index)
 {
     struct rtnl_link *link;
@@ -42,7 +32,7 @@ static int create_device(struct podnet *podnet, const char *name, int index, str
     unsigned mtu = podnet_mtu_of(podnet, index);
     ASSERT(link != NULL);
     rtnl_link_set_name(link, name);
-    set_mac(link, podnet_gateway_ip(podnet));
+    podnet_set_mac(link, podnet_gateway_ip(podnet));
     if (mtu > VXLAN_HEADERS_BYTES)
         rtnl_link_set_mtu(link, mtu - VXLAN_HEADERS_BYTES);
     ASSERT(rtnl_link_vxlan_set_id(link, VXLAN_NETWORK_ID) == 0 &&
@@ -104,13 +94,7 @@ int podnet_open_tunnel(struct podnet *podnet, const struct podnet_peer *peer, in
 int podnet_remove_tunnel(struct podnet *podnet, struct error *error)
 {
     char name[IFNAMSIZ];
-    struct rtnl_link *link = rtnl_link_alloc();
-    ASSERT(link != NULL);
     podnet_name_tunnel(podnet, name);
-    rtnl_link_set_name(link, name);
-    int code = rtnl_link_delete(podnet->socket, link);
-    rtnl_link_put(link);
     podnet->tunnel_index = 0;
-    return code < 0 && code != -NLE_NODEV ? podnet_nl_error(error, code, "cannot remove %s", name)
-                                          : 0;
+    return podnet_remove_link(podnet->socket, name, error);
 }

@@ -182,15 +182,9 @@ int podnet_open_wireguard(struct podnet *podnet, struct error *error)
 int podnet_remove_wireguard(struct podnet *podnet, struct error *error)
 {
     char name[IFNAMSIZ];
-    struct rtnl_link *link = rtnl_link_alloc();
-    ASSERT(link != NULL);
     podnet_name_wireguard(podnet, name);
-    rtnl_link_set_name(link, name);
-    int code = rtnl_link_delete(podnet->socket, link);
-    rtnl_link_put(link);
     podnet->wireguard_index = 0;
-    return code < 0 && code != -NLE_NODEV ? podnet_nl_error(error, code, "cannot remove %s", name)
-                                          : 0;
+    return podnet_remove_link(podnet->socket, name, error);
 }
 
 /* Lowers the MTU so that packets fit the outgoing interface. */
