@@ -26,7 +26,7 @@
 /* ---- the local socket, and channels of the API proxy */
 
 struct local {
-    struct local *next, **link; /* In `agent->listeners->locals`. */
+    LIST_ENTRY(local) entry; /* In `agent->listeners->locals`. */
     struct agent *agent;
     uv_pipe_t pipe;
     struct api_connection *connection;
@@ -43,9 +43,7 @@ struct local_write {
 static void local_on_closed(uv_handle_t *handle)
 {
     struct local *local = handle->data;
-    *local->link = local->next;
-    if (local->next != NULL)
-        local->next->link = local->link;
+    LIST_REMOVE(local, entry);
     if (local->connection != NULL)
         api_connection_closed(local->connection);
     mem_free(local);
@@ -146,11 +144,7 @@ static struct local *local_new(struct agent *agent, bool guarded)
     local->agent = agent;
     local->guarded = guarded;
     local->pipe.data = local;
-    local->next = agent->listeners->locals;
-    local->link = &agent->listeners->locals;
-    if (local->next != NULL)
-        local->next->link = &local->next;
-    agent->listeners->locals = local;
+    LIST_INSERT_HEAD(&agent->listeners->locals, local, entry);
     return local;
 }
 
@@ -267,7 +261,7 @@ int listeners_open(struct agent *agent, struct error *error)
 /* ---- tunnels */
 
 struct remote {
-    struct remote *next, **link; /* In `agent->listeners->remotes`. */
+    LIST_ENTRY(remote) entry; /* In `agent->listeners->remotes`. */
     struct agent *agent;
     struct net_tunnel *tunnel;
     struct api_connection *connection;
@@ -306,9 +300,7 @@ static void remote_close(void *context)
 
 static void remote_free(struct remote *remote)
 {
-    *remote->link = remote->next;
-    if (remote->next != NULL)
-        remote->next->link = remote->link;
+    LIST_REMOVE(remote, entry);
     api_connection_closed(remote->connection);
     mem_free(remote);
 }
@@ -374,11 +366,7 @@ void listeners_on_tunnel(void *context, struct net_tunnel *tunnel, const struct 
         mem_free(remote);
         return; /* The transport closes a tunnel that is not accepted. */
     }
-    remote->next = agent->listeners->remotes;
-    remote->link = &agent->listeners->remotes;
-    if (remote->next != NULL)
-        remote->next->link = &remote->next;
-    agent->listeners->remotes = remote;
+    LIST_INSERT_HEAD(&agent->listeners->remotes, remote, entry);
     const struct net_tunnel_callbacks callbacks = {
         .context = remote,
         .on_data = remote_on_data,
@@ -397,11 +385,12 @@ void listeners_close(struct agent *agent)
         return;
     (void)snprintf(path, sizeof(path), "%s/shoal.sock", agent->options->run_dir);
     (void)unlink(path);
-    for (struct local *local = agent->listeners->locals; local != NULL; local = local->next)
+    struct local *local;
+    LIST_FOREACH (local, &agent->listeners->locals, entry)
         local_drop(local);
-    while (agent->listeners->remotes !=
-           NULL) { /* The transport closes its tunnels without callbacks. */
-        struct remote *remote = agent->listeners->remotes;
+    /* The transport closes its tunnels without callbacks. */
+    while (!LIST_EMPTY(&agent->listeners->remotes)) {
+        struct remote *remote = LIST_FIRST(&agent->listeners->remotes);
         net_tunnel_close(remote->tunnel);
         remote_free(remote);
     }

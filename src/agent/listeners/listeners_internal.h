@@ -2,14 +2,15 @@
 #ifndef SHOAL_AGENT_LISTENERS_INTERNAL_H
 #define SHOAL_AGENT_LISTENERS_INTERNAL_H
 
+#include <bsd/sys/queue.h>
 #include <uv.h>
 
 struct listeners {
     uv_pipe_t socket;
     struct api_port *api_port; /* Listeners for Kubernetes clients. */
     bool listening;
-    struct local *locals;   /* Connections to the local socket. */
-    struct remote *remotes; /* Tunnels that carry API requests. */
+    LIST_HEAD(, local) locals;   /* Connections to the local socket. */
+    LIST_HEAD(, remote) remotes; /* Tunnels that carry API requests. */
     uv_timer_t api_timer;
 };
 
