@@ -223,9 +223,9 @@ static void load_layout(uint8_t *data, size_t size_bytes)
     int sha_fd = files_open_dir(blobs_fd, "sha256", 0755);
     ASSERT(sha_fd >= 0);
     write_layout(dir_fd, sha_fd, data, size_bytes);
-    files_close(sha_fd);
-    files_close(blobs_fd);
-    files_close(dir_fd);
+    fd_close(sha_fd);
+    fd_close(blobs_fd);
+    fd_close(dir_fd);
     (void)snprintf(path, sizeof(path), "%s/layout", root);
     int verdict = image_store_load(store, path, &options, &result, &error);
     ASSERT(dirtree_remove(root_fd, "layout") == 0);

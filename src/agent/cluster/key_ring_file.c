@@ -18,16 +18,6 @@ static int write_whole(int fd, const uint8_t *data, size_t size_bytes)
     return fd_write_all(fd, data, size_bytes) == 0 && fsync(fd) == 0 ? 0 : errno;
 }
 
-/* Makes the rename survive a power loss. */
-static int sync_directory(const char *data_dir)
-{
-    int fd = open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int errnum = fd < 0 || fsync(fd) != 0 ? errno : 0;
-    if (fd >= 0)
-        (void)close(fd);
-    return errnum;
-}
-
 int ring_file_write(const char *data_dir, const uint8_t cluster_id[static SEAL_CLUSTER_ID_BYTES],
                     struct bytes ring, struct error *error)
 {
@@ -43,8 +33,8 @@ int ring_file_write(const char *data_dir, const uint8_t cluster_id[static SEAL_C
         errnum = errno;
     if (errnum == 0 && rename(new_path, path) != 0)
         errnum = errno;
-    if (errnum == 0)
-        errnum = sync_directory(data_dir);
+    if (errnum == 0 && directory_sync(data_dir) != 0)
+        errnum = errno;
     if (errnum == 0)
         return 0;
     (void)unlink(new_path);
@@ -66,8 +56,7 @@ int ring_file_read(const char *data_dir, uint8_t ret_cluster_id[static SEAL_CLUS
            (got = read(fd, data + size_bytes, sizeof(data) - size_bytes)) > 0)
         size_bytes += (size_t)got;
     int errnum = fd < 0 || got < 0 ? errno : 0;
-    if (fd >= 0)
-        (void)close(fd);
+    fd_close(fd);
     if (errnum != 0)
         return error_set_errno(error, errnum, "cannot read the cluster's keys from %s", path);
     if (size_bytes <= SEAL_CLUSTER_ID_BYTES || size_bytes == sizeof(data))

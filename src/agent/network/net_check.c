@@ -18,6 +18,7 @@
 #include "dns/message.h"
 #include "ingress_proxy/service_entries.h"
 #include "network/podnet.h"
+#include "os/file.h"
 #include "runtime/runtime.h"
 #include "service/service.h"
 #include "subnet.h"
@@ -227,8 +228,7 @@ static void run_pending(struct net_check *check, uint64_t began_ms)
         passed_ms = now_ms() - began_ms;
     }
     for (size_t i = 0; i < check->count; i++) {
-        if (check->probes[i].fd >= 0)
-            close(check->probes[i].fd);
+        fd_close(check->probes[i].fd);
         check->probes[i].fd = -1;
     }
     mem_free(waits);
@@ -298,8 +298,7 @@ static bool has_route_outside(void)
     (void)inet_pton(AF_INET, "192.0.2.1", &anywhere.sin_addr);
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     bool found = fd >= 0 && connect(fd, (const struct sockaddr *)&anywhere, sizeof(anywhere)) == 0;
-    if (fd >= 0)
-        close(fd);
+    fd_close(fd);
     return found;
 }
 

@@ -59,8 +59,7 @@ static void write_text(int dir_fd, const char *name, const char *text)
     int fd = openat(dir_fd, "new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     ssize_t size_bytes = (ssize_t)strlen(text);
     bool written = fd >= 0 && write(fd, text, (size_t)size_bytes) == size_bytes;
-    if (fd >= 0)
-        (void)close(fd);
+    fd_close(fd);
     if (written)
         (void)renameat(dir_fd, "new", dir_fd, name);
 }
@@ -251,8 +250,7 @@ void step_files_forget(struct agent *agent, const uint8_t pod_uid[static 16])
     if (removal->fd >= 0 && fstatat(removal->fd, removal->id, &status, 0) == 0 &&
         jobs_start(agent->jobs, run_remove, on_removed, removal))
         return;
-    if (removal->fd >= 0)
-        (void)close(removal->fd);
+    fd_close(removal->fd);
     mem_free(removal);
 }
 

@@ -78,8 +78,7 @@ static int put_file(void *context, const struct model_file *file, struct error *
     }
     if (result == 0)
         result = put_owned(dir_fd, rest, directory, file, error);
-    if (dir_fd >= 0)
-        (void)close(dir_fd);
+    fd_close(dir_fd);
     return result;
 }
 
@@ -189,8 +188,7 @@ int config_files_update(int volume_fd, const struct model_volume *volume,
     struct directory directory = {.fd = fd, .group = pod->fs_group, .users_base = users_base};
     int result =
         fd < 0 ? -1 : model_config_each_file(volume, pod, facts, put_file, &directory, error);
-    if (fd >= 0)
-        (void)close(fd);
+    fd_close(fd);
     if (result < 0)
         return -1;
     (void)unlinkat(volume_fd, DATA_LINK_NEW, 0);

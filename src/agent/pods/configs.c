@@ -120,8 +120,7 @@ static int open_configs(const struct agent *agent, struct error *error)
     int data_fd = open(agent->options->data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int fd = data_fd < 0 ? error_set_errno(error, errno, "%s", agent->options->data_dir)
                          : config_files_open_directory(data_fd, PODSPEC_CONFIGS_NAME, error);
-    if (data_fd >= 0)
-        (void)close(data_fd);
+    fd_close(data_fd);
     return fd;
 }
 
@@ -148,10 +147,8 @@ static int write_volume(const struct agent *agent, int pod_fd, const struct pods
                                      volume->secret ? podspec->users_base : 0, error);
         (void)close(fd);
     }
-    if (secret_fd >= 0)
-        (void)close(secret_fd);
-    if (secrets_fd >= 0)
-        (void)close(secrets_fd);
+    fd_close(secret_fd);
+    fd_close(secrets_fd);
     return result < 0 ? error_prefix(error, "volume %s", volume->name) : 0;
 }
 
@@ -286,10 +283,8 @@ int configs_write(struct agent *agent, struct agent_pod *pod, struct podspec **p
     int result = pod_fd < 0 || write_description(pod_fd, pod, error) < 0
                      ? -1
                      : write_files(agent, pod->uid, pod_fd, podspec, error);
-    if (pod_fd >= 0)
-        (void)close(pod_fd);
-    if (configs_fd >= 0)
-        (void)close(configs_fd);
+    fd_close(pod_fd);
+    fd_close(configs_fd);
     return result;
 }
 
@@ -309,8 +304,7 @@ void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16])
         (void)dirtree_remove(secrets_fd, id);
     const int fds[] = {fd, run_fd, secrets_fd};
     for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++)
-        if (fds[i] >= 0)
-            (void)close(fds[i]);
+        fd_close(fds[i]);
 }
 
 /* ---- changes */
@@ -382,8 +376,7 @@ static bool refresh_some(struct agent *agent)
             refresh_pod(agent, fd, pod->uid);
         core_leave(agent->core);
     }
-    if (fd >= 0)
-        (void)close(fd);
+    fd_close(fd);
     return pod != NULL;
 }
 

@@ -14,6 +14,7 @@
 #include "model/encoding/json_field.h"
 #include "model/kind.h"
 #include "model/pod/process.h"
+#include "pod_table.h"
 #include "resolv_conf.h"
 #include "secret_dir.h"
 
@@ -31,12 +32,6 @@ void podspec_format_uid(const uint8_t uid[static 16], char text[static 37])
         bool dash = i == 4 || i == 6 || i == 8 || i == 10;
         text += snprintf(text, 4, "%s%02x", dash ? "-" : "", uid[i]);
     }
-}
-
-/* Formats the runtime's pod ID, which is the UID without dashes. */
-static void format_id(const uint8_t uid[static 16], char id[static RUNTIME_POD_ID_CHARS + 1])
-{
-    hex_encode(uid, 16, id);
 }
 
 /* Images, ConfigMaps and $(NAME) expansion can make a small pod large. Each container or volume
@@ -489,7 +484,7 @@ void podspec_set_facts(struct podspec *podspec, const struct podspec_place *plac
 {
     const char *slash = strchr(place->key, '/');
     ASSERT(slash != NULL);
-    format_id(place->uid, podspec->id);
+    pod_id_format(place->uid, podspec->id);
     podspec_format_uid(place->uid, podspec->uid);
     podspec->users_base = place->users_base;
     podspec->facts = (struct model_pod_facts){

@@ -47,6 +47,14 @@ int file_write_setting(const char *path, const char *value)
     return count == (ssize_t)strlen(value) ? 0 : -1;
 }
 
+int directory_sync(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int result = fd < 0 ? -1 : fsync(fd);
+    fd_close(fd);
+    return result;
+}
+
 int fd_write_all(int fd, const void *data, size_t size_bytes)
 {
     for (size_t done_bytes = 0; done_bytes < size_bytes;) {

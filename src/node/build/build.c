@@ -246,14 +246,11 @@ static void build_fini(struct build *build)
     mem_free(build->bases);
     mem_free(build->stages);
     json_decref(build->arguments);
-    if (build->context.fd >= 0)
-        (void)close(build->context.fd);
+    fd_close(build->context.fd);
     if (build->lock_fd >= 0 && remove_leftovers(build, &ignored) == 0)
         (void)dirtree_remove(build->work_fd, "run");
-    if (build->work_fd >= 0)
-        (void)close(build->work_fd);
-    if (build->lock_fd >= 0)
-        (void)close(build->lock_fd);
+    fd_close(build->work_fd);
+    fd_close(build->lock_fd);
     mem_free(build->images_dir);
     mem_free(build->work_dir);
     arena_fini(&build->arena);

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "dirtree/stream.h"
 #include "open.h"
+#include "os/file.h"
 #include "record.h"
 
 /* Free space is checked after about this much has been written. */
@@ -271,10 +272,8 @@ int dirtree_receive(const struct dirtree_receive_options *options, uint64_t *ret
     int result = receiver->dir_fd < 0 ? fail(receiver, "open") : take_all(receiver);
     if (result == 0)
         *ret_digest = receiver->record.numbers[0];
-    if (receiver->file_fd >= 0)
-        (void)close(receiver->file_fd);
-    if (receiver->dir_fd >= 0)
-        (void)close(receiver->dir_fd);
+    fd_close(receiver->file_fd);
+    fd_close(receiver->dir_fd);
     mem_free(receiver);
     return result;
 }

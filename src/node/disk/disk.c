@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "disk_internal.h"
+#include "os/file.h"
 
 const char *disk_table_name(enum disk_table table)
 {
@@ -139,12 +140,9 @@ int migrate(MDB_env *env, const char *path, struct error *error)
 
 int sync_directory(const char *directory, struct error *error)
 {
-    int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int failed = fd < 0 || fsync(fd) != 0;
-    int result = failed ? error_set_errno(error, errno, "cannot sync %s", directory) : 0;
-    if (fd >= 0)
-        (void)close(fd);
-    return result;
+    if (directory_sync(directory) < 0)
+        return error_set_errno(error, errno, "cannot sync %s", directory);
+    return 0;
 }
 
 /* Creates the state file atomically, so that an empty file always indicates corruption. */
@@ -229,7 +227,6 @@ void disk_close(struct disk *disk)
         return;
     if (disk->env != NULL)
         mdb_env_close(disk->env);
-    if (disk->lock_fd >= 0)
-        (void)close(disk->lock_fd);
+    fd_close(disk->lock_fd);
     mem_free(disk);
 }

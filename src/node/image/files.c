@@ -3,21 +3,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/memory.h"
 #include "os/file.h"
-
-void files_close(int fd)
-{
-    int errnum = errno;
-    if (fd >= 0)
-        (void)close(fd);
-    errno = errnum;
-}
 
 int files_open_beneath(int dir_fd, const char *path, int flags, mode_t mode)
 {
@@ -65,7 +56,7 @@ int files_read(int dir_fd, const char *path, size_t size_bytes_max, struct buf *
     if (fd < 0)
         return error_set_errno(error, errno, "open %s", path);
     int result = read_open_file(fd, path, size_bytes_max, contents, error);
-    files_close(fd);
+    fd_close(fd);
     return result;
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/buf.h"
 #include "base/error.h"
+#include "os/file.h"
 
 /* openat2(2) with RESOLVE_BENEATH | NO_SYMLINKS | NO_MAGICLINKS | NO_XDEV (Linux 5.6). `path` is
  * relative, "." is the directory itself. O_CLOEXEC and O_NOFOLLOW are added. A symbolic link
@@ -25,8 +26,5 @@ int files_create(int dir_fd, const char *name, const void *data, size_t size_byt
 
 /* Opens a directory below `dir_fd`, creating it if necessary. */
 int files_open_dir(int dir_fd, const char *name, mode_t mode);
-
-/* Closes `fd` without changing errno. Ignores negative descriptors. */
-void files_close(int fd);
 
 #endif

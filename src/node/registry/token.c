@@ -2,9 +2,9 @@
  * Authentication Specification", and its OAuth2 variant for identity tokens). */
 #include <ctype.h>
 #include <jansson.h>
-#include <openssl/evp.h>
 #include <string.h>
 
+#include "base/base64.h"
 #include "base/memory.h"
 #include "challenge.h"
 #include "endpoint.h"
@@ -18,10 +18,9 @@ static char *basic_header(const struct credentials *credentials)
     size_t size_bytes = 0;
     buf_printf(&pair, "%s:%s", credentials->user,
                credentials->password != NULL ? credentials->password : "");
-    unsigned char *encoded = mem_alloc(pair.size_bytes * 4 / 3 + 8, 1);
-    (void)EVP_EncodeBlock(encoded, pair.data, (int)pair.size_bytes);
-    buf_printf(&header, "Authorization: Basic %s\r\n", (char *)encoded);
-    mem_free(encoded);
+    buf_append_text(&header, "Authorization: Basic ");
+    base64_encode((struct bytes){pair.data, pair.size_bytes}, &header);
+    buf_append_text(&header, "\r\n");
     buf_fini(&pair);
     return (char *)buf_take(&header, &size_bytes);
 }

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/base64.h"
 #include "base/memory.h"
 
 #define DAY_S UINT64_C(86400)
@@ -203,10 +204,7 @@ void tls_authority_text(const struct tls_authority *authority, struct buf *text)
 {
     struct buf pem = BUF_INIT;
     tls_authority_pem(authority, &pem);
-    unsigned char *encoded = mem_alloc(pem.size_bytes / 3 + 2, 4); /* Includes space for the NUL. */
-    int length = EVP_EncodeBlock(encoded, pem.data, (int)pem.size_bytes);
-    buf_append(text, encoded, (size_t)length);
-    mem_free(encoded);
+    base64_encode((struct bytes){pem.data, pem.size_bytes}, text);
     buf_fini(&pem);
 }
 

@@ -9,6 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "os/file.h"
+
 /* Larger than any token with surrounding whitespace. */
 #define FILE_BYTES_MAX 1024
 
@@ -96,16 +98,6 @@ static int write_text(int fd, const char *text, size_t size_bytes)
     return fsync(fd) == 0 ? 0 : errno;
 }
 
-/* Makes a rename to `path` survive a power loss. Returns an errno value, and modifies `path`. */
-static int sync_parent(char *path)
-{
-    int fd = open(dirname(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int errnum = fd < 0 || fsync(fd) != 0 ? errno : 0;
-    if (fd >= 0)
-        (void)close(fd);
-    return errnum;
-}
-
 /* Returns true if the file is already up to date. Skipping the write avoids failing on a full
  * disk. */
 static bool is_written(const char *path, const char *wanted)
@@ -149,8 +141,8 @@ int net_key_file_write(const char *path, const struct seal_cluster *cluster, str
         errnum = errno;
     if (errnum != 0)
         (void)unlink(temporary);
-    else
-        errnum = sync_parent(temporary);
+    else if (directory_sync(dirname(temporary)) != 0)
+        errnum = errno;
     if (errnum == 0)
         return 0;
     return error_set_errno(error, errnum, "cannot write the key file %s", path);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "os/file.h"
 #include "volume_internal.h"
 
 /* The proof in a trash entry is a symbolic link to "AGE_SECONDS-KIND". A short link needs no free
@@ -97,10 +98,8 @@ int volume_delete(const char *data_dir, struct volume_proof *proof, uint64_t now
         result = error_set_errno(error, errno, "cannot delete volume %s", proof->name);
     if (result == 0 && proof->pvc_is_gone)
         forget_created(data_dir, proof->name);
-    if (trash_fd >= 0)
-        (void)close(trash_fd);
-    if (fd >= 0)
-        (void)close(fd);
+    fd_close(trash_fd);
+    fd_close(fd);
     mem_free(proof);
     return result;
 }

@@ -436,7 +436,7 @@ static int remove_run_dir(void)
 {
     int fd = open("/tmp", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int result = dirtree_remove(fd, strrchr(run_dir, '/') + 1);
-    files_close(fd);
+    fd_close(fd);
     return result;
 }
 

@@ -32,15 +32,6 @@ void config_fini(struct image_config *config)
     *config = (struct image_config){.user = NULL};
 }
 
-static int copy_text(const json_t *object, const char *key, char **ret_text, struct error *error)
-{
-    const char *text = NULL;
-    if (json_get_text(object, key, &text, error) < 0)
-        return -1;
-    *ret_text = mem_strdup(text);
-    return 0;
-}
-
 /* Parses "8080" or "8080/tcp". Returns false for anything else, including ranges, which Docker does
  * not write into images. */
 static bool parse_port(const char *text, struct image_port *ret_port)
@@ -138,9 +129,9 @@ static int parse_settings(const json_t *root, struct image_config *config, struc
         json_get_strings(settings, "Entrypoint", &config->entrypoint, error) < 0 ||
         json_get_strings(settings, "Cmd", &config->command, error) < 0 ||
         json_get_strings(settings, "Env", &config->env, error) < 0 ||
-        copy_text(settings, "WorkingDir", &config->working_dir, error) < 0 ||
-        copy_text(settings, "User", &config->user, error) < 0 ||
-        copy_text(settings, "StopSignal", &config->stop_signal, error) < 0 ||
+        json_copy_text(settings, "WorkingDir", &config->working_dir, error) < 0 ||
+        json_copy_text(settings, "User", &config->user, error) < 0 ||
+        json_copy_text(settings, "StopSignal", &config->stop_signal, error) < 0 ||
         parse_ports(settings, config, error) < 0 || parse_volumes(settings, config, error) < 0)
         return -1;
     return parse_labels(settings, config, error);
@@ -179,11 +170,11 @@ int config_parse(const char *text, size_t size_bytes, struct image_config *ret_c
         return error_prefix(error, "image configuration");
     if (json_object_parse(text, size_bytes, "the image configuration", &root, error) < 0)
         return -1;
-    int result = copy_text(root, "architecture", &config.architecture, error);
+    int result = json_copy_text(root, "architecture", &config.architecture, error);
     if (result == 0)
-        result = copy_text(root, "os", &config.os, error);
+        result = json_copy_text(root, "os", &config.os, error);
     if (result == 0)
-        result = copy_text(root, "created", &config.created, error);
+        result = json_copy_text(root, "created", &config.created, error);
     if (result == 0)
         result = parse_settings(root, &config, error);
     if (result == 0)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/json_text.h"
+#include "base/memory.h"
 #include "string_list.h"
 
 int json_check_values(const char *text, size_t size_bytes, struct error *error)
@@ -56,6 +57,15 @@ int json_get_text(const json_t *object, const char *key, const char **ret_text, 
     if (value != NULL && !json_is_string(value))
         return wrong_type(key, "a string", error);
     *ret_text = json_text(value);
+    return 0;
+}
+
+int json_copy_text(const json_t *object, const char *key, char **ret_text, struct error *error)
+{
+    const char *text = NULL;
+    if (json_get_text(object, key, &text, error) < 0)
+        return -1;
+    *ret_text = mem_strdup(text);
     return 0;
 }
 

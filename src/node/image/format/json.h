@@ -31,6 +31,8 @@ int json_get_object(const json_t *object, const char *key, json_t **ret_object,
                     struct error *error);
 int json_get_list(const json_t *object, const char *key, const json_t **ret_list,
                   struct error *error);
+/* Like json_get_text(), but the caller frees the result. */
+int json_copy_text(const json_t *object, const char *key, char **ret_text, struct error *error);
 /* Appends a list of strings to `strings`, which the caller frees even on failure. */
 int json_get_strings(const json_t *object, const char *key, struct image_strings *strings,
                      struct error *error);

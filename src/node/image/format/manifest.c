@@ -65,24 +65,15 @@ void manifest_fini(struct manifest *manifest)
     descriptors_fini(&manifest->layers);
 }
 
-static int copy_text(const json_t *object, const char *key, char **ret_text, struct error *error)
-{
-    const char *text = NULL;
-    if (json_get_text(object, key, &text, error) < 0)
-        return -1;
-    *ret_text = mem_strdup(text);
-    return 0;
-}
-
 static int parse_annotations(const json_t *object, struct descriptor *descriptor,
                              struct error *error)
 {
     json_t *annotations = NULL;
     const char *kind = NULL;
     if (json_get_object(object, "annotations", &annotations, error) < 0 ||
-        copy_text(annotations, "io.containerd.image.name", &descriptor->name, error) < 0 ||
-        copy_text(annotations, "org.opencontainers.image.ref.name", &descriptor->ref_name, error) <
-            0 ||
+        json_copy_text(annotations, "io.containerd.image.name", &descriptor->name, error) < 0 ||
+        json_copy_text(annotations, "org.opencontainers.image.ref.name", &descriptor->ref_name,
+                       error) < 0 ||
         json_get_text(annotations, "vnd.docker.reference.type", &kind, error) < 0)
         return -1;
     descriptor->is_attestation = strcmp(kind, "attestation-manifest") == 0;
@@ -95,14 +86,14 @@ static int parse_descriptor(const json_t *object, struct descriptor *descriptor,
     json_t *platform = NULL;
     if (!json_is_object(object))
         return error_set(error, ERROR_CORRUPT, "a descriptor is not an object");
-    if (copy_text(object, "mediaType", &descriptor->media_type, error) < 0 ||
+    if (json_copy_text(object, "mediaType", &descriptor->media_type, error) < 0 ||
         json_get_digest(object, "digest", descriptor->digest, error) < 0 ||
         json_get_count(object, "size", &descriptor->size_bytes, error) < 0 ||
         json_get_object(object, "platform", &platform, error) < 0)
         return -1;
-    if (copy_text(platform, "architecture", &descriptor->architecture, error) < 0 ||
-        copy_text(platform, "os", &descriptor->os, error) < 0 ||
-        copy_text(platform, "variant", &descriptor->variant, error) < 0)
+    if (json_copy_text(platform, "architecture", &descriptor->architecture, error) < 0 ||
+        json_copy_text(platform, "os", &descriptor->os, error) < 0 ||
+        json_copy_text(platform, "variant", &descriptor->variant, error) < 0)
         return -1;
     return parse_annotations(object, descriptor, error);
 }
@@ -213,7 +204,7 @@ static int parse_docker_image(const json_t *object, struct docker_image *image, 
 {
     if (!json_is_object(object))
         return error_set(error, ERROR_CORRUPT, "an entry is not an object");
-    if (copy_text(object, "Config", &image->config, error) < 0 ||
+    if (json_copy_text(object, "Config", &image->config, error) < 0 ||
         json_get_strings(object, "RepoTags", &image->tags, error) < 0)
         return -1;
     return json_get_strings(object, "Layers", &image->layers, error);

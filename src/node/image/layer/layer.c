@@ -59,7 +59,7 @@ static int set_directory_times(struct unpack *unpack, struct error *error)
             return error_set_errno(error, errno, "cannot open a directory");
         struct timespec times[2] = {directory->modified, directory->modified};
         int result = futimens(fd, times);
-        files_close(fd);
+        fd_close(fd);
         if (result < 0)
             return error_set_errno(error, errno, "cannot set the time of a directory");
     }

@@ -128,7 +128,7 @@ static int apply_directory(struct unpack *unpack, int dir_fd, const struct layer
     if (result < 0)
         return -1;
     result = layer_meta_set_fd(unpack, fd, entry, error);
-    files_close(fd);
+    fd_close(fd);
     if (result < 0)
         return -1;
     char *real = join(unpack->parent_real, path->base);
@@ -168,7 +168,7 @@ static int open_link_target(struct unpack *unpack, const struct layer_path *targ
         return error_prefix(error, "its target \"%s\"", text_quote(target->text, quoted));
     if (fstatat(fd, target->base, ret_status, AT_SYMLINK_NOFOLLOW) < 0) {
         (void)error_set_errno(error, errno, "its target \"%s\"", text_quote(target->text, quoted));
-        files_close(fd);
+        fd_close(fd);
         return -1;
     }
     *ret_dir_fd = fd;
@@ -196,7 +196,7 @@ static int apply_hardlink(struct unpack *unpack, int dir_fd, const struct layer_
         result = remove_earlier(dir_fd, path->base, error);
     if (result == 0 && linkat(target_fd, target.base, dir_fd, path->base, 0) < 0)
         result = error_set_errno(error, errno, "link");
-    files_close(target_fd);
+    fd_close(target_fd);
     return result;
 }
 
@@ -229,7 +229,7 @@ static int apply_whiteout(int dir_fd, const char *name, struct error *error)
     if (fd < 0)
         return error_set_errno(error, errno, "cannot open a directory");
     int result = layer_set_opaque(fd, error);
-    files_close(fd);
+    fd_close(fd);
     return result;
 }
 

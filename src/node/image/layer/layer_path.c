@@ -73,7 +73,7 @@ int layer_set_opaque(int dir_fd, struct error *error)
 
 void layer_parent_forget(struct unpack *unpack)
 {
-    files_close(unpack->parent_fd);
+    fd_close(unpack->parent_fd);
     unpack->parent_fd = -1;
 }
 
@@ -106,7 +106,7 @@ static int open_new(int dir_fd, const char *name, bool opaque, int *ret_fd, stru
     if (result == 0 && opaque)
         result = layer_set_opaque(fd, error);
     if (result < 0) {
-        files_close(fd);
+        fd_close(fd);
         return -1;
     }
     *ret_fd = fd;

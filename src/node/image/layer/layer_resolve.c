@@ -29,7 +29,7 @@ static int begin(struct resolver *resolver, struct error *error)
 {
     if (resolver->restarts_count++ > RESTARTS_MAX)
         return error_set(error, ERROR_INVALID, "its path has too many symbolic links");
-    files_close(resolver->fd);
+    fd_close(resolver->fd);
     resolver->done[0] = '\0';
     resolver->lower_visible = true;
     resolver->fd = files_open_beneath(resolver->unpack->root_fd, ".", O_RDONLY | O_DIRECTORY, 0);
@@ -55,7 +55,7 @@ static int follow(struct resolver *resolver, int layer_fd, const char *path, str
     char target[PATH_MAX];
     int fd = files_open_beneath(layer_fd, path, O_PATH, 0);
     ssize_t size = fd < 0 ? -1 : readlinkat(fd, "", target, sizeof(target) - 1);
-    files_close(fd);
+    fd_close(fd);
     if (size < 0)
         return error_set_errno(error, errno, "readlink");
     target[size] = '\0';
@@ -82,15 +82,15 @@ static int create_directory(struct resolver *resolver, const char *name, const c
         return -1;
     if (found == ROOTFS_DIRECTORY && (fchown(next_fd, status.st_uid, status.st_gid) < 0 ||
                                       fchmod(next_fd, status.st_mode & 07777) < 0)) {
-        files_close(next_fd);
+        fd_close(next_fd);
         return error_set_errno(error, errno, "cannot set the mode and owner of its directory");
     }
     buf_append(&unpack->implied_context->implied, path, strlen(path) + 1);
     if (unpack->implied_context->implied.overflowed) {
-        files_close(next_fd);
+        fd_close(next_fd);
         return error_set(error, ERROR_LIMIT, "the layer has too many directories");
     }
-    files_close(resolver->fd);
+    fd_close(resolver->fd);
     resolver->fd = next_fd;
     return 0;
 }
@@ -117,7 +117,7 @@ static int enter(struct resolver *resolver, const char *name, struct error *erro
         int next_fd = -1;
         if (layer_directory_open(resolver->fd, name, false, &next_fd, error) < 0)
             return -1;
-        files_close(resolver->fd);
+        fd_close(resolver->fd);
         resolver->fd = next_fd;
         resolver->lower_visible = resolver->lower_visible && !rootfs_is_opaque(next_fd);
     }
@@ -155,7 +155,7 @@ int layer_resolve_directory(struct unpack *unpack, const char *directory,
     struct resolver resolver = {.unpack = unpack, .fd = -1};
     memcpy(resolver.rest, directory, strlen(directory) + 1);
     if (resolve(&resolver, error) < 0) {
-        files_close(resolver.fd);
+        fd_close(resolver.fd);
         return -1;
     }
     memcpy(ret_real, resolver.done, strlen(resolver.done) + 1);

@@ -39,18 +39,18 @@ static enum found lookup(int layer_fd, const char *path, mode_t *ret_mode, bool 
     enum found found = FOUND_OTHER;
     int fd = files_open_beneath(layer_fd, path, O_PATH, 0);
     if (fd < 0 || fstat(fd, &status) < 0) {
-        files_close(fd);
+        fd_close(fd);
         return FOUND_NOTHING;
     }
     *ret_mode = status.st_mode;
     if (S_ISCHR(status.st_mode) && status.st_rdev == makedev(0, 0))
         *ret_mode = 0;
-    files_close(fd);
+    fd_close(fd);
     if (S_ISDIR(status.st_mode)) {
         found = FOUND_DIRECTORY;
         fd = files_open_beneath(layer_fd, path, O_RDONLY | O_DIRECTORY, 0);
         *ret_opaque = fd >= 0 && rootfs_is_opaque(fd);
-        files_close(fd);
+        fd_close(fd);
     }
     return found;
 }
@@ -111,7 +111,7 @@ enum rootfs_found rootfs_lookup(const int *layer_fds, size_t layers_count, const
         return ROOTFS_NOTHING;
     int fd = files_open_beneath(*ret_layer_fd, path, O_PATH, 0);
     int result = fd < 0 ? -1 : fstat(fd, ret_status);
-    files_close(fd);
+    fd_close(fd);
     if (result < 0)
         return ROOTFS_NOTHING;
     if (found == FOUND_DIRECTORY)
@@ -127,7 +127,7 @@ static int follow(int layer_fd, const char *path, const char *parent, char *rest
     char joined[PATH_MAX];
     int fd = files_open_beneath(layer_fd, path, O_PATH, 0);
     ssize_t size = fd < 0 ? -1 : readlinkat(fd, "", target, sizeof(target) - 1);
-    files_close(fd);
+    fd_close(fd);
     if (size < 0)
         return error_set_errno(error, errno, "readlink");
     target[size] = '\0';
@@ -268,7 +268,7 @@ int rootfs_read(const struct image *image, const char *path, size_t size_bytes_m
     if (result == 0)
         result = read_merged(image, layer_fds, path, size_bytes_max, contents, error);
     for (size_t i = 0; i < opened; i++)
-        files_close(layer_fds[i]);
+        fd_close(layer_fds[i]);
     mem_free(layer_fds);
     return result < 0 ? error_prefix(error, "%s in the image", path) : 0;
 }

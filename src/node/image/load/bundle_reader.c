@@ -88,7 +88,7 @@ static int copy_end(struct bundle *bundle, struct copy *copy, const char *name, 
 
 static void copy_fini(struct copy *copy)
 {
-    files_close(copy->fd);
+    fd_close(copy->fd);
     digest_free(copy->digest);
 }
 
@@ -239,7 +239,7 @@ static int add_path(struct bundle *bundle, int dir_fd, const char *leaf, const c
         return error_set_errno(error, errno, "open %s", name);
     int result = S_ISDIR(status.st_mode) ? add_directory(bundle, fd, name, depth + 1, error)
                                          : copy_file(bundle, fd, name, error);
-    files_close(fd);
+    fd_close(fd);
     return result;
 }
 
@@ -252,7 +252,7 @@ static int add_directory(struct bundle *bundle, int dir_fd, const char *prefix, 
     int copy = files_open_beneath(dir_fd, ".", O_RDONLY | O_DIRECTORY, 0);
     DIR *dir = copy < 0 ? NULL : fdopendir(copy);
     if (dir == NULL) {
-        files_close(copy);
+        fd_close(copy);
         return error_set_errno(error, errno, "cannot open a directory");
     }
     int result = 0;

@@ -58,7 +58,7 @@ static int open_blob(const struct commit *commit, const struct plan_layer *layer
     int fd = files_open_beneath(commit->store->blobs_fd, digest_hex(layer->digest), O_RDONLY, 0);
     if (fd >= 0 && fstat(fd, &status) == 0 && (uint64_t)status.st_size == layer->size_bytes)
         return fd;
-    files_close(fd);
+    fd_close(fd);
     return error_set(error, ERROR_CORRUPT,
                      "the archive is truncated or incomplete: the layer is missing, and this node "
                      "does not have it");
@@ -76,7 +76,7 @@ static int unpack_layer(struct commit *commit, const struct plan_layer *layer,
         .fd = fd, .digest = layer->digest, .diff_id = layer->diff_id};
     int result = unpacked_create(commit->dir_fd, name, &source, &commit->options->limits,
                                  &commit->bytes_left, ret_info, commit->warnings, error);
-    files_close(fd);
+    fd_close(fd);
     return result;
 }
 
@@ -108,7 +108,7 @@ static int verify_layer(const struct commit *commit, const struct plan_layer *la
         return -1;
     bool is_known = layer->file == NULL && is_known_pair(commit, layer);
     int result = is_known ? 0 : layer_diff_id(fd, &commit->options->limits, diff_id, error);
-    files_close(fd);
+    fd_close(fd);
     return result < 0 || is_known ? result : unpacked_check_diff_id(layer->diff_id, diff_id, error);
 }
 

@@ -73,7 +73,7 @@ static int load_source(struct image_store *store, const struct source *source,
         return error_set_errno(error, errno, "cannot create a directory in %s/tmp",
                                store->root_path);
     int verdict = load_into(store, source, dir_fd, &options, &result, error);
-    files_close(dir_fd);
+    fd_close(dir_fd);
     /* Any leftovers are removed when the store is next opened. */
     (void)dirtree_remove(store->tmp_fd, name);
     if (verdict < 0) {
@@ -99,12 +99,12 @@ int image_store_load(struct image_store *store, const char *path,
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
     if (fd < 0 || fstat(fd, &status) < 0) {
         (void)error_set_errno(error, errno, "open %s", path);
-        files_close(fd);
+        fd_close(fd);
         return -1;
     }
     const struct source source = {.fd = fd, .is_directory = S_ISDIR(status.st_mode)};
     int result = load_source(store, &source, options, ret_result, error);
-    files_close(fd);
+    fd_close(fd);
     return result < 0 ? error_prefix(error, "%s", path) : 0;
 }
 
@@ -168,7 +168,7 @@ void image_load_abort(struct image_load *load)
 {
     if (load == NULL)
         return;
-    files_close(load->fd);
+    fd_close(load->fd);
     mem_free(load->architecture);
     mem_free(load->name);
     mem_free(load);

@@ -59,7 +59,7 @@ static int layer_media_type(const struct planner *planner, const struct bundle_f
     else
         (void)error_prefix(error, "layer %s", file->digest);
     stream_free(stream);
-    files_close(fd);
+    fd_close(fd);
     return result;
 }
 

@@ -29,8 +29,8 @@ void image_archive_close(struct image_archive *archive)
     if (archive->writer == NULL) /* Never opened. */
         return;
     tar_writer_free(archive->writer);
-    files_close(archive->fd);
-    files_close(archive->layer_fd);
+    fd_close(archive->fd);
+    fd_close(archive->layer_fd);
     json_decref(archive->manifests);
 }
 

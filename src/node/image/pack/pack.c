@@ -163,7 +163,7 @@ static int add_file(struct packer *packer, int dir_fd, const char *name, const s
         result = tar_writer_begin(packer->writer, &entry, error);
     if (result == 0)
         result = tar_writer_copy(packer->writer, fd, error);
-    files_close(fd);
+    fd_close(fd);
     return result;
 }
 
@@ -191,7 +191,7 @@ static int list_names(struct packer *packer, int fd, struct image_strings *names
     const struct dirent *entry = NULL;
     int result = 0;
     if (dir == NULL) {
-        files_close(copy);
+        fd_close(copy);
         return error_set_errno(error, errno, "open");
     }
     while (result == 0 && (errno = 0, entry = readdir(dir)) != NULL) {
@@ -240,7 +240,7 @@ static int enter_directory(struct packer *packer, int dir_fd, const char *name, 
 static void leave_directory(struct packer *packer)
 {
     struct level *level = &packer->levels[--packer->depth];
-    files_close(level->fd);
+    fd_close(level->fd);
     image_strings_fini(&level->names);
 }
 

@@ -397,7 +397,7 @@ enum image_blob_state image_store_blob(struct image_store *store, const char *di
     if (ret_fd != NULL)
         *ret_fd = fd;
     else
-        files_close(fd);
+        fd_close(fd);
     return fd < 0 ? IMAGE_BLOB_NONE : state;
 }
 

@@ -131,7 +131,7 @@ static int open_part(struct fetch *fetch, struct error *error)
     if (fd < 0 || fstat(fd, &status) < 0 ||
         ((uint64_t)status.st_size > fetch->blob->size_bytes && ftruncate(fd, 0) < 0)) {
         (void)error_set_errno(error, errno, "cannot create a file in tmp/");
-        files_close(fd);
+        fd_close(fd);
         return -1;
     }
     fetch->part_fd = fd;
@@ -220,7 +220,7 @@ static int unpack_blob(struct fetch *fetch, struct error *error)
     if (fd < 0)
         return error_set_errno(error, errno, "cannot open the blob");
     int result = unpack(fetch, fd, error);
-    files_close(fd);
+    fd_close(fd);
     return result;
 }
 
@@ -243,9 +243,9 @@ static int get(struct pull *pull, const struct descriptor *blob, struct pull_lay
     int result = has_blob ? unpack_blob(&fetch, error) : download(&fetch, error);
     if (result == 0)
         result = publish(&fetch, !has_blob, error);
-    files_close(fetch.to_fd);
-    files_close(fetch.from_fd);
-    files_close(fetch.part_fd);
+    fd_close(fetch.to_fd);
+    fd_close(fetch.from_fd);
+    fd_close(fetch.part_fd);
     if (result < 0 && !is_worth_keeping(error))
         (void)unlinkat(store->tmp_fd, fetch.part_name, 0);
     if (result < 0)

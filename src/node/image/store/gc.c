@@ -110,7 +110,7 @@ static int sweep(struct image_store *store, bool layers, uint64_t *freed_bytes, 
     int copy = files_open_beneath(dir_fd, ".", O_RDONLY | O_DIRECTORY, 0);
     DIR *dir = copy < 0 ? NULL : fdopendir(copy);
     if (dir == NULL) {
-        files_close(copy);
+        fd_close(copy);
         return error_set_errno(error, errno, "open %s", store->root_path);
     }
     mark(&store->index, layers, &marked);
@@ -137,7 +137,7 @@ static int sweep_parts(struct image_store *store, struct error *error)
     int copy = files_open_beneath(store->tmp_fd, ".", O_RDONLY | O_DIRECTORY, 0);
     DIR *dir = copy < 0 ? NULL : fdopendir(copy);
     if (dir == NULL) {
-        files_close(copy);
+        fd_close(copy);
         return error_set_errno(error, errno, "open %s/tmp", store->root_path);
     }
     const struct dirent *entry = NULL;

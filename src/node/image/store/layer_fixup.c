@@ -63,7 +63,7 @@ static int unpack_again(struct fixup *fixup, size_t index, const char *name, str
     int result = unpacked_create(store->tmp_fd, tmp_name, &source, fixup->limits, &bytes_left,
                                  &info, &warnings, error);
     image_strings_fini(&warnings);
-    files_close(source.fd);
+    fd_close(source.fd);
     if (result == 0 && syncfs(store->tmp_fd) < 0)
         result = error_set_errno(error, errno, "cannot sync the image store");
     if (result == 0)
@@ -111,7 +111,7 @@ int store_fix_up_layers(struct image_store *store, struct index_image *entry,
         result = fix_up_layer(&fixup, opened_count, error);
     }
     for (size_t i = 0; i < opened_count; i++)
-        files_close(fixup.root_fds[i]);
+        fd_close(fixup.root_fds[i]);
     mem_free(fixup.root_fds);
     mem_free(fixup.below_fds);
     buf_fini(&fixup.chain);

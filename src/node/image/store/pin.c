@@ -107,7 +107,7 @@ int store_read_pins(struct image_store *store, struct error *error)
     int copy = files_open_beneath(store->pins_fd, ".", O_RDONLY | O_DIRECTORY, 0);
     DIR *dir = copy < 0 ? NULL : fdopendir(copy);
     if (dir == NULL) {
-        files_close(copy);
+        fd_close(copy);
         return error_set_errno(error, errno, "open %s/pins", store->root_path);
     }
     int result = 0;

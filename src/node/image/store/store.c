@@ -110,7 +110,7 @@ static int open_dirs(struct image_store *store, struct error *error)
     int algorithm_fd = files_open_dir(store->blobs_fd, "sha256", 0700);
     if (algorithm_fd < 0)
         return error_set_errno(error, errno, "open %s/blobs/sha256", store->root_path);
-    files_close(store->blobs_fd);
+    fd_close(store->blobs_fd);
     store->blobs_fd = algorithm_fd;
     int empty_fd = files_open_dir(store->layers_fd, LAYER_EMPTY, 0755);
     int result = empty_fd < 0 ? -1 : mkdirat(empty_fd, "fs", 0755);
@@ -119,7 +119,7 @@ static int open_dirs(struct image_store *store, struct error *error)
     if (result < 0)
         (void)error_set_errno(error, errno, "cannot create %s/layers/%s", store->root_path,
                               LAYER_EMPTY);
-    files_close(empty_fd);
+    fd_close(empty_fd);
     return result;
 }
 
@@ -172,7 +172,7 @@ static int open_all(struct image_store *store, const char *root_dir, struct erro
         return error_set_errno(error, errno, "open %s/tmp", store->root_path);
     if (read_index(store, error) < 0)
         return -1;
-    files_close(store->tmp_fd);
+    fd_close(store->tmp_fd);
     if (open_dirs(store, error) < 0 || store_read_pins(store, error) < 0)
         return -1;
     if (dirtree_remove_contents(store->tmp_fd, 0) < 0)
@@ -237,12 +237,12 @@ void image_store_close(struct image_store *store)
 {
     if (store == NULL)
         return;
-    files_close(store->tmp_fd);
-    files_close(store->pins_fd);
-    files_close(store->layers_fd);
-    files_close(store->blobs_fd);
-    files_close(store->root_fd);
-    files_close(store->lock_fd);
+    fd_close(store->tmp_fd);
+    fd_close(store->pins_fd);
+    fd_close(store->layers_fd);
+    fd_close(store->blobs_fd);
+    fd_close(store->root_fd);
+    fd_close(store->lock_fd);
     image_index_fini(&store->index);
     store_free_pins(store);
     holds_fini(&store->holds);
@@ -261,7 +261,7 @@ void store_keep_reserve(const struct image_store *store)
     int fd = files_open_beneath(store->root_fd, RESERVE_FILE, O_WRONLY | O_CREAT, 0600);
     if (fd >= 0)
         (void)fallocate(fd, 0, 0, index.st_size + RESERVE_MORE_BYTES);
-    files_close(fd);
+    fd_close(fd);
 }
 
 /* Writes the new index. On a full disk, an index that shrinks may use the reserve. */

@@ -79,7 +79,7 @@ static int unpack_into(int layer_fd, const struct unpacked_source *source,
                       : files_open_beneath(layer_fd, "fs", O_RDONLY | O_DIRECTORY, 0);
     if (root_fd < 0 || fchmod(root_fd, 0755) < 0) {
         (void)error_set_errno(error, errno, "cannot create a directory in tmp/");
-        files_close(root_fd);
+        fd_close(root_fd);
         return -1;
     }
     struct layer_directories implied_context = {.below_fds = source->below_fds,
@@ -87,7 +87,7 @@ static int unpack_into(int layer_fd, const struct unpacked_source *source,
                                                 .implied.limit_bytes = IMPLIED_BYTES_MAX};
     int result = layer_unpack(source->fd, source->digest, root_fd, &implied_context, limits,
                               bytes_left, &info, warnings, error);
-    files_close(root_fd);
+    fd_close(root_fd);
     if (result == 0)
         result = unpacked_check_diff_id(source->diff_id, info.diff_id, error);
     if (result == 0 && source->below_count == 0 && implied_context.implied.size_bytes > 0)
@@ -110,7 +110,7 @@ int unpacked_create(int parent_fd, const char *name, const struct unpacked_sourc
     if (layer_fd < 0)
         return error_set_errno(error, errno, "cannot create a directory in tmp/");
     int result = unpack_into(layer_fd, source, limits, bytes_left, ret_info, warnings, error);
-    files_close(layer_fd);
+    fd_close(layer_fd);
     return result;
 }
 

@@ -32,8 +32,7 @@ static int try_files(const char *data_dir, int users_fd, struct error *error)
                         data_dir);
     const int fds[] = {dir_fd, tree_fd, users_fd};
     for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++)
-        if (fds[i] >= 0)
-            close(fds[i]);
+        fd_close(fds[i]);
     return result;
 }
 

@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "cri_format.h"
 #include "log_files.h"
+#include "os/file.h"
 #include "retained_logs.h"
 #include "runtime_internal.h"
 
@@ -215,8 +216,7 @@ void runtime_log_close(struct runtime_log *log)
     if (log == NULL)
         return;
     stop_watching(log);
-    if (log->fd >= 0)
-        close(log->fd);
+    fd_close(log->fd);
     buf_fini(&log->partial);
     LIST_REMOVE(log, in_runtime);
     mem_free(log);
@@ -312,8 +312,7 @@ static bool next_attempt(struct runtime_log *log, const struct managed_pod *pod)
     int fd = log_files_open_oldest(path);
     if (fd < 0)
         return false;
-    if (log->fd >= 0)
-        close(log->fd);
+    fd_close(log->fd);
     log->fd = fd;
     log->attempt++;
     buf_clear(&log->partial);

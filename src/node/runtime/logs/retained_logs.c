@@ -101,8 +101,7 @@ void retained_logs_prune(const char *data_dir)
         if (i >= RETAINED_PODS_MAX || size.bytes > RETAINED_BYTES_MAX)
             (void)dirtree_remove(dir_fd, entries[i].id);
     }
-    if (dir_fd >= 0)
-        close(dir_fd);
+    fd_close(dir_fd);
 }
 
 /* ---- Lookup */
@@ -129,8 +128,7 @@ static bool find(const char *data_dir, const char *namespace_name, const char *n
     struct entry entries[ENTRIES_MAX];
     int dir_fd = open_all(data_dir);
     size_t count = dir_fd >= 0 ? list(dir_fd, entries) : 0;
-    if (dir_fd >= 0)
-        close(dir_fd);
+    fd_close(dir_fd);
     for (size_t i = 0; i < count; i++)
         if (belongs_to_pod(data_dir, entries[i].id, namespace_name, name, ret_main)) {
             *ret_entry = entries[i];

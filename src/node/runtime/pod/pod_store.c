@@ -118,16 +118,6 @@ int pod_store_read(const char *data_dir, const char *pod_id, const char *name,
     return result;
 }
 
-static int sync_dir(const char *path)
-{
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0)
-        return -1;
-    int result = fsync(fd);
-    close(fd);
-    return result;
-}
-
 /* Moves a pod's directory to DATA_DIR/<place>/<id>.N, using the first free N. */
 static int move_away(const char *data_dir, const char *pod_id, const char *place,
                      struct error *error)
@@ -143,7 +133,7 @@ static int move_away(const char *data_dir, const char *pod_id, const char *place
             return error_set_errno(error, errno, "cannot move %s to %s", from, to);
     }
     snprintf(from, sizeof(from), "%s/pods", data_dir);
-    if (sync_dir(from) < 0)
+    if (directory_sync(from) < 0)
         return error_set_errno(error, errno, "%s", from);
     return 0;
 }
@@ -166,8 +156,7 @@ int pod_store_empty_trash(const char *data_dir, uint32_t time_ms_max, struct err
     int result = fd < 0 ? -1 : dirtree_remove_contents(fd, time_ms_max);
     if (result < 0)
         error_set_errno(error, errno, "cannot empty %s", path);
-    if (fd >= 0)
-        close(fd);
+    fd_close(fd);
     return result;
 }
 

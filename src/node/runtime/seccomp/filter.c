@@ -31,8 +31,7 @@ static int keep(const char *path, const struct buf *program, struct error *error
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     ssize_t written = fd < 0 ? -1 : write(fd, program->data, program->size_bytes);
     int errnum = written < 0 ? errno : ENOSPC;
-    if (fd >= 0)
-        (void)close(fd);
+    fd_close(fd);
     return written == (ssize_t)program->size_bytes ? 0 : error_set_errno(error, errnum, "%s", path);
 }
 
@@ -43,8 +42,7 @@ static int open_profile(const char *directory, const char *name, struct error *e
     int directory_fd = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
     int place_fd = directory_fd < 0 ? -1 : root_open(directory_fd, name, false);
     int errnum = errno;
-    if (directory_fd >= 0)
-        (void)close(directory_fd);
+    fd_close(directory_fd);
     if (place_fd < 0)
         return error_set_errno(error, errnum, "not found in %s on this node", directory);
     char path[FD_PATH_BYTES_MAX];

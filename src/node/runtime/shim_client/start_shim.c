@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 
 #include "base/hash.h"
+#include "os/file.h"
 #include "shim/shim_args.h"
 
 #define COPY_BYTES_MAX ((size_t)1 << 30)
@@ -83,8 +84,7 @@ int shim_image_open(const char *exe, struct shim_image *ret_image, struct error 
 
 void shim_image_close(struct shim_image *image)
 {
-    if (image->fd >= 0)
-        close(image->fd);
+    fd_close(image->fd);
     image->fd = -1;
 }
 
@@ -126,8 +126,7 @@ static void starter_close(struct starter *starter)
 {
     int fds[] = {starter->listen_fd, starter->null_fd, starter->log_fd};
     for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++)
-        if (fds[i] >= 0)
-            close(fds[i]);
+        fd_close(fds[i]);
     for (size_t i = 0; i < starter->procs_count; i++)
         close(starter->procs_fds[i]);
 }

@@ -21,6 +21,8 @@ int file_read_optional(const char *path, size_t limit_bytes, struct buf *out, st
 ssize_t file_read_string(int dir_fd, const char *path, char *ret_string, size_t size_bytes);
 /* Writes to an existing file with one write(2), as files in /proc and /sys require. */
 int file_write_setting(const char *path, const char *value);
+/* Makes the renames and new entries in a directory survive a power loss. */
+int directory_sync(const char *path);
 
 /* Writes all of `data`, continuing after short writes and EINTR. */
 int fd_write_all(int fd, const void *data, size_t size_bytes);
