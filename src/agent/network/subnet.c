@@ -11,6 +11,7 @@
 #include "base/integer.h"
 #include "model/decode/service.h"
 #include "network/podnet.h"
+#include "os/file.h"
 #include "subnet.h"
 
 /* 10.128.0.0/9 contains 32,768 /24 subnets. */
@@ -156,7 +157,7 @@ void subnet_save(const struct agent *agent, const struct subnet *subnet)
     written = written && fflush(file) == 0 && fsync(fileno(file)) == 0;
     if (file != NULL)
         written = fclose(file) == 0 && written;
-    if (!written || rename(new_path, path) < 0)
+    if (!written || rename(new_path, path) < 0 || directory_sync(agent->options->data_dir) < 0)
         agent_log("cannot save the pod subnet in %s: %s", path, strerror(errno));
 }
 
