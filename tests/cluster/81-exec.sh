@@ -149,6 +149,7 @@ YAML
     machine_exec m4 shoal cp box:/data/site "$dir/back" -c main
     expect_equal "there and back" "" "$(diff -r "$dir/site" "$dir/back" 2>&1)"
     # The copy would block on this FIFO if it read the container's iconv configuration (docs/adr/0072).
+    # shellcheck disable=SC2016 # the shell in the container expands it
     machine_exec m1 shoal exec box -c other -- sh -c 'mkdir -p "$0" && mkfifo "$0/gconv-modules"' "/usr/lib/$(uname -m)-linux-gnu/gconv"
     machine_exec m5 timeout 30 shoal cp box:/etc/passwd "$dir" -c other
     expect_match "a file into a directory" "root" "$(cat "$dir/passwd")"
