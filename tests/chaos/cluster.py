@@ -148,10 +148,11 @@ class Cluster:
         # The node that last ran the database may also have older copies, under other names.
         current = [(claim['volume'], self.client.node) for claim in listing['claims'] if claim['claim'] == 'data']
         for orphan in listing['orphans']:
-            volume = (orphan['volume'], '--node', orphan['machine'])
+            holder = orphan.get('node') or orphan['machine']  # 0.1.0 prints the second key
+            volume = (orphan['volume'], '--node', holder)
             if orphan['state'] != 'Orphaned':
                 continue
-            if self.client.down_for_s() > status.DETECTION_S and (orphan['volume'], orphan['machine']) in current:
+            if self.client.down_for_s() > status.DETECTION_S and (orphan['volume'], holder) in current:
                 journal.detail(f'Shoal advises:\n{advice}\n{orphan["reason"]}')
                 node.shoal('volume', 'adopt', *volume, 'data', '--replace')
             elif self.client.down_for_s() < 1 and obstructive:

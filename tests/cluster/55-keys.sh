@@ -9,7 +9,7 @@ sealing_key() { keys "$1" '.keys[] | select(.state == "sealing").id'; }
 # refusals VIA REASON: prints how many packets of any kind were rejected for that reason.
 refusals() {
     machine_exec "$1" shoal gossip status -o json |
-        jq --arg reason "$2" '[.refused | to_entries[] | select(.key | endswith($reason)) | .value] | add // 0'
+        jq --arg reason "$2" '[.rejected | to_entries[] | select(.key | endswith($reason)) | .value] | add // 0'
 }
 member_state() { machine_exec "$1" shoal gossip status -o json | jq -r --arg name "$2" '.members[] | select(.name == $name).state'; }
 
@@ -67,8 +67,8 @@ case_a_member_that_missed_a_revocation_is_told_what_to_do() {
     expect_soon 20 "m5 is dead" eval '[[ $(member_state m1 m5) == dead ]]'
     machine_exec m1 shoal key revoke "$(sealing_key m1)"
     machine_agent_start m5 --join "$(machine_address m1)" --token-file /etc/shoal/token
-    expect_soon 15 "m1 says so" grep -q 'with a new token' "$(machine_log m1)"
-    expect_soon 15 "m5 says so" grep -q 'with a new token' "$(machine_log m5)"
+    expect_soon 15 "m1 says so" grep -q 'needs a new token' "$(machine_log m1)"
+    expect_soon 15 "m5 says so" grep -q 'needs a new token' "$(machine_log m5)"
     expect_equal "members" 4 "$(members_alive m1)"
     machine_signal m5 agent KILL
     cluster_share_token m1
