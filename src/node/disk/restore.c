@@ -12,7 +12,7 @@ struct paths {
     char state[PATH_BYTES_MAX + 16];
     char draft[PATH_BYTES_MAX + 16];
     char draft_lock[PATH_BYTES_MAX + 24];
-    char before[PATH_BYTES_MAX + 32];
+    char before[PATH_BYTES_MAX + 48];
 };
 
 static int copy_file(const char *from, const char *to, struct error *error)
@@ -102,12 +102,15 @@ static int restore_locked(const char *directory, const struct disk_restore *rest
     (void)snprintf(paths.draft_lock, sizeof(paths.draft_lock), "%s-lock", paths.draft);
     (void)snprintf(paths.before, sizeof(paths.before), "%s/%s.before-restore", directory,
                    STATE_FILE);
+    for (unsigned number = 2; access(paths.before, F_OK) == 0; number++)
+        (void)snprintf(paths.before, sizeof(paths.before), "%s/%s.before-restore.%u", directory,
+                       STATE_FILE, number);
     bool existed = access(paths.state, F_OK) == 0;
     if (existed && !restore->force)
         return error_set(error, ERROR_EXISTS,
                          "%s already has a state; use --force to replace it and keep the old one "
-                         "as %s.before-restore",
-                         directory, STATE_FILE);
+                         "as %s",
+                         directory, paths.before);
     int result = copy_file(restore->file, paths.draft, error);
     if (result == 0) /* Edit the draft, so that the state appears in its final form. */
         result = state_edit(paths.draft, &restore->edit, error);

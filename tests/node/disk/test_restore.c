@@ -45,6 +45,9 @@ START_TEST(a_state_is_replaced_only_by_force_and_kept)
     disk_close(disk);
     ck_assert_int_eq(access(fixture_path("state.mdb.before-restore"), F_OK), 0);
     ck_assert_int_ne(access(fixture_path("state.mdb.new"), F_OK), 0);
+    /* A second restore does not replace the state that the first one kept. */
+    ck_assert_int_eq(restore(true, 0, NULL), 0);
+    ck_assert_int_eq(access(fixture_path("state.mdb.before-restore.2"), F_OK), 0);
 }
 END_TEST
 

@@ -116,7 +116,7 @@ int disk_backup(struct disk *disk, const char *path, const struct disk_edit *edi
 
 struct disk_restore {
     const char *file; /* A backup in this or an older format. */
-    bool force;       /* Keeps an existing state as "state.mdb.before-restore". */
+    bool force;       /* Keeps an existing state as "state.mdb.before-restore[.N]". */
     struct disk_edit edit;
 };
 
