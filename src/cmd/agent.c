@@ -212,6 +212,11 @@ static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
         .profile = profile_of(cli_value(arguments, "profile")),
         .verbose = cli_flag(arguments, "verbose", false),
     };
+    if ((agent.data_dir != NULL && agent.data_dir[0] != '/') ||
+        (agent.run_dir != NULL && agent.run_dir[0] != '/')) {
+        (void)error_set(&error, ERROR_INVALID, "--data-dir and --run-dir must be absolute paths");
+        return cli_fail(cli, &error);
+    }
     int code = CLI_OK;
     if (parse_port(arguments, "api-port", AGENT_API_PORT_DEFAULT, &agent.api_port, &error) < 0 ||
         parse_port(arguments, "http-port", AGENT_HTTP_PORT_DEFAULT, &agent.http_port, &error) < 0 ||
