@@ -130,7 +130,8 @@ case_the_backup_of_one_node_on_the_disk_of_another_does_not_serve_an_old_copy() 
     machine_exec m2 shoal backup /var/lib/shoal/saved --with-keys
     machine_power_off m2
     cp -- "$(data_of m2)/saved" "$(data_of m6)/"
-    expect_match "the restore" "belong to another node" "$(machine_exec m6 shoal restore /var/lib/shoal/saved)"
+    expect_match "an empty disk" "gets a new identity" "$(machine_exec m6 shoal restore /var/lib/shoal/saved --data-dir /tmp/empty)"
+    expect_match "the restore" "gets a new identity" "$(machine_exec m6 shoal restore /var/lib/shoal/saved)"
     cluster_agent_start m6
     expect_soon 20 "the old copy is orphaned" status_says m1 "1 orphaned volume"
     machine_power_on m2

@@ -173,9 +173,28 @@ static void note_sealed(void *context, const char *key, const uint8_t uid[static
         buf_printf(names, "%s%s", names->size_bytes > 0 ? ", " : "", strchr(key, '/') + 1);
 }
 
+/* Returns the ID of the node whose key is in a state file or backup, or 0 if it has no key or
+ * cannot be read. */
+static uint64_t read_node_id(const char *file)
+{
+    struct disk *disk = NULL;
+    struct buf seed = BUF_INIT;
+    struct error ignored = ERROR_INIT;
+    struct seal_identity identity;
+    bool found = disk_open_backup(file, &disk, &ignored) == 0 &&
+                 disk_get(disk, DISK_META, bytes_of_string("node-seed"), &seed, &ignored) == 0 &&
+                 seed.size_bytes == SEAL_SEED_BYTES &&
+                 seal_identity_from_seed(seed.data, &identity);
+    uint64_t id = found ? identity.id : 0;
+    explicit_bzero(&identity, sizeof(identity));
+    buf_fini(&seed);
+    disk_close(disk);
+    return id;
+}
+
 struct owner_search {
     uint64_t node;
-    bool found_node, found_other;
+    bool found;
 };
 
 static bool note_owner(void *context, const char *name, struct bytes about)
@@ -184,33 +203,20 @@ static bool note_owner(void *context, const char *name, struct bytes about)
     struct volume_manifest manifest;
     (void)name;
     volume_manifest_decode(about, &manifest);
-    search->found_node = volume_manifest_has_node(&manifest, search->node);
-    search->found_other |= manifest.nodes[0] != 0;
-    return !search->found_node;
+    search->found = volume_manifest_has_node(&manifest, search->node);
+    return !search->found;
 }
 
-/* Sets `*ret_foreign` if the backup has a node key, and the volumes on this disk belong to other
- * nodes. Under that key, this node would serve its own, older copy of any volume of that node. */
-static int check_disk_owner(const char *data_dir, const char *file, bool *ret_foreign,
-                            struct error *error)
+/* Returns true if the state file or a volume shows that this disk belongs to `node`. On any other
+ * disk, the node would take whatever it finds at the paths of its volumes for their data. */
+static bool is_disk_of(const char *data_dir, uint64_t node)
 {
-    struct disk *disk = NULL;
-    struct buf seed = BUF_INIT;
-    struct error missing = ERROR_INIT;
-    struct seal_identity identity;
-    int result = 0;
-    if (disk_open_backup(file, &disk, error) < 0)
-        return -1;
-    if (disk_get(disk, DISK_META, bytes_of_string("node-seed"), &seed, &missing) == 0 &&
-        seed.size_bytes == SEAL_SEED_BYTES && seal_identity_from_seed(seed.data, &identity)) {
-        struct owner_search search = {.node = identity.id};
-        result = volume_each(data_dir, note_owner, &search, error);
-        *ret_foreign = search.found_other && !search.found_node;
-    }
-    explicit_bzero(&identity, sizeof(identity));
-    buf_fini(&seed);
-    disk_close(disk);
-    return result;
+    char path[4096];
+    struct error ignored = ERROR_INIT;
+    struct owner_search search = {.node = node};
+    (void)snprintf(path, sizeof(path), "%s/state.mdb", data_dir);
+    (void)volume_each(data_dir, note_owner, &search, &ignored);
+    return search.found || read_node_id(path) == node;
 }
 
 int restore_offline(const char *data_dir, const char *file, bool force, bool *new_identity,
@@ -218,8 +224,9 @@ int restore_offline(const char *data_dir, const char *file, bool force, bool *ne
 {
     struct disk_restore restore = {.file = file, .force = force};
     const char *directory = data_dir != NULL ? data_dir : AGENT_DATA_DIR_DEFAULT;
-    if (!*new_identity && check_disk_owner(directory, file, new_identity, error) < 0)
-        return -1;
+    uint64_t node = read_node_id(file);
+    if (node == 0 || !is_disk_of(directory, node))
+        *new_identity = true;
     struct disk_batch *changes = disk_batch_new();
     if (*new_identity)
         restore.edit = omit_identity(changes);

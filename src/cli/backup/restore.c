@@ -32,8 +32,8 @@ static int restore_state(struct cli *cli, const struct cli_arguments *arguments)
         return cli_fail(cli, &error);
     }
     if (new_identity && !requested)
-        cli_print(cli, "the volumes on this disk belong to another node, so the node key in the "
-                       "backup is not used");
+        cli_print(cli, "this node gets a new identity, because the backup has no node key that "
+                       "belongs to this disk");
     if (unopened.size_bytes > 0) {
         cli_print(cli, "only a cluster that still has their key can decrypt these Secrets; "
                        "otherwise recreate them:");

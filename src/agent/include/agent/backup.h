@@ -18,7 +18,7 @@ int backup_offline(const char *data_dir, const char *file, bool with_keys, struc
  * replaces existing state and keeps a copy of it. `new_identity` restores as a new node of the same
  * cluster, with a new key and without the old node's pods and promises. Appends to
  * `ret_undecryptable` a comma-separated list of the Secrets that this node's keys cannot
- * decrypt. */
+ * decrypt. Sets `*new_identity` unless the backup's node key belongs to this disk. */
 int restore_offline(const char *data_dir, const char *file, bool force, bool *new_identity,
                     struct buf *ret_undecryptable, struct error *error);
 
