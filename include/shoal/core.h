@@ -62,7 +62,7 @@ struct core_config {
     size_t objects_max;     /* 0 selects 100,000. */
     size_t assignments_max; /* 0 selects 200,000. */
     size_t tombstones_max; /* Limits both young and old tombstones; 0 selects 100,000 and 65,536. */
-    /* A pool of immutable records shared by the cores of one process, which must outlive them; or
+    /* Pool of immutable records shared by the cores of one process. Must outlive them; may be
      * NULL. */
     struct intern *shared;
 };
@@ -147,8 +147,8 @@ enum core_verb {
     CORE_DELETE,
     /* The steps of a key rotation (proto/keys.md 4). */
     /* Installs `ring_key`; ERROR_CONFLICT if another key is being installed. A non-cluster key is
-     * used immediately; ERROR_EXISTS if there is one, unless `force`. A new authority key replaces
-     * the others. */
+     * used immediately; ERROR_EXISTS if its purpose already has a key, unless `force`. A new
+     * authority key replaces the others. */
     CORE_KEY_INSTALL,
     /* Seals with `key_id` from now on. ERROR_UNAVAILABLE while a live member lacks it. */
     CORE_KEY_USE,
@@ -296,9 +296,9 @@ void core_each_version(const struct core *core, const char *key, core_version_vi
 /* Returns true if this node believes that it has caught up with its peers. False briefly after a
  * node with peers starts. */
 bool core_synced(const struct core *core);
-/* Returns false from the moment a node joins without any state until it has received the cluster's
- * state from a synchronized peer, across restarts (proto/state.md 10). Meanwhile writes of objects
- * and keys fail with ERROR_UNAVAILABLE and this message. */
+/* Returns false for a node that joined without state and has not yet received the cluster's state
+ * from a synchronized peer, even across restarts (proto/state.md 10). Writes of objects and keys
+ * then fail with ERROR_UNAVAILABLE and CORE_UNSYNCHRONIZED_MESSAGE. */
 bool core_has_synchronized(const struct core *core);
 #define CORE_UNSYNCHRONIZED_MESSAGE                                                                \
     "this node has not received the cluster's state since it joined, and serves no objects until " \
@@ -356,14 +356,12 @@ bool core_member(const struct core *core, uint64_t node, struct core_member *ret
 /* Returns true if every member that has not left, including dead ones, implements this version of
  * the wire schema. A feature that older agents would misunderstand stays off until then. O(n). */
 bool core_all_support(const struct core *core, uint16_t schema);
-/* Returns the network coordinate that this node advertises. */
 struct wire_coordinate core_coordinate(const struct core *core);
 
 /* The key of a ban is this prefix followed by the node ID in 16 hex digits. */
 #define CORE_BAN_PREFIX "bans.shoal.dev//"
 /* Returns the node that a ban key names, or 0 for any other key. */
 uint64_t core_ban_node(const char *key);
-/* O(log n). */
 bool core_is_banned(const struct core *core, uint64_t node);
 
 /* Visits the assignments that are not stale, ordered by workload, ordinal, node and pod. */
@@ -486,8 +484,8 @@ struct core_clocks {
     bool is_checked;      /* `base_ms` is more reliable than a new reading of the system clock. */
     bool rejects_writes;  /* This node cannot safely timestamp versions. */
     uint32_t peers_count; /* Peers compared so far; 0 if nothing is known yet. */
-    /* Versions whose writer's clock was more than 500 ms ahead, versions rejected for being too far
-     * ahead, and the last such writer (0 if none). */
+    /* `versions_ahead`: the writer's clock was over 500 ms ahead. `versions_rejected`: too far
+     * ahead to accept. `last_writer`: the last such writer, or 0. */
     uint64_t versions_ahead, versions_rejected;
     uint64_t last_writer, last_ahead_ms;
 };

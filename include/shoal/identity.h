@@ -30,7 +30,7 @@ struct identity_config {
 
 struct identity_result {
     enum identity_verdict verdict;
-    struct address other; /* The other process, unless the verdict is IDENTITY_FREE. */
+    struct address other; /* Address of the other process, unless the verdict is IDENTITY_FREE. */
     uint64_t generation;  /* The node's highest known generation; 0 if none. */
     bool was_here; /* This disk last ran at this address, and the other process is elsewhere. */
     /* The verdict is IDENTITY_FREE only because no peer responded. The agent may start, but must
@@ -45,13 +45,12 @@ struct identity_check *identity_check_new(const struct identity_config *config,
                                           boot_ms_t now_boot_ms);
 void identity_check_free(struct identity_check *check);
 
-/* Adds an address to query. If there are too many, it replaces one that has not responded. */
+/* Adds an address to query. If the list is full, replaces an address that has not responded. */
 void identity_check_add_peer(struct identity_check *check, const struct address *address);
 /* Loads one EFFECT_TABLE_MEMBER value from disk, before the first tick. Skips a value that does not
  * decode. */
 void identity_check_restore(struct identity_check *check, struct bytes payload);
 
-/* Sends the queries that are due. */
 void identity_check_tick(struct identity_check *check, boot_ms_t now_boot_ms,
                          struct effects *effects);
 /* Handles EVENT_STREAM and EVENT_STREAM_FAILED. The sender must be authenticated. A failure has

@@ -1,7 +1,7 @@
-/* Quarantine skips an object that crashes agents, so that it takes down one object and not the
- * cluster (docs/adr/0051).
+/* Quarantine hides an object that crashes agents, so that only the object fails and not the cluster
+ * (docs/adr/0051).
  *
- * The agent reads the trail when it crashes or hangs. After the second time on one version, it
+ * The agent reads the trail when it crashes or hangs. After a second crash on one version, it
  * passes that version to `core_restore_culprit`. The core replicates a record of it, and on every
  * node the read functions of shoal/core.h then omit that version. Editing or deleting the object
  * ends its quarantine, as does deleting the record. */
@@ -22,14 +22,14 @@
 
 /* ---- attributing a crash */
 
-/* The trail is valid as long as the core. */
+/* Returns the crash trail, which lives as long as the core. */
 const struct trail *core_trail(const struct core *core);
 /* These bracket the processing of the object `key`, which need not exist. Visitors of
  * `core_each_object` and `core_each_version` are already bracketed. */
 void core_enter(const struct core *core, const char *key);
 void core_leave(const struct core *core);
 /* Like `core_enter`, for a client's request to write `key` at `wall_ms`. A crash produces a record
- * that hides nothing but counts toward blocking the namespace. */
+ * that hides no object but counts toward blocking the namespace. */
 void core_enter_request(const struct core *core, const char *key, wall_ms_t wall_ms);
 /* Like `core_enter`, for work that combines many objects. Blames the most recently written object
  * whose key starts with one of the NULL-terminated `prefixes`. O(matching objects). */
@@ -54,7 +54,7 @@ struct core_quarantine {
     char key[TRAIL_KEY_BYTES]; /* The object's key. */
     struct wire_version version;
     char record_key[CORE_QUARANTINE_KEY_BYTES];
-    uint64_t reporter; /* A node that crashed. */
+    uint64_t reporter; /* A node that crashed on this version. */
     wall_ms_t since_wall_ms;
 };
 

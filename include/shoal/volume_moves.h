@@ -11,8 +11,8 @@ bool core_pvc_can_move(struct core *core, const char *pvc_key, uint64_t node,
                        void (*companion)(void *context, const char *pvc_key), void *context,
                        struct buf *why);
 
-/* Returns a number that changes with each reset of the voters, in which registers may have lost
- * their values (proto/registers.md 4.6). 0: there has been no reset. */
+/* Returns a number that changes with each reset of the voters, which can lose register values
+ * (proto/registers.md 4.6); 0 if there was no reset. */
 uint64_t core_roster_lineage(const struct core *core);
 /* Returns true if the node has begun to leave the cluster. */
 bool core_is_leaving(const struct core_member *member);

@@ -220,7 +220,7 @@ static int create_dir(const char *path, mode_t mode, struct error *error)
     return 0;
 }
 
-/* Opens everything that acts on objects, except in safe mode. */
+/* Starts the pod, ingress, Service, NetworkPolicy and usage subsystems, except in safe mode. */
 static int open_workloads(struct agent *agent, struct error *error)
 {
     if (agent->options->safe_mode) {
@@ -395,7 +395,7 @@ static int set_name(struct agent *agent, const char *name, struct error *error)
                : error_set(error, ERROR_INVALID, "the host name is empty; use --name");
 }
 
-/* Unauthenticated clients must not exhaust the descriptors that pods and state need. */
+/* Raises the open file limit, so that clients leave enough descriptors for pods and state. */
 static void raise_files_limit(void)
 {
     struct rlimit files;
@@ -405,8 +405,7 @@ static void raise_files_limit(void)
     (void)setrlimit(RLIMIT_NOFILE, &files);
 }
 
-/* The kubelet's value, so that the OOM killer picks pods first. If setting it is not permitted, the
- * agent has no more privileges than its pods. */
+/* Makes the OOM killer pick pods before the agent. The kubelet uses the same value. */
 #define OOM_SCORE_ADJ "-999"
 
 static void hide_from_oom_killer(void)

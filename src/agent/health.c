@@ -15,7 +15,7 @@
 #include "transport/net.h"
 
 #define CHECK_MS 2000
-/* Counting open files reads a directory of up to 16,384 entries, so the result is cached. */
+/* How long the count of open files is cached. Counting reads up to 16,384 directory entries. */
 #define FILES_COUNT_MS 30000
 
 struct health {
@@ -24,7 +24,7 @@ struct health {
     boot_ms_t files_due_boot_ms;
 };
 
-/* Counts like df(1): blocks reserved for root are neither used nor available. */
+/* Measures disk usage like df(1): blocks reserved for root are neither used nor available. */
 static struct limit_usage disk_space(const char *path)
 {
     struct statvfs info;

@@ -227,8 +227,8 @@ static bool is_local(const struct address *address)
     return here;
 }
 
-/* Returns true if peers could use the address. An interface that has lost its address would borrow
- * another interface's, such as the pod gateway. */
+/* Returns true if peers could use the address. Excludes the pod gateway, which the kernel may pick
+ * for an interface that lost its address. */
 static bool is_external(const struct agent *agent, const struct address *address)
 {
     struct address gateway;

@@ -6,7 +6,7 @@
 #include "os/clock.h"
 
 #define WINDOW_NS UINT64_C(30000000000)
-/* No input may keep the loop busy for longer, or peers would begin to suspect this node. */
+/* CPU time above which an iteration is a stall, which could make peers suspect this node. */
 #define STALL_CPU_US 200000
 
 uint64_t iterations_cpu_us(void)

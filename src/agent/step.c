@@ -31,8 +31,8 @@
 #include "volumes/volume_clone.h"
 #include "volumes/volume_review.h"
 
-/* Trimming the heap takes milliseconds, so it requires this much traffic since the last trim. The
- * minimum interval lets bulk transfers keep their buffers. */
+/* Minimum traffic and interval between heap trims. A trim takes milliseconds, and bulk transfers
+ * should keep their buffers. */
 #define HEAP_TRIM_BYTES ((size_t)1 << 20)
 #define HEAP_TRIM_MS    10000
 
@@ -54,8 +54,8 @@ static uint64_t clock_us(clockid_t clock)
     return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
 }
 
-/* The core's time minus the boot clock while that is more reliable than the system clock, or else
- * 0. Worker threads also read it. */
+/* Offset from the boot clock to the core's wall time while that time is more reliable than the
+ * system clock; otherwise 0. Worker threads also read it. */
 static _Atomic int64_t checked_base_ms;
 /* The system clock is used unchanged if it is this close to the core's time. */
 #define CLOCK_AGREES_MS 100
@@ -284,7 +284,8 @@ static void trim_heap(struct agent *agent)
     (void)malloc_trim(0);
 }
 
-/* The CPU time after which a loop iteration runs no more controllers, and their maximum wait. */
+/* Controllers are postponed once a loop iteration has used BUSY_ITERATION_US of CPU time, for at
+ * most CONTROL_PAUSE_MS_MAX. */
 #define BUSY_ITERATION_US    20000
 #define CONTROL_PAUSE_MS_MAX 2000
 

@@ -25,7 +25,7 @@ struct submits {
     uint64_t created_count;
 };
 
-/* A nearly full disk accepts only deletions, which free space. */
+/* Returns true if the disk cannot take the request. A nearly full disk accepts only deletions. */
 static bool cannot_store(const struct agent *agent, const struct core_request *request,
                          struct error *error)
 {

@@ -21,6 +21,6 @@ int agent_clean_host(const char *data_dir, const char *run_dir, const char *cgro
     secret_dir_remove(run_dir);
     (void)snprintf(path, sizeof(path), "%s/shoal.sock", run_dir);
     (void)unlink(path);
-    (void)rmdir(run_dir); /* It stays if it holds files that are not ours. */
+    (void)rmdir(run_dir); /* Fails if the directory holds unrelated files. */
     return 0;
 }

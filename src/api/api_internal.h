@@ -26,8 +26,8 @@ struct absent {
     uint64_t node, generation;
 };
 
-/* A pod whose eviction this node allowed under a PodDisruptionBudget. See
- * write/disruption_budgets.c. */
+/* A pod whose eviction this node allowed under a PodDisruptionBudget
+ * (write/disruption_budgets.c). */
 struct evicted {
     char pod_uid[MODEL_UID_TEXT_BYTES];
     boot_ms_t until_boot_ms; /* After this time, the pod counts as healthy again. */
@@ -69,7 +69,8 @@ struct api {
     bool changed;              /* There are changes that watches have not received. */
     boot_ms_t watches_boot_ms; /* Earliest time to update the watches. */
     struct works work;
-    uint64_t iteration, iteration_began_us; /* The loop iteration, and when work first ran in it. */
+    /* The current loop iteration, and when its first task began. */
+    uint64_t iteration, iteration_began_us;
     json_t *rights; /* Roles and bindings by key (auth/rbac.c); NULL until needed. */
 };
 

@@ -8,7 +8,7 @@
 #include "base/memory.h"
 
 #define BLOCK_BYTES_MIN ((size_t)4096)
-/* Larger blocks are rarely needed, so they are not kept for reuse. */
+/* Largest block that `arena_clear` keeps for reuse. */
 #define KEEP_BYTES ((size_t)64 << 10)
 
 struct arena_block {

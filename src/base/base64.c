@@ -2,7 +2,8 @@
 
 #include <string.h>
 
-/* Appending to a buffer byte by byte takes longer than the conversion. A multiple of 4. */
+/* Output is appended in chunks of this size, because single bytes are slow. Must be a multiple of
+ * 4. */
 #define CHUNK_BYTES 256
 
 static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";

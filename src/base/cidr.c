@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Returns a number above 128 if `text` is not a prefix length. */
+/* Parses a prefix length. Returns a number above 128 if it is invalid. */
 static unsigned parse_bits(const char *text)
 {
     unsigned bits = 0;

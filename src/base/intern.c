@@ -10,7 +10,7 @@
 
 #define BUCKETS_MIN 64
 
-/* The key is stored after the block. */
+/* An interned block with its header. The key is stored after the block. */
 struct interned {
     struct interned *next; /* Next in the hash bucket. */
     uint32_t hash;

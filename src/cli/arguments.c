@@ -130,7 +130,8 @@ static int take(struct cli_arguments *arguments, const struct cli_option *option
         if (arguments->given[i].option == option && option->value != NULL)
             return error_set(error, ERROR_INVALID, "--%s is given twice", option->name);
     if (arguments->given_count == ARGUMENTS_GIVEN_MAX)
-        return error_set(error, ERROR_LIMIT, "more than %d options", ARGUMENTS_GIVEN_MAX);
+        return error_set(error, ERROR_LIMIT, "too many options: the limit is %d",
+                         ARGUMENTS_GIVEN_MAX);
     arguments->given[arguments->given_count++] =
         (struct argument_given){.option = option, .value = value};
     return 0;

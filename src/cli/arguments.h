@@ -4,15 +4,15 @@
 
 #include "cli/command.h"
 
-#define ARGUMENTS_OPTIONS_MAX 40  /* Options defined by one command. */
-#define ARGUMENTS_GIVEN_MAX   256 /* Options on one command line. */
+#define ARGUMENTS_OPTIONS_MAX 40  /* Maximum options defined by one command. */
+#define ARGUMENTS_GIVEN_MAX   256 /* Maximum options on one command line. */
 
 struct argument_given {
     const struct cli_option *option;
     const char *value; /* For a flag: "true", "false", or NULL, which means true. */
 };
 
-/* The strings point into argv. */
+/* A parsed command line. The strings point into argv. */
 struct cli_arguments {
     const struct cli_command *command; /* NULL before the command name is known. */
     const struct cli_option *options[ARGUMENTS_OPTIONS_MAX];

@@ -172,7 +172,7 @@ static int parse_port(const struct cli_arguments *arguments, const char *option,
     return 0;
 }
 
-/* The range of --max-objects. At the upper end the limit of 512 MiB is usually reached first. */
+/* The range of --max-objects. Near the maximum, the 512 MiB size limit is usually reached first. */
 #define OBJECTS_MIN 100
 #define OBJECTS_MAX 1000000
 

@@ -105,7 +105,7 @@ static enum finding check_cgroups(struct report *report)
     return good ? FINDING_OK : FINDING_FAILURE;
 }
 
-/* An upgrade may have removed the modules of the running kernel. */
+/* Adds advice on loading kernel modules, which a kernel upgrade may have removed. */
 static void advise_modules(struct report *report, const char *names)
 {
     struct utsname name;
@@ -118,8 +118,8 @@ static void advise_modules(struct report *report, const char *names)
         buf_printf(&report->advice, "reboot: %s is missing, probably after a kernel upgrade", path);
 }
 
-/* Attempts an invalid mount. The kernel loads the overlay module, or fails with ENODEV, before it
- * rejects the options. */
+/* Checks for overlayfs with an invalid mount. The kernel loads the module, or fails with ENODEV,
+ * before it rejects the options. */
 static enum finding check_overlay(struct report *report)
 {
     int failure = mount("overlay", "/", "overlay", MS_RDONLY, "lowerdir=/nowhere") < 0 ? errno : 0;

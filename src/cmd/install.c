@@ -160,8 +160,8 @@ int service_control(const char *command, struct error *error)
 {
     int status = run(command, error);
     return status <= 0 ? status
-                       : error_set(error, ERROR_UNAVAILABLE, "%s failed: journalctl -u shoal -n 20",
-                                   command);
+                       : error_set(error, ERROR_UNAVAILABLE,
+                                   "%s failed; see `journalctl -u shoal -n 20`", command);
 }
 
 static int await_agent(const char *run_dir, struct error *error)

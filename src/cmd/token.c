@@ -12,7 +12,7 @@
 #include "transport/token_file.h"
 
 #define TTL_DEFAULT_S (24 * 3600)
-/* A longer-lived token would in effect be a key that is never rotated. */
+/* Maximum token lifetime. A longer-lived token would in effect be a key that is never rotated. */
 #define TTL_MAX_S (366 * 24 * 3600)
 
 static const struct cli_option options[] = {

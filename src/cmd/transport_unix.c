@@ -163,7 +163,7 @@ static void unix_write(void *context, struct bytes data)
                         uv_strerror(status));
 }
 
-/* Has no effect while connecting. */
+/* Pauses or resumes reading. Has no effect while connecting. */
 static void unix_pause(void *context, bool paused)
 {
     struct stream *stream = context;

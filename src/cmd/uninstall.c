@@ -35,7 +35,7 @@ static const char **find_setting(struct installation *installation, const char *
     return strcmp(option, "--cgroup-parent") == 0 ? &installation->cgroup_parent : NULL;
 }
 
-/* Accepts both "--name value" and "--name=value", because administrators edit the file. */
+/* Parses the agent's options, which may be edited by hand: "--name value" or "--name=value". */
 static void parse_flags(struct installation *installation)
 {
     const char **pending = NULL;
@@ -100,7 +100,7 @@ static int remove_files(struct error *error)
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
         if (access(paths[i], F_OK) == 0 && unlink(paths[i]) < 0)
             return error_set_errno(error, errno, "cannot remove %s", paths[i]);
-    (void)rmdir(SETTINGS); /* It stays if it holds other files, such as registries.yaml. */
+    (void)rmdir(SETTINGS); /* Fails if the directory holds other files, such as registries.yaml. */
     return access(SYSTEMD_DIR, F_OK) == 0 ? service_control("systemctl daemon-reload", error) : 0;
 }
 

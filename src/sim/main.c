@@ -154,7 +154,7 @@ static bool parse_faults(struct command *command, const char *text)
     return faults != 0;
 }
 
-/* Returns -1 to continue, otherwise the exit status. */
+/* Applies one option. Returns -1 to continue, otherwise the exit status. */
 static int take_option(struct command *command, int id, const char *value)
 {
     uint64_t number = 0;
@@ -274,7 +274,7 @@ static void print_held(const struct sim_options *options, const struct sim_resul
                  result->datagrams, result->settled_ms / 1000, result->trace_hash);
 }
 
-/* Runs in this process, which keeps the measurements for scenarios, CSV files and plots. */
+/* Runs one seed in this process, so that its measurements are available for reports and plots. */
 static bool run_measured(const struct command *command, struct sim_options options)
 {
     struct sim_result result;

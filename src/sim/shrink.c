@@ -11,7 +11,7 @@
 #include "sim/sim.h"
 
 #define RUNS_MAX 200
-/* Any change shifts all later random draws, so each attempt tries a few seeds. */
+/* Seeds tried per attempt, because any change to the options shifts all later random draws. */
 #define SEEDS_EACH 3
 
 /* ---- Running in a child process */
@@ -44,7 +44,7 @@ void sim_run_in_child(const struct sim_options *options, struct sim_result *ret_
         (void)close(ends[0]);
         sim_run(options, ret_result);
         (void)fflush(NULL);
-        /* The result is smaller than a page. */
+        /* One write(2) is enough, because the result is smaller than a page. */
         ssize_t written = write(ends[1], ret_result, sizeof(*ret_result));
         _exit(written == (ssize_t)sizeof(*ret_result) ? 0 : 1);
     }

@@ -65,8 +65,8 @@ struct sim_pod {
     bool finished, failed;   /* For a Job's pod. */
     bool is_cron_run;        /* Belongs to the CronJob that forbids concurrent runs. */
     bool in_statefulset;     /* Belongs to the StatefulSet. */
-    boot_ms_t until_boot_ms; /* The deadline for running, or 0. */
-    bool late;               /* Stopped at the deadline, until that is extended. */
+    boot_ms_t until_boot_ms; /* Deadline at which the pod is stopped, or 0. */
+    bool late;               /* Stopped at its deadline; restarts if that is extended. */
     struct wire_slot slot;
     uint64_t generation, template_hash;
     uint64_t cpu_milli, memory_bytes;
@@ -102,7 +102,7 @@ struct sim_node {
     struct core *core;     /* NULL while the agent is down. */
     int64_t clock_skew_ms; /* Wall clock offset. */
     int32_t drift_ppm;     /* Applies to both clocks. */
-    bool disturbed;        /* A fault affected it in this window (scenario/stats.h). */
+    bool disturbed;        /* Had a fault in this measurement window (scenario/stats.h). */
     bool newer;            /* Uses a newer protocol version. */
     uint64_t wake_number;
     boot_ms_t wake_at_ms;
@@ -121,7 +121,7 @@ struct sim_node {
 
 #define SIM_CPU_MILLI    UINT64_C(8000)
 #define SIM_MEMORY_BYTES (UINT64_C(16) << 30)
-/* Every fourth node fits only five user pods, which exercises declines. */
+/* Memory of every fourth node. It fits only five user pods, so that nodes decline pods. */
 #define SIM_MEMORY_SMALL_BYTES (UINT64_C(640) << 20)
 #define SIM_PODS_MAX           110
 
@@ -132,7 +132,7 @@ struct sim_mix {
 };
 
 #define SIM_NO_NODE UINT32_MAX
-/* Up to this many nodes, O(n) work per node is done for all of them. */
+/* In clusters up to this size, checks that cost O(n) per node run for every node. */
 #define SIM_SMALL_NODES 200
 
 /* ---- Acknowledged user writes */
@@ -229,8 +229,7 @@ struct sim {
     struct sim_leases *leases;
     struct sim_absences *absences; /* NULL outside the `absences` statement. */
     struct sim_once *once;         /* NULL without `options.run_once`. */
-    struct sim_copy
-        *copy; /* The copy whose identity check is running (checks/copied_disks.c), or NULL. */
+    struct sim_copy *copy; /* The disk copy being checked (checks/copied_disks.c), or NULL. */
     struct sim_rollout rollout;
     struct sim_drain *drain;  /* NULL unless draining is being checked (checks/drain.c). */
     uint64_t broken_template; /* A template whose pods never become Ready. */
@@ -270,7 +269,7 @@ void node_deliver(struct sim *sim, struct sim_node *node, const struct sim_event
 
 /* ---- cluster/identity.c */
 uint64_t node_memory_bytes(uint32_t index);
-/* `config` points to `name` and the node. */
+/* Fills in the core's `config`, which then points into `name` and `node`. */
 void node_configure(struct sim *sim, struct sim_node *node, char name[static 16],
                     struct core_config *config);
 /* Returns the unknown messages that a newer node appends to its packets. */
@@ -308,13 +307,13 @@ void sim_disk_commit(struct sim *sim, struct sim_node *node, struct buf *batch, 
 void sim_disk_apply(struct sim *sim, struct sim_node *node, struct bytes batch);
 /* Adds the disk's record count and size to the outputs. */
 void sim_disk_measure(struct sim_node *node, uint64_t *records_count, uint64_t *size_bytes);
-/* Decides the fate of commits in progress when the agent crashes. */
+/* Applies or drops the commits in progress when the agent crashes. */
 void sim_disk_die(struct sim *sim, struct sim_node *node);
 /* Loads the disk into a core that has not started. */
 void sim_disk_restore(struct sim *sim, struct sim_node *node);
 void sim_disk_each(struct sim *sim, struct sim_node *node, enum effect_table table,
                    void (*visit)(struct sim *sim, struct bytes payload));
-/* The node must be powered off. */
+/* Erases the node's disk. The node must be powered off. */
 void node_lose_disk(struct sim *sim, struct sim_node *node);
 
 /* ---- workloads/requests.c */
@@ -348,7 +347,7 @@ void users_reply(struct sim *sim, struct sim_node *node, const struct effect *ef
 /* ---- workloads/pipelines.c */
 /* Creates a pipeline run instead of Job `number`. */
 void runs_write(struct sim *sim, struct sim_node *node, uint32_t number);
-/* Returns true if the node sees the run as finished, or there is none. */
+/* Returns true if the node sees pipeline run `number` as finished, or the run does not exist. */
 bool runs_settled(const struct sim_node *node, uint32_t number, char *reason);
 
 /* ---- workloads/jobs.c */
@@ -367,7 +366,7 @@ void once_write(struct sim *sim);
 /* Checks a pod that starts or restarts. Returns how long it runs, or 0 if until stopped. */
 uint64_t once_pod_started(struct sim *sim, struct sim_pod *pod,
                           const struct wire_assignment *assignment);
-/* Replaces the other checks after the faults. */
+/* Runs the final checks after the faults, in place of the usual checks. */
 void once_settle(struct sim *sim);
 /* Creates Pod "o<number>", which runs until it is stopped unless it `ends`. Returns the number. */
 uint32_t once_create(struct sim *sim, struct sim_node *node, bool ends);
@@ -397,7 +396,8 @@ uint32_t sim_zone(uint32_t node); /* 0 to 2 */
 void affinity_write(struct sim *sim, struct sim_node *node);
 bool affinity_has(
     const struct wire_assignment *assignment); /* True for a pod of such a Deployment. */
-/* Returns true if all nodes see these pods running within their rules. Otherwise sets `reason`. */
+/* Returns true if all nodes see the pods running within their affinity rules. Otherwise sets
+ * `reason`. */
 bool affinity_settled(struct sim *sim, char *reason);
 /* ---- workloads/statefulset.c */
 /* Occasionally changes the StatefulSet. */

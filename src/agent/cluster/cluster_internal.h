@@ -1,4 +1,4 @@
-/* State that only the files of this directory access. */
+/* State private to this directory. */
 #ifndef SHOAL_AGENT_CLUSTER_INTERNAL_H
 #define SHOAL_AGENT_CLUSTER_INTERNAL_H
 
@@ -33,8 +33,9 @@ struct cluster {
     boot_ms_t resolve_logged_boot_ms;
     uv_timer_t resolve_timer;
 
-    json_t *labels;                    /* Labels and taints that users set on this node, or NULL. */
-    struct identity_run *identity_run; /* NULL once the node may use its key. */
+    json_t *labels; /* Labels and taints that users set on this node, or NULL. */
+    /* Identity check in progress; NULL once the node may use its key. */
+    struct identity_run *identity_run;
 };
 
 #endif

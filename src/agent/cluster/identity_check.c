@@ -17,10 +17,10 @@
 #include "seal/random.h"
 #include "transport/net.h"
 
-/* A copy that was rejected once stays rejected. Otherwise it would take over as soon as the
- * original reboots. The value is the node's ID, so it does not apply to a new identity. */
+/* Disk key that marks this data directory as a rejected copy, so that it cannot take over when the
+ * original reboots. The value is the node's ID, so a new identity is unaffected. */
 #define REJECTED_KEY "rejected-copy"
-/* The check can continue for as long as all peers are down, so it then runs less often. */
+/* Slower tick interval for a check that continues while all peers are down. */
 #define UNCONFIRMED_TICK_MS 250
 /* The boot nonce has 40 bits for the generation (proto/envelope.md 3.2). */
 #define GENERATION_MAX ((UINT64_C(1) << 40) - 1)
@@ -197,7 +197,7 @@ bool identity_admits_stream(struct agent *agent, uint64_t from_id)
 
 /* ---- the disk */
 
-/* A NULL `value` deletes the key. */
+/* Writes a metadata key to disk, or deletes it if `value` is NULL. */
 static int write_meta(struct agent *agent, const char *key, const char *value, struct error *error)
 {
     struct disk_batch *batch = disk_batch_new();
@@ -234,8 +234,8 @@ static bool was_rejected(struct agent *agent)
     return found;
 }
 
-/* Peers drop the packets of a generation below one that they have seen. That happens after a
- * restore if the clock is behind now, or was ahead at an earlier start. */
+/* Raises the generation above `known`, because peers drop packets from an older generation. Needed
+ * after a restore if the clock is behind now, or was ahead at an earlier start. */
 static int raise_generation(struct agent *agent, uint64_t known, struct error *error)
 {
     char text[32];

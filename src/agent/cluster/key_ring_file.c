@@ -9,7 +9,7 @@
 
 #include "os/file.h"
 
-/* Larger than any ring, including its tombstones. */
+/* Maximum size of the file; larger than any key ring with its tombstones. */
 #define FILE_BYTES_MAX ((size_t)64 << 10)
 #define PATH_BYTES_MAX 4096
 

@@ -131,8 +131,8 @@ static int load_ring_file(struct agent *agent, struct buf *ring, struct error *e
     return 0;
 }
 
-/* A ring inside the state comes from `shoal restore`. It takes precedence and is moved to the ring
- * file. */
+/* Loads the stored key ring. A ring inside the state, left by `shoal restore`, takes precedence and
+ * is moved to the ring file. */
 static int load_stored(struct agent *agent, struct disk_batch *batch, bool *ret_stored,
                        struct error *error)
 {
@@ -154,7 +154,7 @@ static int load_stored(struct agent *agent, struct disk_batch *batch, bool *ret_
         (void)error_prefix(error, "the cluster keys in %s", agent->options->data_dir);
     else if (restored)
         result = put(agent, batch, error);
-    else /* A state that replaces a lost one lacks the ID, and its backups need it. */
+    else /* Store the cluster ID, which a recreated state file lacks and backups need. */
         put_cluster_id(agent, batch);
     buf_fini(&ring);
     return result;
@@ -237,7 +237,6 @@ static int create_cluster(struct agent *agent, struct error *error)
     return result;
 }
 
-/* A data directory never changes its cluster. */
 int keys_load(struct agent *agent, struct disk_batch *batch, struct error *error)
 {
     bool stored = false;

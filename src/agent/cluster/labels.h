@@ -18,7 +18,7 @@ struct labels {
     struct wire_label labels[WIRE_MEMBER_LABELS_COUNT_MAX];
     struct wire_taint taints[WIRE_MEMBER_TAINTS_COUNT_MAX];
 };
-/* Puts labels, taints and the cordon into the record. They are valid while `labels` exists, until
+/* Puts labels, taints and the cordon into the record. They point into `labels` and are valid until
  * the next `labels_set`. */
 void labels_fill(const struct agent *agent, struct labels *labels, struct wire_member *ret_record);
 /* Implements `struct api_host_node`. `context` is the agent. */

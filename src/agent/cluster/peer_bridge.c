@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "transport/tunnel.h"
 
-#define READ_BYTES 4096 /* Requests are short. */
+#define READ_BYTES 4096 /* Small, because requests are short. */
 /* The tunnel is paused while this much is queued for the thread. */
 #define QUEUE_BYTES_MAX ((size_t)1 << 20)
 

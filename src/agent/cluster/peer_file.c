@@ -22,7 +22,7 @@ static void path_of(const struct agent *agent, const char *name, char path[stati
     (void)snprintf(path, PATH_BYTES_MAX, "%.4000s/%s", agent->options->data_dir, name);
 }
 
-/* Returns an empty string if the file cannot be read. */
+/* Reads the peers file into `text`, which is empty on failure. */
 static void read_peers(const struct agent *agent, char text[static FILE_BYTES_MAX])
 {
     char path[PATH_BYTES_MAX];

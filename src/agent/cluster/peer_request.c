@@ -40,7 +40,7 @@ static int fail_with_response(struct http_exchange *exchange, struct error *erro
                        : NULL;
     const char *message = field_text(json, "message");
     (void)error_set(error, ERROR_NOT_FOUND, "%s",
-                    message[0] != '\0' ? message : "not found on that node");
+                    message[0] != '\0' ? message : "not found on the peer node");
     json_decref(json);
     buf_fini(&body);
     http_end(exchange);

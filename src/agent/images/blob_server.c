@@ -27,8 +27,8 @@
 #define WAIT_MS 20
 /* Read-ahead size, so that the event loop finds the next chunks in the page cache. */
 #define AHEAD_BYTES (4 << 20)
-/* How long blobs are kept after the last fetch for peers. By then, all nodes that start a workload
- * together have them. */
+/* How long blobs are kept after the last fetch for peers; enough for all nodes that start a
+ * workload together. */
 #define KEEP_MS 600000
 
 /* A blob that is being downloaded from the registry. */
@@ -192,11 +192,13 @@ int blobs_open_one(void *context, const struct api_blob_request *given, void (*o
     enum image_blob_state state = image_store_blob(agent->image_store, request->digest, &fd);
     if (state == IMAGE_BLOB_DOWNLOADING && request->complete) {
         (void)close(fd);
-        return error_set(error, ERROR_NOT_FOUND, "%s is not on this node yet", request->digest);
+        return error_set(error, ERROR_NOT_FOUND, "blob %s is not on this node yet",
+                         request->digest);
     }
     if (state == IMAGE_BLOB_NONE) {
         if (request->image == NULL)
-            return error_set(error, ERROR_NOT_FOUND, "%s is not on this node", request->digest);
+            return error_set(error, ERROR_NOT_FOUND, "blob %s is not on this node",
+                             request->digest);
         if (begin_fetch(agent->images->blobs, request, &fetch, error) < 0)
             return -1;
     }

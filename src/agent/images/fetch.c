@@ -49,8 +49,8 @@ static int pull_and_grant(struct agent *agent, const char *text, struct peers_op
         return -1;
     bool has = image_store_has(agent->image_store, &reference, &before);
     bool was_public = has && image_scope_is_granted(data_dir, &before, "");
-    /* A replica of a running version may get the manifest from a peer. That proves that its
-     * namespace has access, but not that the image is public. */
+    /* With a pinned digest, the manifest may come from a peer. Such a pull shows that the namespace
+     * has access, but not that the image is public. */
     bool pinned = from->pinned_digest[0] != '\0';
     from->authorizes = !pinned && !(has && reference.digest[0] != '\0' &&
                                     image_scope_is_granted(data_dir, &before, from->secrets));

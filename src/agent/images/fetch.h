@@ -8,9 +8,10 @@
 /* Specifies which image to fetch for a name. */
 struct fetch_request {
     const char *image; /* As written in the pod spec. */
-    /* The digest that the pod's version already runs (pinned_digest.h), or "". */
+    /* The digest that other pods of this workload version run (pinned_digest.h), or "". */
     char pinned_digest[IMAGE_DIGEST_BYTES_MAX];
-    /* Otherwise, the image loaded under this name. Its digest is empty if there is none. */
+    /* The manually loaded image, used if no digest is pinned. Its digest is empty if none
+     * exists. */
     struct loaded_image loaded;
     const char *secrets; /* Pull secrets in the format of pull_secrets.h, or "". */
 };

@@ -19,7 +19,7 @@
 #include "ranking.h"
 #include "submit.h"
 
-/* There is one object per image name. */
+/* Key prefix of LoadedImage objects, one per image name. */
 #define KEY_PREFIX "images.shoal.dev//"
 #define CHECK_MS   100
 
@@ -110,7 +110,7 @@ static bool is_copied(const struct announcement *announcement, const char *diges
             continue;
         alone = false;
         if (peers_has_blob(jobs, query.ranking.nodes[i], digest, jobs_closing(jobs)))
-            return true; /* The manifest is stored last. */
+            return true; /* The manifest is stored last, so the image is complete. */
     }
     return alone;
 }
@@ -146,8 +146,8 @@ static void on_written(void *user, enum error_code code, const char *message, st
     release(announcement);
 }
 
-/* Puts the files of a pipeline step into the namespace in their image name, because they belong to
- * its runs. */
+/* Builds the object's metadata. The files of a pipeline step go into the namespace given in their
+ * image name. */
 static json_t *metadata_of(const char *name, const char *key)
 {
     const size_t begin = strlen(MODEL_FILES_IMAGE);

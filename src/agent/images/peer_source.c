@@ -12,15 +12,15 @@
 #include "image/digest.h"
 #include "ranking.h"
 
-/* Nodes that may fetch a blob from the registry. Two of them may fail. */
+/* Number of nodes that may fetch a blob from the registry, so that two can fail. */
 #define COORDINATORS_MAX 3
-/* Nodes to try among those that run the image. One may be stopping. */
+/* Number of peers to try that already run the image. One of them may be stopping. */
 #define HOLDERS_MAX    2
 #define CANDIDATES_MAX (HOLDERS_MAX + RANKING_MAX + 1)
-/* A peer that sends no headers within this time is not used again. A peer that waits for the
- * registry sends them immediately. */
+/* Timeout for a peer's response headers, after which the peer is not used again. Peers send headers
+ * without waiting for the registry. */
 #define HEAD_MS_MAX 1000
-/* Only peers have manually loaded images, so a busy peer gets more time. */
+/* Longer header timeout for manually loaded images, which have no registry to fall back on. */
 #define HEAD_LOADED_MS_MAX 5000
 #define BODY_MS_MAX        10000
 #define FAILED_MAX         32
@@ -83,8 +83,8 @@ static void choose_peers_on_loop(void *owner, void *context)
         .running = query->running,
         .ranking = {.digest = query->digest, .count_max = HOLDERS_MAX},
     };
-    /* Three nodes keep a loaded image in full. A new node may have displaced one that still has
-     * it. */
+    /* For a loaded image, try more than its three replica nodes: a node that has dropped in rank
+     * may still have it. */
     struct ranking coordinators = {.digest = query->digest, .count_max = COORDINATORS_MAX};
     if (loaded != NULL)
         coordinators = (struct ranking){.digest = loaded->digest,
@@ -212,8 +212,8 @@ static struct peer_target blob_target(const struct peers *peers, const char *dig
     peer_target_segment(&target, digest);
     peer_target_number(&target, "offset", offset_bytes);
     peer_target_number(&target, "size", size_bytes);
-    /* A registry blob can be streamed from a peer that is still downloading it, because peers are
-     * ordered. A loaded image has no such order. */
+    /* Ask only for complete blobs of a loaded image. Partial downloads can be streamed only for
+     * registry blobs, whose peers fetch in a fixed order. */
     if (peers->options.registry == NULL)
         peer_target_query(&target, "complete", "1");
     if (may_fetch)
@@ -234,7 +234,7 @@ static int from_peers(struct peers *peers, const char *digest, uint64_t size_byt
     choose_peers(peers, &query, running);
     for (size_t i = 0; i < query.count; i++) {
         uint64_t node = query.nodes[i];
-        /* A manifest has no size here. It is requested from the registry directly. */
+        /* Peers do not fetch manifests (size 0) for us; those come directly from the registry. */
         bool may_fetch =
             i >= query.holders_count && peers->options.registry != NULL && size_bytes > 0;
         if (has_failed(peers, node))

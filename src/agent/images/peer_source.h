@@ -22,9 +22,9 @@ struct peers_options {
     const char *image;   /* The name in the registry. */
     const char *secrets; /* Pull secrets (pull_secrets.h) for peers that contact the registry. */
     const struct image_source *registry; /* NULL for a manually loaded image. */
-    const char *pinned_digest;           /* The manifest that the pod's version already runs. */
-    const struct loaded_image *loaded;   /* Set for a manually loaded image. */
-    bool authorizes;                     /* See `struct image_source`. */
+    const char *pinned_digest; /* Manifest digest that other pods of this workload version run. */
+    const struct loaded_image *loaded; /* Set for a manually loaded image. */
+    bool authorizes;                   /* See `struct image_source`. */
     const atomic_bool *cancelled;
     struct peers_progress *progress;
 };

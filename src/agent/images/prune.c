@@ -11,9 +11,9 @@
 #include "loaded_images.h"
 #include "shoal/quarantine.h"
 
-/* Minimum interval between automatic prunes. Each removes all that it can. */
+/* Minimum interval between automatic prunes. Each prune removes every unused image. */
 #define PAUSE_MS 60000
-/* Newer images are kept, because their pods may be about to start. */
+/* Images younger than this are kept, because their pods may be about to start. */
 #define NEW_S 120
 
 struct prune {

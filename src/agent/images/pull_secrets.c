@@ -18,7 +18,7 @@
 
 static void append(const char *namespace_name, const char *name, struct buf *secrets)
 {
-    /* Other characters could add entries to the list, or lines to a request that carries it. */
+    /* Skip names with other characters, which could inject list entries or request lines. */
     if (name[0] != '\0' && name[strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789.-")] == '\0')
         buf_printf(secrets, "%s%s/%s", secrets->size_bytes > 0 ? "," : "", namespace_name, name);
 }

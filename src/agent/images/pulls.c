@@ -23,7 +23,7 @@
 /* Kubernetes' backoff after a failed pull. */
 #define PAUSE_FIRST_MS 10000
 #define PAUSE_MAX_MS   300000
-/* Pulls from peers are retried sooner, because a new node may not know all peers yet. */
+/* Initial backoff for pulls from peers; short, because a new node may not know all peers yet. */
 #define PAUSE_PEERS_MS 1000
 
 enum pull_state {
@@ -38,7 +38,7 @@ struct pull {
     struct pulls *pulls;
     char *image, *secrets;
     struct fetch_request request; /* Points to `image` and `secrets`. */
-    bool kept, still_kept;        /* A replica for the cluster; counts as a waiting pod. */
+    bool kept, still_kept;        /* This node replicates the image, which counts as one waiter. */
     enum pull_state state;
     size_t pods_count; /* Number of waiters. */
     struct image_progress progress;

@@ -49,7 +49,7 @@ void pull_client_leave(void *context, void *handle);
 
 /* Deletes downloaded data that no image needs, in a worker. */
 void pulls_clean(struct agent *agent);
-/* Stops the pod's waiting, and cancels pulls that have no other waiter. */
+/* Removes the pod from its pulls, and cancels those that have no other waiter. */
 void pulls_leave(struct agent_pod *pod);
 
 #endif

@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "ingress_proxy.h"
 
-/* Matches a pod's default grace period. WebSockets are closed afterward. */
+/* Maximum drain time, a pod's default grace period. Remaining WebSockets are then closed. */
 #define WAIT_MS_MAX 30000
 #define CHECK_MS    50
 

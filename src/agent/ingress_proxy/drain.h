@@ -1,6 +1,6 @@
 /* Drains ingress traffic before the node leaves the cluster: closes the Ingress ports and waits for
- * requests in flight. Other nodes have no route back to it afterward, so those requests would
- * fail. */
+ * requests in flight. They would fail later, when other nodes no longer have a route to this
+ * node. */
 #ifndef SHOAL_AGENT_INGRESS_PROXY_DRAIN_H
 #define SHOAL_AGENT_INGRESS_PROXY_DRAIN_H
 

@@ -31,7 +31,7 @@ static void put_path(const char *path, struct buf *value)
     buf_fini(&space);
 }
 
-/* Skips routes for hosts that other namespaces own. */
+/* Appends the Ingress's routes, skipping hosts that other namespaces own. */
 static void put_routes(const struct services *services, const struct model_ingress *ingress,
                        wall_ms_t created_wall_ms, struct buf *frames)
 {
@@ -69,7 +69,7 @@ static void put_routes(const struct services *services, const struct model_ingre
     buf_fini(&value);
 }
 
-/* Appends a certificate for the hosts that it lists, or else for the hosts of the rules. These
+/* Appends a certificate for the hosts of a TLS entry, or of the rules if the entry lists none. They
  * remain TLS hosts even without a certificate, so that they are not served in plain text. */
 static void put_certificate(const struct model_ingress *ingress, size_t index,
                             const struct ingress_certificate *pem, wall_ms_t created_wall_ms,

@@ -7,8 +7,8 @@
 
 struct agent;
 
-/* Appends nothing if the Ingress does not exist, belongs to another controller, or exceeds its
- * namespace's budget. */
+/* Appends the table entries of an Ingress, unless it does not exist, belongs to another controller,
+ * or exceeds its namespace's budget. */
 void table_entries_of_ingress(struct agent *agent, const char *namespace_name, const char *name,
                               struct buf *frames);
 

@@ -28,20 +28,20 @@
 #include "shoal/quarantine.h"
 #include "table_cache.h"
 
-/* Limits on the time spent, and the part of a full table sent, in one loop iteration. */
+/* Limits per loop iteration: time spent, and bytes of a full table sent. */
 #define ITERATION_US     2000
-#define SERVICES_MAX     100 /* Processed between two reads of the clock. */
+#define SERVICES_MAX     100 /* Services processed between clock reads. */
 #define ITERATION_BYTES  ((size_t)256 << 10)
 #define UNSENT_BYTES_MAX ((size_t)1 << 20)
-/* A running proxy has better data than an agent that has just started. The agent sends nothing
- * until it has synchronized with its peers or this time has passed. */
+/* Maximum wait to synchronize with peers before sending a table. Until then, a running proxy has
+ * better data than a newly started agent. */
 #define SYNC_TIMEOUT_MS 10000
 /* Retry interval while the process is restarting. */
 #define CONNECT_RETRY_MS 200
-/* Delay after the process closes the connection. Its replacement is already running. */
+/* Reconnect delay after the proxy closes the connection. Its replacement is already running. */
 #define CONNECT_AGAIN_MS 10
 #define READ_BYTES       ((size_t)64 << 10)
-/* The process cannot see the node's files. The agent checks this one for changes once a second. */
+/* The agent polls this file once a second and sends it to the proxy, which cannot read it. */
 #define RESOLVER_PATH      "/etc/resolv.conf"
 #define RESOLVER_MS        1000
 #define RESOLVER_BYTES_MAX ((size_t)16 << 10)
@@ -55,14 +55,15 @@ struct ingress_proxy {
     uv_timer_t update_timer, resolver_check;
     uint64_t resolver_hash; /* Hash of the contents last sent. */
     uv_pipe_t *pipe;        /* NULL if not connected. */
-    bool served;            /* The shim has confirmed that it serves the proxy. */
+    bool served;            /* The shim has confirmed that the proxy is running. */
     bool resending;         /* A full table is being sent. */
     boot_ms_t opened_boot_ms;
     uint64_t seen_revision, seen_ingress_revision;
-    bool ingresses_stale, services_stale;                 /* All of them must be rebuilt. */
-    char marked_namespace[MODEL_NAMESPACE_CHARS_MAX + 1]; /* Marked since the last iteration. */
-    bool serves_http;                                     /* The cluster has Ingresses. */
-    uint16_t ports[2];                                    /* Open Ingress ports. */
+    bool ingresses_stale, services_stale; /* All Ingress or all Service entries must be rebuilt. */
+    /* Namespace marked for rebuilding in this iteration. */
+    char marked_namespace[MODEL_NAMESPACE_CHARS_MAX + 1];
+    bool serves_http;  /* The cluster has Ingresses. */
+    uint16_t ports[2]; /* Open Ingress ports. */
     struct request_counts *counts;
     char problem[ERROR_MESSAGE_BYTES_MAX]; /* The problem last logged. */
 };
@@ -236,8 +237,8 @@ static void mark_ingress(struct ingress_proxy *ingress_proxy, const struct model
     char name[sizeof(INGRESS_PREFIX) + MODEL_NAMESPACE_CHARS_MAX + MODEL_NAME_CHARS_MAX + 2];
     (void)snprintf(name, sizeof(name), INGRESS_PREFIX "%s/%s", key->namespace_name, key->name);
     table_cache_mark(ingress_proxy->mirror, name);
-    runtime_start_ingress_proxy(
-        ingress_proxy->agent->runtime); /* Clients also connect to nodes without pods. */
+    /* Start the proxy even without pods, because clients connect to any node. */
+    runtime_start_ingress_proxy(ingress_proxy->agent->runtime);
 }
 
 static bool visit_ingress(void *context, const struct core_object *object)
@@ -267,7 +268,7 @@ static void each_ingress(const struct agent *agent, const char *namespace_name,
                      visit, context);
 }
 
-/* Returns false if there are more changes to process. */
+/* Marks changed objects for rebuilding. Returns false if more changes remain. */
 static bool mark_changes(struct ingress_proxy *ingress_proxy)
 {
     if (ingress_proxy->ingresses_stale)
@@ -358,8 +359,8 @@ static bool is_synced(const struct ingress_proxy *ingress_proxy)
            agent_now().boot_ms >= ingress_proxy->opened_boot_ms + SYNC_TIMEOUT_MS;
 }
 
-/* Chooses the Ingress ports. A port that a Service uses is left closed, because a Service cannot
- * take a port that a host process listens on. Returns true if the ports changed. */
+/* Chooses the Ingress ports, and returns true if they changed. Skips ports that a Service uses,
+ * because a listener on the host would block that Service. */
 static bool choose_ports(struct ingress_proxy *ingress_proxy)
 {
     const struct services *services = core_services(ingress_proxy->agent->core);
@@ -452,8 +453,8 @@ void ingress_proxy_update_listeners(struct agent *agent)
     runtime_serve_ingress_proxy(agent->runtime, &served);
 }
 
-/* Marks only one namespace's Ingresses, so that its Secrets do not cause all others to be
- * rebuilt. */
+/* Marks one namespace's Ingresses for rebuilding, so that a changed Secret does not rebuild all
+ * Ingresses. */
 static void mark_namespace(struct ingress_proxy *ingress_proxy, const char *namespace_name)
 {
     if (!ingress_proxy->ingresses_stale &&

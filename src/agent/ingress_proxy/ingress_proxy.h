@@ -9,11 +9,11 @@
 
 struct agent;
 
-/* Requires the runtime. */
+/* Call it after the runtime is open. */
 void ingress_proxy_open(struct agent *agent);
 /* Sends the current pod gateway address and Ingress ports to the shim. */
 void ingress_proxy_update_listeners(struct agent *agent);
-/* Handles the shim's report that it runs or has restarted the process. `problem` describes what
+/* Handles the shim's report that the proxy is running or was restarted. `problem` describes what
  * cannot be served, or is NULL. */
 void ingress_proxy_serving(struct agent *agent, const char *problem);
 /* Returns the usage of LIMIT_NAMESPACE_DNS_BYTES. */

@@ -14,7 +14,7 @@ struct ptr_records;
 struct ptr_records *ptr_records_new(void);
 void ptr_records_free(struct ptr_records *pointers); /* Accepts NULL. */
 
-/* Borrows the bytes of the frame until it is removed. Equal frames count as one. */
+/* Adds a candidate, borrowing the frame's bytes until it is removed. Equal frames count as one. */
 void ptr_records_add(struct ptr_records *pointers, const struct ingress_frame *frame);
 void ptr_records_remove(struct ptr_records *pointers, const struct ingress_frame *frame);
 

@@ -209,8 +209,8 @@ const char *ingress_proxy_backend_key(const char *namespace_name, const char *se
     return key;
 }
 
-/* New requests go to ready pods or, if there are none, to terminating pods that still serve. Other
- * pods may finish their requests. */
+/* Appends a port's backends. New requests go to ready pods or, if none is ready, to terminating
+ * pods that still serve. Other pods only finish their requests. */
 static void put_pods(const struct service *service, size_t index, struct buf *pods)
 {
     const struct service_endpoint *endpoints = service->endpoints;

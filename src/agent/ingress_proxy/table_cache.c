@@ -206,7 +206,7 @@ static uint64_t value_of(const struct ingress_frame *frame)
     return hash64(frame->value.data, frame->value.size_bytes, 0);
 }
 
-/* Returns false at the end. */
+/* Reads the frame at `*at` and advances `*at`. Returns false at the end. */
 static bool next_frame(const struct buf *frames, size_t *at, struct ingress_frame *ret_frame)
 {
     size_t size_bytes = 0;

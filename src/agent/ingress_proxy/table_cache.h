@@ -8,8 +8,8 @@
 
 #include "base/buf.h"
 
-/* Limits the frames of a group: the objects whose names match up to the last '/', such as a
- * namespace's Services. It allows about 50,000 pods behind headless Services. */
+/* Maximum frame bytes per group, enough for about 50,000 pods behind headless Services. A group is
+ * the objects whose names match up to the last '/', such as a namespace's Services. */
 #define TABLE_CACHE_GROUP_BYTES_MAX ((size_t)16 << 20)
 
 struct table_cache;

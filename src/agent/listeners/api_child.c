@@ -128,7 +128,8 @@ static void read_control(struct api_child *child)
         ssize_t size_bytes = recv(child->control->fd, data, sizeof(data), MSG_DONTWAIT);
         if (size_bytes < 0 && (errno == EAGAIN || errno == EINTR))
             return;
-        if (size_bytes < 0 && errno == ECONNRESET) /* Reported once, before any unread messages. */
+        /* ECONNRESET is reported once, and unread messages may follow. */
+        if (size_bytes < 0 && errno == ECONNRESET)
             continue;
         if (size_bytes <= 0)
             kill_child(child);
@@ -173,7 +174,7 @@ static void restart_later(struct api_child *child)
                          due_boot_ms > now_boot_ms ? due_boot_ms - now_boot_ms : 0, 0);
 }
 
-/* Returns the wait status. The process has exited or been killed. */
+/* Reaps the exited or killed process and returns its wait status. */
 static int reap(struct api_child *child)
 {
     int status = 0;
@@ -199,7 +200,7 @@ static void on_exited(uv_poll_t *poll, int poll_status, int events)
     restart_later(child);
 }
 
-/* Places the descriptors in two steps, because a source may have the number of a target. */
+/* Duplicates the child's descriptors in two steps, because sources and targets may overlap. */
 static void place_descriptors(const struct api_child *child, int control_fd,
                               posix_spawn_file_actions_t *actions)
 {
@@ -221,8 +222,8 @@ static void place_descriptors(const struct api_child *child, int control_fd,
     (void)posix_spawn_file_actions_addclosefrom_np(actions, FD_END);
 }
 
-/* Returns 0 or an errno value. /proc/self/exe is this build even after an upgrade replaced the
- * file. */
+/* Spawns the proxy and returns 0 or an errno value. /proc/self/exe is this build even after an
+ * upgrade replaced the file. */
 static int spawn(struct api_child *child, int control_fd)
 {
     static char name[] = "shoal", role[] = API_PROXY_ROLE;

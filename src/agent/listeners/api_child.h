@@ -19,8 +19,8 @@ void api_child_free(struct api_child *child);
 /* Sets the certificate and key (PEM, copied) for new connections. Call it before adding listeners.
  */
 void api_child_set_certificate(struct api_child *child, const char *certificate, const char *key);
-/* Takes the listening socket `fd`, or -1, in place of listener `index`, which is less than
- * API_PROXY_LISTENERS_COUNT. A running proxy is restarted, which closes its connections. */
+/* Replaces listener `index` (below API_PROXY_LISTENERS_COUNT) with the socket `fd`, which it takes
+ * over, or -1. Restarts a running proxy, which closes its connections. */
 void api_child_set_listener(struct api_child *child, size_t index, int fd);
 
 #endif

@@ -18,7 +18,7 @@
 
 /* Interval between checks of the listeners and the certificate. */
 #define RECONCILE_MS 10000
-/* Certificates are valid for a year. Renewing early helps a node whose clock has jumped. */
+/* Age at which the one-year certificate is renewed; early, in case the clock has jumped. */
 #define RENEW_S   (30 * UINT64_C(86400))
 #define NAMES_MAX 16
 /* Maximum number of host addresses in the certificate. */
@@ -187,7 +187,7 @@ static void open_listener(struct api_port *api_port, size_t index, const struct 
         api_child_set_listener(api_port->proxy, index, fd);
     if (fd < 0)
         (void)error_set(error, ERROR_UNAVAILABLE,
-                        "%s: %s; free the port, or choose another with --api-port",
+                        "cannot listen on %s: %s; free the port, or choose another with --api-port",
                         address_format(address, text), strerror(-fd));
     else if (index == 0)
         agent_log("serving the Kubernetes API at https://%s (shoal kubeconfig)",

@@ -119,7 +119,7 @@ static void local_on_read(uv_stream_t *stream, ssize_t size_bytes, const uv_buf_
     if (size_bytes > 0)
         api_connection_data(local->connection,
                             (struct bytes){(const uint8_t *)buffer->base, (size_t)size_bytes});
-    /* The proxy closes only when its client is gone. */
+    /* On a proxy channel, EOF means that the client is gone, so drop the connection. */
     else if (size_bytes == UV_EOF && !local->guarded)
         api_connection_eof(local->connection);
     else if (size_bytes < 0)
@@ -148,7 +148,7 @@ static struct local *local_new(struct agent *agent, bool guarded)
     return local;
 }
 
-/* Returns false, and drops the connection, if the API has too many. */
+/* Starts serving a connection. Drops it and returns false if the API has too many. */
 static bool local_start(struct local *local)
 {
     const struct api_transport transport = {
@@ -226,9 +226,9 @@ void listeners_arm(struct agent *agent)
         (void)uv_timer_stop(&agent->listeners->api_timer);
         return;
     }
-    /* Wait at least 1 ms. libuv runs a 0 ms timer started by a timer in the same iteration, so a
-     * long list would be written completely before any datagram is read. Keep a timer that is due
-     * as soon, or rapid steps would postpone it forever. */
+    /* Wait at least 1 ms: libuv would run a 0 ms timer in the same iteration, so a long list
+     * response would delay all datagrams. Do not restart a timer that is about to fire, or rapid
+     * steps would postpone it forever. */
     uint64_t delay_ms = due_boot_ms > now_boot_ms ? due_boot_ms - now_boot_ms : 1;
     if (delay_ms > 1 || !uv_is_active((const uv_handle_t *)&agent->listeners->api_timer) ||
         uv_timer_get_due_in(&agent->listeners->api_timer) > 1)

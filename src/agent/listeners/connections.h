@@ -10,8 +10,8 @@ struct agent;
 void listeners_init(struct agent *agent);
 /* Creates the API server and binds the local socket. */
 int listeners_open(struct agent *agent, struct error *error);
-/* Serves the API on the socket `fd`, which it takes. Each request must carry a token. Returns false
- * if there are too many connections. */
+/* Serves the API on the socket `fd` and takes ownership of it. Each request must carry a token.
+ * Returns false if there are too many connections. */
 bool listeners_adopt(struct agent *agent, int fd);
 /* Schedules the API's timer. Call it after each step. */
 void listeners_arm(struct agent *agent);

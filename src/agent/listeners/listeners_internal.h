@@ -1,4 +1,4 @@
-/* State that only the files of this directory access. */
+/* State private to this directory. */
 #ifndef SHOAL_AGENT_LISTENERS_INTERNAL_H
 #define SHOAL_AGENT_LISTENERS_INTERNAL_H
 

@@ -6,7 +6,7 @@
 #include "base/hash.h"
 #include "base/integer.h"
 
-/* Number of nodes that serve as endpoints. More are not needed. */
+/* Maximum number of nodes used as endpoints. */
 #define ENDPOINTS_MAX 16
 
 struct collector {

@@ -23,12 +23,12 @@
 #include "service/service.h"
 #include "subnet.h"
 
-/* A client that checks all nodes waits no longer than this for each. */
+/* Time limit for a node's probes. It bounds the wait of a client that checks all nodes. */
 #define RESPONSE_MS_MAX 1000
 /* Retry interval while this node's DNS server refuses connections. It starts in tens of
  * milliseconds. */
 #define RETRY_MS 50
-/* In a large cluster, a sample is enough to find the problem. */
+/* Maximum nodes and Services to probe. In a large cluster, a sample is enough. */
 #define MEMBERS_MAX  256
 #define SERVICES_MAX 32
 /* A name that every node's DNS server always has. */
@@ -89,7 +89,7 @@ static const char *hint_of(const struct agent *agent, const struct address *node
                                            : "packets are routed directly to the node";
 }
 
-/* A DNS server listens on each node's pod gateway. */
+/* Adds the probes for a node. Its pod network is probed at the DNS server on its pod gateway. */
 static bool add_member(void *context, const struct core_member *member)
 {
     struct net_check *check = context;
@@ -290,7 +290,7 @@ static json_t *probe_to_json(const struct probe *probe)
     return json;
 }
 
-/* Looks up the route without sending anything. */
+/* Returns true if the host has a route to external networks. Sends nothing. */
 static bool has_route_outside(void)
 {
     struct sockaddr_in anywhere = {.sin_family = AF_INET, .sin_port = htons(9)};

@@ -16,17 +16,17 @@
 #include "step.h"
 #include "transport/net.h"
 
-/* Related notifications arrive within this time. */
+/* Delay that batches related kernel notifications. */
 #define GATHER_MS 20
-/* Repairs back off exponentially if something keeps undoing them. */
+/* Maximum backoff between repairs when something keeps undoing them. */
 #define PAUSE_MS_MAX     5000
 #define BACKOFF_RESET_MS 10000
-/* Delay before reacting to a lost address. One that is being replaced or renewed by DHCP often
- * returns. */
+/* Delay before reacting to a lost address, which often returns after a replacement or DHCP
+ * renewal. */
 #define MOVED_MS 300
 
-/* After a change, connectivity from pods to other nodes is checked once pods have had time to send
- * traffic, then with exponential backoff. It is not checked without pods. */
+/* Delay from a change to the check of connectivity from pods to other nodes, so that pods can send
+ * traffic first. Later checks back off exponentially. Nodes without pods skip them. */
 #define CHECK_MS     10000
 #define CHECK_MS_MAX 320000
 
@@ -55,8 +55,8 @@ struct network_watch {
 
 /* ---- in the worker */
 
-/* Sets the nodes first. Otherwise, new connections through a port of this node to a pod on another
- * node would never get a response. */
+/* Runs `podnet_sync` after configuring the peer nodes. Without them, new connections through this
+ * node to a remote pod would get no response. */
 static int settle(struct network_watch *watch)
 {
     struct podnet *podnet = watch->agent->podnet;
@@ -66,7 +66,7 @@ static int settle(struct network_watch *watch)
         return 0;
     if (watch->error.code != ERROR_UNSUPPORTED)
         return -1;
-    watch->error = ERROR_INIT; /* The connectivity check reports it. */
+    watch->error = ERROR_INIT; /* The connectivity check reports the missing support. */
     return 0;
 }
 

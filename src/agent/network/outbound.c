@@ -51,7 +51,7 @@ static bool is_local(const struct address *address)
     return found;
 }
 
-/* A pod cannot publish a port that a program on the node listens on. */
+/* Returns true if a host process listens on the address. No pod can publish such a port. */
 static bool has_listener(const struct address *address)
 {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons(address->port)};

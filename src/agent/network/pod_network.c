@@ -82,7 +82,7 @@ void network_free(struct agent *agent)
 
 /* ---- runtime callbacks */
 
-/* Converts the pod, because the runtime and the pod network do not depend on each other. */
+/* Converts a runtime pod to the pod network's type; the two modules are independent. */
 static struct podnet_pod pod_of(const struct runtime_pod *pod)
 {
     struct podnet_port *ports = MEM_NEW_ARRAY(struct podnet_port, pod->ports_count + 1);

@@ -93,7 +93,7 @@ static void work(uv_work_t *request)
 
 /* ---- reporting */
 
-/* Returns NULL if the policies of the namespace are in effect. */
+/* Returns why the namespace's policies are not in effect, or NULL if they are. */
 static const char *problem_of(const struct policy_feed *feed, size_t index)
 {
     if (feed->error.code != ERROR_NONE)
@@ -150,7 +150,7 @@ static void report_all(struct policy_feed *feed)
     feed->reported_hash = hash;
 }
 
-/* Events expire, so the first isolated namespace is also a problem of the node. */
+/* Reports the first isolated namespace as a node problem, because Events expire. */
 static void report_isolation(const struct policy_feed *feed)
 {
     struct buf message = BUF_INIT;

@@ -23,10 +23,10 @@
 #define STEPS_PER_ITERATION 500
 /* Retry interval after a failure, or while a host process holds a port. */
 #define RETRY_MS 30000
-/* First retry after a port was released. Its previous owner needs a moment to close it. */
+/* First retry delay after a port was released, giving its previous owner time to close it. */
 #define RETRY_SOON_MS 250
 
-/* `owners` points only into `arena`. The worker owns both while `working`. */
+/* `owners` points only into `arena`. The worker has exclusive use of both while `working`. */
 struct service_feed {
     struct agent *agent;
     uv_timer_t timer, retry_timer;
@@ -77,8 +77,8 @@ static bool is_local(const struct service_feed *feed, const struct service_endpo
            strcmp(endpoint->node_name, feed->agent->name) == 0;
 }
 
-/* If `local` is set, uses only this node's pods, which preserves the client's address and avoids a
- * second hop. */
+/* Fills in a frontend's backends. `local` selects only this node's pods, which preserves the
+ * client's address and avoids a second hop. */
 static void put_backends(struct service_feed *feed, const struct service *service, size_t port,
                          bool local, struct podnet_frontend *frontend)
 {
@@ -227,7 +227,7 @@ static void on_worked(uv_work_t *request, int status)
         wake(feed);
 }
 
-/* A large table takes several loop iterations. */
+/* Refreshes the Service table, over several iterations if needed, then starts the worker. */
 static void on_timer(uv_timer_t *timer)
 {
     struct service_feed *feed = timer->data;

@@ -70,7 +70,6 @@ static bool visit(void *context, const struct core_member *member)
     return !search->taken;
 }
 
-/* `agent->core` is NULL at startup, when no peers are known. */
 void subnet_choose(const struct agent *agent, struct subnet *ret_subnet)
 {
     for (uint32_t attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {

@@ -18,7 +18,7 @@
 #include "submit.h"
 #include "volumes/nfs_servers.h"
 
-/* Maximum concurrent exports. The controller requests the others again. */
+/* Maximum concurrent exports. The controller retries any that exceed it. */
 #define EXPORTS_MAX 8
 /* Timeout for an unresponsive server. */
 #define TIMEOUT_MS         10000
@@ -235,7 +235,7 @@ static void start(struct mlflow_export *task, void (*work)(void *), void (*done)
 {
     if (jobs_start(task->agent->jobs, work, done, task))
         return;
-    (void)error_set(&task->error, ERROR_UNAVAILABLE, "the node is busy");
+    (void)error_set(&task->error, ERROR_UNAVAILABLE, "cannot start the export: the node is busy");
     finish(task);
 }
 

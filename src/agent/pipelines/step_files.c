@@ -37,8 +37,8 @@ static bool is_well_formed(const json_t *wanted)
     return true;
 }
 
-/* Parses the annotation that lists the pod's input and output files. `ret_wanted` is a new
- * reference, or NULL if there is no annotation. An older build accepted any string in it. */
+/* Parses and validates the annotation that lists the pod's input and output files; older builds
+ * accepted any string. `ret_wanted` is a new reference, or NULL if there is no annotation. */
 static int read_wanted(const struct model_pod *spec, json_t **ret_wanted, struct error *error)
 {
     const char *text = model_pairs_get(&spec->annotations, MODEL_ANNOTATION_FILES);
@@ -159,7 +159,8 @@ static int add_from(struct agent *agent, const struct agent_pod *pod, struct pod
     struct image *image = NULL;
     model_files_image(podspec->spec.namespace_name, digest, name);
     if (place >= RUNTIME_CONTAINERS_MAX)
-        return error_set(error, ERROR_LIMIT, "more than %d containers and steps with files",
+        return error_set(error, ERROR_LIMIT,
+                         "a pod is limited to %d containers and input steps in total",
                          RUNTIME_CONTAINERS_MAX);
     if (image_store_find(agent->image_store, name, &image, error) < 0)
         return -1;

@@ -22,7 +22,7 @@
 #include "pods/pods.h"
 #include "step_files.h"
 
-/* A new image may not have its LoadedImage object yet. */
+/* Images younger than this are not pruned, because their LoadedImage object may not exist yet. */
 #define NEW_S 120
 /* Maximum size of the files "for", "digest" and "trouble". */
 #define TEXT_BYTES_MAX ERROR_MESSAGE_BYTES_MAX
@@ -73,15 +73,16 @@ int step_files_prepare(int dir_fd, const char *name, struct error *error)
     /* Holes in sparse files take no space, but they are read and packed like data. */
     uint64_t size_bytes = size.bytes > size.apparent_bytes ? size.bytes : size.apparent_bytes;
     if (size.is_incomplete)
-        return error_set(error, ERROR_LIMIT, "the directories are nested too deeply");
+        return error_set(error, ERROR_LIMIT, "the step's output directories are nested too deeply");
     if (size_bytes > MODEL_FILES_BYTES_MAX)
         return error_set(error, ERROR_LIMIT,
-                         "%llu MB of files; a step's output is limited to %llu MB",
+                         "the step's output files total %llu MiB; the limit is %llu MiB",
                          (unsigned long long)(size_bytes >> 20),
                          (unsigned long long)(MODEL_FILES_BYTES_MAX >> 20));
     /* Reset the times, so that identical files always have the same digest. */
     return dirtree_reset_times(dir_fd, name) < 0
-               ? error_set_errno(error, errno, "cannot reset the file times")
+               ? error_set_errno(error, errno,
+                                 "cannot reset the timestamps of the step's output files")
                : 0;
 }
 

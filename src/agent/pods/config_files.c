@@ -93,7 +93,7 @@ static int add_to_hash(void *context, const struct model_file *file, struct erro
 
 /* ---- per-pod limits */
 
-/* Writing this much takes about 10 ms. */
+/* Limits for writing files on the event loop; this much takes about 10 ms. */
 #define SMALL_ENTRIES_MAX 128
 #define SMALL_BYTES_MAX   ((size_t)2 << 20)
 

@@ -27,7 +27,7 @@
 #include "service_account.h"
 #include "state/crash_quarantine.h"
 
-/* Holds "namespace/name", a newline, and the workload's canonical JSON. */
+/* File that holds "namespace/name", a newline, and the workload's canonical JSON. */
 #define DESCRIPTION "pod"
 /* Time budget for updates in one loop iteration. */
 #define REFRESH_MS_MAX   3
@@ -45,7 +45,7 @@ json_t *configs_object(struct agent *agent, const char *key, struct error *error
     struct api_host host;
     struct core_object object;
     const struct model_kind_info *kind = model_key_kind(key);
-    /* Do not report it as missing: optional files must stay. */
+    /* Reporting a quarantined object as missing would delete the files of optional volumes. */
     if (core_is_quarantined(agent->core, key)) {
         (void)error_set(error, ERROR_UNAVAILABLE, "%s is quarantined", key);
         return NULL;
@@ -142,7 +142,8 @@ static int write_volume(const struct agent *agent, int pod_fd, const struct pods
     else if (parent_fd >= 0)
         fd = config_files_open_directory(parent_fd, volume->name, error);
     if (fd >= 0) {
-        /* Volumes on disk use an ID-mapped mount, which tmpfs supports only since Linux 6.3. */
+        /* Shift owner IDs only for Secrets. Volumes on disk use an ID-mapped mount instead, which
+         * tmpfs supports only since Linux 6.3. */
         result = config_files_update(fd, volume, &podspec->spec, &podspec->facts,
                                      volume->secret ? podspec->users_base : 0, error);
         (void)close(fd);
@@ -309,7 +310,7 @@ void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16])
 
 /* ---- changes */
 
-/* Returns false if the pod has no files. */
+/* Reads the pod's description. Returns false if the pod has no config files. */
 static bool read_description(int pod_fd, struct buf *text)
 {
     struct error ignored = ERROR_INIT;
@@ -358,7 +359,7 @@ static void refresh_pod(struct agent *agent, int configs_fd, const uint8_t uid[s
     (void)close(pod_fd);
 }
 
-/* Returns true if there is more to do. */
+/* Updates the config files of pods within the time budget. Returns true if work remains. */
 static bool refresh_some(struct agent *agent)
 {
     struct error error = ERROR_INIT;

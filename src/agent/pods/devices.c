@@ -129,9 +129,8 @@ static size_t requested_count(const struct model_container *container, const cha
     return 0;
 }
 
-/* Gives container i the range of the pod's devices that starts at `begins[i]`. An init container
- * shares devices with the containers that start after it exits. Returns the number that the pod
- * needs. */
+/* Assigns each container i a range of the pod's devices, starting at `begins[i]`, and returns the
+ * total needed. An init container shares devices with the containers that start after it exits. */
 static size_t divide(const struct podspec *podspec, const char *kind,
                      size_t begins[static RUNTIME_CONTAINERS_MAX])
 {

@@ -22,8 +22,8 @@
 #include "volumes/nfs_servers.h"
 #include "volumes/pvc.h"
 
-/* Limit for all image configurations of one pod. They are parsed on the event loop, once per
- * container and volume. A typical one is 10 KB. */
+/* Total size limit for a pod's image configurations, each typically 10 KB. They are parsed on the
+ * event loop, once per container and volume. */
 #define CONFIGS_BYTES_MAX ((size_t)4 << 20)
 
 /* ---- checking availability */
@@ -123,7 +123,7 @@ static int pin_image(struct agent *agent, struct podspec *podspec, const struct 
 {
     char name[PIN_NAME_BYTES];
     struct image **image = &podspec->images[podspec->images_count];
-    /* Prefer the digest that other pods of this version run to the tag's current digest. */
+    /* Use the digest that other pods of this version run, even if the tag has moved. */
     char pinned_digest[IMAGE_DIGEST_BYTES_MAX];
     pinned_image_digest(agent, pod, container->name, pinned_digest);
     if ((pinned_digest[0] == '\0' ||

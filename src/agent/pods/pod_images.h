@@ -17,8 +17,8 @@ void podspec_place_here(const struct agent *agent, const uint8_t uid[static 16],
 /* Sets `place->users_base` for a pod with a user namespace. */
 int podspec_choose_users(struct agent *agent, const struct podspec *podspec,
                          struct podspec_place *place, struct error *error);
-/* `podspec_build` builds a self-contained argument for `runtime_start_pod`. It fails with
- * ERROR_UNAVAILABLE while the pod waits for the image that `wait` names. */
+/* Builds a self-contained argument for `runtime_start_pod`. Fails with ERROR_UNAVAILABLE while the
+ * pod waits for the image that `wait` names. */
 int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **ret_podspec,
                   struct pulls_wait *wait, struct error *error);
 

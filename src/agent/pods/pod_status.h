@@ -16,8 +16,8 @@ struct pod_status {
     char messages[WIRE_ASSIGNMENT_CONTAINERS_COUNT_MAX][2 * RUNTIME_MESSAGE_BYTES_MAX];
     char devices[WIRE_CONTAINER_STATUS_DEVICES_BYTES_MAX]; /* For all containers. */
     size_t devices_bytes;
-    /* For a step with output files: a container's message with the files' digest, and why they were
-     * lost. */
+    /* For a pipeline step: `message` adds the output digest to a container's message, and `problem`
+     * says why saving the output failed. */
     char message[WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX +
                  WIRE_CONTAINER_STATUS_MESSAGE_REST_BYTES_MAX + 1];
     char problem[ERROR_MESSAGE_BYTES_MAX];

@@ -39,7 +39,7 @@
 /* Backoff for pods that the runtime rejects. It matches Kubernetes' CrashLoopBackOff. */
 #define REJECTED_RETRY_MS     10000
 #define REJECTED_RETRY_MS_MAX 300000
-#define TEARDOWN_MS_MAX       3000 /* Wait for the shim and cgroup to go away; usually milliseconds. */
+#define TEARDOWN_MS_MAX       3000 /* Maximum wait for the shim and cgroup to go away. */
 /* CPU time after which a loop iteration starts no more pods. A typical pod takes 1 ms. */
 #define STARTS_CPU_US_MAX 20000
 /* A pod whose failed start took this much CPU time is retried with backoff. */
@@ -131,7 +131,7 @@ static void try_start(struct agent *agent, struct agent_pod *pod)
         build_and_start(agent, pod);
     else
         report_waiting(agent, pod, "Quarantined",
-                       "its workload crashed an agent; edit or delete it");
+                       "the pod's workload crashed an agent; edit or delete the workload");
     core_leave(agent->core);
 }
 

@@ -1,4 +1,4 @@
-/* State and functions that only the files of this directory use. */
+/* State and functions private to this directory. */
 #ifndef SHOAL_AGENT_PODS_INTERNAL_H
 #define SHOAL_AGENT_PODS_INTERNAL_H
 
@@ -16,7 +16,7 @@ RB_HEAD(agent_pods, agent_pod);
 struct pods {
     struct agent_pods by_uid;
     TAILQ_HEAD(, agent_pod) start_queue; /* Pods to start, oldest first. */
-    uint64_t starts_cpu_us;              /* Spent starting pods since `start_timer` last ran. */
+    uint64_t starts_cpu_us; /* CPU time spent starting pods since `start_timer` last ran. */
     uv_timer_t start_timer;
     struct devices *devices;
     uv_timer_t periodic_timer;
@@ -32,7 +32,7 @@ struct pods {
 /* Defined in pod_table.c. */
 struct agent_pod *pods_add(struct agent *agent, const uint8_t uid[static 16]);
 void pods_drop(struct agent *agent, struct agent_pod *pod);
-/* Add the pod to the start queue and remove it. Both are idempotent. */
+/* Add a pod to, or remove it from, the start queue. Both are idempotent. */
 void pods_enqueue(struct agent *agent, struct agent_pod *pod);
 void pods_dequeue(struct agent *agent, struct agent_pod *pod);
 /* Releases the pod's image pins, config files and step files. */

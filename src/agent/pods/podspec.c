@@ -34,8 +34,8 @@ void podspec_format_uid(const uint8_t uid[static 16], char text[static 37])
     }
 }
 
-/* Images, ConfigMaps and $(NAME) expansion can make a small pod large. Each container or volume
- * adds a bounded amount, so the total is checked after each. */
+/* Fails if images, ConfigMaps and $(NAME) expansion have made the pod too large. Call it after each
+ * container or volume, which adds a bounded amount. */
 static int check_size(const struct podspec *podspec, struct error *error)
 {
     return podspec->arena.used_bytes > EXPANDED_BYTES_MAX
@@ -318,7 +318,7 @@ static void build_claim(struct podspec *podspec, const char *claim, struct runti
     volume->persistent = true;
 }
 
-/* `image` is NULL for an ephemeral container, whose pod already has the volume. */
+/* Builds an image volume. `image` is NULL for an ephemeral container: its pod has the volume. */
 static void build_image(const struct image *image, struct runtime_volume *volume)
 {
     volume->kind = RUNTIME_VOLUME_IMAGE;

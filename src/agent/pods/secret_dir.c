@@ -12,8 +12,8 @@
 #include <sys/stat.h>
 #include <sys/sysinfo.h>
 
-/* Secret files count toward no pod's memory limit. Together they may use 1/16 of the host's
- * memory. */
+/* Secret files may use 1/16 of the host's memory in total. They count toward no pod's memory
+ * limit. */
 #define MEMORY_SHARE   16
 #define SIZE_BYTES_MIN ((uint64_t)32 << 20)
 

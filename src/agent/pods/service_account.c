@@ -36,7 +36,7 @@ static json_t *find_account(const struct agent *agent, const struct model_pod *s
     return model_stored_parse(object.body.data, object.body.size_bytes);
 }
 
-/* The pod's setting overrides its account's. */
+/* Returns true if a token should be mounted. The pod's setting overrides its service account's. */
 static bool wants_token(const struct agent *agent, const struct model_pod *spec)
 {
     uint8_t uid[16];
@@ -125,7 +125,7 @@ static void add_mount(struct podspec *podspec, struct model_container *container
     container->mounts = mounts;
 }
 
-/* The container's own variables come later and take precedence. */
+/* Prepends the API address variables, so that the container's own variables take precedence. */
 static void add_variables(struct podspec *podspec, struct model_container *container)
 {
     static const struct {
@@ -185,7 +185,7 @@ static void put_authority(const struct agent *agent, json_t *configs)
     buf_fini(&pem);
 }
 
-/* Rounds the issue time down, so that the token and its file stay the same for a while. */
+/* Adds a token to `configs`. Its issue time is rounded down, so that the file rarely changes. */
 static void put_token(const struct agent *agent, const struct model_pod *spec,
                       const struct podspec_place *place, const char *name, json_t *configs)
 {

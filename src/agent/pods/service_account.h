@@ -9,7 +9,7 @@
 struct agent;
 
 #define SERVICE_ACCOUNT_PATH "/var/run/secrets/kubernetes.io/serviceaccount"
-/* Tokens are renewed within the first fifth of their lifetime, which is at least 600 s. */
+/* Interval between token refreshes. A refreshed token is valid for at least 480 s more. */
 #define SERVICE_ACCOUNT_RENEW_MS 300000
 
 /* Adds the variables, and the token volume unless the pod or its account opts out. Call it before

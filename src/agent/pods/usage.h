@@ -6,7 +6,7 @@
 
 struct agent;
 
-/* Requires the runtime. */
+/* Call it after the runtime is open. */
 void usage_open(struct agent *agent);
 
 extern const struct api_host_usage host_usage;

@@ -12,8 +12,9 @@ void quarantine_open(struct agent *agent);
 /* Forgets the culprits once the core's records of them are on disk. Call it after a commit. */
 void quarantine_committed(struct agent *agent);
 
-/* Enters the crash trail with the workload of a local pod. Always call `core_leave` afterward.
- * Returns false if the workload is quarantined, in which case the pod's spec must not be read. */
+/* Records the pod's workload in the crash trail, so that a crash is blamed on it. Always call
+ * `core_leave` afterward. Returns false if the workload is quarantined; the pod's spec must then
+ * not be read. */
 bool quarantine_enter_pod(struct agent *agent, const uint8_t pod_uid[static 16]);
 
 #endif

@@ -80,7 +80,7 @@ static void print(const char *text)
     (void)!write(STDERR_FILENO, text, strlen(text));
 }
 
-/* Keys have the form "resource/namespace/name". */
+/* Returns true if two keys ("resource/namespace/name") are in the same namespace. */
 static bool share_namespace(const char *a, const char *b)
 {
     a += strcspn(a, "/");
@@ -88,8 +88,8 @@ static bool share_namespace(const char *a, const char *b)
     return a[0] != '\0' && strncmp(a, b, strcspn(a + 1, "/") + 2) == 0;
 }
 
-/* Either subject may be NULL. A request is not repeated after a restart, so it counts at once,
- * unless the failure was in an object of another namespace. */
+/* Blames a failure on an object and a request; either may be NULL. A request is not repeated after
+ * a restart, so one failure makes it a culprit, unless the object is in another namespace. */
 static void record(const struct trail_subject *object, const struct trail_subject *request,
                    const char *what)
 {
@@ -134,7 +134,7 @@ static uint64_t loop_cpu_ms(void)
     return (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_nsec / 1000000;
 }
 
-/* proc(5): the state follows the name in parentheses, and is S for an interruptible sleep. */
+/* Returns true if the event loop's thread is in interruptible sleep (state S in proc(5)). */
 static bool loop_sleeps(void)
 {
     char text[256];
@@ -172,8 +172,8 @@ static bool loop_hangs(struct visit *visit)
                (uint64_t)limits->busy_checks * limits->check_every_ms;
 }
 
-/* Blames a hang on the outermost subject, because an infinite loop may enter and leave inner
- * ones. */
+/* The watchdog thread. Blames a hang on the outermost subject, because an infinite loop may enter
+ * and leave inner subjects. */
 static void watch(void *unused)
 {
     struct visit visit = {.number = 0};
@@ -196,7 +196,7 @@ static void watch(void *unused)
 
 /* ---- opening and closing */
 
-/* Writes the whole file now, so that the signal handler works even on a full disk. */
+/* Loads and rewrites the crash file, so that the signal handler can update it on a full disk. */
 static int load(const char *data_dir, struct error *error)
 {
     char path[PATH_MAX];

@@ -10,14 +10,14 @@
 #include "base/error.h"
 #include "base/trail.h"
 
-/* One crash may be a coincidence. */
+/* Crashes on one object version before it is quarantined. A single crash may be a coincidence. */
 #define CRASHES_PER_CULPRIT 2
 
 /* How long the event loop may spend on one object before the agent aborts, in watchdog checks. */
 struct crashes_limits {
     uint32_t check_every_ms;
-    uint32_t busy_checks;    /* Measured in CPU time, so a slow or paused node does not reach it. */
-    uint32_t blocked_checks; /* Asleep in a system call. Waiting for a disk does not count. */
+    uint32_t busy_checks;    /* Limit on CPU time, which a slow or paused node does not reach. */
+    uint32_t blocked_checks; /* Limit on time asleep in a system call, excluding disk waits. */
 };
 #define CRASHES_LIMITS_DEFAULT                                                                     \
     ((struct crashes_limits){.check_every_ms = 1000, .busy_checks = 3, .blocked_checks = 30})
@@ -30,8 +30,8 @@ int crashes_open(const char *data_dir, const struct trail *trail, struct crashes
 /* Does nothing unless open. */
 void crashes_close(void);
 
-/* Visits the versions on which earlier agents failed CRASHES_PER_CULPRIT times or more, and
- * the requests on which one failed. */
+/* Visits the object versions on which earlier agents failed at least CRASHES_PER_CULPRIT times, and
+ * the requests on which an agent failed once. */
 void crashes_each_culprit(void (*visit)(void *context, const struct trail_subject *culprit),
                           void *context);
 /* Removes the culprits from the file. Call it once their quarantine is on disk. */

@@ -138,7 +138,7 @@ static bool read_record(void *context, struct bytes key, struct bytes value)
     struct wire_object object;
     wire_arena_init(&arena, value.size_bytes * WIRE_EXPANSION_MAX);
     if (wire_object_decode(value, &arena, &object) != WIRE_OK)
-        reading->result = error_set(reading->error, ERROR_CORRUPT, "cannot decode %.*s",
+        reading->result = error_set(reading->error, ERROR_CORRUPT, "cannot decode object %.*s",
                                     (int)key.size_bytes, (const char *)key.data);
     else if (!object.deleted)
         visit_object(reading, &object);

@@ -25,8 +25,8 @@
 #define COMMIT_RETRY_MS 1000
 /* How long peers' member records, which nothing waits for, are batched before a commit. */
 #define COMMIT_GATHER_MS 100
-/* A commit takes time proportional to the batch, so the retry delay grows with each multiple of
- * this size. */
+/* The retry delay grows by COMMIT_RETRY_MS for each multiple of this batch size, because large
+ * commits are slow. */
 #define RETRY_BYTES ((size_t)64 << 20)
 
 static const enum disk_table disk_tables[] = {
@@ -206,7 +206,7 @@ static void commit_in_worker(uv_work_t *work)
 
 static void start_commit(struct agent *agent);
 
-/* Merges the changes since the failure into the same transaction, where they can be compacted. */
+/* Retries a failed commit, merging newer changes into the batch so that they can be compacted. */
 static void on_commit_retry(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;

@@ -1,4 +1,4 @@
-/* State that only the files of this directory access. */
+/* State private to this directory. */
 #ifndef SHOAL_AGENT_STATE_INTERNAL_H
 #define SHOAL_AGENT_STATE_INTERNAL_H
 
@@ -8,7 +8,8 @@
 
 struct state {
     struct disk_batch *filling, *writing;
-    struct buf filling_ring, writing_ring; /* Written to a separate file. Empty if unchanged. */
+    /* Key rings to write to the ring file; empty if unchanged. */
+    struct buf filling_ring, writing_ring;
     uint64_t filling_sequence, writing_sequence;
     bool filling_urgent; /* The batch holds more than member records. */
     bool committing;

@@ -67,7 +67,8 @@ bool pvc_is_inherited(const struct agent *agent, const struct bound_pvc *bound)
     model_binding_volume_name(bound->binding.claim_uid, own);
     if (bound->binding.node != agent->identity.id || strcmp(bound->binding.volume, own) != 0)
         return false;
-    /* Both comparisons must hold, because the clock may have been set in either direction. */
+    /* Check that the binding predates the state load by both the wall clock then and now, because
+     * the clock may have been changed. */
     bool is_older =
         bound->bound_wall_ms < origin->restored_at.wall_ms &&
         bound->bound_wall_ms + (now.boot_ms - origin->restored_at.boot_ms) < now.wall_ms;
@@ -119,8 +120,8 @@ json_t *pvc_static_volume_data(const struct agent *agent, const char *name, stru
     return NULL;
 }
 
-/* The UID of a StatefulSet's claim is a hash of its key, which another namespace can match on
- * purpose. So the volume's name does not prove whose data it is. */
+/* The volume's name does not prove ownership: the UID of a StatefulSet's PVC is a hash of its key,
+ * and another namespace could force a collision. */
 int pvc_check_owner(const struct agent *agent, const char *claim_key,
                     const uint8_t claim_uid[static 16], const char *volume, struct error *error)
 {
@@ -201,7 +202,7 @@ static void on_created(void *context)
     }
 }
 
-/* Creates one volume at a time, since each takes only milliseconds. */
+/* Starts creating the volume unless another creation is running. Each takes only milliseconds. */
 static int start_creation(struct agent *agent, const char *claim_key,
                           const struct model_binding *binding, struct error *error)
 {

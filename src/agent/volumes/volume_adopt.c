@@ -55,8 +55,8 @@ static int check(struct adoption *adoption, struct volume_inquiry *ret_inquiry)
     return 0;
 }
 
-/* The manifest is marked stale until the binding names this node, so that a failure in between
- * leaves an orphaned volume. */
+/* Adopts the volume. Its manifest stays marked stale until the binding names this node, so that a
+ * failure in between leaves it orphaned. */
 static void run(void *context)
 {
     struct adoption *adoption = context;

@@ -17,9 +17,9 @@
 #include "volumes_internal.h"
 
 #define ARENA_BYTES_MAX ((size_t)64 << 10)
-/* PVCs from one manifest arrive together with their sources. */
+/* Delay before checking for clones, so that a source in the same manifest can arrive. */
 #define GATHER_MS 100
-/* Delay after a failure. A full disk does not recover quickly, and each attempt fills it again. */
+/* Retry delay after a failure. It is long because each attempt would refill a full disk. */
 #define RETRY_MS 30000
 
 /* The clone in progress; only one runs at a time. Any step may be interrupted, and the next check
@@ -96,7 +96,8 @@ static void publish_binding(struct clone *clone)
     size_t size_bytes = 0;
     if (!model_binding_key(clone->claim, clone->binding.claim_uid, key) ||
         !model_key_parse(key, &binding)) {
-        (void)error_set(&clone->error, ERROR_LIMIT, "the name is too long for a volume");
+        (void)error_set(&clone->error, ERROR_LIMIT,
+                        "the PVC name is too long to derive a volume name");
         finish(clone);
         return;
     }
@@ -144,7 +145,7 @@ static void write_register(struct clone *clone, uint64_t sequence)
     json_decref(json);
 }
 
-/* Returns false if the register has no value. */
+/* Decodes the binding from a register response. Returns false if the register has no value. */
 static bool decode_response(struct bytes encoded, struct model_binding *ret_binding,
                             uint64_t *ret_sequence)
 {
@@ -289,7 +290,7 @@ static bool consider(void *context, const struct core_object *object)
     struct model_key name;
     struct error ignored = ERROR_INIT;
     struct buf path = BUF_INIT;
-    /* Few PVCs have a data source, so search for it before parsing. */
+    /* Few PVCs have a data source, so search the raw JSON before parsing it. */
     if (memmem(object->body.data, object->body.size_bytes, "\"dataSource", 11) == NULL ||
         !model_binding_key(object->key, object->uid, key) ||
         core_object(agent->core, key, &binding) || !model_key_parse(object->key, &name) ||

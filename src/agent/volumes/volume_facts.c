@@ -22,9 +22,9 @@
 #include "volume_send.h"
 #include "volumes_internal.h"
 
-/* After synchronizing, a node needs this long to hear from peers that others consider dead. */
+/* Time after synchronizing in which a peer marked dead may still turn out to be alive. */
 #define GONE_AFTER_MS 3000
-/* A node that has stopped is declared dead well within this time. */
+/* Time after which a peer still marked alive must be running, or it would be marked dead. */
 #define UP_AFTER_MS 60000
 
 _Static_assert(VOLUME_PVC_BYTES_MAX >= MODEL_KEY_TEXT_BYTES_MAX, "any key must fit in a manifest");
@@ -83,7 +83,8 @@ static void name_holder(struct volume_manifest *manifest, const struct core_obje
     json_decref(json);
 }
 
-/* A retained volume may have been reassigned to a PVC that the manifest does not name yet. */
+/* Finds the PVC that holds the volume. A retained volume may belong to a PVC that its manifest does
+ * not name yet. */
 static void find_holder(const struct agent *agent, struct volume_inquiry *inquiry)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];

@@ -17,11 +17,11 @@
 #include "volume/volume.h"
 #include "volumes_internal.h"
 
-/* The source node may still be stopping a pod, or may not know about the move yet. */
+/* Request attempts. The source node may still be stopping a pod or be unaware of the move. */
 #define ATTEMPTS_MAX 50
 #define ATTEMPT_MS   200
 #define HEAD_MS_MAX  5000
-/* The sender's disk may be slow. */
+/* Idle timeout of a transfer. It is long because the sender's disk may be slow. */
 #define SILENCE_MS_MAX 60000
 
 struct volume_receiver {
@@ -51,7 +51,7 @@ static int read_piece(void *context, struct bytes *ret_piece, struct error *erro
     return 0;
 }
 
-/* The sender ends the response once its receipt is on its disk. */
+/* Waits for the end of the response, which means that the sender has stored its receipt. */
 static void await_end(struct volume_receiver *copy)
 {
     struct bytes piece;

@@ -18,7 +18,7 @@
 #include "volumes_internal.h"
 
 #define REVIEW_MS 30000
-/* Objects that are written together arrive within this time. */
+/* Delay before a requested review, so that objects written together have all arrived. */
 #define SOON_MS 200
 /* Interval while the node is not synchronized or is waiting to rebind a volume. */
 #define RETRY_MS 1000
@@ -34,11 +34,12 @@ struct volume_review {
     size_t recoveries_count;
     bool trash_is_aging;
     boot_ms_t trash_boot_ms; /* The trash has been aged up to this time. */
-    uint64_t trash_seconds;  /* The age that the running job adds. */
+    /* Seconds that the background job adds to the age of each trash entry. */
+    uint64_t trash_seconds;
     struct error trash_error;
 };
 
-/* One review. Only its thread accesses it, or the event loop while that thread waits. */
+/* State of one review, used by the job's thread, or by the event loop while that thread waits. */
 struct review {
     struct agent *agent;
     bool first; /* First review since the agent started. */
@@ -101,7 +102,7 @@ static int act(struct review *review, struct volume_inquiry *inquiry)
                                  ? volume_proof_of_move(name, manifest, facts)
                                  : volume_proof_of_tombstone(name, manifest, facts),
                              agent_now().wall_ms / 1000, &review->error);
-    /* Record this before binding, in case the state is lost again. */
+    /* Record both node IDs before rebinding, in case the state is lost again. */
     if (state == VOLUME_RECOVERED) {
         volume_manifest_add_node(manifest, facts->binding.node);
         volume_manifest_add_node(manifest, facts->self);

@@ -33,8 +33,8 @@ struct volume_send {
 
 /* ---- packing, in a job */
 
-/* The receipt is on disk before the stream ends. Without one, the move still completes, and the
- * local copy becomes an orphaned volume. */
+/* Writes the volume to the pipe, and stores the receipt before the stream ends. Without a receipt,
+ * the move still completes, but the local copy is orphaned. */
 static void pack(void *context)
 {
     struct volume_send *send = context;
@@ -89,7 +89,7 @@ static int find_data(struct agent *agent, const char *claim_key, uint64_t to, st
     if (!core_object(agent->core, claim_key, &claim) ||
         !model_binding_key(claim_key, claim.uid, key) || !core_object(agent->core, key, &object) ||
         !model_binding_read(object.body, &binding))
-        return error_set(error, ERROR_NOT_FOUND, "claim not found on node %s", agent->name);
+        return error_set(error, ERROR_NOT_FOUND, "the PVC was not found on node %s", agent->name);
     if (binding.node != agent->identity.id || binding.moving_to != to || to == 0)
         return error_set(error, ERROR_UNAVAILABLE, "node %s does not know about the move yet",
                          agent->name);
@@ -108,7 +108,7 @@ static int begin(struct volume_send *send, struct error *error)
 {
     int fds[2];
     if (pipe2(fds, O_CLOEXEC) < 0)
-        return error_set_errno(error, errno, "cannot create a pipe");
+        return error_set_errno(error, errno, "cannot create a pipe for the volume transfer");
     send->in_fd = fds[0];
     send->out_fd = fds[1];
     /* A pipe larger than 64 KiB needs fewer loop iterations. Failure is harmless. */
@@ -166,7 +166,8 @@ int volume_send_read(void *context, void *volume, struct buf *out, size_t size_b
     *ret_state = size_bytes > 0 ? API_LOG_MORE : API_LOG_WAIT;
     if (size_bytes < 0) {
         (void)uv_poll_start(&send->poll, UV_READABLE, on_readable);
-    } else if (size_bytes == 0 && send->packed) { /* Otherwise `on_packed` follows shortly. */
+        /* If the job has not ended yet, `on_packed` follows shortly. */
+    } else if (size_bytes == 0 && send->packed) {
         *error = send->error;
         *ret_state = API_LOG_END;
         return send->error.code == ERROR_NONE ? 0 : -1;

@@ -26,7 +26,8 @@ struct volume_usage {
 
 /* ---- in the worker */
 
-/* Each volume gets half of the remaining time, so that a large one does not starve the others. */
+/* Measures a volume and adds it to `list`. It gets half of the remaining time, so that a large
+ * volume does not starve the others. */
 static json_t *add(const struct volume_usage *volume_usage, json_t *list, const char *name,
                    uint64_t since_seconds, struct bytes about)
 {
@@ -77,8 +78,8 @@ static void work(uv_work_t *request)
 
 /* ---- on the event loop */
 
-/* Returns false if the volume was deleted after it was measured, which happens right after a move.
- * Existence is checked last, because the receipt is deleted with the volume. */
+/* Adds the volume's state. Returns false if it was deleted since it was measured, as happens after
+ * a move. Existence is checked last, because the receipt is deleted with the volume. */
 static bool add_state(const struct agent *agent, json_t *volume)
 {
     struct buf path = BUF_INIT;

@@ -8,7 +8,7 @@
 #include "runtime/active_pods.h"
 #include "shoal/quarantine.h"
 
-/* A tag is one encoded assignment. */
+/* Arena size for decoding a pod's tag, which is one encoded assignment. */
 #define TAG_ARENA_BYTES_MAX ((size_t)1 << 20)
 
 struct search {
@@ -54,7 +54,8 @@ static bool decode_tag(struct search *search, const struct runtime_pod *pod,
                                   ret_assignment) == WIRE_OK;
 }
 
-/* The pod of a deleted workload counts as terminating even before its stop request arrives. */
+/* Returns how `pod` relates to the starting pod. A deleted workload's pod counts as terminating
+ * even before its stop request arrives. */
 static struct relation relation_of(struct search *search, const struct runtime_pod *pod)
 {
     struct wire_assignment tag;
@@ -74,7 +75,7 @@ static struct relation relation_of(struct search *search, const struct runtime_p
     return (struct relation){.is_replaced = same_replica && terminating, .is_abandoned = abandoned};
 }
 
-/* Returns why the two pods may not share the volume at `index` and `theirs`, or NULL. */
+/* Returns why this pod's volume `index` conflicts with the other pod's volume `theirs`, or NULL. */
 static const char *conflict_of(struct search *search, size_t index, const struct runtime_pod *other,
                                const struct runtime_volume *theirs)
 {

@@ -54,7 +54,7 @@ static bool add_member(void *context, const struct core_member *member)
     add_ago(json, "digestEqualMsAgo", now_boot_ms, member->digest_equal_boot_ms);
     add_ago(json, "digestDiffersMsAgo", now_boot_ms, member->digest_differs_boot_ms);
     wall_ms_t now_wall_ms = members->api->host.now(members->api->host.context).wall_ms;
-    wall_ms_t newest_wall_ms = member->records_seq >> 16; /* An HLC value, like a version. */
+    wall_ms_t newest_wall_ms = member->records_seq >> 16; /* `records_seq` is an HLC timestamp. */
     if (newest_wall_ms > 0)
         add_ago(json, "newestRecordMsAgo",
                 now_wall_ms > newest_wall_ms ? now_wall_ms : newest_wall_ms, newest_wall_ms);

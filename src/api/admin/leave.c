@@ -10,7 +10,7 @@
 #include "server/pending.h"
 #include "volumes/stranded.h"
 
-/* Time for the node's pods to start elsewhere, which may include pulling images. */
+/* Default time to wait for the node's pods to start elsewhere, including image pulls. */
 #define MOVE_S_DEFAULT 120
 #define MOVE_S_MAX     3600
 

@@ -54,12 +54,12 @@ static struct others compare_keys(const struct core *core)
 static bool note_primary(void *context, const struct core_key *key)
 {
     *(wall_ms_t *)context = key->created_wall_ms;
-    return false; /* The first key is the primary one. */
+    return false; /* Stop at the first key, which is the primary key. */
 }
 
 /* ---- Resealing objects */
 
-/* Secrets resealed with the new key. They are collected before writing, because a write steps the
+/* A batch of resealed Secrets. They are collected first and written later, because writes step the
  * core. */
 struct stale {
     struct api *api;
@@ -151,7 +151,8 @@ enum reseal_step reseal_next(struct api *api, struct wire_ring_key *ret_key)
         step = RESEAL_WAIT;
     } else if (others.complete &&
                api->host.keys->find_old(api->host.context, WIRE_KEY_PURPOSE_DATA, ret_key)) {
-        step = RESEAL_REMOVE; /* Requires all nodes, since an absent one may still use the key. */
+        /* Only if all nodes are reachable: an absent node may still use the key. */
+        step = RESEAL_REMOVE;
     }
     explicit_bzero(&key, sizeof(key));
     return step;

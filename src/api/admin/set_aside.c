@@ -7,7 +7,8 @@
 #include "server/route.h"
 #include "set_aside.h"
 
-/* Controller-managed objects are recreated when their owner is restored. */
+/* Returns true for user-writable kinds. Controllers recreate other objects once the owner is
+ * restored. */
 static bool is_restorable(const struct model_key *key)
 {
     return model_kind_info(key->kind)->writable;

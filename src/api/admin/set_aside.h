@@ -1,4 +1,5 @@
-/* Handlers for the objects that this node set aside. The `key` query parameter selects one. */
+/* Handlers for the objects that this node set aside (shoal/set_aside.h). The `key` query parameter
+ * selects an object. */
 #ifndef SHOAL_API_ADMIN_SET_ASIDE_H
 #define SHOAL_API_ADMIN_SET_ASIDE_H
 

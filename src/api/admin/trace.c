@@ -11,7 +11,7 @@
 #include "base/memory.h"
 #include "kinds/kinds.h"
 
-/* Each trace adds a line of output for every protocol message. */
+/* Maximum concurrent traces. Each adds a line of output for every protocol message. */
 #define TRACES_MAX 16
 
 struct trace {
@@ -142,7 +142,8 @@ void trace_handle(struct api_connection *connection)
     else if (search.node == 0 || search.node == self)
         serve_local(connection, duration != NULL ? strtoull(duration, NULL, 10) : 0);
     else if (connection->from_peer)
-        respond_failure(connection, 404, "NotFound", NULL, "%s is a different node", name);
+        respond_failure(connection, 404, "NotFound", NULL,
+                        "the request for node %s reached a different node", name);
     else
         relay(connection, search.node, "the node");
 }

@@ -1,7 +1,7 @@
-/* Authenticates requests. Credentials are replicated objects under ACCESS_PREFIX that hold token
- * hashes, and service account tokens are signed (api/token.h), so each node verifies both locally.
- * Root on this node is an owner, as are holders of a join token, who could add a node anyway. A
- * tunnel from a peer carries one request, which names its user or is anonymous. */
+/* Authenticates requests. Each node verifies tokens locally: credentials are replicated objects
+ * (ACCESS_PREFIX) with token hashes, and service account tokens are signed (api/token.h). Root on
+ * this node and holders of a join token are cluster administrators ("owners"). A tunnel from a peer
+ * carries one request, which names its user or is anonymous. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -88,7 +88,7 @@ static const struct credentials *load_credentials(struct api *api)
     return credentials;
 }
 
-/* Returns false if no unexpired token has this hash. */
+/* Finds the user whose unexpired token has this hash. Returns false if there is none. */
 static bool find_hash(struct api *api, const uint8_t hash[static ACCESS_HASH_BYTES],
                       struct access_user *user)
 {
@@ -156,7 +156,7 @@ static bool is_current(struct api *api, const json_t *about)
            (uid[0] == '\0' || strcmp(uid, field_text(about, "serviceaccount.uid")) == 0);
 }
 
-/* A token that names a pod expires with it. */
+/* Returns false if the token is bound to a pod that no longer exists. */
 static bool has_pod(struct api *api, const json_t *about)
 {
     const char *name = field_text(about, "pod.name");
@@ -322,7 +322,8 @@ static void impersonate(struct api_connection *connection)
         user->role = ACCESS_ADMIN;
 }
 
-/* The tunnel closes after this request, so nothing that follows can name another user. */
+/* Takes the user from a peer's request. The tunnel closes afterward, so no later bytes can name
+ * another user. */
 static void authenticate_peer(struct api_connection *connection)
 {
     struct request *request = &connection->request;
@@ -364,7 +365,7 @@ boot_ms_t access_due(const struct api_connection *connection)
     return ends_wall_ms != 0 ? now.boot_ms + (ends_wall_ms - now.wall_ms) : BOOT_MS_NEVER;
 }
 
-/* This also terminates watches. The client reconnects and is then rejected. */
+/* Checks a request in progress, including a watch, for a revoked or expired credential. */
 bool access_lost(struct api_connection *connection)
 {
     wall_ms_t ends_wall_ms = connection->user.ends_wall_ms;

@@ -7,7 +7,8 @@
 /* Key prefix of credential objects, followed by the name. Their body is {"by": "root", "namespace":
  * "", "role": "view", "tokens": [{"ends": wall ms, "hash": hex}], "ttl": seconds}. */
 #define ACCESS_PREFIX "accesses.shoal.dev//"
-/* Every node reloads all credentials when one changes, which takes about 1 ms at this limit. */
+/* Maximum credentials. Every node reloads them all on any change, which takes 1 ms at this
+ * limit. */
 #define CREDENTIALS_MAX 1000
 
 /* Authenticates the request once its headers are complete, and sets `connection->user`. */
@@ -18,7 +19,7 @@ bool access_find_token(struct api *api, const char *token, struct access_user *u
 bool access_has_tenants(struct api *api, const char *namespace_name);
 /* Finds a user by name, without authentication. */
 void access_find_name(struct api *api, const char *name, struct access_user *user);
-/* Promotes the user to owner if a binding grants cluster-admin. */
+/* Makes the user a cluster administrator if a binding grants cluster-admin. */
 void access_promote(struct api *api, struct access_user *user);
 /* Returns a new reference to the claims of a service account token, or NULL if it is not valid
  * now. */
@@ -40,18 +41,18 @@ void access_log(struct api_connection *connection, const char *verb, const char 
 void access_format(const struct access_user *user, struct buf *text);
 
 /* ---- escalation.c: privilege escalation checks. A failed check sends the error response. */
-/* Checks that a pod or token of the service account gives the user no rights beyond the user's
- * scope. */
+/* Checks that running a pod as the service account, or getting its token, would not extend the
+ * user's rights. */
 bool escalation_allows_account(struct api_connection *connection, const char *namespace_name,
                                const char *name);
-/* Returns true if a token that the user requests for the account is valid in its namespace only. */
+/* Returns true if a token that this user requests must be confined to the account's namespace. */
 bool escalation_confines_token(const struct api_connection *connection, const char *namespace_name,
                                const char *name);
 /* Checks the privileges and the service account of the pods of a canonical object. */
 bool escalation_allows_pods(struct api_connection *connection, const struct model_key *key,
                             struct bytes body);
-/* Checks that the user could have created the running pod that the request enters. The pod's
- * service account is checked only if `sees_files` is set. */
+/* Checks that the user could have created the running pod that the request accesses, as with exec.
+ * The pod's service account is checked only if `sees_files` is set. */
 bool escalation_allows_entering(struct api_connection *connection,
                                 const struct wire_assignment *assignment, bool sees_files);
 /* Check the "escalate" verb for a role, the "bind" verb for a binding, and the pinned images of a

@@ -16,7 +16,7 @@
 #define TOKEN_BYTES   32
 #define TTL_S_DEFAULT (30 * 24 * 3600)
 #define TTL_S_MAX     (366 * 24 * 3600)
-/* Limit per credential. Each file written by `shoal kubeconfig` has its own token. */
+/* Maximum tokens per credential. Each file written by `shoal kubeconfig` has its own token. */
 #define TOKENS_MAX 64
 /* Creating a credential also deletes a few that expired more than this long ago. */
 #define EXPIRED_MS_MAX   (7 * UINT64_C(86400000))
@@ -119,7 +119,7 @@ void credentials_list(struct api_connection *connection)
 
 /* ---- Writing */
 
-/* Takes ownership of `response`. */
+/* Writes the credential and responds with `response`, of which it takes ownership. */
 static void submit(struct api_connection *connection, enum core_verb verb, const char *name,
                    const json_t *credential, json_t *response)
 {

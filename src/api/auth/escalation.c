@@ -30,7 +30,7 @@ static void find_account(struct api *api, const char *namespace_name, const char
 static bool is_cluster_wide(const struct api_connection *connection)
 {
     struct access_attrs attrs = access_attrs_of(&connection->request);
-    attrs.namespace_name = "*"; /* Matches no namespace, so no RoleBinding applies. */
+    attrs.namespace_name = "*"; /* "*" is no namespace, so no RoleBinding applies. */
     return access_may(connection->api, &connection->user, &attrs);
 }
 
@@ -61,7 +61,8 @@ bool escalation_allows_account(struct api_connection *connection, const char *na
     return !wider;
 }
 
-/* The account may gain bindings later, so checking its current permissions is not enough. */
+/* Decides whether to confine the token. Checking the account's current permissions is not enough,
+ * because it may gain bindings later. */
 bool escalation_confines_token(const struct api_connection *connection, const char *namespace_name,
                                const char *name)
 {
@@ -157,8 +158,8 @@ static const json_t *pinned_images(const json_t *object)
     return json_object_get(field_at(object, "metadata.annotations"), MODEL_ANNOTATION_IMAGES);
 }
 
-/* Nodes trust pinned digests without asking a registry, so setting them would expose any private
- * image. */
+/* Lets only cluster administrators set pinned image digests. Nodes trust them without asking a
+ * registry, so they could expose any private image. */
 bool escalation_allows_pinned_images(struct api_connection *connection,
                                      const struct model_object *object)
 {
@@ -191,7 +192,8 @@ static struct access_attrs rbac_attrs(const char *verb, const struct model_kind_
                                  .name = name};
 }
 
-/* Warns if a subject's namespace has tenants. Only cluster administrators may see this warning. */
+/* Warns if credentials are confined to a subject's namespace. Only cluster administrators may see
+ * this. */
 static void warn_of_tenants(struct api_connection *connection, const json_t *binding,
                             const char *namespace_name)
 {
@@ -232,7 +234,8 @@ bool escalation_allows_binding(struct api_connection *connection, const struct m
     return allowed;
 }
 
-/* Kubernetes also lets users grant permissions that they hold themselves. Shoal does not. */
+/* Requires the "escalate" verb. Unlike in Kubernetes, holding the granted permissions is not
+ * enough. */
 bool escalation_allows_role(struct api_connection *connection, const struct model_object *object)
 {
     const struct model_key *key = &object->key;

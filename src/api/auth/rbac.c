@@ -61,7 +61,7 @@ static bool lists(const json_t *rule, const char *field, const char *text)
     return false;
 }
 
-/* Unlike the other lists of a rule, resourceNames has no wildcard. */
+/* Returns true if the rule's resourceNames has `name`. That list has no wildcard. */
 static bool lists_name(const json_t *rule, const char *name)
 {
     const json_t *list = json_object_get(rule, "resourceNames");
@@ -153,8 +153,8 @@ bool clusterroles_is_builtin(const char *name)
     return builtin_find(name) < BUILTINS_COUNT;
 }
 
-/* When bound cluster-wide, the roles other than cluster-admin apply to each namespace separately.
- * Only cluster-admin has root on the nodes and can grant permissions everywhere. */
+/* Checks an action against a built-in role. Only cluster-admin has root on the nodes and can grant
+ * permissions everywhere; the other roles apply per namespace, even if bound cluster-wide. */
 static bool builtin_permits(size_t index, const char *namespace_name,
                             const struct access_attrs *attrs)
 {
@@ -261,8 +261,8 @@ static bool check_binding(void *context, const struct core_object *object)
     return !binding_search->permitted;
 }
 
-/* A namespace administrator writes its Roles, so they cannot grant more than that administrator
- * has. */
+/* Returns true if a namespace administrator may do this. Roles cannot grant more, because that
+ * administrator can write them. */
 static bool is_within_namespace(const struct access_attrs *attrs)
 {
     struct access_user admin = {.role = ACCESS_ADMIN};
@@ -280,8 +280,8 @@ bool rbac_permits(struct api *api, const struct access_user *user, const struct 
     if (user->role == ACCESS_NOBODY ||
         (attrs->path != NULL && !access_rule_is_bindable(attrs->rule)))
         return false;
-    /* A namespace administrator chooses the names of its credentials. Beyond that administrator's
-     * own permissions, those credentials get only what every user gets. */
+    /* A namespace administrator can give a credential any name. So for actions that this
+     * administrator may not perform, only bindings for all users apply. */
     if (user->namespace_name[0] != '\0' &&
         (!within || strcmp(user->namespace_name, attrs->namespace_name) != 0))
         binding_search.subjects = SUBJECTS_EVERYONE;

@@ -32,7 +32,7 @@ static const struct {
     [RULE_AUTHENTICATED] = {LEVEL_NONE, false, false, true},
     [RULE_PUBLIC] = {LEVEL_NOBODY, false, false, true},
     [RULE_UNSERVED] = {LEVEL_OWNER, true, false, true},
-    /* These apply only if a route outside /api and /apis uses such a rule by mistake. */
+    /* Fallbacks for a route outside /api and /apis that uses a resource rule by mistake. */
     [RULE_RESOURCE] = {LEVEL_OWNER, true, false, false},
     [RULE_RESOURCE_CREATE] = {LEVEL_OWNER, true, false, false},
 };

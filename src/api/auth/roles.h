@@ -12,7 +12,7 @@
 
 #define ACCESS_NAME_CHARS_MAX 63
 #define ACCESS_HASH_BYTES     32
-/* "system:serviceaccount:NAMESPACE:NAME" */
+/* Length of the longest user name, "system:serviceaccount:NAMESPACE:NAME". */
 #define ACCESS_USER_CHARS_MAX (22 + MODEL_NAMESPACE_CHARS_MAX + 1 + MODEL_NAME_CHARS_MAX)
 
 /* Each role includes the permissions of the preceding ones. */
@@ -31,8 +31,7 @@ struct access_user {
      * binding to its name applies outside this namespace. */
     char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
     bool is_node; /* An anonymous peer tunnel; the role is ACCESS_NOBODY. */
-    /* Key hash of the pod or Secret that the token is bound to. A change to it triggers a new
-     * check. */
+    /* Key hash of the token's pod or Secret. If that object changes, the token is checked again. */
     uint64_t bound_hash;
     /* Hash and expiration time of the token. The time is 0 if no token was needed. For a service
      * account, only the time is set. */
@@ -40,7 +39,7 @@ struct access_user {
     wall_ms_t ends_wall_ms;
 };
 
-/* Returns NULL for ACCESS_NOBODY. */
+/* Returns the role's name, or NULL for ACCESS_NOBODY. */
 const char *access_role_name(enum access_role role);
 bool access_role_find(const char *name, enum access_role *ret_role);
 
@@ -48,7 +47,7 @@ bool access_role_find(const char *name, enum access_role *ret_role);
 enum access_rule {
     RULE_OWNER,                  /* Cluster administrators only; cannot be granted separately. */
     RULE_OWNER_OR_NODE,          /* Also admits anonymous peer tunnels. */
-    RULE_ADMIN,                  /* Any administrator; the handler limits it to their namespace. */
+    RULE_ADMIN,                  /* Any administrator; the handler enforces their namespace. */
     RULE_CLUSTER_VIEWER,         /* For responses that cover all namespaces. */
     RULE_CLUSTER_VIEWER_OR_NODE, /* Also admits anonymous peer tunnels. */
     RULE_VIEWER,                 /* A viewer of any namespace. */

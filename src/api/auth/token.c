@@ -8,7 +8,7 @@
 #include "seal/digest.h"
 
 #define HEADER "{\"alg\":\"HS256\",\"typ\":\"JWT\"}"
-/* Our tokens are always shorter, because Kubernetes names have at most 253 characters. */
+/* Maximum length of an accepted token. Issued tokens are shorter, since names are limited. */
 #define TOKEN_BYTES_MAX 8192
 
 /* ---- base64url without padding (RFC 7515, section 2) */

@@ -9,7 +9,7 @@
 #include "model/encoding/json_parser.h"
 #include "seal/at_rest.h"
 
-#define SEALED_MARK       '!' /* Neither base64 nor JSON can start with it. */
+#define SEALED_MARK       '!' /* Prefix of sealed values; not valid in base64 or JSON. */
 #define FINGERPRINT_BYTES 8
 #define LAST_APPLIED      "kubectl.kubernetes.io/last-applied-configuration"
 
@@ -62,7 +62,7 @@ static int seal_value(const struct location *location, const char *text, struct 
     return 0;
 }
 
-/* `sealed` starts with the key fingerprint. */
+/* Decrypts `sealed`, which starts with the key fingerprint. */
 static int open_bytes(const struct location *location, struct bytes sealed, struct buf *plain,
                       struct error *error)
 {
@@ -70,7 +70,7 @@ static int open_bytes(const struct location *location, struct bytes sealed, stru
     struct buf name = BUF_INIT;
     uint64_t fingerprint = 0;
     if (sealed.size_bytes < FINGERPRINT_BYTES)
-        return error_set(error, ERROR_CORRUPT, "%s is corrupt", location->name);
+        return error_set(error, ERROR_CORRUPT, "the sealed value %s is corrupt", location->name);
     for (size_t i = 0; i < FINGERPRINT_BYTES; i++)
         fingerprint = fingerprint << 8 | sealed.data[i];
     if (!location->host->keys->find(location->host->context, WIRE_KEY_PURPOSE_DATA, fingerprint,
@@ -84,7 +84,9 @@ static int open_bytes(const struct location *location, struct bytes sealed, stru
     bool opened = seal_text_open(key.secret, buf_text(&name), sealed, plain);
     explicit_bzero(&key, sizeof(key));
     buf_fini(&name);
-    return opened ? 0 : error_set(error, ERROR_CORRUPT, "%s is corrupt", location->name);
+    return opened
+               ? 0
+               : error_set(error, ERROR_CORRUPT, "the sealed value %s is corrupt", location->name);
 }
 
 static int open_value(const struct location *location, const char *text, struct buf *out,
@@ -161,7 +163,7 @@ int vault_open(const struct api_host *host, const char *key, json_t *object, str
     return convert_all(host, key, object, open_value, error);
 }
 
-/* Base64 digits that depend only on the fingerprint. The next digit also encodes ciphertext. */
+/* Number of leading base64 digits that encode only the key fingerprint and no ciphertext. */
 #define WHOLE_DIGITS (FINGERPRINT_BYTES * 8 / 6)
 
 bool vault_is_sealed_with(struct bytes stored, uint64_t fingerprint)

@@ -164,7 +164,7 @@ static json_t *involved(const struct entry *entry)
     return json;
 }
 
-/* As for objects, the resourceVersion is a timestamp (proto/state.md 2). It increases with the
+/* Builds an Event's metadata. Its resourceVersion is a timestamp (proto/state.md 2) plus the
  * count. */
 static json_t *metadata_of(const struct entry *entry)
 {

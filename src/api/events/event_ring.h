@@ -16,7 +16,7 @@ struct event_ring;
 
 struct event_ring *event_ring_new(const char *node_name);
 void event_ring_free(struct event_ring *ring);
-/* O(EVENT_RING_COUNT_MAX). */
+/* Adds an Event, or counts a repeat. O(EVENT_RING_COUNT_MAX). */
 void event_ring_add(struct event_ring *ring, const struct api_object_event *event,
                     wall_ms_t now_wall_ms);
 /* Visits the entries as v1 Events, newest first. `each` takes ownership and returns false to

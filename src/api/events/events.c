@@ -14,12 +14,11 @@
 
 #define EVENTS_SHOWN_MAX   1000 /* Limit across all nodes; the newest are kept. */
 #define EVENTS_OF_PEER_MIN 20
-/* Polling interval of a watch, short enough to show an Event within a second. Each round queries
- * every node, so the interval grows with the cluster. */
+/* Polling interval of a watch: a base plus a share per node, because each round queries every
+ * node. */
 #define WATCH_PAUSE_MS        250
 #define WATCH_PAUSE_MEMBER_MS 10
-/* A watch requests this many recent Events per node, and then all Events if all of those were
- * new. */
+/* Recent Events that a watch requests per node. If they are all new, it requests the full list. */
 #define WATCH_LAST 50
 
 struct reading {
@@ -30,8 +29,9 @@ struct reading {
     json_t *known;
     uint64_t since;
     bool sent_any;
-    bool needs_bookmark;      /* Send a bookmark after the initial Events. */
-    bool recent_only, missed; /* This round fetches only recent Events; some may be missing. */
+    bool needs_bookmark; /* Send a bookmark after the initial Events. */
+    /* This round fetches only recent Events; `missed` if that was too few. */
+    bool recent_only, missed;
 };
 
 static void reading_free(void *state)
@@ -270,7 +270,7 @@ static size_t members_count(struct api *api)
     return count;
 }
 
-/* The caller frees `state` afterward, so its contents are moved to the next round. */
+/* Sends the changes and schedules the next round, which takes over the contents of `state`. */
 static void finish_watch_round(void *state, struct api_connection *connection)
 {
     const struct api_host *host = &connection->api->host;

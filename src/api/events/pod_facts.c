@@ -27,7 +27,7 @@ static const char *copy(struct bytes bytes, char *text, size_t text_bytes_max)
     return text;
 }
 
-/* `since` distinguishes facts that have the same reason, such as successive container starts. */
+/* Records a fact. `since` distinguishes facts with the same reason, such as successive starts. */
 static void note(struct fact_scan *fact_scan, bool warning, const char *reason, uint64_t since,
                  const char *format, ...) __attribute__((format(printf, 5, 6)));
 
@@ -55,7 +55,7 @@ static void note(struct fact_scan *fact_scan, bool warning, const char *reason, 
 
 /* ---- Containers */
 
-/* Returns "" for an ephemeral container, which is not in the spec. */
+/* Returns the container's image, or "" for an ephemeral container, which is not in the spec. */
 static const char *image_of(const json_t *spec, const char *container)
 {
     static const char *const lists[] = {"containers", "initContainers"};

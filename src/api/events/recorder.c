@@ -16,13 +16,12 @@
 #include "pod_facts.h"
 #include "service/ingress.h"
 
-/* A member's death is reported only by its next few successors in ID order. There are several, so
- * that one is likely to survive. */
+/* Number of nodes that report a member's death: its next live successors in ID order. */
 #define WITNESSES_COUNT 3
 #define SWEEP_COUNT_MIN 64
 
-/* A workload written through this node is checked with exponential backoff until all its pods are
- * scheduled, which normally takes about 100 ms. */
+/* Backoff range for checking whether the pods of a workload written through this node are
+ * scheduled. Scheduling normally takes about 100 ms. */
 #define PENDING_MS_MIN 3000
 #define PENDING_MS_MAX 300000
 #define FOLLOWED_MAX   100
@@ -99,7 +98,7 @@ static const struct wire_assignment *own_assignment(struct api *api, const uint8
     return assignment != NULL && assignment->node == relay_self(api) ? assignment : NULL;
 }
 
-/* There is no notification for deleted pods, so this removes them whenever the count has
+/* Forgets deleted pods, for which there is no notification. Runs whenever the pod count has
  * doubled. */
 static void sweep(struct api *api)
 {
@@ -300,7 +299,7 @@ static void follow(struct api *api, const char *key)
     };
 }
 
-/* Records an Event if the object needs a port on the nodes that another object holds. */
+/* Records an Event if the object needs a node port or host port that another object holds. */
 static void emit_port_taken(struct api *api, const struct model_kind_info *kind,
                             const struct core_object *object)
 {
@@ -318,7 +317,8 @@ struct ingress_problems {
     const char *last_reason;
 };
 
-/* Records one Event per reason, because an Ingress can lose hundreds of hosts. */
+/* Records an Ingress problem as an Event, once per reason, because hundreds of hosts may
+ * conflict. */
 static void record_ingress_problem(void *context, const char *reason, const char *message)
 {
     struct ingress_problems *problems = context;

@@ -24,7 +24,7 @@ static void stop(struct api *api, const struct core_object *object, const char *
                                              .key = object->key,
                                              .body = {(const uint8_t *)body, body_bytes},
                                              .precondition_hlc = object->version.hlc};
-        /* A conflict needs no handling: another node stopped the canary first, or the Ingress has
+        /* Ignores the result. A conflict means that another node stopped the canary or the Ingress
          * changed. */
         api->host.submit(api->host.context, &request, pending_ignore_reply, NULL);
     }

@@ -64,7 +64,8 @@ static bool is_first(const struct service *service, size_t index)
     return is_visible(service, index);
 }
 
-/* As in Kubernetes, a terminating endpoint is not ready, although it may still be serving. */
+/* Returns true if the endpoint is ready. As in Kubernetes, terminating endpoints normally are
+ * not. */
 static bool is_ready(const struct service *service, const struct service_endpoint *endpoint)
 {
     return endpoint->ready && (!endpoint->terminating || service->spec->publish_not_ready);
@@ -72,7 +73,7 @@ static bool is_ready(const struct service *service, const struct service_endpoin
 
 /* ---- Metadata */
 
-/* `name` is the slice's name, or NULL for the Endpoints object. */
+/* Builds the metadata of the slice `name`, or of the Endpoints object if `name` is NULL. */
 static json_t *metadata_of(struct api *api, const struct service *service, const char *name)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX], uid[MODEL_UID_TEXT_BYTES];

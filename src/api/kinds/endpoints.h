@@ -5,10 +5,11 @@
 #include "api_internal.h"
 #include "service/service.h"
 
-/* A Service needs one slice per set of ports, such as one per running version of a workload. */
+/* Maximum slices per Service. Each distinct set of ports, such as during a rollout, needs a
+ * slice. */
 #define ENDPOINTS_SLICES_MAX 10
 
-/* `index` must be 0, because a Service has one Endpoints object. */
+/* Returns the Service's Endpoints object. `index` must be 0. */
 json_t *endpoints_present(struct api *api, const struct service *service, size_t index);
 /* Returns the slice named "SERVICE-INDEX". The endpoints in a slice have the same ports. */
 json_t *endpoints_present_slice(struct api *api, const struct service *service, size_t index);

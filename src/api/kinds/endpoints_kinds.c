@@ -102,7 +102,7 @@ static bool add_written(void *context, json_t *item)
     return listing->add(listing->context, NULL);
 }
 
-/* Part 0 of the list is the generated objects, and part 1 is the user-written ones. */
+/* Lists the generated objects (part 0) and then the user-written objects (part 1). */
 static bool each(struct listing *listing, const struct model_kind_info *kind,
                  const char *namespace_name)
 {

@@ -15,13 +15,12 @@
 #include "model/encoding/json_parser.h"
 #include "service/ingress.h"
 
-/* A typical chain has three certificates of about 2 KiB. The proxy needs about 1 ms to parse
- * each. */
+/* Limits for one TLS Secret. A typical chain has three 2 KiB certificates, each parsed in 1 ms. */
 #define PEM_BYTES_MAX    ((size_t)32 << 10)
 #define CHAIN_LENGTH_MAX 10
-/* The Secrets of one Ingress are decrypted and parsed in a single event loop iteration. */
+/* Maximum total size of an Ingress's Secrets, which are all read in one event loop iteration. */
 #define SECRETS_BYTES_MAX ((size_t)4 << 20)
-/* A status lists this many problems, and verifies the keys of this many Secrets. */
+/* Maximum problems listed in a status, and maximum Secrets whose keys are verified for it. */
 #define PROBLEMS_MAX 32
 #define VERIFIED_MAX 16
 
@@ -164,7 +163,7 @@ static int check_pem(const struct ingress_certificate *certificate, struct error
     const struct buf *chain = &certificate->chain, *key = &certificate->key;
     size_t length = 0;
     if (strlen(buf_text(chain)) != chain->size_bytes || strlen(buf_text(key)) != key->size_bytes)
-        return error_set(error, ERROR_INVALID, "tls.crt and tls.key must be PEM");
+        return error_set(error, ERROR_INVALID, "tls.crt and tls.key must be PEM-encoded");
     for (const char *at = buf_text(chain); (at = strstr(at, "-----BEGIN")) != NULL; at++)
         length++;
     if (chain->size_bytes + key->size_bytes > PEM_BYTES_MAX || length > CHAIN_LENGTH_MAX)
@@ -226,7 +225,7 @@ static void check_secrets(struct api *api, const struct model_ingress *ingress, 
     ingress_certificate_fini(&certificate);
 }
 
-/* A certificate is never served for a host of another namespace. */
+/* Reports TLS hosts that another namespace owns, because no certificate is served for them. */
 static void check_tls_hosts(const struct services *services, const struct model_ingress *ingress,
                             json_t *problems)
 {
@@ -276,7 +275,7 @@ static json_t *count_requests(struct api *api, const char *key)
 
 /* ---- Status */
 
-/* Returns NULL if the Ingress is not a canary. */
+/* Returns the canary's status, or NULL if the Ingress is not a canary. */
 static json_t *canary_status(const struct core *core, const struct core_object *object,
                              struct model_ingress *ingress, json_t *problems)
 {

@@ -28,8 +28,8 @@ static void complete_deployment(json_t *item)
     (void)json_object_set_new(annotations, MODEL_ANNOTATION_REVISION, json_string(text));
 }
 
-/* For a Deployment's ReplicaSet, the desired replica count is the number of pods running that
- * version. */
+/* Sets the missing spec.replicas of a Deployment's ReplicaSet to the number of pods of that
+ * revision. */
 static void complete_replicaset(json_t *item)
 {
     if (field_at(item, "spec.replicas") != NULL)

@@ -5,7 +5,7 @@
 #include "read/read.h"
 
 /* ---- read/present.c, pod_status.c, pods.c, nodes.c. JSON results are new references. */
-/* `spec` is the spec of the version that the pod runs. */
+/* Builds a pod's status. `spec` is the spec of the version that the pod runs. */
 json_t *pod_status(struct api *api, const struct wire_assignment *assignment, const json_t *spec);
 /* Returns the canonical object with its sealed values decrypted. Values that cannot be decrypted
  * are left as they are, which is invalid base64. */
@@ -27,7 +27,7 @@ bool pods_in_slot(struct api *api, const struct wire_slot *slot, const char *nam
                   struct wire_assignment *ret_assignment);
 /* Parses the assignment's workload key, such as "deployments.apps/default/web". */
 bool pods_workload_key(const struct wire_assignment *assignment, struct model_key *key);
-/* Returns NULL if the assignment's workload kind is unknown. */
+/* Builds the Pod for an assignment. Returns NULL if its workload kind is unknown. */
 json_t *pods_present(struct api *api, const struct wire_assignment *assignment);
 /* Returns the pod's UID. A standalone Pod uses the UID of its object, so that the UID is the same
  * before scheduling and on any node. */
@@ -46,7 +46,7 @@ bool nodes_each(struct api *api, const char *namespace_name, struct list_cursor 
 json_t *nodes_find(struct api *api, const char *namespace_name, const char *name);
 void nodes_write(struct api_connection *connection, const struct resource_path *path);
 void nodes_lease_handle(struct api_connection *connection);
-/* Each built-in namespace is a separate part at the start of the list. */
+/* Number of built-in namespaces. Each is a separate part at the start of a namespace list. */
 #define NAMESPACES_BUILTIN_COUNT 4
 bool namespaces_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                      list_item add, void *context);
@@ -84,7 +84,7 @@ struct api_kind {
     /* `find` can return implicit objects, such as the "default" namespace. The first write stores
      * them. */
     bool implicit;
-    /* Admission depends on the kind, and fails closed while it is quarantined. */
+    /* Objects of this kind restrict admission, so admission fails while one is quarantined. */
     bool restricts_namespace;
     bool (*is_builtin)(const char *name); /* Optional. Built-in objects are read-only. */
     /* Optional. Adds values that the cluster computed to `json`, the stored object. */
@@ -96,7 +96,7 @@ struct api_kind {
     /* Optional. Runs first in admission. Sends an error response and returns false on denial. */
     bool (*admit)(struct api_connection *connection, const struct model_object *object);
     bool (*is_permanent)(const char *name); /* Optional. Permanent objects cannot be deleted. */
-    /* Optional. Describes the ports on the nodes that the object needs and another one holds. */
+    /* Optional. Describes the ports that the object needs on the nodes but another object holds. */
     void (*ports_taken)(const struct services *services, const char *key, struct buf *text);
     /* Optional. Records Events when an object changes, on any node. */
     void (*record_change)(struct api *api, const char *key);

@@ -19,7 +19,7 @@
 #define API_VERSION   "coordination.k8s.io/v1"
 #define TOKEN         "shoal.dev/fencing-token"
 #define KEY_BYTES_MAX 512
-/* Fits the largest list: 16,384 registers of at most 1 KiB, plus their keys. */
+/* Arena limit for the largest list: 16,384 registers of at most 1 KiB, plus their keys. */
 #define ARENA_BYTES_MAX ((size_t)64 << 20)
 
 enum step { STEP_LIST, STEP_GET, STEP_CREATE, STEP_REPLACE, STEP_DELETE, STEP_DELETE_DRY };
@@ -211,7 +211,7 @@ static bool parse_version(const json_t *metadata, struct lease_op *lease_op)
     return *end == '\0';
 }
 
-/* Returns a validation error, or NULL on success. */
+/* Parses a Lease into `lease_op`. Returns a validation error, or NULL on success. */
 static const char *parse_lease(const json_t *lease, struct lease_op *lease_op)
 {
     const json_t *metadata = json_object_get(lease, "metadata");
@@ -283,8 +283,8 @@ static void read_leases(struct lease_op *lease_op, const char *namespace_name)
     submit(lease_op, one ? &read : &list);
 }
 
-/* Deleting frees the Lease immediately, like a release. Leases have no UID to use in a
- * precondition. */
+/* Deletes a Lease, which releases it at once. A UID precondition fails, because Leases have no
+ * UID. */
 static void delete_lease(struct lease_op *lease_op, const char *namespace_name)
 {
     struct api_connection *connection = lease_op->connection;
@@ -325,7 +325,8 @@ void leases_handle(struct api_connection *connection)
                         "leases cannot be watched; poll them instead");
     } else if (strlen(namespace_name) > MODEL_NAMESPACE_CHARS_MAX ||
                strlen(name) >= sizeof(((struct lease_op *)0)->name)) {
-        respond_failure(connection, 422, "Invalid", NULL, "the name is too long");
+        respond_failure(connection, 422, "Invalid", NULL,
+                        "the Lease's name or namespace is too long");
     } else if (reads || (request->method == HTTP1_POST && name[0] == '\0') ||
                ((request->method == HTTP1_PUT || deletes) && name[0] != '\0')) {
         struct lease_op *lease_op = MEM_NEW(struct lease_op);

@@ -40,7 +40,7 @@ json_t *namespaces_find(struct api *api, const char *namespace_name, const char 
     return namespace_is_builtin(name) ? present_builtin(name) : NULL;
 }
 
-/* The list has one part for each built-in namespace, followed by the stored ones. */
+/* Lists the built-in namespaces, one list part each, and then the stored namespaces. */
 bool namespaces_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                      list_item add, void *context)
 {

@@ -114,7 +114,7 @@ static json_t *conditions(const struct core_member *member, struct instant now)
     return list;
 }
 
-/* The revision changes with the node's own records and with its membership state. */
+/* Returns a Node's resourceVersion, which changes with its records and its membership state. */
 static json_t *revision_of(struct api *api, const struct core_member *member)
 {
     struct instant now = api->host.now(api->host.context);
@@ -122,7 +122,7 @@ static json_t *revision_of(struct api *api, const struct core_member *member)
     return revision_json(member->records_seq > since ? member->records_seq : since);
 }
 
-/* The architecture comes from a label, which users may have removed. */
+/* Builds status.nodeInfo. The architecture comes from a label, which users may have removed. */
 static json_t *node_info(const struct wire_member *record, const json_t *labels, const char *id)
 {
     const char *architecture = json_string_value(json_object_get(labels, "kubernetes.io/arch"));

@@ -155,7 +155,7 @@ static bool is_initialized(const struct wire_assignment *assignment, const json_
         if (!assignment->containers[i].init &&
             assignment->containers[i].ephemeral.size_bytes == 0 &&
             assignment->containers[i].started_wall_ms > 0)
-            return true; /* Sidecars may have stopped since. */
+            return true; /* Initialized, even if a sidecar has since stopped. */
     for (size_t i = 0; i < assignment->containers_count; i++)
         if (assignment->containers[i].init && !is_done(&assignment->containers[i], spec) &&
             !(is_sidecar(spec, assignment->containers[i].name) &&

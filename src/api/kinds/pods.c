@@ -112,7 +112,8 @@ static void individualize(const json_t *version, const struct wire_assignment *a
     buf_fini(&name);
 }
 
-/* A standalone Pod also changes when its object does. */
+/* Returns a pod's resourceVersion. For a standalone Pod, it also changes when the Pod object
+ * does. */
 static json_t *revision_of(struct api *api, const struct wire_assignment *assignment,
                            const struct model_key *key)
 {
@@ -289,7 +290,7 @@ static bool add_pod(void *context, const struct wire_assignment *assignment)
                         (listing->namespace_name[0] == '\0' ||
                          strcmp(key.namespace_name, listing->namespace_name) == 0);
     struct wire_assignment copy =
-        *assignment; /* Its data is valid until the next access to the store. */
+        *assignment; /* The copy's data is valid until the next store access. */
     if (listing->add(listing->context, in_namespace ? present(listing, &copy, &key) : NULL))
         encode_cursor(&copy, listing->cursor);
     else

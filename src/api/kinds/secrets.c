@@ -13,7 +13,7 @@
 
 #define TYPE       "kubernetes.io/service-account-token"
 #define ANNOTATION "kubernetes.io/service-account.name"
-/* In Kubernetes, this token is valid until its Secret is deleted. Ten years approximates that. */
+/* Token lifetime: ten years, to approximate the non-expiring tokens of Kubernetes. */
 #define TTL_S (10u * 366 * 86400)
 
 static const char *account_of(const json_t *secret)
@@ -107,7 +107,7 @@ bool secret_choose(struct api_connection *connection, const struct resource_path
     if (good)
         good = create_token(connection, namespace_name, json, account, data);
     else if (dry_run != NULL && dry_run[0] != '\0')
-        good = true; /* The same manifest may create the account earlier. */
+        good = true; /* In a dry run, the manifest may be about to create the account. */
     else
         respond_failure(connection, 422, "Invalid", NULL,
                         "metadata.annotations[" ANNOTATION

@@ -56,7 +56,7 @@ static bool add_default(void *context, json_t *namespace)
     return more;
 }
 
-/* The implicit accounts come first, and use the same list parts as the namespaces. */
+/* The list part of the stored accounts. The implicit accounts use the parts before it. */
 #define PART_STORED (NAMESPACES_BUILTIN_COUNT + 1)
 
 bool serviceaccounts_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,

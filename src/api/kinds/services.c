@@ -101,7 +101,8 @@ static void add_conditions(const struct services *services, const struct service
     buf_fini(&why);
 }
 
-/* The nodes act as the load balancer, so the status lists all live nodes unless a port is taken. */
+/* Builds a Service's status. A LoadBalancer lists all live nodes, unless one of its ports is
+ * taken. */
 json_t *service_status(struct api *api, const struct core_object *object)
 {
     struct model_key key;
@@ -280,8 +281,8 @@ static bool check_address(struct api_connection *connection, const struct writin
     struct address address;
     struct error ignored = ERROR_INIT;
     if (address_parse(text, 0, &address, &ignored) < 0 || !address_is_ipv4(&address))
-        return true; /* Missing or invalid; validation handles it. */
-    /* A Service that has lost its stored address to another one can still be changed. */
+        return true; /* Leave a missing or invalid address to validation. */
+    /* Allow the stored address, even if another Service has since taken it. */
     if (strcmp(text, field_text(writing->stored, "clusterIP")) == 0)
         return true;
     const uint8_t *bytes = address.ip + 12;
@@ -307,7 +308,8 @@ static bool check_name(struct api_connection *connection, const struct writing *
     return false;
 }
 
-/* A Service that has lost its stored node port to another one can still be changed. */
+/* Returns true if the port keeps its stored nodePort, which is allowed even if another Service took
+ * it. */
 static bool keeps_node_port(const struct writing *writing, const json_t *port)
 {
     int stored_index = find_port(writing, port);
@@ -352,7 +354,8 @@ static bool check_ports(struct api_connection *connection, const struct writing 
 
 struct tally {
     const struct writing *writing;
-    /* The last two exclude the Service being written. */
+    /* Node ports of: the Service being written; other Services in its namespace; all other
+     * Services. */
     int64_t current_count, own_count, all_count;
 };
 
@@ -416,7 +419,7 @@ bool service_choose(struct api_connection *connection, const struct resource_pat
                               .name = name,
                               .spec = json_object_get(json, "spec")};
     if (!json_is_object(writing.spec) || name[0] == '\0')
-        return true; /* Validation rejects it. */
+        return true; /* Validation rejects the document later. */
     if (!check_name(connection, &writing))
         return false;
     json_t *stored = stored_spec(connection->api, path, name);
@@ -427,7 +430,8 @@ bool service_choose(struct api_connection *connection, const struct resource_pat
     bool external = strcmp(type, "ExternalName") == 0;
     bool on_nodes = strcmp(type, "NodePort") == 0 || strcmp(type, "LoadBalancer") == 0;
     json_t *ports = json_object_get(writing.spec, "ports");
-    if (json_array_size(ports) > MODEL_SERVICE_PORTS_MAX) { /* Validation rejects it. */
+    /* Validation rejects the document later. */
+    if (json_array_size(ports) > MODEL_SERVICE_PORTS_MAX) {
         json_decref(stored);
         return true;
     }

@@ -30,10 +30,10 @@ static bool visit(void *context, const struct core_object *object)
     struct search *search = context;
     struct api *api = search->connection->api;
     char reason[UNSCHEDULED_REASON_BYTES];
-    /* The list has priority, so in a large namespace only the first workloads are checked. */
+    /* Stop when the time budget is used up, so that warnings do not delay the list. */
     if (search->warnings_count == WARNINGS_MAX || !work_has_budget(api))
         return false;
-    /* The age of a version far in the future is unknown, so it gets no grace period. */
+    /* Skip recently written workloads, unless the version's timestamp is far in the future. */
     wall_ms_t now_wall_ms = api->host.now(api->host.context).wall_ms;
     wall_ms_t written_wall_ms = object->version.hlc >> 16;
     if (now_wall_ms < written_wall_ms + PLACING_MS && written_wall_ms < now_wall_ms + PLACING_MS)

@@ -22,7 +22,7 @@ static void single(struct buf *out, const char *name, bool gauge, const char *he
     buf_printf(out, "shoal_%s%s %" PRIu64 "\n", name, gauge ? "" : "_total", value);
 }
 
-/* Escapes backslashes, quotes and line feeds. */
+/* Appends a quoted label value, escaping backslashes, quotes and line feeds. */
 void metrics_quote(struct buf *out, const char *text)
 {
     buf_append_byte(out, '"');

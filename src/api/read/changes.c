@@ -14,8 +14,8 @@
 #include "model/object/scale_decision.h"
 #include "volumes/review.h"
 
-/* Maximum number of dead members whose generation is tracked. Beyond it, every member that returns
- * is treated as having been partitioned. */
+/* Maximum dead members whose generation is tracked. Above this limit, any member that comes back is
+ * assumed to have been partitioned. */
 #define ABSENT_MAX 1024
 
 static struct instant now_of(const struct api *api)
@@ -49,7 +49,7 @@ static void note_node(struct api *api, uint64_t node)
                           (struct bytes){.data = NULL});
 }
 
-/* ---- Members that return from a partition bring changes that are old but new to this node */
+/* ---- Members that return from a partition, bringing changes with old versions */
 
 static void watch_absence(struct api *api, uint64_t node)
 {
@@ -96,7 +96,7 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
         return;
     (void)model_key_format(&pod, text);
     credentials_on_change(api, bytes_of_string(text));
-    /* A Pod object exists even without an assignment, and a pod with this name may now run
+    /* Report a change instead if the Pod object remains, or if a pod of this name now runs
      * elsewhere. */
     struct wire_assignment other;
     if ((standalone && exists) ||

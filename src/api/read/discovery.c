@@ -12,7 +12,7 @@ void health_handle(struct api_connection *connection)
     respond(connection, 200, "text/plain", (struct bytes){(const uint8_t *)"ok", 2});
 }
 
-/* The Python client requires every field that Kubernetes returns. */
+/* Serves /version with every field that Kubernetes returns, as the Python client requires. */
 void version_handle(struct api_connection *connection)
 {
     const struct api *api = connection->api;

@@ -11,7 +11,7 @@
 /* Marks a revision as a journal position. The lower bits of the counter identify the node. */
 #define IS_POSITION   UINT64_C(0x8000)
 #define NODE_TAG_MASK UINT64_C(0x7fff)
-/* After this long, the state that an agent had at startup has reached the other nodes. */
+/* Time for the state that an agent had at startup to reach the other nodes. */
 #define START_MS 5000
 
 RB_HEAD(entries_by_key, journal_entry);

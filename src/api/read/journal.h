@@ -17,10 +17,11 @@
 #include "base/tree.h"
 #include "effect/effects.h"
 
-/* Enough for about 30 changes per second for ten minutes. Beyond that, the oldest are dropped. */
+/* Journal size limits, enough for 30 changes per second for ten minutes. The oldest entries are
+ * dropped. */
 #define JOURNAL_ENTRIES_MAX 16384
 #define JOURNAL_BYTES_MAX   ((size_t)4 << 20)
-/* A client that is disconnected for longer must list again. */
+/* How long entries are kept. A client that is disconnected for longer must list again. */
 #define JOURNAL_KEEP_MS 600000
 
 struct journal_entry {
@@ -63,7 +64,8 @@ struct journal_entry *journal_next(const struct journal_entry *entry);
 /* ---- Revisions. The resourceVersion of a list or bookmark is a position in one node's journal.
  * The top bit of its counter is set, and the other counter bits identify the node. */
 
-/* `peer` is any number that is unique to this run of the agent. */
+/* Returns the current position as a revision. `peer` is any number unique to this run of the
+ * agent. */
 uint64_t journal_revision(struct journal *journal, struct instant now, uint64_t peer);
 bool journal_is_own(uint64_t revision, uint64_t peer);
 /* Records that a node has returned from a partition. Its changes may be older than revisions that
@@ -83,9 +85,8 @@ struct journal_events {
     bool deleted;         /* First, delete the object that the client has. */
     bool added, modified; /* Then, send the current object. */
 };
-/* Returns the events to send. `exists` is true if the object exists now. All changes up to `from`
- * have been sent. The client may have objects created up to `seen`, from a list or a partial
- * update. */
+/* Returns the watch events to send for an entry. `exists` is true if the object exists now. The
+ * client has all changes up to `from`, and may also have objects created up to `seen`. */
 struct journal_events journal_events(const struct journal_entry *entry, bool exists, uint64_t from,
                                      uint64_t seen);
 

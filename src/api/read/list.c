@@ -155,7 +155,7 @@ static void begin(struct list_response *list_response)
     buf_append_text(&list_response->text, view->table ? "\"rows\":[" : "\"items\":[");
 }
 
-/* Writes the metadata last, because the continue token is only known at the end. */
+/* Finishes the list with its metadata, which comes last because it holds the continue token. */
 static void end(struct list_response *list_response)
 {
     struct api_connection *connection = list_response->connection;

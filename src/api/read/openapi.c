@@ -7,7 +7,8 @@
 #include "kinds/kinds.h"
 #include "openapi.h"
 
-/* Clients accept "...v2@v1.0+protobuf", but '@' is invalid in a Content-Type (RFC 9110 8.3.1). */
+/* The response type. Clients request "...v2@v1.0+protobuf", but '@' is invalid in a Content-Type
+ * (RFC 9110 8.3.1). */
 #define CONTENT_TYPE "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 
 /* ---- Protobuf encoding. Each field is a tag and a value; wire type 2 is length-delimited. */
@@ -38,7 +39,7 @@ static void put_message(struct buf *buf, uint32_t field, struct buf *message)
     buf_fini(message);
 }
 
-/* NamedAny: 1 name, 2 Any (2 yaml). */
+/* Writes a vendor extension as a NamedAny. Fields: 1 name, 2 Any (2 yaml). */
 static void put_extension(struct buf *buf, uint32_t field, const char *name, const char *yaml)
 {
     struct buf any = BUF_INIT, named = BUF_INIT;
@@ -92,7 +93,8 @@ const struct model_kind_info *openapi_kind_of(const struct model_schema_object *
 
 /* ---- Definitions */
 
-/* Schema: 1 $ref, 2 format, 22 type. Fields of MODEL_TYPE_ANY are left unconstrained. */
+/* Writes the Schema of a single value. Fields: 1 $ref, 2 format, 22 type. MODEL_TYPE_ANY has no
+ * type. */
 static void put_single(struct openapi_types *types, const struct model_schema_field *field,
                        struct buf *schema)
 {
@@ -125,8 +127,8 @@ static void put_merging(const struct model_schema_field *field, struct buf *sche
         put_extension(schema, 31, OPENAPI_PATCH_STRATEGY, strategy);
 }
 
-/* Lists: 22 type "array", 23 items (1 schema). Maps: "object", 21 additionalProperties (1 schema).
- */
+/* Writes a field's Schema. Fields: 22 type, and 23 items (1 schema) for a list or 21
+ * additionalProperties (1 schema) for a map. */
 static void put_field(struct openapi_types *types, const struct model_schema_field *field,
                       struct buf *schema)
 {
@@ -144,7 +146,8 @@ static void put_field(struct openapi_types *types, const struct model_schema_fie
     put_message(schema, 22, &type);
 }
 
-/* Schema: 19 required, 22 type, 25 properties (1 NamedSchema: 1 name, 2 schema), 31 extensions. */
+/* Writes an object's Schema. Fields: 19 required, 22 type, 25 properties (1 NamedSchema: 1 name, 2
+ * schema), 31 extensions. */
 static void put_object(struct openapi_types *types, const struct model_schema_object *object,
                        const struct model_kind_info *kind, struct buf *schema)
 {
@@ -172,7 +175,7 @@ static void put_object(struct openapi_types *types, const struct model_schema_ob
     }
 }
 
-/* Definitions: 1 NamedSchema. The list grows as types reference other types. */
+/* Writes every type as a NamedSchema (field 1). `types` grows as types reference other types. */
 static void put_definitions(struct buf *definitions)
 {
     struct openapi_types types = {.count = 0};
@@ -192,7 +195,8 @@ static void put_definitions(struct buf *definitions)
 
 /* ---- Paths */
 
-/* ParametersItem 1, Parameter 2, NonBodyParameter 3: a query parameter (2 in, 4 name, 6 type). */
+/* Writes a query parameter (2 in, 4 name, 6 type), nested in ParametersItem field 1, Parameter
+ * field 2 and NonBodyParameter field 3. */
 static void put_query_parameter(struct buf *operation, const char *name)
 {
     struct buf query = BUF_INIT, other = BUF_INIT, parameter = BUF_INIT, item = BUF_INIT;
@@ -205,8 +209,8 @@ static void put_query_parameter(struct buf *operation, const char *name)
     put_message(operation, 8, &item);
 }
 
-/* Paths: 2 NamedPathItem (1 name, 2 PathItem: 8 patch). Clients read only the PATCH operation, to
- * see whether it supports dryRun. */
+/* Writes a kind's NamedPathItem (field 2: 1 name, 2 PathItem with 8 patch). Clients read only the
+ * PATCH operation, to see whether it supports dryRun. */
 static void put_path(struct buf *paths, const struct model_kind_info *kind)
 {
     struct buf operation = BUF_INIT, item = BUF_INIT, named = BUF_INIT, text = BUF_INIT;
@@ -224,7 +228,7 @@ static void put_path(struct buf *paths, const struct model_kind_info *kind)
     buf_fini(&text);
 }
 
-/* Document: 1 swagger, 2 info (1 title, 2 version), 8 paths, 9 definitions. */
+/* Serves the Document. Fields: 1 swagger, 2 info (1 title, 2 version), 8 paths, 9 definitions. */
 void openapi_handle(struct api_connection *connection)
 {
     struct buf document = BUF_INIT, info = BUF_INIT, paths = BUF_INIT, definitions = BUF_INIT;

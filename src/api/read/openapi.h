@@ -5,7 +5,7 @@
 #include "api_internal.h"
 #include "model/schema/schema.h"
 
-#define OPENAPI_TYPES_MAX 256 /* Across all kinds. */
+#define OPENAPI_TYPES_MAX 256 /* Maximum schema types across all kinds. */
 
 #define OPENAPI_GVK            "x-kubernetes-group-version-kind"
 #define OPENAPI_MERGE_KEY      "x-kubernetes-patch-merge-key"

@@ -15,7 +15,7 @@ static void put_format(json_t *json, const char *key, enum model_format format)
         (void)json_object_set_new(json, key, json_string(model_format_name(format)));
 }
 
-/* The boundary test (tests/cluster/boundary.py) generates its objects from these limits. */
+/* Adds the field's limits to its schema. tests/cluster/boundary.py builds its objects from them. */
 static void put_limits(json_t *json, const struct model_schema_field *field)
 {
     bool has_range = field->min != 0 || field->max != 0;
@@ -146,7 +146,7 @@ static bool is_of(const struct model_kind_info *kind, const char *group, const c
     return strcmp(kind->group, group) == 0 && strcmp(kind->version, version) == 0;
 }
 
-/* Returns NULL if the group version is not served. */
+/* Builds the OpenAPI document of a group version. Returns NULL if that version is not served. */
 static json_t *document(const char *group, const char *version, const char *software)
 {
     struct openapi_types types = {.count = 0};

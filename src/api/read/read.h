@@ -38,7 +38,7 @@ void view_fini(struct view *view);
 /* Returns the older API version in the URL, or NULL if the URL uses the current one. */
 const struct model_legacy_version *view_old_version(const struct request *request,
                                                     const struct model_kind_info *kind);
-/* Converts `item` to that version. Consumes one reference to `item`, which may be shared. */
+/* Converts `item` to `old_version`. Consumes one reference to `item`, which may be shared. */
 json_t *view_in_version(const struct model_legacy_version *old_version, json_t *item);
 json_t *view_columns(const struct view *view);
 /* Format `item` as a list element, or as a standalone response or event. Both take ownership of
@@ -58,7 +58,8 @@ struct list_cursor {
 /* Receives ownership of `item`, which is NULL for a scanned object that is not part of the list.
  * Returns false to pause; the list then resumes with the same item. */
 typedef bool (*list_item)(void *context, json_t *item);
-/* Returns false if `add` paused the iteration, and leaves the position in `*cursor`. */
+/* Passes the objects at `path` to `add`. Returns false if `add` paused; `*cursor` has the
+ * position. */
 bool list_each(struct api *api, const struct resource_path *path, struct list_cursor *cursor,
                list_item add, void *context);
 /* Visits the stored objects of a kind, as clients see them. */
@@ -68,7 +69,7 @@ bool objects_each(struct api *api, const struct model_kind_info *kind, const cha
 void list_handle(struct api_connection *connection, const struct resource_path *path);
 
 /* ---- watch.c */
-/* Takes ownership of the contents of `view`. */
+/* Starts a watch. Takes ownership of the contents of `view`. */
 void watch_handle(struct api_connection *connection, const struct resource_path *path,
                   const struct view *view);
 void watches_tick(struct api *api);

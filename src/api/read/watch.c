@@ -15,9 +15,10 @@
 /* Bounds for the pause between rounds, which is nine times the duration of the last round. */
 #define GAP_MS_MIN 20
 #define GAP_MS_MAX 1000
-/* Clients resume from the last bookmark, so this must be well below JOURNAL_KEEP_MS. */
+/* Interval between bookmarks. Clients resume from them, so it must be well below
+ * JOURNAL_KEEP_MS. */
 #define BOOKMARK_MS 60000
-/* Time for changes that another node has served to arrive here, even if that node then died. */
+/* Time to wait for changes that another node already served to reach this node, even if it died. */
 #define SETTLE_MS 500
 /* Upper bound for the propagation of a revision: one second, in HLC units. */
 #define LATE (UINT64_C(1000) << 16)
@@ -36,8 +37,9 @@ struct watch {
     bool taken;          /* An item was processed in this iteration. */
     uint64_t position;   /* The journal has been read up to here. */
     uint64_t from, seen; /* See `journal_events`. */
-    /* If a change can affect the selectors, `known` tracks the objects that the client has. It is
-     * reliable only for changes after `certain`. */
+    /* `selects` is true if objects can start or stop matching the selectors. `known` then holds the
+     * objects that the client has, but is reliable only for changes after the position
+     * `certain`. */
     bool selects, resumed;
     struct keyset known;
     uint64_t certain;
@@ -79,7 +81,7 @@ static void put_line(struct watch *watch, const char *type, const char *object)
     buf_fini(&line);
 }
 
-/* Takes ownership of `object`. */
+/* Sends a watch event. Takes ownership of `object`. */
 static void put_event(struct watch *watch, const char *type, json_t *object)
 {
     char *text = json_dumps(object, JSON_COMPACT);
@@ -256,7 +258,7 @@ static bool follow(struct watch *watch)
 {
     struct api *api = watch->connection->api;
     struct journal_entry *entry = journal_first(api->journal, watch->position);
-    /* An entry that changed again is sent now, whether or not its earlier change was sent. */
+    /* The client may already have seen any object that was created up to `position`. */
     if (watch->seen < watch->position)
         watch->seen = watch->position;
     for (; entry != NULL; entry = journal_next(entry)) {
@@ -325,8 +327,8 @@ static void on_writable(void *state)
 
 /* ---- Request parameters */
 
-/* Returns true if a change can affect the selectors. Selectors on name and namespace are
- * constant. */
+/* Returns true if an update can change whether an object matches. Name and namespace never
+ * change. */
 static bool selects(const struct view *view)
 {
     bool named_only = true;

@@ -121,7 +121,7 @@ json_t *body_document(struct api_connection *connection)
     return json;
 }
 
-/* Kubernetes' alphabet for generated names. It has no vowels, to avoid forming words. */
+/* The suffix of generated names, as in Kubernetes. The alphabet has no vowels, to avoid words. */
 #define NAME_SUFFIX_CHARS 5
 static const char name_letters[] = "bcdfghjklmnpqrstvwxz2456789";
 
@@ -144,7 +144,7 @@ static void generate_name(struct api *api, json_t *metadata)
 void body_complete(struct api *api, const struct resource_path *path, json_t *json)
 {
     json_t *metadata = json_object_get(json, "metadata");
-    /* Added by `present_object`; clients send it back in a replace. */
+    /* Drop the field that `present_object` adds and clients send back. */
     (void)json_object_del(json, "shoal");
     if (json_object_get(json, "kind") == NULL && json_object_get(json, "apiVersion") == NULL) {
         (void)json_object_set_new(json, "kind", json_string(path->kind->name));

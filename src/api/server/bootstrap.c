@@ -9,8 +9,8 @@
 #include "base/ascii.h"
 #include "route.h"
 
-/* Returns true for routes that describe this node or the membership. New routes are excluded by
- * default. */
+/* Returns true for routes about this node or the membership, which are served before
+ * synchronization. */
 static bool is_about_node(const struct route *route)
 {
     static const char *const prefixes[] = {

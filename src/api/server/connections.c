@@ -162,9 +162,9 @@ static void end_request(struct api_connection *connection)
         route(connection);
 }
 
-/* The body of an unauthenticated request is never read: the response is sent immediately and closes
- * the connection. Only an authenticated request gets "100 Continue", and the API proxy relies on
- * that (docs/adr/0055). */
+/* Starts a request once its headers are read. An unauthenticated request gets an immediate response
+ * that closes the connection; its body is never read. Only an authenticated request gets "100
+ * Continue", which the API proxy relies on (docs/adr/0055). */
 static void begin_request(struct api_connection *connection, bool expects_continue)
 {
     static const char proceed[] = "HTTP/1.1 100 Continue\r\n\r\n";
@@ -190,7 +190,7 @@ static void begin_request(struct api_connection *connection, bool expects_contin
         end_request(connection);
 }
 
-/* Returns false if the head is incomplete. */
+/* Parses the request line and headers. Returns false if they are incomplete. */
 static bool read_head(struct api_connection *connection)
 {
     struct buf *input = &connection->waiting;

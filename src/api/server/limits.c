@@ -10,14 +10,15 @@
 
 /* Time to receive all request headers, measured from the first byte. */
 #define HEAD_MS_MAX 10000
-/* A body must advance by BODY_BYTES_MIN in this time. An image upload may come from a slow pipe. */
+/* A request body must advance by BODY_BYTES_MIN in this time. It is long to allow for slow
+ * uploads. */
 #define BODY_MS_MAX    120000
 #define BODY_BYTES_MIN ((uint64_t)16 << 10)
-/* Time that a client may go without reading. A user may pause this long in a log pager. */
+/* Maximum time that a client may go without reading, such as when a user pauses in a pager. */
 #define UNREAD_MS_MAX 900000
-/* Idle time between requests. */
+/* Maximum idle time between requests. */
 #define IDLE_MS_MAX 300000
-/* Total size of pending requests and unread responses, across all clients. */
+/* Maximum total size of pending requests and unread responses, across all clients. */
 #define HELD_BYTES_MAX ((size_t)64 << 20)
 
 /* Limits for open requests, such as watches, per tenant and for all tenants. The rest of
@@ -113,8 +114,8 @@ static bool is_tenant(const struct api_connection *connection)
            !access_is_owner(&connection->user);
 }
 
-/* Returns the namespace of the user's credential, or the name of a user without one. A tenant can
- * create any number of credentials in its namespace. */
+/* Returns the tenant that a user's requests count against: the credential's namespace, or else the
+ * user's name. Limits are not per credential, because a tenant can create any number of them. */
 static struct bytes tenant_of(const struct access_user *user)
 {
     const char *name = user->namespace_name[0] != '\0' ? user->namespace_name : user->name;

@@ -6,7 +6,7 @@
 
 #define UNRESERVED "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~"
 
-/* The extra characters are common in digests, image names and keys, and are not delimiters here. */
+/* Percent-encodes `part`, except for ":@,/", which are common in digests, image names and keys. */
 static void append_encoded(struct buf *text, const char *part)
 {
     for (; *part != '\0'; part++)

@@ -8,7 +8,7 @@
 
 #define SWITCHING       "HTTP/1.1 101 "
 #define SWITCHING_BYTES (sizeof(SWITCHING) - 1)
-/* Clients wait for the 101 response, or send at most their first frames before it. */
+/* Maximum client input before the 101 response. Clients send at most their first frames early. */
 #define EARLY_BYTES_MAX ((size_t)64 << 10)
 
 struct relay {
@@ -101,7 +101,8 @@ static void relay_on_closed(void *context, const struct error *error)
     relay_free(relay);
 }
 
-/* Forwards the decoded path that was authorized here, not the client's raw URL. */
+/* Builds the target from the decoded path that was authorized here, not from the client's raw
+ * URL. */
 static struct peer_target target_of(const struct request *request)
 {
     struct peer_target target = PEER_TARGET("");
@@ -117,7 +118,7 @@ void relay(struct api_connection *connection, uint64_t node, const char *who)
     struct error error = ERROR_INIT;
     if (connection->from_peer) {
         respond_failure(connection, 503, "ServiceUnavailable", NULL,
-                        "nodes disagree on which one handles this request: try again");
+                        "nodes disagree about which of them should handle this request; try again");
         return;
     }
     struct relay *relay = MEM_NEW(struct relay);

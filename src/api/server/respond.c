@@ -8,7 +8,7 @@
 #include "base/assert.h"
 #include "kinds/kinds.h"
 
-/* These limits keep the response headers within what the API proxy and the CLI can parse. */
+/* Limits on added response headers, so that the API proxy and the CLI can parse the response. */
 #define EXTRA_HEADERS_BYTES_MAX (HTTP1_HEAD_BYTES_MAX / 2)
 #define EXTRA_HEADERS_MAX       80
 
@@ -124,7 +124,7 @@ void respond_failure(struct api_connection *connection, int status, const char *
     va_start(arguments, format);
     buf_vprintf(&message, format, arguments);
     va_end(arguments);
-    /* May quote invalid UTF-8. */
+    /* The message may quote invalid UTF-8. */
     json_t *text = present_text((struct bytes){message.data, message.size_bytes});
     json_t *json = json_pack("{s:s, s:s, s:{}, s:s, s:o, s:s, s:i}", "kind", "Status", "apiVersion",
                              "v1", "metadata", "status", "Failure", "message", text, "reason",

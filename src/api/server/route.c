@@ -126,7 +126,8 @@ static void status_handle(struct api_connection *connection, const struct resour
     objects_handle(connection, &whole);
 }
 
-/* A rule for the status of all resources must not reveal Secrets. */
+/* Returns true if the kind has a status subresource. Secrets do not, since it would reveal their
+ * data. */
 static bool has_status(const struct model_kind_info *kind)
 {
     return (kind->writable && !kind->sealed) || api_kind(kind)->write != NULL;
@@ -419,7 +420,8 @@ enum access_rule route_rule_of(const char *verb, const char *path)
         enum http1_method method;
     } verbs[] = {{"get", HTTP1_GET}, {"post", HTTP1_POST},  {"create", HTTP1_POST},
                  {"put", HTTP1_PUT}, {"update", HTTP1_PUT}, {"delete", HTTP1_DELETE}};
-    struct request request = {.method = HTTP1_PATCH}; /* No non-resource path uses this method. */
+    /* The default; no non-resource route uses PATCH. */
+    struct request request = {.method = HTTP1_PATCH};
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
         if (strcmp(verbs[i].verb, verb) == 0)
             request.method = verbs[i].method;

@@ -36,7 +36,7 @@ struct subresource {
     size_t methods_count;
     /* The request and response type, for discovery. `kind` is NULL for subresources that discovery
      * omits, such as Shoal's extensions. */
-    const char *group, *version, *kind; /* An empty group means that of the resource. */
+    const char *group, *version, *kind; /* "" means the resource's own group. */
     enum access_rule rule;              /* RULE_RESOURCE or RULE_RESOURCE_CREATE. */
 };
 

@@ -26,7 +26,7 @@ struct resource_path {
     const struct model_kind_info *kind;
     const char *namespace_name; /* "" for all namespaces or a cluster-scoped kind. */
     const char *name;           /* NULL for the whole collection. */
-    const char *subresource;    /* NULL if the cache entry is unused. */
+    const char *subresource;    /* NULL for the object itself. */
 };
 
 /* A parsed path under /api/VERSION or /apis/GROUP/VERSION, whether or not it is served.
@@ -72,8 +72,9 @@ struct request {
 struct pending {
     void *state;
     void (*cancel)(void *state);
-    void (*writable)(void *state);                /* May be NULL. */
-    void (*body)(void *state, struct bytes data); /* Streams the body, if set in time. */
+    void (*writable)(void *state); /* May be NULL. */
+    /* If set by `route_headers`, receives the body in pieces. */
+    void (*body)(void *state, struct bytes data);
     void (*body_end)(void *state);
     /* Receives all input after a protocol upgrade. */
     void (*input)(void *state, struct bytes data);

@@ -3,7 +3,7 @@
 #include "exec.h"
 #include "upgrade.h"
 
-/* In v5, closes the channel whose number follows. */
+/* Control channel in v5. Its message names a channel to close. */
 #define CHANNEL_CLOSE 255
 
 /* Status 1000, normal closure (RFC 6455 7.4.1). */

@@ -142,7 +142,7 @@ static void explain_none(const struct wire_assignment *assignment, const char *c
 
 /* ---- Log options */
 
-/* Sends an error response and returns false if the options are invalid. */
+/* Parses the log options. Sends an error response and returns false if they are invalid. */
 static bool read_options(struct api_connection *connection, struct api_log_options *ret_options)
 {
     struct api *api = connection->api;
@@ -222,7 +222,7 @@ void logs_serve_terminated(struct api_connection *connection, const struct resou
 
 /* ---- Finding the pod's node */
 
-/* Distinguishes a missing pod from a Pod object that has not been scheduled. */
+/* Responds with 404 for a missing pod, or with 400 for a Pod that is not scheduled yet. */
 void pods_reject_unscheduled(struct api_connection *connection, const struct resource_path *path,
                              const char *consequence)
 {

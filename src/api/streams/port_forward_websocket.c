@@ -12,7 +12,7 @@
 #include "upgrade.h"
 
 #define PORTS_MAX 64
-/* Closes the client's side of the channel whose number follows. */
+/* Control channel. Its message names a channel that the client has finished writing to. */
 #define CHANNEL_CLOSE 255
 
 static const uint8_t close_normal[2] = {1000 >> 8, 1000 & 0xff};

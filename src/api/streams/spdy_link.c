@@ -58,7 +58,8 @@ void spdy_link_send(struct spdy_link *link, uint32_t stream, struct bytes data, 
     send_bytes(link, &out);
 }
 
-/* Returns 1 to continue, 0 if the link has been freed, or -1 if it must be closed. */
+/* Passes each frame to `take`. Returns 1 to continue, 0 if the link was freed, or -1 to close
+ * it. */
 static int take_frames(struct spdy_link *link, struct bytes data, spdy_link_event take,
                        void *context)
 {

@@ -1,6 +1,6 @@
-/* Binds a PVC to a volume that already exists on this node's disk (docs/adr/0061). The volume is
- * renamed to the PVC's volume name, and the binding is pointed at this node. Only the later of
- * these two steps changes the data that the PVC sees. */
+/* Binds a PVC to a volume that already exists on this node's disk (docs/adr/0061). There are two
+ * steps: rename the volume to the PVC's volume name, and point the binding at this node. The PVC
+ * sees different data only once both are done. */
 #include "adopt.h"
 
 #include <string.h>

@@ -76,8 +76,8 @@ static void publish_volume(struct binding_change *change)
     json_decref(json);
 }
 
-/* A timeout counts as success, because a slow node receives the binding later. Until then, that
- * node neither sends the data nor starts a pod without it. */
+/* Finishes the change. A timeout counts as success, because a slow node receives the binding later.
+ * Until then, that node neither sends the volume's data nor starts a pod without the data. */
 static void on_published(void *user, enum error_code code, const char *message, struct bytes object)
 {
     struct binding_change *change = user;

@@ -24,7 +24,7 @@
 
 /* Interval of progress reports, which also keep the connection alive. */
 #define PROGRESS_MS 500
-/* Older agents send and receive tar streams, which lose hard links and extended attributes. */
+/* Minimum schema version for a move. Older agents use tar, which loses hard links and xattrs. */
 #define MOVE_SCHEMA 10
 
 struct move {
@@ -102,7 +102,7 @@ static bool proceeds(struct binding_change *change, enum error_code code, const 
 
 /* ---- Request parameters */
 
-/* Returns false for a directory from a user-created PersistentVolume, which Shoal must not move. */
+/* Returns true if Shoal manages the volume's directory. User-created volumes must not be moved. */
 static bool is_managed(const struct move *move)
 {
     const struct model_binding *binding = &move->change.binding;

@@ -27,7 +27,9 @@ struct volumes_review {
     boot_ms_t active_boot_ms; /* When `newest_hlc` last rose or a move was renewed. */
     uint32_t revision;        /* Revision of the move being canceled. */
 
-    uint64_t restored_lineage, lineage;   /* Roster lineages: last restored, and being restored. */
+    /* `core_roster_lineage` (changes on voter reset) of the last completed restore, and of the
+     * current one. */
+    uint64_t restored_lineage, lineage;
     char after[MODEL_KEY_TEXT_BYTES_MAX]; /* The last PVC whose register was restored. */
 };
 
@@ -127,7 +129,7 @@ static bool find_move(void *context, const struct core_object *object)
     return true;
 }
 
-/* Returns true if it started a cancellation. */
+/* Starts canceling one interrupted move. Returns false if there is none to cancel. */
 static bool cancel_interrupted(struct volumes_review *review)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
@@ -169,8 +171,9 @@ static bool find_bound(void *context, const struct core_object *pvc)
     return !review->busy;
 }
 
-/* Without its register, a bound PVC could be bound again by a node that lacks the VolumeBinding.
- * Each voter checks every register once after a reset, and again after its own restart. */
+/* Restores binding registers lost in a voter reset. Without its register, a PVC could be bound
+ * again by a node that lacks the VolumeBinding. Each voter checks once per reset and once per
+ * restart. */
 static void restore_registers(struct volumes_review *review)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];

@@ -7,7 +7,7 @@
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 
-/* Leaves space for the advice in the error message. */
+/* Maximum length of the volume names in the error message, so that the advice still fits. */
 #define NAMES_BYTES_MAX 400
 
 struct search {
@@ -33,7 +33,7 @@ static bool note_pvc(void *context, const struct core_object *pvc)
     return true;
 }
 
-/* Counts every volume that the node would not delete automatically, including unknown ones. */
+/* Records a volume as stranded unless the node would delete it automatically. */
 static void note_volume(struct search *search, const json_t *volume)
 {
     const char *name = field_text(volume, "name"), *state = field_text(volume, "state");

@@ -5,8 +5,8 @@
 
 #include "write.h"
 
-/* By default, a write waits until it is visible on all live nodes, so that the next request can go
- * to any node. A slow or unreachable node delays the response by at most this long. */
+/* Maximum time that a write waits by default to become visible on all live nodes, so that the
+ * client's next request can go to any node. */
 #define SHOWN_MS 100
 
 bool ack_parse(struct api_connection *connection, enum core_ack *ret_ack, uint32_t *ret_timeout_ms)

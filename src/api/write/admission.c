@@ -40,8 +40,8 @@ static struct bytes template_of(const struct model_kind_info *info, struct bytes
     return object;
 }
 
-/* Compares canonical bytes, since the template hash is not collision resistant. The metadata of a
- * Pod may change while it runs, so it never counts. */
+/* Returns true if the pod templates have the same bytes; the template hash could collide. A Pod's
+ * metadata is ignored, because it may change while the Pod runs. */
 static bool same_template(const struct model_kind_info *info, struct bytes before,
                           struct bytes after, bool with_metadata)
 {

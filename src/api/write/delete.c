@@ -38,8 +38,8 @@ static bool parse_propagation(struct api_connection *connection, const struct mo
     return true;
 }
 
-/* Parses the grace period in seconds, or -1 if none is given. Sends an error response and returns
- * false if it is invalid. */
+/* Parses the grace period in seconds; -1 if none is given. Responds and returns false if it is
+ * invalid. */
 static bool parse_grace(struct api_connection *connection, const json_t *json, json_int_t *ret_s)
 {
     const char *text = request_query(&connection->request, "gracePeriodSeconds");

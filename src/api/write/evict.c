@@ -9,7 +9,8 @@
 
 #include <string.h>
 
-/* A node that just started may not know all pods yet, or what the previous coordinator allowed. */
+/* Time after startup in which a coordinator allows no evictions. It may not yet know all pods, or
+ * what the previous coordinator allowed. */
 #define COORDINATOR_WARMUP_MS 3000
 
 /* ---- Choosing the coordinator */

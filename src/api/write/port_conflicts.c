@@ -47,9 +47,9 @@ static bool wants_port(const struct service *service, const struct model_service
     return false;
 }
 
-/* The oldest Service wins a port on the nodes. Without this check, editing an old Service could
- * take the port from a newer one, and a tenant's new Service would get 80 and 443 as soon as the
- * Ingresses are recreated. */
+/* Rejects a LoadBalancer port that is already in use. The oldest Service wins a port, so otherwise
+ * an edit to an old Service could take it from a newer one. A tenant's Service could also take 80
+ * and 443 when the Ingresses are recreated. */
 static void check_balancer_port(struct write_check *check, const struct service *stored,
                                 const struct model_service_port *port)
 {
@@ -96,8 +96,8 @@ static bool has_host_port(const struct model_workload *workload, const struct mo
     return false;
 }
 
-/* On its node, a host port takes precedence over the ingress proxy and all Services. Node ports are
- * allocated without regard to host ports, so their whole range is reserved. */
+/* Rejects a host port that would take traffic from the ingress proxy or a Service. The whole node
+ * port range is reserved, because node ports are allocated without regard to host ports. */
 static void check_host_port(struct write_check *check, const struct model_workload *stored,
                             const struct model_host_port *port)
 {

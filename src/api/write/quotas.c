@@ -16,8 +16,8 @@
 /* Limit for the PVCs counted per workload. The store cannot hold more objects than this. */
 #define PVCS_COUNTED_MAX 20000
 
-/* Limit for the data parsed to sum all quotas of a namespace, at one pass per quota. Ten times as
- * much would block the event loop until the watchdog aborts the agent. */
+/* Maximum data parsed to sum all quotas of a namespace, with one pass per quota. Ten times as much
+ * would block the event loop until the watchdog aborts the agent. */
 #define PARSED_MIB_MAX 32
 
 /* A namespace's usage of one quota. */

@@ -17,7 +17,7 @@ static void put_selector(const json_t *workload, struct buf *text)
     }
 }
 
-/* Takes ownership of `workload`. */
+/* Builds the Scale object of a workload. Takes ownership of `workload`. */
 static json_t *scale_of(json_t *workload)
 {
     static const char *const metadata_keys[] = {"name", "namespace", "uid", "resourceVersion",

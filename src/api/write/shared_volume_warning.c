@@ -38,7 +38,7 @@ static bool is_host_data(const struct model_volume *volume)
            volume->host_path_type != MODEL_HOST_PATH_CHAR_DEVICE;
 }
 
-/* Returns 0 if the PVC does not exist yet. */
+/* Returns the PVC's access modes, or 0 if it does not exist yet. */
 static model_access_modes_t modes_of(struct api *api, const char *namespace_name, const char *name)
 {
     struct model_key key;

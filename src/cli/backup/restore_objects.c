@@ -7,8 +7,8 @@
 #include "model/encoding/json_field.h"
 #include "output/output.h"
 
-/* Each stage depends on the earlier ones. A failure stops the restore after its stage, so that no
- * pod starts without its Secret or NetworkPolicy. */
+/* Order in which objects are restored. A failure stops the restore at the end of its stage, so that
+ * no pod starts without its Secret or NetworkPolicy. */
 enum stage { STAGE_NAMESPACES, STAGE_SETTINGS, STAGE_WORKLOADS, STAGE_DEPENDENTS, STAGES_COUNT };
 
 struct restore {
@@ -64,7 +64,7 @@ static bool lacks_volume(const struct restore *restore, const struct backup_obje
     return field_text(pvc->json, "spec.volumeName")[0] == '\0';
 }
 
-/* The kinds whose objects can come back without their volume data. */
+/* Rules for the kinds whose objects could be restored without their volume data. */
 static const struct data_rule {
     bool (*lacks_data)(const struct restore *restore, const struct backup_object *object);
     const char *reason;
@@ -81,7 +81,7 @@ static const struct data_rule {
          .reports_generated = true},
 };
 
-/* Returns the reason a missing object is restored only when named explicitly, or NULL. */
+/* Returns why a missing object is not restored unless named explicitly, or NULL. */
 static const char *needs_name(const struct restore *restore, const struct backup_object *object)
 {
     const struct model_kind_info *kind = model_kind_info(object->key.kind);
@@ -111,8 +111,8 @@ static void print(const struct restore *restore, const struct backup_object *obj
 
 /* ---- the object to write */
 
-/* A restored owner has a new UID, and a reference to the old UID would get the object garbage
- * collected. Points each reference at the current owner of that name, or removes it. */
+/* Points each owner reference at the current owner of that name, or removes it. A restored owner
+ * has a new UID, and a stale reference would get the object garbage collected. */
 static int rebind_owners(const struct restore *restore, const char *namespace_name,
                          json_t *metadata, struct error *error)
 {
@@ -187,7 +187,7 @@ static int create(const struct restore *restore, const struct backup_object *obj
         print(restore, object, "skipped", reason);
         return 0;
     }
-    /* A dry run has not created the namespace. */
+    /* In a dry run, ignore a missing namespace, which a real run would have created. */
     if (write_object(restore, &object->key, json, NULL, restore->dry_run, &changed, error) < 0 &&
         !(restore->dry_run && error->code == ERROR_NOT_FOUND))
         return -1;
@@ -202,7 +202,8 @@ static int replace(const struct restore *restore, const struct backup_object *ob
     bool dry_run = restore->dry_run || !restore->overwrite;
     if (field_at(current, "metadata.deletionTimestamp") != NULL ||
         strcmp(field_text(current, "status.phase"), "Terminating") == 0)
-        return error_set(error, ERROR_CONFLICT, "it is being deleted; try again when it is gone");
+        return error_set(error, ERROR_CONFLICT,
+                         "the object is being deleted; try again when it is gone");
     if (object->is_implied)
         return 0;
     if (write_object(restore, &object->key, json, current, dry_run, &changed, error) < 0 &&
@@ -224,8 +225,8 @@ static int restore_one(const struct restore *restore, const struct backup_object
     json_t *json = NULL, *current = NULL;
     if (object->is_sealed)
         return error_set(error, ERROR_UNAVAILABLE,
-                         "no key on this node or in the backup decrypts it; use a backup created "
-                         "with --with-keys");
+                         "no key on this node or in the backup decrypts the Secret; use a backup "
+                         "created with --with-keys");
     if (resource_get(restore->client, model_kind_info(key->kind), key->namespace_name, key->name,
                      &current, error) < 0 &&
         error->code != ERROR_NOT_FOUND)
@@ -241,7 +242,7 @@ static int restore_one(const struct restore *restore, const struct backup_object
 
 /* ---- all objects */
 
-/* Controllers recreate their own objects. */
+/* Returns true if the object is skipped because its controller recreates it. */
 static bool is_left_to_controller(const struct backup_object *object)
 {
     return object->is_generated && !object->is_named &&

@@ -10,7 +10,7 @@
 #include "base/memory.h"
 #include "http/response.h"
 
-/* The key only defeats caches (RFC 6455 1.3). None are on the path, so a constant is enough. */
+/* Sec-WebSocket-Key. It only defeats caches (RFC 6455 1.3), so a constant is enough here. */
 #define WEBSOCKET_KEY "c2hvYWwgZXhlYyBjbGllbg=="
 /* Limit for a buffered response, such as a list of everything in a large cluster. */
 #define RESPONSE_BODY_BYTES_MAX ((size_t)256 << 20)
@@ -338,8 +338,8 @@ static int request_once(struct client *client, const struct client_request *requ
     return 0;
 }
 
-/* A 503 with Retry-After means the agent did not act on the request. A streamed body cannot be sent
- * twice. */
+/* Returns true for a 503 with Retry-After, which means that the agent did not act on the request. A
+ * streamed body cannot be retried. */
 static bool should_retry(const struct client *client, const struct client_request *request)
 {
     return client->http.status == 503 && request->body_next == NULL &&

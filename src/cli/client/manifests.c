@@ -30,7 +30,8 @@ static bool is_manifest_name(const char *name)
 static int add_file(struct manifests *manifests, const char *path, struct error *error)
 {
     if (manifests->files_count == MANIFEST_FILES_MAX)
-        return error_set(error, ERROR_LIMIT, "more than %d files at once", MANIFEST_FILES_MAX);
+        return error_set(error, ERROR_LIMIT, "too many manifest files: the limit is %d",
+                         MANIFEST_FILES_MAX);
     MEM_GROW(manifests->files, manifests->files_count, manifests->files_capacity);
     manifests->files[manifests->files_count++] = mem_strdup(path);
     return 0;
@@ -190,8 +191,8 @@ static int check_object(const struct manifests *manifests, const struct model_ob
             "metadata.namespace: %s is in namespace %s, which does not match --namespace %s",
             buf_text(&title), object->key.namespace_name, namespace_wanted);
     else if (manifests->count >= MANIFEST_OBJECTS_MAX)
-        result =
-            error_set(error, ERROR_LIMIT, "more than %d objects at once", MANIFEST_OBJECTS_MAX);
+        result = error_set(error, ERROR_LIMIT, "too many objects: the limit is %d",
+                           MANIFEST_OBJECTS_MAX);
     buf_fini(&title);
     return result;
 }

@@ -14,7 +14,7 @@ static int add(struct resources *resources, const struct model_kind_info *kind, 
                struct error *error)
 {
     if (resources->count == RESOURCES_MAX)
-        return error_set(error, ERROR_LIMIT, "more than %d objects at once", RESOURCES_MAX);
+        return error_set(error, ERROR_LIMIT, "too many objects: the limit is %d", RESOURCES_MAX);
     resources->items[resources->count++] = (struct resource){.kind = kind, .name = name};
     return 0;
 }
@@ -105,7 +105,8 @@ static int parse_pairs(const struct cli_arguments *arguments, struct resources *
         const struct model_kind_info *kind = NULL;
         const char *typed = cli_operand(arguments, i);
         if (resources->copies_count == RESOURCES_MAX)
-            return error_set(error, ERROR_LIMIT, "more than %d objects at once", RESOURCES_MAX);
+            return error_set(error, ERROR_LIMIT, "too many objects: the limit is %d",
+                             RESOURCES_MAX);
         char *text = copy(resources, typed);
         char *slash = strchr(text, '/');
         if (slash == NULL || slash == text || slash[1] == '\0' || strchr(slash + 1, '/') != NULL)

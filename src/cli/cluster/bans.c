@@ -56,7 +56,7 @@ static void show_bans(struct cli *cli, const json_t *list)
     table_fini(&table);
 }
 
-/* A ban cannot wait for data to move, so warn about the volumes that become unavailable. */
+/* Warns about the volumes that become unavailable, because a ban does not wait for data to move. */
 static void warn_of_volumes(struct cli *cli, struct client *client, const char *node)
 {
     struct error ignored = ERROR_INIT;

@@ -67,7 +67,7 @@ static int run_uncordon(struct cli *cli, const struct cli_arguments *arguments)
 
 /* ---- drain */
 
-/* DaemonSet pods and finished pods are not evicted. */
+/* Returns false for DaemonSet pods and finished pods, which are not evicted. */
 static bool is_evictable(const json_t *pod)
 {
     const char *phase = field_text(pod, "status.phase");
@@ -171,7 +171,7 @@ static char *eviction_of(const json_t *pod, long grace_s)
     return body;
 }
 
-/* Also returns 0 if a budget blocks the eviction; the next round retries it. */
+/* Requests a pod's eviction. Returns 0 even if a budget blocks it; the next round retries. */
 static int evict(struct draining *draining, const json_t *pod, struct error *error)
 {
     struct client_response response;

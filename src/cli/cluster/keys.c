@@ -12,7 +12,7 @@
 
 #define KEYS_PATH "/shoal/v1/keys"
 #define POLL_MS   200
-/* Long enough for a broadcast, a repair of missed updates, and the detection of a failed node. */
+/* Default timeout; enough to broadcast, repair missed updates and detect a failed node. */
 #define TIMEOUT_TEXT "60s"
 
 /* ---- requests */
@@ -126,7 +126,7 @@ static int install_key(struct rotation *rotation, const json_t *ring, int64_t *r
     return 0;
 }
 
-/* Removes all keys except the sealing key. Key `forced` is removed even if that locks nodes out. */
+/* Removes all keys except the primary key. Key `forced` is removed even if that locks nodes out. */
 static int remove_others(struct rotation *rotation, int64_t forced)
 {
     json_t *ring = NULL;

@@ -47,7 +47,7 @@ struct file {
     const char *authority, *user, *namespace_name;
 };
 
-/* Takes ownership of `server`. */
+/* Adds a server to the kubeconfig. Takes ownership of `server`. */
 static void add_server(struct file *file, const char *name, json_t *server, const char *tls_name)
 {
     json_t *cluster =

@@ -8,8 +8,8 @@
 #include "model/units/timestamp.h"
 #include "volumes/volume_move.h"
 
-/* Added to the time for moving pods: 30 s for in-flight Ingress requests, 75 s to hand over the
- * vote, and 40 s for pods to stop. */
+/* Timeout added to the time for moving pods: 30 s for Ingress requests, 75 s to hand over the
+ * node's vote on leases, and 40 s for pods to stop. */
 #define STOP_MS     165000
 #define MOVE_MS     120000
 #define MOVE_MS_MAX 3600000
@@ -43,8 +43,9 @@ static int check_volumes(const struct volume_mover *mover, bool moves, bool keep
         if (result == 0 || keeps)
             result = client_get(mover->client, "/shoal/v1/leave", &response, &failure);
     } else if (result < 0) {
-        (void)error_prefix(&failure, "cannot check for volumes on the node (--keep-volumes leaves "
-                                     "without the check)");
+        (void)error_prefix(
+            &failure,
+            "cannot check for volumes on the node (use --keep-volumes to skip this check)");
     }
     if (result == 0 && field_text(response, "refusal")[0] != '\0')
         result = error_set(&failure, ERROR_CONFLICT, "%s", field_text(response, "refusal"));
@@ -96,8 +97,8 @@ static int set_cordon(struct client *client, const char *name, bool cordon, stru
     return result;
 }
 
-/* Cordons the node while evicting, so that replacements start elsewhere. The cordon is removed
- * afterward because it would persist if the node rejoined. */
+/* Evicts the pods that have a PodDisruptionBudget. The node is cordoned meanwhile, so that
+ * replacements start elsewhere, and then uncordoned in case it rejoins. */
 static int drain_budgets(struct cli *cli, struct client *client, uint64_t move_ms,
                          struct error *error)
 {

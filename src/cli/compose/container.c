@@ -178,7 +178,7 @@ void container_env_file(struct service *service, json_t *value, const struct mod
 
 /* ---- user and privileges */
 
-/* Returns false if `text` is a name, which only the image can resolve. */
+/* Sets a numeric user or group ID. Returns false for a name, which only the image can resolve. */
 static bool set_id(struct service *service, const char *field, const char *text)
 {
     char *end = NULL;

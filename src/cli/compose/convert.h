@@ -48,8 +48,8 @@ struct service {
 struct convert_field {
     const char *name;
     void (*read)(struct service *service, json_t *value, const struct model_path *path);
-    const char *note; /* Why it is ignored, and what to use instead. */
-    bool is_list;     /* Other types are rejected. */
+    const char *note; /* Why the field is ignored, and what to use instead. */
+    bool is_list;     /* The value must be a list. */
 };
 
 /* --- scalars.c --- */

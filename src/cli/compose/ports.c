@@ -68,7 +68,7 @@ static void publish(struct service *service, const struct port_mapping *mapping,
                       "must have the form PUBLISHED:CONTAINER, such as 8080:80");
         return;
     }
-    /* A Service listens on all addresses of all nodes, which is more than the file allows. */
+    /* A port bound to one address is not published, because a Service listens everywhere. */
     bool local = !is_every_address(mapping->host);
     if (local)
         convert_note(service->conversion, path,
@@ -128,7 +128,8 @@ static const char *text_or(struct service *service, json_t *object, const char *
     return text != NULL ? text : otherwise;
 }
 
-/* An unknown field is rejected, as in Compose: a misspelled host_ip would publish the port. */
+/* Parses the long syntax. Rejects unknown fields as Compose does, because a misspelled host_ip
+ * would publish the port. */
 static void read_long(struct service *service, json_t *item, const struct model_path *path)
 {
     static const char *const fields[] = {"host_ip", "published", "target",      "protocol",

@@ -44,7 +44,7 @@ static void read_pid(struct service *service, json_t *value, const struct model_
     read_host_share(service, value, path, "hostPID");
 }
 
-/* With a shared PID namespace, the pod's own PID 1 reaps orphaned processes. */
+/* Converts `init` to a shared PID namespace, in which the pod's PID 1 reaps orphaned processes. */
 static void read_init(struct service *service, json_t *value, const struct model_path *path)
 {
     if (convert_bool(service->conversion, value, path))
@@ -179,8 +179,8 @@ static void read_labels(struct service *service, json_t *value, const struct mod
 
 /* ---- workload kind */
 
-/* Returns true if the service has restart: no and no ports, or if another service waits for it to
- * complete. */
+/* With `restart: no`, returns true if the service has neither `ports` nor `expose`. Otherwise,
+ * returns true if another service waits for it to complete. */
 static bool runs_once(const struct conversion *conversion, const char *name, json_t *source)
 {
     json_t *services = json_object_get(conversion->file, "services");

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "convert.h"
 
-#define DEPTH_MAX 16 /* Nested defaults. */
+#define DEPTH_MAX 16 /* Maximum nesting of default values. */
 
 static size_t name_length(const char *text)
 {
@@ -35,7 +35,7 @@ static size_t braces_length(const char *text)
 static void expand_text(struct conversion *conversion, const char *text, size_t length,
                         unsigned depth, const struct model_path *path, struct buf *ret_text);
 
-/* `rest` is the part after the name, such as "" or ":-default". */
+/* Expands one variable. `rest` is the part after the name, such as "" or ":-default". */
 static void expand_one(struct conversion *conversion, const char *name, const char *rest,
                        size_t rest_length, unsigned depth, const struct model_path *path,
                        struct buf *ret_text)

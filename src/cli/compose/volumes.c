@@ -48,7 +48,7 @@ static struct mount parse_short(const char *text)
     return mount;
 }
 
-/* Reports no errors, because `mount_entry` validates the entries that it converts. */
+/* Parses an entry in either syntax. Validation is left to `mount_entry`. */
 static struct mount parse(json_t *entry)
 {
     if (!json_is_object(entry))
@@ -185,7 +185,7 @@ static void mount_bind(struct service *service, const struct mount *mount,
 
 /* ---- named and anonymous volumes */
 
-/* `origin` is the volume's name before it was converted to a Kubernetes name. */
+/* Adds a PVC. `origin` is the volume's name in the Compose file. */
 static void add_claim(struct service *service, const char *name, const char *origin,
                       const struct model_path *path)
 {
@@ -285,8 +285,8 @@ static bool has_replicas(const struct conversion *conversion, const char *name)
     return json_integer_value(count) > 1;
 }
 
-/* Compose keeps an anonymous volume when it recreates the container. Each replica has its own, so
- * replicas must not share a PVC. */
+/* Mounts an anonymous volume. As in Compose, it survives recreating the container, and replicas
+ * must not share it. */
 static void mount_anonymous(struct service *service, const char *owner, const struct mount *mount,
                             const struct model_path *path)
 {
@@ -312,7 +312,7 @@ static bool is_mounted(const struct service *service, const char *target)
            NULL;
 }
 
-/* `owner` is the service that declares the entry. */
+/* Converts one `volumes` entry. `owner` is the service that declares it. */
 static void mount_entry(struct service *service, const char *owner, json_t *entry, bool read_only,
                         const struct model_path *path)
 {
@@ -381,7 +381,7 @@ void volumes_inherit(struct service *service, json_t *value, const struct model_
         inherit_from(service, json_text(json_array_get(value, i)), MODEL_PATH_INDEX(path, i));
 }
 
-/* `extends` is not converted, so reject it if that would drop a volume. */
+/* Rejects `extends`, which is not converted, if ignoring it would drop a volume. */
 void volumes_check_extends(struct service *service, json_t *value, const struct model_path *path)
 {
     static const char advice[] =

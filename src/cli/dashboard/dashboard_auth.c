@@ -14,7 +14,7 @@ static struct bytes field(const struct http1_head *head, const char *name)
     return (struct bytes){.data = NULL};
 }
 
-/* Compares in constant time. */
+/* Returns true if `text` equals the secret. Compares in constant time. */
 static bool is_secret(struct bytes text, const char *secret)
 {
     return secret[0] != '\0' && text.size_bytes == DASHBOARD_SECRET_CHARS &&

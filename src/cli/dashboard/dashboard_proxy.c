@@ -7,7 +7,7 @@
 #include "dashboard.h"
 #include "output/output.h"
 
-/* The connection is closed if the browser falls this far behind. */
+/* Maximum output queued for the browser. Above it, the connection is closed. */
 #define QUEUED_BYTES_MAX ((size_t)64 << 20)
 
 struct relay {

@@ -173,7 +173,7 @@ static void start(struct runner *runner, char **arguments)
         close_handle((uv_handle_t *)&runner->input);
 }
 
-/* Returns false if the command is unknown or not allowed. */
+/* Starts the requested command. Returns false if it is unknown or not allowed. */
 static bool run_command(struct runner *runner)
 {
     static const char head[] = "HTTP/1.1 200 OK\r\nContent-Type: text/plain; charset=utf-8\r\n"

@@ -13,7 +13,7 @@ struct describe {
     size_t depth; /* Indentation level. */
 };
 
-/* Prints nothing if `text` is empty. */
+/* Prints "Name: text", unless `text` is empty. */
 void describe_line(const struct describe *describe, const char *name, const char *text);
 void describe_format(const struct describe *describe, const char *name, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

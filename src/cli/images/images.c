@@ -13,7 +13,7 @@
 #include "output/table.h"
 
 #define PIECE_BYTES ((size_t)128 << 10)
-/* The agent sends nothing while it unpacks a large image. */
+/* Response timeout. It is long because the agent is silent while it unpacks an image. */
 #define UNPACK_MS_MAX (10 * 60 * 1000)
 #define PROGRESS_MS   100
 
@@ -58,7 +58,7 @@ static int next_piece(void *context, struct buf *piece, struct error *error)
         wanted = (size_t)(upload->size_bytes - upload->sent_bytes); /* The file may have grown. */
     size_t size_bytes = wanted > 0 ? fread(data, 1, wanted, upload->file) : 0;
     if (ferror(upload->file) != 0)
-        return error_set_errno(error, errno, "cannot read");
+        return error_set_errno(error, errno, "cannot read the image archive");
     if (size_bytes == 0 && upload->size_bytes != CLIENT_BODY_UNKNOWN &&
         upload->sent_bytes < upload->size_bytes)
         return error_set(error, ERROR_IO, "the file was truncated while it was being read");

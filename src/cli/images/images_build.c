@@ -32,7 +32,7 @@ struct building {
     const struct cli_arguments *arguments;
 };
 
-/* Opens a new connection each time, because build steps may take hours. */
+/* Reconnects to the agent, because build steps may take hours between requests. */
 static int reconnect(const struct building *building, struct client **ret_client,
                      struct error *error)
 {
@@ -58,7 +58,7 @@ static int load(void *context, int fd, struct error *error)
     int copy = dup(fd);
     FILE *file = copy < 0 ? NULL : fdopen(copy, "rb");
     int result = file == NULL || fstat(fd, &status) < 0
-                     ? error_set_errno(error, errno, "cannot read the image")
+                     ? error_set_errno(error, errno, "cannot read the built image")
                      : reconnect(building, &client, error);
     if (result == 0)
         result = cli_send_images(building->cli, client, file, (uint64_t)status.st_size, error);

@@ -69,7 +69,7 @@ static int save_blob(struct client *client, const char *image, const json_t *des
     }
     buf_fini(&path);
     if (result == 0 && (archive->failed || archive->left_bytes > 0))
-        result = error_set(error, ERROR_IO, "cannot write all of %s", name);
+        result = error_set(error, ERROR_IO, "cannot write all of %s to the archive", name);
     return result;
 }
 

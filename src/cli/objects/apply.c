@@ -47,7 +47,7 @@ struct apply {
     struct buf query; /* Appended to every request. */
 };
 
-/* In a dry run, a namespace that the same command would create does not exist yet. */
+/* Returns true in a dry run if the manifests would create the object's namespace. */
 static bool waits_for_namespace(const struct apply *apply, const struct model_key *key)
 {
     for (size_t i = 0; i < apply->manifests->count; i++) {

@@ -77,7 +77,9 @@ static int add_directory(const char *directory, json_t *files, struct error *err
     int count = scandir(directory, &entries, choose, alphasort);
     int result = count < 0 ? error_set_errno(error, errno, "cannot read %s", directory) : 0;
     if (result == 0 && (count == 0 || count > FILES_IN_DIRECTORY_MAX))
-        result = error_set(error, ERROR_LIMIT, "%s has %d files", directory, count);
+        result =
+            error_set(error, ERROR_LIMIT, "%s has %d files: it is empty or has too many to embed",
+                      directory, count);
     for (int i = 0; i < count; i++) {
         struct buf path = BUF_INIT;
         buf_printf(&path, "%s/%s", directory, entries[i]->d_name);

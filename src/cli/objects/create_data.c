@@ -96,7 +96,7 @@ static int put_tls(const struct cli_arguments *arguments, json_t *object, struct
     return put_file(arguments, "key", "tls.key", object, error);
 }
 
-/* Uses the format of ~/.docker/config.json. */
+/* Adds registry credentials in the format of ~/.docker/config.json. */
 static int put_login(const struct cli_arguments *arguments, json_t *object, struct error *error)
 {
     const char *server = cli_value(arguments, "docker-server");

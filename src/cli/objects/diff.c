@@ -23,7 +23,7 @@ static const struct cli_option options[] = {
     {.name = NULL},
 };
 
-/* Takes ownership of `object`, which may be NULL. */
+/* Formats `object`, which may be NULL, as YAML. Takes ownership of it. */
 static int as_yaml(json_t *object, struct buf *text, struct error *error)
 {
     int result = 0;

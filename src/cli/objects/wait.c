@@ -75,7 +75,7 @@ static int take_wanted(const char *text, struct waiting *waiting, struct error *
     return result;
 }
 
-/* `object` is NULL if it does not exist. */
+/* Returns true if the wait is over. `object` is NULL if it does not exist. */
 static bool is_met(const struct waiting *waiting, json_t *object)
 {
     bool met = false;

@@ -26,7 +26,8 @@ static int take_column(struct format *format, const char *text, size_t size_byte
             "a custom column must be TITLE:PATH, such as NAME:.metadata.name, not '%.100s'",
             column);
     else if (format->columns_count == TABLE_COLUMNS_MAX)
-        result = error_set(error, ERROR_LIMIT, "more than %d custom columns", TABLE_COLUMNS_MAX);
+        result = error_set(error, ERROR_LIMIT, "too many custom columns: the limit is %d",
+                           TABLE_COLUMNS_MAX);
     else {
         struct format_column *next = &format->columns[format->columns_count++];
         next->title = mem_strndup(column, (size_t)(colon - column));

@@ -26,7 +26,7 @@ void format_fini(struct format *format);
 
 /* Returns true if the objects must be printed with format_print(). */
 bool format_is_custom(const struct format *format);
-/* `json` is an object or a List. */
+/* Prints `json`, an object or a List, in the custom format. */
 void format_print(const struct format *format, const struct cli *cli, json_t *json, bool headers);
 /* Sorts by the --sort-by field: numbers numerically, strings in natural order, and objects without
  * the field first. */

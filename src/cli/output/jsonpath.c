@@ -32,7 +32,7 @@ static void add_all(json_t *value, json_t *found)
         (void)json_array_extend(found, value);
 }
 
-/* Recursion is bounded by jansson's parse limit of 2048 levels. */
+/* Adds `value` and all its descendants. Recursion is bounded by jansson's limit of 2048 levels. */
 static void add_descendants(json_t *value, json_t *found)
 {
     json_t *children = json_array();

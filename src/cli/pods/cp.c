@@ -41,7 +41,7 @@ struct files {
     struct error error;
 };
 
-/* A path that starts with '/' or '.' is local even if it contains a colon. */
+/* Parses an operand. A path that starts with '/' or '.' is local even if it contains a colon. */
 static struct location parse_location(const char *text, const char *namespace_name)
 {
     const char *colon = text[0] != '/' && text[0] != '.' ? strchr(text, ':') : NULL;
@@ -122,7 +122,7 @@ static int copy(struct cli *cli, struct client *client, const struct cli_argumen
     bool failed_locally = ferror(stream) != 0;
     (void)fclose(stream);
     (void)uv_thread_join(&thread);
-    /* A remote failure was already printed and is the cause of any local one. */
+    /* Skip a local failure caused by a remote failure, which is already printed. */
     if (result == 0 && files.result < 0 && (*ret_code == 0 || failed_locally)) {
         *error = files.error;
         result = -1;

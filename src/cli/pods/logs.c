@@ -87,7 +87,7 @@ static int stream(struct cli *cli, struct client *client, const struct cli_argum
     return result;
 }
 
-/* A bare name refers to a pod. If a deployment has that name instead, suggests it. */
+/* If no pod has the given name but a Deployment does, suggests that in the error. */
 static void explain_missing(struct client *client, const struct cli_arguments *arguments,
                             struct error *error)
 {

@@ -155,7 +155,7 @@ static void take_message(struct session *session, const struct websocket_part *p
     (void)fflush(out);
 }
 
-/* Returns false when the session is over. */
+/* Handles data from the agent. Returns false when the session is over. */
 static bool on_data(void *context, struct bytes data)
 {
     struct session *session = context;

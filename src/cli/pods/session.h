@@ -5,7 +5,7 @@
 #include "cli_internal.h"
 #include "client/client.h"
 
-/* As in a shell, the command was found but could not be run. */
+/* Exit code for a command that was found but could not be run, as in a shell. */
 #define SESSION_NOT_RUN 126
 
 /* Appends the request path. `verb` is "exec" or "attach". `container` may be NULL if the pod has

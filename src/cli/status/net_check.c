@@ -54,7 +54,7 @@ static void check_node(struct client *client, const char *node, struct summary *
     buf_fini(&path);
 }
 
-/* The caller releases the summary's table. */
+/* Runs the probes of all nodes. The caller releases the summary's table. */
 static void check_nodes(struct client *client, const json_t *nodes, struct summary *ret_summary)
 {
     static const char *const headers[] = {"FROM", "WHAT", "TO", "ERROR"};

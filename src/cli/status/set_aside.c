@@ -43,7 +43,7 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
     return CLI_OK;
 }
 
-/* A NULL `key` selects all objects. */
+/* Restores or discards the object `key`, or all objects if it is NULL. */
 static int send_change(struct client *client, const char *method, const char *key,
                        struct error *error)
 {

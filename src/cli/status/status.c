@@ -268,8 +268,8 @@ static int show_json(const struct status *status, bool problems_only)
     return text != NULL ? CLI_OK : CLI_FAILURE;
 }
 
-/* Lists a kind, unless the node has no state yet. The request would then block, hiding the problem
- * that should be reported. */
+/* Lists a kind, unless the node has no state yet; the request would then block and hide that
+ * problem. */
 static int read_objects(struct client *client, const struct status *status,
                         const struct model_kind_info *kind, json_t **ret_list, struct error *error)
 {

@@ -104,7 +104,7 @@ long long status_ready_count(const struct model_kind_info *kind, const json_t *w
     return (long long)field_number(workload, path, 0);
 }
 
-/* Returns true if a pod holds the slot. That pod then reports the problem itself. */
+/* Returns true if a pod holds the slot, in which case the problem is reported for the pod. */
 static bool has_pod(const struct status *status, const char *uid, long long ordinal)
 {
     for (size_t i = 0; i < json_array_size(status->pods); i++) {
@@ -177,7 +177,7 @@ static void diagnose_workload(struct status *status, const struct model_kind_inf
     buf_fini(&title);
 }
 
-/* A fallback that keeps an unexpected cause from being reported as healthy. */
+/* Reports a workload that lacks pods for an unknown reason, so that it does not appear healthy. */
 static void diagnose_shortage(struct status *status, const struct model_kind_info *kind,
                               const json_t *workload)
 {
@@ -242,8 +242,8 @@ static void diagnose_pvc(struct status *status, const json_t *pvc)
     buf_fini(&subject);
 }
 
-/* Missing endpoints may be intentional, so they are only a note, and only if no other problem may
- * explain them. */
+/* Reports a Service's problems. Missing endpoints may be intentional, so they are only a note, and
+ * only if no other problem explains them. */
 static void diagnose_service(struct status *status, const json_t *service)
 {
     const json_t *conditions = field_at(service, "status.conditions");

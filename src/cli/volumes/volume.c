@@ -159,7 +159,7 @@ static void put_text(struct table *table, const json_t *item, const char *field)
     table_cell(table, TONE_NONE, "%s", text[0] != '\0' ? text : "-");
 }
 
-/* A ">" prefix means that the measurement is incomplete. */
+/* Adds the used size, prefixed with ">" if the measurement is incomplete. */
 static void put_used(struct table *table, const json_t *item)
 {
     char text[MODEL_AMOUNT_TEXT_BYTES_MAX];

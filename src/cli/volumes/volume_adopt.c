@@ -12,9 +12,9 @@
 #define POLL_MS 250
 /* Time allowed for the volume's node to see the temporary PVC's PersistentVolume. */
 #define POLICY_WAIT_MS 30000
-/* No StorageClass has this name, so the reclaim policy is Delete. */
+/* Storage class of the temporary PVC. It does not exist, so the reclaim policy is Delete. */
 #define DISCARD_CLASS "discard.shoal.dev"
-/* Anyone who can create pods in the temporary PVC's namespace can read the volume. */
+/* Namespace of the temporary PVC. Anyone who can create pods there could read the volume. */
 #define DISCARD_NAMESPACE "kube-system"
 
 struct adoption {
@@ -37,7 +37,7 @@ static int send_request(const struct adoption *adoption, const char *method, con
     return result;
 }
 
-/* A NULL `node` searches all nodes. */
+/* Finds the orphaned volume on `node`, or on any node if it is NULL. */
 static int find_orphan(struct adoption *adoption, const char *volume, const char *node,
                        struct error *error)
 {
@@ -64,7 +64,7 @@ static int find_orphan(struct adoption *adoption, const char *volume, const char
                                   node != NULL ? node : "the cluster", volume);
 }
 
-/* The annotation keeps a waiting pod from binding the PVC to an empty volume first. */
+/* Builds the PVC, with an annotation that keeps pods from binding it to an empty volume. */
 static json_t *describe_claim(const struct adoption *adoption)
 {
     char used[32];
@@ -95,7 +95,7 @@ static int ensure_claim(const struct adoption *adoption, struct error *error)
     return send_request(adoption, "POST", NULL, describe_claim(adoption), error);
 }
 
-/* The annotation has no effect on a bound PVC, so a failure is harmless. */
+/* Removes the adoption annotation. Failure is harmless, because a bound PVC ignores it. */
 static void remove_annotation(const struct adoption *adoption)
 {
     struct error ignored = ERROR_INIT;

@@ -14,7 +14,7 @@
 
 #define POLL_MS      250
 #define TIMEOUT_TEXT "5m"
-/* The agent reports progress as one line, twice a second. */
+/* Maximum size of a progress line, which the agent sends twice a second. */
 #define LINE_BYTES_MAX 4096
 
 static const char *name_at(const struct volume_plan *plan, size_t index)
@@ -82,7 +82,7 @@ static int stop_users(const struct volume_mover *mover, const struct volume_plan
         if (client_is_interrupted(mover->client))
             left = error_set(error, ERROR_DENIED, "interrupted");
         else if (client_now_ms(mover->client) >= until_ms)
-            left = error_set(error, ERROR_TIMEOUT, "%d pod%s still use%s it%s%s", left,
+            left = error_set(error, ERROR_TIMEOUT, "%d pod%s still use%s the PVC%s%s", left,
                              left > 1 ? "s" : "", left > 1 ? "" : "s",
                              rejection.code != ERROR_NONE ? ": " : "", rejection.message);
         if (left < 0 ||
@@ -153,9 +153,10 @@ static int copy(const struct volume_mover *mover, const char *namespace_name, co
         take_line(&copying);
     if (result == 0 && !copying.done) {
         *error = copying.error;
-        result = error->code != ERROR_NONE
-                     ? -1
-                     : error_set(error, ERROR_UNAVAILABLE, "the connection to the target was lost");
+        result =
+            error->code != ERROR_NONE
+                ? -1
+                : error_set(error, ERROR_UNAVAILABLE, "the connection to the target node was lost");
     }
     buf_fini(&copying.line);
     buf_fini(&path);
@@ -219,7 +220,7 @@ static int cancel(const struct volume_mover *mover, const struct volume_plan *pl
     return 0;
 }
 
-/* Marks the PVCs before stopping their pods, so that no pod restarts before the copy. */
+/* Marks the PVCs as moving, so that no pod restarts, then stops the pods and copies the data. */
 static int execute_plan(const struct volume_mover *mover, const struct volume_plan *plan,
                         struct error *error)
 {
@@ -242,7 +243,7 @@ static int execute_plan(const struct volume_mover *mover, const struct volume_pl
     return 0;
 }
 
-/* A NULL `node` selects any suitable node. */
+/* Moves a PVC to `node`, or to any suitable node if it is NULL. */
 static int move(const struct volume_mover *mover, json_t *claim, const char *node,
                 struct error *error)
 {
@@ -281,7 +282,7 @@ int volume_claims_on(struct client *client, const char *node, json_t **ret_claim
     return 0;
 }
 
-/* Fetches the PVC again first, because it may have moved together with an earlier one. */
+/* Moves a PVC off the node, unless it has already moved together with an earlier PVC. */
 static int move_off(const struct volume_mover *mover, const json_t *listed, const char *node,
                     struct error *error)
 {
@@ -315,7 +316,7 @@ int volume_move_all(const struct volume_mover *mover, const char *node, struct e
 
 /* ---- the command */
 
-/* Moving a PVC to the node that already has its data cancels any move in progress. */
+/* Handles a move to the node that already has the data, which cancels any move in progress. */
 static int stay(const struct volume_mover *mover, const json_t *claim, const char *node,
                 struct error *error)
 {
@@ -324,7 +325,7 @@ static int stay(const struct volume_mover *mover, const json_t *claim, const cha
     json_t *response = NULL;
     int result = volume_request(mover, &plan, "DELETE", "move", name, &response, error);
     if (result == 0 && strcmp(field_text(response, "machine"), node) != 0)
-        result = error_set(error, ERROR_CONFLICT, "it has just moved to %s: try again",
+        result = error_set(error, ERROR_CONFLICT, "the PVC has just moved to %s: try again",
                            field_text(response, "machine"));
     if (result == 0)
         (void)fprintf(mover->cli->io.out, "persistentvolumeclaim/%s is on %s\n", name, node);

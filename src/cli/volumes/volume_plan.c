@@ -98,7 +98,8 @@ static int check_claim(const struct volume_mover *mover, const json_t *claim,
     return result;
 }
 
-/* A node that has just failed still counts as alive, but is missing from `disks`. */
+/* Finds the node's entry in `disks`. A node that has just failed is missing there, although it
+ * still counts as alive. */
 static const json_t *find_disk(const json_t *disks, const char *node, struct error *error)
 {
     const json_t *disk = field_find(field_at(disks, "items"), "node", node);
@@ -141,9 +142,12 @@ int volume_plan(const struct volume_mover *mover, json_t *claim, const json_t *d
         const json_t *next = json_array_get(plan->claims, i);
         if (check_claim(mover, next, plan, error) == 0)
             continue;
-        return i == 0 ? -1
-                      : error_prefix(error, "persistentvolumeclaim/%s has to move with it",
-                                     field_text(next, "metadata.name"));
+        return i == 0
+                   ? -1
+                   : error_prefix(
+                         error,
+                         "persistentvolumeclaim/%s has to move too, because the same pod mounts it",
+                         field_text(next, "metadata.name"));
     }
     return check_space(disks, plan, error) < 0 ? -1 : check_users(mover, plan, error);
 }
@@ -190,6 +194,6 @@ int volume_plan_anywhere(const struct volume_mover *mover, json_t *claim, const 
     json_decref(nodes);
     if (plan->node != NULL)
         return 0;
-    return error_set(error, ERROR_CONFLICT, "no node can take it: %s",
+    return error_set(error, ERROR_CONFLICT, "no node can take the PVC: %s",
                      first.code != ERROR_NONE ? first.message : "all others are down or cordoned");
 }

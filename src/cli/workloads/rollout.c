@@ -150,10 +150,10 @@ int rollout_follow(struct cli *cli, struct client *client, const struct resource
         buf_clear(&printed);
         buf_append_text(&printed, buf_text(&text));
         if (client_now_ms(client) >= until_ms)
-            result = error_set(
-                error, ERROR_TIMEOUT,
-                "%s is not complete; `shoal describe` shows what its pods are waiting for",
-                buf_text(&title));
+            result = error_set(error, ERROR_TIMEOUT,
+                               "the rollout of %s is not complete; `shoal describe` shows what its "
+                               "pods are waiting for",
+                               buf_text(&title));
         else
             client_sleep(client, POLL_MS);
     }

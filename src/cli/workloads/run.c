@@ -12,7 +12,7 @@
 #include "pods/session.h"
 
 #define POLL_MS 100
-/* As in `docker run`, this code means that the container could not be run. */
+/* Exit code for a container that could not be run, as in `docker run`. */
 #define CODE_NOT_RUN     125
 #define CODE_INTERRUPTED 130 /* 128 + SIGINT */
 #define GRACE_S          10  /* Time from SIGTERM to SIGKILL, as in `docker stop`. */

@@ -8,16 +8,16 @@
 #include "control_internal.h"
 #include "scheduling/scheduling.h"
 
-/* Assignments of a workload change in bursts. Reconciling after each change would be quadratic. */
+/* Delay that batches a workload's assignment changes. Reconciling after each change would be
+ * quadratic. */
 #define ASSIGNMENTS_COALESCE_MS     5
 #define ASSIGNMENTS_COALESCE_MS_MAX 250
-/* Membership changes come in bursts, and pending slots are waiting anyway, so the delay grows with
- * their number. At a microsecond per slot, reconciling takes at most 2% of the time, however often
- * membership changes. */
+/* Delay that batches membership changes. It grows with the number of pending slots, so that
+ * reconciling (a microsecond per slot) takes at most 2% of the time. */
 #define MEMBERS_COALESCE_MS     50
 #define MEMBERS_COALESCE_MS_MAX 5000
 #define MEMBERS_SLOTS_PER_MS    20
-/* A quarantined workload is polled, because it is not notified when the offending object is
+/* Poll interval for a quarantined workload, which is not notified when the offending object is
  * released or deleted. */
 #define FROZEN_RETRY_MS 5000
 
@@ -185,7 +185,7 @@ static void handle_offer(const struct reconcile_context *ctx, struct control_wor
         workload->generation != offer->object_generation ||
         offer->slot.ordinal >= workload->slots_count || self == NULL)
         return;
-    /* A slot with an old pod is offered by its node when the new pod does not fit there. */
+    /* The slot may have an old pod, whose node offers it because the new pod does not fit there. */
     uint32_t surge, unavailable;
     model_strategy_resolve(&workload->spec->strategy, workload->spec->replicas, &surge,
                            &unavailable);

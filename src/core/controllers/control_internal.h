@@ -24,8 +24,8 @@
 
 /* The successor of rank r takes over a vacant slot after r times this delay. */
 #define SUCCESSOR_STEP_MS 300
-/* Extra delay for a successor that runs more replicas of the workload than the first successor
- * does. All nodes learn of a node's death within a second. */
+/* Extra delay for a successor that runs more replicas of the workload than the first successor. It
+ * exceeds the second that all nodes need to learn of a death. */
 #define SUCCESSOR_CROWDED_MS 1500
 /* Successors wait this long for a slot that was never assigned, because the node that accepted the
  * write offers it first. */
@@ -49,7 +49,7 @@
 /* Validity of a decline by a node that evicted the pod. A pod that filled a disk soon fills it
  * again. */
 #define FAILED_HOLD_MS 60000
-/* The number of its own declines that this node can retract early. Each retraction is a
+/* How many of its own declines this node remembers for early retraction. Each retraction is a
  * broadcast. */
 #define DECLINES_REMEMBERED_MAX 64
 /* Maximum replicas per workload. A larger count is reported by `describe` and is not fatal. */
@@ -58,7 +58,7 @@
  * workloads always keep theirs, because decoding costs more than reconciling. */
 #define SPECS_IDLE_MAX 256
 
-/* Kept at 4 bytes, because there may be 100,000 slots. */
+/* Per-slot state. Kept at 4 bytes, because there may be 100,000 slots. */
 struct control_slot {
     uint16_t history; /* The version that the slot last ran; see `slot_history`. */
     bool was_assigned;
@@ -70,7 +70,6 @@ struct slot_history {
     uint64_t template_hash; /* 0 if the template need not be remembered. */
 };
 
-/* An outstanding offer. */
 struct control_offer {
     boot_ms_t offered_boot_ms; /* BOOT_MS_NEVER if no offer is outstanding. */
     uint64_t node;             /* 0 if no offer was ever sent. */
@@ -89,7 +88,7 @@ struct control_deaths {
 
 struct control_workload {
     uint32_t attempt_bytes; /* The cost of trying one pod on this node; see RUN_BYTES_MAX. */
-    uint16_t next_offered, next_healed; /* Slots at which interrupted passes continue. */
+    uint16_t next_offered, next_healed; /* Where interrupted passes resume. */
     RB_ENTRY(control_workload) by_uid;
     RB_ENTRY(control_workload) by_key;
     RB_ENTRY(control_workload) by_due;
@@ -98,7 +97,7 @@ struct control_workload {
     const struct controller *controller; /* The controller for the workload's kind. */
     bool leased; /* New pods need a lease on their names, and no volume binds them to a node. */
     struct control_workload_pods pods; /* Local pods, by UID. */
-    uint64_t hlc, writer;      /* The object version that `spec` was decoded from; 0 if none yet. */
+    uint64_t hlc, writer;      /* The version that `spec` was decoded from; 0 if not decoded yet. */
     wall_ms_t written_wall_ms; /* When that version was written. */
     uint64_t generation;
     bool deleted; /* The object no longer exists, so local pods are stopped. */
@@ -120,7 +119,7 @@ struct control_workload {
     struct model_workload *spec;
     TAILQ_ENTRY(control_workload) idle; /* Links `control.idle` while `is_idle` is set. */
     bool is_idle;
-    struct control_run *run; /* Only for run-to-completion workloads. */
+    struct control_run *run; /* NULL except for run-to-completion workloads. */
     struct control_slot *slots;
     uint32_t slots_count;
     /* For a per-node workload, the number of nodes at the last reconciliation. */
@@ -131,7 +130,7 @@ struct control_workload {
     uint32_t histories_count, histories_capacity;
     struct control_offer *offers; /* One per slot; NULL if no offer is outstanding. */
     boot_ms_t due_boot_ms;
-    boot_ms_t submitted_until_boot_ms; /* 0 if another node accepted the write. */
+    boot_ms_t submitted_until_boot_ms; /* Offer slots until then; 0 if not the writer. */
     /* When `may_heal` became true. Successor delays count from this time. */
     boot_ms_t heal_since_boot_ms;
     struct control_deaths deaths;
@@ -163,11 +162,11 @@ struct control_pod {
     boot_ms_t finished_boot_ms;
     /* When the slot was offered to another node (scheduling/rebalance.c); 0 if it was not. */
     boot_ms_t offered_boot_ms;
-    boot_ms_t moves_after_boot_ms; /* 0 if the pod does not need to move
-                                      (scheduling/affinity_violations.c). */
+    /* Earliest time to move the pod; 0 if it need not move (scheduling/affinity_violations.c). */
+    boot_ms_t moves_after_boot_ms;
     bool preempts; /* The pod starts once its preemption victims are gone (scheduling/preemption.c).
                     */
-    boot_ms_t preempts_until_boot_ms; /* 0 if the victims have not been stopped yet. */
+    boot_ms_t preempts_until_boot_ms; /* Victims' exit deadline; 0 until they are stopped. */
     bool replace; /* Assign the slot here again as soon as this pod is gone (stop-first rollout). */
     struct control_lease *lease;     /* The lease on the pod's name; NULL if none was requested. */
     struct control_lease *run_lease; /* The lease shared by the pods of a parallel Job, or NULL. */
@@ -189,7 +188,7 @@ struct control_lease {
     boot_ms_t start_boot_ms;        /* The pod does not start before this time. */
     bool shared;                    /* The holder is the Job, not the pod. */
     uint64_t again_ms;              /* The retry delay; 0 unless the last request failed. */
-    char holder[64];                /* The node that holds the lease instead; may be truncated. */
+    char holder[64]; /* The node that holds the lease if it is taken; may be truncated. */
 };
 
 struct control_decline {
@@ -217,7 +216,7 @@ struct balance {
     bool members_changed; /* Members changed since `known` was built. */
     bool has_begun;       /* This node's startup period is over. */
     struct newcomer newcomers[NEWCOMERS_MAX];
-    size_t newcomers_count; /* The total so far; `newcomers` is a ring buffer. */
+    size_t newcomers_count; /* Total ever added to the ring buffer `newcomers`. */
 };
 
 RB_HEAD(control_workloads, control_workload);
@@ -235,7 +234,7 @@ RB_HEAD(control_pods, control_pod);
  * (docs/adr/0059). Other work is charged as the number of bytes that would take as long. Each run
  * handles at least one task and one workload, however large. */
 #define RUN_BYTES_MAX ((size_t)256 << 10)
-/* A workload whose vacant slots exceed that budget continues after this pause. */
+/* Pause before resuming a workload whose vacant slots exceeded RUN_BYTES_MAX. */
 #define SLOTS_PAUSE_MS 100
 
 struct control {
@@ -318,7 +317,7 @@ void workload_free(struct control *control, struct control_workload *workload);
 /* Loads the newest version of the workload's object. If the spec is valid, it stays decoded until
  * `workload_release_spec`. */
 void workload_refresh(const struct reconcile_context *ctx, struct control_workload *workload);
-/* Ends the use of the spec after `workload_refresh`. A settled workload's spec stays cached until
+/* Releases the spec loaded by `workload_refresh`. A settled workload's spec stays cached until
  * SPECS_IDLE_MAX other workloads have been reconciled. */
 void workload_release_spec(struct control *control, struct control_workload *workload);
 /* Returns a node that runs a pod of the workload or has not yet removed one; 0 if there is none. */
@@ -330,7 +329,6 @@ uint64_t workload_predecessor_holder(const struct control *control, const struct
  * slots that still have pods are included. O(assignments of the workload). */
 void workload_update_slot_count(const struct reconcile_context *ctx,
                                 struct control_workload *workload);
-/* Allocates at least `count` slots. */
 void workload_allocate_slots(struct control_workload *workload, uint32_t count);
 /* Schedules a reconciliation no later than `boot_ms`. */
 void workload_schedule(struct control *control, struct control_workload *workload,
@@ -354,7 +352,7 @@ void workloads_capacity_freed(struct control *control, boot_ms_t boot_ms);
 void workloads_validate(const struct control *control);
 
 /* ---- workload/vacancies.c */
-/* Returns BOOT_MS_NEVER if the slot is assigned or has not been reconciled yet. */
+/* Returns when the slot became vacant; BOOT_MS_NEVER if it is assigned or not reconciled yet. */
 boot_ms_t slot_vacant_since(const struct control_workload *workload, uint32_t ordinal);
 void slot_set_vacant_since(struct control_workload *workload, uint32_t ordinal, boot_ms_t boot_ms);
 /* Resizes the array of vacancy times. The times of new slots are unknown. */
@@ -375,8 +373,7 @@ void history_delete(const struct reconcile_context *ctx, const struct control_wo
 /* ---- pods/disk_wait.c: waiting for this node's disk */
 void pod_await_disk(struct control *control, struct control_pod *pod, uint64_t sequence);
 void pod_forget_disk(struct control *control, struct control_pod *pod);
-/* Returns true if disk writes are not completing. Waiting workloads are reconciled when they
- * resume. */
+/* Returns true if disk writes are stalled. Waiting workloads are reconciled when writes resume. */
 bool disk_is_stuck(const struct reconcile_context *ctx);
 #define DISK_STUCK_REASON "the disk is full or slow"
 
@@ -448,11 +445,10 @@ bool why_not(const struct control_view *view, const struct control_workload *wor
              const struct model_workload *spec, const struct affinity *affinity,
              const struct wire_slot *slot, const struct control_member *member,
              char ret_reason[static PLACE_REASON_BYTES]);
-/* Returns the reason of the node's decline of the slot at the current generation; empty if there is
- * no valid decline. */
+/* Returns why the node declined the slot at the current generation; empty if there is no valid
+ * decline. */
 struct bytes why_declined(const struct control_view *view, const struct control_workload *workload,
                           const struct wire_slot *slot, uint64_t node);
-/* Appends the node's name. */
 void why_name_node(const struct control_view *view, uint64_t node, struct buf *text);
 
 /* ---- workload/per_node.c: workloads with one pod on each eligible node */
@@ -535,7 +531,8 @@ bool lease_allows(const struct reconcile_context *ctx, const struct control_pod 
 /* Returns how long the pod may run before it must be stopped, unless its lease is renewed;
  * UINT64_MAX if it has no lease. */
 uint64_t lease_spare_ms(const struct reconcile_context *ctx, const struct control_pod *pod);
-/* Restores the lease of a pod that was found running. */
+/* Restores the lease of a pod that was found running. Until it is renewed, only the shim knows how
+ * long the pod may run. */
 void lease_adopt(const struct reconcile_context *ctx, struct control_pod *pod,
                  const struct wire_assignment *assignment);
 /* Sets whether the workload's new pods need a lease. `body` is its current version. */
@@ -584,9 +581,9 @@ bool version_current(const struct control_view *view, const struct control_workl
  * history. */
 bool version_of(const struct control_view *view, const struct control_workload *workload,
                 uint64_t generation, uint64_t template_hash, struct version *ret_version);
-/* Finds the newest version with this template and at least this generation, from which to create a
- * pod of an old template. A pod of the later version may have run here and lost the slot to a pod
- * of the earlier one. */
+/* Finds the newest version with this template and at least this generation, to create a pod of an
+ * old template. A pod of that newer version may have run here and lost the slot to an older
+ * version's pod. */
 bool version_newest_of(const struct control_view *view, const struct control_workload *workload,
                        uint64_t generation, uint64_t template_hash, struct version *ret_version);
 void version_fini(struct version *version);

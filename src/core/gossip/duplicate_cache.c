@@ -3,8 +3,8 @@
 #include "base/hash.h"
 #include "base/memory.h"
 
-/* Enough for 200 updates per second over `GOSSIP_HEARD_MS`. A hash collision overwrites the
- * entry. */
+/* Cache size: enough for 200 updates per second over `GOSSIP_HEARD_MS`. A hash collision overwrites
+ * the entry. */
 #define SLOTS_COUNT 1024u
 
 struct slot {

@@ -15,8 +15,8 @@
 /* More than `STORM_UPDATES` state updates per window, or 100 per second, is a storm. */
 #define STORM_WINDOW_MS 250u
 #define STORM_UPDATES   25u
-/* Full transmissions of an update in a storm, unless a duplicate arrives first. With three, one
- * member in twenty must request it, which minimizes the total cost. */
+/* How often an update is sent in full during a storm, unless a duplicate arrives first. At three,
+ * one member in twenty must request it, which minimizes the total cost. */
 #define STORM_FULL 3
 /* A storm multiplies the coalescing time by this, to fill packets. */
 #define STORM_COALESCE 2
@@ -103,7 +103,7 @@ bool gossip_in_storm(const struct gossip *gossip, struct instant now)
            is_storm(&gossip->storm);
 }
 
-/* In a storm, duplicates dominate the traffic, so updates are reduced to hints. */
+/* Returns true to reduce the update to a hint. In a storm, most traffic is duplicates. */
 static bool becomes_hint(const struct gossip *gossip, const struct update *update)
 {
     return update->class == GOSSIP_STATE && update->may_hint && !update->hinted &&
@@ -117,8 +117,8 @@ static bool has_capacity(const struct gossip *gossip, const struct lane *lane, s
            lane->bytes + size_bytes <= gossip->config.bytes_max / GOSSIP_CLASS_COUNT;
 }
 
-/* Drops lower-priority updates until the new one fits. Returns false if it has the lowest
- * priority. */
+/* Drops lower-priority updates until the new update fits. Returns false if the new update has the
+ * lowest priority. */
 static bool evict_for(struct gossip *gossip, struct lane *lane, uint64_t origin, size_t size_bytes)
 {
     while (!has_capacity(gossip, lane, size_bytes)) {
@@ -145,8 +145,8 @@ static void supersede(struct gossip *gossip, struct lane *lane, uint64_t key, ui
     }
 }
 
-/* Sends the first update after a pause almost at once, so that three hops take under 30 ms. Later
- * updates are batched. */
+/* Returns when to send a new update. The first after a pause goes almost at once, so that three
+ * hops take under 30 ms; later updates are batched. */
 static boot_ms_t update_due(const struct gossip *gossip, struct instant now,
                             enum gossip_class class)
 {

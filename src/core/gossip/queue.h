@@ -24,7 +24,7 @@ struct update {
     uint64_t high, low; /* The version, for hints. */
     uint64_t tag;       /* Fair-queueing tag; lower goes first. */
     uint64_t sequence;  /* Unique, to break ties. */
-    uint64_t pass;      /* The last target that it was sent to. */
+    uint64_t pass;      /* The last `gossip.pass` (one per target) in which it was sent. */
     struct origin *origin;
     enum gossip_class class;
     bool may_hint, hinted; /* If `hinted`, it is sent only as a hint. */
@@ -61,7 +61,7 @@ struct gossip {
     uint64_t sequence;
     uint64_t pass;
     boot_ms_t due_boot_ms;
-    boot_ms_t flushed_boot_ms; /* 0 if never. */
+    boot_ms_t flushed_boot_ms; /* Time of the last flush; 0 if never. */
     enum gossip_class large_turn;
     struct storm storm;
     struct gossip_stats stats;
@@ -72,7 +72,6 @@ RB_PROTOTYPE(gossip_by_key, update, by_key, update_compare_key)
 RB_PROTOTYPE(gossip_by_order, update, by_order, update_compare_order)
 
 struct gossip_by_order *update_order(struct lane *lane, const struct update *update);
-/* Removes and frees an update. */
 void lane_drop(struct lane *lane, struct update *update);
 /* Counts a transmission and moves the update back in the order. */
 void lane_sent(struct lane *lane, struct update *update);

@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "table.h"
 
-/* Only live members may accuse, and the message's sender is evidently alive. */
+/* Returns true if the accuser is live. The message's sender always counts as live. */
 static bool may_accuse(struct member_table *table, uint64_t from_node, uint64_t accuser,
                        uint64_t subject)
 {
@@ -66,7 +66,7 @@ static enum member_verdict against_unknown(struct member_table *table, uint32_t 
                                            struct member_output *output)
 {
     if (accuse->status != WIRE_MEMBER_STATUS_DEAD)
-        return MEMBER_DUPLICATE; /* It is already being contacted. */
+        return MEMBER_DUPLICATE; /* The member is already being contacted. */
     struct entry *entry = roster_at(&table->roster, slot);
     (void)add_accusers(table, entry_inquiry(entry), from_node, accuse, output);
     change_dead(table, slot, MEMBER_CHANGE_REPORTED, output);
@@ -81,8 +81,8 @@ static int compare_age(const struct wire_accuse *accuse, const struct wire_membe
     return record_compare_age(&cited, value);
 }
 
-/* Sends the newer record if the accuser itself sent the stale accusation. A relayed one is
- * dropped. */
+/* Handles a stale accusation: replies with the newer record if the accuser sent it, and drops it if
+ * relayed. */
 static enum member_verdict stale(struct member_table *table, uint32_t slot, uint64_t from_node,
                                  const struct address *from_address,
                                  const struct wire_accuse *accuse, struct member_output *output)

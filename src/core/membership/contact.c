@@ -9,7 +9,7 @@
 #define RETRY_MS        1000u
 #define RETRY_MAX_MS    5000u
 #define HEAL_DEAD_COUNT 2
-/* Seeds are retried every second at first, and then only as often as dead members. */
+/* Join attempts one second apart, before seeds are retried like dead members. */
 #define SEED_EAGER_TRIES 10u
 /* This many dead members are never forgotten, so that a partition longer than `dead_memory_ms`
  * heals without seeds. */
@@ -23,8 +23,8 @@ enum contact_step {
     CONTACT_VERDICT,
 };
 
-/* Spreads contacts 0.5 ms apart on average, so that a join or a cold start of thousands of nodes
- * causes at most 2,000 packets per second. */
+/* Schedules a contact. Contacts average 0.5 ms apart, so that a join or a cold start of thousands
+ * of nodes causes at most 2,000 packets per second. */
 void contact_open(struct member_table *table, uint32_t slot, uint64_t voucher)
 {
     struct inquiry *inquiry = inquiry_open(table, slot, INQUIRY_CONTACT);
@@ -33,8 +33,8 @@ void contact_open(struct member_table *table, uint32_t slot, uint64_t voucher)
     inquiry_due(table, inquiry, table->now_ms + spread_ms);
 }
 
-/* A reinstalled node leaves a former identity behind, which every restarted peer loads from its
- * disk again. Waiting for it would make its stale pods count as running. */
+/* Returns true for the former identity of a reinstalled node. Restarted peers load it from disk,
+ * and waiting for it would count its stale pods as running. */
 static bool is_superseded(struct member_table *table, uint32_t slot)
 {
     uint32_t other = roster_find_same_name(&table->roster, slot);
@@ -118,8 +118,8 @@ void contact_step(struct member_table *table, struct inquiry *inquiry, struct me
 
 /* ---- Seeds */
 
-/* Uses streams because a joining node needs the full list, and node ID 0 because a seed's ID may
- * have changed. */
+/* Contacts the seeds, over streams because a joining node needs the full list, and as node 0
+ * because a seed's ID may have changed. */
 static void try_seeds(struct member_table *table, struct member_output *output)
 {
     struct address own = record_address(roster_at(&table->roster, table->roster.self)->record);

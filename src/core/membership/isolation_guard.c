@@ -12,7 +12,6 @@ static uint32_t bucket_ms(const struct member_table *table)
     return table->timing.guard_window_ms / GUARD_BUCKETS;
 }
 
-/* Drops losses that are older than the window. */
 static void advance(struct member_table *table)
 {
     struct guard *guard = &table->guard;

@@ -9,12 +9,12 @@
 #include "table.h"
 
 #define SILENT_PROBES_COUNT 8
-/* With up to this many peers, the one that has been silent longest is probed. Peers that send
- * packets anyway need no probe, and in a five-member cluster this finds a failure soonest. */
+/* With up to this many peers, the longest-silent peer is probed. This detects failures soonest in a
+ * small cluster. */
 #define FEW_COUNT 8u
 /* How many members to try when the target already has an open inquiry. */
 #define TURNS_MAX 16u
-/* With up to this many peers, `probe_silent_members` chooses them by silence. */
+/* With up to this many peers, `probe_silent_members` scans all of them for silence. */
 #define SCAN_ALL_MAX    128u
 #define SKIP_EVERY_MANY 4u
 #define SKIP_EVERY_FEW  8u
@@ -52,7 +52,7 @@ static uint32_t indirect_ms(const struct inquiry *inquiry)
     return min_ms(3 * inquiry->timeout_ms, inquiry->period_ms / 2);
 }
 
-/* Allows two timeouts for the relays to report failure, but stays within the period. */
+/* Returns when a probe fails: two timeouts after asking the relays, at 80 to 100% of the period. */
 static uint32_t verdict_ms(const struct inquiry *inquiry)
 {
     uint32_t relayed_ms = indirect_ms(inquiry) + 2 * inquiry->timeout_ms;
@@ -70,8 +70,8 @@ static uint64_t silence_ms(const struct member_table *table, const struct entry 
     return unheard_ms > unacked_ms ? unheard_ms : unacked_ms;
 }
 
-/* Adds up to 100% jitter. Otherwise, members that joined together would all probe in the same
- * order. */
+/* Returns the longest-silent member, with up to 100% jitter so that members that joined together
+ * probe in different orders. */
 static uint32_t longest_silent(struct member_table *table)
 {
     uint32_t best = SLOT_NONE;
@@ -136,7 +136,7 @@ static uint32_t next_target(struct member_table *table)
     return choose(table);
 }
 
-/* One failure often means more, such as a rack or this node's link. Finding them early lets the
+/* Checks for further failures, such as of a rack or this node's link. Finding them early lets the
  * isolation guard act before the first eviction (proto/gossip.md 7.2), and lets a sole survivor
  * detect all deaths in seconds. */
 void probe_silent_members(struct member_table *table, struct member_output *output)
@@ -163,8 +163,8 @@ static bool is_heard(struct member_table *table, uint32_t slot)
     return silence_ms(table, roster_at(&table->roster, slot)) + table->timing.period_ms < usual_ms;
 }
 
-/* Skips one round in four (eight in a small cluster) while no member is overdue. Members that agree
- * on the time skip the same round. */
+/* Returns true for one round in four (eight in a small cluster) while no member is overdue. Members
+ * that agree on the time skip the same round. */
 static bool may_skip_next_round(struct member_table *table)
 {
     const struct slots *live = &table->roster.live;
@@ -183,8 +183,8 @@ static bool may_skip_next_round(struct member_table *table)
     return true;
 }
 
-/* Runs a round that is due within a period now, while this node is awake anyway. Wakeups are the
- * main cost of probing on an idle node. */
+/* Runs the next round early if it is due within a period, because this node is awake anyway.
+ * Wakeups are the main cost of probing on an idle node. */
 void probe_woken(struct member_table *table)
 {
     if (table->round_end_ms <= table->now_ms + clock_period_ms(table))

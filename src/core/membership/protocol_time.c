@@ -10,7 +10,7 @@ protocol_ms_t clock_earlier(protocol_ms_t a, protocol_ms_t b)
     return a < b ? a : b;
 }
 
-/* A busy event loop is normally late by up to an eighth of a period. */
+/* Returns the lateness that is normal for a busy event loop: an eighth of a period. */
 static uint32_t slack_ms(const struct member_table *table)
 {
     return table->timing.period_ms / 8;

@@ -5,10 +5,12 @@
 
 #include <string.h>
 
-/* Safely below the largest stream message. A larger list takes several exchanges. */
+/* Maximum size of an exchange, safely below the stream message limit. A larger list takes several
+ * exchanges. */
 #define EXCHANGE_BYTES_MAX ((size_t)3 << 20)
 
-/* A push_pull omits unknown members, so that phantom members do not spread. */
+/* Returns true if a push_pull includes the member. Unknown members are omitted, so that phantom
+ * members do not spread. */
 static bool is_exchanged(const struct entry *entry)
 {
     return entry->status != MEMBER_UNKNOWN;
@@ -77,7 +79,7 @@ enum member_verdict exchange_receive(struct member_table *table, uint64_t from_n
     if (push_pull->reply)
         return MEMBER_OK;
     if (roster_find(&table->roster, from_node) == SLOT_NONE)
-        table->reply_to = from_node; /* Its record, which has its address, comes next. */
+        table->reply_to = from_node; /* Reply when the sender's record arrives. */
     else
         send_push_pull(table, from_node, from_address, true, output);
     return MEMBER_OK;

@@ -25,7 +25,8 @@ static void echo_death(struct member_table *table, uint32_t slot, struct member_
     send_to(table, slot, MEMBER_VIA_DATAGRAM, buf, true, output);
 }
 
-/* `responded` means that the member acknowledged a ping, so both directions work. */
+/* Handles a sign of life. `responded` means that the member acknowledged a ping, so both directions
+ * work. */
 static void note_alive(struct member_table *table, uint32_t slot, bool responded,
                        struct member_output *output)
 {
@@ -116,7 +117,7 @@ static enum member_verdict receive_ping(struct member_table *table, uint64_t fro
     uint32_t slot = roster_find(&table->roster, from_node);
     struct wire_ack ack = {.seq = ping->seq};
     ack.view_matches = ping->view != 0 && ping->view == table->roster.view_hash;
-    if (!ack.view_matches) { /* Otherwise the sender already knows these fields. */
+    if (!ack.view_matches) { /* With matching views, the sender already knows these fields. */
         ack.generation = own->generation;
         ack.incarnation = own->incarnation;
         ack.view = table->roster.view_hash;
@@ -153,7 +154,6 @@ static bool is_our_ping(const struct inquiry *inquiry, uint32_t seq)
            seq - inquiry->seq_first <= inquiry->seq_last - inquiry->seq_first;
 }
 
-/* Records the round-trip time and the peer's coordinate. */
 static void take_round_trip(struct member_table *table, struct peer *peer,
                             const struct inquiry *inquiry, const struct wire_ack *ack)
 {
@@ -170,7 +170,6 @@ static void take_round_trip(struct member_table *table, struct peer *peer,
     coordinate_update(&table->coordinate, &peer->coordinate, median_us, &table->prng);
 }
 
-/* Handles a direct ack. */
 static void take_response(struct member_table *table, uint32_t slot, const struct wire_ack *ack,
                           enum member_via via, struct member_output *output)
 {
@@ -200,7 +199,6 @@ static bool is_proven(const struct member_table *table, const struct entry *entr
                                 (struct bytes){statement, sizeof(statement)}, ack->proof);
 }
 
-/* Handles an ack that a relay forwarded. */
 static enum member_verdict take_relayed(struct member_table *table, const struct wire_ack *ack,
                                         struct member_output *output)
 {

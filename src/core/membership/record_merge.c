@@ -4,8 +4,8 @@
 
 #include <string.h>
 
-/* In a larger cluster, records from a push_pull are not rebroadcast. The view hash reveals missed
- * ones. */
+/* Largest cluster in which records from a push_pull are rebroadcast. In larger clusters, the view
+ * hash reveals missed records. */
 #define SPREAD_PUSHED_MAX 256u
 
 /* Forgets the oldest evictable member if the table is full. Returns false if there is none. */
@@ -28,7 +28,6 @@ static bool reserve_entry(struct member_table *table, struct member_output *outp
     return true;
 }
 
-/* Adds a previously unknown node. */
 static enum member_verdict take_new(struct member_table *table, const struct wire_member *value,
                                     bool direct, uint64_t from_node, bool spread,
                                     struct member_output *output)

@@ -60,8 +60,8 @@ void unknown_node_note(struct member_table *table, uint64_t node, uint64_t query
     }
 }
 
-/* An accusation that cites a nonexistent record stays pending. Otherwise each response would
- * trigger a new query at once, in a tight loop. */
+/* Keeps an accusation pending if it cites a nonexistent record. Otherwise each response would
+ * trigger a new query in a tight loop. */
 bool unknown_node_met(struct member_table *table, const struct wire_member *known,
                       struct wire_accuse *ret_accuse)
 {

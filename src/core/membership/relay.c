@@ -4,7 +4,7 @@
 
 #include "table.h"
 
-#define KEPT_TIMEOUTS 3u /* A late ack is still forwarded. */
+#define KEPT_TIMEOUTS 3u /* Timeouts for which a relay entry is kept, to forward a late ack. */
 
 void ack_statement(uint64_t subject, uint64_t challenge,
                    uint8_t ret_statement[static ACK_STATEMENT_BYTES])

@@ -43,8 +43,8 @@ static int compare(enum sorting sorting, const struct wire_member *a, const stru
     return order != 0 ? order : compare_u64(a->node, b->node);
 }
 
-/* IDs are hashes, so interpolation search needs 3 or 4 cache misses instead of 13 at 10,000
- * members. Adversarial IDs cost at most `GUESSES_MAX` extra steps. */
+/* Maximum interpolation steps, which bounds the cost of adversarial IDs. IDs are hashes, so
+ * interpolation needs 3 or 4 cache misses instead of 13 at 10,000 members. */
 #define GUESSES_MAX 8
 
 static size_t lower_bound_id(const struct roster *roster, const struct slots *slots, uint64_t node)
@@ -77,7 +77,6 @@ static size_t lower_bound(const struct roster *roster, const struct slots *slots
     size_t low = 0, high = slots->count;
     if (sorting == BY_ID)
         return lower_bound_id(roster, slots, key->node);
-    /* Fast path for sorted input. */
     if (high > 0 &&
         compare(sorting, &roster->entries[slots->items[high - 1]].record->value, key) < 0)
         return high;

@@ -32,14 +32,15 @@ struct peer {
     bool knows_us; /* Its last ack had the same view, so it knows this node's generation. */
 };
 
-/* Only 32 bytes, because every member stores one per peer. */
+/* One member. Kept at 32 bytes, because every node stores one per peer. */
 struct entry {
     const struct record *record; /* NULL if the slot is free. */
     struct peer *peer;           /* NULL before direct contact. */
     boot_ms_t settled_ms;        /* Protocol time of the last status change. */
-    uint64_t since_boot_ms : 40; /* The same in boot time, for display (35 years). */
-    uint64_t status : 8;         /* enum member_status */
-    uint64_t flaps : 8;          /* Recent refutations (proto/gossip.md 4.7). */
+    /* `settled_ms` in boot time, for display; 40 bits last 35 years. */
+    uint64_t since_boot_ms : 40;
+    uint64_t status : 8; /* enum member_status */
+    uint64_t flaps : 8;  /* Recent refutations (proto/gossip.md 4.7). */
     uint64_t evictable : 1;
     uint64_t needs_broadcast : 1; /* The record is new and has not been gossiped yet. */
     uint64_t first_met : 1;       /* Has responded to this node in this run. */
@@ -77,7 +78,7 @@ uint32_t roster_add(struct roster *roster, const struct record *record);
 void roster_remove(struct roster *roster, uint32_t slot);
 /* Replaces a member's record, taking ownership of `record`. */
 void roster_replace(struct roster *roster, uint32_t slot, const struct record *record);
-/* Also updates the sets, counts and view hash. O(n). */
+/* Sets a member's status, and updates the sets, counts and view hash. O(n). */
 void roster_set_status(struct roster *roster, uint32_t slot, enum member_status status);
 
 struct entry *roster_at(struct roster *roster, uint32_t slot);
@@ -91,12 +92,12 @@ size_t roster_find_name(const struct roster *roster, struct bytes name, size_t *
 /* Returns another live member with the same name, possibly this node, or `SLOT_NONE`. Checks only
  * the first few matches. */
 uint32_t roster_find_same_name(const struct roster *roster, uint32_t slot);
-size_t roster_live_count(const struct roster *roster); /* Includes this node while it is alive. */
+size_t roster_live_count(const struct roster *roster); /* Counts this node too while it is alive. */
 /* Returns the probe target for `round`: the live member that many places ahead in the ID ring. For
  * a given round and view, each member is the target of exactly one other. Returns `SLOT_NONE` if
  * there are no live peers. */
 uint32_t roster_target(const struct roster *roster, uint64_t round);
-/* `SLOT_NONE` if there is none. */
+/* Returns a random dead peer, or `SLOT_NONE` if there is none. */
 uint32_t roster_random_lost(const struct roster *roster, struct prng *prng);
 void roster_validate(const struct roster *roster);
 
@@ -113,7 +114,6 @@ static inline struct inquiry *entry_inquiry(const struct entry *entry)
 struct peer entry_peer_known(const struct entry *entry);
 /* Returns the peer state, creating it if needed. */
 struct peer *entry_peer(struct entry *entry);
-/* Frees the peer state. */
 void entry_forget_peer(struct entry *entry);
 /* Records that the status changed now. */
 void entry_settle(struct entry *entry, boot_ms_t now_ms, boot_ms_t now_boot_ms);

@@ -25,7 +25,7 @@ static void persist_self(struct member_table *table, struct member_output *outpu
                    entry->record->encoded);
 }
 
-/* Only a forged record can exhaust the generation counter. */
+/* Exits because the generation counter is exhausted, which only a forged record can cause. */
 static void stop_exhausted(struct member_table *table, struct member_output *output)
 {
     output_trace(output, MEMBER_FATAL, member_self(table),
@@ -101,7 +101,7 @@ enum member_verdict self_accused(struct member_table *table, uint64_t from_node,
 
 /* ---- Records of this node */
 
-/* Moves above a generation from a previous run of this node. */
+/* Raises this node's generation above that of a previous run. */
 static void adopt_generation(struct member_table *table, uint64_t generation,
                              struct member_output *output)
 {
@@ -133,8 +133,8 @@ static void stop_for_duplicate(struct member_table *table, const struct address 
                  (unsigned long long)member_self(table), address_format(address, text));
 }
 
-/* Pings a later generation of this node at another address. If it responds, this process must stop.
- * Otherwise the record is from before this node moved. */
+/* Pings the address in a later generation of this node's record. A response means a duplicate, and
+ * this process must stop. Otherwise the record predates this node's move. */
 static void probe_duplicate(struct member_table *table, const struct wire_member *theirs,
                             struct member_output *output)
 {

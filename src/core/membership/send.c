@@ -49,8 +49,8 @@ static void put_introduction(struct member_table *table, const struct inquiry *i
     (void)accuse_put(table, inquiry->slot, buf);
 }
 
-/* A coordinate adds 20 bytes to an ack, so it is requested every time only while either coordinate
- * is uncertain. */
+/* Error above which a coordinate is uncertain. Coordinates add 20 bytes to an ack, so every ping
+ * requests one only while either side is uncertain. */
 #define UNSURE_ABOVE 16384u /* An error of 0.25. */
 #define LOCATE_EVERY 8u
 

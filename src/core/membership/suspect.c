@@ -10,8 +10,8 @@
 
 /* On average, at most this many members keep pinging a suspect. */
 #define PINGERS_MAX 32u
-/* After a refused ping, the second follows in 1/20 of a period. An agent restart takes longer
- * anyway, and every hop of a death report waits for this ping. */
+/* After a refused ping, the second ping follows in 1/20 of a period. The delay is short because
+ * every hop of a death report waits for it, and an agent restart takes longer anyway. */
 #define REFUSED_AGAIN_PART 20u
 
 enum verify_step {
@@ -95,7 +95,7 @@ void suspect_spread(struct member_table *table, const struct inquiry *inquiry, u
     output_payload(output, item, (struct bytes){.data = buf->data, .size_bytes = buf->size_bytes});
 }
 
-/* Confirmations beyond those needed for the shortest timeout are not gossiped (Lifeguard 4.2). */
+/* Returns false for confirmations beyond those needed for the shortest timeout (Lifeguard 4.2). */
 static bool is_worth_spreading(const struct inquiry *inquiry, uint32_t index)
 {
     return index <= inquiry->confirmations_wanted;
@@ -164,7 +164,8 @@ void suspect_update_deadline(struct member_table *table, struct inquiry *inquiry
     inquiry_due(table, inquiry, clock_earlier(inquiry->due_ms, inquiry->deadline_ms));
 }
 
-/* After a refusal all members keep pinging, because the host's next reply decides the outcome. */
+/* Returns true if this node keeps pinging the suspect. After a refusal all members do, because the
+ * host's next reply decides the outcome. */
 static bool keeps_pinging(struct member_table *table, const struct inquiry *inquiry)
 {
     size_t live_count = roster_live_count(&table->roster);

@@ -45,7 +45,7 @@ struct inquiry {
     uint32_t relays_count;
     uint32_t nacks_count;
     uint32_t attempts_count;
-    uint32_t refused_count; /* Refused pings of this node. */
+    uint32_t refused_count; /* How many of this node's pings were refused. */
     protocol_ms_t started_ms;
     protocol_ms_t ping_sent_ms;
     uint32_t ping_sent_sub_us;
@@ -53,14 +53,14 @@ struct inquiry {
     protocol_ms_t evidence_ms;  /* When the first missed ping was sent. */
     protocol_ms_t suspected_ms; /* Start of the suspicion timeout. */
     protocol_ms_t deadline_ms;  /* End of the suspicion timeout. */
-    uint64_t voucher;           /* The peer that reported it alive, or 0. */
+    uint64_t voucher;           /* The peer that reported the member alive, or 0. */
     uint32_t window_min_ms;
     uint32_t confirmations_wanted;
     uint32_t observers_count; /* Possible observers, including this node. */
     uint64_t accusers[MEMBER_ACCUSERS_MAX];
     uint32_t accusers_count;
     uint32_t refused_mask; /* Bit i is set if the pings of `accusers[i]` were refused. */
-    bool heard;            /* It has sent a packet since `started_ms`. */
+    bool heard;            /* The member has sent a packet since `started_ms`. */
     bool own_failed;       /* This node's own check failed. */
     bool refused;          /* Declared dead because its port is closed. */
 };
@@ -93,15 +93,15 @@ struct unknown_node {
     struct address query_address;
     uint32_t query_count;
     bool accused;
-    struct wire_accuse accuse; /* Its lists are empty. */
+    struct wire_accuse accuse; /* Stored without its lists. */
 };
 
-/* The member that a connection watches. Zeroed if there is none. */
+/* The member that this node watches through an idle connection. Zeroed if there is none. */
 struct watch {
     uint64_t node;
     uint64_t generation;
     struct wire_address address;
-    bool lost; /* Reconnect at `again_ms` if it is still next in the ring. */
+    bool lost; /* Reconnect at `again_ms` if the member is still next in the ring. */
     protocol_ms_t since_ms, again_ms, pause_ms;
 };
 
@@ -127,7 +127,7 @@ struct member_table {
     wall_ms_t now_wall_ms;
     uint64_t lost_ms;             /* How far protocol time is behind boot time. */
     protocol_ms_t gap_ms;         /* When the last stall ended. */
-    protocol_ms_t muted_until_ms; /* No accusations until then, after a stall. */
+    protocol_ms_t muted_until_ms; /* After a stall, this node accuses nobody until this time. */
     uint32_t health;              /* Local health multiplier (Lifeguard 4.1). */
 
     protocol_ms_t round_due_ms, round_end_ms; /* When the next round runs, and its latest start. */
@@ -150,12 +150,12 @@ struct member_table {
     uint32_t heal_count;
     size_t contacts_count; /* Open contact inquiries, for pacing. */
 
-    /* Since when peers have had another view, or `PROTOCOL_MS_NEVER`. */
+    /* When peers began to report a different view, or `PROTOCOL_MS_NEVER`. */
     protocol_ms_t differs_since_ms;
     protocol_ms_t exchange_due_ms; /* The earliest time for the next exchange. */
     uint32_t exchange_gap_ms;
     uint64_t reply_to;  /* A push_pull sender whose record is awaited, or 0. */
-    uint64_t sync_with; /* Gets a `MEMBER_SYNC_WITH` once it is alive; 0 if none. */
+    uint64_t sync_with; /* The node to report in `MEMBER_SYNC_WITH` once it is alive; 0 if none. */
 
     protocol_ms_t leave_due_ms;
     uint32_t leave_rounds_count;
@@ -247,7 +247,6 @@ void suspect_update_deadline(struct member_table *table, struct inquiry *inquiry
 void dead_step(struct member_table *table, struct inquiry *inquiry, struct member_output *output);
 void suspect_spread(struct member_table *table, const struct inquiry *inquiry, uint32_t index,
                     struct member_output *output);
-/* Handles a refused ping. */
 void refused_ping(struct member_table *table, uint32_t slot, struct member_output *output);
 
 /* ---- contact.c */
@@ -257,8 +256,8 @@ void contact_now(struct member_table *table, uint32_t slot, uint64_t voucher, bo
 void contact_step(struct member_table *table, struct inquiry *inquiry,
                   struct member_output *output);
 void heal_run(struct member_table *table, struct member_output *output);
-/* Returns when `heal_run` needs a wakeup. With nothing to heal it needs none, and runs along with a
- * probe. */
+/* Returns the deadline for `heal_run`. With nothing to heal there is no deadline, and it runs along
+ * with a probe. */
 protocol_ms_t heal_deadline(const struct member_table *table);
 void seeds_run(struct member_table *table, struct member_output *output);
 
@@ -309,7 +308,6 @@ enum member_verdict exchange_receive(struct member_table *table, uint64_t from_n
                                      struct member_output *output);
 /* Responds to the pending push_pull of `node`, now that its record has arrived. */
 void exchange_met(struct member_table *table, uint64_t node, struct member_output *output);
-/* Compares a peer's view hash with the local one. */
 void exchange_compare(struct member_table *table, uint32_t slot, uint64_t view,
                       struct member_output *output);
 
@@ -335,7 +333,6 @@ void send_message(struct member_table *table, uint64_t node, const struct addres
                   struct member_output *output);
 void send_to(struct member_table *table, uint32_t slot, enum member_via via, const struct buf *buf,
              bool may_piggyback, struct member_output *output);
-/* Sends an inquiry's next ping. */
 void send_ping(struct member_table *table, struct inquiry *inquiry, enum member_via via,
                struct member_output *output);
 void send_ping_requests(struct member_table *table, struct inquiry *inquiry,

@@ -19,14 +19,14 @@ static void persist(const struct entry *entry, struct member_output *output)
     output_payload(output, item, entry->record->encoded);
 }
 
-/* A refutation only raises the incarnation, which is not persisted. */
+/* Returns true if the change is persisted. A refutation only raises the incarnation. */
 static bool needs_persist(enum member_change change)
 {
     return change == MEMBER_CHANGE_JOINED || change == MEMBER_CHANGE_RESTARTED ||
            change == MEMBER_CHANGE_UPDATED;
 }
 
-/* Names are only for display, so a duplicate is reported but allowed. */
+/* Reports a duplicate name. Names are only for display, so duplicates are allowed. */
 static void report_same_name(struct member_table *table, uint32_t slot,
                              struct member_output *output)
 {

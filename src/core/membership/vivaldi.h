@@ -14,11 +14,11 @@
 
 #define COORDINATE_DIMENSIONS 3
 #define COORDINATE_UNITS_US   16
-/* 10 s, which is also the wire limit. A longer round trip is a timeout. */
+/* Maximum length: 10 s, as on the wire. A longer round trip is a timeout. */
 #define COORDINATE_MAX        (10000000 * COORDINATE_UNITS_US)
 #define COORDINATE_HEIGHT_MIN (10 * COORDINATE_UNITS_US)
 #define COORDINATE_ERROR_MAX  98304u /* 1.5, meaning no confidence. */
-#define COORDINATE_ERROR_MIN  655u   /* 0.01, whatever a peer reports. */
+#define COORDINATE_ERROR_MIN  655u   /* 0.01. Lower errors reported by peers are raised to this. */
 #define COORDINATE_WINDOW     20     /* Samples used for the adjustment. */
 
 struct coordinate {
@@ -28,7 +28,6 @@ struct coordinate {
     uint32_t error;
 };
 
-/* This node's coordinate and its recent samples. */
 struct coordinate_state {
     struct coordinate own;
     int32_t residues[COORDINATE_WINDOW]; /* Measured minus estimated RTT. */

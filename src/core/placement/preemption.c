@@ -12,7 +12,7 @@ bool place_cost_is_less(const struct place_cost *a, const struct place_cost *b)
     return a->count < b->count;
 }
 
-/* Sorts the pods that should be spared first. */
+/* Orders pods so that those to be spared come first. */
 static int compare_occupants(const void *left, const void *right)
 {
     const struct place_occupant *a = left, *b = right;

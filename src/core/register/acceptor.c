@@ -3,8 +3,8 @@
 #include "base/assert.h"
 #include "register_internal.h"
 
-/* A proposer below the floor is told to go this far above all known ballots, so that the rising
- * floor does not overtake it again before it retries. */
+/* Added to all known ballots in the reply to a proposer below the floor, so that the floor does not
+ * overtake it again before it retries. */
 #define FLOOR_HEADROOM 1024
 
 /* ---- Rejections */
@@ -44,7 +44,7 @@ static uint64_t later(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-/* The floor replaces the promises of freed records (6.2). */
+/* Rejects ballots up to the floor, which replaces freed records' promises (6.2). */
 static bool rejects_below_floor(struct registers *registers, uint64_t to, uint64_t operation,
                                 const struct wire_ballot *ballot)
 {
@@ -189,7 +189,7 @@ void acceptor_accept(struct registers *registers, uint64_t from,
     confirm(registers, from, accept, record->sequence);
 }
 
-/* Keeps a record that has seen another ballot since, because it is in use or being collected again
+/* Frees a record, unless it has seen a newer ballot and so is in use or being collected again
  * (6.2). */
 void acceptor_forget(struct registers *registers, const struct wire_register_forget *forget)
 {

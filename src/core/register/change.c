@@ -39,7 +39,7 @@ static enum change acquire(const struct operation *operation,
                             .transitions = old == NULL ? 0 : old->transitions + (same ? 0U : 1U),
                             .acquired_wall_ms = wall_ms,
                             .renewed_wall_ms = wall_ms};
-    /* If this response is lost, the holder still relies on the longer duration. */
+    /* Keep the longer duration: if this response is lost, the holder still relies on it. */
     if (!free && old->duration_ms > lease->duration_ms)
         lease->duration_ms = old->duration_ms;
     return CHANGE_WRITE;
@@ -86,7 +86,7 @@ static enum change delete_value(const struct operation *operation,
                                 const struct wire_register_value *seen,
                                 struct wire_register_value *value)
 {
-    /* An undecided value can have the same sequence as the decided one. */
+    /* Check the operation too: undecided and decided values can share a sequence. */
     if (seen == NULL || (operation->verb == VERB_EXPIRE && seen->operation != operation->token))
         return CHANGE_CONFLICT;
     /* A tombstone's sequence is at least every earlier sequence and token (proto/registers.md

@@ -8,19 +8,20 @@
  * low. */
 #define PASS_MS            2000
 #define PASS_MS_PER_RECORD 1
-/* One step takes about a millisecond, and leaves most operation slots to clients and pods. */
+/* Limits of one step, which takes about a millisecond and leaves most operation slots to clients
+ * and pods. */
 #define STEP_MS             20
 #define STEP_RECORDS_MAX    128
 #define STEP_OPERATIONS_MAX 16
-/* Includes the collections that directly follow a client's deletion. */
+/* Maximum collections in progress, including those that directly follow a client's deletion. */
 #define OPERATIONS_MAX 32
 #define TIMEOUT_MS     2000
-/* A younger tombstone is probably being collected by its writer, and a younger promise may still
- * get its value. */
+/* Minimum age for collection. A younger tombstone is probably being collected by its writer, and a
+ * younger promise may still get its value. */
 #define LEFT_OVER_MS REGISTER_TIMEOUT_MS_DEFAULT
 
-/* Freeing needs all voters. It also needs all agents upgraded, because an old proposer would
- * restart sequences at 1. */
+/* Returns true if registers may be freed. This needs all voters, and all agents upgraded, because
+ * an old proposer would restart sequences at 1. */
 static bool may_collect(struct registers *registers)
 {
     const struct register_roster *roster = &registers->roster;
@@ -35,7 +36,7 @@ static bool may_collect(struct registers *registers)
     return roster->epoch != 0 && roster->next_count == 0 && live_count == roster->voters_count;
 }
 
-/* `value` is the value that `VERB_EXPIRE` deletes. */
+/* Starts a collector operation. For `VERB_EXPIRE`, `value` is the value to delete. */
 static void begin(struct registers *registers, int verb, struct bytes key,
                   const struct wire_register_value *value)
 {
@@ -81,7 +82,7 @@ void collector_done(struct registers *registers, const struct operation *operati
     buf_fini(&payload);
 }
 
-/* Never offers a lease that a holder may still rely on (proto/registers.md 5.2). */
+/* Returns true if the value may be deleted. Active leases are kept (proto/registers.md 5.2). */
 static bool is_obsolete(struct registers *registers, struct bytes key,
                         const struct wire_register_value *value, uint64_t age_ms)
 {
@@ -98,7 +99,7 @@ static bool is_obsolete(struct registers *registers, struct bytes key,
     return output->is_obsolete(output->context, &idle);
 }
 
-/* May free the record. */
+/* Examines one record, and may free it. */
 static void visit(struct registers *registers, struct record *record)
 {
     struct wire_register_record wire = record_to_wire(record, &registers->arena);
@@ -111,7 +112,7 @@ static void visit(struct registers *registers, struct record *record)
     } else if (age_ms >= LEFT_OVER_MS && wire.has_value) {
         begin(registers, VERB_COLLECT, record->key, NULL);
     } else if (age_ms >= LEFT_OVER_MS) {
-        record_forget(registers, record); /* The floor can replace a bare promise. */
+        record_forget(registers, record); /* The floor replaces a valueless promise. */
     }
 }
 
@@ -147,7 +148,7 @@ void collector_timer(struct registers *registers)
     collector->due_boot_ms = now_ms + PASS_MS + PASS_MS_PER_RECORD * registers->records_count;
 }
 
-/* Starting a pass never causes a wakeup of its own. */
+/* Only a pass in progress has a deadline. A new pass waits for another wakeup. */
 boot_ms_t collector_deadline(const struct registers *registers)
 {
     const struct collector *collector = &registers->collector;

@@ -430,7 +430,8 @@ void proposer_restart(struct registers *registers)
         if (operation->verb == VERB_DECIDE || operation->verb == VERB_COPY ||
             operation->verb == VERB_KEYS || operation->verb == VERB_COLLECT)
             operation_finish(registers, operation,
-                             REGISTER_UNAVAILABLE); /* These apply only to the old epoch. */
+                             /* These operations apply only to the old epoch. */
+                             REGISTER_UNAVAILABLE);
         else
             operation_begin(registers, operation);
     }

@@ -112,7 +112,7 @@ static size_t free_count_of(const struct registers *registers, struct bytes key)
     return count < registers->config.registers_max ? registers->config.registers_max - count : 0;
 }
 
-/* Roster keys are exempt, since only one exists at a time. */
+/* Roster keys are exempt from the limit, because only one exists at a time. */
 bool records_have_capacity(const struct registers *registers, struct bytes key)
 {
     return is_roster_key(key) || free_count_of(registers, key) > 0;
@@ -128,7 +128,7 @@ static size_t prefix_bytes_of(struct bytes key)
     return 0;
 }
 
-/* Shares do not apply during a roster change, which must copy every existing key. */
+/* Namespace shares do not apply during a roster change, which must copy every existing key. */
 bool records_within_share(struct registers *registers, struct bytes key)
 {
     size_t share_count = LIMIT_SHARE_FACTOR * free_count_of(registers, key), own_count = 0;
@@ -143,7 +143,7 @@ bool records_within_share(struct registers *registers, struct bytes key)
     return own_count <= share_count;
 }
 
-/* The keys of one kind and namespace are adjacent. */
+/* Counts the largest namespace's keys in each pool. Keys of one kind and namespace are adjacent. */
 static void count_largest_shares(const struct registers *registers,
                                  size_t counts[static REGISTER_POOLS_COUNT])
 {
@@ -179,7 +179,7 @@ void registers_measure_limits(const struct registers *registers, struct limits *
 
 /* ---- Disk */
 
-/* Deletes the key if `wire` is NULL. */
+/* Persists a record, or deletes it if `wire` is NULL. */
 static uint64_t put(struct registers *registers, struct bytes name,
                     const struct wire_register_record *wire)
 {
@@ -234,8 +234,8 @@ void records_erase(struct registers *registers, bool roster_keys)
             erase(registers, record);
 }
 
-/* Ignores limits, because promises must be kept. A restored value's age is unknown, so it counts as
- * new. */
+/* Restores a record regardless of limits, because promises must be kept. Its age is unknown, so it
+ * counts as new. */
 bool records_restore(struct registers *registers, struct bytes payload)
 {
     struct wire_register_record wire;

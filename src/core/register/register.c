@@ -275,9 +275,8 @@ static void reject_request(struct registers *registers, uint64_t id, enum regist
     registers->output->reply(registers->output->context, &result);
 }
 
-/* Any tenant can request Leases, so they get only part of the operations: a pod is stopped if its
- * own lease is not renewed in time. Lists are limited because each can hold all registers in
- * memory. */
+/* Limits for Lease requests, which any tenant can send. They must not crowd out the renewals that
+ * keep pods running, and each list can hold all registers in memory. */
 #define LEASE_OPERATIONS_MAX (REGISTER_OPERATIONS_MAX * 3 / 4)
 #define LEASE_LISTS_MAX      16
 

@@ -6,9 +6,9 @@
 #include "base/tree.h"
 #include "register/register.h"
 
-/* The limit on an encoded value, including fields from newer versions. */
+/* Maximum size of an encoded value, including fields from newer releases. */
 #define VALUE_BYTES_MAX 1024
-/* Responses that may wait for the disk. Further requests are dropped like lost packets. */
+/* Maximum responses waiting for the disk. Further requests are dropped like lost packets. */
 #define WAITING_MAX 4096
 /* The size limit of one list page. */
 #define PAGE_BYTES_MAX 65536
@@ -21,15 +21,15 @@
 #define BACKOFF_MS_MAX 640
 /* How often the driver checks the roster. A change requires the same plan twice in a row. */
 #define DRIVER_PERIOD_MS 1000
-#define DRIVER_CHECK_MS  5000  /* The interval while no change is needed. */
-#define DRIVER_IDLE_MS   60000 /* The interval on a node that does not vote. */
-/* A joint roster that takes longer reverts to the old voters. */
+#define DRIVER_CHECK_MS  5000  /* Check interval while no change is needed. */
+#define DRIVER_IDLE_MS   60000 /* Check interval on a non-voter. */
+/* Timeout of a roster change, after which the joint roster reverts to the old voters. */
 #define JOINT_MS_MAX 60000
 #define COPIES_MAX   16
-/* How often a random member is queried for its roster, without and with a known roster. */
+/* Intervals for querying a random member's roster: fast while no roster is known, then slow. */
 #define QUERY_FAST_MS 500
 #define QUERY_SLOW_MS 10000
-/* Background checks run along with other wakeups, such as probes, unless they are this late. */
+/* How long background checks may wait to share a wakeup with other work, such as probes. */
 #define TIMER_SLACK_MS 3000
 /* If no node has a roster after this time, because all were started as joiners, the first live node
  * creates one. */
@@ -104,7 +104,7 @@ enum phase {
 struct listing;
 
 struct operation {
-    uint64_t id; /* Identifies it in messages and in the values that it writes. */
+    uint64_t id; /* Identifies the operation in messages and written values. */
     uint64_t request;
     int verb;                       /* enum register_verb or enum internal_verb */
     struct bytes key, body, holder; /* Owned. */
@@ -116,11 +116,11 @@ struct operation {
     boot_ms_t start_boot_ms, give_up_boot_ms, due_boot_ms;
     uint32_t attempts;
     enum phase phase;
-    bool read_failed;       /* The read without a ballot was inconclusive. */
-    bool has_floor;         /* An acceptor may have freed the key before. */
-    bool full;              /* An acceptor is at its limit. */
-    bool uncertain;         /* It has proposed its own value, which may have been accepted. */
-    uint64_t base_sequence; /* The sequence of the value that it tried to replace, or 0. */
+    bool read_failed; /* The read without a ballot was inconclusive. */
+    bool has_floor;   /* An acceptor reported a floor, so it may have freed this key earlier. */
+    bool full;        /* An acceptor is at its limit. */
+    bool uncertain;   /* The operation has proposed its own value, which may have been accepted. */
+    uint64_t base_sequence; /* Sequence of the value that the operation tried to replace, or 0. */
 
     /* State of the current attempt. */
     uint64_t epoch;
@@ -133,7 +133,7 @@ struct operation {
     uint8_t value[VALUE_BYTES_MAX]; /* The value of `best`, and then the value to propose. */
     size_t value_bytes;
     uint64_t age_ms;
-    enum register_outcome outcome; /* The outcome to report once it is accepted. */
+    enum register_outcome outcome; /* The outcome to report once the proposal is accepted. */
     struct listing *listing;
 };
 
@@ -172,7 +172,7 @@ struct registers {
 
     struct register_roster roster;
     uint64_t roster_sequence;
-    bool roster_notified; /* `roster_changed` has been called for it. */
+    bool roster_notified; /* `roster_changed` has been called for this roster. */
     bool roster_foreign;
     boot_ms_t start_boot_ms;
     boot_ms_t query_due_boot_ms;
@@ -197,7 +197,7 @@ void bytes_free(struct bytes bytes);
 int bytes_compare(struct bytes a, struct bytes b);
 
 /* ---- register.c */
-/* A message to this node waits in the inbox until the call ends. */
+/* Sends a message. Messages to this node wait in the inbox until the current call ends. */
 void send_now(struct registers *registers, uint64_t to, const struct buf *payload);
 void send_when_persisted(struct registers *registers, uint64_t to, uint64_t sequence,
                          struct buf *payload);
@@ -236,7 +236,7 @@ void records_free(struct registers *registers);
 void records_validate(const struct registers *registers);
 
 /* ---- collector.c */
-/* Frees the key's tombstone now if possible. Otherwise a later pass does. */
+/* Frees the key's tombstone now, or leaves it to a later pass if that is not possible. */
 void collector_collect(struct registers *registers, struct bytes key);
 /* Handles the completion of a `VERB_EXPIRE` or `VERB_COLLECT`. */
 void collector_done(struct registers *registers, const struct operation *operation,
@@ -251,13 +251,13 @@ enum change {
     CHANGE_CONFLICT, /* The precondition failed. */
     CHANGE_BALLOT,   /* Retry with a larger ballot, so that the token increases. */
 };
-/* `seen` may be a tombstone, or NULL if there is no value. */
+/* Computes the change. `seen` is the current value, which may be a tombstone or NULL. */
 enum change change_decide(const struct operation *operation, const struct wire_register_value *seen,
                           uint64_t age_ms, uint64_t writer, wall_ms_t wall_ms,
                           struct wire_register_value *ret_value);
 
 /* ---- proposer.c */
-/* Copies `key` and `body`. Returns NULL at the limit. */
+/* Creates an operation with copies of `key` and `body`. Returns NULL if there are too many. */
 struct operation *operation_new(struct registers *registers, int verb, struct bytes key,
                                 struct bytes body, uint32_t timeout_ms);
 void operation_begin(struct registers *registers, struct operation *operation);
@@ -284,7 +284,6 @@ void report(struct registers *registers, const struct operation *operation,
 
 /* ---- listing.c */
 void listing_free(struct listing *listing); /* Accepts NULL. */
-/* Starts listing from the first key. */
 void listing_begin(struct operation *operation);
 void listing_put_request(const struct operation *operation, uint64_t target, struct buf *payload);
 void listing_page(struct registers *registers, uint64_t from,

@@ -15,7 +15,6 @@ const char *register_outcome_name(enum register_outcome outcome)
     return names[outcome];
 }
 
-/* Returns advice for a cluster with a single voter. */
 static const char *single_voter_advice(const struct registers *registers)
 {
     size_t members_count = 0;

@@ -49,8 +49,8 @@ static void persist_roster(struct registers *registers)
     buf_fini(&payload);
 }
 
-/* Returns true if registers may have been freed without this node, whose records would revive them
- * (6.4). The other voters have all decided values. */
+/* Returns true if registers may have been freed without this node, so that its records would revive
+ * them (6.4). Erasing is safe, because the other voters have every decided value. */
 static bool has_stale_records(const struct registers *registers,
                               const struct register_roster *roster)
 {
@@ -349,8 +349,8 @@ static void list_keys(struct registers *registers)
     operation_begin(registers, operation);
 }
 
-/* The first live voter drives (4.3). So does a leaving voter, because the first may run a version
- * that does not know it is leaving. Two concurrent drivers are safe. */
+/* Returns true if this node drives roster changes (4.3): it is the first live voter, or a leaving
+ * voter, which an older release may not recognize as leaving. Two concurrent drivers are safe. */
 static bool drives(const struct registers *registers, const struct register_member *members,
                    size_t members_count)
 {
@@ -387,8 +387,8 @@ static void drive_joint(struct registers *registers, bool next_is_up)
         list_keys(registers);
 }
 
-/* An outdated agent keeps stale records, so it gets no vote once a register has been freed
- * (6.4). */
+/* Plans the voters. Once a register has been freed, outdated agents are excluded because they keep
+ * stale records (6.4). */
 static size_t plan_voters(const struct registers *registers, const struct register_member *members,
                           size_t members_count, uint64_t ret_voters[static ROSTER_VOTERS_MAX])
 {

@@ -6,8 +6,8 @@
 #include "base/memory.h"
 #include "services_internal.h"
 
-/* The lowest addresses are left for manual use, and manifests rely on some, such as 10.96.0.1 and
- * 10.96.0.10. The last address is skipped because it looks like a broadcast address. */
+/* Number of low addresses reserved for manual use, such as 10.96.0.1 and 10.96.0.10. The last
+ * address is also skipped, because it looks like a broadcast address. */
 #define ADDRESSES_KEPT  256u
 #define ADDRESSES_COUNT ((UINT32_C(1) << (32 - MODEL_SERVICE_PREFIX_BITS)) - ADDRESSES_KEPT - 1)
 #define PORTS_COUNT     (MODEL_NODE_PORT_MAX - MODEL_NODE_PORT_MIN + 1u)
@@ -20,21 +20,21 @@ static uint64_t hash_of(const char *namespace_name, const char *name)
     return hash64(name, strlen(name), hash64(namespace_name, strlen(namespace_name), 0));
 }
 
-/* A search of the pool of `size` values from `first`, which starts at `start` and wraps around.
- * `wanted` covers the first `count` values in that order. */
+/* A wrapping search from offset `start` in the pool of `size` values that begins at `first`.
+ * `wanted` marks which of the first `count` searched values are taken. */
 struct search {
     uint32_t first, size, start, count;
     bool *wanted;
 };
 
-/* At most `wanted_max` values will be marked. */
+/* Starts a search in which at most `wanted_max` values will be marked. */
 static struct search begin(uint32_t first, uint32_t size, uint64_t hash, size_t wanted_max)
 {
     uint32_t count = wanted_max < size ? (uint32_t)wanted_max + 1 : size;
     return (struct search){first, size, (uint32_t)(hash % size), count, MEM_NEW_ARRAY(bool, count)};
 }
 
-/* Marks a value that a Service has, or would have but for an older Service. */
+/* Marks a value that a Service holds, or requested but lost to an older Service. */
 static void mark(struct search *search, uint32_t value)
 {
     if (value - search->first >= search->size)

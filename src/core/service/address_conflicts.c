@@ -1,7 +1,7 @@
-/* Resolves conflicts over cluster IPs and host ports. The node that accepts a write chooses them,
- * so two Services can get the same one during a partition. The older Service, by creation time and
- * UID, keeps it, and the other gets a free one (docs/adr/0035). Ingresses compete for ports 80 and
- * 443 with the age of the oldest Ingress. The API's address is always taken. */
+/* Resolves conflicts over cluster IPs and host ports. The node that accepts a write chooses these,
+ * so two Services can get the same value during a partition. The older Service, by creation time
+ * and UID, keeps it, and the newer gets a free value (docs/adr/0035). For ports 80 and 443,
+ * Ingresses count as old as the oldest Ingress. The API's address is always taken. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -10,7 +10,7 @@
 #include "services_internal.h"
 #include "store/assignments.h"
 
-/* Costs in units of SERVICES_NAMESPACE_BUDGET. An endpoint also costs one for each port. */
+/* Costs in units of SERVICES_NAMESPACE_BUDGET. An endpoint also costs one unit per port. */
 #define SERVICE_COST  16
 #define PORT_COST     16
 #define ENDPOINT_COST 8
@@ -42,7 +42,7 @@ uint32_t services_ip_of(const struct wire_assignment *assignment)
     return ip;
 }
 
-/* Returns false if the Service cannot fit into any budget. */
+/* Adds `cost`. Returns false once the Service exceeds a whole namespace budget. */
 static bool charge(struct gathering *gathering, size_t cost)
 {
     gathering->cost += cost;
@@ -191,8 +191,8 @@ static void drop_repeated(struct gathering *gathering)
 
 /* ---- all endpoints */
 
-/* Falls back to terminating pods if none is ready, because a new pod's update may arrive after its
- * predecessor's. */
+/* If no endpoint is ready, falls back to terminating pods, because the update for a new pod may
+ * arrive after that for its predecessor. */
 static void keep_serving(struct gathering *gathering)
 {
     for (size_t i = 0; i < gathering->count; i++)
@@ -202,7 +202,7 @@ static void keep_serving(struct gathering *gathering)
         gathering->endpoints[i].ready = gathering->endpoints[i].serving;
 }
 
-/* Of duplicate addresses, the ready one sorts first. */
+/* Orders endpoints by UID. Among duplicates, the ready endpoint comes first. */
 static int compare(const void *a, const void *b)
 {
     const struct service_endpoint *x = a, *y = b;
@@ -250,7 +250,6 @@ static void gather(const struct services *services, const struct services_source
     services_each_manual(services, entry, add_manual, gathering);
 }
 
-/* Returns the cost of the Service's rules in the kernel. */
 static size_t rules_cost(const struct model_service *spec, size_t endpoints_count)
 {
     size_t buckets =
@@ -267,7 +266,8 @@ static size_t rules_cost(const struct model_service *spec, size_t endpoints_coun
 static void settle_budget(struct services *services, struct entry *entry,
                           struct gathering *gathering, size_t allowance)
 {
-    /* Without an allowance nothing was read. A demand of 1 triggers a read once there is one. */
+    /* With no allowance, nothing was read. A demand of 1 triggers a read once budget is
+     * available. */
     entry->reading_cost = allowance > 0 ? SERVICE_COST + gathering->cost : 1;
     entry->demand =
         entry->reading_cost + (allowance > 0 ? rules_cost(&entry->spec, gathering->count) : 0);

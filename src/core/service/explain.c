@@ -4,7 +4,7 @@
 #include "model/validation/suggest.h"
 #include "services_internal.h"
 
-/* Limits the names compared for a suggestion, because each costs an edit distance. */
+/* Maximum names compared for a suggestion. Each costs an edit distance computation. */
 #define OFFERS_MAX 256
 
 /* ---- the selector matches no pod */

@@ -25,8 +25,8 @@ static int compare_owners(const void *left, const void *right)
     return order != 0 ? order : compare_ages(a->record, b->record);
 }
 
-/* An Ingress over budget keeps its hosts. Otherwise another namespace could take one, only to lose
- * it again as soon as the older Ingress fits. */
+/* Assigns hosts to namespaces. An Ingress over budget keeps its hosts, or another namespace could
+ * take a host and lose it again once the Ingress fits. */
 static void settle_hosts(struct ingress_table *table)
 {
     size_t count = 0, capacity = 0;

@@ -148,7 +148,6 @@ struct reading {
     bool reload; /* The templates may have changed. */
 };
 
-/* Extracts the namespace from a key such as "deployments.apps/default/web". */
 static char *namespace_of(struct bytes key)
 {
     const uint8_t *end = key.data + key.size_bytes;

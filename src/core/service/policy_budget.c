@@ -5,9 +5,9 @@
 #include "base/memory.h"
 #include "policy_compiler.h"
 
-/* A step takes up to 10 ns, so the node's limit keeps the event loop's work below 100 ms. The
- * kernel finds sets by name in a list, so it needs about a second at the other limits, on a worker
- * thread. */
+/* Budgets per namespace and per node. A step takes up to 10 ns, so the node's step limit keeps the
+ * event loop's work below 100 ms. At the other limits, a worker thread needs about a second,
+ * because the kernel searches a list for each set. */
 static const struct {
     size_t namespace_max, node_max;
     const char *problem;
@@ -135,7 +135,7 @@ static void compile_round(struct policy_compiler *compiler, struct tenant *tenan
         tenants[i].budget_percent = tenants[i].pending ? 100 : 0;
         for (int r = 0; r < POLICY_RESOURCES; r++) {
             size_t used = share[r] - compiler->budget[r];
-            if (!tenants[i].pending || r == POLICY_STEPS) /* Time is spent even on a failure. */
+            if (!tenants[i].pending || r == POLICY_STEPS) /* Failed attempts use steps too. */
                 left[r] -= used;
             tenants[i].budget_percent =
                 percent_used(used, limits[r].namespace_max, tenants[i].budget_percent);

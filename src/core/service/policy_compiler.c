@@ -125,7 +125,8 @@ struct rule_context {
     size_t targets_count;
     size_t *groups; /* Indexes of the groups that the rule selects as peers. */
     size_t groups_count, groups_capacity;
-    /* Pods are kept apart from ipBlocks, because a set of single addresses is a hash table. */
+    /* Set indexes. Pods and ipBlocks use separate sets, because a set of single addresses can be a
+     * hash table. */
     uint32_t pods, blocks;
 };
 

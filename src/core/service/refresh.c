@@ -79,8 +79,8 @@ void services_object_changed(struct services *services, const char *key)
     services->policies_stale |= input == INPUT_NAMESPACE_LABELS && services->policies_count > 0;
     if (services->all || !is_tracked(services, input))
         return;
-    /* Pods are not tracked before the first Service or policy, nor manual endpoints before the
-     * first Service. The first one therefore triggers a full scan. */
+    /* The first Service or policy triggers a full scan, because pods are not tracked until then,
+     * nor manual endpoints until the first Service. */
     if (is_idle(services) || (input == INPUT_SERVICE && services->entries_count == 0) ||
         services->keys_count >= SERVICES_DIRTY_MAX)
         mark_all(services);
@@ -225,7 +225,8 @@ static void read_service(struct services *services, const struct model_key *key,
         services_remove(services, place);
 }
 
-/* A quarantined policy gets a body that does not decode, which isolates its namespace. */
+/* Returns the policy's body. A quarantined policy gets an undecodable body, which isolates its
+ * namespace. */
 static struct bytes policy_body(const struct store *store, const char *key)
 {
     const struct store_object *object = store_object(store, key);
@@ -289,8 +290,7 @@ static void read_endpoints(struct services *services, const struct services_sour
     store_leave(source->store);
 }
 
-/* Returns the steps that remain after one step, which counts as several if it handled many
- * bytes. */
+/* Charges one step, or several if it handled many bytes. Returns the remaining steps. */
 static size_t count_step(struct services *services, size_t steps_max)
 {
     size_t steps = 1 + services->work_bytes / SERVICES_STEP_BYTES;

@@ -10,15 +10,15 @@
 #include "model/kind.h"
 #include "service/refresh.h"
 
-/* Removed Services that are remembered for `services_each_changed`. */
+/* Maximum removed Services remembered for `services_each_changed`. */
 #define SERVICES_REMOVED_MAX 1024
 /* With more pending changes than this, everything is recomputed instead. */
 #define SERVICES_DIRTY_MAX 4096
 
-/* What the Services of one namespace may cost together. A unit is about one element in the kernel,
- * or 100 ns on the event loop. It is enough for 5,000 small Services or 50,000 endpoints. */
+/* Cost budget for the Services of one namespace, enough for 5,000 small Services or 50,000
+ * endpoints. A unit is about one kernel element, or 100 ns on the event loop. */
 #define SERVICES_NAMESPACE_BUDGET 500000
-/* The bytes of JSON that are decoded in the time of one `services_refresh` step. */
+/* Decoding this many bytes of JSON counts as one `services_refresh` step. */
 #define SERVICES_STEP_BYTES 512
 
 struct entry {
@@ -28,7 +28,7 @@ struct entry {
     wall_ms_t created_wall_ms;
     uint64_t filter; /* Hash of the selector's first pair, which rules out most labels quickly. */
     uint64_t body_hash;
-    /* Budget that the Service needs (at least 1), and the cost of computing that. */
+    /* The budget that the Service needs (at least 1), and the cost of computing it. */
     size_t demand, reading_cost;
     struct arena endpoints;
     uint16_t *ports;             /* Storage for `node_ports` and `balancer_ports`. */
@@ -113,7 +113,6 @@ struct services {
 /* Returns the Service's index or insertion point. */
 size_t services_index_of(const struct services *services, const char *namespace_name,
                          const char *name, bool *ret_found);
-/* Gives the entry the next revision. */
 void services_touch(struct services *services, struct entry *entry);
 void services_remove(struct services *services, size_t index);
 void services_mark_entry(struct services *services, struct entry *entry);
@@ -145,8 +144,8 @@ bool services_pod_selected(const struct entry *entry, const struct pod_template 
 struct workload *services_workload(const struct services *services, const uint8_t uid[static 16],
                                    size_t *ret_place);
 struct pod_template *services_template(const struct workload *workload, uint64_t template_hash);
-/* Reloads the templates that the workload's pods run, and marks the Services that select or
- * selected one. */
+/* Reloads the templates of the workload's pods, and marks the Services that select or used to
+ * select them. */
 void services_read_workload(struct services *services, const struct services_source *source,
                             const uint8_t uid[static 16]);
 
@@ -174,7 +173,8 @@ const char *services_policy_name(const struct policy *policy);
 /* ---- endpoints.c */
 /* Returns the pod's IP in host byte order, or 0 if it has none or is not running. */
 uint32_t services_ip_of(const struct wire_assignment *assignment);
-/* Sets the entry's endpoints and costs. It gets no endpoints if it needs more than `allowance`. */
+/* Sets the entry's endpoints and costs. An entry that costs more than `allowance` gets no
+ * endpoints. */
 void services_read_endpoints(struct services *services, const struct services_source *source,
                              struct entry *entry, size_t allowance);
 

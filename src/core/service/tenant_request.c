@@ -35,7 +35,8 @@ static bool is_in(uint32_t ip, struct model_subnet subnet)
 
 /* ---- NetworkPolicies */
 
-/* The client has no address, so only a block that covers every address admits it. */
+/* Returns true if the ipBlock matches. The client has no address, so for ingress only a block of
+ * all addresses does. */
 static bool block_matches(const struct connection *connection, const struct model_policy_peer *peer,
                           bool egress)
 {

@@ -21,8 +21,8 @@
 #include "store/sync.h"
 #include "writes/capacity.h"
 
-/* Anti-entropy timing: the normal period, shorter periods while state is known to differ, and when
- * a node counts as synchronized even though writes never pause. */
+/* Anti-entropy timing: the normal period, shorter periods while state is known to differ, and the
+ * timeout after which a node under constant writes counts as synchronized. */
 #define SYNC_PERIOD_MS       2000
 #define SYNC_STORM_PERIOD_MS 1000
 #define SYNC_FAST_PERIOD_MS  200
@@ -31,14 +31,14 @@
 /* Members known from before a restart get this long to respond before their slots are
  * reassigned. */
 #define START_HOLD_MS 10000
-/* Local pods that are no longer running restart only after peers have had this long to report who
- * holds their slots. */
+/* Delay before restarting local pods that are no longer running, so that peers can report who holds
+ * their slots. */
 #define RESUME_WAIT_MS 2000
-/* Announcing that the assignments are complete makes older ones stale, so it must not overtake the
- * assignments themselves. */
+/* Delay before announcing that the assignments are complete. The announcement makes older
+ * assignments stale, so it must not overtake the new ones. */
 #define ASSIGNMENTS_COMPLETE_DELAY_MS 2000
-/* No node writes this many records in one run; only a forger gets there. A node that is pushed
- * above the second limit still has as many sequence numbers left before peers drop its records. */
+/* Maximum sequence number of a record; only forged records reach it. A node exits if it receives
+ * its own record above RECORD_SEQ_OWN_MAX, so half of the range always remains. */
 #define RECORD_SEQ_MAX     (UINT64_C(1) << 62)
 #define RECORD_SEQ_OWN_MAX (UINT64_C(1) << 61)
 /* Maximum records of one stream message that are gossiped onward. */
@@ -48,7 +48,7 @@
 /* The maximum and the desired number of peer clocks to compare with the local clock. */
 #define CLOCK_SAMPLES_MAX  16
 #define CLOCK_PEERS_WANTED 3
-/* Clocks within this tolerance agree. */
+/* Maximum difference between clocks that count as agreeing. */
 #define CLOCK_TOLERANCE_MS 500
 /* A disk that completes no write for this long counts as full or broken. A commit takes
  * milliseconds, or a second under load. Slots that wait for the disk go to other nodes. */
@@ -68,7 +68,7 @@ struct confirmation;
 struct deferred_write;
 struct withdrawal;
 
-/* See cluster/clock_samples.c. A base is a wall clock minus this node's boot clock. */
+/* See cluster/clock_samples.c. A "base" is a wall time minus this node's boot time. */
 enum clock_trust { CLOCK_TRUST_NONE, CLOCK_TRUST_ASSUMED, CLOCK_TRUST_CONFIRMED };
 struct clock_sample {
     uint64_t node;
@@ -93,7 +93,7 @@ struct clock {
     boot_ms_t query_boot_ms;    /* When to send the next query along with a digest. */
     boot_ms_t poll_boot_ms;     /* When to poll peers next while the system clock is in doubt. */
     uint64_t poll_ms;
-    /* System clock minus the peers' time: the current and the last reported value. */
+    /* System clock minus the peers' time: now, and as last reported. */
     int64_t ahead_ms, reported_ms;
 };
 
@@ -122,7 +122,7 @@ struct keys {
 
 #define BANS_MAX 4096
 
-/* A sorted list. */
+/* A sorted list of quarantine records. */
 struct quarantines {
     struct core_quarantine *items;
     size_t count, capacity;
@@ -155,8 +155,8 @@ struct leave {
     bool confirmed; /* The roster works without this node. */
 };
 
-/* Maximum quarantine records in effect. Each costs two crashes, and a namespace is blocked after a
- * few. */
+/* Maximum quarantine records in effect. Each record takes two crashes, and a few records block a
+ * namespace. */
 #define QUARANTINES_MAX 1024
 
 /* See problems.c. */
@@ -238,7 +238,7 @@ struct core {
     uint64_t newer_generation;
 
     struct clock clock;
-    boot_ms_t clone_seen_boot_ms; /* See cluster/clones.c; 0 if no copy is reported. */
+    boot_ms_t clone_seen_boot_ms; /* Last clone sighting (cluster/clones.c), or 0. */
     struct core_clocks clocks;
 
     struct digest_seen *digests; /* One per member, sorted by node ID. */
@@ -272,7 +272,7 @@ struct core {
         assignments_complete_boot_ms; /* BOOT_MS_NEVER if not scheduled or already announced. */
     bool assignments_complete;
 
-    struct control_member *candidates; /* Cached. */
+    struct control_member *candidates; /* Cached placement candidates. */
     size_t candidates_count, candidates_capacity;
     bool has_old_members; /* Some member predates start permits. Refreshed with `candidates`. */
     /* Members that have neither left nor been banned. Refreshed with `candidates`. */
@@ -285,8 +285,9 @@ struct core {
     struct bootstrap bootstrap;
     struct keys keys;
     struct quarantines quarantines;
-    struct quarantines unrecorded; /* This node's culprits that may have no record yet. */
-    /* The disk sequence number at which the other culprits' records are durable. */
+    /* Versions that crashed this node (culprits) and may have no quarantine record yet. */
+    struct quarantines unrecorded;
+    /* Disk sequence number at which the culprit records already written are durable. */
     uint64_t culprits_sequence;
     boot_ms_t quarantine_due_boot_ms;
     struct bans bans;
@@ -316,7 +317,6 @@ void record_changed(struct core *core, const struct store_change *change);
 /* Applies a received record. Returns its key hash if receiving it again would change nothing, else
  * 0. */
 uint64_t records_apply(struct core *core, const struct wire_message *message, struct buf *response);
-/* Publishes this node's status again. */
 void records_publish_status(struct core *core);
 void records_announce_complete(struct core *core);
 /* Notifies the controllers and Services that the object has changed. */
@@ -371,9 +371,8 @@ struct address swim_address_of(const struct wire_address *address);
 bool swim_address(const struct core *core, uint64_t node, struct address *ret_address);
 /* Returns true once this node has stopped waiting for the members it knew before its restart. */
 bool swim_start_hold_over(const struct core *core);
-/* Returns true if a member that has been alive for `alive_ms` has the name and the address of one
- * that is down. The node then has a new identity, and the old one will not come back. O(members).
- */
+/* Returns true if `down` was replaced: a member that has been alive for `alive_ms` has its name and
+ * address. The old identity will not return. O(members). */
 bool swim_has_successor(const struct core *core, const struct member_view *down, uint64_t alive_ms);
 bool swim_may_heal(const struct core *core);
 
@@ -383,7 +382,8 @@ void bootstrap_restore(struct core *core, enum effect_table table, struct bytes 
 void bootstrap_start(struct core *core);
 /* Returns false if the digest must be ignored. */
 bool bootstrap_take_digest(struct core *core, uint64_t node, const struct wire_digest *digest);
-/* Returns the peer for this round of anti-entropy, or 0 for any. Reports a long wait. */
+/* Returns the peer for this anti-entropy round, or 0 for any peer. Reports a problem if
+ * bootstrapping takes long. */
 uint64_t bootstrap_next_peer(struct core *core);
 
 /* ---- replication/anti_entropy.c */
@@ -411,9 +411,8 @@ bool strong_has_majority(const struct core *core);
 void strong_timer(struct core *core);
 /* ---- keys/distribution.c */
 int keys_restore(struct core *core, struct bytes payload, struct error *error);
-/* Called when more writes have become durable. */
 void keys_persisted(struct core *core);
-/* Merges a peer's key ring. Returns false if it is invalid here. */
+/* Merges a peer's key ring. Returns false if this node rejects the ring. */
 bool keys_take(struct core *core, uint64_t node, const struct wire_key_ring *theirs);
 bool keys_requested(struct core *core, uint64_t node, const struct address *address);
 /* Records that a packet from `node` was sealed with this key. */
@@ -430,11 +429,11 @@ int keys_change(struct core *core, const struct core_request *request, struct er
 
 /* ---- quarantine.c */
 bool quarantine_is_record(const char *key);
-/* Hides the objects that quarantine records and this node's culprits name. Runs at startup and when
- * a record changes. */
+/* Hides the objects that have a quarantine record or crashed this node. Runs at startup and when a
+ * record changes. */
 void quarantine_apply(struct core *core);
-/* Writes the records of this node's culprits, and deletes expired ones. Cheap, except once an hour.
- */
+/* Writes quarantine records for objects that crashed this node, and deletes expired records. Cheap,
+ * except once an hour. */
 void quarantine_tick(struct core *core);
 bool quarantine_allows_controller(const struct core *core, const struct control_write *write);
 
@@ -443,7 +442,7 @@ void archive_take_digest(struct core *core, uint64_t node, const struct address 
                          const struct wire_digest *digest);
 /* Returns true if this node has copied an archive since its start, or needs none from the peer. */
 bool archive_is_caught_up(const struct core *core, const struct wire_digest *digest);
-/* Returns true while this node may be about to find that some of its objects were deleted. */
+/* Returns true while archive work is pending that may reveal local objects as deleted. */
 bool archive_is_busy(const struct core *core);
 /* Handles an archive_query, archive_page or deleted_serials message. */
 void archive_take(struct core *core, uint64_t node, const struct address *address,

@@ -35,8 +35,8 @@ bool quarantine_is_record(const char *key)
 
 /* ---- the quarantine set */
 
-/* Only objects of a known kind can be quarantined. Hiding a ban or a quarantine record would lift
- * it. */
+/* Adds a quarantine. Only objects of a known kind qualify: hiding a ban or a quarantine record
+ * would lift it. */
 static struct core_quarantine *add(struct quarantines *all, const char *key,
                                    const struct wire_version *version)
 {
@@ -140,7 +140,7 @@ static bool write_record(struct core *core, const struct store_request *request)
     return true;
 }
 
-/* Nodes that crash at the same time create the same record. */
+/* Creates a quarantine record. Nodes that crash at the same time create identical records. */
 static bool create_record(struct core *core, const char *key, const struct wire_version *version)
 {
     char text[CORE_QUARANTINE_KEY_BYTES];
@@ -169,8 +169,8 @@ void core_restore_culprit(struct core *core, const struct trail_subject *culprit
     item->since_wall_ms = core->now.wall_ms;
 }
 
-/* Runs only once the node is synchronized, because it may have crashed on the release of a record
- * that its disk still holds. */
+/* Writes records for the versions that crashed this node. Waits until the node is synchronized,
+ * because the crash may have followed the deletion of a record that its disk still holds. */
 static void record_culprits(struct core *core)
 {
     struct quarantines *own = &core->unrecorded;
@@ -212,7 +212,7 @@ bool quarantine_allows_controller(const struct core *core, const struct control_
         return true;
     if (store_quarantined_object(core->store, write->key) != NULL)
         return false;
-    /* A CronJob would otherwise create a new culprit on every run. */
+    /* Block new objects, or a CronJob would create another crashing object on every run. */
     return store_raw_object(core->store, write->key) != NULL ||
            !model_key_kind(write->key)->writable || !is_in_blocked_namespace(core, write->key);
 }

@@ -173,8 +173,8 @@ static void publish_status(void *context, const struct wire_resources *allocated
     record_changed(core, &change);
 }
 
-/* The object is sent with the offers, so that the node can act immediately. With `again`, a stream
- * is used, because a datagram may have been lost. */
+/* Sends offers together with the object, so that the node can act immediately. With `again`, uses a
+ * stream, because a datagram may have been lost. */
 static void send_offers(void *context, uint64_t node, const char *workload_key,
                         const struct wire_offer *offers, size_t offers_count, bool again)
 {
@@ -346,7 +346,7 @@ void record_changed(struct core *core, const struct store_change *change)
         effects_trace(core->effects,
                       "ConflictLost: the write of %s by node %016llx lost to a concurrent one",
                       change->key, (unsigned long long)change->loser->version.node);
-    /* An object also shows the writes that lost to it. */
+    /* Notify on a lost write too, because objects show their lost writes. */
     if (change->visible || change->loser != NULL)
         notify_change(core, change);
     if (change->visible || change->spread)
@@ -393,8 +393,8 @@ static void mark_before(struct core *core, const struct wire_message *message)
     }
 }
 
-/* A peer has a newer record of this node than this node does. Republishes the local state with a
- * higher sequence number. */
+/* Republishes this node's state with a higher sequence number, after a peer showed a newer record
+ * of this node. */
 static void refute(struct core *core, const struct wire_message *message)
 {
     struct store_change change;

@@ -290,7 +290,7 @@ static bool mark_restored(void *context, const struct store_object *object)
     return true;
 }
 
-/* No object body is read until the quarantined objects are known. */
+/* Starts the core. No object body may be read until the quarantined objects are known. */
 static void start(struct core *core)
 {
     ASSERT(!core->started);
@@ -392,7 +392,6 @@ static bool may_decide(const struct core *core)
     return core->adoption_done && !core->clock.unverified && !blank;
 }
 
-/* Runs due timers and the work that the event left behind. */
 static void settle(struct core *core)
 {
     rounds_due(core); /* First, so that the digest piggybacks on what membership sends now. */

@@ -2,13 +2,15 @@
 
 #include "base/assert.h"
 
-/* Far below HLC_AHEAD_REPORT_MS. */
+/* Maximum offset that `hlc_resume` adds. Far below HLC_AHEAD_REPORT_MS. */
 #define RESUME_MS_MAX 128u
 /* Version time loses one millisecond in this many while it is ahead of the wall clock. */
 #define SLEW_PERIOD_MS 16
-/* A smaller lead is ordinary skew, which the counter absorbs. */
+/* Version time follows the wall clock unless it is more than this far ahead. The HLC counter
+ * absorbs smaller differences. */
 #define LEAD_MIN_MS 1000
-/* Nodes that cannot reach each other may differ by minutes without either being years off. */
+/* Largest difference that counts as skew rather than a wrong clock. Partitioned nodes may differ by
+ * minutes. */
 #define SKEW_MAX_MS ((uint64_t)15 * 60 * 1000)
 
 bool hlc_is_plausible(wall_ms_t wall_ms)

@@ -3,7 +3,7 @@
 #include "store/archive.h"
 #include "store_internal.h"
 
-/* Objects outside any namespace have no share. */
+/* Returns the largest usage of any namespace. Cluster-scoped objects do not count. */
 static uint64_t largest_share(const struct store *store, enum share_kind kind)
 {
     int64_t largest = 0;
@@ -13,7 +13,7 @@ static uint64_t largest_share(const struct store *store, enum share_kind kind)
     return (uint64_t)largest;
 }
 
-/* Copies are bounded in number and in size. Returns whichever is closer to its limit. */
+/* Returns the count or the size of the set-aside objects, whichever is closer to its limit. */
 static struct limit_usage set_aside_usage(const struct set_aside *list)
 {
     const struct limit_usage count = {list->count, STORE_SET_ASIDE_MAX};

@@ -63,7 +63,7 @@ enum record_kind { RECORD_STATUS, RECORD_COMPLETE, RECORD_ASSIGNMENT, RECORD_DEC
 
 #define REFERENCE_NONE UINT8_MAX
 
-/* 64 bytes. Each byte costs 100 kB at 100,000 assignments, so the key hash is recomputed instead of
+/* One T2 record in 64 bytes. Each byte costs 100 kB at 100,000 assignments, so the key hash is not
  * stored. */
 struct record {
     uint64_t generation, seq;
@@ -104,8 +104,8 @@ struct node_extra {
     uint32_t timer;
 };
 
-/* Only 16 bytes, because every node stores one per peer. Invariants: no assignment or decline is
- * older than `node_floor`, and a node without `more` has only a status. */
+/* Per-node state, kept at 16 bytes because there is one per peer. Invariants: no assignment or
+ * decline is older than `node_floor`, and a node without `more` has only a status. */
 struct node {
     const struct status *status;
     struct node_extra *more;
@@ -204,15 +204,17 @@ struct store {
     uint64_t buckets[STORE_BUCKETS_COUNT];
     uint64_t leaves[STORE_LEAVES_COUNT];
 
-    /* How many peer records have changed the digest, now and when a truncated exchange was last
-     * continued. `summaries_bucket` is where the next list of summaries starts. */
+    /* `updates_count` counts the peer records that changed the digest; `updates_at_last_response`
+     * is its value when a truncated exchange was last resumed. The next list of summaries starts at
+     * `summaries_bucket`. */
     uint64_t updates_count, updates_at_last_response;
     uint32_t summaries_bucket;
     struct requested *requested; /* Recent requests caused by hints; allocated on demand. */
     uint64_t *recent;            /* Recent digest items; allocated at the first hint. */
     struct store_stats stats;
 
-    /* Freed by the next change, because callers may write a record that they have just read. */
+    /* Replaced data, freed only by the next change, because callers may write a record that they
+     * just read. */
     struct version *retired_versions;
     struct bytes *old_blobs;
     size_t old_blobs_count, old_blobs_capacity;

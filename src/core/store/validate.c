@@ -6,7 +6,6 @@
 #include "objects/serials.h"
 #include "records/records.h"
 
-/* The recomputed totals. */
 struct recount {
     uint64_t buckets[STORE_BUCKETS_COUNT], leaves[STORE_LEAVES_COUNT];
     uint64_t versions;

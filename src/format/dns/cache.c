@@ -9,7 +9,7 @@
 #include "base/memory.h"
 
 #define BUCKETS_COUNT 4096 /* Must be a power of two. */
-/* Caps upstream TTLs, so that a wrong answer does not long outlive its correction. */
+/* Maximum TTL of a cached answer, so that upstream corrections take effect soon. */
 #define TTL_S_MAX 300
 /* Caps the SOA's TTL for negative answers (RFC 2308 5). */
 #define NEGATIVE_TTL_S_MAX 30
@@ -137,7 +137,8 @@ static uint32_t ttl_s_of(struct bytes answer)
         if (!positive && record.type == DNS_TYPE_SOA)
             ttl_s = negative_ttl_s(&reader, &record);
     }
-    return reader.records_count > 0 ? 0 : ttl_s; /* Unread records are malformed. */
+    /* An answer with malformed (unread) records is not cached. */
+    return reader.records_count > 0 ? 0 : ttl_s;
 }
 
 void dns_cache_put(struct dns_cache *cache, const struct dns_name *name, uint16_t type,

@@ -8,13 +8,13 @@
 #define FLAG_RESPONSE            0x8000
 #define FLAG_AUTHORITATIVE       0x0400
 #define FLAG_TRUNCATED           0x0200
-#define FLAG_RECURSION_DESIRED   0x0100 /* Recursion desired. */
+#define FLAG_RECURSION_DESIRED   0x0100
 #define FLAG_RECURSION_AVAILABLE 0x0080
 #define FLAG_CHECKING_DISABLED   0x0010 /* RFC 4035 3.2.2: copied to the reply */
 #define OPCODE(flags)            ((flags) >> 11 & 15)
 
-/* Compression pointers per name, which has at most this many labels. Without a limit, every record
- * of a packet could follow the same chain of thousands. */
+/* Maximum compression pointers per name; no name has more labels. Without it, every record of a
+ * packet could follow a chain of thousands. */
 #define POINTERS_MAX 127
 
 static uint16_t read_u16(const uint8_t *data)

@@ -6,7 +6,7 @@
 
 /* Maximum length of a chain of ExternalName aliases. */
 #define ALIASES_MAX 8
-/* A name with at least this many labels before the namespace may be an external one. */
+/* A query may be for an external name if it has at least this many labels before the namespace. */
 #define OUTSIDE_LABELS_MIN 2
 
 static const struct dns_name root = {.size_bytes = 1};
@@ -176,7 +176,7 @@ static bool find(const struct dns_zone *zone, const struct dns_domains *domains,
     return true;
 }
 
-/* Answers for `name`, which `find` must know. `query` may be for an alias of it. */
+/* Answers from the zone, which must contain `name`. `query` may be for an alias of `name`. */
 static bool answer_locally(const struct dns_zone *zone, const struct dns_domains *domains,
                            const struct dns_query *query, const struct dns_name *name,
                            size_t bytes_max, struct buf *out, struct dns_plan *ret_plan)
@@ -216,9 +216,9 @@ static void answer_no_name(const struct dns_domains *domains, const struct dns_q
 
 /* ---- the search list */
 
-/* Returns true for the first name of a pod's search, "a.b.NAMESPACE.svc.cluster.local". Its first
- * `ret_labels` labels are the name that the program wants. A pod's own name,
- * "db-0.db.NAMESPACE...", looks the same, but its parent exists. */
+/* Returns true if the query uses the first domain of a pod's search list:
+ * "a.b.NAMESPACE.svc.cluster.local". Its first `ret_labels` labels are the name that the program
+ * wants. A pod's own name, "db-0.db.NAMESPACE...", differs in that its parent exists. */
 static bool is_first_try(const struct dns_zone *zone, const struct dns_domains *domains,
                          const struct dns_query *query, size_t *ret_labels)
 {
@@ -235,8 +235,8 @@ static bool is_first_try(const struct dns_zone *zone, const struct dns_domains *
     return !dns_zone_find(zone, &parent, &ignored);
 }
 
-/* Returns true for the last domain of a pod's search list, as in "nas.cluster.local". The host's
- * domains follow it, and only this server knows them. */
+/* Returns true if the query uses the last domain of a pod's search list, as in "nas.cluster.local".
+ * This server then tries the host's search domains. */
 static bool is_last_try(const struct dns_domains *domains, const struct dns_query *query,
                         size_t *ret_labels)
 {
@@ -247,8 +247,8 @@ static bool is_last_try(const struct dns_domains *domains, const struct dns_quer
     return *ret_labels > 0;
 }
 
-/* Plans queries for the name's first `labels` labels in the host's domains and then, if
- * `as_absolute`, on their own. */
+/* Plans upstream queries for the name's first `labels` labels: in each of the host's search
+ * domains, then without a suffix if `as_absolute`. */
 static bool search_upstream(const struct dns_domains *domains, const struct dns_query *query,
                             size_t labels, bool as_absolute, size_t bytes_max, struct buf *out,
                             struct dns_plan *ret_plan)

@@ -54,7 +54,7 @@ static bool step(const char **pattern, const char *pattern_end, const char **tex
     return true;
 }
 
-/* Backtracks only to the most recent `*`, which is sufficient. */
+/* Matches one path component. Backtracking to the most recent `*` is sufficient. */
 static bool component_matches(const char *pattern, const char *pattern_end, const char *text,
                               const char *text_end)
 {

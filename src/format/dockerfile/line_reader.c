@@ -185,7 +185,8 @@ int reader_heredocs(struct reader *reader, const char *line,
         if (heredocs == NULL)
             heredocs = arena_alloc(reader->arena, HEREDOCS_MAX, sizeof(heredocs[0]));
         if (instruction->heredocs_count == HEREDOCS_MAX)
-            return error_set(error, ERROR_LIMIT, "more than %d heredocs", HEREDOCS_MAX);
+            return error_set(error, ERROR_LIMIT, "an instruction is limited to %d heredocs",
+                             HEREDOCS_MAX);
         if (read_heredoc(reader, without_tabs, &heredoc, error) < 0)
             return -1;
         heredocs[instruction->heredocs_count++] = heredoc;

@@ -127,7 +127,8 @@ static int parse_flags(struct arena *arena, const struct verb *verb, const char 
         if (strcmp(flag.name, "mount") != 0 && dockerfile_flag(instruction, flag.name) != NULL)
             return error_set(error, ERROR_INVALID, "duplicate flag --%s", flag.name);
         if (instruction->flags_count == FLAGS_GIVEN_MAX)
-            return error_set(error, ERROR_LIMIT, "more than %d flags", FLAGS_GIVEN_MAX);
+            return error_set(error, ERROR_LIMIT, "an instruction is limited to %d flags",
+                             FLAGS_GIVEN_MAX);
         flags[instruction->flags_count++] = flag;
         *rest += length;
         *rest += strspn(*rest, SPACE);
@@ -304,8 +305,8 @@ static int parse_all(struct reader *reader, struct list *list, struct error *err
     while ((line = reader_next(reader, &number)) != NULL) {
         struct dockerfile_instruction instruction = {.line = number};
         if (list->count == DOCKERFILE_INSTRUCTIONS_MAX)
-            return error_set(error, ERROR_LIMIT, "line %u: more than %d instructions", number,
-                             DOCKERFILE_INSTRUCTIONS_MAX);
+            return error_set(error, ERROR_LIMIT, "line %u: the file has more than %d instructions",
+                             number, DOCKERFILE_INSTRUCTIONS_MAX);
         if (parse_instruction(reader, line, &instruction, error) < 0)
             return error_prefix(error, "line %u", number);
         if (list->stages_count == 0 && instruction.verb != DOCKERFILE_FROM &&

@@ -8,7 +8,8 @@
 static const char *const dropped[] = {"connection",        "keep-alive",     "proxy-connection",
                                       "upgrade",           "content-length", "transfer-encoding",
                                       "proxy-authenticate"};
-/* "Proxy" would become HTTP_PROXY in the environment of a CGI program (httpoxy, CVE-2016-5385). */
+/* Client fields that are removed or replaced. "Proxy" would become HTTP_PROXY in a CGI program
+ * (httpoxy, CVE-2016-5385). */
 static const char *const replaced[] = {"expect",
                                        "proxy",
                                        "x-forwarded-scheme",
@@ -31,7 +32,8 @@ static bool is_one_of(struct bytes name, const char *const *names, size_t count)
     return false;
 }
 
-/* CGI-style servers, including WSGI, treat "X_Real_IP" as "X-Real-IP". */
+/* Returns true if the field is in `replaced`. '_' counts as '-', because CGI and WSGI servers treat
+ * "X_Real_IP" as "X-Real-IP". */
 static bool is_replaced(struct bytes name)
 {
     uint8_t dashed[32];
@@ -42,7 +44,7 @@ static bool is_replaced(struct bytes name)
     return is_one_of((struct bytes){dashed, name.size_bytes}, replaced, COUNT(replaced));
 }
 
-/* "Connection: x-trace" makes X-Trace a hop-by-hop field. Host is exempt. */
+/* Returns true if a Connection field lists `name`, which makes it hop-by-hop. Host is exempt. */
 static bool is_named_by_connection(const struct http1_head *head, struct bytes name)
 {
     for (size_t i = 0; i < head->fields_count; i++)

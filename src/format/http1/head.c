@@ -4,7 +4,7 @@
 
 #include "base/bytes.h"
 
-/* Larger sizes do not occur, and 2^63 or more would overflow in some servers. */
+/* Maximum digits of Content-Length. A size of 2^63 or more would overflow in some servers. */
 #define BODY_DIGITS_MAX 18
 
 static uint8_t lower(uint8_t byte)
@@ -58,7 +58,7 @@ static bool list_has(struct bytes list, const char *word)
     return http1_list_has(list, bytes_of_string(word));
 }
 
-/* RFC 9110 5.6.2 */
+/* Returns true for a token (RFC 9110 5.6.2). */
 static bool is_token(struct bytes text)
 {
     static const char punctuation[] = "!#$%&'*+-.^_`|~";
@@ -71,8 +71,8 @@ static bool is_token(struct bytes text)
     return text.size_bytes > 0;
 }
 
-/* Rejects control characters except tab. Another parser might treat CR, LF or NUL as a
- * terminator. */
+/* Returns true if a field value has no control character but tab. Another parser might treat CR, LF
+ * or NUL as a terminator. */
 static bool is_value(struct bytes text)
 {
     for (size_t i = 0; i < text.size_bytes; i++)
@@ -138,7 +138,7 @@ static bool read_length(struct bytes value, uint64_t *ret_bytes)
     return true;
 }
 
-/* Returns false if the field is invalid or an illegal duplicate. */
+/* Records a field that affects parsing. Returns false if it is invalid or an illegal duplicate. */
 static bool note_field(struct http1_head *head, const struct http1_field *field,
                        struct lengths *lengths)
 {
@@ -253,7 +253,7 @@ static unsigned read_request_line(struct http1_head *head, struct bytes line)
 {
     const uint8_t *first = memchr(line.data, ' ', line.size_bytes);
     const uint8_t *last = first != NULL ? memrchr(line.data, ' ', line.size_bytes) : NULL;
-    if (first == last) /* Also true if both are NULL. */
+    if (first == last) /* The line has fewer than two spaces. */
         return 400;
     struct bytes version = {last + 1, line.size_bytes - (size_t)(last + 1 - line.data)};
     head->method = (struct bytes){line.data, (size_t)(first - line.data)};
@@ -279,8 +279,8 @@ static bool is_host(struct bytes host)
     return true;
 }
 
-/* RFC 9112 6.3. Sending both lengths, or a transfer coding in HTTP/1.0, is a classic smuggling
- * technique. */
+/* Determines the body framing (RFC 9112 6.3). Rejects Content-Length with chunking, and chunking in
+ * HTTP/1.0, which enable request smuggling. */
 static unsigned choose_body(struct http1_head *head, const struct lengths *lengths)
 {
     if (lengths->unknown_coding)
@@ -302,7 +302,7 @@ static enum http1_verdict read_request(struct bytes input, bool forwards,
     size_t size_bytes = 0;
     enum http1_verdict verdict = find_end(input, false, &size_bytes);
     *ret_status = input.size_bytes >= HTTP1_HEAD_BYTES_MAX ? 431 : 400;
-    /* Another protocol, such as TLS, may never send a line end. */
+    /* Reject other protocols, such as TLS, at the first byte; they may never send a line end. */
     if (input.size_bytes > 0 && input.data[0] != '\r' && !is_token((struct bytes){input.data, 1}))
         return HTTP1_REJECTED;
     if (verdict != HTTP1_COMPLETE)
@@ -322,7 +322,7 @@ static enum http1_verdict read_request(struct bytes input, bool forwards,
         return HTTP1_REJECTED;
     if (host.size_bytes > 0 && !text_equal(host, ret_head->host))
         return HTTP1_REJECTED;
-    /* An h2c upgrade would let the client reach hosts and paths that were not checked. */
+    /* Ignore h2c upgrades, which would let the client reach unchecked hosts and paths. */
     ret_head->upgrades =
         ret_head->upgrades && ret_head->protocol.size_bytes > 0 &&
         !http1_list_has(ret_head->protocol, (struct bytes){(const uint8_t *)"h2c", 3});

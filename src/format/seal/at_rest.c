@@ -19,7 +19,8 @@ void seal_text_derive(const uint8_t key[static SEAL_TEXT_KEY_BYTES], const char 
                              key, SEAL_TEXT_KEY_BYTES);
 }
 
-/* Includes the NUL of `context`, so that the concatenation is unambiguous. */
+/* Hashes `context` and `text` into a nonce. The context's NUL is included, so that the
+ * concatenation is unambiguous. */
 static void derive_nonce(const uint8_t *key, const char *context, struct bytes text,
                          uint8_t ret_nonce[static NONCE_BYTES])
 {

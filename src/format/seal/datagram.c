@@ -15,7 +15,7 @@
 #define INTRODUCTION_HASH_BYTES (SEAL_DATAGRAM_INTRODUCTION_BYTES - SEAL_PUBLIC_KEY_BYTES)
 #define AAD_BYTES_MAX                                                                              \
     (SEAL_DATAGRAM_HEADER_BYTES + SEAL_DATAGRAM_INTRODUCTION_BYTES + SEAL_CLUSTER_ID_BYTES + 8)
-/* How many datagrams back an ICMP error may refer: several seconds on the busiest node. */
+/* How many recent datagrams an ICMP error may refer to: several seconds on the busiest node. */
 #define RECENT_COUNTERS 65536
 
 static const char signature_domain[] = "shoal datagram 2";
@@ -37,7 +37,8 @@ static size_t build_aad(struct bytes head, const struct seal_cluster *cluster, u
     return head.size_bytes + SEAL_CLUSTER_ID_BYTES + 8;
 }
 
-/* Proves that the sender has the cluster key, which is checked before any public-key operation. */
+/* Computes the hash that proves that the sender has the cluster key. It is checked before any
+ * public-key operation. */
 static void introduction_hash(const struct seal_cluster *cluster, const struct seal_key *key,
                               const uint8_t *header,
                               uint8_t ret_hash[static INTRODUCTION_HASH_BYTES])

@@ -11,10 +11,10 @@
 
 #define FLAG_CLIENT     0x01
 #define FLAGS_KNOWN     FLAG_CLIENT
-#define HELLO_EXPIRES   36 /* offset */
-#define HELLO_MAC       44 /* offset; the MAC covers all earlier bytes */
+#define HELLO_EXPIRES   36 /* Byte offset in the message. */
+#define HELLO_MAC       44 /* Offset of the MAC, which covers all earlier bytes. */
 #define MAC_BYTES       16
-#define RESPONSE_SEALED 33 /* offset */
+#define RESPONSE_SEALED 33 /* Byte offset in the message. */
 #define SEALED_BYTES    112
 #define PLAIN_BYTES     (SEAL_PUBLIC_KEY_BYTES + SEAL_SIGNATURE_BYTES)
 
@@ -186,8 +186,9 @@ static enum seal_verdict finish(struct seal_handshake *handshake, bool initiator
 static const char role_responder[] = "shoal answer 1";
 static const char role_initiator[] = "shoal proof 1";
 
-/* Finds K for a hello: the key that it names, or that key's token secret if it has an expiry. Only
- * the primary key's tokens are valid, so a rotation revokes older ones. */
+/* Finds the handshake key for a hello: the cluster key that it names or, if it has an expiry, that
+ * key's token secret. Only the primary key's tokens are valid, so a rotation revokes older
+ * tokens. */
 static enum seal_verdict find_key(struct seal_handshake *handshake, const uint8_t *hello)
 {
     uint64_t expires_wall_s = get_u64(hello + HELLO_EXPIRES);
@@ -224,7 +225,8 @@ static enum seal_verdict take_hello(struct seal_handshake *handshake, uint8_t *r
     handshake->peer.purpose = (enum seal_purpose)hello[3];
     memcpy(handshake->hello, hello, SEAL_HANDSHAKE_HELLO_BYTES);
 
-    /* Done after the MAC check, so that an unauthenticated client costs only one keyed hash. */
+    /* Compute the ephemeral key only after the MAC check, so that an unauthenticated client costs
+     * one keyed hash. */
     (void)crypto_scalarmult_base(handshake->ephemeral_public, handshake->ephemeral_secret);
     ret_out[0] = SEAL_HANDSHAKE_VERSION;
     memcpy(ret_out + 1, handshake->ephemeral_public, 32);

@@ -4,8 +4,8 @@
 
 #include "base/assert.h"
 
-/* Enough to tell two starts in one second apart. The remaining 40 bits of seconds last 34,000
- * years. */
+/* Random bits in a boot nonce, to tell apart two starts in one second. The other 40 bits count
+ * seconds for 34,000 years. */
 #define BOOT_RANDOM_BITS 24
 
 int seal_init(struct error *error)

@@ -9,7 +9,7 @@
 #include "seal/datagram.h"
 
 #define WORD_BITS 64
-/* One extra word, because the newest may be partly used. */
+/* The window has one extra word, because the newest word may be partly used. */
 #define WORDS_COUNT (SEAL_REPLAY_WINDOW_BITS / WORD_BITS + 1)
 
 /* Invariant: the bits of counters above `newest` in its word are clear. */

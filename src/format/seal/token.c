@@ -34,7 +34,7 @@ _Static_assert(1 + SEAL_CLUSTER_ID_BYTES + 1 + 8 + SEAL_KEY_BYTES + CHECKSUM_BYT
 _Static_assert(1 + SEAL_CLUSTER_ID_BYTES + 1 + SEAL_KEY_BYTES + CHECKSUM_BYTES == KEY_FILE_BYTES,
                "layout");
 
-/* Detects only typos and truncation. A forged token fails in the handshake. */
+/* Computes a checksum against typos and truncation. A forged token fails in the handshake. */
 static void checksum(const uint8_t *data, size_t size_bytes,
                      uint8_t ret_checksum[static CHECKSUM_BYTES])
 {

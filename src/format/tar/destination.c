@@ -168,7 +168,7 @@ int place_open(struct place *place, const struct tarball_target *target,
     const char *name = target->name != NULL ? target->name : root->path;
     bool below = false;
     if (strlen(target->path) >= PATH_MAX || strlen(name) >= sizeof(place->name))
-        return error_set(error, ERROR_INVALID, "the path is too long");
+        return error_set(error, ERROR_INVALID, "the destination path is too long");
     if (goes_below(target, root->type == TAR_DIRECTORY, &below, error) < 0 ||
         create_parents(target->path, error) < 0)
         return -1;

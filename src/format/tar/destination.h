@@ -22,7 +22,7 @@ void place_close(struct place *place);
 /* Paths are relative to the root; "" is the root itself. These return -1 with errno. ENOTDIR, ELOOP
  * or EXDEV means that the path crosses a link or escapes the root. */
 int place_directory(struct place *place, const char *path);
-/* Returns an empty file, open for writing. */
+/* Creates or truncates a file and opens it for writing. */
 int place_file(const struct place *place, const char *path);
 int place_link(const struct place *place, const char *path, const char *to);
 
@@ -33,7 +33,7 @@ struct place_metadata {
 };
 /* Applies the metadata. The unpacking user stays the owner, so set-ID bits are dropped. */
 void place_finish_file(int fd, const struct place_metadata *metadata);
-/* Call it last, because the directory's mode may deny its owner access. */
+/* Applies a directory's metadata. Call it last, because the mode may deny the owner access. */
 void place_finish_directory(const struct place *place, const char *path,
                             const struct place_metadata *metadata);
 

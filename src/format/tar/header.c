@@ -25,7 +25,7 @@ size_t tar_padding_bytes(uint64_t size_bytes)
     return (size_t)((TAR_BLOCK_BYTES - size_bytes % TAR_BLOCK_BYTES) % TAR_BLOCK_BYTES);
 }
 
-/* The checksum field itself counts as spaces. */
+/* Sums the header's bytes, counting the checksum field as spaces. */
 static unsigned checksum(const uint8_t *block)
 {
     unsigned sum = 0;
@@ -107,7 +107,7 @@ static bool take_text(char text[static TAR_PATH_BYTES_MAX], const char *value, s
     return true;
 }
 
-/* A newline follows the value. */
+/* Parses a decimal pax value, which must end at the newline at `end`. */
 static bool take_decimal(const char *value, const char *end, uint64_t number_max,
                          uint64_t *ret_number)
 {

@@ -13,7 +13,7 @@
 #include "tar/tarball.h"
 
 #define COPY_BYTES ((size_t)64 << 10)
-/* The latest time that fits in eleven octal digits. Version 0.1.0 reads no other form. */
+/* Latest modification time written: eleven octal digits, the only form that Shoal 0.1.0 reads. */
 #define MTIME_S_MAX 077777777777
 
 struct packer {
@@ -41,7 +41,7 @@ static int skip_with_error(struct packer *packer, int errnum)
     return 0;
 }
 
-/* Omits the owner, because the unpacking user owns the copy. */
+/* Writes an entry's header without an owner, because the unpacking user owns the copy. */
 static int put_header(struct packer *packer, enum tar_type type, const struct stat *stat,
                       const char *link)
 {
@@ -81,7 +81,7 @@ static int pack_file(struct packer *packer, int fd, const struct stat *stat)
     return 0;
 }
 
-/* Takes ownership of `fd`. `walk` packs the entries later. */
+/* Writes a directory's header and takes ownership of `fd`. `walk` packs its entries later. */
 static int pack_directory(struct packer *packer, int fd, const struct stat *stat)
 {
     DIR *dir = packer->depth < TARBALL_DEPTH_MAX ? fdopendir(fd) : NULL;
@@ -103,7 +103,7 @@ static int pack_link(struct packer *packer, int dir_fd, const char *name, const 
     return put_header(packer, TAR_LINK, stat, link);
 }
 
-/* Opens without blocking on a FIFO. `flags` may add O_NOFOLLOW. */
+/* Opens and packs an entry, without blocking on a FIFO. `flags` may add O_NOFOLLOW. */
 static int pack_opened(struct packer *packer, int dir_fd, const char *name, int flags)
 {
     struct stat stat;

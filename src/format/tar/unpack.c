@@ -229,7 +229,7 @@ static int unpack_entry(struct unpacker *unpacker)
     if (unpacker->entry.type == TAR_DIRECTORY && unpack_directory(unpacker, path) < 0)
         return -1;
     if (is_first && unpacker->is_tree && unpacker->place.root_fd < 0)
-        return error_set(unpacker->error, ERROR_IO, "cannot create the directory");
+        return error_set(unpacker->error, ERROR_IO, "cannot create the destination directory");
     if (unpacker->entry.type != TAR_LINK && unpacker->entry.type != TAR_DIRECTORY)
         skip_with_error(unpacker, "not a regular file, directory or symbolic link");
     return copy(unpacker, -1);
@@ -251,14 +251,16 @@ static int next_entry(struct unpacker *unpacker)
         if (entry->type != TAR_RECORDS)
             break;
         if (entry->size_bytes > sizeof(unpacker->records))
-            return error_set(unpacker->error, ERROR_CORRUPT, "an entry has too many records");
+            return error_set(unpacker->error, ERROR_CORRUPT,
+                             "the pax records of an archive entry are too large");
         unpacker->records_bytes = (size_t)entry->size_bytes;
         if (get(unpacker, unpacker->records, unpacker->records_bytes) < 0 ||
             skip_padding(unpacker, entry->size_bytes) < 0)
             return -1;
     }
     if (!tar_read_records(unpacker->records, unpacker->records_bytes, entry))
-        return error_set(unpacker->error, ERROR_CORRUPT, "the records of an entry are malformed");
+        return error_set(unpacker->error, ERROR_CORRUPT,
+                         "the pax records of an archive entry are malformed");
     return 1;
 }
 

@@ -23,7 +23,7 @@ struct tar_writer {
     void *user;
     int errnum;          /* The first failure. Once set, the sink is not called again. */
     struct buf *held;    /* If not NULL, collects the output in place of the sink. */
-    uint64_t left_bytes; /* Contents that the current member still needs. */
+    uint64_t left_bytes; /* Bytes of the current member still to be written. */
     char bytes[COPY_BYTES];
 };
 
@@ -90,7 +90,8 @@ void tar_writer_free(struct tar_writer *writer)
 {
     if (writer == NULL)
         return;
-    writer->errnum = ECANCELED; /* Otherwise libarchive would complete an unfinished archive. */
+    /* Keep libarchive from writing the end marker of an unfinished archive. */
+    writer->errnum = ECANCELED;
     (void)archive_write_free(writer->archive);
     archive_entry_free(writer->entry);
     mem_free(writer);
@@ -126,9 +127,8 @@ static void describe(struct archive_entry *entry, const struct tar_member *membe
     archive_entry_set_size(entry, (la_int64_t)member->size_bytes);
 }
 
-/* libarchive appends '/' to a directory's name, which `shoal cp` in version 0.1.0 rejects. A shim
- * of that version can still be running, so a directory is formatted as a FIFO and its type is then
- * corrected. */
+/* Formats a directory as a FIFO and then corrects its type. Otherwise libarchive would append '/'
+ * to the name, which a shim still running Shoal 0.1.0 rejects in `shoal cp`. */
 int tar_writer_begin(struct tar_writer *writer, const struct tar_member *member,
                      struct error *error)
 {

@@ -78,7 +78,7 @@ static bool head_of_fix(uint8_t byte, struct wire_head *head)
     return true;
 }
 
-/* https://github.com/msgpack/msgpack/blob/master/spec.md, "Formats" */
+/* Reads a value's header (https://github.com/msgpack/msgpack/blob/master/spec.md, "Formats"). */
 static bool read_head(struct wire_reader *reader, struct wire_head *head)
 {
     static const uint64_t number_least[] = {0x80, 0x100, 0x10000, UINT64_C(0x100000000)};
@@ -276,7 +276,7 @@ void wire_read_map_end(struct wire_reader *reader, const struct wire_map *map, u
         fail(reader, WIRE_MISSING_FIELD);
 }
 
-/* Concatenates `*unknown` and `pair` in the arena, because known keys separate them in the
+/* Appends `pair` to `*unknown` by copying both into the arena; they are not adjacent in the
  * input. */
 static void join(struct wire_reader *reader, struct bytes *unknown, struct bytes pair)
 {

@@ -13,7 +13,7 @@ struct wire_writer {
     size_t size_bytes;
 };
 
-/* `writer` must not move afterward. */
+/* Initializes `writer`, which must not be moved afterward. */
 void wire_writer_init(struct wire_writer *writer, struct buf *out);
 
 /* Writes the start of [id, map]. */

@@ -8,11 +8,11 @@
 #include "base/memory.h"
 #include "dns/message.h"
 
-/* At this limit, the least recently active client is closed. */
+/* Maximum TCP clients. At the limit, the least recently active client is closed. */
 #define CLIENTS_MAX 256
 #define BACKLOG     128
 #define IDLE_MS     10000
-/* Queries are small. A larger one closes the connection. */
+/* Maximum query size. A larger query closes the connection. */
 #define QUERY_BYTES_MAX 4096
 /* Limits on unread replies: four of maximum size per client, and 8 MiB in total. */
 #define UNREAD_BYTES_MAX       ((size_t)256 << 10)
@@ -88,7 +88,7 @@ static void on_written(uv_write_t *request, int status)
     mem_free(write);
 }
 
-/* The reset makes the kernel drop its buffers too. */
+/* Closes the client with a TCP reset, which also frees the kernel's buffers. */
 static void reset_client(struct dns_tcp_client *client)
 {
     static const struct linger reset = {.l_onoff = 1};

@@ -8,9 +8,10 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-/* c-ares checks its timeouts only when it is called. */
+/* Interval at which c-ares is called, so that it can check its timeouts. */
 #define TICK_MS 100
-/* Clients give up after 5 s (resolv.conf(5)), and the second server must be tried before then. */
+/* Timeout per server. It leaves time to try a second server before clients give up after 5 s
+ * (resolv.conf(5)). */
 #define TIMEOUT_MS 1500
 #define TRIES      2
 /* Maximum pending queries. Further ones fail, and their clients retry. */
@@ -118,7 +119,7 @@ static ares_channel open_channel(struct upstream *upstream)
     return NULL;
 }
 
-/* The callbacks of pending queries run here. They must not find the channel that is closing. */
+/* Destroys the c-ares channel, after hiding it from the query callbacks that this triggers. */
 static void close_channel(struct upstream *upstream)
 {
     ares_channel channel = upstream->channel;

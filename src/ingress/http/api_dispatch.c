@@ -7,10 +7,10 @@
 #include "ingress/api_proxy.h"
 #include "routing/anon_pool.h"
 
-/* Maximum connections and HTTP/2 streams in the pool. A burst of this many new clients loses
- * none. */
+/* Maximum number of unauthenticated connections and HTTP/2 streams. Above this, the proxy closes a
+ * connection to make room. */
 #define POOL_WEIGHT_MAX 1024
-/* Maximum concurrent requests from pooled connections at the agent. The rest are queued. */
+/* Maximum concurrent requests from unauthenticated connections. The rest are queued. */
 #define POOLED_REQUESTS_MAX 32
 /* How long an authenticated client may leave data unread: a person may be paging through logs. */
 #define UNREAD_MS_MAX 900000

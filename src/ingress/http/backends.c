@@ -13,7 +13,7 @@
 /* Maximum concurrent requests per pod. More would only queue there, while a rejected client can try
  * elsewhere. */
 #define OPEN_MAX 1024
-/* Servers close idle connections after 2 to 75 s. */
+/* How long an idle connection is pooled. Typical servers time out after 2 to 75 s. */
 #define IDLE_MS_MAX    10000
 #define IDLE_COUNT_MAX 64 /* Per pod. */
 #define PENALTY_MS     5000

@@ -12,7 +12,7 @@ struct backends;
 struct backend;
 struct pod;
 
-/* `seed` keeps all nodes from starting with the same pod. */
+/* `seed` randomizes the first pod, so that nodes do not all start with the same pod. */
 struct backends *backends_new(uv_loop_t *loop, uint64_t seed);
 /* Applies an INGRESS_BACKEND entry. An empty value means no pods. */
 bool backends_set(struct backends *backends, struct bytes key, struct bytes value);

@@ -75,7 +75,7 @@ static int compare_names(const void *left, const void *right)
     return order != 0 ? order : compare_ranks(a->certificate, b->certificate);
 }
 
-/* A NULL `owner` matches any owner. */
+/* Finds the best certificate listed for exactly this host. A NULL `owner` matches any owner. */
 static const struct certificate *find(const struct certificates *certificates, const char *owner,
                                       const char *host, bool usable)
 {
@@ -114,8 +114,9 @@ bool certificates_cover(const struct certificates *certificates, const char *own
            (hostless && find(certificates, owner, "", false) != NULL);
 }
 
-/* Falls back to the owner's oldest certificate, because a client that connects by address may not
- * verify it. */
+/* Returns the certificate for an SNI name. If none matches, returns the oldest one of the host's
+ * owner, or the oldest overall if there is no owner. Clients that connect by IP address often skip
+ * verification. */
 static const struct certificate *choose(const struct certificates *certificates, const char *name)
 {
     const struct bytes host = {(const uint8_t *)name, strlen(name)};
@@ -141,7 +142,7 @@ static int on_name(SSL *ssl, int *alert, void *context)
 
 /* ---- contexts */
 
-/* ALPN (RFC 7301). HTTP/2 is also detected by its preface. */
+/* Selects the ALPN protocol (RFC 7301). HTTP/2 is also detected by its preface. */
 static int on_protocols(SSL *ssl, const unsigned char **ret_chosen, unsigned char *ret_bytes,
                         const unsigned char *offered, unsigned offered_bytes, void *context)
 {
@@ -194,7 +195,7 @@ static bool use_chain(SSL_CTX *context, const char *text)
     return good;
 }
 
-/* Returns NULL if the chain or the key is unusable. The agent reports why. */
+/* Creates a TLS context, or returns NULL if the chain or key is unusable. The agent reports why. */
 static SSL_CTX *load(const char *chain, const char *key_text)
 {
     struct error ignored = ERROR_INIT;

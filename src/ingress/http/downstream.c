@@ -13,7 +13,7 @@
 /* Keep-alive timeout. It is longer than those of browsers and load balancers, so that they close
  * first. */
 #define IDLE_MS 75000
-/* Keep-alive timeout in a replaced process, whose pod list is going stale. */
+/* Keep-alive timeout while this process drains; it no longer gets pod updates. */
 #define STOPPING_IDLE_MS 2000
 
 static uint64_t now_ms(const struct downstream *client)
@@ -112,7 +112,8 @@ static bool is_secure(const struct downstream *client, const struct http1_head *
     return false;
 }
 
-/* `normal` is the normalized request target. Pods get the original one unless it is rewritten. */
+/* Prepares the request for forwarding. `normal` is the normalized target; pods get the original
+ * target unless it is rewritten. */
 static void note_request(struct downstream *client, const struct http1_head *head,
                          const struct route *route, struct bytes normal)
 {
@@ -147,7 +148,7 @@ static void note_request(struct downstream *client, const struct http1_head *hea
     buf_fini(&target);
 }
 
-/* Uses status 308, which preserves the method, as ingress-nginx does. */
+/* Redirects to HTTPS with status 308, which preserves the method, as ingress-nginx does. */
 static void redirect(struct downstream *client, const struct http1_head *head)
 {
     struct buf response = BUF_INIT;
@@ -202,7 +203,7 @@ static void follow_route(struct downstream *client, const struct route *route,
         exchange_begin(client);
 }
 
-/* No HTTP/1.1 request starts with the HTTP/2 preface. */
+/* Returns true if the input starts with the HTTP/2 preface, which no HTTP/1.1 request does. */
 static bool begins_h2(const struct downstream *client)
 {
     size_t size_bytes =
@@ -345,7 +346,7 @@ struct downstream *downstream_begin(struct http *http, struct stream *stream, bo
 {
     if (http->dispatch != NULL)
         dispatch_admit(http->dispatch, stream, address);
-    /* Idle connections must not lock out clients with requests. */
+    /* At the client limit, close the longest-idle connection to make room. */
     if (http->clients_count >= http->clients_max && !TAILQ_EMPTY(&http->idle))
         downstream_free(TAILQ_FIRST(&http->idle));
     if (http->clients_count >= http->clients_max)

@@ -7,14 +7,15 @@
 #include "base/assert.h"
 #include "http_internal.h"
 
-/* Pods are one hop away. The timeout is short enough to try a second pod before the client gives
+/* Timeout for connecting to a pod. It leaves time to try a second pod before the client gives
  * up. */
 #define CONNECT_MS 2000
 #define TRIES_MAX  5
-/* A request that cannot be retried avoids connections that the pod may be about to close. */
+/* Maximum idle time of a connection reused for a request that cannot be retried. The pod may be
+ * about to close an older connection. */
 #define UNSAFE_IDLE_MS_MAX 1000
-/* Timeout for a pod that has left the table, because a dead node closes no connections. Any final
- * data arrives well within it. */
+/* Idle timeout for a pod that has left the table. Needed because a dead node does not close its
+ * connections. */
 #define ENDED_IDLE_MS 1000
 /* A body of known size gets BODY_MS, plus a second for every BODY_BYTES_PER_SECOND_MIN received.
  * These are the defaults of Apache's mod_reqtimeout. Bodies of unknown size are exempt. */
@@ -22,7 +23,7 @@
 #define BODY_BYTES_PER_SECOND_MIN 500
 /* Maximum size of a request that is kept for a retry. */
 #define SENT_BYTES_MAX ((size_t)64 << 10)
-/* An HTTP/2 client has many responses in flight, so each is read one frame at a time. */
+/* Read size for an HTTP/2 client's responses: one frame, because many are in flight. */
 #define H2_READ_BYTES ((size_t)16 << 10)
 
 static uint64_t now_ms(const struct downstream *client)
@@ -146,7 +147,7 @@ static void send_request(struct downstream *client)
         send_body(client);
 }
 
-/* Falls back to the main version if the canary has no pod for the request. */
+/* Chooses a pod, falling back to the main version if the canary has no usable pod. */
 static struct pod *choose_pod(struct downstream *client)
 {
     struct backends *backends = client->http->backends;

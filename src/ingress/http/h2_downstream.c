@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "h2_fields.h"
 
-/* Concurrent requests per connection. This is a common server limit, and browsers send no more. */
+/* Maximum concurrent requests per connection; a common limit that is enough for browsers. */
 #define REQUESTS_MAX 128
 /* Request body bytes that may be buffered for the pod. */
 #define WINDOW_BYTES 65535
@@ -151,7 +151,7 @@ static void release(struct request *request)
         request_free(request);
 }
 
-/* gRPC reports the status of a call in trailers. */
+/* Sends the response trailers, in which gRPC reports the status of a call. */
 static void submit_trailers(struct request *request)
 {
     struct h2_fields fields = {.count = 0};
@@ -219,7 +219,7 @@ static void submit_continue(struct request *request)
 /* Parses and submits the response head. Returns false if it is incomplete. */
 static bool take_head(struct request *request)
 {
-    static struct http1_head head; /* large, and used by one at a time */
+    static struct http1_head head; /* Static because it is large; never used reentrantly. */
     struct buf *response = &request->response;
     struct bytes method = {request->method.data, request->method.size_bytes};
     do {
@@ -255,7 +255,7 @@ static void on_write(void *user, struct bytes data)
     } else {
         buf_append(&request->response, data.data, data.size_bytes);
         if (!take_head(request)) {
-            flush(request->h2); /* An interim response. */
+            flush(request->h2); /* Send any interim (1xx) response. */
             return;
         }
         if (request->response.size_bytes > 0)
@@ -370,7 +370,7 @@ static void put_head(struct request *request, bool has_body, struct buf *head)
     buf_append_bytes(head, (struct bytes){request->method.data, request->method.size_bytes});
     buf_append_text(head, " ");
     buf_append_bytes(head, (struct bytes){request->target.data, request->target.size_bytes});
-    /* The stream ends with its only request. */
+    /* Each virtual connection carries a single request. */
     buf_append_text(head, " HTTP/1.1\r\nconnection: close\r\nhost: ");
     buf_append_bytes(head, (struct bytes){request->host.data, request->host.size_bytes});
     buf_append_text(head, "\r\n");
@@ -445,7 +445,8 @@ static void take_field(struct request *request, struct bytes name, struct bytes 
     }
 }
 
-/* HPACK can expand a few bytes into a large head, so the decoded size is counted. */
+/* Collects a header field and counts its decoded size, because HPACK can expand a few bytes into a
+ * large head. */
 static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
                      size_t name_bytes, const uint8_t *value, size_t value_bytes, uint8_t flags,
                      void *user)
@@ -511,7 +512,7 @@ static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t code, 
         request_free(request);
     } else if (h2->receiving) { /* The client reset the stream. */
         stream_part_ended(request->stream);
-    } else if (code != NGHTTP2_NO_ERROR) { /* nghttp2 reset it after a client error. */
+    } else if (code != NGHTTP2_NO_ERROR) { /* nghttp2 reset the stream after a client error. */
         h2->provoked_count++;
         (void)uv_timer_start(&h2->later, on_later, 0, 0);
     }

@@ -13,8 +13,8 @@
 
 /* Request body bytes that are buffered before the client is paused. */
 #define OUT_BYTES_MAX ((size_t)16 << 10)
-/* Limit for canceled calls whose frames the pod does not read. Beyond it, the connection is
- * closed. */
+/* Maximum memory held by canceled calls whose frames the pod does not read. Above it, the
+ * connection is closed. */
 #define CANCELED_BYTES_MAX ((size_t)1 << 20)
 
 struct call {
@@ -182,7 +182,7 @@ static void put_body(struct call *call, struct bytes data)
 
 static void on_write(void *user, struct bytes data)
 {
-    static struct http1_head head; /* large, and used by one at a time */
+    static struct http1_head head; /* Static because it is large; never used reentrantly. */
     struct call *call = user;
     unsigned status;
     if (call->gone)
@@ -274,8 +274,8 @@ static void deliver(struct call *call)
     buf_fini(&waiting);
 }
 
-/* Notifies one call per run. No other call is freed during the scan: a released call that is still
- * open waits for nghttp2, which does not run while `busy` is set. */
+/* Notifies one call per run. The scan is safe: other open calls are freed only by nghttp2, which
+ * does not run while `busy` is set. */
 static void on_later(uv_timer_t *timer)
 {
     struct h2_pod *pod = timer->data;
@@ -437,7 +437,8 @@ static void on_ended(void *user)
     struct call *call, *next;
     retire(pod);
     pod->connected = false;
-    stream_close(pod->stream); /* nghttp2 must not see the calls that are freed here again. */
+    /* Keep nghttp2 from running again, because its calls are freed below. */
+    stream_close(pod->stream);
     pod->stream = NULL;
     LIST_FOREACH_SAFE(call, &pod->calls, entry, next)
     {

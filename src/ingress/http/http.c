@@ -8,12 +8,11 @@
 
 #define BACKLOG  4096
 #define SWEEP_MS 1000
-/* Accepting this many connections takes a few milliseconds. Existing connections are then
- * served. */
+/* Connections accepted per loop iteration, which takes a few milliseconds. */
 #define ACCEPT_BATCH_MAX 64
-/* Descriptors reserved for other uses. Each client may need two. */
+/* Descriptors not available to clients, each of which may need two. */
 #define FILES_KEPT 256
-/* Keeps the sweep short. Memory has its own budget (load_shedding.c). */
+/* Maximum clients; it bounds the time of a sweep. Memory has its own budget (load_shedding.c). */
 #define CLIENTS_MAX 32768
 
 /* ---- clients with pipelined requests */
@@ -75,8 +74,8 @@ static void accept_deferred(uv_idle_t *idle)
     accept_client(idle->data);
 }
 
-/* libuv accepts until the backlog is empty, which never happens during a flood. Deferring one
- * connection makes it stop for this loop iteration. */
+/* Accepts a connection. libuv accepts until the backlog is empty, which never happens in a flood,
+ * so one connection per batch is deferred to make it stop. */
 static void on_connection(uv_stream_t *tcp, int status)
 {
     struct listener *listener = (struct listener *)(void *)tcp;

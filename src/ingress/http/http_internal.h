@@ -59,7 +59,7 @@ struct downstream {
     struct buf input; /* Received but not yet processed. */
 
     /* The current request: */
-    struct target *target;  /* Its options apply to all versions. */
+    struct target *target;  /* The matched route's target. Its options also apply to the canary. */
     struct target *version; /* Serves and counts the request: `target` or its canary. */
     struct target *shadow;  /* Gets a copy of the request after the response, or NULL. */
     struct backend *backend;
@@ -82,7 +82,7 @@ struct downstream {
 
     /* Only in the API proxy (api_dispatch.h), where `upstream` is a channel and there is no pod. */
     TAILQ_ENTRY(downstream) in_queue;
-    struct request_queue *queue; /* The queue in which it waits for a channel, or NULL. */
+    struct request_queue *queue; /* The queue in which the request waits for a channel, or NULL. */
     bool unverified;             /* The body is held until the agent accepts the credentials. */
     bool holds_slot;             /* Counts toward the unverified requests at the agent. */
 };
@@ -137,7 +137,7 @@ void downstream_ready(struct downstream *client);
 void downstream_unready(struct downstream *client);
 
 /* load_shedding.c: closes connections until the memory budget is met. `context` is the `struct
- * http`. Call it only directly from the event loop. */
+ * http`. Call it only as an event loop callback. */
 void shed_connections(void *context);
 
 /* downstream.c */
@@ -163,7 +163,7 @@ void downstream_free(struct downstream *client);
 void mirror_request(const struct downstream *client, struct target *version);
 
 /* exchange.c */
-/* Selects the version of the client's target that gets the request, replacing any earlier
+/* Sends the request to `version`, the client's target or its canary, replacing any earlier
  * choice. */
 void exchange_choose(struct downstream *client, struct target *version);
 /* Starts the request. Its head is in `sent`, and the start of its body is in `input`. */

@@ -63,7 +63,7 @@ void shed_connections(void *context)
         stream_abort(usages[i].connection);
     mem_free(usages);
     report(http, shed_count);
-    /* Slow downloads are not hostile. Smaller reads let many more of them fit. */
+    /* Under memory pressure, use smaller reads, so that more slow downloads fit in the budget. */
     stream_set_small_reads(buffered_bytes > budget.total_bytes_max[BUDGET_BUFFERS] / 4);
     stream_after_traffic(TRAFFIC_BYTES + TRAFFIC_BYTES_PER_CLIENT * http->clients_count,
                          shed_connections, http);

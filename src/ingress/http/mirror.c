@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "http_internal.h"
 
-/* Limits on concurrent copies, each at most 64 KB. A version that cannot keep up gets fewer. */
+/* Limits on concurrent mirrored requests, each at most 64 KiB. Further copies are skipped. */
 #define MIRRORS_MAX       256
 #define MIRRORS_BYTES_MAX ((size_t)4 << 20)
 

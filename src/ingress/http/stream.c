@@ -17,11 +17,11 @@
 
 #define READ_BYTES       ((size_t)64 << 10)
 #define SMALL_READ_BYTES ((size_t)8 << 10)
-/* The kernel's buffer keeps the link busy, so the proxy needs very little of its own. */
+/* Unsent bytes at which a stream is full; small, because the kernel has its own buffer. */
 #define FULL_BYTES ((size_t)4 << 10)
 /* Limits what the kernel holds beyond the bytes in flight (TCP_NOTSENT_LOWAT). */
 #define KERNEL_UNSENT_BYTES (256 << 10)
-/* An established TLS session takes less than this. Anything more counts as buffers. */
+/* Upper bound for the state of an established TLS session. Any excess counts as buffers. */
 #define TLS_STATE_BYTES ((size_t)20 << 10)
 /* A memory BIO never shrinks, so one that has carried more than this is replaced. */
 #define BIO_KEPT_BYTES 2048
@@ -41,7 +41,7 @@ struct stream {
     uv_tcp_t tcp;
     uv_timer_t linger;
     uv_shutdown_t shutdown;
-    int handles_count; /* Open handles. The stream is freed with the last. */
+    int handles_count; /* Open handles. The stream is freed when the last closes. */
     struct stream_events events;
     const struct stream_part *part; /* NULL for a real connection. Otherwise `tcp` is unused. */
     void *part_user;
@@ -165,7 +165,7 @@ static BIO *bio_new(void)
     return bio;
 }
 
-/* Charges the stream with what OpenSSL has allocated since it held `before_bytes`. */
+/* Charges the stream for the growth of OpenSSL's heap since it was `before_bytes`. */
 static void charge_tls(struct stream *stream, int64_t before_bytes)
 {
     int64_t grown_bytes = tls_memory_bytes() - before_bytes;
@@ -310,8 +310,8 @@ void stream_resume(struct stream *stream)
         (void)uv_read_start((uv_stream_t *)&stream->tcp, on_alloc, on_read);
 }
 
-/* Lingers once the kernel has all output. Closing with unread input would reset the connection, and
- * the peer could lose the response (RFC 9112 9.6). */
+/* Starts the linger timer once the kernel has all output. Closing with unread input would reset the
+ * connection, and the peer could lose the response (RFC 9112 9.6). */
 static void on_shut_down(uv_shutdown_t *request, int status)
 {
     struct stream *stream = request->data;
@@ -375,7 +375,7 @@ static void set_options(struct stream *stream)
     stream_set_timeout(stream, UNACKED_MS);
 }
 
-/* Hashes only the /64 of an IPv6 client, which controls that whole prefix. */
+/* Hashes the peer's address, or only its /64 for IPv6, where a client controls that prefix. */
 static uint64_t hash_peer(const struct stream *stream)
 {
     struct sockaddr_storage address = {0};
@@ -578,7 +578,7 @@ struct budget_usage *stream_usage(const struct stream *stream)
     return stream->usage;
 }
 
-/* The reset makes the kernel drop its buffers too. */
+/* Uses a TCP reset, which also frees the kernel's buffers. */
 void stream_abort(struct stream *stream)
 {
     static const struct linger reset = {.l_onoff = 1};

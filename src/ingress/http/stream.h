@@ -27,7 +27,7 @@ struct stream_events {
 /* Accepts the next connection, or returns NULL. Takes ownership of `ssl`, a server session or NULL
  * for plain TCP. */
 struct stream *stream_accept(uv_stream_t *listener, SSL *ssl, const struct stream_events *events);
-/* `ip` is an IPv4 address in host byte order. */
+/* Connects to `ip`, an IPv4 address in host byte order. */
 struct stream *stream_connect(uv_loop_t *loop, uint32_t ip, uint16_t port,
                               const struct stream_events *events);
 /* Replaces the callbacks. */
@@ -73,9 +73,10 @@ void stream_set_timeout(struct stream *stream, int timeout_ms);
 
 /* State that belongs to a connection for as long as it is open, whoever receives its events. */
 struct stream_owner {
-    void (*closed)(struct stream_owner *owner); /* Called by `stream_close`, except for parts. */
-    void (*sent)(struct stream_owner *owner);   /* Called when TLS has sent data. */
-    bool is_preferred;                          /* See `struct budget_usage`. */
+    /* Called by `stream_close`, except for virtual streams. */
+    void (*closed)(struct stream_owner *owner);
+    void (*sent)(struct stream_owner *owner); /* Called when TLS has sent data. */
+    bool is_preferred;                        /* See `struct budget_usage`. */
 };
 void stream_set_owner(struct stream *stream, struct stream_owner *owner);
 /* Returns NULL if none was set. */

@@ -156,7 +156,7 @@ static void take_set(struct http *http, struct route_set *set, struct route **ro
     }
 }
 
-/* No route is looked up before `http_commit`, which runs in the same loop iteration. */
+/* The routes stay stale until `http_commit`, which runs before the next lookup. */
 bool http_set_routes(void *context, struct bytes key, struct bytes value)
 {
     struct http *http = context;

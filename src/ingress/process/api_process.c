@@ -19,7 +19,7 @@
 #define SWEEP_MS 1000
 /* The process exits after this long without a connection, so that it costs an idle node nothing. */
 #define IDLE_MS 30000
-/* Allows about 4,000 connections and streams, several times the requests that the agent accepts. */
+/* Open file limit: about 4,000 connections and streams, far more than the agent accepts. */
 #define FILES_MAX 8192
 
 /* No account has this user ID, and it differs from the ingress proxy's because this process sees
@@ -32,7 +32,7 @@ struct api_proxy {
     uv_poll_t control;
     uv_timer_t sweep;
     uint64_t used_ms;        /* When the proxy last had a client. */
-    uint32_t requests_count; /* This count and the next are from the last sweep. */
+    uint32_t requests_count; /* Request and connection counts at the last sweep. */
     size_t connections_count;
     struct http *http;
     struct dispatch *dispatch;
@@ -57,7 +57,7 @@ static void set_certificate(struct api_proxy *proxy, struct bytes texts)
     http_start(proxy->http);
 }
 
-/* Returns false if no message is waiting. */
+/* Handles one message from the agent. Returns false if no message is waiting. */
 static bool take_message(struct api_proxy *proxy)
 {
     uint8_t data[API_PROXY_MESSAGE_BYTES_MAX];

@@ -16,8 +16,8 @@
 #include "sandbox.h"
 #include "table.h"
 
-/* The sockets passed by the shim (src/node/runtime/shim/ingress_proxy.c). A descriptor that is not
- * a socket marks a missing one. */
+/* The sockets passed by the shim (src/node/runtime/shim/ingress_proxy.c). An unused slot holds a
+ * descriptor that is not a socket. */
 enum { FD_TABLE = 3, FD_DNS_UDP, FD_DNS_TCP, FD_HTTP, FD_HTTPS };
 
 /* How long a replaced process may take to finish its requests. */
@@ -170,8 +170,9 @@ int ingress_main(void)
     static struct ingress ingress;
     struct error error = ERROR_INIT;
     size_t files_max = 0;
-    sigset_t
-        term; /* Blocked until its handler is installed (src/node/runtime/shim/ingress_proxy.c). */
+    /* Keep SIGTERM blocked until its handler is installed
+     * (src/node/runtime/shim/ingress_proxy.c). */
+    sigset_t term;
     sigemptyset(&term);
     sigaddset(&term, SIGTERM);
     (void)sigprocmask(SIG_SETMASK, &term, NULL);

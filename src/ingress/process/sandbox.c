@@ -51,7 +51,8 @@ static int open_empty_root(void)
     return root_fd;
 }
 
-/* Without /dev/urandom, c-ares silently falls back to predictable DNS query IDs. */
+/* Changes to a root directory with only /dev/urandom, without which c-ares silently uses
+ * predictable DNS query IDs. */
 static int hide_files(struct error *error)
 {
     int fd = open_empty_root();
@@ -82,8 +83,9 @@ static int limit_memory(size_t bytes_max, struct error *error)
     if (getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_max < bytes_max)
         bytes_max = limit.rlim_max;
     limit = (struct rlimit){bytes_max, bytes_max};
-    return setrlimit(RLIMIT_AS, &limit) == 0 ? 0
-                                             : error_set_errno(error, errno, "cannot limit memory");
+    return setrlimit(RLIMIT_AS, &limit) == 0
+               ? 0
+               : error_set_errno(error, errno, "cannot limit the memory of the proxy process");
 }
 
 static int limit_resources(size_t *ret_files_max, struct error *error)
@@ -166,7 +168,8 @@ static const int calls[] = {
     SCMP_SYS(writev),
 };
 
-/* Returns 0 or a negative errno value. The send calls can connect, too (TCP Fast Open). */
+/* Allows outbound sockets, including the send calls, which can also connect (TCP Fast Open).
+ * Returns 0 or a negative errno value. */
 static int allow_outbound(scmp_filter_ctx context)
 {
     static const int outbound[] = {SCMP_SYS(bind), SCMP_SYS(connect), SCMP_SYS(sendmmsg),

@@ -161,7 +161,7 @@ static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buffer)
     take_input(table);
 }
 
-/* The agent runs as the user who started this process, normally root. */
+/* Returns true if the peer is the agent's user: the one who started this process, normally root. */
 static bool is_agent(uv_pipe_t *pipe)
 {
     struct ucred peer;
@@ -208,8 +208,8 @@ struct table *table_new(uv_loop_t *loop, int listen_fd, const struct table_handl
 void table_stop(struct table *table)
 {
     int fd;
-    /* The agent sees EOF and connects to the next process. The duplicate stays open, so the socket
-     * hangs up only when this process exits. A leaving node waits for that. */
+    /* Send EOF, so that the agent connects to the next process. Leak a duplicate descriptor, so
+     * that the socket hangs up only when this process exits; a leaving node waits for that. */
     if (table->agent != NULL && uv_fileno((uv_handle_t *)table->agent, &fd) == 0 && dup(fd) >= 0)
         (void)shutdown(fd, SHUT_WR);
     disconnect(table);

@@ -8,7 +8,8 @@
 
 /* One host can usually choose any address in its /64 (RFC 4291 2.5.1). */
 #define IPV6_PREFIX_BYTES 8
-/* Clients usually send one or a few requests before their first response. */
+/* A connection above this weight is closed first. Normal clients send only a few requests before
+ * their first response. */
 #define MODEST_WEIGHT_MAX 16
 
 void anon_pool_init(struct anon_pool *pool, size_t weight_max, uint64_t seed)

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-/* Addresses are summed by hash. A collision only makes both look heavier. */
+/* Memory usage is summed per address hash. A collision only makes both addresses look heavier. */
 #define BUCKETS_COUNT 1024
 /* Added to the stall time, so that size decides among connections that are all making progress. */
 #define GRACE_MS 100

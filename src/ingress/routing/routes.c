@@ -109,8 +109,8 @@ void routes_clean_host(struct bytes host, char text[static ROUTE_HOST_BYTES_MAX]
     text[size_bytes] = '\0';
 }
 
-/* Chooses between routes for a more specific and a less specific host. The first wins unless only
- * it is a default. */
+/* Returns the route for the more specific host, `first`, unless it is NULL, or it is a default
+ * route and `second` is not. */
 static const struct route *better(const struct route *first, const struct route *second)
 {
     return first == NULL || (is_default(first) && second != NULL && !is_default(second)) ? second
@@ -125,7 +125,7 @@ static struct bytes path_of(struct bytes target)
                           query != NULL ? (size_t)(query - target.data) : target.size_bytes};
 }
 
-/* The name itself, its wildcard, and the routes for every host. */
+/* Levels of host matching: the exact name, its wildcard, and any host. */
 #define LEVELS_COUNT 3
 
 /* Finds the first route of each level, or `count` if it has none. Returns the owner, or NULL. */

@@ -139,7 +139,7 @@ struct range_check {
 
 /* The request and limit of one resource for a container or pod. */
 struct requested {
-    bool requests, limits; /* Whether each is set. */
+    bool requests, limits; /* Whether the request and the limit are set. */
     uint64_t request_milli, limit_milli;
 };
 
@@ -237,7 +237,8 @@ static void pod_amounts(const json_t *pod_spec, const char *resource,
     ret_requested->limits = unset == NULL;
 }
 
-/* A PVC gets exactly the storage that it requests, so the request is also its limit. */
+/* Reports a PVC's storage request as both request and limit, because it gets exactly that
+ * amount. */
 static void pvc_amounts(const json_t *claim_spec, const char *resource,
                         struct requested *ret_requested)
 {

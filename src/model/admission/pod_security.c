@@ -37,11 +37,11 @@ enum rule {
 };
 
 static const struct {
-    enum model_pod_security_level level; /* The lowest level that enforces it. */
-    uint32_t since;                      /* The minor version that introduced it. */
+    enum model_pod_security_level level; /* The lowest level that enforces the rule. */
+    uint32_t since;                      /* The Kubernetes minor version that added the rule. */
     const char *name;
     const char *fix;       /* How to fix a violation. */
-    const char *privilege; /* Its name for --forbid; NULL if nodes cannot forbid it. */
+    const char *privilege; /* Name for --forbid, or NULL if it cannot be forbidden. */
 } rules[RULES_COUNT] = {
     [RULE_HOST_NETWORK] = {MODEL_POD_SECURITY_BASELINE, 0, "host namespaces", "remove hostNetwork",
                            "hostNetwork"},
@@ -230,7 +230,7 @@ static void check_required(struct walk *walk, const json_t *pod_security, const 
         violate(walk, RULE_ESCALATION, MODEL_PATH_KEY(path, "allowPrivilegeEscalation"));
 }
 
-/* Only an explicit runAsUser of 0 is a violation. */
+/* Reports an explicit runAsUser of 0. An unset runAsUser is allowed. */
 static void check_user(struct walk *walk, const json_t *security, const struct model_path *path)
 {
     const json_t *user = json_object_get(security, "runAsUser");
@@ -308,7 +308,7 @@ static void check_sysctls(struct walk *walk, const json_t *security, const struc
     }
 }
 
-/* Older manifests select an AppArmor profile by annotation. */
+/* Checks the annotations with which older manifests select an AppArmor profile. */
 static void check_annotations(struct walk *walk, const json_t *pod, const struct model_path *path)
 {
     static const char prefix[] = "container.apparmor.security.beta.kubernetes.io/";

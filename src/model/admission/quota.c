@@ -14,8 +14,8 @@
 
 /* ---- resource names */
 
-/* Splits "requests.cpu" into the list "requests" and the result "cpu". A bare "cpu" is a request.
- * Returns NULL if it is not a container resource. */
+/* Splits "requests.cpu": sets `*ret_list` to "requests" and returns "cpu". A bare "cpu" is a
+ * request. Returns NULL if `resource` is not a container resource. */
 static const char *container_resource(const char *resource, const char **ret_list)
 {
     static const char *const plain[] = {"cpu", "memory", "ephemeral-storage"};
@@ -157,7 +157,8 @@ static uint64_t pvc_usage(const json_t *claim, const char *resource)
                : 1000;
 }
 
-/* For kinds that use more than an object count: returns the usage of `resource` in milli-units. */
+/* Per-kind functions that return an object's usage of `resource` in thousandths. NULL for kinds
+ * without special resources. */
 static uint64_t (*const usages[MODEL_KINDS_COUNT])(const json_t *object, const char *resource) = {
     [MODEL_KIND_SERVICE] = service_usage,
     [MODEL_KIND_PERSISTENTVOLUMECLAIM] = pvc_usage,
@@ -168,8 +169,8 @@ bool model_quota_reads(const struct model_kind_info *info)
     return info->pod_keys != NULL || usages[info->kind] != NULL;
 }
 
-/* Returns true if `resource` counts objects of this kind, as "count/jobs.batch" or its plural
- * does. */
+/* Returns true if `resource`, such as "count/jobs.batch" or "services", counts objects of this
+ * kind. */
 static bool names_kind(const char *resource, const struct model_kind_info *info)
 {
     if (strncmp(resource, "count/", 6) == 0)
@@ -210,7 +211,7 @@ const char *model_quota_unset_container(const json_t *quota, const char *resourc
     const char *amount = container_resource(resource, &list);
     const json_t *pod_spec =
         json_object_get(model_pod_template(object->info, object->json), "spec");
-    /* As in Kubernetes, devices may be omitted, which means zero. */
+    /* As in Kubernetes, containers need not specify device resources. */
     if (amount == NULL || strchr(amount, '/') != NULL || object->pods_count == 0 ||
         !in_scope(quota, pod_spec))
         return NULL;

@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-/* One chunk holds a typical decoded Deployment, yet thousands of chunks use little memory. */
+/* Arena chunk size. It holds a typical decoded Deployment, and thousands of chunks stay cheap. */
 #define CHUNK_BYTES 256
 
 struct model_arena_chunk {

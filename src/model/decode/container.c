@@ -89,7 +89,7 @@ static void decode_ports(struct model_decoder *decoder,
     container->ports_count = count;
 }
 
-/* Paths are unique, and a parent path sorts before its children. */
+/* Orders mounts by path, so that parents come before their children. */
 static int compare_mounts(const void *a, const void *b)
 {
     return strcmp(((const struct model_mount *)a)->path, ((const struct model_mount *)b)->path);

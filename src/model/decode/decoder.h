@@ -18,9 +18,9 @@ struct model_decoder {
     char invalid_field[64]; /* Name of the first invalid field, or "". */
 };
 
-/* Returns "" if the field is missing, because canonical documents omit empty strings. */
+/* Decodes a string. Returns "" if it is missing, because canonical documents omit empty strings. */
 const char *model_decode_text(struct model_decoder *decoder, const json_t *object, const char *key);
-/* Returns `missing` if the field is missing. The value must be between `min` and `max`. */
+/* Decodes an integer between `min` and `max`. Returns `missing` if the field is absent. */
 int64_t model_decode_integer(struct model_decoder *decoder, const json_t *object, const char *key,
                              int64_t missing, int64_t min, int64_t max);
 bool model_decode_boolean(struct model_decoder *decoder, const json_t *object, const char *key,
@@ -28,7 +28,7 @@ bool model_decode_boolean(struct model_decoder *decoder, const json_t *object, c
 /* Returns the index of the field's value in `values`, or `missing` if the field is missing. */
 int model_decode_choice(struct model_decoder *decoder, const json_t *object, const char *key,
                         const char *const *values, int missing);
-/* Returns NULL if the field is missing, which jansson treats as an empty list or object. */
+/* Return a list or object field, or NULL if it is missing. jansson treats NULL as empty. */
 json_t *model_decode_list(struct model_decoder *decoder, const json_t *object, const char *key);
 json_t *model_decode_object(struct model_decoder *decoder, const json_t *object, const char *key);
 /* Returns a list item, and records an error if it is not an object. */

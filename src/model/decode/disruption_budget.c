@@ -48,7 +48,7 @@ static uint32_t above(uint64_t number, uint64_t other)
     return number > other ? (uint32_t)(number - other) : 0;
 }
 
-/* Percentages round up for both minAvailable and maxUnavailable. */
+/* Computes the budget's status. Percentages round up for both minAvailable and maxUnavailable. */
 struct model_budget_state model_budget_count(const struct model_budget *budget,
                                              const struct model_budget_pods *pods)
 {

@@ -10,8 +10,8 @@
 #include "model/encoding/json_parser.h"
 #include "validation/foreign_annotations.h"
 
-/* Model inference can take minutes, and users of ingress-nginx routinely raise its default of 60
- * s. */
+/* Default idle timeout. It exceeds ingress-nginx's 60 s because model inference can take
+ * minutes. */
 #define IDLE_TIMEOUT_S_DEFAULT 300
 
 /* ---- ingress-nginx syntax */
@@ -241,7 +241,8 @@ static void decode_rules(struct model_decoder *decoder, const json_t *spec, cons
     ingress->routes_count = (size_t)(route - routes);
 }
 
-/* The routes of one rule share a host pointer, so this is quadratic only in the number of rules. */
+/* Lists the distinct hosts of the routes. Quadratic only in the number of rules, because the routes
+ * of a rule share one host pointer. */
 static void list_hosts(struct model_decoder *decoder, struct model_ingress *ingress)
 {
     struct model_ingress_host hosts[MODEL_INGRESS_RULES_MAX + 1];

@@ -5,7 +5,7 @@
 #include "encoding/json/json.h"
 #include "model/encoding/json_parser.h"
 
-/* The manifests of common cluster add-ons use these classes. */
+/* The Kubernetes built-in classes, which common cluster add-ons use. */
 const struct model_priority_builtin model_priority_builtins[MODEL_PRIORITY_BUILTINS_COUNT] = {
     {"system-cluster-critical", 2000000000,
      "Used for system critical pods that must run in the cluster, but can be moved to another node "

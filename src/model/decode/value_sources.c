@@ -164,7 +164,8 @@ static void decode_source(struct model_decoder *decoder, const json_t *json, con
                 .source = MODEL_VALUE_KEY, .text = "", .object = object, .optional = optional}};
 }
 
-/* The token itself is created on the node that runs the pod (model/pod/config_refs.h). */
+/* Decodes a serviceAccountToken source. The pod's node creates the token
+ * (model/pod/config_refs.h). */
 static void decode_token(struct model_decoder *decoder, const json_t *json, uint32_t mode,
                          struct model_volume *volume, struct model_volume_item *items)
 {

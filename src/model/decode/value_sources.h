@@ -11,7 +11,7 @@ extern const char *const model_amount_names[];
 /* Returns an object name in the format of model/pod/config_refs.h, such as "secrets/db". */
 const char *model_decode_reference(struct model_decoder *decoder, const char *plural,
                                    const char *name);
-/* `from` has one of fieldRef, resourceFieldRef, configMapKeyRef and secretKeyRef. */
+/* Decodes the fieldRef, resourceFieldRef, configMapKeyRef or secretKeyRef in `from`. */
 struct model_value model_decode_value(struct model_decoder *decoder, const json_t *from);
 /* Decodes a configMap, secret, downwardAPI or projected volume. Returns false for other volumes. */
 bool model_decode_files(struct model_decoder *decoder, const json_t *json,

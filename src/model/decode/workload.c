@@ -15,7 +15,6 @@
 
 #define TEMPLATE_HASH_SEED 0
 
-/* Computes in 64 bits so that percentages of large counts cannot overflow. */
 uint64_t model_int_or_percent_resolve(struct model_int_or_percent share, uint32_t total, bool up)
 {
     if (!share.percent)
@@ -328,8 +327,8 @@ static void decode_pod(struct model_decoder *decoder, const json_t *template,
         decoder, spec, "restartPolicy", model_restart_names, MODEL_RESTART_ALWAYS);
 }
 
-/* Includes a template's labels and annotations, but not a Pod's, which may change without a
- * restart. */
+/* Hashes a pod's spec. For a template, also hashes labels and annotations; those of a Pod may
+ * change without a restart. */
 static uint64_t template_hash(bool is_pod, const json_t *template)
 {
     static const char *const meta_keys[] = {"labels", "annotations"};

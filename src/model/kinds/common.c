@@ -156,9 +156,9 @@ void model_check_unchanged(struct model_checker *checker, const json_t *before, 
                            MODEL_REASON_INVALID, "field is immutable; %s", why);
 }
 
-/* Returns why `address` cannot be an endpoint, or NULL. As in Kubernetes (ValidateEndpointIP),
- * host-local addresses are rejected because they differ on each node. A cluster IP would have to be
- * translated twice. */
+/* Returns why `address` cannot be an endpoint, or NULL. Host-local addresses are rejected as in
+ * Kubernetes (ValidateEndpointIP), and cluster IPs because they would need to be translated
+ * twice. */
 static const char *problem_of(const struct address *address)
 {
     const uint8_t *ip = address->ip + 12;
@@ -180,7 +180,7 @@ void model_check_endpoint_address(struct model_checker *checker, const json_t *a
     struct address parsed;
     struct error ignored = ERROR_INIT;
     if (text == NULL || address_parse(text, 0, &parsed, &ignored) < 0 || parsed.port != 0)
-        return; /* Schema validation has already reported it. */
+        return; /* Schema validation reported the invalid IP. */
     const char *problem = problem_of(&parsed);
     if (problem != NULL)
         model_check_report(checker, path, MODEL_REASON_INVALID, "'%.*s' %s", MODEL_SHOWN_CHARS_MAX,

@@ -52,7 +52,7 @@ void model_check_endpoint_address(struct model_checker *checker, const json_t *a
 void model_check_schedule(struct model_checker *checker, json_t *object,
                           const struct model_path *path);
 extern const char *const model_concurrency_policies[];
-#define MODEL_HISTORY_MAX 1000 /* Finished runs to keep. */
+#define MODEL_HISTORY_MAX 1000 /* Maximum finished runs to keep. */
 
 /* Fill functions for columns. */
 void model_cell_age(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);

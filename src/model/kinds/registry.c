@@ -42,8 +42,8 @@ static bool equal_ignoring_case(const char *a, size_t a_count, const char *b)
     return true;
 }
 
-/* `rest` is what follows the first dot: "apps", "v1.apps", or for the core group "v1" or nothing.
- */
+/* Returns true if `rest`, the text after the first dot of a typed kind, names the kind's group or
+ * version: "apps", "v1.apps", or for the core group "v1" or "". */
 static bool qualifier_fits(const struct model_kind_info *info, const char *rest)
 {
     if (equal_ignoring_case(rest, strlen(rest), info->group))
@@ -117,7 +117,8 @@ bool model_is_namespace_name(const char *text)
     return model_format_fits(MODEL_FORMAT_LABEL_NAME, text);
 }
 
-/* Names that Shoal derives, such as those of pods, need not be well-formed subdomains. */
+/* The check is lenient, because generated names, such as those of pods, may not be valid
+ * subdomains. */
 bool model_may_be_name(const struct model_kind_info *info, const char *text)
 {
     if (info->name_is_segment || !info->writable)

@@ -31,7 +31,7 @@ static void update_selector(json_t *object)
 
 /* ---- Ingress: { serviceName, servicePort } became { service: { name, port } } */
 
-/* Must be idempotent, because YAML aliases can share one backend. */
+/* Converts one backend. Must be idempotent, because YAML aliases can share a backend. */
 static void update_backend(json_t *backend)
 {
     json_t *name = json_object_get(backend, "serviceName");

@@ -55,7 +55,7 @@ int model_canary_steps_parse(const char *text, uint32_t weight_total,
         if (step.weight > weight_total ||
             (steps.count > 0 && step.weight <= steps.items[steps.count - 1].weight))
             return error_set(error, ERROR_INVALID,
-                             "must have weights that rise, to at most %" PRIu32, weight_total);
+                             "must have increasing weights of at most %" PRIu32, weight_total);
         steps.items[steps.count++] = step;
     } while (*at++ == ',');
     *ret_steps = steps;

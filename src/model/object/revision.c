@@ -76,7 +76,7 @@ bool model_is_revision(const char *key, struct bytes canonical)
            workload->revisions == model_key_kind(key);
 }
 
-/* Users can write any number. The next revision is one more, which must not overflow. */
+/* Clamps a revision number, which users can set, so that adding 1 cannot overflow. */
 static long clamp_revision(long number)
 {
     return number < 0 ? 0 : number > INT32_MAX ? INT32_MAX : number;

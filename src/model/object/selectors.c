@@ -167,7 +167,7 @@ void model_query_fini(struct model_query *query)
 
 /* ---- matching */
 
-/* As in Kubernetes, a missing label differs from every value. */
+/* Returns true if `value` satisfies the term. NULL means missing, and differs from every value. */
 static bool holds(const struct model_query_term *term, const char *value)
 {
     bool among = term->exists && value != NULL;

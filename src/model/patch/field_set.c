@@ -7,7 +7,7 @@
 #include "encoding/json/json.h"
 
 #define SELF "."
-/* JSON values in the name of a list item: a map with at most two keys. */
+/* Maximum JSON values in a "k:" path step: a map with at most two keys. */
 #define STEP_VALUES_MAX 3
 
 enum fieldset_kind fieldset_kind_of(const struct model_schema_field *field, const json_t *value)
@@ -143,7 +143,7 @@ static void changed_strings(json_t *set, const json_t *before, const json_t *aft
     buf_fini(&name);
 }
 
-/* Returns NULL if nothing was added or changed. */
+/* Returns the set of fields that `after` adds or changes, or NULL if there are none. */
 static json_t *changed_value(const json_t *before, json_t *after,
                              const struct model_schema_field *field)
 {

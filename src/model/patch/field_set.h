@@ -20,14 +20,14 @@ json_t *fieldset_changed(const json_t *before, json_t *after,
  * below require it. */
 bool fieldset_is_valid(json_t *set);
 
-/* Both functions modify `set` in place. */
+/* Add the fields of `other` to `set`, or remove them from it, in place. */
 void fieldset_add(json_t *set, json_t *other);
 void fieldset_subtract(json_t *set, json_t *other);
 /* Returns the intersection as a new reference. */
 json_t *fieldset_common(json_t *a, json_t *b);
 
-/* Removes from `set` the "." entry and merge keys of each list item that `others` partly own, so
- * that the item is not deleted. */
+/* Keeps list items that `others` partly own from being deleted, by removing their "." entries and
+ * merge keys from `set`. */
 void fieldset_spare_items(json_t *set, json_t *others);
 
 /* Deletes the fields in `set` from the document, along with any maps and lists that become

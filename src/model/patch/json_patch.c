@@ -7,7 +7,8 @@
 #include "model/patch/patch.h"
 #include "model/schema/limits.h"
 
-/* Values that one patch may add, copy or move. Each is visited to limit the depth of the result. */
+/* Maximum values that one patch may add, copy or move. Each is visited to check the nesting
+ * depth. */
 #define VALUES_MAX (2 * MODEL_REQUEST_VALUES_MAX)
 /* Shifting this many list items costs about as much as visiting one value. */
 #define SHIFTS_PER_VALUE 256
@@ -103,7 +104,7 @@ static int measure(struct patching *patching, const char *pointer, const json_t 
     return model_measure(value, depth, VALUES_MAX, &patching->values_count, patching->error);
 }
 
-/* Takes ownership of `value`. */
+/* Adds or replaces the value at `pointer`. Takes ownership of `value`. */
 static int put(struct patching *patching, const char *pointer, json_t *value, bool replace)
 {
     if (measure(patching, pointer, value) < 0) {
@@ -246,6 +247,6 @@ int model_patch_json(json_t **document, const json_t *patch, struct error *error
         if (apply(&patching, json_array_get(patch, i)) < 0)
             return error_prefix(error, "operation %zu", i);
     if (!json_is_object(*document))
-        return error_set(error, ERROR_INVALID, "the result is not an object");
+        return error_set(error, ERROR_INVALID, "the patched document is not a JSON object");
     return 0;
 }

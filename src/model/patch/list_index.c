@@ -8,7 +8,7 @@
 /* A lookup costs about as much as hashing this many bytes. */
 #define ITEM_WORK_BYTES 64
 
-/* The length of a string comes first, so different keys never give the same name. */
+/* Appends a merge key value. Strings are length-prefixed, so that different keys cannot collide. */
 static void append_key(struct buf *name, const json_t *value, const char *default_value)
 {
     const char *text = value == NULL ? default_value : json_string_value(value);

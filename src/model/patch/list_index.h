@@ -9,10 +9,10 @@
 
 struct list_index {
     const struct model_schema_object *schema; /* Item schema, for the default values of keys. */
-    const char *keys[2];                      /* If unset, whole items are compared. */
+    const char *keys[2];                      /* Merge keys. If unset, whole items are compared. */
     json_t *positions;                        /* Maps an item's key string to its first position. */
     struct buf name;
-    size_t work_bytes; /* A measure of the time spent. */
+    size_t work_bytes; /* Work done so far, in bytes hashed. */
 };
 
 enum list_keys {
@@ -28,11 +28,11 @@ void list_index_fini(struct list_index *index);
 
 /* Returns the position of the first item with the same keys as `item`, or SIZE_MAX. */
 size_t list_index_find(struct list_index *index, const json_t *item);
-/* Records an item, unless one with the same keys is known. */
+/* Adds an item to the index, unless it has an item with the same keys. */
 void list_index_add(struct list_index *index, const json_t *item, size_t position);
 /* Returns true if both items have the same keys. */
 bool list_index_same(struct list_index *index, const json_t *a, const json_t *b);
-/* Removes the items of `list` that the index knows, in one pass. */
+/* Removes from `list` every item that is in the index, in one pass. */
 void list_index_remove_from(struct list_index *index, json_t *list);
 
 #endif

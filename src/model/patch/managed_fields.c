@@ -14,8 +14,8 @@
 #define UPDATE              "Update"
 #define BEFORE_FIRST_APPLY  "before-first-apply"
 #define ANCIENT_CHANGES     "ancient-changes"
-#define UPDATE_MANAGERS_MAX 10   /* As in Kubernetes; older entries are merged. */
-#define GIVEN_ENTRIES_MAX   1000 /* A longer list from a client is ignored. */
+#define UPDATE_MANAGERS_MAX 10   /* As in Kubernetes. Older Update entries are merged. */
+#define GIVEN_ENTRIES_MAX   1000 /* Longer managedFields from a client are ignored. */
 #define MANAGER_KUBECTL     "kubectl"
 #define LAST_APPLIED        "kubectl.kubernetes.io/last-applied-configuration"
 
@@ -116,7 +116,7 @@ static json_t *set_of(const json_t *entry)
     return json_object_get(entry, "fieldsV1");
 }
 
-/* Takes ownership of `set`. */
+/* Appends a managedFields entry for the fields in `set`. Takes ownership of `set`. */
 static void entry_add(json_t *entries, const char *operation, const struct model_kind_info *kind,
                       const struct model_writer *writer, json_t *set)
 {
@@ -130,8 +130,8 @@ static void entry_add(json_t *entries, const char *operation, const struct model
     model_json_push(entries, entry);
 }
 
-/* Returns a new set of the fields that `writer` applied, or if `own` is false, those that others
- * own. */
+/* Returns a new set of the fields that `writer` applied, or if `own` is false, of the fields that
+ * other managers own. */
 static json_t *owned(const json_t *entries, const struct model_writer *writer, bool own)
 {
     json_t *set = model_json_require(json_object());

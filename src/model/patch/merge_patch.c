@@ -16,8 +16,8 @@
 #define DELETE_PREFIX "$deleteFromPrimitiveList/"
 #define ORDER_PREFIX  "$setElementOrder/"
 
-/* Limits the time spent on lists (list_index.work_bytes). A patch that names one container many
- * times would merge its long lists each time. Replacing 3,000 variables takes half of this. */
+/* Maximum work (list_index.work_bytes) per patch. Without it, a patch could name one container many
+ * times and merge its long lists each time. Replacing 3,000 variables uses half of the limit. */
 #define WORK_BYTES_MAX ((size_t)4 << 20)
 
 struct merging {
@@ -59,7 +59,8 @@ static int merge_item(struct merging *merging, json_t *list, struct list_index *
     return merge_object(merging, json_array_get(list, at), item, field->object);
 }
 
-/* Applies deletions first, as Kubernetes does. An item {$patch: replace} clears the list. */
+/* Applies the patch's deletions, which come first as in Kubernetes. {$patch: replace} clears the
+ * list. */
 static int delete_named(struct merging *merging, json_t *list, const json_t *patch,
                         const struct model_schema_field *field)
 {
@@ -107,7 +108,8 @@ static int merge_list(struct merging *merging, json_t *list, json_t *patch,
     return charge(merging, &index) | result;
 }
 
-/* The sort key of an item: its own position, or if it was moved, that of the item it follows. */
+/* An item's sort key. `position` is its index or, if it moved, the index of the item that it
+ * follows. */
 struct rank {
     size_t position, moved_count;
     json_t *item;
@@ -133,7 +135,7 @@ static int sort_list(struct merging *merging, json_t *list, const json_t *order,
         ranks[i] = (struct rank){.position = i, .item = json_incref(json_array_get(list, i))};
     for (size_t i = 0; i < json_array_size(order); i++) {
         size_t at = list_index_find(&index, json_array_get(order, i));
-        if (at < next) /* It precedes an item that it must follow. */
+        if (at < next) /* The item is too early: move it after its predecessor in `order`. */
             ranks[at] = (struct rank){next - 1, i + 1, ranks[at].item};
         else if (at != SIZE_MAX)
             next = at + 1;

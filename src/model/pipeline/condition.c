@@ -8,7 +8,7 @@
 
 /* ---- numbers, without floating point so that all nodes agree */
 
-/* 0.DIGITS * 10^exponent */
+/* A number with the value 0.DIGITS * 10^exponent. */
 struct decimal {
     bool negative;
     const char *digits; /* Starts at the first nonzero digit; may contain '.'. */
@@ -16,7 +16,7 @@ struct decimal {
     long exponent;
 };
 
-/* No real measurement has a larger exponent. */
+/* Maximum decimal exponent; far above any real measurement. */
 #define EXPONENT_MAX 100000
 
 /* Parses an optional exponent such as "e-05". Returns false if it is invalid. */

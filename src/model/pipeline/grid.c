@@ -64,7 +64,8 @@ static const char *value_of(void *context, const struct reference *reference)
     return NULL;
 }
 
-/* Uses the values of combination `index`, or with `longest` the longest of each parameter. */
+/* Substitutes the values of combination `index`, or with `longest`, each parameter's longest
+ * value. */
 static bool substitute(json_t *template, bool longest, uint32_t index)
 {
     const json_t *annotations = field_at(template, "metadata.annotations");

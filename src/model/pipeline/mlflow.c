@@ -12,8 +12,8 @@
 #define PAUSE_GROWTH   4
 /* The PipelineRun condition that reports the export. */
 #define CONDITION "SentToMLflow"
-/* MLflow accepts 100 parameters, 100 tags and 1,000 metrics per request, and tags of 5,000
- * bytes. */
+/* Maximum items of each type per request. MLflow accepts 100 parameters, 100 tags (of up to 5,000
+ * bytes) and 1,000 metrics. */
 #define BATCH_MAX 100
 
 /* ---- scheduling */

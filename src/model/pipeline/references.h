@@ -31,7 +31,8 @@ typedef void reference_visit(void *context, json_t *text, const struct model_pat
 void reference_each_text(const json_t *template, const struct model_path *path,
                          reference_visit *visit, void *context);
 
-/* How much substitution may enlarge one pod template. Larger data belongs in a step's files. */
+/* Maximum bytes that substitution may add to a pod template. Larger data belongs in a step's
+ * files. */
 #define REFERENCE_GROWTH_BYTES_MAX ((size_t)256 << 10)
 /* Expands the references in a pod template, leaving undefined ones unchanged. Returns false, with
  * the template partly modified, if it would grow by more than the limit. */

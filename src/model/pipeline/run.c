@@ -82,7 +82,7 @@ int model_pipeline_fill(const json_t *pipeline, json_t *run, struct error *error
 json_t *model_pipeline_outputs(const char *text)
 {
     json_t *outputs = model_json_require(json_object());
-    /* Truncation may drop a partial UTF-8 character. */
+    /* Allow 4 bytes of slack, because truncation may also drop a partial UTF-8 character. */
     bool is_truncated = strlen(text) + 4 > MODEL_OUTPUTS_BYTES_MAX;
     while (*text != '\0') {
         size_t size = strcspn(text, "\n"), name_size = strcspn(text, "=\n");
@@ -137,9 +137,10 @@ static const char *value_of(void *context, const struct reference *reference)
 
 static int fail_growth(struct error *error)
 {
-    return error_set(error, ERROR_LIMIT,
-                     "parameters and outputs add more than %zu bytes; pass large data as `files`",
-                     REFERENCE_GROWTH_BYTES_MAX);
+    return error_set(
+        error, ERROR_LIMIT,
+        "parameters and outputs add more than %zu bytes to the step; pass large data as `files`",
+        REFERENCE_GROWTH_BYTES_MAX);
 }
 
 int model_pipeline_should_run(const json_t *run, const json_t *step, const json_t *outputs,

@@ -9,7 +9,7 @@
 #include "validation/formats.h"
 
 #define SUB_PATH_BYTES_MAX 4095 /* PATH_MAX without the NUL. */
-/* Keys that envFrom may supply to one container, including skipped and repeated ones. */
+/* Maximum keys that envFrom may supply to one container, including skipped and repeated keys. */
 #define ENV_FROM_KEYS_MAX (2 * POD_ENV_MAX)
 
 /* An environment variable, indexed by name. As in Kubernetes, the image's variables cannot be
@@ -119,7 +119,7 @@ static size_t count_env_from(const struct builder *builder, const struct model_c
     return count;
 }
 
-/* Skips keys that are not valid variable names, as Kubernetes does. */
+/* Adds the envFrom variables. Skips keys that are not valid variable names, as Kubernetes does. */
 static int build_env_from(struct builder *builder, const struct model_container *container)
 {
     for (size_t i = 0; i < container->env_from_count; i++) {
@@ -145,7 +145,8 @@ static int build_env_from(struct builder *builder, const struct model_container 
     return 0;
 }
 
-/* Leaves `ret_value` unset if an optional key is missing. */
+/* Resolves the value of variable `index`. Leaves `ret_value` unset if an optional key is
+ * missing. */
 static int build_value(struct builder *builder, const struct model_container *container,
                        size_t index, const char **ret_value)
 {
@@ -172,7 +173,8 @@ static int build_env(struct builder *builder, const struct model_container *cont
     size_t keys_count = count_env_from(builder, container);
     if (keys_count > ENV_FROM_KEYS_MAX) {
         *builder->fault = (struct model_process_fault){.field = "envFrom", .index = SIZE_MAX};
-        return error_set(builder->error, ERROR_LIMIT, "the sources have %zu keys; the limit is %d",
+        return error_set(builder->error, ERROR_LIMIT,
+                         "the referenced ConfigMaps and Secrets have %zu keys; the limit is %d",
                          keys_count, ENV_FROM_KEYS_MAX);
     }
     builder->env =
@@ -292,8 +294,8 @@ static bool may_be_defined_later(const struct builder *builder,
     return container->env_from_count > 0;
 }
 
-/* Expands subPathExpr. As in Kubernetes, an undefined variable is an error here, because pods meant
- * to have separate directories would share one. */
+/* Expands subPathExpr. As in Kubernetes, an undefined variable is an error, because otherwise pods
+ * could share a directory by accident. */
 static const char *expand_sub_path(struct builder *builder, const struct model_container *container,
                                    size_t index)
 {

@@ -51,7 +51,7 @@ static bool take_sidecar(struct pod_state *state, const json_t *container, const
         return false;
     state->containers_count++;
     if (field_at(status, "state.running") == NULL)
-        return state->done; /* It was stopped after the main containers exited. */
+        return state->done; /* A sidecar stops after the main containers exit. */
     state->ready_count += field_true(status, "ready");
     return true;
 }

@@ -7,7 +7,7 @@
 #include "tables.h"
 #include "validation/checker.h"
 
-#define RULES_MAX 32 /* Each rule scans all nodes whenever a pod is placed. */
+#define RULES_MAX 32 /* Kept low: each rule scans all nodes for every placement. */
 
 /* --- node affinity --- */
 
@@ -105,7 +105,7 @@ static const struct model_schema_object schema_node_affinity = {"NodeAffinity", 
 
 /* --- pod affinity --- */
 
-/* Label keys refine a labelSelector, so they are meaningless without one. */
+/* Rejects the label key list `keys` if there is no labelSelector for it to refine. */
 static void check_keys(struct model_checker *checker, const json_t *object, const char *keys,
                        const struct model_path *path)
 {
@@ -126,7 +126,7 @@ static void check_term(struct model_checker *checker, json_t *object, const stru
         .name = (field_name), .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_LIST,                \
         .format = MODEL_FORMAT_QUALIFIED, .items_max = RULES_MAX                                   \
     }
-/* An empty selector matches everything, whereas a missing one matches nothing. */
+/* A selector field. {} is kept because it matches everything, while no selector matches nothing. */
 #define FIELD_SELECTOR(field_name)                                                                 \
     {                                                                                              \
         .name = (field_name), .type = MODEL_TYPE_OBJECT, .object = &model_schema_label_selector,   \

@@ -2,7 +2,7 @@
 #include "base/pod_rules.h"
 #include "tables.h"
 
-/* Leaves capacity for other lists within MODEL_NAMED_ITEMS_MAX. */
+/* Maximum env entries per container. Leaves room for other lists within MODEL_NAMED_ITEMS_MAX. */
 #define VARIABLES_MAX 3000
 #define ID_MAX        2147483647 /* The Kubernetes limit for user and group IDs. */
 
@@ -79,7 +79,7 @@ static const struct model_schema_field resources[] = {
 static const struct model_schema_object schema_resources = {
     "ResourceRequirements", resources, MODEL_COUNT(resources), model_check_resources};
 
-/* Mounts that the host adds below a hostPath volume are always visible in containers. */
+/* None acts as HostToContainer: containers always see new host mounts below a hostPath volume. */
 static const char *const mount_propagations[] = {"None", "HostToContainer", "Bidirectional", NULL};
 
 static const struct model_schema_field volume_mount[] = {

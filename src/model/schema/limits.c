@@ -5,10 +5,10 @@
 
 /* ---- fields */
 
-/* The defaults far exceed what real manifests need. A field can override them. */
+/* Default limits for list or map entries and for string length. A field can override them. */
 #define ITEMS_MAX 1000
 #define BYTES_MAX 4096
-/* Resource names: cpu, memory, storage, and a few devices. Quotas and limit ranges visit each. */
+/* Maximum entries in a map of resource quantities. Quota and LimitRange checks visit each entry. */
 #define QUANTITIES_MAX 32
 
 uint32_t model_schema_items_max(const struct model_schema_field *field)
@@ -27,12 +27,13 @@ uint32_t model_schema_bytes_max(const struct model_schema_field *field)
 
 static int fail_depth(struct error *error)
 {
-    return error_set(error, ERROR_LIMIT, "nested more than %d levels deep", MODEL_DEPTH_MAX);
+    return error_set(error, ERROR_LIMIT, "the document is nested more than %d levels deep",
+                     MODEL_DEPTH_MAX);
 }
 
 static int fail_values(size_t values_max, struct error *error)
 {
-    return error_set(error, ERROR_LIMIT, "more than %zu values", values_max);
+    return error_set(error, ERROR_LIMIT, "the document has more than %zu values", values_max);
 }
 
 /* Counts values and levels without allocating. Syntax errors are left to the parser. */

@@ -54,7 +54,7 @@ static const struct model_schema_field sysctl[] = {
 static const struct model_schema_object schema_sysctl = {"Sysctl", sysctl, MODEL_COUNT(sysctl),
                                                          model_check_sysctl};
 
-/* Volumes get the group when they are created, which satisfies both policies. */
+/* Both fsGroupChangePolicy values act alike, because volumes get their group on creation. */
 static const char *const group_policies[] = {"Always", "OnRootMismatch", NULL};
 
 static const struct model_schema_field pod_security[] = {

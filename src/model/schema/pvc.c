@@ -6,7 +6,7 @@
 #include "tables.h"
 #include "validation/checker.h"
 
-/* Charts used this annotation before Kubernetes 1.6 added storageClassName. */
+/* Predecessor of storageClassName (before Kubernetes 1.6), still found in Helm charts. */
 #define ANNOTATION_CLASS "volume.beta.kubernetes.io/storage-class"
 
 static bool has_other_mode(const json_t *modes, const char *mode)
@@ -126,7 +126,7 @@ static void check_sources(struct model_checker *checker, const json_t *object,
         !json_equal(json_object_get(one, "name"), json_object_get(other, "name")))
         model_check_report(checker, MODEL_PATH_KEY(path, "dataSourceRef"), MODEL_REASON_INVALID,
                            "must name the same claim as dataSource; set only one of them");
-    /* Clients send back the provisioned name (`model_binding_volume_name`). */
+    /* Allow a generated "pvc-" name (`model_binding_volume_name`), which clients send back. */
     if ((one != NULL || other != NULL) && volume != NULL && strncmp(volume, "pvc-", 4) != 0)
         model_check_report(checker, MODEL_PATH_KEY(path, "volumeName"), MODEL_REASON_INVALID,
                            "cannot be set together with dataSource: a clone gets a new volume");

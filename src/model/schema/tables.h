@@ -117,9 +117,9 @@ void model_check_meta(struct model_checker *checker, json_t *object, const struc
 void model_check_selector_expression(struct model_checker *checker, json_t *object,
                                      const struct model_path *path);
 
-/* Keys in a ConfigMap or Secret. Equals the limit for any map in a manifest. */
+/* Maximum keys in a ConfigMap or Secret. Equals the limit for any map in a manifest. */
 #define MODEL_DATA_KEYS_MAX 4096
-/* Total size of an object's annotations (TotalAnnotationSizeLimitB in Kubernetes). */
+/* Maximum total size of an object's annotations (TotalAnnotationSizeLimitB in Kubernetes). */
 #define MODEL_ANNOTATIONS_BYTES_MAX ((size_t)256 << 10)
 
 #define MODEL_COUNT(array) (sizeof(array) / sizeof((array)[0]))

@@ -181,9 +181,8 @@ static bool is_day(const struct model_schedule *schedule, const struct timestamp
            (schedule->either_day ? day || weekday : day && weekday);
 }
 
-/* Returns how many minutes can be skipped from one that does not match, forward or `back`. A skip
- * longer than a quarter hour may cross a daylight saving change, so it stops well before the month
- * or day boundary. */
+/* Returns how many minutes the search can skip from a nonmatching `date`, forward or `back`. Long
+ * skips may cross a daylight saving change, so they stop well before the month or day boundary. */
 static uint64_t step_from(const struct model_schedule *schedule, const struct timestamp_date *date,
                           bool back)
 {

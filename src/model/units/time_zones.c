@@ -39,7 +39,8 @@ int32_t zone_offset(const struct zone *zone, uint64_t minute_utc)
     uint32_t year = timestamp_split((uint64_t)(local > 0 ? local : 0) * 60).year;
     int64_t begins = change_in(&zone->dst_begins, year) - zone->standard_minutes;
     int64_t ends = change_in(&zone->dst_ends, year) - zone->dst_minutes;
-    bool is_dst = begins < ends ? minute >= begins && minute < ends
-                                : minute >= begins || minute < ends; /* Southern hemisphere. */
+    /* DST spans New Year in the south. */
+    bool is_dst =
+        begins < ends ? minute >= begins && minute < ends : minute >= begins || minute < ends;
     return is_dst ? zone->dst_minutes : zone->standard_minutes;
 }

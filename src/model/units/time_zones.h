@@ -5,8 +5,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* A daylight saving transition on the first to fourth, or last (5), `weekday` of a month. Sunday is
- * 0. */
+/* A daylight saving transition: the `week`th `weekday` of `month`. Week 5 is the last; 0 is
+ * Sunday. */
 struct zone_change {
     uint8_t month, week, weekday; /* Month 0 means never. */
     int16_t minute;               /* Minutes after midnight, in the local time before the change. */

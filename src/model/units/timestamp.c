@@ -9,7 +9,7 @@
 #define HOUR_S    (60 * MINUTE_S)
 #define DAY_S     (24 * HOUR_S)
 #define YEAR_S    (365 * DAY_S)
-/* Longer than any real timeout, but small enough to avoid overflow. */
+/* Maximum duration that can be parsed: above any real timeout, but too small to overflow. */
 #define DURATION_MS_MAX (100 * YEAR_S * SECOND_MS)
 
 /* Returns the days since 1970-01-01 for a Gregorian date from 1970 on (H. Hinnant,
@@ -45,7 +45,7 @@ uint64_t timestamp_join(const struct timestamp_date *date)
            date->minute * MINUTE_S + date->second;
 }
 
-/* Uses Hinnant's civil_from_days. */
+/* Converts seconds since 1970 to a date, with Hinnant's civil_from_days. */
 struct timestamp_date timestamp_split(uint64_t seconds)
 {
     uint64_t days = seconds / DAY_S + 719468, second = seconds % DAY_S;

@@ -165,7 +165,7 @@ static const struct known table[] = {
     {PREFIX "slot", NUMBER},
     {PREFIX "adopted", FLAG},
     {MODEL_ANNOTATION_ADOPTING, FLAG},
-    /* Labels. Their values have passed the check for label values. */
+    /* Labels. Their syntax has already been validated. */
     {MODEL_LABEL_RUN, .is_label = true},
     {MODEL_LABEL_STEP, .fits = is_step_name, .expected = "the name of a step", .is_label = true},
     {MODEL_LABEL_SNAPSHOT_OF, .is_label = true},
@@ -183,7 +183,7 @@ static void check_value(struct model_checker *checker, const struct known *known
         model_check_report(checker, path, MODEL_REASON_INVALID, "must be %s", known->expected);
 }
 
-/* An unknown name is only a warning, since a newer version in the same cluster may have set it. */
+/* Warns about an unknown name. It is not an error, because a newer node may have set it. */
 static void warn_unknown(struct model_checker *checker, const char *name, bool is_label,
                          const struct model_path *path)
 {

@@ -384,8 +384,8 @@ static void check_known(struct model_checker *checker, json_t *json, json_t *obj
     }
 }
 
-/* Returns true if the field was set but may be invalid. Its default must not be applied then, since
- * that could cause a second error. */
+/* Returns true if the user set the field to a value that may have been rejected. Applying the
+ * default in that case could cause a second error. */
 static bool is_set_but_invalid(const struct model_checker *checker, const json_t *json,
                                const struct model_schema_field *field)
 {

@@ -19,7 +19,7 @@ struct model_checker {
     size_t document_index;
     struct model_issues *issues;
     size_t issues_first; /* Index of this document's first issue. */
-    /* Issues stored for this document. The limits are separate so that warnings cannot hide
+    /* Errors and warnings stored for this document; limited separately so that warnings cannot hide
      * errors. */
     size_t errors_kept, warnings_kept;
     size_t errors_count;  /* In this document. */
@@ -48,8 +48,8 @@ void model_check_warn(struct model_checker *checker, const struct model_path *pa
 /* Returns true if an issue with this reason would still be stored, so a suggestion is worth
  * computing. */
 bool model_check_is_shown(const struct model_checker *checker, enum model_reason reason);
-/* Validates an object that a controller will create from the current one. Its containers count
- * against the same limit. `ret_issues` is always set. */
+/* Validates an object that a controller will create from the current object. The containers of both
+ * count against one size limit. `ret_issues` is always set. */
 void model_check_derived(struct model_checker *checker, json_t *json,
                          struct model_issues *ret_issues);
 /* Returns true if the current object has no errors so far. Use it to avoid reporting an invalid
@@ -89,7 +89,7 @@ void model_issues_add(struct model_issues *issues, const struct model_issue *iss
 /* Formats a number so that it parses back exactly, such as "0.1" or "12". Returns `text`. */
 const char *model_number_text(const json_t *json, char text[static 40]);
 
-/* Longer strings are truncated in messages. */
+/* Maximum length of user input quoted in a message. */
 #define MODEL_SHOWN_CHARS_MAX 80
 
 #endif

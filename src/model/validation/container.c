@@ -243,7 +243,7 @@ static bool hides_devices(const json_t *container, const char *path)
            (strcmp(path, "/dev") == 0 || strcmp(path, "/dev/null") == 0);
 }
 
-/* Checks what can be known about subPathExpr before its variables are expanded. */
+/* Validates subPathExpr as far as possible before its variables are expanded. */
 void model_check_volume_mount(struct model_checker *checker, json_t *object,
                               const struct model_path *path)
 {
@@ -258,8 +258,8 @@ void model_check_volume_mount(struct model_checker *checker, json_t *object,
                            "must be %s", model_format_expected(MODEL_FORMAT_FILE_PATH));
 }
 
-/* Mounts that propagate to the host give control of the node, so they require a privileged
- * container. */
+/* Requires a privileged container for Bidirectional mounts, because they give control of the
+ * node. */
 static void check_propagation(struct model_checker *checker, const json_t *container,
                               const struct model_path *path)
 {

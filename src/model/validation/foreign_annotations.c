@@ -7,7 +7,8 @@
 
 #define KEY_BYTES_MAX 320 /* A qualified name: 253 + 1 + 63. */
 
-/* A domain also matches its subdomains. The first match wins. */
+/* Annotation domains of other controllers. A domain also matches its subdomains; the first match
+ * wins. */
 static const struct {
     const char *domain, *product;
 } controllers[] = {
@@ -101,7 +102,7 @@ static const char *product_of(const char *key)
     return NULL;
 }
 
-/* Compares in lowercase and without punctuation, so that "allow-list" is "allowlist". */
+/* Returns true if `text` contains one of `words`, ignoring case and punctuation ("Allow-List"). */
 static bool has_word(const char *text, const char *const *words, size_t count)
 {
     char plain[KEY_BYTES_MAX];

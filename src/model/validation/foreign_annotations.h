@@ -1,5 +1,5 @@
-/* Detects annotations meant for other ingress controllers and load balancers. Some are the only
- * thing that keeps a service private, so they are never ignored silently (docs/adr/0056). */
+/* Detects annotations meant for other ingress controllers and load balancers. Some of them restrict
+ * access to a service, so they are never ignored silently (docs/adr/0056). */
 #ifndef SHOAL_MODEL_VALIDATION_FOREIGN_ANNOTATIONS_H
 #define SHOAL_MODEL_VALIDATION_FOREIGN_ANNOTATIONS_H
 

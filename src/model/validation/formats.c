@@ -37,7 +37,7 @@ static bool is_label(const char *text, size_t count)
     return true;
 }
 
-/* Kubernetes limits only the total length, not that of each label. */
+/* Returns true for an RFC 1123 subdomain. As in Kubernetes, only the total length is limited. */
 static bool is_subdomain(const char *text, size_t count)
 {
     if (count == 0 || count > MODEL_NAME_CHARS_MAX)
@@ -85,7 +85,7 @@ static bool is_qualified(const char *text, bool any_case)
     return name[0] != '\0' && is_label_value(name);
 }
 
-/* See RFC 6335 5.1. */
+/* Returns true for a valid port name (RFC 6335 5.1). */
 static bool is_port_name(const char *text)
 {
     size_t count = strlen(text);
@@ -105,7 +105,7 @@ static bool is_env_name(const char *text)
     return text[0] != '\0';
 }
 
-/* Kubernetes also forbids ':'. */
+/* Like `podrules_is_mount_path`, but also rejects ':' as Kubernetes does. */
 static bool is_mount_path(const char *text)
 {
     return podrules_is_mount_path(text) && strchr(text, ':') == NULL;

@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "checker.h"
 
-/* Listing more issues than this for one file would not help the user. */
+/* Maximum issues stored for one file. */
 #define ISSUES_MAX 1000
 
 const char *model_reason_name(enum model_reason reason)
@@ -135,7 +135,7 @@ static bool is_before(const struct model_issue *a, const struct model_issue *b)
                                                 : a->position.column < b->position.column;
 }
 
-/* Uses insertion sort, because there are few issues and the sort must be stable. */
+/* Sorts the document's issues by position. Insertion sort is stable, and there are few issues. */
 void model_checker_finish(struct model_checker *checker)
 {
     struct model_issue *items = checker->issues->items;

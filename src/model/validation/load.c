@@ -167,7 +167,8 @@ static void finish(struct model_checker *checker, const struct model_kind_info *
     if (!model_key_set(&object_out.key, info->kind, model_json_text(meta, "namespace"),
                        field_text(meta, "name"))) {
         model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, "metadata"),
-                           MODEL_REASON_INVALID, "does not identify an object");
+                           MODEL_REASON_INVALID,
+                           "the namespace or name is not valid for this kind");
         return;
     }
     object_out.canonical = model_json_dump(object, &object_out.size_bytes);
@@ -191,7 +192,7 @@ static void finish(struct model_checker *checker, const struct model_kind_info *
     *ret_object = object_out;
 }
 
-/* Only the API generates names, on create. Applied objects need a fixed name. */
+/* Rejects generateName without a name: only the API's create generates names. */
 static void check_generated_name(struct model_checker *checker, json_t *json)
 {
     const json_t *meta = json_object_get(json, "metadata");
@@ -202,7 +203,7 @@ static void check_generated_name(struct model_checker *checker, json_t *json)
             "would create a new object on every apply; set a name, or use `kubectl create -f`");
 }
 
-/* Returns true with an object, or false with issues. */
+/* Validates one document. Returns true and sets `ret_object`, or adds issues and returns false. */
 static bool check_document(struct model_checker *checker, json_t *json,
                            const char *namespace_default, struct model_object *ret_object)
 {

@@ -130,8 +130,8 @@ static void check_mount_names(struct model_checker *checker, const json_t *conta
     }
 }
 
-/* Placing a pod compares each unbound claim with every PersistentVolume. Cloud providers attach
- * about half as many disks to a node. */
+/* Maximum PVCs per pod, about twice what cloud providers attach to a node. Placement compares each
+ * unbound PVC with every PersistentVolume. */
 #define CLAIMS_MAX 64
 
 static void check_claims(struct model_checker *checker, const json_t *spec,
@@ -170,7 +170,7 @@ static void check_rules(struct model_checker *checker, const json_t *spec,
 
 /* --- host ports --- */
 
-/* Per pod. A node compares each port with those of its other pods. */
+/* Maximum host ports per pod. A node compares each port with those of its other pods. */
 #define HOST_PORTS_MAX POD_PORTS_MAX
 
 static void check_host_port(struct model_checker *checker, const json_t *port, bool host_network,
@@ -285,7 +285,8 @@ static void check_main_container(struct model_checker *checker, const json_t *co
             "is allowed only in init containers; main containers use the pod's restartPolicy");
 }
 
-/* The host's resolver configuration is read on the node and cannot be extended with dnsConfig. */
+/* Validates dnsConfig. It cannot extend the host's resolver settings, which are read on the
+ * node. */
 static void check_dns(struct model_checker *checker, const json_t *object,
                       const struct model_path *path)
 {

@@ -35,7 +35,7 @@ static void check_list(struct model_checker *checker, const struct model_pod *po
         arena_init(&arena, MODEL_PROCESS_ARENA_BYTES);
         int built = model_process_build(pod, &containers[i], &no_image, facts, &arena, &process,
                                         &fault, &error);
-        /* Only a warning, like any missing program: the container fails when it starts. */
+        /* An empty program name is only a warning: like any missing program, it fails at start. */
         if (built == 0 && process.argv_count > 0 && process.argv[0][0] == '\0' &&
             containers[i].command.count > 0)
             model_check_warn(

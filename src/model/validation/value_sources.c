@@ -40,7 +40,7 @@ static bool is_subscripted(const char *text, const char *map, enum model_format 
     return fits;
 }
 
-/* `allowed` is NULL-terminated, and `example` is one of its entries. */
+/* Checks that a fieldRef's path is in the NULL-terminated `allowed`. Errors suggest `example`. */
 static void check_field_ref(struct model_checker *checker, const json_t *owner,
                             const struct model_path *owner_path, const char *const *allowed,
                             const char *example)

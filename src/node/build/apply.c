@@ -101,12 +101,13 @@ static int apply_entrypoint(struct applier *applier,
     (void)error;
     (void)json_object_set_new(config_of(applier->scope.config), "Entrypoint",
                               apply_command_of(applier, instruction));
-    if (!applier->has_command) /* The base image's CMD belongs to its old entrypoint. */
+    if (!applier->has_command) /* Drop the base image's CMD, which was meant for its entrypoint. */
         (void)json_object_del(config_of(applier->scope.config), "Cmd");
     return 0;
 }
 
-/* Expands all words first, so that values in one instruction cannot see each other. */
+/* Expands all words before any is assigned, so that values in one instruction cannot refer to each
+ * other. */
 static int expand_pairs(struct applier *applier, const struct dockerfile_instruction *instruction,
                         struct image_strings *texts, struct error *error)
 {

@@ -5,7 +5,7 @@
 #include "build_internal.h"
 #include "image/source.h"
 
-/* The size limit of registries (image/source.h). */
+/* Maximum size of a manifest or configuration, as in registries (image/source.h). */
 #define DOCUMENT_BYTES_MAX ((size_t)4 << 20)
 
 void base_free(struct base *base)

@@ -29,8 +29,8 @@ int prefix_location(const struct build *build, const struct dockerfile_instructi
 
 /* ---- Work directory */
 
-/* Empties the work directory except for the lock, cache mounts and a killed build's containers,
- * which the runner stops. */
+/* Empties the work directory, except for the lock, the cache mounts and the containers of a killed
+ * build. The runner stops those containers. */
 static int remove_leftovers(const struct build *build, struct error *error)
 {
     int copy = openat(build->work_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -184,7 +184,7 @@ static int add_image(struct build *build, struct stage *stage, const char *name,
     return result;
 }
 
-/* Adds intermediate and failed stages as unnamed images, so that they are cached. */
+/* Adds intermediate and failed stages to the archive as unnamed images, so that they are cached. */
 static int cache_other_stages(struct build *build, size_t *ret_count, struct error *error)
 {
     char id[IMAGE_DIGEST_BYTES_MAX];
@@ -217,7 +217,7 @@ static int build_all(struct build *build, struct error *error)
     for (size_t i = 0; result == 0 && i <= build->target; i++)
         if (build->stages[i].is_needed)
             result = stage_run(build, &build->stages[i], error);
-    runner_free(build->runner); /* Signals terminate the process again from here on. */
+    runner_free(build->runner); /* Restores the default signal handling. */
     build->runner = NULL;
     if (result < 0) {
         if (cache_other_stages(build, &kept_count, &ignored) == 0 && kept_count > 0)

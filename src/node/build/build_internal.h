@@ -187,8 +187,8 @@ int scope_declare(const struct scope *scope, const char *name, const char *prese
 json_t *scope_platform(void);
 /* Returns the environment for RUN as "NAME=VALUE" strings. */
 json_t *scope_env(const struct scope *scope);
-/* Returns the proxy build arguments, such as http_proxy. They precede the environment and are not
- * part of the cache key. */
+/* Returns the proxy build arguments, such as http_proxy. The step's environment overrides them, and
+ * they are not part of the cache key. */
 json_t *scope_proxies(const struct build *build);
 bool scope_is_proxy(const char *name);
 

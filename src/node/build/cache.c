@@ -28,7 +28,8 @@ static void add(struct cache *cache, const char *comment, json_t *history, json_
     memcpy(cached->diff_id, diff_id, strlen(diff_id) + 1);
 }
 
-/* History entries without `empty_layer` match the layers in order (config.md, "history"). */
+/* Adds an image's layers to the cache. History entries without `empty_layer` match the layers in
+ * order (config.md, "history"). */
 static void add_image(struct cache *cache, const json_t *config, const json_t *manifest)
 {
     const json_t *history = json_object_get(config, "history");
@@ -55,7 +56,7 @@ int cache_open(struct cache *cache, const char *images_dir, struct error *error)
         return -1;
     image_store_list(store, &list);
     for (size_t i = 0; i < list.count; i++) {
-        struct error ignored = ERROR_INIT; /* The agent reports corrupt images. */
+        struct error ignored = ERROR_INIT; /* Ignore errors; the agent reports corrupt images. */
         json_t *config = base_read_document(store, list.items[i].id, &ignored);
         json_t *manifest = base_read_document(store, list.items[i].manifest_digest, &ignored);
         if (config != NULL && manifest != NULL)

@@ -88,7 +88,8 @@ static gid_t gid_for(const struct copier *copier, const struct stat *status)
     return copier->owner_is_set ? copier->gid : copier->has_owners ? status->st_gid : 0;
 }
 
-/* Changes the owner first, because chown clears setuid bits and capabilities. */
+/* Sets the owner, mode and attributes. The owner is first, because chown clears setuid bits and
+ * capabilities. */
 static int set_meta(const struct copier *copier, const struct source_entry *entry, int fd,
                     struct error *error)
 {
@@ -166,7 +167,7 @@ static int copy_link(const struct copier *copier, const struct source_entry *ent
     return 0;
 }
 
-/* Existing directories keep their owner, mode and time. */
+/* Copies a directory entry. A directory that already exists keeps its owner, mode and time. */
 static int copy_directory(struct copier *copier, const struct source_entry *entry, const char *path,
                           struct error *error)
 {
@@ -225,8 +226,8 @@ struct copying {
     bool is_directory;
 };
 
-/* Resolves --chown. The group defaults to the user's primary group, or to the UID if that is
- * numeric (Dockerfile reference, "COPY --chown"). */
+/* Resolves --chown. The group defaults to the user's primary group, or to the UID for a numeric
+ * user (Dockerfile reference, "COPY --chown"). */
 static int resolve_owner(struct copying *copying, const struct image_strings *directories,
                          struct error *error)
 {
@@ -385,7 +386,8 @@ static int write_heredoc(struct copying *copying, size_t index, struct error *er
     return result;
 }
 
-/* The destination is a directory if it ends in '/', already is one, or has several sources. */
+/* Sets `is_directory` if the destination ends in '/', is an existing directory, or has several
+ * sources. */
 static void inspect_target(struct copying *copying, size_t count)
 {
     struct stat status;

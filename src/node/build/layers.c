@@ -31,8 +31,8 @@ static void extend_chain(struct tree *tree, const char *diff_id)
     digest_of(text, (size_t)length, tree->chain);
 }
 
-/* Returns a history with one entry per layer, synthesizing it if the base image's builder omitted
- * some. */
+/* Returns a history with one entry per layer. Synthesizes it if the base image's history is
+ * incomplete. */
 static json_t *history_of(const json_t *config, size_t layers_count)
 {
     json_t *history = json_object_get(config, "history");

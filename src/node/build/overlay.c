@@ -10,8 +10,8 @@
 
 #define MOUNTED_MAX 132 /* RUNTIME_LAYERS_MAX plus the directories added here. */
 
-/* Directories are passed by descriptor, which needs no escaping and keeps the options within one
- * page. */
+/* overlayfs mount options. Directories are passed by descriptor, which needs no escaping and keeps
+ * the options within one page. */
 struct options {
     struct buf text;
     int fds[MOUNTED_MAX];
@@ -23,7 +23,7 @@ static int add(struct options *options, const char *before, const char *director
 {
     char path[FD_PATH_BYTES_MAX];
     if (options->fds_count == MOUNTED_MAX)
-        return error_set(error, ERROR_LIMIT, "more than %d layers", MOUNTED_MAX);
+        return error_set(error, ERROR_LIMIT, "the image has more than %d layers", MOUNTED_MAX);
     int fd = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return error_set_errno(error, errno, "%s", directory);
@@ -42,7 +42,7 @@ int mount_tree(const struct build *build, const struct image_strings *directorie
     for (size_t i = directories->count; result == 0 && i > 0; i--)
         result = add(&options, i == directories->count ? "lowerdir=" : ":",
                      directories->items[i - 1], error);
-    /* overlayfs needs two lower directories without an upperdir, and one with it. */
+    /* Add an empty lowerdir: overlayfs needs at least two without an upperdir, or one with it. */
     if (result == 0)
         result = add(&options, directories->count == 0 ? "lowerdir=" : ":", empty, error);
     if (result == 0 && upper != NULL)
@@ -51,7 +51,7 @@ int mount_tree(const struct build *build, const struct image_strings *directorie
                      : add(&options, ",workdir=", work, error);
     else if (result == 0 && directories->count == 0)
         result = error_set(error, ERROR_NOT_FOUND, "the stage is empty");
-    /* These features store data in xattrs, which a layer would lose. */
+    /* Disable features that store data in xattrs, because a packed layer would lose that data. */
     buf_append_text(&options.text, ",redirect_dir=off,metacopy=off");
     if (result == 0 &&
         mount("overlay", target, "overlay", MS_NODEV | MS_NOSUID, buf_text(&options.text)) < 0)

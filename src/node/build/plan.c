@@ -31,7 +31,7 @@ void stage_free_plan(struct stage *stage)
 
 /* ---- Selecting stages */
 
-/* Returns the stage that the unexpanded `name` refers to, or -1. */
+/* Returns the index of the stage that the unexpanded `name` refers to, or -1. */
 static long stage_named(const struct build *build, const char *name, size_t before)
 {
     return name == NULL ? -1 : dockerfile_find_stage(&build->dockerfile, name, before);

@@ -46,7 +46,7 @@ static void fail_step(struct runner *runner, const char *message)
     (void)snprintf(runner->last.message, sizeof(runner->last.message), "%s", message);
 }
 
-/* Fails the step on setup errors, which the runtime would retry forever. */
+/* Fails the step on setup errors, which the runtime would otherwise retry forever. */
 static void check_failures(struct runner *runner, const struct runtime_status *status)
 {
     const struct runtime_container_status *container = status->containers;
@@ -102,7 +102,8 @@ static void on_signal(uv_signal_t *signal, int number)
         (void)runtime_stop_pod(runner->runtime, runner->id, STOP_MS, "interrupted", &ignored);
 }
 
-/* Runs on the runtime's worker thread, before the container's exit is reported. */
+/* Moves the container's upperdir to `upper`. Runs on the runtime's worker thread, before the
+ * container's exit is reported. */
 static void keep_layer(void *user, const char *pod_id, const char *directory)
 {
     struct runner *runner = user;
@@ -318,7 +319,7 @@ static int step_result(const struct runner *runner, struct error *error)
         return error_set(error, ERROR_LIMIT, "the command ran out of memory");
     if (strcmp(last->reason, "StartError") == 0 || last->reason[0] == '\0')
         return error_set(error, ERROR_INVALID, "%s", last->message);
-    /* A full disk also loses the step's output, so report the cause. */
+    /* Check for a full disk, because the step's own error output would have been lost. */
     if (disk_is_full(runner->build))
         return error_set(error, ERROR_NO_SPACE, "exit status %d; the disk of %s is full",
                          last->exit_code, runner->build->work_dir);

@@ -30,7 +30,7 @@ static const struct option known[] = {
     {"uid", "uid"},
     {"gid", "gid"},
     {"mode", "mode"},
-    /* Builds on a node run one at a time, which satisfies every sharing mode. */
+    /* Accepted but ignored: builds on a node run one at a time, which satisfies every mode. */
     {"sharing", "sharing"},
 };
 

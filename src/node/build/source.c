@@ -60,7 +60,8 @@ static bool is_directory(const struct source *source, const char *path)
     return found;
 }
 
-/* Adds the current path unless it is ignored. An ignored directory may still contain exceptions. */
+/* Adds the current path unless it is ignored. An ignored directory may still contain files that a
+ * "!" pattern includes. */
 static void take(struct finder *finder)
 {
     const struct source *source = finder->source;
@@ -72,7 +73,8 @@ static void take(struct finder *finder)
     fd_close(fd);
 }
 
-/* Recurses once per pattern component, at most DIRECTORIES_DEPTH_MAX deep. */
+/* Matches the pattern `rest` below the current path. Recurses once per component, at most
+ * DIRECTORIES_DEPTH_MAX deep. */
 static int find_below(struct finder *finder, const char *rest, struct error *error)
 {
     char component[NAME_MAX + 1];
@@ -84,7 +86,8 @@ static int find_below(struct finder *finder, const char *rest, struct error *err
         return 0;
     }
     if (length >= sizeof(component))
-        return error_set(error, ERROR_LIMIT, "a name is longer than %d bytes", NAME_MAX);
+        return error_set(error, ERROR_LIMIT, "a source path component is longer than %d bytes",
+                         NAME_MAX);
     memcpy(component, rest, length);
     component[length] = '\0';
     struct image_strings names = {.items = NULL};
@@ -118,7 +121,7 @@ int source_find(const struct source *source, const char *pattern, struct image_s
     for (const char *c = pattern; *c != '\0'; c++)
         depth += *c == '/';
     if (strlen(pattern) >= sizeof(cleaned) || depth >= DIRECTORIES_DEPTH_MAX)
-        return error_set(error, ERROR_LIMIT, "a path is too long");
+        return error_set(error, ERROR_LIMIT, "a source path is too long");
     (void)dockerfile_clean_path(pattern, strlen(pattern), cleaned); /* ".." stops at the root. */
     return find_below(&finder, cleaned, error);
 }
@@ -159,7 +162,7 @@ static int walk_one(struct walk *walk, int dir_fd, const char *name, struct erro
     return result;
 }
 
-/* Recurses at most DIRECTORIES_DEPTH_MAX deep. */
+/* Visits a directory's entries. Recurses at most DIRECTORIES_DEPTH_MAX deep. */
 static int walk_directory(struct walk *walk, int dir_fd, struct error *error)
 {
     struct image_strings names = {.items = NULL};

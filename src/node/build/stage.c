@@ -158,7 +158,8 @@ static int run(struct build *build, const struct stage *stage, const struct step
     return result;
 }
 
-/* Detects that the agent has deleted a base image that only this build was using. */
+/* Fails if a layer directory is gone. The agent may delete a base image that only this build
+ * uses. */
 static int check_directories(const struct tree *tree, struct error *error)
 {
     for (size_t i = 0; i < tree->directories.count; i++)
@@ -219,7 +220,7 @@ static bool take_cached(const struct build *build, struct stage *stage, const ch
     return true;
 }
 
-/* WORKDIR adds a layer only if the directory is missing. */
+/* Returns true if `path` exists in the stage, in which case WORKDIR adds no layer. */
 static bool has_directory(const struct build *build, const struct stage *stage, const char *path)
 {
     char root[PATH_MAX];

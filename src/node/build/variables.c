@@ -6,7 +6,8 @@
 #include "build_internal.h"
 #include "dockerfile/expand.h"
 
-/* These need no ARG and are not part of the cache key (Dockerfile reference, "Predefined ARGs"). */
+/* Proxy variables, which need no ARG and are not part of the cache key (Dockerfile reference,
+ * "Predefined ARGs"). */
 static const char *const proxies[] = {"HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy",
                                       "FTP_PROXY",  "ftp_proxy",  "NO_PROXY",    "no_proxy",
                                       "ALL_PROXY",  "all_proxy"};

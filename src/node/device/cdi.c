@@ -29,7 +29,7 @@ static uint32_t number_of(const json_t *json, const char *key, uint32_t otherwis
                                                                          : otherwise;
 }
 
-/* A missing type or device number is taken from the host's device file. */
+/* Adds a device node. A missing type or device number is taken from the host's device file. */
 static int add_node(struct device_table *table, struct device_edits *edits, const char *root,
                     const json_t *json, struct error *error)
 {
@@ -102,7 +102,8 @@ static int add_variable(struct device_table *table, struct device_edits *edits, 
     const char *text = json_text(json);
     const char *equals = strchr(text, '=');
     if (equals == NULL || equals == text)
-        return error_set(error, ERROR_INVALID, "the variable \"%s\" is not NAME=VALUE", text);
+        return error_set(error, ERROR_INVALID, "invalid variable \"%s\": expected NAME=VALUE",
+                         text);
     char *name = mem_strndup(text, (size_t)(equals - text));
     device_edits_variable(table, edits, name, equals + 1);
     mem_free(name);
@@ -130,7 +131,8 @@ static int add_edits(struct device_table *table, struct device_edits *edits, con
     return result;
 }
 
-/* Returns true for "all" and for a second name of a known device, such as its index and UUID. */
+/* Returns true if the device is "all" or another name for a known device. Specs list a GPU by both
+ * index and UUID. */
 static bool is_alias(const struct device_kind *kind, const struct device *device)
 {
     const struct device_edits *own = &device->edits;
@@ -164,14 +166,15 @@ static int add_devices(struct device_table *table, const char *root, const json_
     size_t index = 0;
     json_t *item = NULL;
     if (strchr(name, '/') == NULL || strlen(name) > DEVICE_KIND_CHARS_MAX)
-        return error_set(error, ERROR_INVALID, "kind: \"%s\" is not VENDOR/CLASS", name);
+        return error_set(error, ERROR_INVALID, "invalid kind \"%s\": expected VENDOR/CLASS", name);
     /* Prefer direct discovery, because the spec may be older than the driver. */
     const struct device_kind *known = device_table_get(table, name);
     if (known != NULL && !known->is_from_cdi)
         return 0;
     struct device_kind *kind = device_kind_add(table, name);
     if (kind == NULL)
-        return error_set(error, ERROR_LIMIT, "more than %d kinds of devices", DEVICE_KINDS_MAX);
+        return error_set(error, ERROR_LIMIT, "there are more than %d kinds of devices",
+                         DEVICE_KINDS_MAX);
     kind->is_from_cdi = true;
     int result =
         add_edits(table, &kind->common, root, json_object_get(json, "containerEdits"), error);

@@ -10,7 +10,7 @@ const char *device_copy_string(struct device_table *table, const char *text);
 struct device_kind *device_kind_add(struct device_table *table, const char *name);
 struct device *device_add(struct device_table *table, struct device_kind *kind, const char *name);
 
-/* These copy their strings and ignore entries beyond DEVICE_EDITS_MAX. */
+/* Add an entry to `edits`, copying its strings. Entries beyond DEVICE_EDITS_MAX are ignored. */
 void device_edits_node(struct device_table *table, struct device_edits *edits,
                        const struct device_node *node);
 void device_edits_file(struct device_table *table, struct device_edits *edits,

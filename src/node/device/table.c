@@ -38,7 +38,7 @@ struct device *device_add(struct device_table *table, struct device_kind *kind, 
     return device;
 }
 
-/* Returns true, and reports it once, if a device already has the maximum number of `what`. */
+/* Returns true if a device already has the maximum number of `what`. Reports the problem once. */
 static bool is_full(struct device_table *table, size_t count, const char *what)
 {
     char line[128];

@@ -50,8 +50,8 @@ static bool copy_attributes(struct copy *copy, int from_fd, int to_fd)
     return true;
 }
 
-/* The order matters: chown clears set-ID bits and capabilities, and attributes can change the
- * mode. */
+/* Copies the owner, attributes, mode and times. The order matters: chown clears set-ID bits and
+ * capabilities, and attributes can change the mode. */
 static bool copy_meta(struct copy *copy, int from_fd, int to_fd, const struct stat *status)
 {
     const struct timespec times[2] = {status->st_atim, status->st_mtim};
@@ -167,8 +167,8 @@ static bool copy_node(struct copy *copy, int dir_fd, const char *name, const str
            fail(copy);
 }
 
-/* Includes the birth time, which distinguishes a file from a later one with the same inode
- * number. */
+/* Formats a hard-linked file's name in `links_fd`. Includes the birth time, because inode numbers
+ * are reused. */
 static void name_link(int dir_fd, const char *name, const struct stat *status, char text[static 64])
 {
     struct statx more = {.stx_mask = 0};
@@ -194,7 +194,9 @@ static bool visit(void *context, int dir_fd, const char *name, const struct stat
     if (S_ISREG(status->st_mode) ? !copy_file(copy, dir_fd, name)
                                  : !copy_node(copy, dir_fd, name, status))
         return false;
-    if (linked) /* If this fails because of too many links, the next name gets its own copy. */
+    /* Remember the file for its other hard links. If this fails (too many links), the next link
+     * gets its own copy. */
+    if (linked)
         (void)!linkat(copy->to_fd, name, copy->options->links_fd, link, 0);
     return true;
 }

@@ -3,7 +3,8 @@
 #include "os/clock.h"
 #include "walk.h"
 
-/* A hard-linked file is visited once per link, so each visit counts a share. */
+/* Adds an entry's size. A hard-linked file is visited once per link, so each visit adds its size
+ * divided by the link count. */
 static bool add(void *context, int dir_fd, const char *name, const struct stat *status)
 {
     struct dirtree_size *size = context;

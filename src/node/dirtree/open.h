@@ -25,9 +25,9 @@ static inline int open_beneath(int dir_fd, const char *name, int flags)
     return (int)syscall(SYS_openat2, dir_fd, name, &how, sizeof(how));
 }
 
-/* Opens a regular file or a directory for reading and fills `ret_status`. A container may replace
- * the name with a device at any time, and opening a device can act on the host, so this checks the
- * type first. Fails with ENOENT if `name` is of another type. */
+/* Opens a regular file or directory for reading and fills `ret_status`. Fails with ENOENT for any
+ * other type. The type is checked before opening, because a container may swap in a device at any
+ * time, and opening a device can affect the host. */
 static inline int open_file_or_directory(int dir_fd, const char *name, struct stat *ret_status)
 {
     char path[32];

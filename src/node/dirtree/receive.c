@@ -150,7 +150,7 @@ static int take_entry(struct receiver *receiver)
     return S_ISDIR(type) ? change_directory(receiver, name) : 0;
 }
 
-/* Formats the file's name in `links_fd`. */
+/* Formats the name under which a hard-linked file is kept in `links_fd`. */
 static const char *link_name(uint64_t inode, char ret_name[static 17])
 {
     (void)snprintf(ret_name, 17, "%" PRIx64, inode);
@@ -247,7 +247,7 @@ static int (*const takers[RECORD_TYPES_END])(struct receiver *receiver) = {
 
 static int take_all(struct receiver *receiver)
 {
-    /* The tree must not inherit ACLs from the place where it is created. */
+    /* Remove ACLs that the root inherited from its parent directory. */
     (void)fremovexattr(receiver->dir_fd, "system.posix_acl_default");
     (void)fremovexattr(receiver->dir_fd, "system.posix_acl_access");
     while (receiver->depth > 0)

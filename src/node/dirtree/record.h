@@ -1,4 +1,5 @@
-/* The records of a tree's stream (proto/placement.md 11.1). */
+/* The records of a tree's stream (proto/placement.md 11.1). Each type's comment lists its numbers,
+ * then its payload. */
 #ifndef SHOAL_DIRTREE_RECORD_H
 #define SHOAL_DIRTREE_RECORD_H
 
@@ -21,7 +22,7 @@ enum record_type {
 };
 
 #define RECORD_NUMBERS_MAX 5
-/* Holds the largest extended attribute (XATTR_SIZE_MAX) and its name. */
+/* Maximum payload. Fits the largest extended attribute (XATTR_SIZE_MAX) and its name. */
 #define RECORD_BYTES_MAX  ((size_t)128 << 10)
 #define RECORD_PATH_BYTES (NAME_MAX + 32)
 

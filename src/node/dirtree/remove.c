@@ -29,7 +29,7 @@
 struct removal {
     int top_fd;
     uint64_t end_ms;      /* Monotonic deadline, or 0. */
-    uint64_t first_moved; /* First numeric name of the directories moved to the top. */
+    uint64_t first_moved; /* Numeric name of the first directory moved to the top. */
     uint64_t next_moved;  /* The next name to use. */
     uint64_t removed_count;
     int errnum; /* The last removal error. */
@@ -40,7 +40,7 @@ static bool is_time_up(const struct removal *removal)
     return removal->end_ms != 0 && clock_ns(CLOCK_MONOTONIC) / 1000000 >= removal->end_ms;
 }
 
-/* The ioctl fails on file systems without such flags, which is harmless. */
+/* Clears BLOCKING_FLAGS. The ioctl fails harmlessly on file systems without these flags. */
 static void clear_flags(int fd)
 {
     unsigned flags = 0;
@@ -58,7 +58,8 @@ static int open_directory(int dir_fd, const char *name)
     return fd;
 }
 
-/* Only files and directories have flags, and opening a device could have side effects. */
+/* Clears the flags of a file or directory. Other types have no flags, and opening a device could
+ * have side effects. */
 static void clear_flags_of(int dir_fd, const char *name)
 {
     struct stat status;
@@ -85,8 +86,8 @@ static int remove_one(int dir_fd, const char *name)
     }
 }
 
-/* Moves a nested directory to the top. rename(2) replaces an empty directory; other names in use
- * are skipped. */
+/* Moves a nested directory to the top under the next free numeric name. An empty directory of that
+ * name is replaced. */
 static int move_to_top(struct removal *removal, int dir_fd, const char *name)
 {
     for (int rejected_count = 0; rejected_count < 2;) {
@@ -176,8 +177,8 @@ int dirtree_remove_contents(int dir_fd, uint32_t time_ms_max)
     if (time_ms_max > 0)
         removal.end_ms = now_ns / 1000000 + time_ms_max;
     clear_flags(dir_fd);
-    /* Repeat while there is progress. A removal that failed for lack of space may work later, and
-     * reading a changing directory may miss entries. */
+    /* Repeat while there is progress. A removal that failed because the disk was full may work
+     * later, and readdir() may miss entries of a changing directory. */
     do {
         removal.removed_count = 0;
         removal.errnum = 0;

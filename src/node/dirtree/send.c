@@ -11,8 +11,8 @@
 #include "record.h"
 #include "walk.h"
 
-/* Contents are hashed in aligned blocks, and blocks of zeros are skipped, because file systems
- * differ in where they have holes. */
+/* Contents are hashed in aligned blocks of this size. Blocks of zeros are skipped, because file
+ * systems place holes differently. */
 #define BLOCK_BYTES     4096
 #define ATTRIBUTE_BYTES ((size_t)64 << 10) /* XATTR_LIST_MAX and XATTR_SIZE_MAX */
 
@@ -110,7 +110,7 @@ static uint64_t hash_blocks(const char *bytes, size_t size_bytes, off_t offset)
     return hash;
 }
 
-/* Returns -1 with errno, or with the sender's error. */
+/* Sends a file's data, skipping holes. Returns -1 with either errno or `sender->error` set. */
 static int send_extents(struct sender *sender, int fd, off_t size_bytes, uint64_t *hash)
 {
     for (off_t at = 0, end = 0; at < size_bytes;) {
@@ -179,8 +179,8 @@ static bool is_linked(const struct stat *status)
     return !S_ISDIR(status->st_mode) && status->st_nlink > 1;
 }
 
-/* The order matters: a new owner clears set-ID bits and capabilities, and an ACL changes the
- * mode. */
+/* Sends the owner and mode, then the attributes. The order matters: a new owner clears set-ID bits
+ * and capabilities, and an ACL changes the mode. */
 static int send_metadata(struct sender *sender, int dir_fd, const char *name,
                          const struct stat *status, uint64_t *hash)
 {
@@ -241,7 +241,8 @@ static bool visit(void *context, int dir_fd, const char *name, const struct stat
         return false;
     struct linked *linked = is_linked(status) ? find_linked(sender, status->st_ino) : NULL;
     if (linked != NULL && linked->inode != 0) {
-        /* The second term distinguishes a link from a copy, whichever name came first. */
+        /* Add the file's hash again, so that a hard link and a copy give different digests, in any
+         * order. */
         sender->digest += hash64_pair(path_hash(sender, name), linked->hash) + linked->hash;
         return put(sender, (struct record){RECORD_LINK, strlen(name), {status->st_ino}}, name) == 0;
     }
@@ -265,8 +266,8 @@ static void enter(void *context, const char *name)
     sender->unentered_count--;
 }
 
-/* A directory's metadata comes last: creating its entries would change its times, and they would
- * inherit its default ACL. */
+/* Sends a directory's metadata after its entries. Otherwise, creating the entries would change its
+ * times, and they would inherit its default ACL. */
 static void leave(void *context, int dir_fd)
 {
     struct sender *sender = context;

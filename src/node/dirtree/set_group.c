@@ -9,8 +9,8 @@ struct group_change {
     int errnum; /* The first error, or 0. */
 };
 
-/* Calls chown(2) first, because it clears setuid and setgid bits. Uses a descriptor, so that the
- * file cannot be swapped for a link in between. */
+/* Sets the group, then the mode, because chown(2) clears setuid and setgid bits. Uses a descriptor,
+ * so that the file cannot be swapped for a link in between. */
 static int set_group(int fd, gid_t group, const struct stat *status)
 {
     mode_t wanted = S_ISDIR(status->st_mode) ? S_ISGID | S_IRWXG : S_IRGRP | S_IWGRP;
@@ -25,7 +25,7 @@ static bool visit_entry(void *context, int dir_fd, const char *name, const struc
 {
     struct group_change *group_change = context;
     if (!S_ISREG(status->st_mode) && !S_ISDIR(status->st_mode))
-        return true;    /* Opening a device or FIFO could have side effects. */
+        return true;    /* Skip devices and FIFOs; opening them could have side effects. */
     struct stat opened; /* The name may refer to another file by now. */
     int fd = open_file_or_directory(dir_fd, name, &opened);
     if (fd < 0) {

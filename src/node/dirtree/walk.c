@@ -11,7 +11,7 @@
 #include "open.h"
 #include "os/clock.h"
 
-/* Each level takes a disk block, so this depth needs 256 MiB on most file systems. */
+/* Maximum depth. A tree this deep takes 256 MiB on most file systems, at one block per level. */
 #define LEVELS_MAX 65536
 /* Entries between two reads of the clock. */
 #define ENTRIES_PER_CHECK 64
@@ -31,7 +31,7 @@ struct walk {
     bool is_incomplete;
 };
 
-/* Takes ownership of `fd`. */
+/* Makes `fd` the open directory, and takes ownership of it. */
 static bool enter(struct walk *walk, int fd)
 {
     DIR *dir = fdopendir(fd);
@@ -45,8 +45,8 @@ static bool enter(struct walk *walk, int fd)
     return true;
 }
 
-/* A name that is gone or replaced, or a mount point, is not part of the tree. Any other error hides
- * something that is. */
+/* Marks the walk incomplete, unless errno means that the entry was removed, was replaced or is a
+ * mount point. */
 static void note_failure(struct walk *walk)
 {
     if (errno != ENOENT && errno != ENOTDIR && errno != ELOOP && errno != EXDEV)
@@ -56,7 +56,8 @@ static void note_failure(struct walk *walk)
 static void go_down(struct walk *walk, const char *entry_name)
 {
     struct stat status;
-    char name[NAME_MAX + 1]; /* The entry is freed when the current directory is closed. */
+    /* Copy the name, because closing the current directory frees `entry_name`. */
+    char name[NAME_MAX + 1];
     (void)snprintf(name, sizeof(name), "%s", entry_name);
     if (walk->levels_count == LEVELS_MAX) {
         walk->is_incomplete = true;
@@ -80,7 +81,8 @@ static void go_down(struct walk *walk, const char *entry_name)
         walk->visitor->enter(walk->visitor->context, name);
 }
 
-/* Returns false at the top, or if the directory was moved during the walk. */
+/* Returns to the parent directory. Returns false at the top, or if the directory was moved during
+ * the walk. */
 static bool go_up(struct walk *walk)
 {
     struct stat status;

@@ -18,9 +18,9 @@ struct tree_visitor {
     void *context;
 };
 
-/* Walks the directory `fd`, which it takes ownership of and does not visit itself. Returns false if
- * anything was skipped because of the visitor, the deadline, the depth, an I/O error or a
- * concurrent move. */
+/* Walks the contents of the directory `fd`, and takes ownership of `fd`. Returns false if anything
+ * was skipped because of the visitor, the deadline, the depth, an I/O error or a concurrent
+ * move. */
 bool tree_walk(int fd, uint64_t end_ms, const struct tree_visitor *visitor);
 
 #endif

@@ -9,7 +9,7 @@
 
 static int copy_to(MDB_env *env, const char *part, struct error *error)
 {
-    (void)unlink(part); /* Left over from an interrupted attempt. */
+    (void)unlink(part); /* An interrupted backup may have left this file. */
     int fd = open(part, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
         return error_set_errno(error, errno, "cannot write the backup %s", part);
@@ -21,8 +21,8 @@ static int copy_to(MDB_env *env, const char *part, struct error *error)
     return status == 0 ? 0 : lmdb_error(part, status, "writing the backup", error);
 }
 
-/* Edits a draft copy and then copies that. LMDB copies only the used parts of used pages, so the
- * deleted data is not in the result. */
+/* Edits a draft copy, then copies the draft. LMDB copies only live data, so no deleted data remains
+ * in the result. */
 static int copy_edited(struct disk *disk, const char *part, const struct disk_edit *edit,
                        struct error *error)
 {

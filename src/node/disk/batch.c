@@ -147,7 +147,7 @@ static int compare_keys(const struct change *a, const struct change *b)
     return memcmp(a->key.data, b->key.data, a->key.size_bytes);
 }
 
-/* Keys point into the batch, so their addresses give the order of the changes to one key. */
+/* Sorts by key, then by position in the batch, which the key's address gives. */
 static int compare_changes(const void *left, const void *right)
 {
     const struct change *a = left, *b = right;

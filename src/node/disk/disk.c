@@ -51,14 +51,14 @@ int open_env(const char *path, uint64_t file_bytes_max, MDB_env **ret_env, struc
 {
     MDB_env *env = NULL;
     int status = mdb_env_create(&env);
-    /* Map the maximum size up front. It costs only address space, and the map never moves under a
-     * reader. */
+    /* Map the maximum size up front. It costs only address space, and the map then never moves
+     * during a read. */
     if (status == 0)
         status = mdb_env_set_mapsize(env, file_bytes_max);
     if (status == 0)
         status = mdb_env_set_maxdbs(env, DISK_TABLES_COUNT + 1);
-    /* MDB_NOTLS ties a read to its call, not its thread. Omitting MDB_NOMEMINIT keeps heap data off
-     * the disk. */
+    /* MDB_NOTLS ties a reader slot to its transaction instead of its thread. MDB_NOMEMINIT is
+     * omitted to keep heap data off the disk. */
     if (status == 0)
         status = mdb_env_open(env, path, MDB_NOSUBDIR | MDB_NOTLS, 0600);
     if (status != 0) {

@@ -35,8 +35,8 @@ static bool has_exited(long pid)
     return known && (state == 'Z' || state == 'X');
 }
 
-/* Takes the lock, and returns 0 or an errno. A killed owner keeps the lock while one of its threads
- * is blocked on the disk, or while a child that it just forked has not called exec. */
+/* Takes the lock, and returns 0 or an errno. Waits for a killed owner, which keeps the lock while
+ * one of its threads is blocked on the disk, or until a child that it just forked calls exec. */
 static int lock(int fd)
 {
     const struct timespec pause = {.tv_nsec = EXIT_WAIT_STEP_MS * 1000000L};

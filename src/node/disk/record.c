@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "disk_internal.h"
 
-/* The checksum covers the table and key, so a value under the wrong key fails verification. */
+/* Hashes the table, key and value, so that a value under the wrong key fails verification. */
 static uint64_t checksum(enum disk_table table, struct bytes key, struct bytes value)
 {
     return hash64(value.data, value.size_bytes,

@@ -112,7 +112,8 @@ static int restore_locked(const char *directory, const struct disk_restore *rest
                          "as %s",
                          directory, paths.before);
     int result = copy_file(restore->file, paths.draft, error);
-    if (result == 0) /* Edit the draft, so that the state appears in its final form. */
+    /* Edit the draft before installing it, so that the unedited state is never live. */
+    if (result == 0)
         result = state_edit(paths.draft, &restore->edit, error);
     if (result == 0)
         result = install_draft(&paths, existed, error);

@@ -16,7 +16,7 @@
 #include "disk_internal.h"
 #include "os/file.h"
 
-/* Stands for LMDB's free list, which is database 0 and has no checksums. */
+/* A pseudo table number for LMDB's free list, which is database 0 and has no checksums. */
 #define FREE_LIST        DISK_TABLES_COUNT
 #define META_PAGES_COUNT 2
 #define EXIT_PAGES       3 /* The child's exit code for a failed LMDB assertion. */

@@ -39,7 +39,7 @@ int wait_for_fd(const struct wait_limits *wait_limits, int fd, short events, str
         if (ready < 0 && errno != EINTR)
             return error_set_errno(error, errno, "poll");
         if (now_ms() >= end_ms)
-            return error_set(error, ERROR_TIMEOUT, "no data received for %u s",
+            return error_set(error, ERROR_TIMEOUT, "no data was received for %u s",
                              wait_limits->idle_timeout_ms / 1000);
     }
 }
@@ -168,7 +168,8 @@ static int set_name(struct conn *conn, const char *host)
     struct error ignored = ERROR_INIT;
     if (address_parse(host, 0, &ignored_address, &ignored) == 0)
         return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(conn->ssl), host);
-    /* Equivalent to SSL_set_tlsext_host_name(), whose cast drops const. The name is copied. */
+    /* Same as SSL_set_tlsext_host_name(), but avoids the macro's cast that drops const. OpenSSL
+     * copies the name. */
     return SSL_ctrl(conn->ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name,
                     (void *)(uintptr_t)host) == 1 &&
            SSL_set1_host(conn->ssl, host) == 1;

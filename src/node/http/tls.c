@@ -78,7 +78,7 @@ static int load_own(struct http_tls *tls, const struct http_tls_options *options
 int http_tls_new(const struct http_tls_options *options, struct http_tls **ret_tls,
                  struct error *error)
 {
-    /* The host's openssl.cnf may name modules, which a static executable cannot load. */
+    /* Skip the host's openssl.cnf, which may name modules that a static executable cannot load. */
     ASSERT(OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG, NULL) == 1);
     struct http_tls *tls = MEM_NEW(struct http_tls);
     tls->verifies = !options->skip_verify;

@@ -45,7 +45,7 @@ static bool host_is_valid(const char *host, bool brackets)
     return host[0] != '\0';
 }
 
-/* `text` is "host", "host:port", "[ipv6]" or "[ipv6]:port". */
+/* Parses "host", "host:port", "[ipv6]" or "[ipv6]:port". */
 static int parse_authority(const char *text, const char *whole, struct http_url *url,
                            struct error *error)
 {

@@ -10,7 +10,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-/* Smaller inputs are hashed inline, which is faster than starting a thread. */
+/* Inputs below this size are hashed inline, which is faster than starting a thread. */
 #define INLINE_BYTES ((uint64_t)1 << 20)
 #define SLOT_BYTES   ((size_t)256 << 10)
 #define SLOTS_COUNT  4

@@ -17,7 +17,7 @@ int files_open_beneath(int dir_fd, const char *path, int flags, mode_t mode)
         .mode = (flags & O_CREAT) != 0 ? mode : 0,
         .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_MAGICLINKS | RESOLVE_NO_XDEV,
     };
-    /* EAGAIN means that a concurrent rename raced with path resolution (openat2(2)). */
+    /* Retry on EAGAIN, which means that a rename raced with path resolution (openat2(2)). */
     long fd = -1;
     for (int attempt = 0; attempt < 64; attempt++) {
         fd = syscall(SYS_openat2, dir_fd, path, &how, sizeof(how));
@@ -32,7 +32,7 @@ static int read_open_file(int fd, const char *path, size_t size_bytes_max, struc
 {
     struct stat status;
     if (fstat(fd, &status) < 0)
-        return error_set_errno(error, errno, "fstat %s", path);
+        return error_set_errno(error, errno, "cannot stat %s", path);
     if (!S_ISREG(status.st_mode))
         return error_set(error, ERROR_INVALID, "%s is not a regular file", path);
     if (status.st_size < 0 || (uint64_t)status.st_size > size_bytes_max)
@@ -44,7 +44,7 @@ static int read_open_file(int fd, const char *path, size_t size_bytes_max, struc
         buf_append(contents, data, (size_t)done);
     mem_free(data);
     if (done < 0)
-        return error_set_errno(error, errno, "read %s", path);
+        return error_set_errno(error, errno, "cannot read %s", path);
     return 0;
 }
 
@@ -54,7 +54,7 @@ int files_read(int dir_fd, const char *path, size_t size_bytes_max, struct buf *
     /* O_NONBLOCK prevents a FIFO from blocking the open. */
     int fd = files_open_beneath(dir_fd, path, O_RDONLY | O_NONBLOCK | O_NOCTTY, 0);
     if (fd < 0)
-        return error_set_errno(error, errno, "open %s", path);
+        return error_set_errno(error, errno, "cannot open %s", path);
     int result = read_open_file(fd, path, size_bytes_max, contents, error);
     fd_close(fd);
     return result;
@@ -65,7 +65,7 @@ int files_create(int dir_fd, const char *name, const void *data, size_t size_byt
 {
     int fd = files_open_beneath(dir_fd, name, O_WRONLY | O_CREAT | O_EXCL, 0600);
     if (fd < 0)
-        return error_set_errno(error, errno, "create %s", name);
+        return error_set_errno(error, errno, "cannot create %s", name);
     int result = fd_write_all(fd, data, size_bytes);
     if (result == 0)
         result = fsync(fd);
@@ -76,7 +76,7 @@ int files_create(int dir_fd, const char *name, const void *data, size_t size_byt
     }
     if (result < 0) {
         (void)unlinkat(dir_fd, name, 0);
-        return error_set_errno(error, errnum, "write %s", name);
+        return error_set_errno(error, errnum, "cannot write %s", name);
     }
     return 0;
 }

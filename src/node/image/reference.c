@@ -144,10 +144,10 @@ static int name_normalize(const char *name, const char *whole, char *ret_name, s
     char domain[IMAGE_NAME_BYTES_MAX] = DOMAIN_DEFAULT;
     if (slash != NULL && is_domain(name, domain_bytes)) {
         if (domain_bytes >= sizeof(domain) || !domain_is_valid(name, domain_bytes))
-            return error_set(error, ERROR_INVALID,
-                             "image reference \"%s\": the part before the first slash is not a "
-                             "host[:port]",
-                             text_quote(whole, quoted));
+            return error_set(
+                error, ERROR_INVALID,
+                "image reference \"%s\": the part before the first slash must be HOST or HOST:PORT",
+                text_quote(whole, quoted));
         memcpy(domain, name, domain_bytes);
         domain[domain_bytes] = '\0';
         path = slash + 1;
@@ -216,8 +216,8 @@ int image_reference_parse(const char *text, struct image_reference *ret_referenc
     if (colon != NULL) {
         if (!tag_is_valid(colon + 1))
             return error_set(error, ERROR_INVALID,
-                             "image reference \"%s\": a tag must be 1 to 128 of A-Z a-z 0-9 _ . - "
-                             "and not start with . or -",
+                             "image reference \"%s\": a tag must be 1 to 128 characters from A-Z "
+                             "a-z 0-9 _ . - and not start with . or -",
                              text_quote(text, quoted));
         memcpy(reference.tag, colon + 1, strlen(colon + 1) + 1);
         *colon = '\0';

@@ -45,8 +45,8 @@ static struct nl_sock *open_inside(int netns_fd, struct error *error)
 
 /* ---- The veth pair */
 
-/* Derives the name from the pod ID, so that a leftover from an earlier sandbox can be found. 52
- * bits suffice for one node. */
+/* Derives the veth name from the pod ID, so that a leftover from an earlier sandbox can be found. A
+ * 52-bit hash suffices for one node. */
 static void name_link(const char *pod_id, char name[static IFNAMSIZ])
 {
     uint64_t hash = hash64(pod_id, strlen(pod_id), 0);
@@ -70,7 +70,7 @@ static int create_pair(struct podnet *podnet, int netns_fd, const struct podnet_
     }
     int code = rtnl_link_add(podnet->socket, link, NLM_F_CREATE | NLM_F_EXCL);
     if (code == -NLE_EXIST) {
-        /* The pod's previous network namespace is still being destroyed. */
+        /* Delete the old veth. The pod's previous network namespace is still being destroyed. */
         struct rtnl_link *old = rtnl_link_alloc();
         ASSERT(old != NULL);
         rtnl_link_set_name(old, pod->link);
@@ -87,8 +87,8 @@ int podnet_connect_link(struct podnet *podnet, const struct podnet_attached *pod
                         struct error *error)
 {
     int index;
-    /* Replies to ports published on 127.0.0.1 arrive on this interface. The table drops packets
-     * that the pod itself sends to loopback. */
+    /* Enable route_localnet for replies to ports published on 127.0.0.1. The nftables rules drop
+     * packets that the pod itself sends to loopback. */
     const char *route_localnet = podnet_publishes_loopback(podnet, pod->ip) ? "1" : "0";
     if (podnet_restrict_link(pod->link, error) < 0 ||
         podnet_sysctl("ipv4", pod->link, "route_localnet", route_localnet, error) < 0 ||
@@ -205,7 +205,8 @@ int podnet_attach(struct podnet *podnet, int netns_fd, const struct podnet_pod *
 void podnet_adopt(struct podnet *podnet, const struct podnet_pod *pod,
                   const struct address *address)
 {
-    struct error ignored = ERROR_INIT; /* The table is written after all pods are adopted. */
+    /* Ignore errors; the table is written after all pods are adopted. */
+    struct error ignored = ERROR_INIT;
     pthread_mutex_lock(&podnet->lock);
     uint32_t ip = podnet_ip_of(address);
     if (address_is_ipv4(address) && pool_reserve(&podnet->pool, ip - podnet->network)) {

@@ -79,8 +79,8 @@ static bool is_local_address(uint32_t ip)
     return is;
 }
 
-/* Returns true for flows to a pod's host port, and to the host itself from before the port was
- * published. Flows to external servers are left alone. */
+/* Returns true for flows to a pod's host port, including flows that reached the host itself before
+ * the port was published. Returns false for flows to external servers. */
 static bool is_published(const struct podnet *podnet, struct nlattr *original, struct nlattr *reply)
 {
     uint32_t to = address_in(original, CTA_IP_V4_DST);
@@ -91,8 +91,7 @@ static bool is_published(const struct podnet *podnet, struct nlattr *original, s
            podnet->network >> (32 - podnet->prefix_bits);
 }
 
-/* Returns true if the flow's backend has left or has another port now, or if the flow never had
- * one. */
+/* Returns true if the flow has no backend, or its backend was removed or changed its port. */
 static bool is_stale(const struct podnet *podnet, const struct frontend *frontend,
                      struct nlattr *original, struct nlattr *reply)
 {
@@ -109,7 +108,7 @@ static bool is_stale(const struct podnet *podnet, const struct frontend *fronten
     return true;
 }
 
-/* `frontend` is NULL for a host port. */
+/* Deletes a flow's conntrack entry if it is stale. `frontend` is NULL for a host port. */
 static void forget_flow(struct podnet *podnet, const struct frontend *frontend,
                         struct nlmsghdr *header)
 {

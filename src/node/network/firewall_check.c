@@ -5,7 +5,8 @@
 /* Pods count as blocked if this many packets tried to leave and none did. */
 #define TRIED_MIN 3
 
-/* No table can override another table's drop, so the problem can only be reported. */
+/* Updates `blocked` from the counters. This can only be reported, because no table can override
+ * another table's drop. */
 static void check_blocked(struct podnet *podnet)
 {
     struct error ignored;

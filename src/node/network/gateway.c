@@ -75,8 +75,8 @@ int podnet_create_gateway(struct podnet *podnet, struct error *error)
         podnet_add_address(podnet->socket, podnet->gateway_index, podnet_gateway_ip(podnet),
                            error) < 0)
         return -1;
-    /* Give the host a route to Service IPs, with a source address that pods can reply to. The table
-     * rejects Services without backends. */
+    /* Give the host a route to Service IPs, with a source address that pods can reply to. The
+     * nftables rules reject Services without backends. */
     const struct podnet_route virtuals = {.network = podnet->virtual_network,
                                           .prefix_bits = podnet->virtual_bits,
                                           .index = podnet->gateway_index,

@@ -54,7 +54,8 @@ static void end_rule(struct nft *nft, int verdict, const char *target)
 
 static void put_prerouting(const struct podnet *podnet, struct nft *nft)
 {
-    /* Pods with ports published on 127.0.0.1 have route_localnet on their interface. */
+    /* Drop pod traffic to loopback, which route_localnet allows for pods with ports published on
+     * 127.0.0.1. */
     nft_rule_begin(nft, "guard");
     nft_match_input(nft, PODNET_LINK_PREFIX);
     nft_match_address(nft, NFT_DESTINATION, LOOPBACK_NETWORK, LOOPBACK_PREFIX_BITS, true);

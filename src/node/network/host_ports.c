@@ -101,7 +101,8 @@ void podnet_put_ports(const struct podnet *podnet, struct nft *nft)
         put_hairpin(nft, podnet->attached[i].ip, true);
 }
 
-/* Host processes keep their ports. Otherwise a pod could take over SSH or the agent's own port. */
+/* Host processes take priority for ports. Otherwise a pod could take over SSH or the agent's own
+ * port. */
 int podnet_check_port(const struct podnet_port *port, struct error *error)
 {
     const int on = 1;
@@ -111,7 +112,8 @@ int podnet_check_port(const struct podnet_port *port, struct error *error)
     at.sin_addr.s_addr = all ? htonl(INADDR_ANY) : htonl(podnet_ip_of(&port->host));
     if (!tcp && port->protocol != IPPROTO_UDP)
         return 0;
-    /* Tunnels are created on demand, so their ports may still be unbound. */
+    /* Reject the tunnel ports explicitly. Tunnels are created on demand, so the ports may still be
+     * unbound. */
     if (!tcp && (port->host.port == PODNET_TUNNEL_PORT || port->host.port == PODNET_WIREGUARD_PORT))
         return error_set(error, ERROR_UNAVAILABLE,
                          "hostPort %u is reserved for tunnels between nodes; use another port",
@@ -127,8 +129,9 @@ int podnet_check_port(const struct podnet_port *port, struct error *error)
         return error_set(error, ERROR_UNAVAILABLE, "hostPort %u is in use by a process on the node",
                          port->host.port);
     if (errnum == EADDRNOTAVAIL)
-        return error_set(error, ERROR_UNAVAILABLE, "hostIP: the node does not have this address");
-    return errnum == 0 ? 0 : error_set_errno(error, errnum, "hostPort %u", port->host.port);
+        return error_set(error, ERROR_UNAVAILABLE, "the hostIP is not an address of this node");
+    return errnum == 0 ? 0
+                       : error_set_errno(error, errnum, "cannot use hostPort %u", port->host.port);
 }
 
 int podnet_check_ports(const struct podnet_pod *pod, struct error *error)

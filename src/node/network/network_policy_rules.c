@@ -44,7 +44,7 @@ struct table_writer {
     struct podnet *podnet;
     const struct podnet_policies *policies;
     struct nft nft;
-    bool *written; /* KEY_KINDS flags per policy set. */
+    bool *written; /* Which sets are in the table: KEY_KINDS flags per policy set. */
     size_t rules_count;
 };
 
@@ -79,8 +79,8 @@ static void put_key(struct nft *nft, const char *set, enum key_kind kind, uint32
                         .key = &key, .key_bytes = keys[kind].size_bytes, .range_end = range_end});
 }
 
-/* The kernel marks the end of a range with the first key after it. Adjacent ranges are therefore
- * merged, and a range that includes the largest key has no end marker. */
+/* Adds ranges to an interval set. The kernel marks a range's end with the first key after it, so
+ * adjacent ranges are merged, and a range that includes the largest key has no end marker. */
 static void put_intervals(struct nft *nft, const char *name, enum key_kind kind,
                           const struct number_set *set)
 {
@@ -124,7 +124,8 @@ static const struct number_set *use_set(struct table_writer *table_writer, uint3
     return set;
 }
 
-/* Host-network pods have addresses outside the subnet, and policies do not apply to them. */
+/* Returns true if `ip` is in this node's pod subnet. This excludes host-network pods, to which
+ * policies do not apply. */
 static bool is_own(const struct podnet *podnet, uint32_t ip)
 {
     return (ip ^ podnet->network) >> (32 - podnet->prefix_bits) == 0;
@@ -157,7 +158,8 @@ static bool is_isolated(const struct podnet_tenant *tenant)
     return tenant->isolated || tenant->rejected;
 }
 
-/* A new agent adds to this set in the table of its predecessor, so the name must not change. */
+/* Adds the "unknown" set of blocked pods. Do not rename it: a restarted agent adds to it in the
+ * previous agent's table. */
 static void put_unknown(struct table_writer *table_writer)
 {
     const struct podnet_policies *policies = table_writer->policies;
@@ -175,7 +177,8 @@ static void put_unknown(struct table_writer *table_writer)
             put_own_pods(table_writer, "unknown", &policies->tenants[i].pods);
 }
 
-/* Connections from a node to remote pods use that node's gateway IP as their source. */
+/* Adds the set of node gateway IPs, which are the source addresses of connections from nodes to
+ * remote pods. */
 static void put_nodes(struct table_writer *table_writer)
 {
     const struct podnet *podnet = table_writer->podnet;
@@ -372,7 +375,7 @@ void podnet_isolate_pod(struct podnet *podnet, uint32_t ip)
 {
     char name[TABLE_NAME_BYTES];
     struct nft nft;
-    struct error ignored = ERROR_INIT; /* The table may not exist. */
+    struct error ignored = ERROR_INIT; /* Ignore errors; the table may not exist. */
     if (!podnet->has_policies || podnet->rules_socket == NULL)
         return;
     name_table(podnet, name);

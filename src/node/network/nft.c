@@ -14,11 +14,12 @@
 #include "base/assert.h"
 #include "nft_internal.h"
 
-/* A rule with a dozen expressions needs about half of this. */
+/* Maximum size of one message. A rule with a dozen expressions needs about half. */
 #define MESSAGE_BYTES_MAX 4096
-/* One element, including its attribute headers. */
+/* Maximum size of one element, including its attribute headers. */
 #define ELEMENT_BYTES_MAX 96
-/* Fits 20 million elements and stays below the INT_MAX limit of a socket buffer. */
+/* Maximum batch size. Fits 20 million elements and stays below the INT_MAX limit of a socket
+ * buffer. */
 #define BATCH_BYTES_MAX ((size_t)1000 << 20)
 /* Buffer for a batch's replies: an acknowledgment, or one error per rejected message. */
 #define RESPONSE_BYTES_MAX 16384
@@ -170,7 +171,8 @@ void nft_set(struct nft *nft, const struct nft_set *set)
     nft_end(nft);
 }
 
-/* Packs many elements into one message, whose header is larger than an element. */
+/* Opens an element message, or reuses the open one, because a message header is larger than an
+ * element. */
 static void open_elements(struct nft *nft, int type, int flags, const char *set)
 {
     if (nft->elements != NULL && nft->elements_type == type &&

@@ -102,15 +102,15 @@ struct nft_element {
     bool range_end; /* The key is the first value after a range. */
 };
 void nft_element_add(struct nft *nft, const char *set, const struct nft_element *element);
-/* The commit fails with ERROR_NOT_FOUND if the element does not exist. */
+/* Deletes an element. The commit fails with ERROR_NOT_FOUND if it does not exist. */
 void nft_element_delete(struct nft *nft, const char *set, const struct nft_element *element);
 /* Removes all elements. */
 void nft_set_clear(struct nft *nft, const char *set);
 
 /* Creates a named packet counter for nft_count(). */
 void nft_counter(struct nft *nft, const char *name);
-/* `socket` must have no unread replies. Fails with ERROR_NOT_FOUND if the counter or table does not
- * exist. */
+/* Reads a counter. `socket` must have no unread replies. Fails with ERROR_NOT_FOUND if the counter
+ * or table does not exist. */
 int nft_read_counter(struct nl_sock *socket, const char *table, const char *name,
                      uint64_t *ret_packets_count, struct error *error);
 
@@ -121,7 +121,7 @@ void nft_rule_end(struct nft *nft);
 
 enum nft_end { NFT_SOURCE, NFT_DESTINATION };
 
-/* `reg` is one of the 4-byte registers 0 to 15. */
+/* Load a packet field into `reg`, one of the 4-byte registers 0 to 15. */
 void nft_load_address(struct nft *nft, enum nft_end end, uint32_t reg);
 void nft_load_port(struct nft *nft, enum nft_end end, uint32_t reg); /* TCP, UDP or SCTP. */
 void nft_load_protocol(struct nft *nft, uint32_t reg);

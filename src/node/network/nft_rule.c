@@ -212,7 +212,7 @@ void nft_match_ports(struct nft *nft, uint8_t protocol, uint16_t first, uint16_t
 
 void nft_match_input(struct nft *nft, const char *name_prefix)
 {
-    /* A name needs 16 bytes, so it does not fit in the scratch register. */
+    /* Use register 0, because a 16-byte name does not fit in the scratch register. */
     struct expression expression;
     load_meta(nft, NFT_META_IIFNAME, 0);
     expression = begin(nft, "cmp");

@@ -12,8 +12,8 @@
 
 /* ---- Routing to one peer */
 
-/* Returns false if there is no route to `node`. `ret_on_link` is true if no router is in
- * between. */
+/* Looks up the route to `node`, or returns false if there is none. `ret_on_link` is true if no
+ * router is in between. */
 static bool find_route(struct podnet *podnet, uint32_t node, int *ret_index, bool *ret_on_link)
 {
     struct rtnl_route *route = NULL;
@@ -64,7 +64,8 @@ static enum podnet_path choose_path(const struct podnet *podnet, const struct po
     return peer->may_tunnel && !encrypts ? PODNET_PATH_VXLAN : PODNET_PATH_NONE;
 }
 
-/* `index` is the interface that leads to the peer. */
+/* Prepares the link or tunnel for `path` and fills in `route`. `index` is the interface that leads
+ * to the peer. */
 static int open_path(struct podnet *podnet, const struct podnet_peer *peer, enum podnet_path path,
                      int index, struct podnet_route *route, struct error *error)
 {

@@ -98,7 +98,8 @@ static void put_published(struct nft *nft)
     nft_rule_end(nft);
 
     nft_rule_begin(nft, "published");
-    nft_match_local_destination(nft); /* A pod must not capture another host's address. */
+    /* Match only local IPs, so that a pod cannot capture another host's traffic. */
+    nft_match_local_destination(nft);
     nft_load_address(nft, NFT_DESTINATION, 0);
     nft_load_protocol(nft, 1);
     nft_load_port(nft, NFT_DESTINATION, 2);
@@ -138,8 +139,8 @@ void podnet_masquerade(const struct podnet *podnet, struct nft *nft)
     nft_masquerade(nft, 0, 1);
 }
 
-/* NetworkPolicies trust a node's gateway IP, so a Service must never give that source address to a
- * client. */
+/* Adds the rules that keep a Service from giving a client the gateway IP as its source, because
+ * NetworkPolicies trust that IP. */
 static void put_source_preservation(const struct podnet *podnet, struct nft *nft)
 {
     char tunnels[2][IFNAMSIZ];
@@ -262,7 +263,8 @@ static void put_range(struct nft *nft, const char *set, uint64_t begin, uint64_t
                         .key = &range_end, .key_bytes = sizeof(range_end), .range_end = true});
 }
 
-/* Adjacent subnets are merged, because one key cannot both end and start a range. */
+/* A run of adjacent subnets. They must be merged, because one set key cannot both end and start a
+ * range. */
 struct range {
     uint64_t begin, end;
 };
@@ -350,13 +352,13 @@ static void put_elements(const struct podnet *podnet, struct nft *nft)
 }
 
 /* Installs a temporary table that performs source NAT during an update. While the kernel commits
- * changes to an interval set, lookups briefly fail (before "netfilter: nf_tables: call set ops
- * .commit when building new ruleset blob"). A connection that starts then would leave untranslated
- * and never get a reply. */
+ * changes to an interval set, lookups briefly fail (until the kernel patch "netfilter: nf_tables:
+ * call set ops .commit when building new ruleset blob"). A connection that starts then would skip
+ * NAT and never get a reply. */
 static void add_backup_table(struct podnet *podnet, char name[static BACKUP_NAME_BYTES])
 {
     struct nft nft;
-    struct error ignored = ERROR_INIT; /* A failure only leaves the brief gap. */
+    struct error ignored = ERROR_INIT; /* On failure, the update proceeds without a backup. */
     (void)snprintf(name, BACKUP_NAME_BYTES, "%s-cover", podnet->name);
     begin_table(&nft, name);
     for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++)
@@ -413,7 +415,7 @@ int podnet_remove_rules(struct podnet *podnet, struct error *error)
 /* Rewrites the whole table if the update fails, as when another program has removed part of it. */
 int podnet_commit_elements(struct podnet *podnet, struct nft *nft, struct error *error)
 {
-    if (!podnet->synced) { /* podnet_sync() writes them later. */
+    if (!podnet->synced) { /* podnet_sync() writes the elements later. */
         nft_fini(nft);
         return 0;
     }
@@ -424,7 +426,7 @@ int podnet_write_peers(struct podnet *podnet, struct error *error)
 {
     char name[BACKUP_NAME_BYTES];
     struct nft nft;
-    if (!podnet->synced) /* podnet_sync() writes them later. */
+    if (!podnet->synced) /* podnet_sync() writes the elements later. */
         return 0;
     add_backup_table(podnet, name);
     nft_init(&nft, podnet->name);

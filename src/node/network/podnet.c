@@ -97,8 +97,8 @@ int podnet_destroy(struct podnet *podnet, struct error *error)
     return result;
 }
 
-/* The subnet is unknown here. The kernel removes the routes along with the gateway's address, which
- * is their source. */
+/* Does not need to know the subnet: the kernel removes the routes along with the gateway IP, which
+ * is their source address. */
 int podnet_purge(const char *name, struct error *error)
 {
     struct podnet *podnet = MEM_NEW(struct podnet);
@@ -138,7 +138,8 @@ int podnet_move(struct podnet *podnet, const struct address *subnet, uint8_t pre
             podnet->peers[i].dirty = true;
         podnet->frontends_dirty = true; /* The Services table contains the gateway IP. */
         result = podnet_create_gateway(podnet, error);
-        if (podnet->wireguard_index != 0 && result == 0) /* The device has the gateway IP. */
+        /* Recreate the device, which has the old gateway IP. */
+        if (podnet->wireguard_index != 0 && result == 0)
             result = podnet_remove_wireguard(podnet, error) < 0 ||
                              podnet_open_wireguard(podnet, error) < 0
                          ? -1

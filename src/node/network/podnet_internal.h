@@ -20,8 +20,8 @@
  * lowest. This value is higher than what other programs use, so the host's own routes keep
  * priority. */
 #define PODNET_ROUTE_METRIC 830000
-/* The host end of a pod's veth is named with this prefix, which rules match, and 13 hex digits of
- * the pod ID's hash. */
+/* Name prefix of the host end of a pod's veth, which nftables rules match. It is followed by 13 hex
+ * digits of the pod ID's hash. */
 #define PODNET_LINK_PREFIX "sh"
 /* On the gateway IP, this port is reserved for the DNS server and never goes to a frontend. */
 #define PODNET_DNS_PORT 53
@@ -96,14 +96,15 @@ struct podnet {
     int wireguard_index; /* 0 if the kernel lacks WireGuard. */
     uint8_t private_key[PODNET_KEY_BYTES], public_key[PODNET_KEY_BYTES];
     bool encrypts;
-    bool synced;                      /* The table matches `published`. */
-    uint64_t tried_count, left_count; /* Packet counters at the last check. */
+    bool synced; /* The table matches `published`. */
+    /* Packets that pods sent, and that left the host, at the last check. */
+    uint64_t tried_count, left_count;
     bool blocked; /* Pods sent packets since the last check, but none left the host. */
     bool gateway_dirty, rules_dirty;
     char overlap[PODNET_OVERLAP_BYTES_MAX]; /* The conflicting host route; "" if none. */
     bool overlap_dirty;
     bool unsupported;                            /* The kernel lacks nf_tables. */
-    bool forwarding_was_off, redirects_were_off; /* The settings before the first agent started. */
+    bool forwarding_was_off, redirects_were_off; /* Host settings before the first agent started. */
 };
 
 /* Sets `error` from a libnl code. Returns -1. */
@@ -151,11 +152,12 @@ int podnet_add_route(struct nl_sock *socket, const struct podnet_route *route, s
 /* Writes /proc/sys/net/FAMILY/conf/INTERFACE/NAME in the calling thread's namespace. */
 int podnet_sysctl(const char *family, const char *interface, const char *name, const char *value,
                   struct error *error);
-/* Enables forwarding and saves the previous settings, where later agents can find them. */
+/* Enables forwarding and saves the previous settings for later agents to restore. */
 int podnet_enable_forwarding(struct podnet *podnet, struct error *error);
-/* Restores the settings from before the first agent. */
+/* Restores the forwarding settings that the host had before the first agent started. */
 int podnet_restore_forwarding(const struct podnet *podnet, struct error *error);
-/* Reads the original settings that a previous agent saved, or saves this agent's. */
+/* Reads the host's original forwarding settings if a previous agent saved them, or else saves the
+ * current ones. */
 int podnet_note_forwarding(struct podnet *podnet, struct error *error);
 /* Applies the restrictive sysctls for a pod's host-side interface. */
 int podnet_restrict_link(const char *link, struct error *error);
@@ -244,12 +246,12 @@ int podnet_write_peers(struct podnet *podnet, struct error *error);
 /* Rewrites the whole table atomically. */
 int podnet_write_rules(struct podnet *podnet, struct error *error);
 int podnet_remove_rules(struct podnet *podnet, struct error *error);
-/* podnet_commit() and podnet_commit_elements() both free `nft`. The latter is for element changes,
- * and rewrites the table if they fail. */
+/* podnet_commit() and podnet_commit_elements() commit and free `nft`. If its element changes fail,
+ * podnet_commit_elements() rewrites the table. */
 struct nft;
 int podnet_commit(struct podnet *podnet, struct nft *nft, struct error *error);
-/* Adds a masquerade expression. Its port range excludes the cluster's own ports, because `guard`
- * would drop replies to them. */
+/* Adds a masquerade expression. Its port range excludes the cluster's own ports, because the
+ * `guard` chain would drop replies to them. */
 void podnet_masquerade(const struct podnet *podnet, struct nft *nft);
 int podnet_commit_elements(struct podnet *podnet, struct nft *nft, struct error *error);
 
@@ -260,7 +262,7 @@ void podnet_put_guard(const struct podnet *podnet, struct nft *nft);
 void podnet_put_gossip_peers(const struct podnet *podnet, struct nft *nft);
 
 /* ---- host_ports.c */
-/* Both fail with ERROR_UNAVAILABLE if a host process listens on the port. */
+/* Check host ports. Fail with ERROR_UNAVAILABLE if a host process listens on a port. */
 int podnet_check_port(const struct podnet_port *port, struct error *error);
 int podnet_check_ports(const struct podnet_pod *pod, struct error *error);
 /* Returns true if a node-wide frontend on `port` would shadow a host process. */

@@ -41,7 +41,7 @@ static int subscribe(struct nl_sock **ret_socket, int protocol, const int *group
     return 0;
 }
 
-/* Filters out events for this module's own changes. There is one per element, so they would
+/* Filters out events for this module's own changes. Each set element causes an event, which would
  * overflow the socket and hide external changes. */
 static int filter_own_events(const struct podnet *podnet, struct error *error)
 {
@@ -115,7 +115,7 @@ static void read_link(struct podnet *podnet, struct nlmsghdr *header)
     const struct ifinfomsg *link = nlmsg_data(header);
     const struct nlattr *name = nlmsg_find_attr(header, sizeof(*link), IFLA_IFNAME);
     bool gone = header->nlmsg_type == RTM_DELLINK;
-    /* A new link is not "down". */
+    /* A newly created link (ifi_change is all ones) does not count as down. */
     bool down = (link->ifi_flags & IFF_UP) == 0 && link->ifi_change != UINT32_MAX;
     bool enslaved = nlmsg_find_attr(header, sizeof(*link), IFLA_MASTER) != NULL;
     if (link->ifi_index == podnet->gateway_index && (gone || down))
@@ -131,7 +131,8 @@ static void read_link(struct podnet *podnet, struct nlmsghdr *header)
             podnet->attached[i].dirty = true;
 }
 
-/* Writing conf.all.disable_ipv6=0 enables IPv6 on every interface again. */
+/* Marks a pod's interface for repair, as when writing conf.all.disable_ipv6=0 has enabled IPv6 on
+ * it again. */
 static void mark_pod_dirty(struct podnet *podnet, unsigned index)
 {
     char name[IFNAMSIZ];
@@ -148,7 +149,7 @@ static void read_address(struct podnet *podnet, struct nlmsghdr *header,
     if (header->nlmsg_type == RTM_NEWADDR && address->ifa_family == AF_INET6)
         mark_pod_dirty(podnet, address->ifa_index);
     if (podnet->wireguard_index != 0 && (int)address->ifa_index == podnet->wireguard_index)
-        return; /* The WireGuard device repeats the gateway IP. */
+        return; /* Ignore the WireGuard device, which only has the gateway IP. */
     if ((int)address->ifa_index != podnet->gateway_index)
         ret_changes->host_changed |= address->ifa_scope < RT_SCOPE_LINK;
     else if (header->nlmsg_type == RTM_DELADDR && address->ifa_family == AF_INET)
@@ -188,7 +189,7 @@ static void read_setting(struct podnet *podnet, struct nlmsghdr *header)
         podnet->gateway_dirty = true;
 }
 
-/* The first attribute of every nf_tables message is the table name. */
+/* Handles an nf_tables event. Every such message has the table name as its first attribute. */
 static void read_rules(struct podnet *podnet, struct nlmsghdr *header)
 {
     const struct nlattr *table = nlmsg_find_attr(header, sizeof(struct nfgenmsg), NFTA_TABLE_NAME);
@@ -299,7 +300,8 @@ int podnet_reconcile(struct podnet *podnet, struct podnet_changes *ret_changes, 
         for (size_t i = 0; i < podnet->peers_count; i++)
             podnet->peers[i].dirty = true;
     int result = podnet_repair(podnet, error);
-    /* A known overlap is always checked again: routes vanish with their link without a message. */
+    /* Always recheck a known overlap, because the kernel sends no event for routes that vanish with
+     * their link. */
     if (result == 0 && (podnet->overlap_dirty || podnet->overlap[0] != '\0'))
         ret_changes->overlap_changed = podnet_find_overlaps(podnet);
     memcpy(ret_changes->overlap, podnet->overlap, sizeof(ret_changes->overlap));

@@ -9,8 +9,8 @@
 #include "base/buf.h"
 #include "podnet_internal.h"
 
-/* Wider routes count as default routes, because VPNs split the default into 0.0.0.0/1 and
- * 128.0.0.0/1. */
+/* Routes with a shorter prefix count as default routes, because VPNs split the default into
+ * 0.0.0.0/1 and 128.0.0.0/1. */
 #define ROUTE_PREFIX_BITS_MIN 8
 
 /* An IPv4 network in host byte order. */
@@ -52,7 +52,7 @@ static struct nl_object *first_of(struct nl_cache *cache)
     return cache != NULL ? nl_cache_get_first(cache) : NULL;
 }
 
-/* Returns false for a default route. */
+/* Decodes a route. Returns false for a default route. */
 static bool decode(struct nl_object *object, struct host_route *ret_route)
 {
     struct rtnl_route *route = (struct rtnl_route *)object;
@@ -81,7 +81,8 @@ static bool overlaps(const struct host_route *route, uint32_t network, uint8_t p
     return common > 0 && route->to.network >> (32 - common) == network >> (32 - common);
 }
 
-/* Appends "10.1.2.0/24 overlaps the host route ...". `node` owns the subnet, or is 0. */
+/* Appends "10.1.2.0/24 overlaps the host route ...". `node` is the IP of the subnet's node, or
+ * 0. */
 static void describe(struct buf *text, uint32_t network, uint8_t prefix_bits, uint32_t node,
                      const struct host_route *route)
 {

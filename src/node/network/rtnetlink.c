@@ -13,7 +13,7 @@
 #include "base/assert.h"
 #include "podnet_internal.h"
 
-/* The kernel processes carrier changes at least once per second. */
+/* Maximum wait for a carrier. The kernel processes carrier changes at least once per second. */
 #define CARRIER_MS_MAX 1500
 /* IF_OPER_UP from linux/if.h, which conflicts with net/if.h. */
 #define OPERSTATE_UP 6

@@ -239,9 +239,9 @@ int podnet_set_frontends(struct podnet *podnet, const struct podnet_owner *owner
         changes[i] = begin(podnet, &nft, &owners[i]);
     for (size_t i = 0; i < owners_count; i++)
         finish(podnet, &nft, owners[i].id, &changes[i]);
-    if (!podnet->frontends_synced) /* podnet_sync_frontends() writes them later. */
+    if (!podnet->frontends_synced) /* podnet_sync_frontends() writes the changes later. */
         nft_fini(&nft);
-    /* Another program has modified the table. */
+    /* If the update fails, another program has modified the table, so rewrite it. */
     else if (podnet_commit_frontends(podnet, &nft, error) < 0)
         result = podnet_write_frontends(podnet, error);
     for (size_t i = 0; i < owners_count; i++) {

@@ -131,7 +131,8 @@ static void put_name_server(const struct podnet *podnet, struct nft *nft, const 
     }
 }
 
-/* `input` is an input interface prefix, or NULL to match any interface. */
+/* Adds a rule that jumps to `to` for local destinations. `input` is an input interface prefix, or
+ * NULL for any. */
 static void put_local_jump(struct nft *nft, const char *chain, const char *input, const char *to)
 {
     nft_rule_begin(nft, chain);

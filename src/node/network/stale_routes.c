@@ -14,7 +14,8 @@ static bool is_wanted(const struct podnet *podnet, struct rtnl_route *route)
     struct rtnl_nexthop *hop = rtnl_route_nexthop_n(route, 0);
     uint32_t network = 0;
     if (rtnl_route_get_priority(route) != PODNET_ROUTE_METRIC)
-        return false; /* A route from an older version would hide its replacement. */
+        /* Remove a route with an older version's metric; it would hide its replacement. */
+        return false;
     if (hop == NULL || (rtnl_route_nh_get_gateway(hop) == NULL &&
                         rtnl_route_nh_get_ifindex(hop) != podnet->wireguard_index))
         return true;
@@ -28,7 +29,8 @@ static bool is_wanted(const struct podnet *podnet, struct rtnl_route *route)
     return false;
 }
 
-/* Matches on the source address, since other agents on this host have different gateways. */
+/* Identifies our routes by their source address, since other agents on this host have different
+ * gateway IPs. */
 int podnet_forget_routes(struct podnet *podnet, bool all, struct error *error)
 {
     struct nl_cache *cache;

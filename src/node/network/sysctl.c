@@ -118,7 +118,8 @@ int podnet_restrict_link(const char *link, struct error *error)
         /* A router advertisement from a pod must not reroute the host. */
         {"ipv6", "accept_ra", "0"},
         {"ipv6", "accept_redirects", "0"},
-        /* The rules cover only IPv4, and a link-local address would reach every listener. */
+        /* Disable IPv6: the rules cover only IPv4, so a pod could reach host listeners by
+         * link-local address. */
         {"ipv6", "disable_ipv6", "1"},
     };
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {

@@ -25,7 +25,7 @@ unsigned podnet_mtu_of(struct podnet *podnet, int index)
     return mtu;
 }
 
-/* `index` is the outgoing interface. */
+/* Creates the VXLAN device. `index` is the outgoing interface. */
 static int create_device(struct podnet *podnet, const char *name, int index, struct error *error)
 {
     struct rtnl_link *link = rtnl_link_vxlan_alloc();

@@ -15,7 +15,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-/* The overhead over IPv6, which also covers IPv4. */
+/* WireGuard's overhead over IPv6, which is larger than over IPv4. */
 #define WIREGUARD_HEADERS_BYTES 80
 #define IPV6_MTU_MIN            1280 /* RFC 8200 5; also applies inside the tunnel. */
 
@@ -120,8 +120,8 @@ static void put_private_key(struct nl_msg *message, const void *context)
            nla_put_u16(message, WGDEVICE_A_LISTEN_PORT, PODNET_WIREGUARD_PORT) == 0);
 }
 
-/* Reuses the key of a previous device or agent, or generates one. The kernel clamps it to a
- * Curve25519 key. */
+/* Reuses the private key of a previous device or agent, or generates a random one. The kernel
+ * clamps it to a valid Curve25519 key. */
 static int ensure_keys(struct podnet *podnet, struct error *error)
 {
     static const uint8_t none[PODNET_KEY_BYTES] = {0};
@@ -167,7 +167,8 @@ int podnet_open_wireguard(struct podnet *podnet, struct error *error)
     if (create_device(podnet, name, error) < 0)
         return -1;
     podnet->wireguard_index = (int)if_nametoindex(name);
-    /* The host's own traffic needs a source address in the pod subnet, or peers would drop it. */
+    /* Give the device the gateway IP. Peers drop the host's own traffic unless its source is in the
+     * pod subnet. */
     if (ensure_keys(podnet, error) < 0 ||
         podnet_link_up(podnet->socket, name, &podnet->wireguard_index, error) < 0 ||
         podnet_add_address(podnet->socket, podnet->wireguard_index, podnet_gateway_ip(podnet),
@@ -249,7 +250,7 @@ int podnet_add_wireguard_peer(struct podnet *podnet, const struct podnet_peer *p
                               struct error *error)
 {
     const struct peer_change addition = {.peer = peer};
-    if (podnet_mtu_of(podnet, podnet->wireguard_index) == 0 && /* The device was deleted. */
+    if (podnet_mtu_of(podnet, podnet->wireguard_index) == 0 && /* Recreate a deleted device. */
         podnet_open_wireguard(podnet, error) < 0)
         return -1;
     limit_mtu(podnet, index);
@@ -259,7 +260,7 @@ int podnet_add_wireguard_peer(struct podnet *podnet, const struct podnet_peer *p
 void podnet_remove_wireguard_peer(struct podnet *podnet, const struct podnet_peer *peer)
 {
     const struct peer_change removal = {.peer = peer, .removed = true};
-    struct error ignored = ERROR_INIT; /* The peer may be gone with its device. */
+    struct error ignored = ERROR_INIT; /* Ignore errors; the device may have been deleted. */
     if (podnet->wireguard_index != 0)
         (void)change(podnet, put_peer, &removal, &ignored);
 }

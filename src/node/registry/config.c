@@ -144,7 +144,8 @@ void config_free(struct config *config)
 
 /* ---- Endpoints */
 
-/* A registry on localhost usually has no certificate. containerd and Docker assume the same. */
+/* Returns true for a registry on localhost, which is assumed to lack TLS, as in containerd and
+ * Docker. */
 static bool is_localhost(const char *host)
 {
     size_t size_bytes = host[0] == '[' ? strcspn(host, "]") + 1 : strcspn(host, ":");

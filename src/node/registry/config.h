@@ -1,16 +1,14 @@
-/*
- * Reads the registry configuration: registries.yaml in the format of k3s and RKE2,
+/* Reads the registry configuration: registries.yaml in the format of k3s and RKE2,
  *
  *   mirrors:
- *     docker.io: {endpoint: ["https://mirror.example:5000"]}     # tried first, in this order
- *     registry.lan: {endpoint: ["http://registry.lan:5000"]}     # a registry without TLS
+ *     docker.io: {endpoint: ["https://mirror.example:5000"]}  # tried first, in this order
+ *     registry.lan: {endpoint: ["http://registry.lan:5000"]}  # a registry without TLS
  *   configs:
  *     "mirror.example:5000":
- *       auth: {username: me, password: secret}    # or auth: <base64>, or identity_token
- *       tls: {ca_file: /etc/shoal/ca.pem}         # cert_file, key_file, insecure_skip_verify
+ *       auth: {username: me, password: secret}  # or auth: <base64>, or identity_token
+ *       tls: {ca_file: /etc/shoal/ca.pem}  # cert_file, key_file, insecure_skip_verify
  *
- * and credentials in Docker's config.json format, from a file and from a pod's pull Secrets.
- */
+ * and credentials in Docker's config.json format, from a file and from a pod's pull Secrets. */
 #ifndef SHOAL_REGISTRY_CONFIG_H
 #define SHOAL_REGISTRY_CONFIG_H
 
@@ -33,8 +31,8 @@ int config_new(const struct registry_options *options, struct config **ret_confi
 void config_free(struct config *config);
 
 /* Returns the endpoints for the registry `host` ("docker.io", "registry.lan:5000"): its mirrors,
- * then its own address. Each target is a prefix such as "/v2". The first `ret_listed_count` are
- * listed in registries.yaml. Any other was chosen by the pod's author. */
+ * then its own address. Each target is a prefix such as "/v2". The first `ret_listed_count` are in
+ * registries.yaml; the rest come from the untrusted image name. */
 int config_endpoints(const struct config *config, const char *host,
                      struct http_url endpoints[static CONFIG_ENDPOINTS_MAX], size_t *ret_count,
                      size_t *ret_listed_count, struct error *error);
@@ -43,7 +41,7 @@ int config_endpoints(const struct config *config, const char *host,
  * from this node's files. The list may be empty. Free each item with `credentials_fini`. */
 void config_credentials(const struct config *config, const char *authority, const char *repository,
                         struct credentials_list *ret_list);
-/* The result borrows strings from the config. */
+/* Returns the TLS options for `authority`. The result borrows strings from the config. */
 struct http_tls_options config_tls(const struct config *config, const char *authority);
 
 #endif

@@ -52,7 +52,7 @@ static bool host_fits(const char *host, size_t size_bytes, const char *authority
            (registry_is_hub(name) && registry_is_hub(authority));
 }
 
-/* Returns the length of the key's path, or -1 if the key does not match. */
+/* Returns the length of the repository path in `key`, or -1 if the key does not match. */
 static int path_that_fits(const char *key, const char *authority, const char *repository)
 {
     const char *scheme = strstr(key, "://");
@@ -62,7 +62,7 @@ static int path_that_fits(const char *key, const char *authority, const char *re
     size_t path_bytes = strlen(path);
     while (path_bytes > 0 && path[path_bytes - 1] == '/')
         path_bytes--;
-    /* Docker's own keys end with the protocol version. */
+    /* Ignore the "/v1" or "/v2" that ends Docker's own keys. */
     if (path_bytes == 2 && (memcmp(path, "v1", 2) == 0 || memcmp(path, "v2", 2) == 0))
         path_bytes = 0;
     bool below =
@@ -96,7 +96,8 @@ static void decode_pair(const char *encoded, struct credentials *credentials)
     const char *colon = size > 0 ? strchr((char *)text, ':') : NULL;
     if (colon != NULL) {
         credentials->user = mem_strndup((char *)text, (size_t)(colon - (char *)text));
-        credentials->password = mem_strdup(colon + 1); /* The padding decodes to NULs. */
+        /* The base64 padding decodes to NULs, which end the string. */
+        credentials->password = mem_strdup(colon + 1);
     }
     mem_free(text);
 }

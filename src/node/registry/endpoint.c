@@ -9,10 +9,10 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-#define REDIRECTS_MAX 5 /* The longest common chain is registry -> region -> object store. */
-/* Allows a second token in case the first one has just expired. */
+#define REDIRECTS_MAX 5 /* Common chains need two: registry -> region -> object store. */
+/* Maximum authorizations per request. The second covers a token that has just expired. */
 #define AUTHORIZATIONS_MAX 2
-/* If the server asks for a longer delay, the pull fails until the pod's next attempt. */
+/* Maximum Retry-After delay. With a longer one, the pull fails until the pod's next attempt. */
 #define RETRY_AFTER_S_MAX 30
 #define BUSY_TRIES_MAX    3
 #define REASON_BYTES_MAX  ((size_t)64 << 10)
@@ -119,8 +119,8 @@ static bool next_address(const struct http_exchange *exchange, struct http_url *
     return true;
 }
 
-/* Sends the authorization only to the registry's own origin. Object stores reject requests with two
- * credentials, and other hosts must not see it. */
+/* Sends a request and follows redirects. Only the registry's own origin gets the Authorization
+ * header: other hosts must not see it, and object stores reject requests with two credentials. */
 static int request_over_redirects(struct endpoint *endpoint, const struct http_url *first,
                                   const char *headers, const char *authorization,
                                   struct http_exchange **ret_exchange, bool *ret_cross_origin,
@@ -175,8 +175,8 @@ static char *current_authorization(struct endpoint *endpoint, unsigned int *ret_
     return copy;
 }
 
-/* Renews the authorization unless another thread already has. `number` identifies the rejected
- * one. */
+/* Renews the authorization unless another thread already has. `number` is the
+ * `authorizations_count` of the rejected authorization. */
 static int renew_authorization(struct endpoint *endpoint, const struct http_exchange *rejection,
                                unsigned int number, struct error *error)
 {
@@ -203,7 +203,8 @@ static bool wait_for_server(const struct endpoint *endpoint, const struct http_e
 {
     const struct timespec piece = {.tv_nsec = HTTP_CANCEL_MS * 1000000L};
     const char *text = http_header(exchange, "Retry-After", 0);
-    unsigned long pause_s = text != NULL ? strtoul(text, NULL, 10) : 0; /* A date parses as 0. */
+    /* An HTTP date parses as 0 and is ignored. */
+    unsigned long pause_s = text != NULL ? strtoul(text, NULL, 10) : 0;
     int status = http_status(exchange);
     if ((status != 429 && status != 503) || pause_s == 0 || pause_s > RETRY_AFTER_S_MAX)
         return false;

@@ -17,7 +17,7 @@ struct endpoint {
     struct credentials credentials;
     const atomic_bool *cancelled;
     pthread_mutex_t lock;
-    /* The lock guards both fields. */
+    /* Guards the next two fields. */
     char *authorization;               /* The current Authorization header line, or NULL. */
     unsigned int authorizations_count; /* Incremented on each renewal. */
 };

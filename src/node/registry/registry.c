@@ -14,7 +14,7 @@
     "application/vnd.docker.distribution.manifest.list.v2+json, "                                  \
     "application/vnd.docker.distribution.manifest.v2+json\r\n"
 
-/* Each address appears once per matching credential. */
+/* Maximum endpoints. An address appears once per matching credential. */
 #define ENDPOINTS_MAX (2 * CONFIG_ENDPOINTS_MAX)
 
 struct registry {
@@ -160,7 +160,7 @@ static int blob(void *context, const struct image_reference *reference, const ch
     struct blob_request request = {
         .digest = digest, .offset_bytes = offset_bytes, .sink = sink, .begun = false};
     (void)size_bytes;
-    (void)reference; /* Each endpoint stores the repository. */
+    (void)reference; /* Unused: each endpoint already has the repository. */
     size_t first = atomic_load(&registry->preferred);
     int result = try_each(registry, get_blob, &request.begun, &request, error);
     if (result < 0 && request.begun) /* Try another endpoint next time. */

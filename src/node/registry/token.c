@@ -58,7 +58,7 @@ static int parse_token(const struct buf *body, char **ret_authorization, struct 
         token = json_string_value(json_object_get(root, "access_token"));
     bool valid = token != NULL && token[0] != '\0';
     for (const char *c = token; valid && *c != '\0'; c++)
-        valid = *c > ' ' && *c <= '~'; /* The token goes into a header. */
+        valid = *c > ' ' && *c <= '~'; /* Allow only characters that are safe in a header. */
     if (valid) {
         struct buf header = BUF_INIT;
         size_t size_bytes = 0;
@@ -91,8 +91,8 @@ static int fetch(const struct endpoint *endpoint, const struct http_request *req
     return result;
 }
 
-/* Gets a bearer token. As the protocol requires, the password goes to the service that the registry
- * names, but never in cleartext if the registry itself uses TLS. */
+/* Gets a bearer token from the service that the registry names. The password is sent there, but
+ * never in cleartext if the registry itself uses TLS. */
 static int bearer(const struct endpoint *endpoint, enum address_scope scope,
                   const struct challenge *challenge, char **ret_authorization, struct error *error)
 {

@@ -20,8 +20,9 @@
 #include "shim/protocol.h"
 #include "shim_client/connect.h"
 
-#define LOG_FILE_BYTES_DEFAULT  (UINT64_C(10) << 20)
-#define LOG_FILE_BYTES_MIN      (UINT64_C(32) << 10) /* A record can be up to 17 KiB. */
+#define LOG_FILE_BYTES_DEFAULT (UINT64_C(10) << 20)
+#define LOG_FILE_BYTES_MIN     (UINT64_C(32) << 10) /* Must fit a record, which can be up to 17 KiB. \
+                                                     */
 #define LOG_FILES_DEFAULT       5
 #define DISK_CHECK_DEFAULT      5000
 #define BACKOFF_INITIAL_DEFAULT 10000
@@ -30,7 +31,7 @@
 #define ORPHAN_TRIES_MAX        200
 #define ORPHAN_WAIT_MS          5
 #define QUIT_TRASH_MS_MAX       1000
-/* Gives priority to the event loop and the main worker. */
+/* Lowers the background worker's priority below the event loop and the main worker. */
 #define BACKGROUND_NICENESS 10
 
 struct managed_pod *runtime_find(const struct runtime *runtime, const char *id)
@@ -60,7 +61,8 @@ static void on_client_closed(void *user)
     runtime->open_handles--;
 }
 
-/* Warns about an old shim, whose isolation bugs also affect new containers. */
+/* Warns that the shim is from another build. Its isolation bugs, if any, also affect new
+ * containers. */
 static void report_other_build(struct runtime *runtime)
 {
     struct error error = ERROR_INIT;
@@ -137,7 +139,7 @@ static void run_compile_default(struct worker_job *worker_job)
     uint64_t caps_mask = 0;
     if (caps_resolve(&plain, &caps_mask, &error) == 0)
         (void)seccomp_cache_get(job->seccomp, &plain, caps_mask, &bpf, &bpf_bytes, &error);
-    /* Compiling leaves almost a megabyte of freed heap. */
+    /* Return the megabyte of heap that compiling freed to the OS. */
     (void)malloc_trim(0);
 }
 
@@ -164,7 +166,7 @@ void runtime_warm_up(struct runtime *runtime)
 static void on_warm_up_timer(void *user)
 {
     struct runtime *runtime = user;
-    if (!runtime->quitting) /* A shim started now would outlive the shutdown. */
+    if (!runtime->quitting) /* Do not start a shim during shutdown; it would be left running. */
         runtime_warm_up(runtime);
 }
 

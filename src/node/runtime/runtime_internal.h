@@ -155,11 +155,11 @@ struct seccomp_cache; /* Used only by the worker thread. */
 struct eviction {
     bool running;                 /* A disk check is in progress. */
     bool is_low;                  /* Disk pressure has been reported. */
-    uint32_t enough_count;        /* Checks since then that found enough free space. */
-    uint64_t pods_begun_count;    /* Value at the last size measurement. */
-    uint64_t measured_at_ms;      /* Event loop time; 0 if never. */
+    uint32_t enough_count;        /* Checks that found enough free space since `is_low` was set. */
+    uint64_t pods_begun_count;    /* The runtime's `pods_begun_count` at `measured_at_ms`. */
+    uint64_t measured_at_ms;      /* Event loop time of the last size measurement; 0 if never. */
     uint64_t measured_used_bytes; /* Disk usage at `measured_at_ms`. */
-    uint64_t spare_bytes;         /* Distance to the nearest limit at `measured_at_ms`. */
+    uint64_t spare_bytes;         /* Bytes left below the nearest limit at `measured_at_ms`. */
 };
 
 struct runtime {
@@ -188,7 +188,7 @@ struct runtime {
     struct deadline link_retry;
     struct pod_tree pods;
     unsigned pods_count;
-    uint64_t pods_begun_count; /* Since the agent started. */
+    uint64_t pods_begun_count; /* Sandbox starts since the agent started. */
     /* Storage for the most recent status snapshot. */
     struct runtime_container_status statuses[RUNTIME_CONTAINERS_MAX];
     struct pod_dirty dirty;
@@ -350,8 +350,8 @@ void job_exec(struct action_run *run);
 void exec_prepared(struct action_run *run, struct buf *launch, const struct error *error);
 
 /* exec/probes.c */
-/* `fresh` is true for a newly started container, whose postStart hook must run, and false for an
- * adopted one. */
+/* Starts a container's probes. `fresh` is true for a newly started container, whose postStart hook
+ * must run, and false for an adopted one. */
 void probes_start(struct managed_container *container, bool fresh);
 void probes_stop(struct managed_container *container);
 

@@ -43,7 +43,7 @@ static BIGNUM *derive_scalar(const uint8_t seed[static TLS_SEED_BYTES], const BI
     ASSERT(scalar != NULL);
     memcpy(input, label, sizeof(label));
     memcpy(input + sizeof(label), seed, TLS_SEED_BYTES);
-    for (uint8_t attempt = 0;; attempt++) { /* One hash in 2^32 is too large. */
+    for (uint8_t attempt = 0;; attempt++) { /* A retry is needed for one hash in 2^32. */
         input[sizeof(label) - 1] = attempt; /* Replaces the label's NUL. */
         ASSERT(EVP_Digest(input, sizeof(input), hash, &hash_bytes, EVP_sha256(), NULL) == 1);
         ASSERT(BN_bin2bn(hash, (int)hash_bytes, scalar) != NULL);
@@ -72,7 +72,7 @@ static EVP_PKEY *build_key(const BIGNUM *scalar, const uint8_t *point, size_t po
     return key;
 }
 
-/* Uses P-256, because some clients still lack Ed25519. */
+/* Derives the CA key. Uses P-256, because some clients still lack Ed25519. */
 static EVP_PKEY *derive_key(const uint8_t seed[static TLS_SEED_BYTES])
 {
     uint8_t point[1 + 2 * 32];

@@ -10,12 +10,12 @@
 
 /* OpenSSL's security level 2, the minimum that the ingress proxy accepts. */
 #define SECURITY_BITS_MIN 112
-/* As in Go's crypto/tls. One signature with a larger RSA key takes too long. */
+/* Maximum key size, as in Go's crypto/tls. Signing with a larger RSA key takes too long. */
 #define KEY_BITS_MAX 8192
 
 static char passphrase[] = ""; /* Keeps OpenSSL from prompting on the terminal. */
 
-/* Returns NULL for an algorithm that TLS 1.3 cannot sign with. */
+/* Returns the key's algorithm name, or NULL if TLS 1.3 cannot sign with it. */
 static const char *key_type(const EVP_PKEY *public_key)
 {
     static const char *const types[] = {"RSA", "RSA-PSS", "EC", "ED25519", "ED448"};
@@ -25,8 +25,8 @@ static const char *key_type(const EVP_PKEY *public_key)
     return NULL;
 }
 
-/* Decodes a key of bounded size. An RSA key is 4.5 times the size of its modulus, and the extra 512
- * bytes allow for explicit curve parameters. */
+/* Decodes a private key unless it is too large for `bits`. An encoded RSA key is 4.5 times the size
+ * of its modulus, and the extra 512 bytes allow for explicit curve parameters. */
 static EVP_PKEY *decode_key(const char *text, const char *type, int bits)
 {
     BIO *bio = BIO_new_mem_buf(text, -1);

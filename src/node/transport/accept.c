@@ -18,7 +18,8 @@
 /* How long the kernel waits for the first bytes. */
 #define DEFER_ACCEPT_S 1
 
-/* Compares IPv4 addresses, or IPv6 /64 prefixes, the size of one customer's network (RFC 6177). */
+/* Returns true for the same IPv4 address or the same IPv6 /64, which is one customer's network (RFC
+ * 6177). */
 static bool is_same_source(const struct address *a, const struct address *b)
 {
     return memcmp(a->ip, b->ip, address_is_ipv4(a) ? sizeof(a->ip) : 8) == 0;
@@ -81,8 +82,8 @@ static void accept_one(struct net *net)
     connection_read_early(connection);
 }
 
-/* Starts a new accept budget. Until uv_accept() is called, libuv holds one connection and accepts
- * no more. */
+/* Resets the accept budget and resumes accepting. libuv holds one pending connection and accepts no
+ * more until uv_accept() is called. */
 static void on_turn(uv_timer_t *timer)
 {
     struct net *net = timer->data;

@@ -88,7 +88,7 @@ void connection_reject(struct connection *connection, enum seal_verdict verdict)
 void connection_pause(struct connection *connection);
 /* Resumes reading on a later event loop iteration. */
 void connection_resume(struct connection *connection);
-/* Keeps reading, with no consumer, until both directions have finished. Data buffered during a
+/* Keeps reading and discarding input until both directions have finished. Data buffered during a
  * pause is processed when more arrives. */
 void connection_discard(struct connection *connection);
 /* Schedules one call of `on_timer`. Do not combine this with pause and resume, which use the same

@@ -8,9 +8,8 @@
 #include "connection_internal.h"
 #include "net_internal.h"
 
-/* Sets TCP_USER_TIMEOUT (tcp(7)). Gossip peers never pause reading, so one that stalls is dead.
- * This does not suit tunnels, whose readers may pause for an hour, because a zero window also
- * triggers the timeout. */
+/* Sets TCP_USER_TIMEOUT (tcp(7)) on a gossip connection, whose peer stalls only if it is dead. Not
+ * for tunnels: their readers may pause for an hour, and a zero window also triggers the timeout. */
 static void set_user_timeout(struct connection *connection)
 {
     int fd = -1;
@@ -131,7 +130,7 @@ static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_
     *ret_buffer = uv_buf_init((char *)connection->net->read, READ_BYTES);
 }
 
-/* A peer rejects a handshake without giving a reason, so this lists the possible causes. */
+/* Lists the possible causes of a rejected handshake, because the peer gives no reason. */
 static void explain_rejection(const struct connection *connection, const char *address,
                               struct error *ret_error)
 {
@@ -212,7 +211,7 @@ void connection_read_early(struct connection *connection)
     if (uv_fileno((uv_handle_t *)&connection->tcp, &fd) != 0)
         return;
     ssize_t size_bytes = recv(fd, buffer.base, buffer.len, MSG_DONTWAIT);
-    if (size_bytes >= 0) /* libuv detects errors on its next read. */
+    if (size_bytes >= 0) /* Ignore errors; libuv detects them on its next read. */
         on_read((uv_stream_t *)&connection->tcp, size_bytes > 0 ? size_bytes : UV_EOF, &buffer);
 }
 

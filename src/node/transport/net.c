@@ -10,7 +10,7 @@
 #include "seal/random.h"
 #include "sockaddr.h"
 
-/* With port 0, the port chosen for UDP may be in use for TCP. */
+/* Attempts to bind port 0, since the port that UDP gets may be in use for TCP. */
 #define PORT_ATTEMPTS_MAX 16
 /* Large enough for a cluster-wide restart during a flood. net.core.somaxconn may lower it. */
 #define LISTEN_BACKLOG 1024

@@ -33,8 +33,8 @@ struct net {
     uv_tcp_t listener;
     bool is_client;
     bool closing;
-    /* Resets the accept budget. This handle always exists, so closing always completes in the event
-     * loop. */
+    /* Timer that resets `accepts_count`. Because this handle always exists, net_close() always
+     * completes from the event loop. */
     uv_timer_t turn;
     size_t accepts_count; /* Accepts in this loop iteration. */
     size_t handles_count;
@@ -53,7 +53,7 @@ int udp_open(struct net *net, struct address *listen, struct error *error);
 void udp_close(struct net *net);
 int udp_fd(const struct net *net);
 
-/* accept.c. Call the first after listen(), and the second when a connection is pending. */
+/* accept.c. Call accept_tune() after listen(), and accept_ready() when a connection is pending. */
 void accept_tune(struct net *net);
 void accept_ready(struct net *net);
 

@@ -24,8 +24,7 @@ struct watch {
 
 LIST_HEAD(watch_list, watch);
 
-/* Invariant: `handles_count` counts the open timer and watches. The struct is freed when it reaches
- * 0. */
+/* Invariant: `handles_count` counts the open timer and watches. The struct is freed at 0. */
 struct net_resolve {
     uv_loop_t *loop;
     net_resolve_callback callback; /* NULL once called or canceled. */

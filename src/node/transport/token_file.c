@@ -98,8 +98,8 @@ static int write_text(int fd, const char *text, size_t size_bytes)
     return fsync(fd) == 0 ? 0 : errno;
 }
 
-/* Returns true if the file is already up to date. Skipping the write avoids failing on a full
- * disk. */
+/* Returns true if the file is already up to date. The caller then skips the write, which could fail
+ * on a full disk. */
 static bool is_written(const char *path, const char *wanted)
 {
     struct seal_cluster there;

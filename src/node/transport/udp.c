@@ -22,8 +22,8 @@
 #define SLOT_BYTES (SEAL_DATAGRAM_BYTES_MAX + 1)
 /* Holds a burst of a few thousand datagrams while the event loop is busy. */
 #define SOCKET_BUFFER_BYTES (4 << 20)
-/* A send can fail with the error of an earlier one (sock_error() in the kernel), so it is
- * retried. */
+/* Maximum attempts per datagram, because a send can fail with an earlier send's error (sock_error()
+ * in the kernel). */
 #define SEND_ATTEMPTS_MAX 4
 
 struct udp {
@@ -111,8 +111,8 @@ static const struct sock_extended_err *find_extended_error(struct msghdr *header
     return NULL;
 }
 
-/* Processes one queued error, which has the start of our datagram and its destination. Returns
- * false if the queue is empty. */
+/* Processes one entry of the error queue, which quotes the start and destination of our datagram.
+ * Returns false if the queue is empty. */
 static bool take_error(struct udp *udp)
 {
     struct net *net = udp->net;

@@ -1,10 +1,12 @@
 /* An idle connection to a peer, whose only purpose is to signal a failure by closing. */
 #include "net_internal.h"
 
-/* Keepalives only clean up connections to vanished hosts. Failure detection uses datagrams. */
+/* Keepalive interval. It is long, because datagrams detect failures and keepalives only clean up
+ * connections to vanished hosts. */
 #define KEEPALIVE_S 60
 
-/* Keeps one watch per peer. A peer that opens a new one has lost the old one. */
+/* Closes the peer's earlier watch connection. A peer opens a new watch only after it has lost the
+ * old one. */
 static void drop_earlier(const struct connection *connection)
 {
     struct connection *other, *next;

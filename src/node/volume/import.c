@@ -41,7 +41,7 @@ static int verify(const struct volume_arrival *arrival, int fd, uint64_t sent_di
 {
     uint64_t digest = 0;
     if (syncfs(fd) < 0)
-        return error_set_errno(error, errno, "cannot write the data");
+        return error_set_errno(error, errno, "cannot sync the received data to disk");
     if (dirtree_digest(fd, arrival->cancelled, &digest, error) < 0)
         return error_prefix(error, "cannot verify the copy");
     if (digest == sent_digest)

@@ -9,7 +9,7 @@
 #include "base/json_text.h"
 #include "volume_internal.h"
 
-/* IDs are hex strings, because JSON numbers cannot hold 64 bits. */
+/* Decodes an ID. IDs are hex strings, because JSON numbers cannot hold 64 bits. */
 static uint64_t decode_id(const json_t *json)
 {
     return strtoull(json_text(json), NULL, 16);
@@ -22,7 +22,7 @@ static json_t *encode_id(uint64_t id)
     return json_string(text);
 }
 
-/* Drops a string that does not fit, because a truncated name could match another. */
+/* Copies a string unless it does not fit. A truncated name could match another name. */
 static void decode_text(const json_t *json, char *text, size_t size_bytes)
 {
     if (strlen(json_text(json)) < size_bytes)

@@ -19,7 +19,7 @@ bool volume_has_data(int dir_fd, const char *name)
     return fstatat(dir_fd, path, &status, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
-/* The kernel never renames a directory over a nonempty one. */
+/* Never overwrites a volume, because the kernel does not rename a directory over a nonempty one. */
 int volume_rename_aside(int from_fd, const char *from, int volumes_fd, const char *name)
 {
     for (unsigned i = 1; i <= OLD_COPIES_MAX; i++) {
@@ -37,7 +37,7 @@ int volume_vacate(int volumes_fd, const char *name)
 {
     char about[VOLUME_NAME_BYTES_MAX + 64];
     (void)snprintf(about, sizeof(about), "%s/" ABOUT, name);
-    /* Earlier versions left the manifest behind when a volume moved away. */
+    /* Remove a manifest without data, which earlier versions left behind after a move. */
     if (!volume_has_data(volumes_fd, name) && errno == ENOENT) {
         (void)unlinkat(volumes_fd, about, 0);
         if (unlinkat(volumes_fd, name, AT_REMOVEDIR) == 0 || errno == ENOENT)

@@ -4,7 +4,8 @@
 
 bool volume_is_deleted(const struct volume_manifest *manifest, const struct volume_facts *facts)
 {
-    /* If the deleted version is not the last one seen, a change to Retain may have been missed. */
+    /* Trust the Delete policy only if we saw the PersistentVolume's last version. Otherwise we may
+     * have missed a change to Retain. */
     bool policy_is_delete = !manifest->retain && manifest->policy_version != 0 &&
                             manifest->policy_version == facts->pv.deleted_version;
     return facts->pvc.deleted && !facts->pvc.exists && facts->pv.version == 0 && policy_is_delete &&
@@ -20,9 +21,9 @@ bool volume_is_moved(const struct volume_manifest *manifest, const struct volume
            is_elsewhere && !manifest->stale && !facts->in_use;
 }
 
-/* Records the reclaim policy. Retain is undone only by an edit of the version that set it. It is
- * not undone by a PersistentVolume that was recreated, restored from a backup, or belongs to a PVC
- * that adopted the volume. */
+/* Records the reclaim policy. Retain is undone only by editing the PersistentVolume version that
+ * set it, not by a PersistentVolume that was recreated, restored, or belongs to a PVC that adopted
+ * the volume. */
 static void note_policy(struct volume_manifest *manifest, const struct volume_facts *facts)
 {
     if (facts->pv.version == 0)
@@ -45,8 +46,8 @@ static struct volume_verdict orphaned(const char *reason)
     return (struct volume_verdict){.state = VOLUME_ORPHANED, .reason = reason};
 }
 
-/* Returns why this node must not take over the volume from the node that it is bound to, or NULL if
- * that node is a former ID of this disk. */
+/* Returns why this node must not take over the volume from its bound node, or NULL if the bound
+ * node is a former ID of this disk. */
 static const char *find_obstacle(const struct volume_manifest *manifest,
                                  const struct volume_facts *facts)
 {

@@ -14,7 +14,7 @@
 #include "os/file.h"
 #include "volume_internal.h"
 
-/* Marks the creation records as incomplete. No volume can have this name. */
+/* A file that marks the creation records as incomplete. No volume can have this name. */
 #define INCOMPLETE ".incomplete"
 
 static int open_directory(int dir_fd, const char *name, bool create)
@@ -181,7 +181,7 @@ struct bytes volume_about(const char *data_dir, const char *name,
     return about;
 }
 
-/* Takes ownership of `fd`. */
+/* Opens a directory stream and takes ownership of `fd`. */
 static DIR *list(int fd, struct error *error)
 {
     DIR *dir = fdopendir(fd);

@@ -9,16 +9,16 @@
 #define KEY         "ingresses.networking.k8s.io/default/canary"
 #define STEPS       "10:3s, 30:3s, 60"
 #define LAST_WEIGHT 60
-/* Both pauses, minus a possible clock jump. Not checked with drift, which exceeds the pauses by
- * now. */
+/* Minimum duration of the canary: both pauses, minus a possible clock jump. Not checked with clock
+ * drift, which can exceed the pauses. */
 #define PAUSES_MS_MIN 4000
-/* Much longer than healing and all steps together. */
+/* Timeout; much longer than healing and all canary steps together. */
 #define WAIT_MS_MAX 60000
-/* An interval without new pods that spans several controller polls, and how often to wait for
- * one. */
+/* The cluster is stable after STABLE_MS without new pods. The check waits for that this many
+ * times. */
 #define STABLE_MS        3000
 #define STABLE_TRIES_MAX 20
-/* Runs for one seed in this many, because it takes 30 s of virtual time. */
+/* The check takes 30 s of virtual time, so it runs for only one seed in this many. */
 #define SEEDS_CHECKED 4
 
 struct seen {

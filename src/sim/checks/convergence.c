@@ -191,7 +191,7 @@ struct core *sim_any_core(const struct sim *sim, uint32_t but)
         core = sim->nodes[i].core;
         core_each_member(core, find_undecided, &undecided);
         if (undecided.node == 0)
-            break; /* Prefer it to a new node that does not know who is dead. */
+            break; /* Prefer this node to a new one that does not know which members are dead. */
     }
     return core;
 }

@@ -1,13 +1,13 @@
-/* Invariant 37: a copy of a disk does not start while its original runs. The copy's identity check
- * runs at its own address against the real cores. It must allow a normal restart, and a copy whose
- * original is dead, but not an original whose copy has run since. */
+/* Invariant 37: an agent does not start on a copy of a disk while the original runs. The copy's
+ * identity check runs at its own address against the real cores. It must allow a normal restart,
+ * and a copy whose original is dead. It must reject an original whose copy has run since. */
 #include <string.h>
 
 #include "base/hash.h"
 #include "shoal/identity.h"
 #include "sim_internal.h"
 
-/* Runs for one seed in this many. */
+/* The check runs for one seed in this many. */
 #define SEEDS_CHECKED 2
 /* The check's temporary node ID. Real simulated IDs are odd. */
 #define TEMPORARY_NODE 2

@@ -8,13 +8,14 @@
 #include "service/service.h"
 #include "sim_internal.h"
 
-/* Runs for one seed in this many, because it takes 10 s of virtual time. */
+/* The check takes 10 s of virtual time, so it runs for only one seed in this many. */
 #define SEEDS_CHECKED 4
 #define CHANGES       4
 #define REPLICAS_MAX  8
-/* An agent that is down for 2 s counts as dead, and is not waited for (proto/gossip.md 7.1). */
+/* Maximum agent downtime. After 2 s, peers consider it dead and stop waiting (proto/gossip.md
+ * 7.1). */
 #define DOWN_MS_MAX 1500
-/* Larger clusters do not query all members (proto/placement.md 5.2). */
+/* Largest cluster checked. Larger ones do not query all members (proto/placement.md 5.2). */
 #define NODES_MAX_CHECKED 64
 
 /* The pods to which one node forwards new connections. */
@@ -38,7 +39,7 @@ static const struct table *table_of(struct sim *sim, const struct sim_node *node
         services_find(core_services(node->core), "default", sim->drain->service_name);
     table->count = 0;
     for (size_t i = 0; service != NULL && i < service->endpoints_count; i++) {
-        /* A terminating pod is ready only while there is no other. */
+        /* Skip terminating pods, which get traffic only while no other pod is ready. */
         if (!service->endpoints[i].ready || service->endpoints[i].terminating)
             continue;
         MEM_GROW(table->pod_uids, table->count, table->capacity);

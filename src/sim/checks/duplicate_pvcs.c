@@ -7,9 +7,9 @@
 #include "base/hash.h"
 #include "sim_internal.h"
 
-/* Runs for one seed in this many, because it takes 30 s of virtual time. */
+/* The check takes 30 s of virtual time, so it runs for only one seed in this many. */
 #define SEEDS_CHECKED 2
-/* Long enough to bind a PVC and start its pods. */
+/* Time to bind a PVC and start its pods. */
 #define BIND_MS 6000
 
 static void apply_on_side(struct sim *sim, uint32_t side, bool everywhere)
@@ -45,7 +45,7 @@ static bool is_current(const struct sim_node *node, const struct sim_volume *vol
            memcmp(pvc.uid, volume->pvc_uid, sizeof(pvc.uid)) == 0;
 }
 
-/* Volumes from `first` on belong to PVCs that were never deleted. */
+/* Checks invariant 40. The volumes from index `first` on belong to PVCs that were never deleted. */
 static void check(struct sim *sim, size_t first)
 {
     const struct sim_node *node = users_pick(sim);
@@ -59,7 +59,7 @@ static void check(struct sim *sim, size_t first)
     }
 }
 
-/* Returns false if a deletion was rejected, because the node's clock ran ahead meanwhile. */
+/* Deletes the PVCs. Returns false if the node rejected a deletion because its clock ran ahead. */
 static bool delete_pvcs(struct sim *sim, struct sim_node *node)
 {
     volumes_delete_all(sim, node);

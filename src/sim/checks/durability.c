@@ -48,8 +48,8 @@ enum core_ack durability_level(struct sim *sim)
     return (enum core_ack)prng_below(&sim->write_prng, 3);
 }
 
-/* The node returns with a new ID, because its key was on the disk. Node 0 is exempt, because it has
- * no seed to rejoin through. */
+/* Occasionally erases a node's disk, including its key, so that it returns with a new ID. Node 0 is
+ * exempt, because it has no seed to rejoin through. */
 void durability_lose_disk(struct sim *sim, struct sim_node *node)
 {
     struct sim_durability *durability = sim->durability;

@@ -9,7 +9,7 @@
 
 #define LOW  "deployments.apps/default/low"
 #define HIGH "deployments.apps/default/high"
-/* Two of these fit on a node, along with some small pods. */
+/* CPU request of a large pod. Two fit on a node, along with some small pods. */
 #define POD_CPU_MILLI (SIM_CPU_MILLI * 2 / 5)
 #define TIMEOUT_MS    60000
 

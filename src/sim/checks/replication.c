@@ -36,8 +36,8 @@ void check_forget(struct sim_node *node)
 }
 
 /* Checks that a deleted UID never returns (invariant 7). Call it when a key changes on this node. A
- * UID that vanished without a deletion request was only older than another UID's deletion, and may
- * return with a newer write. */
+ * UID whose deletion no user requested may return: it was only hidden by the newer deletion of
+ * another UID. */
 void check_object(struct sim *sim, struct sim_node *node, const char *key)
 {
     struct core_object object;

@@ -21,7 +21,7 @@ static bool note_placement(void *context, const struct wire_assignment *assignme
     struct placements *placements = context;
     if (jobs_has(assignment) || daemons_has(assignment) || affinity_has(assignment) ||
         volumes_has(assignment) || statefulset_has(assignment))
-        return true; /* These pods finish, have placement constraints, or wait for a lease. */
+        return true; /* Skip pods that finish, have placement constraints, or wait for a lease. */
     MEM_GROW(placements->items, placements->count, placements->capacity);
     struct placement *placement = &placements->items[placements->count++];
     memcpy(&placement->workload_hash, assignment->slot.workload_uid,
@@ -40,7 +40,7 @@ static uint64_t node_of_slot(const struct placements *placements, const struct p
     return 0;
 }
 
-/* Leaves `reason` empty if exactly the slots of `dead`, which may be 0, have moved. */
+/* Sets `reason` unless exactly the slots of the node `dead` (0 for no node) have moved. */
 static void compare_placements(struct sim *sim, const struct placements *before, uint64_t dead,
                                char *reason)
 {

@@ -15,7 +15,7 @@
 #define DEADLINE_SECONDS 10
 /* Time for the previous template to be recorded as complete. */
 #define RECORDED_MS 15000
-/* Runs for one seed in this many, because it takes a minute of virtual time. */
+/* The check takes a minute of virtual time, so it runs for only one seed in this many. */
 #define SEEDS_CHECKED 4
 
 static bool template_of(struct sim *sim, uint32_t number, uint64_t *ret_hash,

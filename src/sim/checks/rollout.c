@@ -15,7 +15,7 @@
 #include "sim_internal.h"
 
 #define ROLLOUTS 2
-/* In a larger cluster, counting all pods would dominate the run time. */
+/* Largest cluster checked. In larger ones, counting all pods would dominate the run time. */
 #define NODES_MAX_CHECKED 100
 
 static const char *const strategies[] = {

@@ -1,5 +1,6 @@
 /* Invariant 20: after the faults, all nodes agree on the addresses, ports and endpoints of
- * Services, and no two Services share an address. All of them deliberately request the same one. */
+ * Services, and no two Services share an address. The simulated Services all request the same
+ * address. */
 #include <string.h>
 
 #include "base/hash.h"

@@ -9,10 +9,10 @@
 
 #define DEPLOYMENT_KEY "deployments.apps/default/t"
 #define TOLERATED_MS   60000
-/* Enough to detect a death, to heal, or to agree again after a partition. */
+/* Time allowed to detect a death, to heal, or to agree again after a partition. */
 #define SLACK_MS 30000
 #define ONCE_MS  300000
-/* Members are forgotten after a day. */
+/* Time until a dead member is forgotten: a day, plus a margin. */
 #define FORGOTTEN_MS (25 * 3600 * 1000)
 
 struct pod_count {
@@ -43,7 +43,8 @@ static struct pod_count count_pods_of(const struct sim_node *node, const char *k
     return pod_count;
 }
 
-/* Keeps wall clocks synchronized as NTP would, because a node that drifts ahead rejects writes. */
+/* Runs for `ms`, correcting wall clocks as NTP would, because a node that drifts ahead rejects
+ * writes. */
 static void pass(struct sim *sim, uint64_t ms)
 {
     uint64_t end_ms = sim->now_ms + ms;
@@ -94,7 +95,7 @@ static void reconnect(struct sim *sim)
     pass(sim, 2 * SLACK_MS);
 }
 
-/* Returns true if the other node shows the same pod as before, and no second one. */
+/* Returns true if `subject->other` shows the same pod as before, and no second pod. */
 static bool is_shown(const struct subject *subject, bool ready)
 {
     const struct pod_count now = count_pods_of(subject->other, subject->key);

@@ -10,16 +10,16 @@
 #include "base/hash.h"
 #include "sim_internal.h"
 
-/* Runs for one seed in this many. */
+/* The check runs for one seed in this many. */
 #define SEEDS_CHECKED 2
 #define DAY_MS        (INT64_C(24) * 3600 * 1000)
 #define YEAR_MS       (365 * DAY_MS)
-/* Longer than a node waits before it uses an unconfirmed clock. */
+/* How long a clock stays wrong: longer than a node waits before it uses an unconfirmed clock. */
 #define WRONG_MS 20000
 /* The tolerance for comparing times, since simulated clocks drift. */
 #define NEAR_MS 60000
 
-/* The last two are 1970 and 2090. */
+/* Clock offsets to test. The last two set the year to 1970 and 2090. */
 static const int64_t errors_ms[] = {
     YEAR_MS, -YEAR_MS, 10 * YEAR_MS, 2 * DAY_MS, -(int64_t)SIM_EPOCH_WALL_MS, 65 * YEAR_MS};
 
@@ -49,7 +49,7 @@ static void pass(struct sim *sim, uint64_t duration_ms)
     (void)sim_run_until(sim, sim->now_ms + duration_ms);
 }
 
-/* Returns the object as the last node has it. */
+/* Checks that every node has the object with this body. Returns the last node's copy. */
 static struct core_object expect_everywhere(struct sim *sim, const char *name, const char *body)
 {
     struct core_object object = {.key = NULL};
@@ -102,7 +102,8 @@ static void one_is_wrong(struct sim *sim, struct sim_node *node, struct prng *pr
     expect_reported(sim, node, true);
 }
 
-/* An isolated node trusts a jump of months, which leaves versions in the future. */
+/* Sets an isolated node's clock months ahead. It trusts the jump and writes versions in the
+ * future. */
 static void one_is_wrong_alone(struct sim *sim, struct sim_node *node)
 {
     sim->side[node->index] = 1;
@@ -125,10 +126,12 @@ static void all_are_wrong(struct sim *sim, struct sim_node *node, struct prng *p
     pass(sim, 1000);
 }
 
-/* The first side writes more often, which would win if versions only counted writes. */
+/* Writes on both sides of a partition. The later write must win, although `first` writes more
+ * often. */
 static void write_concurrently(struct sim *sim, struct sim_node *first, struct sim_node *last)
 {
-    /* A node that received a future version late lags by that delay until the next write. */
+    /* Write once to resynchronize: a node that received a future version late lags by that
+     * delay. */
     put(sim, first, "before", "{}");
     pass(sim, 5000);
     sim->side[first->index] = first != last;

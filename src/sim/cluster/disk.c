@@ -19,7 +19,7 @@ static int compare_records(const struct sim_record *a, const struct sim_record *
 
 TREE_GENERATE(sim_records, sim_record, link, compare_records)
 
-/* Interns a record, because all disks hold the same ones. */
+/* Interns a record, because all disks hold the same records. */
 static const void *hold(struct sim *sim, struct bytes bytes)
 {
     bool is_new = false;
@@ -111,8 +111,7 @@ void sim_disk_commit(struct sim *sim, struct sim_node *node, struct buf *batch, 
     sim_schedule(sim, &event);
 }
 
-/* The commit in progress is applied completely or not at all, and later ones are lost. The next
- * agent starts with an idle disk. */
+/* On a crash, applies the commit in progress completely or not at all, and drops later commits. */
 void sim_disk_die(struct sim *sim, struct sim_node *node)
 {
     struct sim_event *first = NULL;

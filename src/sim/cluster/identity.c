@@ -60,7 +60,7 @@ uint64_t node_memory_bytes(uint32_t index)
             .name = TEXT("disk"), .value = TEXT("fast")                                            \
         }                                                                                          \
     }
-/* Labels by zone. The second applies only to nodes with a fast disk. */
+/* Node labels for each zone. The second label applies only to nodes with a fast disk. */
 static struct wire_label labels[][2] = {LABELS("a"), LABELS("b"), LABELS("c")};
 
 void node_configure(struct sim *sim, struct sim_node *node, char name[static 16],

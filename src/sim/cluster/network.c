@@ -140,7 +140,7 @@ void sim_watch(struct sim *sim, struct sim_node *node, const struct effect *effe
         lose_watch(sim, node->index, to, effect->node, both ? latency_ms(sim) : CONNECT_TIMEOUT_MS);
 }
 
-/* An unreachable watcher is never notified, which is acceptable because watches are only an
+/* Notifies the node's watchers. Unreachable ones are skipped, since watches are only an
  * optimization. */
 void sim_close_watches(struct sim *sim, const struct sim_node *node)
 {

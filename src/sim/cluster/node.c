@@ -266,7 +266,7 @@ void node_deliver(struct sim *sim, struct sim_node *node, const struct sim_event
         sim_pods_expire(sim, node, event);
     } else if (event->kind == SIM_BOOT) {
         if (event->incarnation != node->incarnation)
-            return; /* It has been started in the meantime. */
+            return; /* The node has started in the meantime. */
         node->powered = true;
         node_boot(sim, node);
     } else if (event->kind == SIM_RESUME) {

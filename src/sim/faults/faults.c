@@ -94,7 +94,8 @@ static void restart_many(struct sim *sim)
             fault_crash(sim, &sim->nodes[i], draw(sim, 1, 3000));
 }
 
-/* Forward jumps are small, because writes from far ahead are rejected (proto/state.md 3). */
+/* Steps a wall clock. Forward jumps are small, since writes far ahead are rejected (proto/state.md
+ * 3). */
 static void jump_clock(struct sim *sim, struct sim_node *node)
 {
     bool back = draw(sim, 0, 1) == 0;

@@ -5,7 +5,8 @@
 
 #include "sim_internal.h"
 
-/* No honest member reaches this, since each accusation or update adds only one. */
+/* Upper bound on an honest member's incarnation, which each accusation or update raises by only
+ * 1. */
 #define INCARNATION_HONEST_MAX 1000000u
 #define LIE_MS_MAX             150
 
@@ -104,7 +105,8 @@ void liar_lie(struct sim *sim)
     struct core_member member;
     struct buf lie = BUF_INIT;
     liar_next(sim);
-    uint32_t liar = sim->options.nodes - 1; /* It may forge anything about itself. */
+    /* Skip the attacker as a subject: it may forge anything about itself. */
+    uint32_t liar = sim->options.nodes - 1;
     if (victim->core == NULL || name == victim || victim->index == liar || subject->index == liar)
         return;
     core_each_member(victim->core, check, sim);

@@ -8,8 +8,8 @@
 
 #define STATES_MAX ((size_t)1 << 20)
 
-/* Flags in a state's sequence, which is then only a lower bound: there is no value, or its sequence
- * has not been observed yet. */
+/* Flags in a state's sequence, which make it only a lower bound. ABSENT: there is no value.
+ * UNNUMBERED: the value's sequence has not been observed yet. */
 #define ABSENT     (UINT64_C(1) << 63)
 #define UNNUMBERED (UINT64_C(1) << 62)
 
@@ -49,7 +49,7 @@ static struct state *new_table(size_t capacity)
     return table;
 }
 
-/* Returns false if the state was already visited. */
+/* Marks the state as visited. Returns false if it already was. */
 static bool remember(struct search *search, const struct state *state)
 {
     size_t mask = search->seen_capacity - 1;
@@ -75,7 +75,8 @@ static bool is_maybe(const struct linear_operation *operation)
     return operation->kind == LINEAR_MAYBE || operation->kind == LINEAR_MAYBE_DELETE;
 }
 
-/* Returns true if the value can have `sequence` (0 for no value), and then fixes it. */
+/* Returns true if the value can have `sequence` (0 for no value), and if so stores it in
+ * `state`. */
 static bool shows(struct state *state, uint64_t sequence)
 {
     if ((state->sequence & ABSENT) != 0)
@@ -119,8 +120,8 @@ static uint64_t first_return(const struct search *search, uint64_t done)
     return first_us;
 }
 
-/* Among equivalent writes with unknown outcomes, only the earliest needs to be tried. Each of the
- * others would double the states. */
+/* Returns true if an earlier, equivalent write with an unknown outcome is still pending. Only the
+ * earliest needs to be tried; each further one would double the states. */
 static bool has_earlier_equivalent(const struct search *search, uint64_t done, size_t index)
 {
     const struct linear_operation *operation = &search->operations[index];
@@ -174,7 +175,7 @@ static enum linear_verdict run(struct search *search)
             verdict = LINEAR_HOLDS;
         else if (search->seen_count > STATES_MAX)
             verdict = LINEAR_TOO_LARGE;
-        /* Try completed operations first. The others are needed only to explain them. */
+        /* Push completed operations last, so that they are tried first. */
         push_next(search, &stack, &state, true);
         push_next(search, &stack, &state, false);
     }

@@ -10,8 +10,8 @@
 #include <stdint.h>
 
 #define LINEAR_OPERATIONS_MAX 64
-/* The smallest ballot counter. A history without such a sequence or a deletion must count from
- * 1. */
+/* The smallest ballot counter. Unless a history has a deletion or a sequence this large, its
+ * sequences must count up from 1. */
 #define LINEAR_JUMP_MIN    (UINT64_C(1) << 40)
 #define LINEAR_NO_RESPONSE UINT64_MAX
 

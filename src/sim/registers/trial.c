@@ -12,9 +12,10 @@
 /* Time after the last fault for a 5 s lease to expire, operations to time out, and backoffs to
  * end. */
 #define SETTLE_US UINT64_C(15000000)
-/* Time for one final read, which may meet a roster change. */
+/* Timeout of one final read, which may coincide with a roster change. */
 #define READ_TIMEOUT_US UINT64_C(6000000)
-/* Allows many collector passes, since one fails whenever a voter is wrongly considered dead. */
+/* Time allowed to free deleted registers. A collection fails whenever a voter is wrongly seen as
+ * dead. */
 #define FREE_US UINT64_C(600000000)
 
 void trial_break(struct trial *trial, const char *format, ...)

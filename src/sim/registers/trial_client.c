@@ -39,7 +39,7 @@ static void note_grant(struct trial *trial, struct trial_client *client,
     bool renewed = token == trial->token_max && trial->token_holder == client->index &&
                    client->verb != REGISTER_ACQUIRE;
     if (client->verb == REGISTER_RENEW && !client->holds_lease)
-        return; /* It has released the lease in the meantime. */
+        return; /* The client has released the lease in the meantime. */
     client->holds_lease = true;
     client->holds_until_ms = result->holds_until_boot_ms;
     client->token = token;
@@ -241,7 +241,7 @@ static void count(struct trial *trial, enum register_outcome outcome)
     trial->result->unavailable += outcome == REGISTER_UNAVAILABLE;
 }
 
-/* A client that waits for a lease sometimes retries exactly when it expires. */
+/* Schedules the client's next action, sometimes exactly when the lease that it awaits expires. */
 static void act_after(struct trial *trial, const struct trial_client *client,
                       const struct register_result *result)
 {

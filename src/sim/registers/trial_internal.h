@@ -32,7 +32,7 @@ struct trial_event {
     struct bytes payload; /* Owned. */
 };
 
-/* One put or delete. A disk orders synced writes by each key's first write. */
+/* One put or delete. The disk keeps synced keys in the order in which they were first written. */
 struct trial_write {
     struct bytes key, payload; /* Owned. An empty payload deletes. */
     uint64_t sequence;
@@ -44,7 +44,7 @@ struct trial_node {
     uint64_t incarnation;
     struct registers *registers; /* NULL while the node is down. */
     bool paused;
-    bool gone;               /* Should lose its vote. */
+    bool gone;               /* The node should be removed from the voters. */
     int64_t drift_ppm;       /* Drift of its boot clock. */
     uint64_t clock_base_ms;  /* The clock's reading at `clock_since_us`. */
     uint64_t clock_since_us; /* When power last returned. */
@@ -64,7 +64,7 @@ struct trial_client {
     uint32_t key;
     enum register_verb verb;
     char holder[8];
-    bool holds_lease; /* Valid until `holds_until_ms` on its node's clock. */
+    bool holds_lease; /* The lease lasts until `holds_until_ms` on its node's clock. */
     uint64_t holds_until_ms;
     uint64_t token;
     uint64_t seen_sequence;  /* Last sequence seen of the plain register. */
@@ -123,7 +123,7 @@ void voter_deliver(struct trial *trial, struct trial_node *node, struct trial_ev
 void voter_submit(struct trial *trial, struct trial_node *node,
                   const struct register_request *request);
 void voter_write(struct trial_node *node, struct bytes key, struct bytes payload);
-/* Returns a drift of up to 1%, often the maximum. */
+/* Returns a random clock drift of up to 1%, often the maximum. */
 int64_t trial_drift_ppm(struct trial *trial);
 void voter_fini(struct trial_node *node);
 void voter_output_init(struct trial *trial);

@@ -52,7 +52,7 @@ static bool parse_number(const char *text, uint64_t *ret_number)
     return text[0] >= '0' && text[0] <= '9' && *end == '\0';
 }
 
-/* Returns -1 to continue, otherwise the exit status. */
+/* Applies one option. Returns -1 to continue, otherwise the exit status. */
 static int take_option(struct command *command, int id, const char *value)
 {
     bool numeric = id == SEED || id == HISTORIES;

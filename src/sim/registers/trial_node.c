@@ -155,7 +155,7 @@ static void send(void *context, uint64_t node, struct bytes payload)
                                                    .payload = copy_bytes(payload)});
 }
 
-/* Notifies only a few peers. The others learn of the roster through queries or rejections. */
+/* Sends a new roster to only a few peers. The others learn of it through queries or rejections. */
 static void roster_changed(void *context, const struct register_roster *roster, bool foreign)
 {
     struct trial *trial = context;

@@ -16,7 +16,7 @@
 #define WEEK_MS        (UINT64_C(7) * 24 * 3600 * 1000)
 #define CONVERGE_MS    120000
 #define WRITE_TRIES    300
-#define TOMBSTONES_MAX 8 /* Applies to young and old tombstones each. */
+#define TOMBSTONES_MAX 8 /* Applies separately to young and old tombstones. */
 
 struct tracked {
     char key[KEY_BYTES];
@@ -29,7 +29,7 @@ struct sim_absences {
     struct tracked *objects;
     size_t count, capacity;
     uint32_t away;      /* This round's absent node, or `SIM_NO_NODE`. */
-    uint32_t seed;      /* The seed for starting agents. */
+    uint32_t seed;      /* The node through which starting agents join. */
     bool were_replaced; /* Nodes were replaced in this round. */
 };
 
@@ -157,7 +157,7 @@ static bool have_converged(const struct sim *sim, bool with_archives)
     return true;
 }
 
-/* Unequal archives are not a violation in themselves; only their consequences are checked. */
+/* Waits for the nodes to converge. Differing archives alone are not a violation. */
 static void converge(struct sim *sim, int invariant)
 {
     uint64_t until_ms = sim->now_ms + CONVERGE_MS;
@@ -179,7 +179,7 @@ static void power_on(struct sim *sim, struct sim_node *node)
     node_boot(sim, node);
 }
 
-/* Half of the time, the node leaves with a write that no other node has. */
+/* Makes the node absent. Half of the time, it takes along a write that no other node has. */
 static void go_away(struct sim *sim, struct sim_node *node)
 {
     if (draw(sim, 2) == 0) {

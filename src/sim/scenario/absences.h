@@ -8,7 +8,7 @@
 
 /* Starts or restarts all nodes with small tombstone limits, and plays the rounds. */
 void absences_run(struct sim *sim, uint64_t rounds_count);
-/* These two do nothing outside `absences_run`. */
+/* Hooks for agent starts and object changes. They do nothing outside `absences_run`. */
 void absences_configure(const struct sim *sim, const struct sim_node *node,
                         struct core_config *config);
 void absences_check_object(struct sim *sim, const struct sim_node *node, const char *key);

@@ -123,7 +123,7 @@ static void take_set(struct reader *reader)
 {
     struct script_statement *statement = reader->statement;
     if (statement->sets_count == SCRIPT_SETS_MAX) {
-        report_error(reader, "more than %d sides", SCRIPT_SETS_MAX);
+        report_error(reader, "a statement may have at most %d sets of nodes", SCRIPT_SETS_MAX);
         return;
     }
     struct script_set *set = &statement->sets[statement->sets_count++];
@@ -202,7 +202,7 @@ static void read_absences(struct reader *reader)
 {
     reader->statement->count = take_count(reader, "a number of rounds", 1000);
     if (reader->script->nodes < ABSENCES_NODES_MIN)
-        report_error(reader, "absences needs at least %d nodes", ABSENCES_NODES_MIN);
+        report_error(reader, "'absences' needs at least %d nodes", ABSENCES_NODES_MIN);
 }
 
 static void read_expect(struct reader *reader)
@@ -246,7 +246,8 @@ static void read_repeat(struct reader *reader)
 {
     reader->statement->count = take_count(reader, "a repeat count", 100000);
     if (reader->open_count == DEPTH_MAX)
-        report_error(reader, "repeat is nested %d deep, which is too deep", DEPTH_MAX + 1);
+        report_error(reader, "'repeat' is nested %d levels deep, which exceeds the limit",
+                     DEPTH_MAX + 1);
     else
         reader->open[reader->open_count++] = reader->script->statements_count;
 }
@@ -254,7 +255,7 @@ static void read_repeat(struct reader *reader)
 static void read_end(struct reader *reader)
 {
     if (reader->open_count == 0) {
-        report_error(reader, "end without repeat");
+        report_error(reader, "'end' has no matching 'repeat'");
         return;
     }
     uint32_t begin = reader->open[--reader->open_count];
@@ -322,12 +323,12 @@ static void read_statement(struct reader *reader)
         number++;
     if (strcmp(word, "nodes") == 0) {
         if (script->statements_count > 0)
-            report_error(reader, "nodes must come before all other statements");
+            report_error(reader, "'nodes' must come before all other statements");
         script->nodes = (uint32_t)take_count(reader, "a number of nodes", SIM_NODES_MAX);
     } else if (number == VERBS_COUNT) {
         report_error(reader, "unknown statement '%s'; see docs/development/simulator.md", word);
     } else if (script->statements_count == SCRIPT_STATEMENTS_MAX) {
-        report_error(reader, "more than %d statements", SCRIPT_STATEMENTS_MAX);
+        report_error(reader, "the file has more than %d statements", SCRIPT_STATEMENTS_MAX);
     } else {
         reader->statement = &script->statements[script->statements_count];
         *reader->statement =
@@ -348,7 +349,7 @@ static void read_line(struct reader *reader, char *text)
     for (char *word = strtok_r(text, " \t\r", &rest); word != NULL;
          word = strtok_r(NULL, " \t\r", &rest)) {
         if (reader->words_count == WORDS_MAX) {
-            report_error(reader, "more than %d words", WORDS_MAX);
+            report_error(reader, "the line has more than %d words", WORDS_MAX);
             return;
         }
         reader->words[reader->words_count++] = word;
@@ -378,7 +379,7 @@ struct script *script_load(const char *path)
     (void)fclose(file);
     if (reader.open_count > 0) {
         reader.line = script->statements[reader.open[reader.open_count - 1]].line;
-        report_error(&reader, "repeat without end");
+        report_error(&reader, "'repeat' has no matching 'end'");
     }
     if (!reader.failed)
         return script;

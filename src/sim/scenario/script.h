@@ -76,7 +76,7 @@ struct script {
     uint32_t statements_count;
 };
 
-/* Returns NULL after printing "FILE:LINE: error" to stderr. */
+/* Parses a scenario file. Returns NULL after printing "FILE:LINE: error" to stderr. */
 struct script *script_load(const char *path);
 void script_free(struct script *script);
 /* Prints the measurements of each statement. Returns false if a median exceeds its limit. */

@@ -11,7 +11,7 @@
 /* One write, to a unique key so that none supersedes another. */
 struct stats_update {
     uint64_t at_ms;
-    uint32_t number, seen_count; /* `seen_count` nodes have it. */
+    uint32_t number, seen_count; /* `seen_count` nodes have received the write. */
     uint8_t *seen;               /* One bit per node; owned. */
 };
 
@@ -52,7 +52,7 @@ void stats_sample(struct sim *sim);
 /* Counts healthy nodes that some node considers evictable. */
 void stats_count_evictions(struct sim *sim);
 
-/* Returns false for an unknown metric. Times are in milliseconds. */
+/* Looks up a metric by name; times are in milliseconds. Returns false if the name is unknown. */
 bool stats_metric(struct sim *sim, const char *name, double *ret_value);
 extern const char *const stats_metric_names[]; /* NULL-terminated. */
 

@@ -54,7 +54,8 @@ bool affinity_has(const struct wire_assignment *assignment)
     return false;
 }
 
-/* Sets maxUnavailable, because a rule may leave no place for a new pod until an old one stops. */
+/* Applies the Deployment with maxUnavailable set, since a new pod may not fit until an old one
+ * stops. */
 static void apply(struct sim *sim, struct sim_node *node, enum ruled ruled, uint32_t replicas)
 {
     char text[1024], key[64];

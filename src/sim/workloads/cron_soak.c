@@ -7,11 +7,12 @@
 
 #define MINUTE_MS     60000
 #define SAMPLES_COUNT 8
-/* Allows for buffers and tables that vary with the work in progress. */
+/* Allowed heap growth, for buffers and tables that vary with the work in progress. */
 #define HEAP_SLACK_BYTES (UINT64_C(384) << 10)
-/* Allows for one run's objects, versions and assignment. */
+/* Allowed growth in records, for one run's objects, versions and assignment. */
 #define RECORDS_SLACK 16
-/* Each run leaves two tombstones, so a node reaches its limit after half this many runs. */
+/* Runs after which the tombstone count must be flat. A node reaches its limit after half as
+ * many. */
 #define TOMBSTONES_FLAT_RUNS 80000
 
 /* Totals over all nodes. */
@@ -62,7 +63,7 @@ static void check(struct sim *sim, const struct usage *half, const struct usage 
                 half->heap_bytes / 50 + HEAP_SLACK_BYTES * nodes);
 }
 
-/* A shorter run keeps fewer tombstones, so that it reaches the same steady state. */
+/* Lowers the tombstone limit for short soak tests, so that they reach the same steady state. */
 void soak_configure(const struct sim *sim, struct core_config *config)
 {
     if (sim->options.cron_runs > 0 && sim->options.cron_runs < TOMBSTONES_FLAT_RUNS)

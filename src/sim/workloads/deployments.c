@@ -7,7 +7,8 @@
 #include "scenario/stats.h"
 #include "sim_internal.h"
 
-/* All replicas fit in half of the capacity of N - 1 nodes, so placement is always feasible. */
+/* Maximum replicas per Deployment. They fit in half of N - 1 nodes, so placement is always
+ * feasible. */
 #define REPLICAS_MAX 24
 
 void users_init(struct sim *sim)
@@ -38,7 +39,7 @@ static char *body_of(uint32_t workload, uint32_t replicas, uint32_t template_num
     return request_canonical(text, ret_size_bytes);
 }
 
-/* A node that cannot issue versions rejects writes, so the user tries another. */
+/* Returns true if the node accepts writes, which requires that it can issue versions. */
 static bool takes_writes(const struct sim_node *node)
 {
     struct core_clocks clocks;

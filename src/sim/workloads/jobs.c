@@ -150,7 +150,7 @@ static bool is_complete(struct core *core, const uint8_t uid[static 16])
 }
 
 struct newest_job {
-    uint64_t minute, minute_max; /* Later Jobs were created by a wrong clock. */
+    uint64_t minute, minute_max; /* Jobs after `minute_max` were created by a wrong clock. */
 };
 
 static bool note_minute(void *context, const struct core_object *object)
@@ -162,7 +162,7 @@ static bool note_minute(void *context, const struct core_object *object)
     return true;
 }
 
-/* Uses the slowest clock, which the other nodes may follow. */
+/* Returns true if the CronJob is on schedule by the slowest clock, which other nodes may follow. */
 static bool cronjob_settled(struct sim *sim, char *reason)
 {
     wall_ms_t wall_ms = UINT64_MAX;

@@ -14,7 +14,8 @@
 #define CLIENTS_MAX 6
 #define KEYS_COUNT  3 /* One plain register, followed by leases. */
 #define THINK_MS    600
-/* The final read may meet a roster change, and an operation waits for 5 s. */
+/* Timeout of the final read. It may coincide with a roster change, and an operation can wait 5
+ * s. */
 #define READ_TIMEOUT_MS 8000
 
 struct lease_client {

@@ -14,10 +14,10 @@
 #define RUN_PREFIX  "jobs.batch/default/f-"
 #define CRONJOB_KEY "cronjobs.batch/default/f"
 #define PODS_MAX    256
-/* Reserved for checks/tolerations.c. */
+/* Pod numbers reserved for checks/tolerations.c. */
 #define PODS_SPARE 8
-/* A lost node is awaited for 300 s. A run takes up to 80 s, and the next one starts a minute later.
- */
+/* Time allowed to settle: 300 s for a lost node, up to 80 s for a run, and a minute until the next
+ * run. */
 #define SETTLE_MS 480000
 
 struct sim_once {
@@ -144,7 +144,7 @@ bool once_has_ended(struct sim_node *node, uint32_t number, const char *phase)
 {
     struct core_object object;
     if (!find_pod(node, number, &object))
-        return phase == NULL; /* It was lost before it reached a disk. */
+        return phase == NULL; /* The Pod was lost before it reached a disk. */
     json_t *status = core_workload_status(node->core, object.uid);
     const char *shown = field_text(status, "phase");
     bool ended = phase != NULL ? strcmp(shown, phase) == 0

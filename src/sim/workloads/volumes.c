@@ -92,7 +92,7 @@ static void apply_set(struct sim *sim, struct sim_node *node, uint32_t replicas,
 void volumes_write(struct sim *sim, struct sim_node *node)
 {
     uint64_t choice = prng_below(&sim->volume_prng, 12);
-    if (choice == 0) /* It is then re-created with a new UID. */
+    if (choice == 0) /* Delete the PVC, so that it is recreated with a new UID. */
         request(sim, node, PVC_KEY, NULL);
     if (choice < 4)
         apply_pvc(sim, node);
@@ -100,7 +100,7 @@ void volumes_write(struct sim *sim, struct sim_node *node)
         apply_deployment(sim, node, ++sim->pvc_users_count);
 }
 
-/* Each replica must have a PVC, even if users delete PVCs or re-create the set. */
+/* Randomly changes the StatefulSet, or deletes it or a PVC. Each replica must still get a PVC. */
 void volumes_write_set(struct sim *sim, struct sim_node *node)
 {
     uint64_t choice = prng_below(&sim->volume_prng, 12);
@@ -167,7 +167,7 @@ struct tally {
     const char *pvc_key;
     uint64_t node; /* The node that has the data. */
     uint32_t there, elsewhere, idle;
-    /* The part of `elsewhere` that is with the data of an earlier PVC of this name. */
+    /* How many of `elsewhere` run on the node of an earlier PVC with this name. */
     uint32_t earlier;
 };
 
@@ -193,7 +193,8 @@ static bool note_pod(void *context, const struct wire_assignment *assignment)
     return true;
 }
 
-/* With `replaced`, pods may keep using the data of a deleted PVC of the same name. */
+/* Returns true if the PVC's pods run where its data is. With `replaced`, they may keep using the
+ * data of a deleted PVC of the same name. */
 static bool is_settled(struct sim *sim, uint32_t observer, const char *key, uint32_t pods_count,
                        bool replaced, char *reason)
 {

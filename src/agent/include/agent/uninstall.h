@@ -1,4 +1,4 @@
-/* The parts of `shoal uninstall` that know what an agent leaves on its host. */
+/* Agent-specific steps of `shoal uninstall`. */
 #ifndef SHOAL_AGENT_UNINSTALL_H
 #define SHOAL_AGENT_UNINSTALL_H
 
@@ -6,8 +6,8 @@
 
 #include "base/error.h"
 
-/* Returns true if the node last knew of other nodes, live or dead, and has not left their cluster.
- * The agent need not be running. */
+/* Returns true if the stored state lists other nodes, live or dead, and this node has not left the
+ * cluster. The agent need not be running. */
 bool agent_has_peers(const char *data_dir);
 
 /* Stops the pods, the shim and the ingress proxy, and removes the cgroups, the pod network and the

@@ -5,7 +5,7 @@
 #include "api/api.h"
 #include "model/kind.h"
 
-/* Format string that takes the node name. */
+/* Error for a PVC that already has data. The format takes the node name. */
 #define API_ADOPT_HAS_DATA                                                                         \
     "the PVC already has a volume on %s. Use --replace to keep it as an orphaned volume, or "      \
     "use a new PVC"

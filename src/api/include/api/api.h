@@ -19,7 +19,7 @@
 #include "shoal/core.h"
 
 #define API_CONNECTIONS_MAX 1024
-/* Limit for clients that are not `local`, so that root on this node can always connect. */
+/* Maximum connections that are not `local`. The rest are reserved for root on this node. */
 #define API_CONNECTIONS_REMOTE_MAX (API_CONNECTIONS_MAX - 128)
 /* Size limits for the headers and body of a request. Image uploads are exempt from the body
  * limit. */
@@ -34,7 +34,7 @@ struct api_connection;
 
 /* A protocol event from EFFECT_TRACE. */
 struct api_event {
-    uint64_t node; /* 0 for no limit. */
+    uint64_t node; /* The peer's node ID, or 0 if there is none. */
     enum effect_direction direction;
     const char *what; /* For example "ping" or "dead"; "" for a plain note. */
     const char *text;
@@ -61,14 +61,15 @@ void api_free(struct api *api); /* All connections must be closed first. */
 
 /* Records an EFFECT_NOTIFY for current and future watches. */
 void api_changed(struct api *api, const struct effect *effect);
-/* Call this at agent start, and after each EFFECT_SERVICES once `core_refresh_services` is done. */
+/* Tells the API that Services changed. Call it at agent start, and after each EFFECT_SERVICES once
+ * `core_refresh_services` is done. */
 void api_services_changed(struct api *api);
 /* Adds an Event to this node's recent Events. A repeated Event only increments its count. */
 void api_object_event(struct api *api, const struct api_object_event *event);
-/* Reports how many recent requests to a path of the Ingress ("namespace/name") failed on this node.
- * Stops the Ingress if it is a canary that exceeds its error limit. The request count is rounded up
- * to API_CANARY_REQUESTS, so that a single error cannot stop a canary. Returns true if the canary
- * is stopped, by this call or an earlier one. */
+/* Reports this node's recent request and failure counts for a path of the Ingress
+ * ("namespace/name"), and stops a canary that exceeds its error limit. Fewer than
+ * API_CANARY_REQUESTS requests count as that many, so that one error cannot stop a canary. Returns
+ * true if the canary is now stopped. */
 #define API_CANARY_REQUESTS 100
 bool api_canary_failed(struct api *api, const char *ingress, uint64_t requests_count,
                        uint64_t failed_count);

@@ -21,9 +21,10 @@ size_t ingress_apply_canary_step(const struct core *core, const uint8_t uid[stat
  * struct, and release it with `ingress_certificate_fini`. */
 struct ingress_certificate {
     struct buf chain, key; /* PEM; empty after an error. */
-    size_t read_bytes;     /* Total for all Secrets read so far, which is limited. */
+    size_t read_bytes;     /* Total of the Secrets read so far; enforces a size limit. */
 };
-/* Fails with ERROR_NOT_FOUND if the Secret does not exist, or ERROR_LIMIT if it is too large. */
+/* Reads the TLS Secret `name` into `certificate`. Fails with ERROR_NOT_FOUND if it does not exist,
+ * or ERROR_LIMIT if it is too large. */
 int ingress_certificate_read(const struct api_host *host, const char *namespace_name,
                              const char *name, struct ingress_certificate *certificate,
                              struct error *error);

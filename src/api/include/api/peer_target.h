@@ -15,7 +15,7 @@ struct peer_target {
     bool invalid; /* A segment was empty, "." or "..", contained '/', or followed the query. */
 };
 
-/* `path` must be a string literal such as "/shoal/v1/blobs", or "". */
+/* Starts a target with `path`, which must be a string literal such as "/shoal/v1/blobs", or "". */
 #define PEER_TARGET(path) peer_target_of_literal("" path)
 struct peer_target peer_target_of_literal(const char *path);
 void peer_target_fini(struct peer_target *target);

@@ -15,7 +15,7 @@ struct address {
     uint16_t port;  /* Host byte order; 0 if there is none. */
 };
 
-/* Returns true if the IP is not "::". The port may be 0. */
+/* Returns true if the IP is not "::", whatever the port. */
 bool address_is_set(const struct address *address);
 bool address_is_ipv4(const struct address *address);
 bool address_equal(const struct address *a, const struct address *b);

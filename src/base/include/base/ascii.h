@@ -35,7 +35,7 @@ static inline bool string_has_prefix(const char *string, const char *prefix)
     return strncmp(string, prefix, strlen(prefix)) == 0;
 }
 
-/* `list` ends with NULL. */
+/* Returns true if the NULL-terminated `list` contains `string`. */
 static inline bool string_in_list(const char *string, const char *const *list)
 {
     for (; *list != NULL; list++)

@@ -8,7 +8,7 @@
 #include "base/buf.h"
 
 bool base64_is_valid(const char *text);
-/* Both functions append. Decoding stops at the first invalid character, so validate `text`
+/* Append the decoded or encoded input. Decoding stops at the first invalid character; validate
  * first. */
 void base64_decode(const char *text, struct buf *data);
 void base64_encode(struct bytes data, struct buf *text);

@@ -19,7 +19,7 @@ struct buf {
     bool overflowed;
 };
 
-/* Exceeds the largest item that Shoal holds in contiguous memory. */
+/* Default size limit of a buffer. It exceeds the largest item that Shoal holds in one piece. */
 #define BUF_LIMIT_BYTES_DEFAULT ((size_t)64 << 20)
 
 /* A borrowed byte range. */

@@ -6,13 +6,13 @@
 
 #include "base/buf.h"
 
-/* The result borrows from `string` and excludes its NUL. */
+/* Returns the bytes of `string` without its NUL, borrowed. */
 static inline struct bytes bytes_of_string(const char *string)
 {
     return (struct bytes){(const uint8_t *)string, strlen(string)};
 }
 
-/* The result is valid until `buf` changes. */
+/* Returns the contents of `buf`, valid until it changes. */
 static inline struct bytes bytes_of_buf(const struct buf *buf)
 {
     return (struct bytes){buf->data, buf->size_bytes};

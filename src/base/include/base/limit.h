@@ -8,8 +8,8 @@
 #include "base/buf.h"
 
 #define LIMIT_WARNING_PERCENT 80
-/* A namespace may use this multiple of what remains free of a shared limit. One namespace can then
- * take 80%, the next 80% of the rest, and so on (Choudhury and Hahne's dynamic thresholds). */
+/* A namespace may use up to this multiple of the unused part of a shared limit. The first namespace
+ * can take 80%, the next 80% of the rest, and so on (Choudhury and Hahne's dynamic thresholds). */
 #define LIMIT_SHARE_FACTOR 4
 
 /* LIMIT_NAMESPACE_* are measured for the namespace that is closest to the limit. */
@@ -60,8 +60,8 @@ struct limits {
     struct limit_usage of[LIMITS_COUNT];
 };
 
-/* Returns the usage of a namespace that uses `own` of the shared limit `max`, of which `all` is in
- * use overall. */
+/* Returns a namespace's usage of a shared limit `max`. It uses `own`; all namespaces together use
+ * `all`. */
 struct limit_usage limit_share(uint64_t own, uint64_t all, uint64_t max);
 /* Returns the percentage used, rounded down, or 0 if the limit is not measured. */
 uint64_t limit_percent(struct limit_usage usage);

@@ -6,9 +6,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Includes init containers. An assignment can report this many (proto/gossip.toml, containers). */
+/* Maximum containers, including init containers (proto/gossip.toml, containers). */
 #define POD_CONTAINERS_MAX 32
-/* Each mount holds a file descriptor while its container starts. */
+/* Maximum volumes and mounts. Each mount holds a file descriptor while its container starts. */
 #define POD_VOLUMES_MAX            512
 #define POD_MOUNTS_MAX             512  /* Per container. */
 #define POD_PORTS_MAX              1000 /* Per container. */
@@ -17,25 +17,26 @@
 #define POD_HEADERS_MAX            64   /* Per HTTP probe. */
 #define POD_GRPC_SERVICE_BYTES_MAX 1024 /* The service name in a gRPC probe. */
 #define POD_SYSCTLS_MAX            16   /* Exceeds the number of safe sysctls. */
-/* Image pull secrets. Their names must fit in one request between nodes. */
+/* Maximum image pull secrets. Their names must fit in one request between nodes. */
 #define POD_PULL_SECRETS_MAX 16
-/* Variables in a container's manifest, not counting those of the image. */
+/* Maximum environment variables per container, not counting those of the image. */
 #define POD_ENV_MAX       10000
 #define POD_ARGUMENTS_MAX 30000 /* Applies separately to command and args. */
-/* Entries in an image's entrypoint, command or environment. */
+/* Maximum entries in an image's entrypoint, command or environment. */
 #define POD_IMAGE_STRINGS_MAX 4096
 
-/* A container with a smaller limit is killed before its program runs. */
+/* Minimum memory limit. With less, a container is killed before its program runs. */
 #define POD_MEMORY_BYTES_MIN ((size_t)256 << 10)
 
 /* The execve(2) limit for one string (MAX_ARG_STRLEN, 32 pages), including the NUL and a variable's
  * name. */
 #define POD_ARGUMENT_BYTES_MAX ((size_t)32 * 4096)
-/* Total size of a container's arguments and environment, including one pointer per string. The
- * kernel allows a quarter of the 8 MiB stack limit, and half of that is reserved for the image's
+/* Maximum size of a container's arguments and environment, including one pointer per string. The
+ * kernel allows 2 MiB (a quarter of the stack limit); half is reserved for the image's
  * variables. */
 #define POD_PROCESS_BYTES_MAX ((size_t)1 << 20)
-/* The same total for a whole pod, whose description is stored in one file on its node. */
+/* Maximum size of the arguments and environments of a whole pod, which its node stores in one
+ * file. */
 #define POD_PROCESSES_BYTES_MAX ((size_t)4 << 20)
 
 /* Returns true for an RFC 1123 label: at most 63 lowercase letters, digits or interior '-'. Returns
@@ -46,7 +47,7 @@ bool podrules_is_path(const char *text);
 /* Like `podrules_is_path`, but rejects "/" and anything in /proc, which must not be mounted over
  * (CVE-2023-27561). */
 bool podrules_is_mount_path(const char *text);
-/* Returns true for a token (RFC 9110 5.1). */
+/* Returns true for a valid HTTP header name (RFC 9110 5.1). */
 bool podrules_is_header_name(const char *text);
 /* Returns true if `text` has no control characters except tabs (RFC 9110 5.5). */
 bool podrules_is_header_value(const char *text);

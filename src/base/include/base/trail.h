@@ -12,8 +12,8 @@
 
 /* Holds any object key with its NUL. */
 #define TRAIL_KEY_BYTES 384
-/* Enough for a controller that scans objects, writes one and reads its owners. Deeper levels are
- * counted but not recorded. */
+/* Maximum nesting of recorded objects: enough for a controller that scans objects, writes one and
+ * reads its owners. Deeper levels are only counted. */
 #define TRAIL_DEPTH_MAX 6
 
 /* Used as the `node` of a subject that is a client's write request. A write that crashes the node

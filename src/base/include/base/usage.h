@@ -27,7 +27,8 @@ struct pod_usage {
     size_t containers_count;
 };
 
-/* Samples in the one-hour history of a pod or node. Each covers the time since the previous one. */
+/* Number of samples in a pod's or node's one-hour history. Each covers the time since the last
+ * sample. */
 #define USAGE_POINTS_MAX 240
 
 struct usage_point {

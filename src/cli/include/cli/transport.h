@@ -28,8 +28,8 @@ struct cli_stream_callbacks {
 
 struct cli_transport {
     void *context;
-    /* A connection failure is reported either here or through `on_closed`, with a message that
-     * suggests a fix. The stream accepts writes immediately. */
+    /* Opens a stream, which accepts writes immediately. A connection failure is reported here or
+     * through `on_closed`, with a message that suggests a fix. */
     int (*open)(void *context, const struct cli_stream_callbacks *callbacks, void **ret_stream,
                 struct error *error);
     /* Copies `data`. Errors are reported through `on_closed`. */
@@ -38,7 +38,7 @@ struct cli_transport {
     bool (*is_writable)(void *stream);
     /* Suspends `on_data`, except for data already read. NULL if the transport cannot pause. */
     void (*pause)(void *stream, bool paused);
-    /* No callbacks follow this call. */
+    /* Closes the stream. No callbacks follow. */
     void (*close)(void *stream);
     /* Frees the transport. Close all streams first, and run the event loop to completion
      * afterward. */

@@ -14,7 +14,6 @@ static uint32_t limited(uint64_t count, uint32_t least, uint32_t most)
 
 /* ---- proposals */
 
-/* Returns true if `used` is within the tolerance of `wanted`. */
 static bool is_near(uint64_t used, uint64_t wanted, const struct scaling_spec *spec)
 {
     uint64_t tolerance_milli =
@@ -125,7 +124,7 @@ static uint32_t pace(const struct scaling_history *history, const struct scaling
 uint32_t scaling_decide(struct scaling_history *history, const struct scaling_spec *spec,
                         boot_ms_t now_boot_ms, uint32_t current, uint32_t proposal)
 {
-    /* A new coordinator assumes that the current count was wanted. */
+    /* A new coordinator has no history, so start it with the current replica count. */
     if (history->proposals_count == 0)
         note_proposal(history, now_boot_ms, current);
     uint32_t wanted = stabilize(history, spec, now_boot_ms, current, proposal);

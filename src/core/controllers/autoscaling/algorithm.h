@@ -15,7 +15,7 @@
 #define SCALING_STEP_MS 15000
 
 #define SCALING_POLICIES_MAX 8
-/* Covers one hour, the longest window. */
+/* Enough proposals for one hour, the longest stabilization window. */
 #define SCALING_PROPOSALS_MAX 240
 #define SCALING_CHANGES_MAX   64
 

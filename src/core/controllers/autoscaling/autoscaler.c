@@ -13,8 +13,8 @@
 #include "objects/object_controller.h"
 #include "usage_cache.h"
 
-/* The decision also shows users the current metrics. It is rewritten for that purpose only this
- * often, because every write goes to all nodes. */
+/* Minimum interval for rewriting a decision only to update the metrics that users see. Every write
+ * goes to all nodes. */
 #define SHOW_AGAIN_MS 60000
 
 static const json_t *member(const json_t *json, const char *first, const char *second)

@@ -60,7 +60,6 @@ static uint64_t target_of_pod(const json_t *target, bool is_memory, uint64_t req
     return amount > 0 ? amount : 1;
 }
 
-/* Returns an entry for status.currentMetrics. */
 static json_t *shown_resource(const char *name, const struct counting *counting, uint64_t requested)
 {
     const struct scaling_load *load = &counting->load;

@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 
-/* The longest stabilization window. */
+/* How long history is kept: the longest stabilization window. */
 #define HISTORY_KEPT_MS 3600000
 
 struct usage_entry {
@@ -132,7 +132,7 @@ void autoscalers_record(struct autoscalers *autoscalers, uint64_t node,
 bool autoscalers_rate_of(const struct autoscalers *autoscalers, const uint8_t object_uid[static 16],
                          boot_ms_t now_boot_ms, uint64_t *ret_requests_milli)
 {
-    /* Copy the head, which is one pointer, to drop const. */
+    /* Copy the head to drop const; RB_NFIND only reads. */
     struct rates_by_object rates = autoscalers->rates;
     struct rate_entry probe = rate_probe(object_uid, 0);
     struct rate_entry *entry = RB_NFIND(rates_by_object, &rates, &probe);

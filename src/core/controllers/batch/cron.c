@@ -16,9 +16,9 @@
 #define MINUTE_MS         60000
 /* Limits the look-ahead, so that a clock change is noticed. */
 #define AHEAD_MINUTES 10
-/* Active runs are polled, because their deletion raises no event. */
+/* Poll interval for active runs, whose deletion raises no event. */
 #define ACTIVE_POLL_MS 10000
-/* How often a run that is due checks whether the majority is back. */
+/* How often a due run checks whether a majority is reachable again. */
 #define MAJORITY_POLL_MS 1000
 
 /* ---- runs */

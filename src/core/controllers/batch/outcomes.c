@@ -63,7 +63,7 @@ static void merge_failures(struct merging *merging, json_t *failures)
     json_object_foreach(failures, key, value)
     {
         uint32_t ordinal = 0;
-        const char *digit = key; /* The loop needs `key` unchanged. */
+        const char *digit = key; /* Use a copy, because the outer loop needs `key` unchanged. */
         for (; *digit >= '0' && *digit <= '9' && ordinal < run->slots_count; digit++)
             ordinal = ordinal * 10 + (uint32_t)(*digit - '0');
         uint32_t count = (uint32_t)json_integer_value(json_array_get(value, 0));

@@ -10,7 +10,7 @@
 
 /* ---- files */
 
-/* Returns the object that names the image with the step's files, or NULL if there is none. */
+/* Returns the object that references the image holding the step's files, or NULL. */
 static const struct store_object *files_of(const struct store *store, const struct model_key *run,
                                            const json_t *step)
 {

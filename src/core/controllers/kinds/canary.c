@@ -20,14 +20,12 @@
 #include "model/object/owner.h"
 #include "objects/object_controller.h"
 
-/* Pods are polled, because assignment changes do not trigger an Ingress. No probe runs more
- * often. */
+/* Poll interval for pods, because assignment changes do not trigger an Ingress. Matches the
+ * shortest probe period. */
 #define POLL_MS 1000
-/* Limits the pods in a progress object, which all nodes store. This many suffice to detect a bad
- * version. */
+/* Maximum pods in a progress object, which all nodes store. Enough to detect a bad version. */
 #define WATCHED_PODS_MAX 64
 
-/* The current state of the pods behind a canary. */
 struct survey {
     const json_t *watched_before; /* Pods listed in the progress object; NULL if there are none. */
     json_t *watched;              /* The listed pods that still exist, plus newly Ready ones. */
@@ -75,7 +73,7 @@ static bool survey_pod(void *context, const struct wire_assignment *assignment)
         return true;
     survey->pods_count++;
     survey->ready_count += assignment->ready && assignment->template_hash == survey->template_hash;
-    /* After its node restarts, a pod must become Ready again. */
+    /* Include the node's generation, so that a pod counts as new after a reboot. */
     (void)snprintf(id, sizeof(id), "%s.%" PRIu64, model_uid_format(assignment->pod_uid, uid),
                    assignment->node_generation);
     json_t *seen = json_object_get(survey->watched_before, id);
@@ -143,7 +141,6 @@ static void survey_ingress(const struct object_view *view, const struct model_in
 
 /* ---- steps */
 
-/* State for one reconciliation of a canary. */
 struct canary {
     const struct object_view *view;
     const struct object_writer *writer;

@@ -16,11 +16,13 @@ static uint64_t unavailable_max(const struct workload_view *workload)
     return count > 0 ? count : 1;
 }
 
-/* Each node decides only about its own pod, but all count in the same order, which limits how many
- * pods are replaced at once. An old pod that is not serving is replaced immediately. */
+/* Decides which pods to replace. Each node acts only on its own pod, but all count slots in the
+ * same order, which limits concurrent replacements. An old pod that is not serving is replaced
+ * immediately. */
 static boot_ms_t decide(const struct workload_view *workload, struct slot_action *actions)
 {
-    /* If nonzero, this many nodes may run both pods, and no node may be without one. */
+    /* With a nonzero surge, that many nodes may run an old and a new pod, and every node must keep
+     * a pod. */
     const uint64_t surge =
         model_int_or_percent_resolve(workload->spec->strategy.surge, workload->slots_count, true);
     const uint64_t unavailable = surge > 0 ? 0 : unavailable_max(workload);

@@ -20,7 +20,7 @@
 
 /* Time for a just-written Job result to be readable here, after which the TTL applies. */
 #define RECORDED_MS 1000
-/* A pod counts as surplus only at this age, by which this node knows which other pods had
+/* Minimum age at which a pod counts as surplus. By then this node knows which other pods have
  * finished. */
 #define SURPLUS_MS 3000
 
@@ -266,8 +266,8 @@ static void set_indexes(json_t *status, const char *key, const struct workload_v
     buf_fini(&indexes);
 }
 
-/* Kubernetes announces the end of a Job with the condition `early_type` first. Clients wait for
- * either condition. */
+/* Sets the conditions of a finished Job: `early_type` and then `type`, as Kubernetes does. Clients
+ * may wait for either. */
 static void set_end(json_t *status, const struct run_progress *progress, const char *type,
                     const char *early_type, const char *reason, const char *message)
 {

@@ -26,8 +26,8 @@
 #define FAILED    "Failed"
 #define SKIPPED   "Skipped"
 
-/* A run is reconciled at least this often, and once more after it finishes, because a node with
- * stale information may have written the last status and died. */
+/* Maximum interval between reconciliations of a run. One more follows after it finishes, because a
+ * node with stale data may have written the last status and died. */
 #define POLL_MS 10000
 
 struct run {
@@ -80,7 +80,7 @@ static bool find_job(const struct run *run, const json_t *step, struct model_key
     return true;
 }
 
-/* The owner of the Job that has the step's Job name. */
+/* Who owns the existing Job with the name that the step needs. */
 enum holder { HOLDER_NONE, HOLDER_RUN, HOLDER_FORMER_RUN, HOLDER_OTHER };
 
 static enum holder holder_of(const struct run *run, const struct store_object *job)
@@ -117,7 +117,6 @@ static int write_job(const struct run *run, const json_t *step, json_t *job, str
 
 /* ---- steps */
 
-/* Returns true if the step may start. */
 static bool is_due(const struct run *run, const json_t *step, json_t *state)
 {
     const json_t *after = json_object_get(step, "after");
@@ -274,7 +273,6 @@ static void read_states(struct run *run, const json_t *status)
     }
 }
 
-/* Returns the first failed step, or NULL. */
 static const json_t *first_failed(const json_t *steps)
 {
     for (size_t i = 0; i < json_array_size(steps); i++)

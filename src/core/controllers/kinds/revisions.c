@@ -17,7 +17,7 @@
 
 /* Caps revisionHistoryLimit, because the store's size is limited. */
 #define REVISIONS_KEPT_MAX 50
-/* Revisions handled per reconciliation, including those that pods still run. */
+/* Maximum revisions handled per reconciliation, including those that pods still run. */
 #define REVISIONS_MAX 100
 /* Retry interval while pods still run a revision beyond the limit. */
 #define TRIM_AGAIN_MS 30000
@@ -124,7 +124,6 @@ static json_t *images_of(const struct revisions *revisions, const struct model_w
 
 /* ---- the revision object */
 
-/* The revision being recorded. */
 struct subject {
     const struct model_kind_info *kind;
     json_t *workload;
@@ -140,7 +139,7 @@ static json_t *with_hash(const struct subject *subject, const json_t *labels)
     return copy;
 }
 
-/* Includes the workload's annotations, because clients restore them from the revision on
+/* Builds a revision's annotations. They include the workload's, which clients restore on
  * rollback. */
 static json_t *annotations_of(const struct subject *subject, json_t *images, json_t *rollout)
 {
@@ -280,7 +279,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
     if (model_workload_decode(view->object->body, &spec, &error) < 0)
         return BOOT_MS_NEVER;
     struct revisions *revisions = MEM_NEW(struct revisions);
-    /* The object is valid only until the first write. */
+    /* Copy the UID, because the object is valid only until the first write. */
     memcpy(uid, view->object->uid, sizeof(uid));
     revisions->store = view->store;
     revisions->workload = model_kind_info(spec.kind);

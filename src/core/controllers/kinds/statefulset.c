@@ -11,7 +11,7 @@
  * set that cannot start. Kubernetes instead waits for the pod to be deleted. */
 #include "workload/controller.h"
 
-/* Higher ordinals would not fit into pod names (model/kinds/workloads/stateful_set.c). */
+/* Higher ordinals would not fit in pod names (model/kinds/workloads/stateful_set.c). */
 #define ORDINALS_MAX 10000
 
 static uint32_t slots(const struct model_workload *spec)
@@ -63,7 +63,7 @@ struct rollout {
     uint32_t unavailable_max;
     uint32_t missing;  /* Replicas without a serving pod. */
     uint32_t starting; /* Replicas whose current-template pod is not serving yet. */
-    /* Counts of the replicas visited so far that may be replaced now, serving and not serving. */
+    /* Replaceable replicas seen so far: `stopping` serve, `renewed` do not. */
     uint32_t stopping;
     uint32_t renewed;
 };

@@ -11,7 +11,7 @@
 #include "object_controller.h"
 #include "volumes/duplicates.h"
 
-/* Long enough for the owner to arrive from a briefly partitioned node. */
+/* How long to wait for an unknown owner to arrive, such as from a briefly partitioned node. */
 #define UNKNOWN_OWNER_MS 60000
 #define REPORT_AGAIN_MS  3600000
 
@@ -29,7 +29,7 @@ static bool has_lost_namespace(const struct object_view *view)
     uint64_t deleted_hlc = store_last_deletion(view->store, text);
     if (deleted_hlc == 0)
         return false;
-    /* Versions can be far ahead of creation times (proto/state.md 2), so both must agree. */
+    /* Check the version and the creation time, which can differ (proto/state.md 2). */
     bool is_older = view->object->version.hlc < deleted_hlc;
     if (store_object(view->store, text) != NULL)
         return is_older && view->object->created_wall_ms < hlc_wall_ms(deleted_hlc);
@@ -38,8 +38,8 @@ static bool has_lost_namespace(const struct object_view *view)
             (is_older || !hlc_is_future(hlc_wall_ms(deleted_hlc), view->now.wall_ms)));
 }
 
-/* An owner that was created twice is listed twice. The winner adds itself after the loser, which
- * never gets a tombstone. */
+/* Returns true if the owner at `index` was deleted. An owner created twice is listed twice: the
+ * winner follows the loser, which never gets a tombstone. */
 static bool is_owner_deleted(const struct store *store, const struct model_owner *owners,
                              size_t count, size_t index)
 {
@@ -50,7 +50,8 @@ static bool is_owner_deleted(const struct store *store, const struct model_owner
     return false;
 }
 
-/* The binding of a duplicate PVC is deleted when the PVC's name is. Its volume is kept. */
+/* Returns true for the binding of a duplicate PVC whose name was deleted. The binding is collected;
+ * its volume is kept. */
 static bool binds_deleted_pvc(const struct object_view *view, const struct model_owner *pvc)
 {
     struct model_binding binding;
@@ -80,7 +81,7 @@ static enum owners owners_of(const struct object_view *view)
 
 /* ---- foreground deletion: the object is deleted after all its dependents */
 
-#define DEPENDENTS_MAX 64 /* Deleted per reconciliation. */
+#define DEPENDENTS_MAX 64 /* Maximum deletions per reconciliation. */
 #define RECHECK_MS     500
 
 struct dependents {

@@ -15,8 +15,8 @@
 #define RESTART_ANNOTATION "shoal.dev/restart-on-change"
 /* The template's annotation with the version of the change that caused the last restart. */
 #define CHANGED_ANNOTATION "shoal.dev/configs-changed"
-/* A write to the workload this soon after a change may have raced with the restart. A later one,
- * such as a rollback or opting in, is deliberate and ends the change's effect. */
+/* A write to the workload within this time of a change may have raced with the restart. Later
+ * writes, such as a rollback or opting in, are deliberate and cancel the restart. */
 #define RACE_MS 5000
 
 static bool concerns(const struct object_view *view)

@@ -15,11 +15,10 @@
 #include "owner_index.h"
 #include "scheduling/scheduling.h"
 
-/* Limits one call, so that deleting a namespace with thousands of objects does not stall the
- * agent. */
+/* Maximum objects per call, so that deleting a large namespace does not stall the agent. */
 #define OBJECTS_PER_RUN 32
-/* Each further node in an object's preference list waits this much longer, and acts if the earlier
- * ones are dead. */
+/* Delay per rank in an object's preference list. A later node acts only if the earlier nodes are
+ * dead. */
 #define RANK_MS  1000
 #define RANK_MAX 10
 /* Retry delay after a failed write, because this node's clock is ahead or the store is full. */
@@ -37,7 +36,6 @@ static const struct object_controller *const controllers[] = {
     &object_controller_reloader};
 #define CONTROLLERS_COUNT (sizeof(controllers) / sizeof(controllers[0]))
 
-/* An object that is queued for reconciliation. */
 struct object_task {
     RB_ENTRY(object_task) by_key;
     RB_ENTRY(object_task) by_due;
@@ -307,7 +305,7 @@ struct object_writer {
     uint64_t hidden_count;   /* `store_hidden_count` before the controller read anything. */
 };
 
-/* A quarantined object looks absent to a controller, which then must not act on its conclusions. */
+/* Returns true if a read skipped a quarantined object, so writes must be dropped. */
 static bool has_missed_objects(const struct object_writer *writer)
 {
     return store_hidden_count(writer->ctx->view->store) != writer->hidden_count;
@@ -419,7 +417,8 @@ void object_write_once(const struct object_writer *writer, json_t *document)
     uint8_t uid[16];
     memset(nobody.uid, 0, sizeof(nobody.uid));
     if (body != NULL && store_object(store, key) == NULL) {
-        /* A tenant can choose a key with the hash of another's, but not the writer's UID. */
+        /* Use the writer's UID on a collision: a tenant can craft a colliding key, but cannot
+         * choose that UID. */
         generate_uid(&nobody, key, store_last_deletion(store, key), uid);
         put(store_object_by_uid(store, uid) == NULL ? &nobody : writer, key,
             (struct bytes){(const uint8_t *)body, size_bytes}, false);
@@ -589,7 +588,6 @@ static const struct workload_view *view_workload(const struct reconcile_context 
     return valid ? ret_view : NULL;
 }
 
-/* Releases the spec that `view_workload` decoded. */
 static void release_spec(const struct reconcile_context *ctx, const uint8_t uid[static 16])
 {
     struct control_workload *workload = workload_find(ctx->control, uid);

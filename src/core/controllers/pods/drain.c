@@ -19,7 +19,8 @@ static void stop(const struct reconcile_context *ctx, struct control_pod *pod,
     buf_fini(&reason);
 }
 
-/* An adopted pod may still be in tables that were written before this agent started. */
+/* Returns true if the pod may be receiving requests. An adopted pod may still be in tables written
+ * before this agent started. */
 static bool has_clients(const struct control_view *view, const struct control_pod *pod,
                         const struct wire_assignment *assignment)
 {
@@ -27,8 +28,8 @@ static bool has_clients(const struct control_view *view, const struct control_po
     return served && view->has_clients != NULL && view->has_clients(view->context, assignment);
 }
 
-/* Returns how long to wait if a node does not confirm. A short grace period means that the user is
- * in a hurry, and a pod whose lease may expire needs the remaining time to stop. */
+/* Returns how long to wait for nodes that do not confirm. A short grace period limits the wait, and
+ * so does a lease that may expire before the pod stops. */
 static uint64_t drain_ms_max(const struct reconcile_context *ctx, const struct control_pod *pod)
 {
     uint64_t limit_ms = pod->grace_ms < CONTROL_DRAIN_MS_MAX ? pod->grace_ms : CONTROL_DRAIN_MS_MAX;

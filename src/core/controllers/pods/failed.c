@@ -3,7 +3,7 @@
  * what happened. A controller opts out with `failed_keeps_slot`. */
 #include "control_internal.h"
 
-/* Long enough for an on-call operator to find the pod, but short enough to keep old problems out of
+/* How long a failed pod stays visible: enough for an operator to find it, without cluttering
  * `status`. */
 #define FAILED_RETENTION_MS (15 * 60 * 1000)
 
@@ -31,7 +31,7 @@ void failed_pods_clean_up(const struct reconcile_context *ctx, struct control_wo
         memcpy(uid, pod->uid, sizeof(uid));
         boot_ms_t until_boot_ms = pod->finished_boot_ms + FAILED_RETENTION_MS;
         bool failed = pod->finished && !pod->stopping && !workload->controller->failed_keeps_slot;
-        /* The next pod of the slot may need the name. */
+        /* With stable names, remove the pod now, because its replacement needs the name. */
         bool over = (ctx->view->now.boot_ms >= until_boot_ms &&
                      !workload->controller->runs_to_completion) ||
                     workload->controller->has_stable_names;

@@ -26,8 +26,8 @@
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 
-/* A successor may start this long after a node dies. A shorter lease would survive only shorter
- * partitions. */
+/* Lease duration: a successor may start this long after a node dies. Shorter leases survive only
+ * shorter partitions. */
 #define LEASE_MS 15000
 #define RENEW_MS 3000
 /* Lease time left when the pod is asked to stop, and when it is killed. */
@@ -207,8 +207,9 @@ void leases_release_orphaned(const struct reconcile_context *ctx)
     ctx->control->has_orphaned_leases = false;
     while (lease != NULL) {
         struct control_lease *next = TAILQ_NEXT(lease, link);
-        if (lease->pod == NULL && lease->ticket == 0) { /* Otherwise wait for the response. */
-            if (lease->token != 0 && !lease->shared)    /* Other pods may rely on a shared lease. */
+        /* With a request outstanding, wait for its response. */
+        if (lease->pod == NULL && lease->ticket == 0) {
+            if (lease->token != 0 && !lease->shared) /* Other pods may rely on a shared lease. */
                 send_request(ctx, lease, CONTROL_LEASE_RELEASE);
             lease_free(ctx->control, lease);
         }
@@ -245,8 +246,8 @@ uint64_t lease_spare_ms(const struct reconcile_context *ctx, const struct contro
     return until_of(pod) > needed_boot_ms ? until_of(pod) - needed_boot_ms : 0;
 }
 
-/* Returns true if the pod was started with a lease. Its version may have needed one even if new
- * pods, bound by their volumes, do not. */
+/* Returns true if the pod was started with a lease. Its version may have needed a lease even if new
+ * pods, pinned by their volumes, do not. */
 static bool was_leased(const struct reconcile_context *ctx, const struct control_pod *pod,
                        const struct wire_assignment *assignment)
 {
@@ -260,7 +261,7 @@ static bool was_leased(const struct reconcile_context *ctx, const struct control
     return leased;
 }
 
-/* Until the lease is renewed, only the shim knows how long an adopted pod may run. */
+/* Assumes a full lease. Until it is renewed, only the shim knows the adopted pod's real expiry. */
 void lease_adopt(const struct reconcile_context *ctx, struct control_pod *pod,
                  const struct wire_assignment *assignment)
 {
@@ -334,17 +335,17 @@ static void stop_before_expiry(const struct reconcile_context *ctx, struct contr
         false);
 }
 
-/* Acquires or renews the lease when that is due. */
 static void request_if_due(const struct reconcile_context *ctx, struct control_lease *lease,
                            bool started)
 {
     struct control_workload *workload = lease->pod->workload;
     boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
-    /* Each pod that shares a lease gets a new token for it, so the old one cannot renew it. */
+    /* Reacquire a shared lease, because each pod that acquires it changes the token. */
     bool renews = lease->outcome == CONTROL_LEASE_GRANTED && !lease->shared;
     bool is_due = lease->ticket == 0 && lease->next_request_boot_ms <= now_boot_ms;
     if (is_due && !started && workload->cron_lease != NULL && ctx->view->lacks_majority) {
-        /* After a partition, this node first learns whether the others have completed the run. */
+        /* Wait for a majority, so that this node first learns whether others completed the run
+         * during the partition. */
         lease->outcome = CONTROL_LEASE_UNDECIDED;
         lease->again_ms = AGAIN_MS_MAX;
         lease->next_request_boot_ms = now_boot_ms + AGAIN_MS_MAX;
@@ -369,7 +370,7 @@ static void reconcile_pod(const struct reconcile_context *ctx, struct control_po
     struct control_lease *lease = pod->lease;
     if (pod->run_lease != NULL)
         request_if_due(ctx, pod->run_lease, started);
-    /* The run's lease comes first, so that two runs cannot block each other. */
+    /* Acquire the run's lease first, so that two runs cannot deadlock. */
     if (started || pod->run_lease == NULL || pod->run_lease->outcome == CONTROL_LEASE_GRANTED)
         request_if_due(ctx, lease, started);
     if (!started) {

@@ -385,7 +385,7 @@ static void record_images(const struct reconcile_context *ctx, const struct cont
         control_object_written(ctx->control, ctx->view->store, object->key, false, ctx->view->now);
 }
 
-/* A long-running pod can fail only by eviction. */
+/* Returns true if the failed pod was evicted, which is the only way a long-running pod fails. */
 static bool was_evicted(const struct control_pod *pod, const struct wire_assignment *status)
 {
     return !pod->workload->controller->runs_to_completion || assignment_is_evicted(status);

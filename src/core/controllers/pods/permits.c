@@ -13,7 +13,7 @@
 #define NAME_CHARS_MAX 200
 #define NO_SLOT        UINT32_MAX
 
-/* "NAME.UID" for the permit, "NAME.UID.SLOT" for a verdict. */
+/* Builds the key: "NAME.UID" for the permit, "NAME.UID.SLOT" for a verdict. */
 static bool key_of(const struct control_workload *workload, uint32_t ordinal,
                    struct model_key *ret_key)
 {
@@ -92,8 +92,8 @@ static bool note_version(void *context, const struct store_object *object)
     return true;
 }
 
-/* A write may reach peers and yet be lost when its writer crashes. Whatever that node writes after
- * restarting supersedes it. */
+/* Returns true if the version's writer superseded it after a restart. A write can reach peers and
+ * still be lost in its writer's crash. */
 static bool is_superseded(const struct versions *versions, const struct permit_version *version)
 {
     for (size_t i = 0; i < versions->count; i++)
@@ -139,7 +139,7 @@ static bool note_writer(void *context, const struct store_object *object)
     return true;
 }
 
-/* Returns the writer of the oldest known version. A node that edited the Pod knows an older one. */
+/* Returns the Pod's creator, taken to be the writer of the oldest known version. */
 static uint64_t creator_of(const struct store *store, const struct control_workload *workload)
 {
     const struct store_object *object = store_object_by_uid(store, workload->uid);

@@ -15,7 +15,7 @@ struct control_workload;
 
 struct permit {
     bool is_recorded; /* If false, the holder is the node that created the Pod. */
-    bool is_stale;    /* A late write of an earlier step hides this one. */
+    bool is_stale;    /* A delayed write of an earlier step has overwritten this step. */
     bool is_deleted;  /* The Pod's own tombstone is in transit. */
     uint64_t step;    /* Increases with each write. */
     uint64_t holder;
@@ -32,10 +32,10 @@ bool permit_write(const struct reconcile_context *ctx, const struct control_work
                   struct permit *permit);
 void permit_fini(struct permit *permit);
 
-/* Returns a new reference, or NULL if the slot has no verdict. */
+/* Returns a new reference to the slot's verdict, or NULL if it has none. */
 json_t *verdict_read(const struct store *store, const struct control_workload *workload,
                      uint32_t ordinal);
-/* Takes ownership of `fields`. The write may be rejected; verdict_read shows the result. */
+/* Takes ownership of `fields`. The write may be rejected; check with verdict_read. */
 void verdict_write(const struct reconcile_context *ctx, const struct control_workload *workload,
                    uint32_t ordinal, json_t *fields);
 

@@ -182,7 +182,7 @@ void control_resume(struct control *control, const struct control_view *view,
         resumed.ip = (struct bytes){.data = NULL};
         resumed.containers_count = 0;
     }
-    /* The pod may kill this node, or no longer fits. Release the slot to other nodes. */
+    /* The pod may crash this node, or no longer fits. Release the slot to other nodes. */
     if (pod == NULL) {
         note_history(workload, assignment);
         history_persist(&ctx, workload, assignment);

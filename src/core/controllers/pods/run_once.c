@@ -11,8 +11,8 @@
 #define DISK_POLL_MS 5
 /* The last writes of a node that left arrive within this time. */
 #define LEFT_MS 5000
-/* A partitioned node forgets all others after a day, and then no longer knows that it is in the
- * minority. No verdict is therefore written about an absence older than this. */
+/* Maximum absence for which a verdict is written. After a day, a partitioned node forgets all
+ * others and no longer knows that it is in the minority. */
 #define ABSENCE_MS_MAX (UINT64_C(12) * 3600 * 1000)
 
 /* ---- the local pod */
@@ -153,9 +153,9 @@ static uint64_t choose_next(const struct reconcile_context *ctx,
     return 0;
 }
 
-/* Completes a handover once the promise is durable. The next holder acts as soon as it learns of
- * the handover, which may be before that is on this node's disk. The promise prevents this node
- * from giving the permit to another node after a crash. */
+/* Completes a handover once the promise is durable. The next holder may act before the handover is
+ * on this node's disk, so the promise keeps this node from giving the permit to another node after
+ * a crash. */
 static void complete_handover(const struct reconcile_context *ctx,
                               struct control_workload *workload, struct permit *permit)
 {
@@ -214,7 +214,7 @@ static void reconcile_as_holder(const struct reconcile_context *ctx,
                                 struct control_workload *workload,
                                 const struct contenders *contenders, struct permit *permit)
 {
-    /* A node that lost its state first learns what it had recorded. */
+    /* A node that lost its state must first get its own records back from peers. */
     bool is_informed = permit->is_recorded || ctx->view->may_heal ||
                        workload->submitted_until_boot_ms > ctx->view->now.boot_ms;
     if (permit->next != 0) {

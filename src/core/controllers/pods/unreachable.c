@@ -14,7 +14,7 @@
 
 /* ---- toleration time */
 
-/* As in Kubernetes, the first toleration that matches the taint counts. */
+/* Returns the first toleration that matches the taint, as in Kubernetes, or NULL. */
 static const struct model_toleration *find_toleration(const struct model_workload *spec,
                                                       const char *taint)
 {

@@ -20,7 +20,7 @@ void unreachable_note_spec(struct control *control, struct control_workload *wor
  * this node was unreachable. O(assignments of the workload), or O(1) if no workload tolerates
  * unreachable nodes. */
 void unreachable_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
-/* Returns when the workload stops waiting for the node; BOOT_MS_NEVER if it does not. */
+/* Returns when the workload stops waiting for the node; BOOT_MS_NEVER if it waits forever. */
 boot_ms_t unreachable_deadline(const struct control_workload *workload,
                                const struct control_node *node);
 /* Returns true if a user deleted the slot's pod while its node was unreachable. */

@@ -8,7 +8,7 @@
 #include "control_internal.h"
 #include "scheduling.h"
 
-/* A short delay batches changes to several pods. */
+/* Delay before notifying dependent workloads, to batch changes to several pods. */
 #define NOTIFY_DELAY_MS 5
 
 /* ---- which workloads a rule selects */
@@ -160,7 +160,8 @@ struct omission {
     size_t rule;
 };
 
-/* An assignment created since the rules were evaluated may not have been counted. */
+/* Excludes an assignment from the counts. An assignment newer than the rules' evaluation may never
+ * have been counted. */
 static bool leave_out(void *context, const struct store_assignment_brief *assignment)
 {
     const struct omission *omission = context;

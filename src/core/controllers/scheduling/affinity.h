@@ -38,7 +38,7 @@ void affinity_find(const struct control *control, const struct control_view *vie
                    struct affinity *ret_affinity);
 void affinity_fini(struct affinity *affinity);
 
-/* `member` is an index into `view->members`. */
+/* Returns true if the rules allow a pod on `member`, an index into `view->members`. */
 bool affinity_allows(const struct affinity *affinity, size_t member);
 /* Returns true, with a reason, if a rule excludes `member`. */
 bool affinity_explain(const struct affinity *affinity, size_t member,

@@ -12,8 +12,8 @@
 #include "control_internal.h"
 #include "scheduling.h"
 
-/* A violation may resolve itself: surplus pods stop after a partition, and an affinity target may
- * only be restarting. */
+/* Delays before moving a pod, because a violation may resolve itself: surplus pods stop after a
+ * partition, and an affinity target may only be restarting. */
 #define REQUIRED_MOVE_DELAY_MS 2000
 #define OPTIONAL_MOVE_DELAY_MS 10000
 /* Retry delay if no node accepted the pod. */
@@ -111,7 +111,8 @@ static bool has_older(struct check *check)
     return check->found;
 }
 
-/* Only the workload's youngest pod in the domain moves, so that one moves at a time. */
+/* Returns true for the workload's youngest pod in the domain. Only that pod moves, so moves happen
+ * one at a time. */
 static bool is_youngest(const struct check *check, const struct workload_view *view)
 {
     const struct place_topology *topology = &check->rule->topology;
@@ -154,7 +155,6 @@ static enum violation check_rule(struct check *check, const struct workload_view
                : VIOLATION_NONE;
 }
 
-/* Returns the pod's worst violation. */
 static enum violation check_pod(const struct reconcile_context *ctx,
                                 const struct control_workload *workload,
                                 const struct affinity *affinity, const struct workload_view *view,
@@ -212,7 +212,7 @@ static bool allows_surge(const struct control_workload *workload)
            !workload->controller->runs_to_completion && !workload->controller->per_node;
 }
 
-/* Returns 0 if another node can take the slot now, and otherwise when one might. */
+/* Returns 0 if another node can take the slot now, otherwise the time to check again. */
 static boot_ms_t others_reject_until(const struct reconcile_context *ctx,
                                      const struct control_workload *workload,
                                      struct candidates *candidates, uint32_t ordinal)

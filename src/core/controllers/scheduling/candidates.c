@@ -72,7 +72,7 @@ struct replicas {
     uint32_t ordinal;
 };
 
-/* Assignments are visited by slot and node, so two pods of one slot on one node count once. */
+/* Counts a replica. Two pods of one slot on one node are visited consecutively and count once. */
 static bool count_replica(void *context, const struct store_assignment_brief *assignment)
 {
     struct replicas *replicas = context;

@@ -26,7 +26,7 @@ static bool equally_spread(const struct place_candidate *a, const struct place_c
            a->zone_replicas == b->zone_replicas;
 }
 
-/* A node to skip. Unless `always` is set, it is skipped only if another has as few replicas. */
+/* A node to skip: `always`, or only if another node has no more replicas. */
 struct avoided {
     uint64_t node; /* 0 if none. */
     bool always;

@@ -13,9 +13,9 @@
 #include "placement/preemption.h"
 #include "scheduling.h"
 
-/* Gives offers and successors with free capacity the first chance. */
+/* Delay before preempting, so that nodes with free capacity get the first chance. */
 #define PREEMPT_DELAY_MS 1000
-/* Interval between searches for the cheapest node. That node acts immediately. */
+/* Interval between searches for the node that would lose the least. That node acts immediately. */
 #define RETRY_MS 2000
 /* Only this many nodes of the preference list are compared, at about 30 microseconds each. */
 #define NODES_MAX 64
@@ -31,7 +31,7 @@ struct default_search {
     bool found;
 };
 
-/* Of several default classes the lowest applies, as in Kubernetes. */
+/* Finds the default PriorityClass. If there are several, the lowest applies, as in Kubernetes. */
 static bool note_default(void *context, const struct store_object *object)
 {
     struct default_search *search = context;
@@ -131,7 +131,7 @@ struct occupants {
     size_t count, capacity;
 };
 
-/* Terminating pods are skipped, because they free their resources anyway. */
+/* Collects a possible victim. Skips terminating pods, which free their resources anyway. */
 static bool add_occupant(void *context, const struct wire_assignment *assignment)
 {
     struct occupants *occupants = context;
@@ -186,7 +186,8 @@ static bool lacks_only_capacity(const struct reconcile_context *ctx,
             memcmp(reason.data, PLACE_SHORTAGE_PREFIX, prefix_bytes) == 0);
 }
 
-/* Returns the node that would lose the least; 0 if none can help or one needs no preemption. */
+/* Returns the node that would lose the least; 0 if preemption cannot help or some node fits the pod
+ * without it. */
 static uint64_t cheapest_node(const struct reconcile_context *ctx,
                               const struct control_workload *workload,
                               struct candidates *candidates, uint32_t ordinal)
@@ -227,7 +228,8 @@ static bool note_assignment(void *context, const struct store_assignment_brief *
     return false;
 }
 
-/* Checks the store, because the slot may have been assigned during this reconciliation. */
+/* Returns true if the slot is assigned. Reads the store, to see assignments made during this
+ * reconciliation. */
 static bool is_assigned(const struct reconcile_context *ctx,
                         const struct control_workload *workload, uint32_t ordinal)
 {

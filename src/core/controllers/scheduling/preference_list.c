@@ -88,7 +88,7 @@ bool slot_declined(const struct reconcile_context *ctx, const struct control_wor
 /* The cost of applying one affinity rule to one slot; see RUN_BYTES_MAX. */
 #define RULE_BYTES 16
 
-/* With `whole`, also includes nodes that declined or that inter-pod rules exclude. */
+/* With `whole`, includes nodes that declined or that inter-pod rules exclude. */
 static struct preferences build_preference_list(const struct reconcile_context *ctx,
                                                 const struct control_workload *workload,
                                                 const struct model_workload *spec,

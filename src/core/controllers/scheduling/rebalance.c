@@ -16,15 +16,15 @@
 
 /* Delay after a membership change, so that a restarted node can resume its own pods first. */
 #define BEGIN_MS 3000
-/* Interval between two pods that a node hands over. */
+/* Interval between pod handovers by one node. */
 #define STEP_MS 300
 /* How long a node counts as new. Later imbalances even out with the next rollouts. */
 #define SPAN_MS 30000
 /* Pods examined per step. Each costs at most one pass over all nodes. */
 #define PODS_PER_STEP_MAX 16
-/* If the other node does not accept within this time, it has enough pods. */
+/* Timeout of an offer. A node that does not accept in time is assumed to have enough pods. */
 #define RESPONSE_MS 1000
-/* If the new pod is not Ready within this time, the old one stays. */
+/* Time for the new pod to become Ready, after which the move is canceled. */
 #define READY_MS 60000
 
 void balance_members_changed(struct control *control, boot_ms_t now_boot_ms)
@@ -60,9 +60,8 @@ static void note_newcomer(const struct reconcile_context *ctx, uint64_t node)
         (struct newcomer){.node = node, .until_boot_ms = ctx->view->now.boot_ms + SPAN_MS};
 }
 
-/* Finds the new nodes. Nodes that are present at startup are not new. A node that disappeared or
- * restarted is, because it may return at once without its pods, and so is an uncordoned node.
- * Members are sorted by ID. */
+/* Finds the nodes that count as new: those that joined since startup, were uncordoned, or
+ * disappeared or restarted and so may lack their pods. Members are sorted by ID. */
 static void note_members(const struct reconcile_context *ctx)
 {
     struct balance *balance = &ctx->control->balance;

@@ -34,7 +34,8 @@ struct candidates {
     struct affinity affinity;
 };
 /* `member_load_ppm` returns the load of a node's fullest resource in parts per million, with
- * `extra` more pods. Above LOAD_FULL_PPM they do not fit, going by the node's last report. */
+ * `extra` more pods. Above LOAD_FULL_PPM, the pods do not fit according to the node's last
+ * report. */
 #define LOAD_FULL_PPM 1000000
 uint64_t member_load_ppm(const struct control_member *member, const struct model_requests *requests,
                          uint64_t extra);

@@ -14,7 +14,7 @@
 struct verdict {
     const struct control_member *member;
     size_t rank;     /* Position in the preference list; SIZE_MAX if the node is not in it. */
-    bool holds, may; /* The node has the pod; the node would accept it. */
+    bool holds, may; /* `holds`: the node has the pod. `may`: the node would accept it. */
     char text[PLACE_REASON_BYTES];
 };
 

@@ -31,7 +31,6 @@ static void add_entry(const struct planning *planning, uint32_t ordinal, const c
     buf_fini(&name);
 }
 
-/* Adds a "waits" entry with the reason. */
 static void add_waiting(const struct planning *planning, const struct candidates *candidates,
                         uint32_t ordinal)
 {

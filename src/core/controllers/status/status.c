@@ -78,7 +78,7 @@ json_t *control_status(const struct control *control, const struct control_view 
         add_numbers(workload, status);
         return status;
     }
-    run_refresh(view, workload); /* A reader that was notified of a change must see it. */
+    run_refresh(view, workload); /* Readers must see the change they were notified of. */
     struct workload_view workload_view;
     workload_view_init(control, view, workload, version.spec, &workload_view);
     workload->controller->status(&workload_view, status);

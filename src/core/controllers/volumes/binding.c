@@ -24,8 +24,8 @@
 /* Retry delay after an undecided response, and for pods that wait for another pod's request. */
 #define RETRY_MS 1000
 #define POLL_MS  50
-/* How often peers are queried for a PVC that only its register knows before the PVC counts as
- * deleted. There is one query per second, and only while a majority of the voters is reachable. */
+/* Maximum peer queries for a PVC known only to its register, after which the PVC counts as deleted.
+ * One query is sent per second while a majority of the voters is reachable. */
 #define FETCHES_MAX 10
 
 /* ---- register requests */
@@ -142,7 +142,6 @@ static void report_waiting(const struct reconcile_context *ctx, const struct con
     pod_publish(ctx, &pvc, NULL, 0);
 }
 
-/* State for binding the PVCs of one pod. */
 struct binder {
     const struct reconcile_context *ctx;
     struct control_workload *workload;
@@ -179,7 +178,7 @@ static json_t *read_register(struct binder *binder, const struct store_object *s
     return NULL;
 }
 
-/* Overwrites a register whose holder no longer has a right to it. */
+/* Overwrites a register whose holder is no longer valid. */
 static void take_over(struct binder *binder, const struct store_object *subject, json_t *wanted)
 {
     struct control_query *query = query_of(binder->ctx->control, subject->uid);
@@ -255,7 +254,6 @@ static void publish_binding(const struct reconcile_context *ctx, const struct st
                                   model_binding_encode(binding)));
 }
 
-/* Returns the value that this node proposes for the PVC's register. */
 static json_t *wanted_binding(const struct reconcile_context *ctx, const struct store_object *pvc,
                               const struct store_object *pv)
 {
@@ -307,9 +305,8 @@ static void reinstate(struct binder *binder, const struct store_object *pvc,
         binder->again_boot_ms = ctx->view->now.boot_ms + POLL_MS;
 }
 
-/* Fetches a PVC that the register names but this node has never seen. Either the PVC or its
- * deletion is in transit, or both are forgotten. Returns false once no peer has known either for
- * long enough. */
+/* Fetches a PVC that the register names but this node has never seen. The PVC or its deletion is in
+ * transit, or both were forgotten. Returns false after FETCHES_MAX queries without a result. */
 static bool seek_holder(struct binder *binder, const struct store_object *pvc,
                         const struct model_binding *binding, const struct store_object *pv)
 {
@@ -410,7 +407,7 @@ bool volumes_ready(const struct reconcile_context *ctx, struct control_workload 
         workload_schedule(ctx->control, workload, ctx->view->now.boot_ms + RETRY_MS);
         return false;
     }
-    /* Bind in name order, so that two pods with the same PVCs do not get one each. */
+    /* Bind in name order, so that two pods with the same PVCs cannot each bind a different one. */
     for (size_t i = 0; i <= spec->claims_count && spec->claims_count > 0; i++) {
         struct volume_constraints place;
         struct model_binding binding;

@@ -18,11 +18,10 @@
 /* Maximum writes per reconciliation. A set may have thousands of replicas. */
 #define WRITES_MAX 64
 #define RECHECK_MS 500
-/* Users may supply PVCs with these names, and with data, in the same file as the set. Gossip does
- * not preserve order, so those PVCs get this long to arrive before the controller creates its
- * own. */
+/* Delay before creating PVCs. Users may supply their own in the same file as the set, and gossip
+ * does not preserve order. */
 #define USERS_FIRST_MS 200
-/* A longer wait means that the set was written on a node with a wrong clock, and is skipped. */
+/* Maximum delay. A longer one comes from a wrong clock on the set's writer and is skipped. */
 #define USERS_FIRST_MS_MAX 1000
 /* Retry interval for a set whose namespace is deleted, because a new namespace may be in
  * transit. */
@@ -157,7 +156,7 @@ static void delete_unneeded(struct claim_sync *claim_sync)
 
 /* ---- the controller */
 
-/* A PVC created after its namespace was deleted would never be collected
+/* Returns true if the namespace was deleted. A PVC created in it would never be collected
  * (objects/garbage_collector.c). */
 static bool is_namespace_deleted(const struct claim_sync *claim_sync)
 {

@@ -47,8 +47,8 @@ static void forbid(struct volume_constraints *place, const char *format, ...)
     place->nowhere = true;
 }
 
-/* Data on a server does not pin the pod, but its PersistentVolume may restrict which nodes can
- * reach it. */
+/* Adds the constraints of a network volume. It does not pin the pod, but its PersistentVolume may
+ * restrict the nodes. */
 static void note_remote(const struct control_view *view, const struct model_binding *binding,
                         struct volume_constraints *place)
 {
@@ -76,7 +76,8 @@ static void note_binding(struct volume_constraints *place, const char *pvc,
                    pvc, binding->node_name);
 }
 
-/* The node with the data of the PVC `source` copies it and then binds the new PVC. */
+/* Adds the constraints of a PVC cloned from `source`. The node with the source's data copies it and
+ * binds the new PVC. */
 static void note_copy(const struct control_view *view, const struct store_object *pvc,
                       const char *source, struct volume_constraints *place)
 {

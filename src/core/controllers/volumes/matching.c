@@ -51,8 +51,8 @@ static bool is_somewhere(const struct control_view *view, const struct model_pv 
     return false;
 }
 
-/* A retained volume holds another PVC's data, so it is reused only if the PVC or the volume names
- * the other explicitly. */
+/* Returns true if the PVC may reuse a retained volume. It holds another PVC's data, so one of the
+ * two must name the other explicitly. */
 static bool is_handed_on(const struct search *search, const struct model_pv *pv)
 {
     return strcmp(pv->name, search->own_volume) != 0 &&

@@ -6,7 +6,6 @@
 #include "control_internal.h"
 #include "scheduling/scheduling.h"
 
-/* One slot of a workload. */
 struct mounter {
     const struct control_workload *workload;
     const struct model_workload *spec;
@@ -36,7 +35,8 @@ static bool find_unfinished(void *context, const struct store_assignment_brief *
     return !activity->found;
 }
 
-/* Jobs and standalone Pods stay in the store after they finish, but no longer need the data. */
+/* Returns true if the slot's pod still needs the data. Finished Jobs and Pods stay in the store but
+ * do not. */
 static bool needs_data(const struct control_view *view, const struct mounter *mounter)
 {
     struct activity activity = {.ordinal = mounter->ordinal};

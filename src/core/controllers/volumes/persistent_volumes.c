@@ -9,9 +9,9 @@
 #include "model/object/volume.h"
 #include "objects/object_controller.h"
 
-/* The volume's node deletes the data only if it has seen the last version of the PersistentVolume
- * (volume/state.h). This delay lets that version arrive, as well as a change to Retain that was
- * written just before the PVC was deleted. */
+/* Delay before deleting a PersistentVolume. It lets the volume's node see the last version, without
+ * which the data is not deleted (volume/state.h), and lets a last-minute change to Retain
+ * arrive. */
 #define RECLAIM_DELAY_MS 2000
 
 /* Returns the policy of the PVC's StorageClass, or Delete if it has none. A volume that replaces a

@@ -55,7 +55,7 @@ bool pod_info_is_better(const struct pod_info *a, const struct pod_info *b, uint
         return a->object_generation > b->object_generation;
     if (a->ready != b->ready)
         return a->ready;
-    /* Otherwise a slow clock could make a running pod yield to one that has not started. */
+    /* Prefer a started pod, even if a slow clock dates the other pod earlier. */
     bool a_started = a->state != WIRE_ASSIGNMENT_STATE_INTENT;
     bool b_started = b->state != WIRE_ASSIGNMENT_STATE_INTENT;
     if (a_started != b_started)

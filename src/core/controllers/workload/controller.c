@@ -40,7 +40,7 @@ void name_prefix(const struct model_workload *spec, size_t more_chars, struct bu
 
 void name_suffix(const uint8_t uid[static 16], struct buf *name)
 {
-    /* Same as in `model_revision_hash`. */
+    /* The same alphabet as in `model_revision_hash`. */
     static const char alphabet[] = "bcdfghjklmnpqrstvwxz2456789";
     buf_append_byte(name, '-');
     for (int i = 0; i < NAME_SUFFIX_CHARS - 1; i++)

@@ -115,7 +115,7 @@ struct workload_view {
     struct run_progress progress;
     struct instant now;
     uint64_t occupancy; /* Changes when a pod is assigned, starts terminating, or disappears. */
-    /* When the next pod becomes available by waiting, or BOOT_MS_NEVER. */
+    /* When the next pod reaches minReadySeconds, or BOOT_MS_NEVER. */
     boot_ms_t changes_boot_ms;
 };
 
@@ -137,7 +137,7 @@ struct slot_action {
     bool start_first; /* Start the new pod before stopping the old one, on the same node if
                          possible. */
     bool stop_first;  /* Stop the old pod, then start the new one. */
-    /* Of two old pods, stop those that never served before doing anything else in the slot. */
+    /* If the slot has two old pods, first stop any that never served. */
     bool prune;
     const char *stop; /* Why the pod must stop without a replacement; NULL if it need not. */
 };
@@ -173,7 +173,6 @@ struct controller {
     bool (*is_finished)(const struct workload_view *workload);
     /* Returns true if assigned pods may start now. NULL if they always may. */
     bool (*may_start)(const struct workload_view *workload);
-    /* Appends the name of the pod with this UID. */
     void (*name_pod)(const struct model_workload *spec, uint32_t ordinal,
                      const uint8_t uid[static 16], struct buf *name);
     /* Fills in the object's `status`. NULL for Pods, whose status comes from the assignment. */

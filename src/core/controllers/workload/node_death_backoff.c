@@ -7,14 +7,14 @@
  * deaths count once, and a single death causes no pause. A new template resets the count. */
 #include "control_internal.h"
 
-/* A pod older than this has shown that it does not kill its node. */
+/* A node's death counts against a pod only if the pod is younger than this. */
 #define SOON_MS 60000
 /* The same delays as Kubernetes' CrashLoopBackOff. */
 #define PAUSE_MS     10000
 #define PAUSE_MS_MAX 300000
 #define FORGET_MS    600000
-/* A pod that a volume pins to one node cannot harm other nodes, and has no replacement while it
- * waits. A short pause suffices and brings a database back within a minute of its node. */
+/* Maximum pause for a pod that a volume pins to its node. It cannot harm other nodes and has no
+ * replacement, so a database should return within a minute of its node. */
 #define PINNED_PAUSE_MS_MAX 20000
 
 static uint64_t pause_ms(uint32_t deaths_count)

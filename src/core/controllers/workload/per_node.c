@@ -5,7 +5,8 @@
 #include "control_internal.h"
 #include "scheduling/scheduling.h"
 
-/* A node that is too small still counts as eligible, so that users see the pod pending, and why. */
+/* Returns true if the node should have a pod. This includes nodes that are too small, so that users
+ * see why the pod is pending. */
 static bool is_wanted(const struct model_workload *spec, const struct wire_member *record)
 {
     enum place_verdict verdict = place_eligible(spec, record);

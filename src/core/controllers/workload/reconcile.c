@@ -23,7 +23,7 @@ static void stop_unwanted(const struct reconcile_context *ctx,
     }
 }
 
-/* Batches a Job's progress updates. Its completion is written immediately, because the next
+/* Delay that batches a Job's progress updates. Completion is written at once, because the next
  * pipeline step waits for it. */
 #define PROGRESS_DELAY_MS 200
 /* Visiting a slot takes about as long as decoding this many bytes. */
@@ -268,7 +268,8 @@ static void note_healing(const struct reconcile_context *ctx, struct control_wor
         workload->heal_since_boot_ms = ctx->view->now.boot_ms;
 }
 
-/* A per-node workload is never settled, because a change of this node's labels can affect it. */
+/* Returns true if the workload is settled. Per-node workloads never are, because node label changes
+ * affect them. */
 static bool is_settled(const struct control_workload *workload,
                        const struct slot_assignments *assignments)
 {

@@ -29,8 +29,8 @@ static void stop_old(const struct reconcile_context *ctx, const struct control_w
         pod_stop(ctx, pod, "the template changed", !workload->spec->strategy.recreate);
 }
 
-/* Stops an old pod that never became available. Of two old pods in one slot, the newer was meant to
- * replace the older, which would have stopped had the newer ever been available. */
+/* Stops an old pod that never became available. If a slot has two old pods, that is the newer one:
+ * otherwise the older would have been stopped. */
 static void stop_failed(const struct reconcile_context *ctx,
                         const struct control_workload *workload,
                         const struct slot_assignments *slot, const struct pod_info *own)

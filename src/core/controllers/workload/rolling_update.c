@@ -72,7 +72,8 @@ static bool waits_for_old(const struct workload_view *workload)
     return false;
 }
 
-/* `renew` means that a slot that is not serving may get the current template now. */
+/* Returns how to fill the slot. With `renew`, a slot that is not serving may get the current
+ * template now. */
 static enum slot_fill fill_of(const struct workload_view *workload,
                               const struct slot_assignments *slot, bool renew)
 {
@@ -97,7 +98,7 @@ boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_actio
             !paused && rollout.starting + broken_before < rollout.surge + rollout.unavailable;
         action->fill = waits ? SLOT_FILL_WAIT : fill_of(workload, slot, renew);
         if (slot->done) {
-            place += slot->running > 1; /* The old pod's node does not know yet. */
+            place += slot->running > 1; /* The old pod's node is unaware of the new pod. */
             continue;
         }
         action->prune = !paused && slot_has_failed(slot);

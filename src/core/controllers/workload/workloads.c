@@ -10,8 +10,8 @@
 
 /* Multiplied by the first byte of the UID, which spreads workloads over a second. */
 #define WITH_RULES_SPREAD_MS 4
-/* Trying a pod compares its selectors, ports and tolerations, which grow with the object. That
- * costs about 1/ATTEMPT_SHARE of decoding it, plus the resulting assignment or decline. */
+/* Trying to place a pod costs about 1/ATTEMPT_SHARE of decoding its object, plus ATTEMPT_BYTES_MIN
+ * for the resulting assignment or decline. */
 #define ATTEMPT_SHARE     32
 #define ATTEMPT_BYTES_MIN 256
 
@@ -241,8 +241,8 @@ void workload_allocate_slots(struct control_workload *workload, uint32_t count)
     vacancies_resize(workload, allocated_before);
 }
 
-/* A slot that is removed and added again forgets its template but keeps its generation, so that it
- * never reverts. */
+/* Resizes the slots. A removed and re-added slot forgets its template but keeps its generation, so
+ * that it never reverts. */
 static void resize_slots(struct control_workload *workload, uint32_t slots_count)
 {
     workload_allocate_slots(workload, slots_count);
@@ -321,7 +321,8 @@ static void decode_spec(const struct reconcile_context *ctx, struct control_work
     priority_take(ctx->control, ctx->view->store, workload);
 }
 
-/* Concurrent writes can have the same HLC, so the writer is part of the version. */
+/* Returns true if this version is already loaded. Compares the writer too, because concurrent
+ * writes can share an HLC. */
 static bool is_known(const struct control_workload *workload, const struct wire_version *version)
 {
     return version->hlc == workload->hlc && version->node == workload->writer;
@@ -345,8 +346,8 @@ static void take_version(const struct reconcile_context *ctx, struct control_wor
     offers_forget(workload, NULL);
 }
 
-/* Without its progress a Job would repeat finished work, and without the autoscaler's decision a
- * workload would shrink. Quarantining either object therefore freezes the workload. */
+/* Returns true if a quarantine freezes the workload. This includes a quarantined progress object (a
+ * Job would repeat work) or autoscaler decision (the workload would shrink). */
 static bool is_frozen(const struct store *store, const struct control_workload *workload)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];

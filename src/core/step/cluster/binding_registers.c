@@ -6,8 +6,8 @@
 #include "core_internal.h"
 #include "model/object/binding_register.h"
 
-/* After the last outdated node is gone, other nodes may create legacy keys until they learn of it.
- * No current key is created for this long, so that one PVC cannot get both. */
+/* Delay before creating current keys after the last outdated node is gone. Other nodes may still
+ * create legacy keys until they learn of it, and a PVC must not get both. */
 #define SWITCH_MS 5000
 
 struct lookup {
@@ -117,7 +117,7 @@ static void execute(struct core *core, struct lookup *lookup, struct register_ou
     if (result->outcome != REGISTER_DONE || (found && reads)) {
         output->reply(output->context, result);
     } else if (found && request->check_sequence && request->sequence != result->value.sequence) {
-        /* Do not send it: if the value were freed meanwhile, it could create the wrong key. */
+        /* Fail here: if the value were freed meanwhile, the request could create the wrong key. */
         result->outcome = REGISTER_CONFLICT;
         result->text = "the value has changed";
         output->reply(output->context, result);
@@ -149,7 +149,7 @@ void bindings_continue(struct core *core, struct register_output *output)
     }
 }
 
-/* A PVC that has taken the deleted one's name may be about to inherit its binding. */
+/* A new PVC with the deleted PVC's name may be about to inherit the binding. */
 bool bindings_is_obsolete(const struct core *core, struct bytes key, struct bytes value)
 {
     struct model_binding_holder holder;

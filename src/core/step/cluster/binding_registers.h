@@ -6,8 +6,7 @@
 
 #include "register/register.h"
 
-/* Marks the IDs of those lookups. The IDs of other requests are smaller or have a higher bit
- * set. */
+/* ID bit that marks a key lookup. Other request IDs are smaller or have a higher bit set. */
 #define BINDINGS_LOOKUP (UINT64_C(1) << 61)
 
 struct core;

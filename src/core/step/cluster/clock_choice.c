@@ -17,15 +17,15 @@
  * startup. */
 #define RESPONSE_WAIT_MS 5000
 #define CONTACT_WAIT_MS  1500
-/* A paused virtual machine or a stopped node can miss months. A longer jump is probably wrong. */
+/* Largest plausible clock jump. A paused virtual machine or a stopped node can miss months. */
 #define JUMP_MAX_MS (180 * DAY_MS)
-/* How long a suspicious clock must persist before it is trusted without confirmation: with peers
- * that may return, and in a single-node cluster. */
+/* How long a suspicious clock must run before it is trusted without confirmation: if peers may
+ * return, and in a single-node cluster. */
 #define PROBATION_MS       (10 * MINUTE_MS)
 #define PROBATION_ALONE_MS (15 * SECOND_MS)
-/* A shorter disagreement is not reported, because clocks are set on one node after another. */
+/* How long clocks must disagree before it is reported, because nodes are set one after another. */
 #define REPORT_AFTER_MS 2000
-/* After a larger time change, controllers recompute their timers. */
+/* A time change larger than this makes the controllers recompute their timers. */
 #define RESCHEDULE_MS (5 * SECOND_MS)
 
 struct votes {
@@ -69,8 +69,8 @@ static struct votes collect(const struct core *core, enum clock_trust trust)
     return votes;
 }
 
-/* Returns the median, or the earlier of two middle values, because an early time expires
- * nothing. */
+/* Returns the median. Of two middle values it picks the earlier, which cannot expire anything
+ * prematurely. */
 static int64_t median(const struct votes *votes)
 {
     return votes->bases_ms[(votes->count - 1) / 2];
@@ -113,7 +113,7 @@ static void use(struct core *core, int64_t base_ms, enum clock_trust trust)
         store_each_object(core->store, "", reschedule, core);
 }
 
-/* A majority of system clocks decides. Without one, the most trusted time in use continues. Returns
+/* Chooses the time of a majority of system clocks, or else the most trusted time in use. Returns
  * false if no node has a plausible time. */
 static bool choose_with_peers(struct core *core)
 {
@@ -206,7 +206,7 @@ static void report_skew(struct core *core)
         clock->overridden && core->now.boot_ms >= clock->override_boot_ms + REPORT_AFTER_MS;
     int64_t ahead_ms = is_wrong ? clock->system_base_ms - clock->base_ms : 0;
     if (llabs(ahead_ms - clock->reported_ms) <= llabs(ahead_ms) / 4)
-        return; /* Each change of the message is gossiped. */
+        return; /* Ignore small changes, because each new message is gossiped. */
     clock->reported_ms = ahead_ms;
     if (is_wrong)
         describe_skew(ahead_ms, text, sizeof(text));

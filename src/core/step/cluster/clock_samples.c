@@ -5,9 +5,9 @@
 
 #include "core_internal.h"
 
-/* Longer round trips are too imprecise, because the error can be half of one. */
+/* Maximum round-trip time of a usable sample. The error is up to half of this. */
 #define ROUND_TRIP_MAX_MS 400
-/* Crystals drift 0.1 ms in ten seconds. Peers are queried more often until enough have
+/* Query intervals: normal (crystals drift 0.1 ms in that time), and until enough peers have
  * responded. */
 #define QUERY_MS      10000
 #define QUERY_SOON_MS 1000
@@ -168,7 +168,7 @@ static struct clock_sample *sample_place(struct core *core, uint64_t node)
     return &core->clock.samples[core->clock.samples_count++];
 }
 
-/* `then_boot_ms` is when the peer read its clocks. */
+/* Builds a sample. `then_boot_ms` is when the peer read its clocks. */
 static struct clock_sample sample_of(const struct wire_clock *clock, boot_ms_t then_boot_ms)
 {
     bool is_older = clock->cluster_wall_ms == 0;
@@ -214,8 +214,8 @@ void clocks_note(struct core *core, const struct store_change *change,
     core->clocks.last_writer = version->node;
     core->clocks.last_ahead_ms =
         written_ms > core->now.wall_ms ? written_ms - core->now.wall_ms : 0;
-    /* A fast writer is logged once, because its next write is barely ahead of this one. Only every
-     * thousandth rejected version is logged. */
+    /* Log only every thousandth rejected version. An accepted fast writer is logged once, because
+     * its next write is barely ahead. */
     if (!rejected || core->clocks.versions_rejected % 1000 == 1)
         effects_trace(core->effects, "clock: a version written by %016llx is %llu ms ahead%s",
                       (unsigned long long)version->node,

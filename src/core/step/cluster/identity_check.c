@@ -10,7 +10,7 @@
 #define PEERS_QUERIED_MAX 16
 #define TARGETS_MAX       (PEERS_QUERIED_MAX + 8)
 #define QUERY_MS          500
-/* One peer may have missed the last restart, so a second gets this long to respond. */
+/* How long to wait for a second peer, because the first may have missed the last restart. */
 #define SECOND_PEER_MS 100
 /* How long to wait for any peer when the address is unchanged. This delays a restart without
  * peers. */
@@ -25,13 +25,12 @@
 
 struct target {
     struct address address;
-    bool is_own; /* This node itself may be running at the address. */
+    bool is_own; /* Another run of this node may be at the address. */
     bool failed, responded;
     boot_ms_t added_boot_ms, query_boot_ms;
     boot_ms_t alive_until_boot_ms; /* The peer considers this node alive until this time. */
 };
 
-/* One run of the node. */
 struct run {
     uint64_t generation; /* 0 if no run is known. */
     uint32_t incarnation;
@@ -106,12 +105,12 @@ static void note_run(struct identity_check *check, struct run *run,
     *run = (struct run){.generation = record->generation,
                         .incarnation = record->incarnation,
                         .address = swim_address_of(&record->address)};
-    /* This includes the local address, because a copy may have been given the original's
+    /* Query the address even if it is the local one, because a clone may use the original's
      * --advertise. */
     add(check, &run->address, true, now_boot_ms);
 }
 
-/* Prefers the run that peers know of, because this disk may have run without them. */
+/* Returns the last run, preferring the peers' view: this disk may have run without them. */
 static const struct run *last_run(const struct identity_check *check)
 {
     return check->seen.generation != 0 ? &check->seen : &check->stored;

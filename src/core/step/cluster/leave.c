@@ -10,7 +10,8 @@
 
 /* Time for local pods to stop: the default grace period of 30 s plus the drain time. */
 #define STOP_MS (30000 + CONTROL_DRAIN_MS_MAX)
-/* Covers a successor that has just joined (5 s) and one change of the roster (at most 60 s). */
+/* Timeout of the vote handover. Covers a newly joined successor (5 s) and one roster change (at
+ * most 60 s). */
 #define HANDOVER_MS       75000
 #define HANDOVER_CHECK_MS 250
 
@@ -71,7 +72,6 @@ static void begin_moving(struct core *core)
 
 /* ---- handing the vote over (proto/registers.md 4.7) */
 
-/* Node counts for the vote handover. */
 struct census {
     size_t staying_count;    /* Other nodes that have not left and are not leaving. */
     size_t successors_count; /* Staying nodes that are up. */

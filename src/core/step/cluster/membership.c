@@ -176,8 +176,8 @@ boot_ms_t swim_hold_deadline(const struct core *core)
 
 /* ---- handling membership output */
 
-/* The digest of a quiet round piggybacks on other traffic, because a separate packet would be ten
- * times larger. */
+/* Piggybacks a waiting digest on the packet, because a separate packet would be ten times
+ * larger. */
 static void put_digest(struct core *core, uint64_t node, struct buf *packet)
 {
     if (!core->digest_waits || packet->size_bytes > DATAGRAM_BYTES_MAX - DIGEST_BYTES_MAX ||

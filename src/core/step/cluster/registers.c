@@ -9,8 +9,8 @@
 #include "model/object/owner.h"
 #include "shoal/volume_moves.h"
 
-/* See proto/registers.md 4.3. The first outlasts an agent's startup and a flapping link. The second
- * outlasts a reboot, after which a voter returns with its promises. */
+/* How long a node must be up to get a vote, and down to lose it (proto/registers.md 4.3). These
+ * outlast an agent's startup or a flapping link, and a reboot, respectively. */
 #define VOTER_STABLE_MS 5000
 #define VOTER_GONE_MS   300000
 /* How often a lost majority is reported. Probes wake the core more often than this. */
@@ -222,8 +222,9 @@ static void reply(void *context, const struct register_result *result)
     buf_fini(&payload);
 }
 
-/* See proto/registers.md 6.5. Nothing of a workload's lease must outlast it except the token, which
- * the ballot floor preserves. A Lease object stays visible to its clients for much longer. */
+/* Idle time before a register is collected (proto/registers.md 6.5). Workload leases go soon,
+ * because the ballot floor preserves their tokens. Lease objects stay visible to clients much
+ * longer. */
 #define IDLE_MS       60000
 #define LEASE_IDLE_MS (UINT64_C(24) * 3600 * 1000)
 
@@ -309,7 +310,7 @@ void strong_persisted(struct core *core)
     registers_persisted(core->registers, core->now, core->persisted_sequence, &output);
 }
 
-/* A voter that has returned counts only after `settled_ms`. */
+/* Returns true if most voters are up. A returning voter counts after `settled_ms`. */
 static bool has_majority(const struct core *core, uint64_t settled_ms)
 {
     const struct register_roster *roster = registers_roster(core->registers);
@@ -360,7 +361,8 @@ void strong_timer(struct core *core)
     bindings_continue(core, &output);
 }
 
-/* Shorter than a client's timeout, so that a retry does not wait for a lost request. */
+/* Timeout of controller requests. Shorter than a client's, so that a retry does not wait for a lost
+ * request. */
 #define CONTROL_TIMEOUT_MS 2000
 
 void strong_lease(struct core *core, const struct control_lease_request *request)

@@ -35,7 +35,6 @@ static size_t fingerprints(const struct ring *ring, uint64_t ret_keys[RING_LIVE_
     return count;
 }
 
-/* The summary of a ring that a member record advertises. */
 struct summary {
     uint64_t keys[RING_LIVE_MAX];
     uint64_t keys_count;
@@ -222,7 +221,8 @@ void keys_note_peer_key(struct core *core, uint64_t node, uint8_t key_id)
 
 /* ---- finding members whose keys differ */
 
-/* Older agents neither advertise nor keep keys of other purposes. */
+/* Returns true if the member's keys differ from `summary`. Older agents do not advertise or keep
+ * `other_keys`. */
 static bool differs(const struct summary *summary, const struct wire_member *record)
 {
     if (record->other_keys != 0 && record->other_keys != summary->other_keys)

@@ -18,7 +18,7 @@
 #define RING_LIVE_MAX    8  /* As many as the envelope supports (proto/envelope.md 2). */
 #define RING_REMOVED_MAX 32 /* Maximum tombstones; the oldest are dropped. */
 #define RING_KEYS_MAX    64
-/* Limits for all other purposes together: two purposes with a few keys each, plus tombstones. */
+/* Limits for all non-cluster keys together: two purposes with a few keys each, plus tombstones. */
 #define RING_OTHERS_REMOVED_MAX 8
 #define RING_OTHERS_MAX         32
 

@@ -132,8 +132,9 @@ static int step_of_other(struct core *core, const struct core_request *request,
             return 0;
         }
     if (count > 0 && used[0]->fingerprint == ret_key->fingerprint)
-        return error_set(error, ERROR_CONFLICT, "the key is in use; install another first");
-    return error_set(error, ERROR_NOT_FOUND, "no such key");
+        return error_set(error, ERROR_CONFLICT,
+                         "cannot remove the active key; install another key first");
+    return error_set(error, ERROR_NOT_FOUND, "the key is not in the key ring");
 }
 
 static int step_of(struct core *core, const struct core_request *request,
@@ -166,7 +167,7 @@ static int step_of(struct core *core, const struct core_request *request,
     return may_remove(core, key, request->force, error);
 }
 
-/* Lists tombstones for the other keys with the purpose of `key`. Returns their number. */
+/* Lists tombstones for the other keys that have the same purpose as `key`. Returns their number. */
 static size_t retire_others(const struct ring *ring, const struct wire_ring_key *key,
                             struct wire_ring_key ret_keys[CORE_KEYS_MAX])
 {

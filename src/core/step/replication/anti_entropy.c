@@ -1,9 +1,9 @@
 /* Schedules anti-entropy rounds, picks their peers, and decides when this node is synchronized. */
 #include "core_internal.h"
 
-/* The store may have records of a node or generation that membership does not know, because it died
- * before this node joined. Until its member record arrives it cannot be declared dead, and its
- * assignments stay valid. This limits the queries for such nodes per round. */
+/* Maximum queries per round for nodes or generations that have records in the store but are unknown
+ * to membership, having died before this node joined. Their assignments stay valid until their
+ * member record arrives. */
 #define UNKNOWN_NODES_QUERIED_MAX 8
 
 struct unknown_nodes {
@@ -60,8 +60,8 @@ void rounds_sync_with(struct core *core, uint64_t node)
         core->first_exchange_boot_ms = core->now.boot_ms;
 }
 
-/* Under constant writes the roots may never match, and a node without peers has nothing to compare
- * with. */
+/* Under constant writes the digests may never match, and a node without peers has nothing to
+ * compare with. */
 void rounds_assume_synced(struct core *core)
 {
     if ((core->synced && !core->is_joining) || core->bootstrap.pending)
@@ -76,8 +76,9 @@ void rounds_assume_synced(struct core *core)
         core->is_joining = false;
 }
 
-/* During an update storm no two members ever match, and searching for in-flight records is costly.
- * Rounds still run, because one hint in ten thousand is lost along with both of its responses. */
+/* Returns the anti-entropy period. In an update storm, digests never match and searching for
+ * in-flight records is costly. Rounds still run, because one hint in ten thousand is lost along
+ * with both responses. */
 static uint64_t sync_period_ms(const struct core *core)
 {
     if (core->synced && core->rounds_behind == 0 && gossip_in_storm(core->gossip, core->now))
@@ -86,7 +87,7 @@ static uint64_t sync_period_ms(const struct core *core)
     return equal ? SYNC_PERIOD_MS : SYNC_FAST_PERIOD_MS;
 }
 
-/* A process that was paused has missed the updates that were gossiped meanwhile. */
+/* Schedules extra rounds after this process was paused and missed gossip. */
 static void note_gap(struct core *core)
 {
     uint64_t gaps = member_gaps(core->members);

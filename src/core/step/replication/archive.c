@@ -12,8 +12,8 @@
 
 /* A copy is abandoned if its next page takes longer than this. */
 #define PAGE_TIMEOUT_MS 5000
-/* A copy that brings nothing new came from a peer that is behind, or that has other limits. The
- * pause after it doubles, up to the maximum. */
+/* Pause between copies. It doubles, up to the maximum, after a copy that brings nothing new because
+ * the peer is behind or has other limits. */
 #define PAUSE_MIN_MS 250
 #define PAUSE_MAX_MS 300000
 /* Entries searched, and objects set aside, in one step: about a millisecond each. */
@@ -39,9 +39,9 @@ static void request_page(struct core *core, const struct address *address,
     core->archive.next_boot_ms = core->now.boot_ms + PAGE_TIMEOUT_MS;
 }
 
-/* Archives differ for a moment whenever the digests do, so they are normally compared only when the
- * digests are equal. A node that has just started does not wait for that, because continuous writes
- * could keep it from ever happening. */
+/* Archives differ briefly whenever the digests do, so they are normally compared only if the
+ * digests match. A newly started node compares them anyway, because under constant writes the
+ * digests may never match. */
 void archive_take_digest(struct core *core, uint64_t node, const struct address *address,
                          const struct wire_digest *digest)
 {

@@ -12,7 +12,7 @@
 #include "core_internal.h"
 
 #define PENDING_KEY EFFECT_META_PREFIX "unsynchronized"
-/* A normal join finishes much sooner and is not reported as a problem. */
+/* How long a join may take before it is reported as a problem. */
 #define REPORT_AFTER_MS 2000
 #define ALL_BUCKETS     UINT64_MAX
 
@@ -62,7 +62,7 @@ bool bootstrap_take_digest(struct core *core, uint64_t node, const struct wire_d
     if (!bootstrap->pending)
         return true;
     if (!digest->reply)
-        return false; /* Only synchronized nodes reply, which is how they are recognized. */
+        return false; /* Only synchronized nodes reply, so only replies count. */
     bootstrap->source = node;
     bootstrap->equal_buckets |= equal_buckets(core, digest);
     if (bootstrap->equal_buckets == ALL_BUCKETS && archive_is_caught_up(core, digest)) {

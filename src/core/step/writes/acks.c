@@ -21,10 +21,10 @@
  * load. */
 #define QUERY_AGAIN_MIN_MS 250
 #define QUERY_AGAIN_MAX_MS 1000
-/* In larger clusters, gossip delivers a write within the time its writer waits, and querying every
- * member would cost more than it saves. */
+/* Largest cluster in which CORE_ACK_SHOWN queries members. In larger ones, gossip delivers a write
+ * in time and querying costs more than it saves. */
 #define QUERY_SHOWN_MEMBERS_MAX 64
-/* A member that has been dead for longer no longer counts, because membership forgets it. */
+/* How long a dead member counts toward the total. Membership forgets it after this time. */
 #define DEAD_COUNTS_MS UINT64_C(86400000)
 
 /* A member that has the write on disk, and the number of members that it knows. */
@@ -62,7 +62,7 @@ struct confirmation {
 
 struct tally {
     uint32_t known, stored;
-    uint32_t sure; /* Holders for which `stored` is a majority of the members they know. */
+    uint32_t sure; /* Holders that see `stored` as a majority of their known members. */
     bool all_live; /* All live members have the write. */
 };
 
@@ -359,7 +359,7 @@ static void confirm_stored(struct core *core)
     core->confirmations_count = kept_count;
 }
 
-/* A write that a crash of this node could lose is never acknowledged. */
+/* Returns true if a CORE_ACK_SHOWN write is not on the local disk yet, so a crash could lose it. */
 static bool waits_for_own_disk(const struct ack *ack)
 {
     return ack->level == CORE_ACK_SHOWN && !ack->own_stored;

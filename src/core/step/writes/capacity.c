@@ -56,8 +56,8 @@ static void survey(struct core *core)
                        mixed ? OUTDATED_BODY_BYTES_MAX : WIRE_OBJECT_BODY_BYTES_MAX);
 }
 
-/* Reports a node whose limit is too low. That node cannot tell what it lacks, and an outdated one
- * cannot report it. */
+/* Reports a node whose object limit is too low. That node cannot detect its missing objects, and an
+ * outdated node cannot report them. */
 static void report_count(struct core *core)
 {
     const struct capacity *capacity = &core->capacity;

@@ -7,7 +7,7 @@
 #include "core_internal.h"
 #include "store/revision.h"
 
-/* Gossip reaches all members within 150 ms (proto/gossip.md). */
+/* How long a write is deferred. Gossip reaches all members within 150 ms (proto/gossip.md). */
 #define DEFERRED_MS  200
 #define DEFERRED_MAX 64
 /* The number of peers to query. Any of them may have the version. */

@@ -5,11 +5,12 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-/* 128 IDs take 512 bytes: seven comparisons to search, and eight cache lines to move. */
+/* Maximum IDs per run. 128 take 512 bytes: seven comparisons to search, and eight cache lines to
+ * move. */
 #define RUN_MAX 128
 /* Growing by this step wastes half as much space, on average, as doubling. */
 #define RUN_STEP 16
-/* In a run of 128 hashes, interpolation is off by four positions on average. */
+/* Initial search stride. In a run of 128, interpolation is off by 4 on average. */
 #define STRIDE_MIN 4u
 
 struct index_run {

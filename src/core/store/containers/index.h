@@ -49,21 +49,21 @@ void index_init(struct index *index, index_compare compare, const void *context)
 void index_init_hashed(struct index *index, index_compare compare, const struct index_hash *hash,
                        const void *context);
 void index_fini(struct index *index);
-/* The item must not be present. */
+/* Inserts an item, which must not be present. */
 void index_insert(struct index *index, const void *item, uint32_t id);
-/* The item must be present with this ID. */
+/* Removes an item, which must be present with this ID. */
 void index_remove(struct index *index, const void *item, uint32_t id);
 /* Returns the position of the first item that is not less than `probe`. */
 struct index_at index_lower(const struct index *index, const void *probe);
 /* Returns the item equal to `probe`, or `INDEX_NONE`. */
 uint32_t index_find(const struct index *index, const void *probe);
-/* Returns `INDEX_NONE` at the end. */
+/* Returns the item at `at`, or `INDEX_NONE` at the end. */
 uint32_t index_get(const struct index *index, struct index_at at);
 struct index_at index_first(void);
 struct index_at index_next(const struct index *index, struct index_at at);
 /* Returns the item before `at`, or `INDEX_NONE` at the beginning. */
 uint32_t index_before(const struct index *index, struct index_at at);
-/* Returns `INDEX_NONE` if the index is empty. */
+/* Returns the last item, or `INDEX_NONE` if the index is empty. */
 uint32_t index_last(const struct index *index);
 
 /* An `index_probe` returns the probe for an item, and may build it in `space`. */
@@ -72,7 +72,6 @@ union index_space {
     const void *pointers[8];
 };
 typedef const void *(*index_probe)(const void *context, uint32_t id, union index_space *space);
-/* Asserts the invariant. */
 void index_validate(const struct index *index, index_probe probe);
 
 #endif

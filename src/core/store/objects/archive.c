@@ -8,7 +8,7 @@
 #include "entries.h"
 #include "serials.h"
 
-/* The receiver merges a page in one step, which takes about 2 ms at this size. */
+/* Maximum tombstones per page. The receiver merges a page in one step, in about 2 ms. */
 #define PAGE_TOMBSTONES_MAX 256
 
 uint64_t store_archive_hash(const struct store *store)
@@ -28,7 +28,8 @@ void store_put_archive_query(const struct store *store, const struct wire_archiv
         out, &(struct wire_archive_query){.from = *from, .tombstones_hash = store->settled_hash});
 }
 
-/* The serials come last, so that they include the tombstones that are dropped during the copy. */
+/* Appends a page of tombstones. Serials follow the tombstones, so that they cover any dropped
+ * during the copy. */
 static struct wire_archive_page put_tombstones(const struct store *store,
                                                const struct wire_archive_cursor *from,
                                                struct buf *stream)
@@ -85,8 +86,8 @@ void store_put_archive_page(const struct store *store, const struct wire_archive
     wire_put_archive_page(stream, &page);
 }
 
-/* Sweeps even for a known range, because a peer may have sent it in response to one of this node's
- * objects. */
+/* Adds a range and schedules a sweep, even for a known range: a peer may have sent it in response
+ * to a local object. */
 static void add_range(struct store *store, const struct wire_serial_range *range)
 {
     serials_add(store, (struct serial_range){range->epoch, range->first, range->last});

@@ -79,7 +79,7 @@ void budgets_validate(const struct store *store);
 
 /* Moves tombstones into and out of the digest, and drops the oldest ones above the limit. */
 void tombstones_settle(struct store *store);
-/* Returns true if a tombstone that is about to be inserted is older than a settled one. */
+/* Returns true if a tombstone about to be inserted is older than one that has left the digest. */
 bool tombstone_is_among_settled(const struct store *store, const struct entry_probe *probe);
 /* Returns true if the tombstone is too old to keep, and its serial is already deleted. */
 bool tombstone_was_dropped(const struct store *store, const struct version *tombstone);
@@ -94,7 +94,7 @@ void set_aside_fini(struct store *store);
 bool set_aside_has(const struct store *store, const char *key);
 /* Schedules a search for objects whose serial is deleted. */
 void set_aside_schedule_sweep(struct store *store);
-/* Returns false if the record from the disk does not decode. */
+/* Loads a set-aside object from disk. Returns false if it does not decode. */
 bool set_aside_load(struct store *store, struct bytes payload);
 
 /* ---- persist.c */
@@ -102,7 +102,7 @@ bool set_aside_load(struct store *store, struct bytes payload);
 /* A key in `EFFECT_TABLE_META` is one of these prefixes followed by two numbers. */
 #define PERSIST_SERIALS_PREFIX   EFFECT_META_PREFIX "deleted/"
 #define PERSIST_SET_ASIDE_PREFIX EFFECT_META_PREFIX "set-aside/"
-/* Copies `payload`; an empty one deletes the key. */
+/* Persists a copy of `payload`. An empty payload deletes the key. */
 void persist_meta(struct store *store, const char *prefix, uint64_t high, uint64_t low,
                   struct bytes payload);
 void persist_put_u64(uint8_t out[static 8], uint64_t value);

@@ -49,7 +49,8 @@ void budgets_count(struct store *store, const char *key, enum share_kind kind, i
                 (--store->shares_count - at) * sizeof(struct share));
 }
 
-/* Returns false at the global limit, which the caller reports instead. */
+/* Returns true if `own` exceeds the namespace's share. Returns false at the global limit, which the
+ * caller reports instead. */
 static bool exceeds(int64_t own, size_t all, size_t limit, size_t factor)
 {
     return all < limit && (size_t)own > factor * (limit - all);

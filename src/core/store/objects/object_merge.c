@@ -8,7 +8,6 @@
 
 #include "serials.h"
 
-/* The state of merging one version. */
 struct merge {
     struct store *store;
     struct version *version;
@@ -179,7 +178,6 @@ static enum store_verdict merge_new_uid(struct merge *merge)
     return take(merge, id, STORE_REPLACED);
 }
 
-/* Merges a version that is the newest of its UID. */
 static enum store_verdict merge_head(struct merge *merge, uint32_t id)
 {
     struct store *store = merge->store;
@@ -201,7 +199,6 @@ static enum store_verdict merge_head(struct merge *merge, uint32_t id)
     return take(merge, id, STORE_REPLACED);
 }
 
-/* Merges an older version of a UID into its history. */
 static enum store_verdict merge_history(struct merge *merge, uint32_t id,
                                         const struct version *newer)
 {

@@ -17,7 +17,7 @@ static int check_request(const struct store_request *request, struct error *erro
         return error_set(error, ERROR_INVALID, "the name must be 1 to %d bytes long",
                          WIRE_OBJECT_KEY_BYTES_MAX);
     if (request->body.size_bytes > WIRE_OBJECT_BODY_BYTES_MAX)
-        return error_set(error, ERROR_LIMIT, "%s is too large: %zu bytes, the limit is %d",
+        return error_set(error, ERROR_LIMIT, "%s is too large: %zu bytes; the limit is %d",
                          request->key, request->body.size_bytes, WIRE_OBJECT_BODY_BYTES_MAX);
     return 0;
 }
@@ -95,10 +95,10 @@ static bool same_body(const struct store_request *request, const struct version 
             memcmp(request->body.data, current->view.body.data, request->body.size_bytes) == 0);
 }
 
-/* Uses the version's time, which keeps creations in causal order despite skew. A time far in the
- * future would delay everything that counts from the creation, so the wall clock is used instead. A
- * PVC always uses the version's time, because volume retention depends on the order of its creation
- * and deletions. */
+/* Returns a new object's creation time: the version's time, which keeps causal order despite skew.
+ * If that is far in the future, returns the wall clock, so that timers based on the creation are
+ * not delayed. A PVC always uses the version's time, because volume retention depends on the order
+ * of its creation and deletions. */
 static wall_ms_t creation_wall_ms(const char *key, uint64_t hlc, struct instant now)
 {
     static const char pvc_prefix[] = "persistentvolumeclaims/";
@@ -188,8 +188,9 @@ int store_write(struct store *store, struct instant now, const struct store_requ
                          "%s: the cluster has reached its limit of %zu objects or %zu bytes",
                          request->key, store->config.objects_max, store->config.total_bytes_max);
     case STORE_INVALID:
-        return error_set(error, ERROR_INVALID, "%s: not a valid object", request->key);
+        return error_set(error, ERROR_INVALID, "cannot store %s: the object is invalid",
+                         request->key);
     default:
-        UNREACHABLE(); /* The version is newer than all others. */
+        UNREACHABLE(); /* A local write is newer than all stored versions. */
     }
 }

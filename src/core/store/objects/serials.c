@@ -11,8 +11,8 @@
 
 /* ---- Assigning serials */
 
-/* Nodes that start in the same second share an epoch. Each starts at a random one of 2^63 numbers,
- * so their sequences do not overlap. */
+/* Starts at a random 63-bit number, because nodes that start in the same second share an epoch and
+ * their serials must not overlap. */
 static void start_sequence(struct store *store, uint64_t seed)
 {
     store->next_serial = (struct serial){.epoch = store->config.generation,
@@ -201,12 +201,14 @@ void serials_add(struct store *store, struct serial_range range)
         remove_range(store, id);
     }
     insert_range(store, &range);
-    /* Dropping a range can bring a deleted object back, but merging two could delete a live one. */
+    /* At the limit, drop a range. That can revive a deleted object, but merging two ranges could
+     * delete a live object. */
     if (store->deleted.by_end.count > store->config.serial_ranges_max)
         remove_range(store, index_get(&store->deleted.by_end, index_first()));
 }
 
-/* Skips a creation that a later edit made current again (proto/state.md 3.2). */
+/* Marks a serial as deleted, unless a later edit made its creation current again (proto/state.md
+ * 3.2). */
 static void remember_unless_live(struct store *store, const char *key, struct serial serial)
 {
     uint32_t ids[UIDS_MAX];

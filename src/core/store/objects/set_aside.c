@@ -28,7 +28,7 @@ static bool find(const struct set_aside *list, const char *key, size_t *ret_inde
     return low < list->count && strcmp(list->objects[low]->view.key, key) == 0;
 }
 
-/* An object's key can be longer than a key on the disk. */
+/* Persists a copy under a hash, because an object key may be too long for the disk. */
 static void persist_copy(struct store *store, const char *key, struct bytes payload)
 {
     persist_meta(store, PERSIST_SET_ASIDE_PREFIX, hash64(key, strlen(key), 1),
@@ -46,7 +46,7 @@ static void remove_at(struct store *store, size_t index)
     object_version_retire(store, copy);
 }
 
-/* If two objects have the same key, keeps the newer one. */
+/* Stores a copy. Of two objects with the same key, keeps the newer. */
 static void keep(struct store *store, const struct wire_object *object, struct bytes encoded)
 {
     struct set_aside *list = &store->set_aside;
@@ -153,7 +153,7 @@ static void set_entry_aside(struct store *store, uint32_t id, struct store_chang
                                         .persists_count = store->persists_count};
 }
 
-/* A pass that is under way has already skipped some entries, so another one follows it. */
+/* A pass in progress has already skipped some entries, so it needs a second pass. */
 void set_aside_schedule_sweep(struct store *store)
 {
     store->set_aside.sweeps_count = store->set_aside.sweep_key_hash == 0 ? 1 : 2;

@@ -59,7 +59,7 @@ static void set_settled(struct store *store, uint32_t id, bool settled)
     entry_count(store, entry);
 }
 
-/* Returns true if a tombstone with `newer_count` newer ones is old. */
+/* Returns true if tombstone `id` counts as old. `newer_count` is the number of newer tombstones. */
 static bool is_old(const struct store *store, uint32_t id, size_t newer_count)
 {
     const struct entry *newest = entry_at(store, index_last(&store->entries_by_version));

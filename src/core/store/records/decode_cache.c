@@ -57,7 +57,6 @@ static void forget_all(struct reader *reader)
     reader->cache_count = reader->cache_capacity = 0;
 }
 
-/* Releases a buffer that one large record has grown. */
 static void trim_buffer(struct buf *buf)
 {
     if (buf->capacity_bytes > BUFFER_KEEP_BYTES)

@@ -7,7 +7,8 @@
 #include "base/buf.h"
 #include "wire/wire.h"
 
-/* About 200 assignments: more than a step rereads, and small next to an idle agent's memory. */
+/* Cache size limit, about 200 assignments: more than a step rereads, and small next to an idle
+ * agent's memory. */
 #define READER_KEEP_BYTES ((size_t)256 << 10)
 
 struct store;
@@ -32,7 +33,7 @@ void record_reader_free(struct reader *reader);
 void record_reader_trim(struct reader *reader);
 void record_reader_forget(struct reader *reader, uint32_t record);
 
-/* The result is valid until the second `record_reader_trim` from now, as long as the record's blob
+/* Return the decoded record, valid until the second `record_reader_trim` from now while its blob
  * exists. */
 const struct wire_assignment *record_reader_assignment(const struct store *store, uint32_t record);
 const struct wire_decline *record_reader_decline(const struct store *store, uint32_t record);

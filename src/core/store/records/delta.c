@@ -8,12 +8,12 @@
 #define COPY_MAX    63
 #define COPY        0x80
 #define COPY_MOVED  0xc0
-/* An aligned copy costs one byte and a moved copy three, so shorter matches save nothing. */
+/* Minimum match lengths. An aligned copy costs one byte and a moved copy three. */
 #define MATCH_MIN       3
 #define MATCH_MOVED_MIN 6
 #define SLOTS_COUNT     512
-/* Assignments mostly differ in fields of equal length, so the encoder searches elsewhere only after
- * this many unmatched bytes. */
+/* Unmatched bytes after which the encoder searches other offsets. Assignments mostly differ in
+ * fields of equal length. */
 #define UNALIGNED_MIN 12
 
 struct encoder {

@@ -132,7 +132,7 @@ static void drop_status(struct store *store, uint32_t id)
     node->status = NULL;
 }
 
-/* Takes ownership of `status`. */
+/* Sets the node's status, taking ownership of `status`. */
 static void take_status(struct store *store, struct node *node, const struct status *status)
 {
     node->status = status;

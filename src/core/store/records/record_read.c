@@ -4,7 +4,8 @@
 
 #include "wire/peek.h"
 
-/* A finished pod keeps its slot even if its node is lost (proto/placement.md 4). */
+/* Returns true if the record's node is stale. Finished pods are exempt: they keep their slots
+ * (proto/placement.md 4). */
 static bool has_stale_node(const struct store *store, const struct record *record)
 {
     if (record->kind == RECORD_ASSIGNMENT && record->complete)
@@ -22,7 +23,6 @@ static bool is_stale(const struct store *store, const struct record *record)
     return has_stale_node(store, record) && !is_awaited(store, record);
 }
 
-/* Returns the assignment as readers see it. */
 static const struct wire_assignment *shown(const struct store *store, uint32_t id,
                                            struct wire_assignment *space)
 {
@@ -251,7 +251,7 @@ void store_each_assignment_of_slot(const struct store *store, const struct wire_
                           visit, context);
 }
 
-/* A pod's name starts with at least this much of its workload's name, even if that was
+/* A pod's name starts with its workload's name, or with at least this many bytes of it if
  * truncated. */
 #define PREFIX_BYTES_MAX 32
 

@@ -46,7 +46,7 @@ uint32_t record_find(const struct store *store, const struct record_probe *probe
 /* To change a record, detach it from the indexes, counts and digest, change it, and then attach or
  * drop it. */
 uint32_t record_add(struct store *store, const struct record_probe *probe, uint32_t node);
-/* The record must be detached and have no blob. */
+/* Sets the workload of a record, which must be detached and have no blob. */
 void record_set_workload(struct store *store, struct record *record, const uint8_t uid[static 16]);
 void record_detach(struct store *store, uint32_t id);
 void record_attach(struct store *store, uint32_t id);
@@ -82,7 +82,6 @@ static inline bool node_has_records(const struct node *node)
 bool node_is_plain(const struct node *node);
 /* Returns the node's `more`, creating it if needed. */
 struct node_extra *node_extra(struct node *node);
-/* Notes the version of an incoming record. */
 void node_note_newest(struct node *node, uint64_t generation, uint64_t seq);
 
 uint32_t record_node_find(const struct store *store, uint64_t id);

@@ -1,6 +1,6 @@
-/* Merges node statuses (proto/state.md 5). The newest status wins. The newest one with
- * `assignments_complete` is kept as a separate record if it is older, because its generation
- * decides which assignments and declines are still valid. */
+/* Merges node statuses (proto/state.md 5). The newest status wins. If an older status is the newest
+ * with `assignments_complete`, it is kept as a separate record, because its generation decides
+ * which assignments and declines are valid. */
 #include "incoming.h"
 
 /* Breaks ties deterministically, so that peers converge even if a faulty node reuses a version. */

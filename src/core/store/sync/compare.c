@@ -19,8 +19,8 @@ static void want(struct comparison *comparison, const struct item *item)
     wanted->items[wanted->count++] = *item;
 }
 
-/* The items of one key hash, in ascending version order. There is more than one only if hashes
- * collide or a list repeats a key. The newest is then compared. */
+/* The items with one key hash, in ascending version order; the newest is compared. There are
+ * several only if hashes collide or a list repeats a key. */
 struct span {
     const struct item *items; /* NULL if empty. */
     size_t count;

@@ -10,7 +10,7 @@
  * for a record keep arriving for about 100 ms. */
 #define REQUESTED_MS    20
 #define REQUESTED_TIMES 2
-/* A hash collision overwrites the entry, which only causes a harmless extra request. */
+/* Table sizes. A hash collision overwrites the entry, which only causes an extra request. */
 #define REQUEST_SLOTS_COUNT 256u
 #define RECENT_COUNT        4096u
 
@@ -68,7 +68,7 @@ void hints_note(struct store *store, uint64_t item)
         store->recent[item % RECENT_COUNT] = item;
 }
 
-/* Avoids an index search, since most hints name a record that has just arrived. */
+/* Returns true if the hinted record arrived recently, as most have. This avoids an index search. */
 static bool is_recent(struct store *store, const struct wire_summary *summary)
 {
     uint64_t item = store_digest_item(summary->key_hash, summary->high, summary->low);

@@ -9,7 +9,7 @@
 #include "records/records.h"
 #include "store/archive.h"
 
-/* About 900 kB of summaries in one message. */
+/* Maximum summaries per message, about 900 kB. */
 #define SUMMARIES_MAX 32768
 
 /* ---- Sending records */
@@ -70,8 +70,8 @@ void store_put_digest(const struct store *store, bool wants_reply, struct buf *d
     put_root(store, false, wants_reply, datagram);
 }
 
-/* Appends the digest's items in a range of key hashes. Returns false if they do not fit, and then
- * appends nothing, unless the list was empty, in which case it takes as many as fit. */
+/* Appends the digest's items in a range of key hashes. If they do not fit, returns false and
+ * appends nothing, or as many as fit if the list was empty. */
 static bool list_range(const struct store *store, uint64_t first, uint64_t last,
                        struct items *items)
 {
@@ -87,7 +87,7 @@ static bool list_range(const struct store *store, uint64_t first, uint64_t last,
     return false;
 }
 
-/* The caller frees the result. */
+/* Converts items to summaries. The caller frees the result. */
 static struct wire_summary *summaries_of(const struct items *items)
 {
     struct wire_summary *summaries = MEM_NEW_ARRAY(struct wire_summary, items->count + 1);
@@ -127,7 +127,7 @@ static size_t held_count(const struct store *store)
     return (size_t)store->entries.used_count + store->records.used_count + store->statuses_count;
 }
 
-/* The leaves of one bucket fit in a datagram. More go to the stream. */
+/* Appends the leaves of `buckets`: to the datagram for one bucket, otherwise to the stream. */
 static void put_leaves(const struct store *store, uint64_t buckets, bool reply,
                        struct buf *datagram, struct buf *stream)
 {
@@ -170,7 +170,7 @@ static void put_leaf_summaries(const struct store *store, const struct wire_leav
     mem_free(items.items);
 }
 
-/* The side with fewer records sends the list. */
+/* Compares a peer's leaves. The side with fewer records then sends its list. */
 static void take_leaves(const struct store *store, const struct wire_leaves *leaves,
                         struct buf *datagram, struct buf *stream)
 {

@@ -10,7 +10,7 @@
 #include "json.h"
 #include "model/schema/limits.h"
 
-/* Any number with this many digits fits in json_int_t. */
+/* Maximum digits of an integer, so that it always fits in json_int_t. */
 #define DIGITS_MAX 18
 
 struct parser {

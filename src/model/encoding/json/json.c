@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "model/schema/limits.h"
 
-/* Any nonzero value. Zero would make jansson read system randomness. */
+/* Any nonzero seed works. Zero would make jansson read system randomness. */
 #define HASH_SEED 0x5110a1
 
 void model_json_prepare(void)

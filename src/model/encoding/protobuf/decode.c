@@ -14,7 +14,8 @@
 
 #define CANNOT_READ "cannot decode the protobuf body: "
 #define SECONDS_MAX INT64_C(253402300799) /* 9999-12-31T23:59:59Z, the last RFC 3339 time. */
-/* Values on the wire. Go sends about one zero that JSON omits for each value that is set. */
+/* Maximum values in a protobuf body. Go clients also send zeros that JSON omits, which about
+ * doubles the count. */
 #define READ_VALUES_MAX ((size_t)2 * MODEL_REQUEST_VALUES_MAX)
 
 static const uint8_t magic[] = {'k', '8', 's', 0};
@@ -56,7 +57,7 @@ static json_t *bytes_value(struct bytes bytes)
     return json;
 }
 
-/* Field 1 is the string. */
+/* Decodes a Quantity, whose field 1 is the string. */
 static json_t *quantity_value(struct bytes message)
 {
     struct protobuf_record string;
@@ -65,7 +66,7 @@ static json_t *quantity_value(struct bytes message)
     return string.number != 0 ? string_value(string.bytes) : json_string("0");
 }
 
-/* Field 1 selects the type, field 2 is the number, and field 3 is the string. */
+/* Decodes an IntOrString: field 1 is the type, 2 the number and 3 the string. */
 static json_t *int_or_string_value(struct bytes message)
 {
     struct protobuf_record parts[3];
@@ -75,8 +76,8 @@ static json_t *int_or_string_value(struct bytes message)
                                : json_integer((int32_t)parts[1].value);
 }
 
-/* Field 1 is seconds since 1970, and field 2 is nanoseconds. Go's zero time is an empty message,
- * which is null in JSON. */
+/* Decodes a time: field 1 is seconds since 1970, and 2 is nanoseconds. An empty message (Go's zero
+ * time) becomes null. */
 static json_t *time_value(struct bytes message, bool microseconds)
 {
     struct protobuf_record parts[2];
@@ -92,7 +93,7 @@ static json_t *time_value(struct bytes message, bool microseconds)
     return json_sprintf("%.*s.%06" PRIu64 "Z", (int)strlen(text) - 1, text, parts[1].value / 1000);
 }
 
-/* Field 1 is a JSON value. */
+/* Decodes a message whose field 1 is JSON text. */
 static json_t *raw_json_value(struct reading *reading, struct bytes message)
 {
     struct protobuf_record raw;
@@ -108,7 +109,7 @@ static json_t *raw_json_value(struct reading *reading, struct bytes message)
     return NULL;
 }
 
-/* Field 1 is a repeated string. */
+/* Decodes a message whose field 1 is a repeated string. */
 static json_t *strings_value(struct reading *reading, struct bytes message)
 {
     json_t *list = model_json_require(json_array());
@@ -172,7 +173,7 @@ static int fail_field(const struct reading *reading, const struct protobuf_field
     return error_set(reading->error, ERROR_INVALID, CANNOT_READ "%s %s", field->name, problem);
 }
 
-/* Returns a new reference, or NULL after setting the error. */
+/* Decodes a field's value into a new reference. Returns NULL after setting the error. */
 static json_t *read_value(struct reading *reading, const struct protobuf_field *field,
                           const struct protobuf_record *record)
 {
@@ -201,7 +202,7 @@ static json_t *container_of(json_t *object, const struct protobuf_field *field)
     return json_object_get(object, field->name);
 }
 
-/* Field 1 is the key, and field 2 is the value. */
+/* Reads a map entry: field 1 is the key, and field 2 is the value. */
 static int read_map_entry(struct reading *reading, const struct protobuf_field *field,
                           struct bytes entry, json_t *map)
 {
@@ -230,7 +231,7 @@ static int read_list_item(struct reading *reading, const struct protobuf_field *
     return 0;
 }
 
-/* A list of numbers may arrive as one record that holds all of them. */
+/* Reads a packed list, in which one record holds all of the numbers. */
 static int read_packed(struct reading *reading, const struct protobuf_field *field,
                        struct bytes input, json_t *object)
 {
@@ -250,7 +251,7 @@ static bool is_zero(const json_t *value)
            (json_is_string(value) && json_string_length(value) == 0);
 }
 
-/* If the field occurs more than once, the last value wins. */
+/* Reads a scalar field. If it occurs more than once, the last value wins. */
 static int read_scalar(struct reading *reading, const struct protobuf_field *field,
                        const struct protobuf_record *record, json_t *object)
 {
@@ -295,8 +296,8 @@ static int read_record(struct reading *reading, const struct protobuf_message *m
     for (size_t i = 0; i < message->fields_count; i++)
         if (fields[i].number == record->number)
             return read_field(reading, &fields[i], record, object);
-    /* Clients of other versions send zeros for fields that the schema lacks. Anything else would be
-     * lost silently, and without its type there is no way to tell whether it matters. */
+    /* Ignore an unknown field only if it is zero, as clients of other versions send it. Dropping
+     * any other value could silently lose a setting. */
     if (record->value == 0 && record->bytes.size_bytes == 0)
         return count_values(reading, 1);
     return error_set(reading->error, ERROR_INVALID,

@@ -18,7 +18,7 @@ struct protobuf_record {
     struct bytes bytes;
 };
 
-/* Both remove what they read from the front of `input`. They return false if it is malformed. */
+/* Read a varint or a record and advance `input` past it. Return false if it is malformed. */
 bool model_protobuf_take_varint(struct bytes *input, uint64_t *ret_value);
 bool model_protobuf_take_record(struct bytes *input, struct protobuf_record *ret_record);
 

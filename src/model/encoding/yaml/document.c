@@ -51,8 +51,8 @@ static size_t needs_escape(const char *text, size_t size_bytes, unsigned *ret_co
     return c <= 0x9f || c == 0x2028 || c == 0x2029 || c >= 0xfffe ? count : 0;
 }
 
-/* Converts JSON to YAML. They differ only in the characters above and in characters beyond 16 bits,
- * which JSON writes as two \u escapes (RFC 8259 7). Both occur only in strings. */
+/* Converts JSON to YAML by escaping the characters that `needs_escape` finds and rewriting
+ * surrogate pairs of \u escapes (RFC 8259 7). Both occur only in strings. */
 static void json_to_yaml(const char *text, size_t size_bytes, struct buf *replaced)
 {
     for (size_t i = 0; i < size_bytes;) {
@@ -94,7 +94,7 @@ static bool differs_from_yaml(const char *text, size_t size_bytes)
 
 /* --- directives --- */
 
-/* libyaml checks %TAG directives in quadratic time. */
+/* Maximum directives per file. libyaml checks %TAG directives in quadratic time. */
 #define DIRECTIVES_MAX 100
 
 static int check_directives(const char *text, size_t size_bytes,
@@ -216,7 +216,7 @@ static int read_all(struct reading *reading, struct bytes text, struct model_pos
     reading->documents.positions = composer.positions;
     model_segments_init(&segments, text);
     while (result == 0 && model_segments_next(&segments, &segment)) {
-        /* There may be one empty segment between two objects. */
+        /* Allow twice as many segments as documents, because empty ones may separate them. */
         if (++segments_count > 2 * reading->limits->documents_max + 1)
             result = fail_too_many(reading, error);
         else

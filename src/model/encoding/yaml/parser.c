@@ -10,7 +10,7 @@
 #include "encoding/json/json.h"
 #include "segments.h"
 
-/* Anchors are searched linearly, and no real manifest needs more. */
+/* Maximum anchors per document. Lookups are linear, and no real manifest needs more. */
 #define ANCHORS_MAX 200
 
 struct model_compose_anchor {

@@ -20,7 +20,7 @@ struct mapping {
 static int fail_duplicate(struct model_composer *composer, const struct mapping *mapping,
                           yaml_mark_t mark, const char *key)
 {
-    /* This default applies if the key is "<<". */
+    /* Line of the first definition. The loop overrides it unless the key is "<<". */
     size_t line_first = model_compose_position(composer, mapping->merge_mark).line;
     for (size_t i = mapping->base; i < composer->open_count; i++)
         if (strcmp(composer->open[i].key, key) == 0)
@@ -91,8 +91,7 @@ static int merge_one(struct model_composer *composer, struct mapping *mapping, j
     return 0;
 }
 
-/* The map's own keys win over merged ones, earlier sources over later ones (yaml.org/type/merge).
- */
+/* Applies "<<". The map's own keys win, then those of earlier sources (yaml.org/type/merge). */
 static int merge(struct model_composer *composer, struct mapping *mapping)
 {
     json_t *source = mapping->merge.json;

@@ -103,7 +103,8 @@ int model_compose_scalar_json(struct model_composer *composer, const yaml_event_
     return 0;
 }
 
-/* Keys are always strings, as in sigs.k8s.io/yaml: 80 becomes "80", and on becomes "true". */
+/* Converts a key to a string, as sigs.k8s.io/yaml does: `80` becomes "80" and `on` becomes
+ * "true". */
 int model_compose_key(struct model_composer *composer, const yaml_event_t *event, char **ret_key)
 {
     if (event->type != YAML_SCALAR_EVENT)

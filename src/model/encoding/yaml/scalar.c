@@ -9,7 +9,7 @@
 #include "base/ascii.h"
 #include "encoding/json/json.h"
 
-/* Longer scalars are always strings. */
+/* Maximum length of a number. Longer scalars are strings. */
 #define NUMBER_CHARS_MAX 128
 /* Beyond 2^53 a double no longer holds every integer. */
 #define EXACT_DOUBLE_MAX 9007199254740992.0
@@ -123,7 +123,7 @@ bool model_scalar_needs_quotes(const char *text, size_t size_bytes)
     json_t *value = model_scalar_resolve(text, size_bytes);
     bool other = !json_is_string(value);
     json_decref(value);
-    /* Other parsers would also misread base-60 numbers and dates. */
+    /* Also quote text that other parsers would read as a base-60 number or a date. */
     return other || (size_bytes > 0 && is_digit(text[0]) && strpbrk(text, ":-") != NULL &&
                      strspn(text, "0123456789:-.TtZz +_") == size_bytes);
 }

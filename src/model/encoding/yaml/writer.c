@@ -9,7 +9,7 @@
 #include "encoding/json/json.h"
 #include "scalar.h"
 
-/* Exceeds the depth limit for documents (`model_limits.depth_max`) plus an enclosing List. */
+/* Maximum output nesting: more than `model_limits.depth_max` plus an enclosing List. */
 #define DEPTH_MAX 80
 
 struct writer {

@@ -68,7 +68,7 @@ enum model_kind {
 #define MODEL_NAME_CHARS_MAX      253 /* RFC 1123 subdomain */
 #define MODEL_KEY_TEXT_BYTES_MAX  (64 + 1 + MODEL_NAMESPACE_CHARS_MAX + 1 + MODEL_NAME_CHARS_MAX + 1)
 #define MODEL_NAMESPACE_DEFAULT   "default"
-#define MODEL_POD_KEYS_MAX        4 /* Deepest in a CronJob: spec.jobTemplate.spec.template. */
+#define MODEL_POD_KEYS_MAX        4 /* Longest template path: spec.jobTemplate.spec.template. */
 
 #define MODEL_APPLY_PRIORITY_MAX 2
 
@@ -88,7 +88,7 @@ struct model_workload;
 struct model_legacy_version {
     const char *version;                /* "v1" */
     const char *api_version;            /* "autoscaling/v1" */
-    void (*to_current)(json_t *object); /* Leaves invalid fields invalid. */
+    void (*to_current)(json_t *object); /* Converts in place; does not validate. */
     void (*from_current)(json_t *object);
 };
 
@@ -114,8 +114,8 @@ struct model_kind_info {
      * ReplicaSet for a Deployment. NULL if no history is kept. If set, `decode` must read
      * revisionHistoryLimit. */
     const struct model_kind_info *revisions;
-    /* For a kind that stores revisions: the label that holds the template hash, and whether
-     * workloads of several kinds store their revisions in it. */
+    /* For a kind that stores revisions: `revision_label` is the label with the template hash, and
+     * `shares_revisions` is true if it serves several workload kinds. */
     const char *revision_label;
     bool shares_revisions;
     /* Objects are applied in order of decreasing priority, up to MODEL_APPLY_PRIORITY_MAX. */
@@ -127,20 +127,20 @@ struct model_kind_info {
     bool affects_priority;  /* Its objects affect the priority of pods. */
     bool affects_placement; /* Its objects affect pod placement. */
     bool sealed;            /* Its values are sealed before they are stored (api/vault.h). */
-    bool holds_data;        /* Holds up to MODEL_DATA_BYTES_MAX, more than other objects. */
-    bool name_is_label;     /* Names are RFC 1123 labels: no dots, at most 63 characters. */
-    bool name_is_segment;   /* Names may be any URL path segment: "system:auth-delegator". */
+    bool holds_data;    /* May hold MODEL_DATA_BYTES_MAX of data and exceed the usual size limit. */
+    bool name_is_label; /* Names are RFC 1123 labels: no dots, at most 63 characters. */
+    bool name_is_segment; /* Names may be any URL path segment: "system:auth-delegator". */
     /* NULL-terminated path to the pod template, with at most MODEL_POD_KEYS_MAX keys. Empty for a
      * Pod. NULL if the kind has no pods. */
     const char *const *pod_keys;
-    /* The pods belong to objects that it creates, such as a CronJob's Jobs. */
+    /* Its pods belong to child objects, such as a CronJob's Jobs. */
     bool has_indirect_pods;
     bool standalone;         /* The object is its own pod, which has the same name and UID. */
     bool runs_per_node;      /* Runs one pod on each eligible node, and has no replica count. */
     bool runs_to_completion; /* Runs once, and then creates no more pods. */
-    /* Returns a new array of the Jobs that the controller will create for `object`, as manifests,
-     * so that they can be checked against the writer's permissions. NULL if there are none or
-     * `pod_keys` covers them. */
+    /* Returns a new array with the manifests of the Jobs that the controller will create for
+     * `object`, for checking the writer's permissions. NULL if the kind creates no Jobs or
+     * `pod_keys` describes their pods. */
     json_t *(*jobs)(const json_t *object);
     /* Decodes the fields of a canonical `spec` that the controller needs, except the pod template.
      * May be NULL. */
@@ -151,8 +151,8 @@ struct model_kind_info {
      * `metadata` (with labels and annotations) and `pod_spec` belong to the pod. May be NULL. */
     void (*individualize)(const json_t *object, const struct model_pod_identity *place,
                           json_t *metadata, json_t *pod_spec);
-    /* Per-pod labels with the pod's name and slot number, by which a Service can select a single
-     * pod. NULL if the kind has none. */
+    /* Keys of the labels that hold a pod's name and slot number, so that a Service can select a
+     * single pod. NULL if the kind has no such labels. */
     const char *name_label, *index_label;
     /* Returns true if pods default to the hostname "NAME-SLOT" instead of the pod name. May be
      * NULL. */

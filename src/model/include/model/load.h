@@ -13,13 +13,13 @@
 #include "model/encoding/yaml_reader.h"
 #include "model/kind.h"
 
-#define MODEL_ISSUES_PER_DOCUMENT_MAX 20 /* Applies separately to errors and warnings. */
-/* Size of a canonical object other than a Secret or ConfigMap. */
+#define MODEL_ISSUES_PER_DOCUMENT_MAX 20 /* Counted separately for errors and warnings. */
+/* Maximum size of a canonical object other than a Secret or ConfigMap. */
 #define MODEL_OBJECT_BYTES_MAX ((size_t)1 << 20)
-/* Decoded size of the data in a Secret or ConfigMap, as in Kubernetes. */
+/* Maximum decoded size of the data in a Secret or ConfigMap, as in Kubernetes. */
 #define MODEL_DATA_BYTES_MAX ((size_t)1 << 20)
-/* Size of a canonical Secret or ConfigMap. Base64 adds a third, and JSON escaping can double the
- * data. Matches the wire limit (proto/gossip.toml, object.body). */
+/* Maximum size of a canonical Secret or ConfigMap. Base64 adds a third, and JSON escaping can
+ * double the data. Matches the wire limit (proto/gossip.toml, object.body). */
 #define MODEL_DATA_OBJECT_BYTES_MAX ((size_t)2304 << 10)
 
 /* The causes of a Kubernetes Status; see `model_reason_name`. */

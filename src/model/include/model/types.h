@@ -87,7 +87,7 @@ struct model_toleration {
     int64_t seconds; /* tolerationSeconds, or MODEL_TOLERATE_FOREVER if unset. */
 };
 
-/* `effect` is the taint's effect and must not be MODEL_TAINT_ANY. */
+/* Returns true if the toleration matches the taint. `effect` must not be MODEL_TAINT_ANY. */
 bool model_toleration_matches(const struct model_toleration *toleration, const char *taint_key,
                               const char *taint_value, enum model_taint_effect effect);
 

@@ -5,7 +5,7 @@
 #include "kinds/common.h"
 #include "model/units/timestamp.h"
 
-/* Job names add "-" and the scheduled minute, and must fit in a label value. */
+/* Maximum CronJob name length. Its Jobs' names add "-" and a timestamp, and must fit in a label. */
 #define NAME_CHARS_MAX 52
 
 /* ---- cross-field validation */
@@ -23,8 +23,8 @@ static void check_cronjob(struct model_checker *checker, json_t *object,
 
 /* ---- decoding */
 
-/* A suspended CronJob has no pods, so any user may suspend one that only administrators may
- * start. */
+/* A suspended CronJob decodes to 0 replicas, so suspending a privileged one needs no
+ * administrator. */
 static void decode(struct model_decoder *decoder, const json_t *spec,
                    struct model_workload *workload)
 {

@@ -6,7 +6,7 @@
 #include "kinds/common.h"
 #include "model/pipeline/grid.h"
 
-/* The controllers support no more slots per workload. */
+/* Maximum completions, limited by the slots that controllers support per workload. */
 #define COMPLETIONS_MAX 10000
 #define RETRIES_MAX     1000
 
@@ -38,7 +38,7 @@ static void put_labels(const json_t *job, json_t *spec)
 /* ---- gang scheduling: pods that start together and discover each other */
 
 #define GANG_NAME   "shoal.dev/gang"
-#define MASTER_PORT "29500" /* The default of torchrun. */
+#define MASTER_PORT "29500" /* torchrun's default port. */
 
 static bool is_gang(const json_t *metadata)
 {
@@ -103,9 +103,9 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
     const char *restart = model_json_text(
         json_object_get(json_object_get(object, "template"), "spec"), "restartPolicy");
     if (!model_grid_fits(json_object_get(object, "template")))
-        model_check_report(
-            checker, MODEL_PATH_KEY(path, "template"), MODEL_REASON_TOO_LONG,
-            "is too large after the grid values are substituted; use fewer references to them");
+        model_check_report(checker, MODEL_PATH_KEY(path, "template"), MODEL_REASON_TOO_LONG,
+                           "is too large after the grid values are substituted; use fewer "
+                           "$(params.NAME) references");
     if (restart == NULL || strcmp(restart, "Always") == 0)
         model_check_report(checker,
                            MODEL_PATH_KEY(MODEL_PATH_KEY(MODEL_PATH_KEY(path, "template"), "spec"),

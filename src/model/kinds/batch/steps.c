@@ -8,7 +8,7 @@
 #include "model/validation/suggest.h"
 #include "pipeline/references.h"
 
-/* Total for all steps. Each reference needs a search of the parameters or steps. */
+/* Maximum $(...) references in all steps. Each one costs a search of the parameters or steps. */
 #define REFERENCES_MAX 5000
 
 struct steps {
@@ -100,7 +100,7 @@ static void resolve(struct steps *steps, size_t i)
 static void report_cycle(const struct steps *steps, size_t i)
 {
     struct buf cycle = BUF_INIT;
-    /* Step `i` may only lead to the cycle, so advance into it. */
+    /* Step `i` may be outside the cycle, so follow its dependencies into the cycle. */
     for (size_t k = 0; k < steps->count; k++)
         i = blocker_of(steps, i);
     size_t first = i;

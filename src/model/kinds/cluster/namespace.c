@@ -2,7 +2,7 @@
 #include "admission/pod_security.h"
 #include "kinds/common.h"
 
-/* Kubernetes labels each namespace with its name, so that selectors can find it. */
+/* Labels the namespace with its name, as Kubernetes does, so that selectors can find it. */
 static void check_labels(struct model_checker *checker, json_t *object,
                          const struct model_path *path)
 {
@@ -53,7 +53,7 @@ const struct model_kind_info model_kind_namespace = {
     .name_is_label = true,
     .writable = true,
     .defines_namespace = true,
-    .apply_priority = 2, /* Before its contents. */
+    .apply_priority = 2, /* Apply it before the objects in it. */
     .schema = &schema,
     MODEL_LIST(columns),
 };

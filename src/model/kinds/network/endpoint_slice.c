@@ -1,5 +1,6 @@
-/* discovery.k8s.io/v1 EndpointSlice: backends with the same ports for the Service in the label
- * kubernetes.io/service-name. Slices for pods are generated, and users write the others. */
+/* discovery.k8s.io/v1 EndpointSlice: backends of the Service named by the label
+ * kubernetes.io/service-name. Shoal generates the slices for pods, and users may write their
+ * own. */
 #include <string.h>
 
 #include "kinds/common.h"
@@ -25,7 +26,7 @@ static void check_endpoint(struct model_checker *checker, json_t *object,
 }
 
 static const struct model_schema_field endpoint[] = {
-    /* Additional addresses have no defined meaning, and kube-proxy ignores them. */
+    /* Only one address: more have no defined meaning, and kube-proxy ignores them. */
     {.name = "addresses",
      .type = MODEL_TYPE_STRING,
      .shape = MODEL_SHAPE_LIST,
@@ -105,7 +106,7 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
 
 /* ---- columns */
 
-/* The number that kubectl shows. */
+/* Maximum items shown in a cell, as in kubectl. */
 #define SHOWN_MAX 3
 
 static void fill_ports(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)

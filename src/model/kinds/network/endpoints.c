@@ -63,7 +63,7 @@ static const struct model_schema_object schema = {"Endpoints", fields, MODEL_COU
 
 /* ---- columns */
 
-/* The number that kubectl shows. */
+/* Maximum endpoints shown in a cell, as in kubectl. */
 #define SHOWN_MAX 3
 
 static void fill_endpoints(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)

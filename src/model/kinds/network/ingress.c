@@ -65,7 +65,8 @@ static bool is_header_value(const char *text)
 #define SECONDS is_number, "must be a number of seconds, such as \"60\""
 #define NAME    is_name, "must consist of letters, digits, '-' and '_'"
 
-/* Annotations that would be unsafe to ignore are rejected. Unlisted ones cause a warning. */
+/* Known ingress-nginx annotations. Those without `fits` are rejected, because ignoring them would
+ * be unsafe. Unlisted annotations cause a warning. */
 static const struct {
     const char *name; /* A trailing "-" matches any suffix. */
     bool (*fits)(const char *value);

@@ -19,7 +19,7 @@ static void check_block(struct model_checker *checker, json_t *object,
     struct model_subnet whole = {0}, part;
     size_t i;
     if (!json_is_string(cidr))
-        return; /* Schema validation reports it. */
+        return; /* Schema validation reports the wrong type. */
     bool is_ipv6 = model_subnet_is_ipv6(json_text(cidr));
     if (!is_ipv6 && !model_subnet_parse(json_text(cidr), &whole)) {
         model_check_report(checker, MODEL_PATH_KEY(path, "cidr"), MODEL_REASON_INVALID,

@@ -97,7 +97,7 @@ static const struct model_schema_field model_fields[] = {
      .type = MODEL_TYPE_OBJECT,
      .shape = MODEL_SHAPE_LIST,
      .object = &schema_item,
-     .items_max = 10, /* Each is checked for every container. */
+     .items_max = 10, /* Low, because each item is checked for every container. */
      .required = true},
 };
 static const struct model_schema_object schema_spec = {"LimitRangeSpec", model_fields,

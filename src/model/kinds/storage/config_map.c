@@ -3,7 +3,7 @@
 #include "base/json_text.h"
 #include "kinds/common.h"
 
-/* The keys of both maps become files in one directory, so they must not overlap. */
+/* Checks the data size, and that no key is in both data and binaryData: keys become file names. */
 static void check(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
     const char *key = NULL;

@@ -13,7 +13,7 @@ static uint64_t size_of(const json_t *claim)
     return bytes;
 }
 
-/* As in Kubernetes, a PVC can grow but cannot change otherwise. */
+/* Rejects any update other than growth, as Kubernetes does. */
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
     static const char *const fixed[] = {"accessModes",  "selector",   "storageClassName",

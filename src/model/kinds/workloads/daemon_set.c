@@ -30,7 +30,7 @@ static long amount_of(const json_t *share)
     return text != NULL ? strtol(text, NULL, 10) : (long)json_integer_value(share);
 }
 
-/* Surge is impossible with host ports, because two pods on one node cannot use the same port. */
+/* Rejects maxSurge with host ports, because two pods on one node cannot use the same port. */
 static void check_surge(struct model_checker *checker, const json_t *object,
                         const struct model_path *path)
 {

@@ -129,8 +129,8 @@ static void check_rules(struct model_checker *checker, json_t *object,
 
 /* ---- autoscaling/v1, whose only metric is CPU utilization */
 
-/* Fields that v1 lacks are carried in annotations, so that they survive a replace by a v1
- * client. */
+/* Fields that v1 lacks. They are carried in annotations, so that a v1 client's update keeps
+ * them. */
 static const char *const kept[] = {"metrics", "behavior"};
 #define KEPT_PREFIX "autoscaling.alpha.kubernetes.io/"
 

@@ -4,7 +4,8 @@
 
 /* ---- updates */
 
-/* Follows ValidatePodUpdate in Kubernetes, except that activeDeadlineSeconds cannot change. */
+/* The error for a forbidden Pod update. The rules follow ValidatePodUpdate in Kubernetes, except
+ * that activeDeadlineSeconds is immutable. */
 #define POD_UPDATE_MESSAGE                                                                         \
     "pod updates may only change images, add tolerations or change "                               \
     "terminationGracePeriodSeconds; delete the pod first"

@@ -14,7 +14,7 @@
 
 /* ---- cross-field validation */
 
-/* Pod names are used as labels and hostnames, so they are limited to 63 characters. */
+/* Checks the last pod's index and name. Pod names are also hostnames, limited to 63 characters. */
 static void check_statefulset(struct model_checker *checker, json_t *object,
                               const struct model_path *path)
 {
@@ -99,7 +99,7 @@ static void check_rolling_update(struct model_checker *checker, json_t *object,
                            "must be at least 1 pod or 1%%, and at most 100%%");
 }
 
-/* The fields that define a pod's identity are immutable. */
+/* Rejects changes to the fields that define a pod's identity. */
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
     static const char *const fields[] = {"selector", "serviceName", "podManagementPolicy",

@@ -75,7 +75,7 @@ static int parse_ports(const json_t *settings, struct image_config *config, stru
     {
         struct image_port port;
         if (!parse_port(key, &port))
-            continue; /* Ports are informational, so do not reject the image. */
+            continue; /* Skip an invalid port, since ports are only informational. */
         MEM_GROW(config->ports, config->ports_count, capacity);
         config->ports[config->ports_count++] = port;
     }
@@ -145,17 +145,19 @@ static int parse_diff_ids(const json_t *root, struct image_strings *diff_ids, st
     if (json_get_object(root, "rootfs", &rootfs, error) < 0)
         return -1;
     if (rootfs == NULL)
-        return error_set(error, ERROR_CORRUPT, "it has no \"rootfs\": not a container image");
+        return error_set(error, ERROR_CORRUPT,
+                         "\"rootfs\" is missing, so this is not a container image");
     if (json_get_text(rootfs, "type", &type, error) < 0)
         return -1;
     if (strcmp(type, "layers") != 0)
-        return error_set(error, ERROR_UNSUPPORTED, "rootfs type \"%s\" is not \"layers\"",
+        return error_set(error, ERROR_UNSUPPORTED,
+                         "unsupported rootfs type \"%s\": expected \"layers\"",
                          text_quote(type, quoted));
     if (json_get_strings(rootfs, "diff_ids", diff_ids, error) < 0)
         return -1;
     for (size_t i = 0; i < diff_ids->count; i++)
         if (!image_digest_is_valid(diff_ids->items[i]))
-            return error_set(error, ERROR_UNSUPPORTED, "diff id \"%s\" is not a sha256 digest",
+            return error_set(error, ERROR_UNSUPPORTED, "diff ID \"%s\" is not a sha256 digest",
                              text_quote(diff_ids->items[i], quoted));
     return 0;
 }

@@ -14,7 +14,7 @@
 #define INPUT_BYTES  ((size_t)128 << 10)
 #define OUTPUT_BYTES ((size_t)256 << 10)
 #define MAGIC_BYTES  6
-/* A 128 MiB window, enough for `zstd -1` to `-19` and all image builders. */
+/* Maximum zstd window (128 MiB). Enough for `zstd -1` to `-19` and all image builders. */
 #define ZSTD_WINDOW_LOG_MAX 27
 
 struct stream {

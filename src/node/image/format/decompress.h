@@ -1,5 +1,6 @@
-/* Reads a file, pipe or socket in chunks, decompressing gzip or zstd. The output never exceeds
- * `output_bytes_max`, nor, above STREAM_RATIO_FLOOR_BYTES, `ratio_max` times the input. */
+/* Reads a file, pipe or socket in chunks, decompressing gzip or zstd. The output is limited to
+ * `output_bytes_max`. Above STREAM_RATIO_FLOOR_BYTES, it is also limited to `ratio_max` times the
+ * input. */
 #ifndef SHOAL_IMAGE_FORMAT_DECOMPRESS_H
 #define SHOAL_IMAGE_FORMAT_DECOMPRESS_H
 
@@ -9,7 +10,8 @@
 
 #include "base/error.h"
 
-/* Small outputs may have any ratio; an empty layer is 1,024 zeros. */
+/* Output size up to which `ratio_max` does not apply. Small files, such as an empty layer of 1,024
+ * zeros, can compress extremely well. */
 #define STREAM_RATIO_FLOOR_BYTES ((uint64_t)64 << 20)
 
 enum stream_format {

@@ -24,7 +24,8 @@ static const char *const config_types[] = {
     "application/vnd.docker.container.image.v1+json",
     NULL,
 };
-/* As in containerd and Docker, the actual compression is detected from the contents. */
+/* Accepted layer media types. As in containerd and Docker, the actual compression is detected from
+ * the contents. */
 static const char *const layer_types[] = {
     "application/vnd.oci.image.layer.v1.tar",
     "application/vnd.oci.image.layer.v1.tar+gzip",

@@ -19,7 +19,7 @@ int platform_fitness(const char *wanted_architecture, const struct descriptor *d
     if (descriptor->architecture[0] == '\0')
         return 1;
     bool usual = descriptor->variant[0] == '\0' || strcmp(descriptor->variant, "v8") == 0;
-    return usual ? 3 : 2; /* A variant such as amd64/v3 may need a newer CPU. */
+    return usual ? 3 : 2; /* Rank a variant such as amd64/v3 lower; it may need a newer CPU. */
 }
 
 void platform_mismatch(const char *wanted_architecture, const struct descriptors *members,

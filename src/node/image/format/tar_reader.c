@@ -22,7 +22,7 @@ struct tar {
     bool entry_seen;
 };
 
-/* Supplies a missing end of archive, without hashing it: padding and two blocks of zeros. */
+/* Supplies the padding and two zero blocks that an archive's end lacks. They are not hashed. */
 static la_ssize_t supply_end(struct tar *tar, const void **ret_data)
 {
     static const uint8_t zeros[3 * TAR_BLOCK_BYTES];

@@ -54,7 +54,7 @@ static int set_directory_times(struct unpack *unpack, struct error *error)
         const char *path = directory->path[0] == '\0' ? "." : directory->path;
         int fd = files_open_beneath(unpack->root_fd, path, O_RDONLY | O_DIRECTORY, 0);
         if (fd < 0 && (errno == ENOENT || errno == ENOTDIR || errno == ELOOP))
-            continue; /* A later entry replaced it. */
+            continue; /* A later entry replaced the directory. */
         if (fd < 0)
             return error_set_errno(error, errno, "cannot open a directory");
         struct timespec times[2] = {directory->modified, directory->modified};
@@ -86,7 +86,8 @@ static int set_root_metadata(struct unpack *unpack, struct error *error)
         return 0;
     if (fchown(unpack->root_fd, status.st_uid, status.st_gid) < 0 ||
         fchmod(unpack->root_fd, status.st_mode & 07777) < 0)
-        return error_set_errno(error, errno, "cannot set the mode and owner of the root");
+        return error_set_errno(error, errno,
+                               "cannot set the mode and owner of the layer's root directory");
     return 0;
 }
 

@@ -20,11 +20,12 @@ struct layer_info {
     bool is_root_opaque; /* The layer hides all lower layers. */
 };
 
-/* Enough for 600,000 directories with typical names. A malicious tar could use 4 KiB for each. */
+/* Memory limit for a layer's directory paths. Enough for 600,000 typical paths; a malicious tar
+ * could use 4 KiB for each. */
 #define LAYER_DIRECTORIES_BYTES_MAX ((size_t)64 << 20)
 
-/* Context for implied directories, which a path needs but the layer has no entry for. The lower
- * layers determine their mode and owner, or that they are symbolic links. */
+/* Context for implied directories: parents that have no entry of their own in the layer. The lower
+ * layers determine their mode and owner, and whether they are symbolic links. */
 struct layer_directories {
     const int *below_fds; /* Roots of the lower layers, topmost first. */
     size_t below_count;   /* 0 if there are none or they are not yet known. */

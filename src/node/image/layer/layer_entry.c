@@ -23,7 +23,7 @@ static int remove_earlier(int dir_fd, const char *name, struct error *error)
     struct stat status;
     if (fstatat(dir_fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0)
         return errno == ENOENT ? 0 : error_set_errno(error, errno, "stat");
-    /* The cached parent is `dir_fd` itself, so it stays valid. */
+    /* Removing the entry does not invalidate the cached parent, which is `dir_fd`. */
     int result = S_ISDIR(status.st_mode) ? dirtree_remove(dir_fd, name) : unlinkat(dir_fd, name, 0);
     return result < 0 ? error_set_errno(error, errno, "cannot replace an earlier entry") : 0;
 }
@@ -106,7 +106,7 @@ static int apply_file(struct unpack *unpack, int dir_fd, const char *name,
     return result;
 }
 
-/* Free the result with mem_free(). */
+/* Joins a directory and a name. Free the result with mem_free(). */
 static char *join(const char *directory, const char *base)
 {
     size_t size_bytes = strlen(directory) + strlen(base) + 2;
@@ -151,13 +151,14 @@ static int apply_symlink(int dir_fd, const char *name, struct archive_entry *ent
         return error_set(error, ERROR_CORRUPT, "its target is empty or too long");
     if (remove_earlier(dir_fd, name, error) < 0)
         return -1;
-    /* Any target is safe: it is only data here, and the container resolves it in its own root. */
+    /* The target needs no check: it is not followed here, and the container resolves it in its own
+     * root. */
     if (symlinkat(target, dir_fd, name) < 0)
         return error_set_errno(error, errno, "symlink");
     return layer_meta_set_at(dir_fd, name, entry, error);
 }
 
-/* Opens the target's directory. The target must already exist in this layer. */
+/* Opens the directory of a hard link's target, which must already exist in this layer. */
 static int open_link_target(struct unpack *unpack, const struct layer_path *target, int *ret_dir_fd,
                             struct stat *ret_status, struct error *error)
 {
@@ -210,8 +211,8 @@ static int apply_fifo(int dir_fd, const char *name, struct archive_entry *entry,
     return layer_meta_set_at(dir_fd, name, entry, error);
 }
 
-/* ".wh.x" hides x in the lower layers only (layer.md "Whiteouts"). If this layer has its own x, a
- * file already hides them, and a directory is made opaque. */
+/* Applies ".wh.x", which hides x in the lower layers only (layer.md "Whiteouts"). If this layer has
+ * its own file x, nothing is needed. If it has a directory x, that becomes opaque. */
 static int apply_whiteout(int dir_fd, const char *name, struct error *error)
 {
     struct stat status;
@@ -239,7 +240,7 @@ static int apply_special(struct unpack *unpack, const struct layer_path *path, i
     if (strcmp(path->base, WHITEOUT_OPAQUE) == 0) {
         if (unpack->parent_real[0] != '\0')
             return layer_set_opaque(dir_fd, error);
-        /* overlayfs ignores the opaque flag on a layer's root. */
+        /* Record it separately, because overlayfs ignores the opaque flag on a layer's root. */
         unpack->info.is_root_opaque = true;
         return 0;
     }
@@ -262,8 +263,8 @@ static int apply_node(struct unpack *unpack, int dir_fd, const struct layer_path
     case AE_IFIFO:
         return apply_fifo(dir_fd, path->base, entry, error);
     default:
-        /* The runtime creates the devices that a container may use, and device 0/0 would act as a
-         * whiteout. */
+        /* Skip devices and sockets. The runtime creates a container's devices, and device 0/0 would
+         * act as a whiteout. */
         warning_add(unpack->warnings, "skipped device or socket \"%s\"",
                     text_quote(path->text, quoted));
         return 0;

@@ -55,8 +55,8 @@ bool layer_path_is_inside_whiteout(const struct layer_path *path);
 /* Gets the parent directory's descriptor, which is valid until the next call. See
  * layer_resolve_directory(). */
 int layer_parent_open(struct unpack *unpack, const char *parent, int *ret_fd, struct error *error);
-/* Closes the cached descriptor. This is unnecessary after removing an entry, which is never the
- * cached parent. */
+/* Closes the cached parent descriptor. Removing an entry does not require this, because the entry
+ * is never the cached parent. */
 void layer_parent_forget(struct unpack *unpack);
 /* Opens directory `name` in `dir_fd`, creating it if necessary. If it replaces a whiteout of the
  * same layer, it becomes opaque so that lower layers stay hidden. */

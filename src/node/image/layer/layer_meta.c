@@ -9,7 +9,7 @@
 
 #include "layer_internal.h"
 
-/* chown(2) treats (uid_t)-1 as "unchanged". */
+/* Highest valid UID or GID. chown(2) treats (uid_t)-1 as "unchanged". */
 #define ID_MAX ((la_int64_t)UINT32_MAX - 1)
 
 static int check_owner(struct archive_entry *entry, struct error *error)
@@ -92,7 +92,8 @@ int layer_meta_set_at(int dir_fd, const char *name, struct archive_entry *entry,
     if (fchownat(dir_fd, name, (uid_t)archive_entry_uid(entry), (gid_t)archive_entry_gid(entry),
                  AT_SYMLINK_NOFOLLOW) < 0)
         return error_set_errno(error, errno, "chown");
-    /* Symbolic links have no mode. No other process can swap in a link, because tmp/ is private. */
+    /* Skip symbolic links, which have no mode. No other process can swap in a link, because tmp/ is
+     * private. */
     if (archive_entry_filetype(entry) != AE_IFLNK &&
         fchmodat(dir_fd, name, (mode_t)archive_entry_perm(entry) & 07777, 0) < 0)
         return error_set_errno(error, errno, "chmod");

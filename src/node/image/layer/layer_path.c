@@ -77,9 +77,8 @@ void layer_parent_forget(struct unpack *unpack)
     unpack->parent_fd = -1;
 }
 
-/* Removes a non-directory that is in the way of a directory. Returns 1 for a whiteout, in which
- * case the directory must become opaque. Removes other files only if `replace` is set, returning
- * 0. */
+/* Removes a non-directory where a directory is needed. Returns 1 if it was a whiteout; the
+ * directory must then become opaque. Removes any other file only with `replace`, and returns 0. */
 static int remove_obstacle(int dir_fd, const char *name, bool replace, struct error *error)
 {
     struct stat status;
@@ -100,7 +99,7 @@ static int open_new(int dir_fd, const char *name, bool opaque, int *ret_fd, stru
     if (fd < 0)
         return error_set_errno(error, errno, "cannot open the new directory");
     int result = 0;
-    /* mkdir() applies the process-wide umask. */
+    /* Set the mode explicitly, because mkdir() applies the umask. */
     if (fchmod(fd, 0755) < 0)
         result = error_set_errno(error, errno, "chmod");
     if (result == 0 && opaque)

@@ -15,7 +15,8 @@
 /* Limit on links and ".." per path, equal to the kernel's link limit (path_resolution(7)). */
 #define RESTARTS_MAX 40
 
-/* `done` contains no links or "..", and `fd` is that directory. */
+/* A path resolution in progress. `done` is the resolved part, without links or "..", and `fd` is
+ * that directory. */
 struct resolver {
     struct unpack *unpack;
     char done[PATH_MAX]; /* "" for the root. */
@@ -64,7 +65,7 @@ static int follow(struct resolver *resolver, int layer_fd, const char *path, str
 }
 
 /* Creates an implied directory with the mode and owner that it has in the lower layers, or with the
- * defaults of mkdir(1). If the lower layers have a link there, follows that instead. */
+ * defaults of mkdir(1). If the lower layers have a link there, follows the link instead. */
 static int create_directory(struct resolver *resolver, const char *name, const char *path,
                             struct error *error)
 {
@@ -135,7 +136,7 @@ static int resolve(struct resolver *resolver, struct error *error)
         if (size_bytes == 0)
             return 0;
         if (size_bytes > NAME_MAX)
-            return error_set_errno(error, ENAMETOOLONG, "its directory");
+            return error_set_errno(error, ENAMETOOLONG, "cannot resolve its directory");
         memcpy(name, start, size_bytes);
         name[size_bytes] = '\0';
         memmove(resolver->rest, start + size_bytes, strlen(start + size_bytes) + 1);

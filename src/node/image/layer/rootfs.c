@@ -13,7 +13,7 @@
 #include "base/memory.h"
 #include "files.h"
 
-/* The kernel's limit (path_resolution(7)). */
+/* Maximum links per path, as in the kernel (path_resolution(7)). */
 #define SYMLINKS_MAX 40
 
 /* A position in the merged tree. `path` has no symbolic links, "." or "..", and `layer_fds` are the
@@ -164,7 +164,7 @@ struct resolution {
 static int start_again(struct resolution *resolution, struct error *error)
 {
     if (++resolution->restarts > SYMLINKS_MAX + 1) /* The initial start does not count. */
-        return error_set(error, ERROR_INVALID, "too many symbolic links");
+        return error_set(error, ERROR_INVALID, "its path has too many symbolic links");
     memcpy(resolution->walk.layer_fds, resolution->all_fds,
            resolution->all_count * sizeof(resolution->all_fds[0]));
     resolution->walk.layers_count = resolution->all_count;
@@ -263,12 +263,13 @@ int rootfs_read(const struct image *image, const char *path, size_t size_bytes_m
         layer_fds[opened] =
             open(image->lowerdirs.items[opened], O_PATH | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
         if (layer_fds[opened] < 0)
-            result = error_set_errno(error, errno, "open %s", image->lowerdirs.items[opened]);
+            result =
+                error_set_errno(error, errno, "cannot open %s", image->lowerdirs.items[opened]);
     }
     if (result == 0)
         result = read_merged(image, layer_fds, path, size_bytes_max, contents, error);
     for (size_t i = 0; i < opened; i++)
         fd_close(layer_fds[i]);
     mem_free(layer_fds);
-    return result < 0 ? error_prefix(error, "%s in the image", path) : 0;
+    return result < 0 ? error_prefix(error, "cannot read %s in the image", path) : 0;
 }

@@ -11,7 +11,7 @@
 #define FILE_BYTES_MAX ((size_t)1 << 20)
 #define GROUPS_MAX     1024
 #define TEXT_BYTES_MAX 512
-/* Kernel IDs have 32 bits, but runc's limit is 2^31 - 1. */
+/* Highest UID or GID, as in runc. The kernel would allow 32 bits. */
 #define ID_MAX INT32_MAX
 
 /* A line of passwd(5) or group(5), split into fields. */
@@ -56,7 +56,8 @@ static bool parse_id(const char *text, uint32_t *ret_id)
     return true;
 }
 
-/* Treats a missing file as empty, since images built from scratch have neither file. */
+/* Reads /etc/passwd or /etc/group. A missing file counts as empty, as in images built from
+ * scratch. */
 static int read_from_image(const struct image *image, const char *path, struct buf *contents,
                            struct error *error)
 {
@@ -175,7 +176,7 @@ static int resolve(const struct image *image, const char *name, const char *grou
         return -1;
     if (!found && !parse_id(name, &number)) {
         if (name[strspn(name, "0123456789")] == '\0')
-            return error_set(error, ERROR_INVALID, "user id %s is larger than %d",
+            return error_set(error, ERROR_INVALID, "user ID %s is larger than %d",
                              text_quote(name, quoted), ID_MAX);
         return error_set(error, ERROR_NOT_FOUND, "user \"%s\" is not in the image's /etc/passwd",
                          text_quote(name, quoted));
@@ -206,7 +207,8 @@ int image_resolve_user(const struct image *image, const char *text, struct image
     if (group != NULL)
         *group++ = '\0';
     if (group != NULL && (group[0] == '\0' || strchr(group, ':') != NULL))
-        return error_set(error, ERROR_INVALID, "user \"%s\" is not user[:group]",
+        return error_set(error, ERROR_INVALID,
+                         "invalid user \"%s\": expected the format user[:group]",
                          text_quote(text, quoted));
     if (resolve(image, name[0] == '\0' ? "0" : name, group, &user, error) < 0) {
         image_user_fini(&user);

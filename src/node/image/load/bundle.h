@@ -13,8 +13,8 @@
 #include "image/store.h"
 
 #define BUNDLE_NAME_BYTES_MAX 1024
-/* The size limit of registries for manifests (OCI distribution spec 1.1, "Pushing Manifests"), also
- * applied to configurations. */
+/* Maximum size of a manifest or configuration, as in registries (OCI distribution spec 1.1,
+ * "Pushing Manifests"). */
 #define BUNDLE_JSON_BYTES_MAX ((size_t)4 << 20)
 
 /* Either `link_target` is set, or `size_bytes` and `digest` describe the file named `number` in the

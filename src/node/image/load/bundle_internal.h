@@ -4,7 +4,7 @@
 
 #include "bundle.h"
 
-/* Adds the file under its name. As in a tar, it replaces an earlier file of that name. */
+/* Adds the file to the bundle. As in a tar, it replaces an earlier file of the same name. */
 void bundle_put(struct bundle *bundle, struct bundle_file *file);
 
 #endif

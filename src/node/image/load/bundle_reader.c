@@ -17,8 +17,8 @@
 #include "string_list.h"
 
 #define COPY_BYTES ((size_t)128 << 10)
-/* Three levels for blobs/sha256/<hex>, plus one for Docker's legacy <id>/layer.tar in a
- * subdirectory. */
+/* Maximum depth of a layout: three levels for blobs/sha256/<hex>, plus one for Docker's legacy
+ * <id>/layer.tar in a subdirectory. */
 #define DIRECTORY_DEPTH_MAX 4
 
 /* A file being copied into the temporary directory. */
@@ -70,8 +70,8 @@ static int check_blob(const char *name, const char *digest, struct error *error)
     if (size < 0 || (size_t)size >= sizeof(named) || !image_digest_is_valid(named))
         return 0; /* Not a blob name, so nothing can refer to it. */
     if (strcmp(named, digest) != 0)
-        return error_set(error, ERROR_CORRUPT, "digest mismatch: blob %s has the contents of %s",
-                         named, digest);
+        return error_set(error, ERROR_CORRUPT, "digest mismatch: blob %s hashes to %s", named,
+                         digest);
     return 0;
 }
 
@@ -92,8 +92,8 @@ static void copy_fini(struct copy *copy)
     digest_free(copy->digest);
 }
 
-/* Resolves a relative `target` lexically against the directory of `name`: "a/l" -> "../b/l" gives
- * "b/l". A dangling or escaping link is reported only when it is looked up. */
+/* Adds a link. A relative `target` is resolved lexically against the directory of `name`: "a/l" ->
+ * "../b/l" gives "b/l". A dangling or escaping link fails only on lookup. */
 static int put_link(struct bundle *bundle, const char *name, const char *target, bool is_relative,
                     struct error *error)
 {
@@ -133,7 +133,8 @@ static int copy_entry(struct bundle *bundle, struct copy *copy, struct tar *tar,
         if (size_bytes == 0)
             return 0;
         if (offset_bytes != copy->size_bytes)
-            return error_set(error, ERROR_UNSUPPORTED, "sparse files are not supported here");
+            return error_set(error, ERROR_UNSUPPORTED,
+                             "sparse files are not supported in an image archive");
         if (copy_add(bundle, copy, data, size_bytes, error) < 0)
             return -1;
     }
@@ -203,7 +204,7 @@ static int copy_file(struct bundle *bundle, int fd, const char *name, struct err
     while (result == 0 && size > 0) {
         size = fd_read_full(fd, data, COPY_BYTES);
         if (size < 0)
-            result = error_set_errno(error, errno, "read %s", name);
+            result = error_set_errno(error, errno, "cannot read %s", name);
         else
             result = copy_add(bundle, &copy, data, (size_t)size, error);
     }
@@ -222,12 +223,12 @@ static int add_path(struct bundle *bundle, int dir_fd, const char *leaf, const c
 {
     struct stat status;
     if (fstatat(dir_fd, leaf, &status, AT_SYMLINK_NOFOLLOW) < 0)
-        return error_set_errno(error, errno, "stat %s", name);
+        return error_set_errno(error, errno, "cannot stat %s", name);
     if (S_ISLNK(status.st_mode)) {
         char target[BUNDLE_NAME_BYTES_MAX];
         ssize_t size = readlinkat(dir_fd, leaf, target, sizeof(target) - 1);
         if (size < 0)
-            return error_set_errno(error, errno, "readlink %s", name);
+            return error_set_errno(error, errno, "cannot read the link %s", name);
         target[size] = '\0';
         return put_link(bundle, name, target, true, error);
     }
@@ -236,14 +237,14 @@ static int add_path(struct bundle *bundle, int dir_fd, const char *leaf, const c
     int flags = S_ISDIR(status.st_mode) ? O_DIRECTORY : O_NONBLOCK | O_NOCTTY;
     int fd = files_open_beneath(dir_fd, leaf, O_RDONLY | flags, 0);
     if (fd < 0)
-        return error_set_errno(error, errno, "open %s", name);
+        return error_set_errno(error, errno, "cannot open %s", name);
     int result = S_ISDIR(status.st_mode) ? add_directory(bundle, fd, name, depth + 1, error)
                                          : copy_file(bundle, fd, name, error);
     fd_close(fd);
     return result;
 }
 
-/* Recursion is bounded by DIRECTORY_DEPTH_MAX. */
+/* Adds a directory's files. Recursion is bounded by DIRECTORY_DEPTH_MAX. */
 static int add_directory(struct bundle *bundle, int dir_fd, const char *prefix, unsigned int depth,
                          struct error *error)
 {
@@ -267,7 +268,7 @@ static int add_directory(struct bundle *bundle, int dir_fd, const char *prefix, 
             result = add_path(bundle, dir_fd, entry->d_name, name, depth, error);
     }
     if (result == 0 && errno != 0)
-        result = error_set_errno(error, errno, "cannot read a directory");
+        result = error_set_errno(error, errno, "cannot read one of its directories");
     (void)closedir(dir);
     return result;
 }

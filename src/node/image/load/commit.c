@@ -95,8 +95,8 @@ static bool is_known_pair(const struct commit *commit, const struct plan_layer *
     return false;
 }
 
-/* Verifies that the blob matches a layer that the store already has, since a manifest is about to
- * link them. An uncompressed tar has already been hashed. */
+/* Verifies that the blob unpacks to the layer that the store already has, before a manifest pairs
+ * them. An uncompressed tar has already been hashed. */
 static int verify_layer(const struct commit *commit, const struct plan_layer *layer,
                         struct error *error)
 {
@@ -155,7 +155,7 @@ static int prepare(struct commit *commit, struct error *error)
     return 0;
 }
 
-/* Replaces any existing blob, since this copy was just verified and the old one may be corrupt. */
+/* Moves a verified blob into the store. Replaces an existing copy, which may be corrupt. */
 static int publish_blob(struct commit *commit, const char *tmp_name, const char *digest,
                         struct error *error)
 {
@@ -164,7 +164,7 @@ static int publish_blob(struct commit *commit, const char *tmp_name, const char 
     if (renameat(commit->dir_fd, tmp_name, commit->store->blobs_fd, hex) == 0)
         return 0;
     int errnum = errno;
-    /* Another image in this load has already published the same blob. */
+    /* Succeed if another image in this load has already published the blob. */
     if (errnum == ENOENT &&
         fstatat(commit->store->blobs_fd, hex, &status, AT_SYMLINK_NOFOLLOW) == 0)
         return 0;

@@ -98,7 +98,7 @@ int image_store_load(struct image_store *store, const char *path,
     struct stat status;
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
     if (fd < 0 || fstat(fd, &status) < 0) {
-        (void)error_set_errno(error, errno, "open %s", path);
+        (void)error_set_errno(error, errno, "cannot open %s", path);
         fd_close(fd);
         return -1;
     }
@@ -108,7 +108,7 @@ int image_store_load(struct image_store *store, const char *path,
     return result < 0 ? error_prefix(error, "%s", path) : 0;
 }
 
-/* `size_bytes` have been written to `fd`, at most `archive_bytes_max`. */
+/* An upload in progress. `size_bytes` have been written to `fd`, at most `archive_bytes_max`. */
 struct image_load {
     struct image_store *store;
     struct image_load_options options;
@@ -157,7 +157,7 @@ int image_load_finish(struct image_load *load, struct image_load_result *ret_res
 {
     int result = 0;
     if (lseek(load->fd, 0, SEEK_SET) < 0)
-        result = error_set_errno(error, errno, "image archive: cannot rewind");
+        result = error_set_errno(error, errno, "image archive: cannot rewind the temporary file");
     else
         result = image_store_load_fd(load->store, load->fd, &load->options, ret_result, error);
     image_load_abort(load);

@@ -44,7 +44,7 @@ static int check_config(struct planner *planner, const struct image_config *conf
                          "the configuration lists %zu layers, but the manifest lists %zu",
                          diff_ids->count, layers_count);
     if (layers_count > planner->options->limits.layers_max)
-        return error_set(error, ERROR_LIMIT, "it has %zu layers, more than %u", layers_count,
+        return error_set(error, ERROR_LIMIT, "it has %zu layers; the limit is %u", layers_count,
                          planner->options->limits.layers_max);
     return PLAN_ADDED;
 }
@@ -119,7 +119,7 @@ void plan_name(struct planner *planner, struct plan_image *image, const char *te
         return;
     }
     if (reference.name[0] == '\0' || reference.tag[0] == '\0')
-        return; /* Images can always be found by digest. */
+        return; /* Drop the digest; an image can always be found by digest. */
     reference.digest[0] = '\0';
     (void)image_reference_format(&reference, canonical);
     if (!image_strings_contain(&image->references, canonical))

@@ -17,7 +17,8 @@ struct plan_layer {
     const struct bundle_file *file; /* NULL if omitted, in which case the store must have it. */
 };
 
-/* Either `manifest` or `manifest_text` is set, and `manifest_digest` is its digest. */
+/* An image to load. Either `manifest` or `manifest_text` is set, and `manifest_digest` is its
+ * digest. */
 struct plan_image {
     char id[IMAGE_DIGEST_BYTES_MAX];
     char manifest_digest[IMAGE_DIGEST_BYTES_MAX];
@@ -31,7 +32,7 @@ struct plan_image {
     size_t layers_count;
 };
 
-/* Has at least one image, and borrows the files of its bundle. */
+/* The images to load, at least one. Borrows the files of its bundle. */
 struct plan {
     struct plan_image *items;
     size_t count;

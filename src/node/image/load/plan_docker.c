@@ -23,7 +23,7 @@ static int check_name(const struct bundle_file *file, struct error *error)
     named[71] = '\0';
     if (!image_digest_is_valid(named) || strcmp(named, file->digest) == 0)
         return 0;
-    return error_set(error, ERROR_CORRUPT, "digest mismatch: \"%s\" has the contents of %s",
+    return error_set(error, ERROR_CORRUPT, "digest mismatch: \"%s\" hashes to %s",
                      text_quote(file->name, quoted), file->digest);
 }
 

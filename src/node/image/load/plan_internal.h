@@ -5,8 +5,8 @@
 
 #include "plan.h"
 
-/* Indexes can share entries, so expanding them can visit far more documents than the archive
- * holds. */
+/* Maximum manifests and indexes to visit. Indexes can share entries, so the visits can far exceed
+ * the documents in the archive. */
 #define PLAN_DOCUMENTS_MAX 512
 
 struct planner {

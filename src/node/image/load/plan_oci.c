@@ -11,7 +11,7 @@
 #include "plan_internal.h"
 #include "string_list.h"
 
-/* Allows index.json -> image index -> manifest, plus a registry's own nesting. */
+/* Maximum nesting: index.json -> image index -> manifest, plus an index that a registry adds. */
 #define INDEX_DEPTH_MAX 4
 
 /* Finds and checks the blob for a descriptor. The bundle has already hashed its contents. */
@@ -24,8 +24,8 @@ static int find_blob(const struct planner *planner, const struct descriptor *des
                          "the archive is truncated or incomplete: %s %s is missing", what,
                          descriptor->digest);
     if (strcmp(file->digest, descriptor->digest) != 0)
-        return error_set(error, ERROR_CORRUPT, "digest mismatch: %s %s has the contents of %s",
-                         what, descriptor->digest, file->digest);
+        return error_set(error, ERROR_CORRUPT, "digest mismatch: %s %s hashes to %s", what,
+                         descriptor->digest, file->digest);
     if (file->size_bytes != descriptor->size_bytes)
         return error_set(error, ERROR_CORRUPT,
                          "%s %s has %llu bytes, but its descriptor specifies %llu", what,
@@ -47,8 +47,8 @@ static int parse_blob(const struct planner *planner, const struct bundle_file *f
     return result < 0 ? error_prefix(error, "%s", text_quote(file->name, quoted)) : 0;
 }
 
-/* A layout may leave blobs to "an external blob store" (image-layout.md, "Blobs"), here the
- * node's. */
+/* Plans one layer. Its blob may be missing from the layout if the node's store has it
+ * (image-layout.md, "Blobs"). */
 static int add_layer(const struct planner *planner, const struct descriptor *descriptor,
                      struct plan_layer *layer, struct error *error)
 {
@@ -100,14 +100,16 @@ static int add_best(struct planner *planner, const struct descriptors *members, 
     return PLAN_OTHER_PLATFORM;
 }
 
-/* Recursion is bounded by INDEX_DEPTH_MAX, breadth by PLAN_DOCUMENTS_MAX. */
+/* Adds the image of a manifest or index. Recursion is bounded by INDEX_DEPTH_MAX, and breadth by
+ * PLAN_DOCUMENTS_MAX. */
 static int add_any(struct planner *planner, const struct descriptor *descriptor, unsigned int depth,
                    struct plan_image **ret_image, struct error *error)
 {
     const struct bundle_file *file = NULL;
     struct manifest manifest;
     if (depth > INDEX_DEPTH_MAX)
-        return error_set(error, ERROR_LIMIT, "indexes are nested deeper than %d", INDEX_DEPTH_MAX);
+        return error_set(error, ERROR_LIMIT, "indexes are nested deeper than %d levels",
+                         INDEX_DEPTH_MAX);
     if (planner->documents_count++ >= PLAN_DOCUMENTS_MAX)
         return error_set(error, ERROR_LIMIT, "it has more than %d manifests", PLAN_DOCUMENTS_MAX);
     if (find_blob(planner, descriptor, "manifest", &file, error) < 0 ||
@@ -125,8 +127,9 @@ static int add_any(struct planner *planner, const struct descriptor *descriptor,
     return verdict;
 }
 
-/* containerd and Docker write a full reference, while skopeo, umoci and the specification allow a
- * tag too. As in Podman, a single word is a tag if the user gave a name, and a name otherwise. */
+/* Names the image from its annotations. containerd and Docker write a full reference; skopeo and
+ * umoci may write a single word. As in Podman, that word is a tag if the user gave a name, and the
+ * name otherwise. */
 static void name_image(struct planner *planner, struct plan_image *image,
                        const struct descriptor *descriptor)
 {

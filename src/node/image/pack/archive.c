@@ -20,7 +20,8 @@ int image_archive_open(struct image_archive *archive, int dir_fd, struct error *
     archive->fd = openat(dir_fd, ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
     archive->layer_fd = openat(dir_fd, ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
     return archive->fd < 0 || archive->layer_fd < 0
-               ? error_set_errno(error, errno, "cannot create a file")
+               ? error_set_errno(error, errno,
+                                 "cannot create a temporary file for the image archive")
                : 0;
 }
 

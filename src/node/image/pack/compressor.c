@@ -10,7 +10,7 @@
 #include "os/file.h"
 
 #define PIECE_BYTES ((size_t)256 << 10)
-/* zstd's default: over 200 MB/s on one core, and a third smaller than gzip -1. */
+/* zstd's default level: over 200 MB/s on one core, with output a third smaller than gzip -1. */
 #define ZSTD_LEVEL 3
 
 struct compressor {

@@ -20,14 +20,14 @@
 #include "store/store_internal.h"
 #include "tar/writer.h"
 
-/* The depth that image_store_load() accepts. */
+/* Maximum directory depth, as in image_store_load(). */
 #define DEPTH_MAX 256
-/* Limit for the name list or one value (xattr(7)). */
+/* Maximum size of the extended attribute name list or of one value (xattr(7)). */
 #define ATTRIBUTES_BYTES_MAX ((size_t)64 << 10)
 /* Limits the memory for sorted directory listings and for the paths of hard links: enough for a
  * million files with names of usual length. */
 #define NAMES_BYTES_MAX     ((size_t)128 << 20)
-#define NAME_OVERHEAD_BYTES 64 /* For the pointer or tree node, and the allocator. */
+#define NAME_OVERHEAD_BYTES 64 /* Per name: its pointer or tree node, and allocator overhead. */
 
 /* The first path seen for a hard-linked file. */
 struct linked {
@@ -219,7 +219,8 @@ static int enter_directory(struct packer *packer, int dir_fd, const char *name, 
     char path[64];
     struct stat status;
     if (packer->depth == DEPTH_MAX)
-        return error_set(error, ERROR_LIMIT, "directories are nested deeper than %d", DEPTH_MAX);
+        return error_set(error, ERROR_LIMIT, "directories are nested deeper than %d levels",
+                         DEPTH_MAX);
     int fd = files_open_beneath(dir_fd, name, O_RDONLY | O_DIRECTORY, 0);
     struct level *level = &packer->levels[packer->depth++];
     *level = (struct level){.fd = fd, .path_bytes = strlen(packer->path)};
@@ -264,7 +265,7 @@ static int add_one(struct packer *packer, int dir_fd, const char *name, struct e
     return S_ISDIR(status.st_mode) ? enter_directory(packer, dir_fd, name, error) : 0;
 }
 
-/* After a failure, `packer->path` names the entry that failed. */
+/* Adds the whole tree. After a failure, `packer->path` names the entry that failed. */
 static int add_tree(struct packer *packer, int dir_fd, struct error *error)
 {
     int result = enter_directory(packer, dir_fd, ".", error);

@@ -1,6 +1,6 @@
 /* Pulls an image: the manifest for this platform, the configuration, the layers, and finally the
- * index entry. Blobs and layers are published as soon as they are verified. This is safe because
- * without an index entry they are only garbage. */
+ * index entry. Blobs and layers are published as soon as they are verified. If the pull fails, no
+ * index entry refers to them and they are garbage collected. */
 #include "pull.h"
 
 #include <errno.h>
@@ -23,7 +23,7 @@
 
 /* Concurrent layer downloads, as in Docker. */
 #define THREADS_MAX 3
-/* Allows index -> manifest, plus a registry's own nesting. */
+/* Maximum nesting: index -> manifest, plus indexes that a registry adds. */
 #define INDEX_DEPTH_MAX 4
 
 int pull_thread_start(pthread_t *thread, void *(*run)(void *context), void *context,
@@ -127,12 +127,13 @@ static int resolve(struct pull *pull, struct error *error)
         memcpy(reference.digest, digest, strlen(digest) + 1);
         (void)snprintf(media_type, sizeof(media_type), "%s", type);
     }
-    return error_set(error, ERROR_LIMIT, "indexes are nested deeper than %d", INDEX_DEPTH_MAX);
+    return error_set(error, ERROR_LIMIT, "indexes are nested deeper than %d levels",
+                     INDEX_DEPTH_MAX);
 }
 
 static int on_config_bytes(void *context, const void *data, size_t size_bytes, struct error *error)
 {
-    (void)error; /* pull_transfer() enforces the size, which was already checked. */
+    (void)error; /* Cannot fail: pull_transfer() limits the data to the checked size. */
     buf_append(context, data, size_bytes);
     return 0;
 }
@@ -152,7 +153,7 @@ static int check_config(const struct pull *pull, const struct image_config *conf
                          "the configuration lists %zu layers, but the manifest lists %zu",
                          pull->diff_ids.count, pull->manifest.layers.count);
     if (pull->diff_ids.count > pull->options.limits.layers_max)
-        return error_set(error, ERROR_LIMIT, "it has %zu layers, more than %u",
+        return error_set(error, ERROR_LIMIT, "it has %zu layers; the limit is %u",
                          pull->diff_ids.count, pull->options.limits.layers_max);
     return 0;
 }
@@ -271,7 +272,7 @@ static void fill_entry(const struct pull *pull, struct index_image *entry)
     memcpy(entry->id, pull->manifest.config.digest, sizeof(entry->id));
     memcpy(entry->manifest_digest, pull->manifest_digest, sizeof(entry->manifest_digest));
     memcpy(entry->index_digest, pull->index_digest, sizeof(entry->index_digest));
-    if (pull->name.digest[0] == '\0') /* Otherwise the image is found by its digest. */
+    if (pull->name.digest[0] == '\0') /* An image named by digest needs no reference. */
         image_strings_add(&entry->references, image_reference_format(&pull->name, text));
     entry->layers = MEM_NEW_ARRAY(struct index_object, pull->layers_count);
     entry->blobs = MEM_NEW_ARRAY(struct index_object, pull->layers_count + 3);
@@ -344,7 +345,7 @@ static int run(struct pull *pull, struct error *error)
 {
     if (resolve(pull, error) < 0 || get_config(pull, error) < 0 || init_layers(pull, error) < 0)
         return -1;
-    /* Exclude a sweep that has already checked the holds. */
+    /* Lock `slow`, so that a running sweep cannot miss the new holds. */
     pthread_mutex_lock(&pull->store->slow);
     hold(pull, holds_add);
     pthread_mutex_unlock(&pull->store->slow);
@@ -390,7 +391,8 @@ enum image_blob_state image_store_blob(struct image_store *store, const char *di
     (void)snprintf(name, sizeof(name), PART_PREFIX "%s", hex);
     if (holds_is_busy(&store->holds, hex))
         fd = files_open_beneath(store->tmp_fd, name, O_RDONLY, 0);
-    if (fd < 0) { /* Check in this order, since a partial blob may be published at any moment. */
+    /* Check blobs/ after tmp/, since a partial blob may be published at any moment. */
+    if (fd < 0) {
         state = IMAGE_BLOB_COMPLETE;
         fd = files_open_beneath(store->blobs_fd, hex, O_RDONLY, 0);
     }

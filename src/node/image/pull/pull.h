@@ -20,8 +20,8 @@ struct pull {
     struct image_progress *progress;
     struct image_reference reference;
     struct image_reference name; /* The name to store the image under. */
-    /* The digests of the document that the reference resolved to, of the manifest for this
-     * platform, and of the outermost index (or ""). */
+    /* `digest` is of the document that the reference resolved to, `manifest_digest` of the manifest
+     * for this platform, and `index_digest` of the outermost index (or ""). */
     char digest[IMAGE_DIGEST_BYTES_MAX];
     char manifest_digest[IMAGE_DIGEST_BYTES_MAX];
     char index_digest[IMAGE_DIGEST_BYTES_MAX];
@@ -53,7 +53,7 @@ int pull_transfer(struct pull *pull, const struct descriptor *blob, uint64_t off
 int pull_thread_start(pthread_t *thread, void *(*run)(void *context), void *context,
                       struct error *error);
 
-/* Returns true if blobs/ has the blob. */
+/* Returns true if the store has the complete blob. */
 bool pull_has_blob(const struct image_store *store, const struct descriptor *blob);
 
 #endif

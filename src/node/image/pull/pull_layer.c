@@ -156,8 +156,8 @@ static int transfer(struct fetch *fetch, struct error *error)
     return check_digest(fetch, error);
 }
 
-/* Reports the root cause of a failure: a digest mismatch explains an unpacking error, and an
- * unpacking error explains a closed socket. */
+/* Downloads and unpacks the blob. Reports the root cause of a failure: a digest mismatch before an
+ * unpacking error, and that before a closed socket. */
 static int download(struct fetch *fetch, struct error *error)
 {
     int result = open_part(fetch, error);
@@ -188,7 +188,7 @@ static int publish_layer(struct fetch *fetch, struct error *error)
     struct layer_info info;
     struct error ignored = ERROR_INIT;
     const char *diff_id = fetch->layer->diff_id;
-    /* A concurrent load may have added the same layer, and a pod may be using it. */
+    /* Keep an existing layer: a concurrent load may have added it, and a pod may be using it. */
     if (store_layer_info(store, diff_id, &info, &ignored) == 0)
         return 0;
     return unpacked_publish(store, store->tmp_fd, fetch->dir_name, diff_id, error);
@@ -224,7 +224,8 @@ static int unpack_blob(struct fetch *fetch, struct error *error)
     return result;
 }
 
-/* Keeps the partial blob only after an interruption. After other errors it may be the cause. */
+/* Returns true if the partial blob should be kept for a retry. After errors other than an
+ * interruption, it may be corrupt. */
 static bool is_worth_keeping(const struct error *error)
 {
     return error->code == ERROR_UNAVAILABLE || error->code == ERROR_TIMEOUT;

@@ -2,8 +2,8 @@
 
 #include "pull.h"
 
-/* Consecutive attempts without progress. The pauses double and total 15 s, long enough for a
- * registry to restart. */
+/* Maximum consecutive attempts without progress. The pauses double and total 15 s, long enough for
+ * a registry to restart. */
 #define TRIES_MAX      6
 #define PAUSE_FIRST_MS 500U
 #define CANCEL_MS      100
@@ -79,7 +79,7 @@ int pull_transfer(struct pull *pull, const struct descriptor *blob, uint64_t off
             tries = 0;
         if (transfer.have_bytes == blob->size_bytes)
             break;
-        /* A timeout has already used up much time. */
+        /* A timeout counts as several attempts, because it takes so long. */
         tries += error->code == ERROR_TIMEOUT ? TRIES_MAX / 2 : 1;
         if (tries >= TRIES_MAX || !pause_for(pull, PAUSE_FIRST_MS << (tries - 1)))
             return -1;

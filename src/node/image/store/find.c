@@ -95,7 +95,8 @@ static int create_image(const struct image_store *store, const struct index_imag
     struct image_strings diff_ids = {.items = NULL};
     int result = read_config(store, entry, image, &diff_ids, error);
     if (result == 0 && diff_ids.count != entry->layers_count)
-        result = error_set(error, ERROR_CORRUPT, "index.json and configuration %s do not agree",
+        result = error_set(error, ERROR_CORRUPT,
+                           "index.json and configuration %s list different numbers of layers",
                            entry->id);
     image_strings_fini(&diff_ids);
     if (result == 0)

@@ -111,7 +111,7 @@ static int sweep(struct image_store *store, bool layers, uint64_t *freed_bytes, 
     DIR *dir = copy < 0 ? NULL : fdopendir(copy);
     if (dir == NULL) {
         fd_close(copy);
-        return error_set_errno(error, errno, "open %s", store->root_path);
+        return error_set_errno(error, errno, "cannot open %s", store->root_path);
     }
     mark(&store->index, layers, &marked);
     int result = 0;
@@ -125,7 +125,7 @@ static int sweep(struct image_store *store, bool layers, uint64_t *freed_bytes, 
                         : sweep_blob(store, name, freed_bytes, error);
     }
     if (result == 0 && errno != 0)
-        result = error_set_errno(error, errno, "read %s", store->root_path);
+        result = error_set_errno(error, errno, "cannot read %s", store->root_path);
     (void)closedir(dir);
     image_strings_fini(&marked);
     return result;
@@ -138,7 +138,7 @@ static int sweep_parts(struct image_store *store, struct error *error)
     DIR *dir = copy < 0 ? NULL : fdopendir(copy);
     if (dir == NULL) {
         fd_close(copy);
-        return error_set_errno(error, errno, "open %s/tmp", store->root_path);
+        return error_set_errno(error, errno, "cannot open %s/tmp", store->root_path);
     }
     const struct dirent *entry = NULL;
     while ((entry = readdir(dir)) != NULL)
@@ -215,7 +215,7 @@ int image_store_gc(struct image_store *store, uint64_t *ret_freed_bytes, struct 
     store_keep_reserve(store);
     pthread_mutex_unlock(&store->slow);
     if (result < 0)
-        return error_prefix(error, "cannot collect unused images");
+        return error_prefix(error, "cannot delete unused images");
     if (ret_freed_bytes != NULL)
         *ret_freed_bytes = freed_bytes;
     return 0;

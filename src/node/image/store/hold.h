@@ -30,7 +30,8 @@ void holds_fini(struct holds *holds);
 /* Adds a hold. The caller must have the store's `slow` lock, which excludes a concurrent sweep. */
 void holds_add(struct holds *holds, const char *digest);
 void holds_drop(struct holds *holds, const char *digest);
-/* These return whether the digest with this hex part is held, or is being downloaded. */
+/* Return true if the digest is held (holds_has) or being downloaded (holds_is_busy). `hex` is the
+ * digest without "sha256:". */
 bool holds_has(struct holds *holds, const char *hex);
 bool holds_is_busy(struct holds *holds, const char *hex);
 

@@ -79,7 +79,7 @@ static int check_references(const struct index_image *image, struct error *error
 static int parse_image(const json_t *item, struct index_image *image, struct error *error)
 {
     if (!json_is_object(item))
-        return error_set(error, ERROR_CORRUPT, "an image is not an object");
+        return error_set(error, ERROR_CORRUPT, "an image entry is not an object");
     if (json_get_digest(item, "id", image->id, error) < 0 ||
         json_get_digest(item, "manifest", image->manifest_digest, error) < 0 ||
         json_get_count(item, "loadedWallSeconds", &image->loaded_wall_s, error) < 0 ||
@@ -103,7 +103,8 @@ static int parse_images(const json_t *root, struct index *index, struct error *e
         json_get_list(root, "images", &list, error) < 0)
         return -1;
     if (version > INDEX_VERSION)
-        return error_set(error, ERROR_UNSUPPORTED, "version %llu is newer than this program's %d",
+        return error_set(error, ERROR_UNSUPPORTED,
+                         "format version %llu is newer than the supported version %d",
                          (unsigned long long)version, INDEX_VERSION);
     if (version == 0 || list == NULL)
         return error_set(error, ERROR_CORRUPT, "\"version\" or \"images\" is missing");

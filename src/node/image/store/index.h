@@ -22,8 +22,8 @@ struct index_object {
     bool is_root_opaque; /* Layers only. */
 };
 
-/* `references` is sorted and valid; an untagged image has its own ID as a placeholder. No two
- * images share a reference or a manifest. */
+/* An image in the index. `references` is sorted and valid; an untagged image has its own ID as a
+ * placeholder. No two images share a reference or a manifest. */
 struct index_image {
     char id[IMAGE_DIGEST_BYTES_MAX];
     char manifest_digest[IMAGE_DIGEST_BYTES_MAX];
@@ -46,7 +46,7 @@ void image_index_fini(struct index *index);
 void index_image_fini(struct index_image *image);
 void image_index_copy(const struct index *from, struct index *ret_index);
 
-/* Fails with ERROR_CORRUPT, or ERROR_UNSUPPORTED for a newer version. */
+/* Parses index.json. Fails with ERROR_CORRUPT, or ERROR_UNSUPPORTED for a newer version. */
 int image_index_parse(const char *text, size_t size_bytes, struct index *ret_index,
                       struct error *error);
 /* Serializes the index. Free the result with mem_free(). */

@@ -108,7 +108,7 @@ int store_read_pins(struct image_store *store, struct error *error)
     DIR *dir = copy < 0 ? NULL : fdopendir(copy);
     if (dir == NULL) {
         fd_close(copy);
-        return error_set_errno(error, errno, "open %s/pins", store->root_path);
+        return error_set_errno(error, errno, "cannot open %s/pins", store->root_path);
     }
     int result = 0;
     const struct dirent *entry = NULL;
@@ -116,7 +116,7 @@ int store_read_pins(struct image_store *store, struct error *error)
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
             result = read_pin(store, entry->d_name, error);
     if (result == 0 && errno != 0)
-        result = error_set_errno(error, errno, "read %s/pins", store->root_path);
+        result = error_set_errno(error, errno, "cannot read %s/pins", store->root_path);
     (void)closedir(dir);
     return result;
 }
@@ -169,12 +169,13 @@ int image_store_pin(struct image_store *store, const char *name, const char *ima
     bool found = false;
     size_t position = position_of(store, name, &found);
     if (found && strcmp(store->pins[position].image_id, image_id) == 0)
-        result = 0; /* A restarted agent pins its images again. */
+        result = 0; /* Already pinned, as after an agent restart. */
     else if (!has_image(store, image_id))
         result = error_set(error, ERROR_NOT_FOUND, "image \"%s\" is not on this node",
                            text_quote(image_id, quoted));
     else if (store->pins_count >= PINS_MAX)
-        result = error_set(error, ERROR_LIMIT, "more than %d pins", PINS_MAX);
+        result = error_set(error, ERROR_LIMIT, "the image store has reached its limit of %d pins",
+                           PINS_MAX);
     else
         result = write_pin(store, name, image_id, error);
     if (result == 0)

@@ -21,7 +21,8 @@
 #include "string_list.h"
 
 #define RESERVE_FILE "reserve"
-/* Covers rounding the index up to whole blocks, and a directory growing by one block. */
+/* Reserve beyond the index size, for rounding up to whole blocks and for a directory growing by one
+ * block. */
 #define RESERVE_MORE_BYTES 8192
 
 static uint64_t or_default(uint64_t value, uint64_t preset)
@@ -68,12 +69,12 @@ static int create_root(const char *root_dir, struct error *error)
     for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
         *slash = '\0';
         if (mkdir(path, 0755) < 0 && errno != EEXIST)
-            return error_set_errno(error, errno, "mkdir %s", path);
+            return error_set_errno(error, errno, "cannot create directory %s", path);
         *slash = '/';
     }
-    /* Other users on the host must not reach the images' set-ID programs. */
+    /* Mode 0700 keeps other host users away from the images' set-ID programs. */
     if (mkdir(path, 0700) < 0 && errno != EEXIST)
-        return error_set_errno(error, errno, "mkdir %s", path);
+        return error_set_errno(error, errno, "cannot create directory %s", path);
     return 0;
 }
 
@@ -81,13 +82,13 @@ static int take_lock(struct image_store *store, struct error *error)
 {
     store->lock_fd = files_open_beneath(store->root_fd, "lock", O_RDWR | O_CREAT, 0600);
     if (store->lock_fd < 0)
-        return error_set_errno(error, errno, "open %s/lock", store->root_path);
+        return error_set_errno(error, errno, "cannot open %s/lock", store->root_path);
     if (flock(store->lock_fd, LOCK_EX | LOCK_NB) == 0)
         return 0;
     if (errno == EWOULDBLOCK)
         return error_set(error, ERROR_UNAVAILABLE, "image store %s is used by another process",
                          store->root_path);
-    return error_set_errno(error, errno, "lock %s", store->root_path);
+    return error_set_errno(error, errno, "cannot lock %s", store->root_path);
 }
 
 static int open_dirs(struct image_store *store, struct error *error)
@@ -105,11 +106,12 @@ static int open_dirs(struct image_store *store, struct error *error)
     for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {
         *dirs[i].fd = files_open_dir(dirs[i].parent_fd, dirs[i].name, 0700);
         if (*dirs[i].fd < 0)
-            return error_set_errno(error, errno, "open %s/%s", store->root_path, dirs[i].name);
+            return error_set_errno(error, errno, "cannot open %s/%s", store->root_path,
+                                   dirs[i].name);
     }
     int algorithm_fd = files_open_dir(store->blobs_fd, "sha256", 0700);
     if (algorithm_fd < 0)
-        return error_set_errno(error, errno, "open %s/blobs/sha256", store->root_path);
+        return error_set_errno(error, errno, "cannot open %s/blobs/sha256", store->root_path);
     fd_close(store->blobs_fd);
     store->blobs_fd = algorithm_fd;
     int empty_fd = files_open_dir(store->layers_fd, LAYER_EMPTY, 0755);
@@ -134,7 +136,7 @@ static int begin_index(struct image_store *store, struct error *error)
                          "%s has blobs but no index.json: restore it, or delete the directory and "
                          "load the images again",
                          store->root_path);
-    /* The first open may have been interrupted. */
+    /* Remove leftovers of an interrupted first open. */
     if (dirtree_remove_contents(store->tmp_fd, 0) < 0)
         return error_set_errno(error, errno, "cannot clean %s/tmp", store->root_path);
     return store_replace_index(store, &empty, NULL, error);
@@ -160,7 +162,7 @@ static int open_all(struct image_store *store, const char *root_dir, struct erro
         return -1;
     store->root_fd = open(root_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (store->root_fd < 0 || realpath(root_dir, path) == NULL)
-        return error_set_errno(error, errno, "open %s", root_dir);
+        return error_set_errno(error, errno, "cannot open %s", root_dir);
     store->root_path = mem_strdup(path);
     (void)snprintf(path + strlen(path), sizeof(path) - strlen(path), "/layers");
     store->layers_path = mem_strdup(path);
@@ -169,7 +171,7 @@ static int open_all(struct image_store *store, const char *root_dir, struct erro
     /* Read the index first, so that an unreadable store is left unchanged. */
     store->tmp_fd = files_open_dir(store->root_fd, "tmp", 0700);
     if (store->tmp_fd < 0)
-        return error_set_errno(error, errno, "open %s/tmp", store->root_path);
+        return error_set_errno(error, errno, "cannot open %s/tmp", store->root_path);
     if (read_index(store, error) < 0)
         return -1;
     fd_close(store->tmp_fd);
@@ -188,14 +190,14 @@ static int open_readonly(struct image_store *store, const char *root_dir, struct
     struct buf text = BUF_INIT;
     store->root_fd = open(root_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (store->root_fd < 0 || realpath(root_dir, path) == NULL)
-        return error_set_errno(error, errno, "open %s", root_dir);
+        return error_set_errno(error, errno, "cannot open %s", root_dir);
     store->root_path = mem_strdup(path);
     (void)snprintf(path + strlen(path), sizeof(path) - strlen(path), "/layers");
     store->layers_path = mem_strdup(path);
     store->layers_fd = files_open_beneath(store->root_fd, "layers", O_RDONLY | O_DIRECTORY, 0);
     store->blobs_fd = files_open_beneath(store->root_fd, "blobs/sha256", O_RDONLY | O_DIRECTORY, 0);
     if (store->layers_fd < 0 || store->blobs_fd < 0)
-        return error_set_errno(error, errno, "open %s", root_dir);
+        return error_set_errno(error, errno, "cannot open %s", root_dir);
     int result = files_read(store->root_fd, INDEX_FILE, INDEX_BYTES_MAX - 1, &text, error);
     if (result == 0)
         result = image_index_parse(buf_text(&text), text.size_bytes, &store->index, error);
@@ -289,14 +291,14 @@ static int install_index(struct image_store *store, const char *text, bool *ret_
     if (create_index(store, name, text, error) < 0)
         return -1;
     if (renameat(store->tmp_fd, name, store->root_fd, INDEX_FILE) < 0) {
-        (void)error_set_errno(error, errno, "rename index.json");
+        (void)error_set_errno(error, errno, "cannot replace index.json");
         (void)unlinkat(store->tmp_fd, name, 0);
         return -1;
     }
     *ret_installed = true;
     store_keep_reserve(store);
     if (fsync(store->root_fd) < 0)
-        return error_set_errno(error, errno, "sync %s", store->root_path);
+        return error_set_errno(error, errno, "cannot sync %s", store->root_path);
     return 0;
 }
 

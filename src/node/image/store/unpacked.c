@@ -12,7 +12,7 @@
 #include "image/digest.h"
 #include "layer/rootfs.h"
 
-/* Stores `layer_directories.implied` next to layer.json. */
+/* The file next to layer.json that stores `layer_directories.implied`. */
 #define IMPLIED_FILE      "implied"
 #define IMPLIED_BYTES_MAX LAYER_DIRECTORIES_BYTES_MAX
 
@@ -141,7 +141,8 @@ int unpacked_publish(struct image_store *store, int parent_fd, const char *name,
                      struct error *error)
 {
     const char *hex = digest_hex(layer);
-    /* An existing directory without layer.json is left over from a manual repair. */
+    /* Remove any existing directory. It lacks layer.json, so it is left over from a manual
+     * repair. */
     if (dirtree_remove(store->layers_fd, hex) < 0 ||
         renameat(parent_fd, name, store->layers_fd, hex) < 0)
         return error_set_errno(error, errno, "cannot store layer %s", layer);

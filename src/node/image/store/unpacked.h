@@ -21,7 +21,8 @@ int unpacked_create(int parent_fd, const char *name, const struct unpacked_sourc
                     struct layer_info *ret_info, struct image_strings *warnings,
                     struct error *error);
 int unpacked_check_diff_id(const char *wanted, const char *found, struct error *error);
-/* Returns true if the layer was unpacked without lower layers and would differ with these. */
+/* Returns true if the layer, which was unpacked on its own, would differ if unpacked on top of
+ * `below_fds`. */
 bool unpacked_needs_below(const struct image_store *store, const char *diff_id,
                           const int *below_fds, size_t below_count);
 /* Moves the layer into layers/. The caller must have synced it. Requires `slow`. */

@@ -51,8 +51,8 @@ static void remove_child(void *user, const char *name)
     walk->name[length] = 0;
 }
 
-/* Checks the result on disk, because libcgroup 2.0.2 reports success even when EMPTY_ONLY skips a
- * populated cgroup. */
+/* Removes a cgroup and checks that it is gone, because libcgroup 2.0.2 reports success even when
+ * EMPTY_ONLY skips a populated cgroup. */
 static bool remove_by_library(const struct group_hierarchy *hierarchy, const char *name)
 {
     char path[GROUPS_PATH_BYTES];

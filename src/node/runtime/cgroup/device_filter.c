@@ -24,8 +24,9 @@ static int load(const struct bpf_insn *program, size_t count)
     return call_bpf(BPF_PROG_LOAD, &attributes);
 }
 
-/* Before Linux 5.11, programs count as locked memory, which may be limited to 64 KiB for a service.
- * The limit is raised only for this call, because the shim and its containers would inherit it. */
+/* Loads the program, raising RLIMIT_MEMLOCK if needed. Before Linux 5.11, programs count as locked
+ * memory, which may be limited to 64 KiB. The limit is restored afterward, because the shim and its
+ * containers would inherit it. */
 static int load_at_any_size(const struct bpf_insn *program, size_t count)
 {
     const struct rlimit unlimited = {RLIM_INFINITY, RLIM_INFINITY};

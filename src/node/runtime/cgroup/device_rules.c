@@ -84,7 +84,8 @@ static void add_return(struct program *program, int32_t value)
     add(program, BPF_JMP | BPF_EXIT, 0, 0, 0, 0);
 }
 
-/* A failed comparison jumps to the next rule. The jump offsets are patched in at the end. */
+/* Compiles one rule. A failed comparison jumps to the next rule; the jump offsets are patched in at
+ * the end. */
 static void add_rule(struct program *program, const struct device_rule *rule)
 {
     const uint8_t differs = BPF_JMP32 | BPF_JNE;

@@ -17,7 +17,7 @@
 /* Eight instructions per rule, plus the prologue and epilogue. */
 #define DEVICE_PROGRAM_MAX (8 * DEVICE_RULES_MAX + 8)
 
-/* An access is denied unless a single rule allows all of it. */
+/* An allowlist entry. An access is denied unless a single rule allows all of its flags. */
 struct device_rule {
     bool block;
     uint32_t major, minor; /* May be DEVICE_ANY. */

@@ -11,7 +11,7 @@
 
 #include "groups_internal.h"
 
-/* Controllers in which pods get their own cgroups. In the others, pods stay in the shim's
+/* Controllers in which pods get their own cgroups. For other controllers, pods stay in the shim's
  * cgroup. */
 static const char *const controllers_used[] = {"cpu",  "cpuacct", "cpuset", "memory",
                                                "pids", "devices", "freezer"};

@@ -85,8 +85,9 @@ int groups_create(const struct groups *groups, const char *name, bool everywhere
     return create_unmanaged(groups, name, everywhere, error);
 }
 
-/* A new v1 cpuset is empty and cannot run processes. Copies each level's settings from its parent,
- * then enables clone_children for the descendants (cgroup-v1/cpusets.rst). */
+/* Initializes a v1 cpuset, which starts empty and cannot run processes. Copies each level's
+ * settings from its parent, then enables clone_children for the descendants
+ * (cgroup-v1/cpusets.rst). */
 static int fill_cpuset(const char *mount, const char *name, struct error *error)
 {
     static const char *const names[] = {"cpuset.cpus", "cpuset.mems"};
@@ -224,8 +225,8 @@ static int limit_pods(const struct groups *groups, const char *controller, const
         snprintf(path, sizeof(path), "%s/%s/%s", hierarchy->mount, groups->pods,
                  hierarchy->v2 ? v2_file : v1_file);
         snprintf(text, sizeof(text), "%llu", (unsigned long long)value);
-        /* v1 returns EBUSY if usage already exceeds the limit. That must not prevent pods from
-         * running. */
+        /* Ignore EBUSY, which v1 returns if usage already exceeds the limit, so that pods can still
+         * run. */
         if (file_write_setting(path, text) < 0 && errno != EBUSY)
             return error_set_errno(error, errno, "cannot set the limit for all pods in %s", path);
     }
@@ -392,7 +393,7 @@ size_t groups_mounts(const struct groups *groups, struct arena *arena,
     size_t count = 0;
     for (unsigned i = 0; i < groups->hierarchies_count; i++) {
         const struct group_hierarchy *hierarchy = &groups->hierarchies[i];
-        /* Programs read these controllers to size their heaps and thread pools. */
+        /* Mount only the controllers that programs read to size their heaps and thread pools. */
         bool wanted = strcmp(hierarchy->controller, "memory") == 0 ||
                       strcmp(hierarchy->controller, "cpu") == 0 ||
                       strcmp(hierarchy->controller, "cpuset") == 0 ||

@@ -33,7 +33,7 @@ struct groups_limits {
     uint64_t pids_count;
 };
 
-/* Immutable after groups_open(). No cgroups exist before that call. */
+/* This node's cgroup layout. Immutable after groups_open(), which creates the cgroups. */
 struct groups {
     bool is_open;
     char parent[GROUPS_NAME_BYTES_MAX];
@@ -41,8 +41,8 @@ struct groups {
     struct groups_limits limits;
     char unified[512]; /* The v2 mount point, or "" if there is none. */
     bool unified_only; /* There are no v1 hierarchies. */
-    /* Without the v1 `devices` controller, BPF programs restrict device access. If that fails,
-     * `no_device_filter` holds the reason and containers start anyway. */
+    /* True if BPF programs restrict device access, in place of the v1 `devices` controller. If
+     * neither works, `no_device_filter` holds the reason and containers start anyway. */
     bool filters_devices;
     struct error no_device_filter;
     struct group_hierarchy hierarchies[GROUPS_HIERARCHIES_MAX];

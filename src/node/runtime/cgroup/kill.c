@@ -27,8 +27,8 @@ void groups_each_child(const char *path, void (*each)(void *user, const char *na
     closedir(dir);
 }
 
-/* Guards against PID reuse. The caller opens a pidfd first, then rechecks that the process is in
- * the cgroup. */
+/* Returns true if the process is still in the cgroup. Called after opening a pidfd, to guard
+ * against PID reuse. */
 static bool still_member(pid_t pid, const char *name)
 {
     char path[64];

@@ -3,7 +3,7 @@
 #define SHOAL_RUNTIME_CGROUP_KILL_H
 
 #define GROUPS_PATH_BYTES 1624 /* A mount point plus a cgroup name. */
-#define GROUPS_DEPTH_MAX  16   /* Containers may create nested cgroups. */
+#define GROUPS_DEPTH_MAX  16   /* Maximum depth of the cgroups that containers may nest. */
 
 /* Sends SIGKILL to every process in the cgroup tree at `path`. `name` is a suffix of `path` that
  * identifies the cgroup in /proc/PID/cgroup. */

@@ -18,7 +18,8 @@ struct limit_value {
     uint32_t is_limit : 1; /* Requested by the user, so a missing controller is an error. */
 };
 
-/* Returns the number of values, at most LIMIT_VALUES_MAX. They must be written in order. */
+/* Convert a container's limits for cgroup v1 or v2. Return the number of values, at most
+ * LIMIT_VALUES_MAX, which must be written in order. */
 size_t limits_v1(const struct runtime_container *container, struct limit_value *ret_values);
 size_t limits_v2(const struct runtime_container *container, struct limit_value *ret_values);
 

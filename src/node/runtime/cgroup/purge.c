@@ -12,7 +12,8 @@
 #include "kill.h"
 
 #define POLL_MS 20
-/* How long killed processes may take to exit. Only one that is stuck in the kernel needs more. */
+/* How long killed processes may take to exit. Only a process that is stuck in the kernel takes
+ * longer. */
 #define KILL_MS 10000
 
 struct purge {
@@ -26,7 +27,8 @@ static void signal_container(void *user, const char *leaf)
 {
     struct purge *purge = user;
     char name[GROUPS_NAME_BYTES_MAX], path[GROUPS_PATH_BYTES];
-    if (strcmp(leaf, "_pause") == 0) /* Its exit would kill containers that share its PIDs. */
+    /* The pause process's exit would kill containers in its PID namespace. */
+    if (strcmp(leaf, "_pause") == 0)
         return;
     groups_name(&purge->groups, purge->pod_id, leaf, name);
     snprintf(path, sizeof(path), "%s/%s", groups_any_mount(&purge->groups), name);
@@ -43,7 +45,7 @@ static void signal_pod(void *user, const char *pod_id)
     groups_each_child(path, signal_container, purge);
 }
 
-/* Returns true if any container has a process. Signal 0 only checks. */
+/* Signals all containers and returns true if any has a process. Signal 0 only checks. */
 static bool signal_containers(struct purge *purge, int signal)
 {
     char path[GROUPS_PATH_BYTES];
@@ -60,8 +62,8 @@ static void destroy_pod(void *user, const char *pod_id)
     purge->remaining_count += groups_destroy(&purge->groups, pod_id, NULL) != 0;
 }
 
-/* Returns true when everything is gone. The shim goes last, because it enforces the deadlines of
- * pods that hold a lease. */
+/* Destroys all cgroups and returns true once they are gone. The shim is last, because it enforces
+ * the deadlines of pods that hold a lease. */
 static bool destroy_all(struct purge *purge)
 {
     char name[GROUPS_NAME_BYTES_MAX], path[GROUPS_PATH_BYTES];

@@ -23,7 +23,8 @@ static int open_source(const struct launch_bind *bind, struct step_failure *fail
         return step_fail(failure, STEP_VOLUME, errno, "%s", bind->source);
     if (bind->sub_path == NULL)
         return fd;
-    /* A symbolic link in the volume must not escape it (CVE-2021-25741). */
+    /* Resolve subPath inside the volume, so that a symbolic link cannot escape it
+     * (CVE-2021-25741). */
     int sub_fd = root_open(fd, bind->sub_path, false);
     struct stat volume;
     /* Create a missing subPath with the volume's mode, as Kubernetes does. */
@@ -101,15 +102,16 @@ int setup_open_binds(const struct launch_container *launch, enum runtime_propaga
     return 0;
 }
 
-/* Detects /proc, which no volume may cover (CVE-2023-27561 and related issues). */
+/* Returns true if `fd` is in /proc, which no volume may cover (CVE-2023-27561 and related
+ * issues). */
 static bool is_proc(int fd)
 {
     struct statfs status;
     return fstatfs(fd, &status) == 0 && status.f_type == PROC_SUPER_MAGIC;
 }
 
-/* Bind-mounts the source on the overlayfs work directory, from where it is moved into place.
- * Nothing opens that directory by path at this point. */
+/* Bind-mounts the source temporarily on the overlayfs work directory, which nothing opens by path
+ * at this point. The mount is moved to its target later. */
 static int clone_in_place(const struct launch_container *launch, int source_fd)
 {
     char path[FD_PATH_BYTES_MAX];
@@ -118,8 +120,8 @@ static int clone_in_place(const struct launch_container *launch, int source_fd)
     return open(launch->work_dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
 }
 
-/* Clones a shared mount in its source's mount namespace, the only place where the clone joins the
- * peer group. */
+/* Clones a shared mount in its source's mount namespace, because only there does the clone join the
+ * source's peer group. */
 static int clone_in_source_namespace(const struct setup_binds *binds,
                                      enum runtime_propagation propagation, int source_fd)
 {

@@ -38,7 +38,8 @@ static int begin(const struct launch_cgroups *cgroups, const struct child_fds *f
     return setup_cgroups(cgroups, failure);
 }
 
-/* Call after pivot_root(), so that the container never holds the host's /dev/null. */
+/* Redirects the standard streams. Call after pivot_root(), so that the container never holds the
+ * host's /dev/null. */
 static int set_stdio(const struct child_fds *fds, struct step_failure *failure)
 {
     int null_fd = open("/dev/null", O_RDONLY | O_CLOEXEC | O_NOCTTY);
@@ -86,9 +87,8 @@ struct confinement {
     bool bpf_last; /* The filter is installed later, by setup_exec(). */
 };
 
-/* Enters the pod's user namespace as root. A new mount namespace lets that root change the
- * container's mounts with CAP_SYS_ADMIN, except inherited ones, which are locked
- * (mount_namespaces(7)). */
+/* Enters the pod's user namespace as root. The first process also gets a new mount namespace, in
+ * which CAP_SYS_ADMIN allows mounting. Inherited mounts stay locked (mount_namespaces(7)). */
 static int enter_users(const struct confinement *confinement, int users_fd,
                        struct step_failure *failure)
 {
@@ -125,7 +125,7 @@ static int confine(const struct runtime_container *container, const struct confi
     return 0;
 }
 
-/* Returns only on failure. */
+/* Executes the container's command. Returns only on failure. */
 static void run_program(const struct runtime_container *container,
                         const struct confinement *confinement, struct setup_program *how,
                         const struct child_fds *fds, struct step_failure *failure)
@@ -176,7 +176,8 @@ static int create_root(const struct launch_container *launch, int users_fd,
     return launch->container.privileged ? 0 : setup_masks(failure);
 }
 
-/* Must be the last mount step, after all mount points have been created. */
+/* Makes the root read-only if requested. Must be the last mount step, after all mount points have
+ * been created. */
 static int freeze_root(bool read_only, struct step_failure *failure)
 {
     unsigned long flags = MS_REMOUNT | MS_BIND | MS_RDONLY | MS_NODEV;
@@ -224,7 +225,7 @@ void child_exec(const struct launch_exec *launch, const struct child_fds *fds)
                                             .bpf_bytes = launch->bpf_bytes,
                                             .bpf_last = launch->bpf_last};
     struct passwd_identity identity;
-    /* The PID namespace applies only to children (setns(2)). */
+    /* Joining the PID namespace affects only later children (setns(2)). */
     const int namespaces =
         CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWNET | CLONE_NEWCGROUP | CLONE_NEWPID;
     if (begin(&launch->cgroups, fds, &failure) < 0 ||

@@ -16,7 +16,7 @@
 #include "runtime/root.h"
 #include "setup.h"
 
-#define DEV_NODES_MAX 4096 /* For a privileged container. */
+#define DEV_NODES_MAX 4096 /* Maximum host devices in a privileged container. */
 #define DEV_DEPTH_MAX 3
 /* The conventional GID of group "tty". */
 #define TERMINALS_GROUP 5

@@ -23,8 +23,8 @@ int setup_oom_score(int32_t oom_score_adj, struct step_failure *failure)
 {
     char text[16];
     snprintf(text, sizeof(text), "%d", oom_score_adj);
-    /* Going below the shim's score requires CAP_SYS_RESOURCE, which a nested node may lack. Ignore
-     * that failure. */
+    /* Ignore a permission error: going below the shim's score requires CAP_SYS_RESOURCE, which a
+     * node in a container may lack. */
     if (file_write_setting("/proc/self/oom_score_adj", text) < 0 && errno != EACCES &&
         errno != EPERM)
         return step_fail(failure, STEP_LIMITS, errno, "cannot set oom_score_adj to %d",

@@ -19,8 +19,8 @@
 #include "setup.h"
 #include "sys.h"
 
-/* systemd's defaults. A high soft limit breaks programs that use select(2), and others raise it
- * themselves. */
+/* Open file limits, equal to systemd's defaults. A high soft limit breaks programs that use
+ * select(2); programs that need more raise it themselves. */
 #define OPEN_FILES_SOFT 1024
 #define OPEN_FILES_HARD 524288
 
@@ -115,7 +115,8 @@ int setup_cwd(const char *cwd, struct step_failure *failure)
         return step_fail(failure, STEP_CWD, errno, "cannot enter working directory \"%s\"", cwd);
     close(fd);
     close(root_fd);
-    /* getcwd(2) reports a directory outside the root as "(unreachable)/..." (CVE-2024-21626). */
+    /* Check that the directory is inside the root, or getcwd(2) reports "(unreachable)/..."
+     * (CVE-2024-21626). */
     if (getcwd(real, sizeof(real)) == NULL || real[0] != '/')
         return step_fail(failure, STEP_CWD, 0, "working directory \"%s\" is outside the container",
                          cwd);
@@ -130,8 +131,8 @@ int setup_seccomp(const uint8_t *bpf, size_t bpf_bytes, struct step_failure *fai
     struct sock_fprog program = {.len = (unsigned short)(bpf_bytes / sizeof(*filter)),
                                  .filter = filter};
     if (syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, 0, &program) < 0)
-        return step_fail(failure, STEP_SECCOMP, errno, "cannot install a filter of %u instructions",
-                         program.len);
+        return step_fail(failure, STEP_SECCOMP, errno,
+                         "cannot install a seccomp filter of %u instructions", program.len);
     mem_free(filter);
     return 0;
 }
@@ -146,7 +147,8 @@ static int get_permitted(uint64_t *ret_mask)
     return 0;
 }
 
-/* Leaves the inheritable set empty (CVE-2022-29162). */
+/* Sets the effective and permitted capabilities. The inheritable set stays empty
+ * (CVE-2022-29162). */
 static int set_capabilities(uint64_t mask)
 {
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};

@@ -16,7 +16,8 @@
 /* As in Kubernetes (KEP 4639), programs in the volume are executable but setuid is ignored. */
 #define FLAGS (MS_RDONLY | MS_NOSUID | MS_NODEV)
 
-/* `empty_fd` is added below a single layer, because a read-only overlay needs at least two. */
+/* Mounts the layers as a read-only overlay. That needs at least two, so `empty_fd` is added below a
+ * single layer. */
 static int mount_layers(const struct launch_image *image, const struct layers *layers, int empty_fd,
                         struct step_failure *failure)
 {
@@ -42,8 +43,8 @@ static int mount_image(const struct launch_image *image, int empty_fd, int users
                        struct step_failure *failure)
 {
     struct layers layers;
-    /* Create the target here, so that under an older shim without image volumes the container fails
-     * instead of getting an empty directory. */
+    /* The shim creates the target, not the agent. An older shim without image volumes then fails
+     * the container instead of giving it an empty directory. */
     if (mkdir(image->target, 0755) < 0 && errno != EEXIST)
         return step_fail(failure, STEP_VOLUME, errno, "%s", image->target);
     int place_fd = open(image->target, O_PATH | O_DIRECTORY | O_CLOEXEC);

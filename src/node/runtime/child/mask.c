@@ -30,8 +30,8 @@ static const char *const read_only[] = {
     "/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger",
 };
 
-/* Opens /dev/null and verifies it, because a substitute would be mounted over the masked paths
- * (CVE-2025-31133). */
+/* Opens /dev/null and checks that it is the null device, because it is mounted over the masked
+ * paths (CVE-2025-31133). */
 static int open_null(int root_fd, struct step_failure *failure)
 {
     int fd = root_open(root_fd, "/dev/null", true);

@@ -178,8 +178,8 @@ static int mount_one(const struct launch_nfs *nfs, struct step_failure *failure)
     if (probe_server(nfs->nfs.address, options.port, own) < 0)
         return step_fail(failure, STEP_VOLUME, errno, "cannot connect to NFS server %s (%s)",
                          nfs->nfs.server, nfs->nfs.address);
-    /* Create the target here, so that under an older shim without NFS volumes the container fails
-     * instead of getting an empty directory. */
+    /* The shim creates the target, not the agent. An older shim without NFS volumes then fails the
+     * container instead of giving it an empty directory. */
     if (mkdir(nfs->target, 0700) < 0 && errno != EEXIST)
         return step_fail(failure, STEP_VOLUME, errno, "%s", nfs->target);
     if (mount_newest(nfs, buf_text(&source), own, &options) < 0)
@@ -207,7 +207,7 @@ static void wait_for(pid_t pid, int fd, struct step_failure *failure)
 {
     struct pollfd polled = {.fd = fd, .events = POLLIN};
     if (poll(&polled, 1, MOUNT_MS_MAX) == 0) {
-        /* The process is reaped with the pod once the kernel releases it. */
+        /* Do not wait: the process may be stuck in the kernel, and is reaped with the pod. */
         (void)kill(pid, SIGKILL);
         (void)step_fail(failure, STEP_VOLUME, 0,
                         "timed out after %d s mounting NFS volumes: the server accepts connections "

@@ -170,8 +170,7 @@ static _Noreturn void fail(long error_fd, uint32_t step, int errnum, const char 
     exit_process(128);
 }
 
-/* Installs the seccomp filter. Other modes never touch the static buffer, so it costs them no
- * memory. */
+/* Installs the seccomp filter. The static buffer uses no memory in modes that never touch it. */
 static void confine(long error_fd, long filter_fd)
 {
     static char steps[FILTER_BYTES];
@@ -189,7 +188,7 @@ static void confine(long error_fd, long filter_fd)
         fail(error_fd, STEP_SECCOMP, (int)-result, "the kernel rejected the seccomp filter");
 }
 
-/* Distinguishes a missing file from a missing interpreter. */
+/* Returns `errnum`, or BAD_LIBRARY if the file exists and its interpreter is what is missing. */
 static int explain(const char *path, int errnum)
 {
     if (errnum == NO_ENTRY && call4(CALL_FACCESSAT, CURRENT_DIR, (long)path, 0, 0) == 0)
@@ -239,7 +238,8 @@ static _Noreturn void start(char *const *argv, char *const *environment, int wit
     }
     static const char name[] = "init";
     call4(CALL_PRCTL, PR_NAME, (long)name, 0, 0);
-    call4(CALL_PRCTL, PR_DUMPABLE, 1, 0, 0); /* Programs write to /proc/1/fd/1. */
+    /* Dumpable, so that programs can log to /proc/1/fd/1. */
+    call4(CALL_PRCTL, PR_DUMPABLE, 1, 0, 0);
     call4(CALL_CLOSE, error_fd, 0, 0, 0);
     if (filter_fd != 0)
         call4(CALL_CLOSE, filter_fd, 0, 0, 0);

@@ -19,8 +19,8 @@ struct propagation_pause {
         .mount_fd = -1, .peer_fd = -1                                                              \
     }
 
-/* Keeps mounts at `target_fd` from propagating until propagation_resume(). Both return 0, or -1
- * with errno set (EINVAL before Linux 5.15). */
+/* Keeps new mounts at `target_fd` from propagating until propagation_resume(). Both functions
+ * return 0, or -1 with errno set (EINVAL before Linux 5.15). */
 int propagation_pause(int target_fd, struct propagation_pause *ret_pause);
 int propagation_resume(struct propagation_pause *pause);
 

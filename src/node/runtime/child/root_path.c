@@ -104,8 +104,8 @@ static int step_into(int root_fd, int parent_fd, struct cursor *cursor, size_t s
     char saved = path[end];
     path[end] = 0;
     int fd = open_dir(root_fd, path, no_links);
-    /* EEXIST means a link, or that another container created the directory in a shared volume
-     * first. */
+    /* EEXIST means that the name is a link, or that another container has just created the
+     * directory in a shared volume. */
     if (fd < 0 && errno == ENOENT &&
         (create_dir(parent_fd, path + start, cursor->mode) == 0 || errno == EEXIST))
         fd = open_dir(root_fd, path, no_links);

@@ -158,7 +158,7 @@ static int run_pause(const struct launch_pod *launch, const struct child_fds *fd
     char *argv[] = {name, NULL};
     char *environment[] = {NULL};
     sys_execveat(fds->pause_image_fd, argv, environment, AT_EMPTY_PATH);
-    return step_fail(failure, STEP_EXEC, errno, "cannot execute the pause process");
+    return step_fail(failure, STEP_EXEC, errno, "cannot execute the pause program");
 }
 
 void child_pod(const struct launch_pod *launch, const struct child_fds *fds)

@@ -6,7 +6,8 @@
 
 #define STEP_TEXT_BYTES_MAX 448
 
-/* Append only, because the agent that receives these numbers may be a different build. */
+/* The setup steps. Only append values, because the agent that receives them may be a different
+ * build. */
 enum step {
     STEP_NONE = 0,
     STEP_FORK,

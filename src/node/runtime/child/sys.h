@@ -12,11 +12,11 @@
 #include <sys/syscall.h>
 #include <sys/types.h>
 
-/* 256 consecutive failures have been observed under heavy renaming. */
+/* Maximum retries on EAGAIN. Heavy renaming has caused 256 consecutive failures. */
 #define OPENAT2_ATTEMPTS_MAX 4096
 
-/* Retries on EAGAIN, which openat2(2) returns if any rename or mount races with resolving "..". The
- * error is transient but common on a busy host. */
+/* openat2(2), retried on EAGAIN. That transient error is common on a busy host, where any rename or
+ * mount can race with resolving "..". */
 static inline int sys_openat2(int dir_fd, const char *path, uint64_t flags, uint64_t mode,
                               uint64_t resolve)
 {

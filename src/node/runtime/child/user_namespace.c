@@ -18,8 +18,8 @@
 #include "runtime/pod.h"
 #include "sys.h"
 
-/* Keeps the new namespace alive until the parent has opened it. Reports its host PID, which it
- * reads from the host's /proc. */
+/* Runs in a child that keeps the new namespace alive until the parent has opened it. Writes its
+ * host PID to `out_fd`. */
 static _Noreturn void hold(int out_fd)
 {
     char number[16];
@@ -75,8 +75,8 @@ int users_create(uint32_t base, uint64_t namespaces)
     return users_fd;
 }
 
-/* A nonzero fsuid clears the file capabilities from the effective set only (capabilities(7)), so
- * they can be raised again. */
+/* A nonzero fsuid clears file capabilities only from the effective set (capabilities(7)), so this
+ * function can raise them again. */
 int users_set_fs_ids(uint32_t base)
 {
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};

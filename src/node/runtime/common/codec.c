@@ -214,7 +214,7 @@ static bool decode_value(const struct codec_field *field, struct bytes in, struc
     }
 }
 
-/* `in` is empty if the field is absent. An absent list gets a valid pointer too. */
+/* Decodes a list. `in` is empty if the field is absent; the list pointer is still set. */
 static bool decode_list(const struct codec_field *field, struct bytes in, struct arena *arena,
                         void *owner)
 {
@@ -234,7 +234,7 @@ static bool decode_list(const struct codec_field *field, struct bytes in, struct
     return is_valid;
 }
 
-/* `in` is empty if the field is absent. */
+/* Decodes one field. `in` is empty if the field is absent. */
 static bool decode_field(const struct codec_field *field, struct bytes in, struct arena *arena,
                          void *owner)
 {
@@ -250,7 +250,8 @@ static bool decode_field(const struct codec_field *field, struct bytes in, struc
     return !field->required;
 }
 
-/* Finds all values first and then decodes them in schema order, which conditions rely on. */
+/* Decodes a map. Finds all values first and then decodes them in schema order, because conditions
+ * refer to earlier fields. */
 static bool decode_struct(const struct codec_type *type, struct bytes in, struct arena *arena,
                           void *value)
 {

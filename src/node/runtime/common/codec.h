@@ -25,14 +25,14 @@ enum codec_kind {
 
 enum codec_condition { CODEC_ALWAYS, CODEC_FLAG, CODEC_WHEN, CODEC_UNLESS };
 
-/* Offsets are relative to the struct that contains the field. */
+/* Describes one field. Offsets are relative to the struct that contains it. */
 struct codec_field {
     uint16_t key;
     enum codec_kind kind;
     const struct codec_type *type; /* For CODEC_STRUCT. */
     size_t offset;
     size_t size_bytes;   /* Size of the member, or of one element of a list. */
-    size_t count_offset; /* Where the length of a list or of CODEC_BYTES is. */
+    size_t count_offset; /* Offset of the length of a list or of CODEC_BYTES. */
     size_t max_items;    /* 0 unless the field is a list. */
     int64_t min;
     uint64_t max;

@@ -12,7 +12,7 @@
 struct deadline {
     RB_ENTRY(deadline) node;
     uint64_t at_ms; /* In uv_now() time. */
-    uint64_t order; /* Breaks ties in the order of setting. */
+    uint64_t order; /* Orders deadlines with the same `at_ms`. */
     bool is_set;
     void (*expired)(void *user);
     void *user;

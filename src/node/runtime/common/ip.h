@@ -10,7 +10,7 @@
 
 #define IP_TEXT_BYTES_MAX INET6_ADDRSTRLEN
 
-/* Unlike address_is_set(), this does not require a port. */
+/* Returns true if the IP is nonzero. Unlike address_is_set(), this does not require a port. */
 static inline bool ip_is_set(const struct address *address)
 {
     static const struct address none = {.port = 0};

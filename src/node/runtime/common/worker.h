@@ -33,7 +33,7 @@ struct worker {
     bool stop;
 };
 
-/* `niceness` (nice(2)) affects both CPU and disk priority. */
+/* Initializes a worker. `niceness` (nice(2)) affects both CPU and disk priority. */
 void worker_init(struct worker *worker, uv_loop_t *loop, int niceness);
 void worker_post(struct worker *worker, struct worker_job *job);
 /* Runs a job synchronously on the worker. Does not call `done`. */

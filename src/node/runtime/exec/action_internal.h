@@ -19,16 +19,16 @@ struct action_run {
     action_done_fn *done;
     void *user;
     struct deadline deadline;
-    uint64_t exec_call_id;         /* 0 until the call is sent. */
-    bool exec_preparing;           /* The worker is using the run; exec_prepared() frees it. */
-    bool cancelled;                /* Canceled during `exec_preparing`. */
-    struct socket_run *socket;     /* May be NULL. */
-    struct error failure;          /* A start error that has not been reported yet. */
-    enum runtime_copy copy;        /* Sessions only. */
-    struct launch_streams streams; /* `wanted` is set for interactive sessions (session.c). */
-    struct runtime_action
-        session_action; /* Sessions only: the target of `action`. Owns its argv. */
-    int channel_fd;     /* Sessions only: the shim's end until it is sent; otherwise -1. */
+    uint64_t exec_call_id;     /* 0 until the call is sent. */
+    bool exec_preparing;       /* The worker is using the run; exec_prepared() frees it. */
+    bool cancelled;            /* Canceled during `exec_preparing`. */
+    struct socket_run *socket; /* May be NULL. */
+    struct error failure;      /* A start error that has not been reported yet. */
+    enum runtime_copy copy;    /* Sessions only. */
+    /* `streams.wanted` is set for interactive sessions (session.c). */
+    struct launch_streams streams;
+    struct runtime_action session_action; /* Sessions only: `action` points here. Owns its argv. */
+    int channel_fd; /* Sessions only: the shim's end until it is sent; otherwise -1. */
 };
 
 /* Starts an interactive exec, whose streams arrive on the peer of `channel_fd`. Takes ownership of

@@ -79,7 +79,8 @@ static void run_exec(struct worker_job *worker_job)
     groups_leaf_name(leaf, sizeof(leaf), job->container->name, job->attempt);
     job->failed = groups_create_exec(&runtime->groups, &arena, job->pod->spec.id, leaf, job->what,
                                      &launch.cgroups, &launch.own_cgroup, &job->error) < 0;
-    /* Sessions share a cgroup, and their background processes may outlive them. */
+    /* Never kill a session's cgroup: sessions share it, and their background processes may outlive
+     * them. */
     if (launch.streams.wanted)
         launch.own_cgroup = NULL;
     if (!job->failed) {

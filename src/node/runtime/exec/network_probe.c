@@ -17,11 +17,11 @@
 #include "policy/grpc_health.h"
 #include "tls/session.h"
 
-/* The path and headers are bounded by the pod spec. */
+/* Maximum request size. The path and headers come from the pod spec. */
 #define REQUEST_BYTES_MAX  RUNTIME_POD_BYTES_MAX
 #define RESPONSE_BYTES_MAX 65536 /* Longer response headers fail the probe. */
 
-/* Outlives its action until libuv closes the handle. */
+/* A network probe in progress. It outlives its action until libuv closes the handle. */
 struct socket_run {
     uv_tcp_t tcp;
     uv_connect_t connect;

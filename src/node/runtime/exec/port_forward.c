@@ -51,8 +51,8 @@ static void finish(struct runtime_dial *dial, int status)
 {
     struct runtime_dial_callbacks callbacks = dial->callbacks;
     struct error error = ERROR_INIT;
-    (void)error_set(&error, ERROR_UNAVAILABLE, "port %u of the pod: %s", dial->port,
-                    uv_strerror(status));
+    (void)error_set(&error, ERROR_UNAVAILABLE, "cannot forward to port %u of the pod: %s",
+                    dial->port, uv_strerror(status));
     runtime_dial_close(dial);
     callbacks.on_ended(callbacks.user, status == UV_EOF ? NULL : &error);
 }

@@ -7,7 +7,7 @@
 #define PERIOD_MS_DEFAULT  10000
 #define TIMEOUT_MS_DEFAULT 1000
 #define FAILURES_DEFAULT   3
-/* Limits the probe result in the pod status, which is sent to every peer. */
+/* Maximum size of a probe result in the pod status, which is sent to every peer. */
 #define RESPONSE_BYTES_MAX 160
 
 static const struct runtime_probe *spec_of(const struct probe_state *probe)
@@ -36,7 +36,7 @@ static void stop_after_failure(struct managed_container *container, uint32_t gra
     container_stop(container, grace_ms);
 }
 
-/* `passed` carries over the previous agent's verdict and skips the initial delay. */
+/* Starts a probe. With `passed`, keeps the previous agent's verdict and skips the initial delay. */
 static void begin_probe(struct probe_state *probe, bool passed)
 {
     probe->count = (struct probe_count){.verdict = passed ? PROBE_PASSED : PROBE_UNKNOWN};
@@ -63,14 +63,14 @@ static void begin_service(struct managed_container *container)
         begin_probe(&container->probes[PROBE_READINESS], container->ready);
     if (spec->liveness_probe.action.kind != RUNTIME_ACTION_NONE)
         begin_probe(&container->probes[PROBE_LIVENESS], false);
-    /* The next container is waiting for this sidecar. */
+    /* Start the next container, which waits for this sidecar. */
     if (spec->sidecar && !container->pod->adopting)
         managed_pod_check(container->pod);
     managed_pod_mark_dirty(container->pod);
 }
 
-/* Records a probe failure in the container's status. A message that differs only after its first
- * colon, where command output starts, is not reported again. */
+/* Records a probe failure in the container's status. It is reported again only if the text before
+ * the first colon changes, because command output follows it. */
 static void report_failure(struct probe_state *probe, const char *response)
 {
     struct managed_container *container = probe->container;

@@ -18,8 +18,8 @@
  * may keep them open. */
 #define DRAIN_MS 100
 
-/* An exec's terminal uses only the first stream, in both directions. An attached terminal's output
- * arrives on a separate pipe. */
+/* The session's streams. An exec with a terminal uses STREAM_IN in both directions. For an attached
+ * terminal, output arrives on a separate pipe. */
 enum { STREAM_IN, STREAM_OUT, STREAM_ERR, STREAMS_COUNT };
 
 struct stream {
@@ -258,7 +258,8 @@ void runtime_exec_close_input(struct runtime_exec *exec)
     close_input(exec);
 }
 
-/* Does nothing until the streams have arrived. connect_streams() then calls it again. */
+/* Sets the terminal size. Does nothing until the streams arrive, when connect_streams() calls it
+ * again. */
 static void apply_size(const struct runtime_exec *exec)
 {
     uv_os_fd_t fd = -1;

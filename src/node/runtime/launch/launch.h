@@ -133,7 +133,8 @@ struct launch_exec {
     const char *copy_out, *copy_in; /* Path to copy instead of running argv; may be NULL. */
     uint32_t timeout_ms;            /* 0 for no timeout. */
     uint32_t output_bytes_max;      /* Limit on captured stdout plus stderr. */
-    struct launch_streams streams;  /* If `wanted`, the call carries a socket for returning them. */
+    /* With `streams.wanted`, the call carries a socket for returning the streams. */
+    struct launch_streams streams;
 };
 
 /* The ingress proxy (ingress/process.h) and its listen addresses. */

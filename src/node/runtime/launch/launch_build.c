@@ -175,7 +175,8 @@ static const char *with_address(struct arena *arena, const char *text, const cha
 static void set_source(const struct managed_pod *pod, struct arena *arena, const char *name,
                        struct launch_bind *bind)
 {
-    bind->source = "/"; /* Always overwritten, since runtime_pod_validate() checks the name. */
+    /* Always overwritten: runtime_pod_validate() ensures that the volume exists. */
+    bind->source = "/";
     for (size_t i = 0; i < pod->spec.volumes_count; i++) {
         const struct runtime_volume *volume = &pod->spec.volumes[i];
         if (strcmp(volume->name, name) != 0)
@@ -235,8 +236,8 @@ static void build_binds(const struct managed_pod *pod, const struct runtime_cont
                                               .has_node_ids = true};
     /* Mount parents before their children. */
     qsort(binds, count, sizeof(*binds), compare_binds);
-    /* Mount these last, because in many images /etc/resolv.conf links into /run, which may be a
-     * volume. */
+    /* Mount the /etc files last, because in many images /etc/resolv.conf links into /run, which may
+     * be a volume. */
     for (size_t i = 0; i < files_count; i++)
         if (!is_target(container, files[i].target))
             binds[count++] =

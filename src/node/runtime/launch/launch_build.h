@@ -20,10 +20,11 @@ void launch_build_container(const struct managed_pod *pod, size_t index, uint32_
 void launch_substitute_pod_ip(const struct managed_pod *pod, struct arena *arena,
                               struct runtime_container *container);
 
-/* Clears the Localhost profile, which is already compiled and which older shims would reject. */
+/* Removes the Localhost profile from the spec. It is already compiled, and older shims would reject
+ * it. */
 void launch_clear_seccomp(struct runtime_container *container);
 
-/* Maximum size of an encoded launch spec. Substituting the pod IP can make strings longer. */
+/* Maximum size of an encoded launch spec, after the pod IP is substituted. */
 #define LAUNCH_BYTES_MAX (SHIM_FRAME_BYTES_MAX - 4096)
 /* Fails with ERROR_LIMIT if the encoded launch spec overflowed. */
 int launch_check_size(const struct buf *launch, struct error *error);

@@ -22,14 +22,14 @@ static const char lost_text[] =
 static void set_aside(struct runtime *runtime, const char *pod_id, struct error *error)
 {
     struct error second;
-    error_prefix(error, "pod %s was moved to the corrupt directory", pod_id);
+    error_prefix(error, "pod %s is unreadable and was moved to the \"corrupt\" directory", pod_id);
     runtime_problem(runtime, pod_id, error);
     if (pod_store_set_aside(runtime->data_dir, pod_id, &second) < 0)
         runtime_problem(runtime, pod_id, &second);
 }
 
-/* Decrypts a stored spec in place. Data that does not decrypt is either an old plaintext spec or
- * corrupt, which decoding detects. */
+/* Decrypts a stored spec in place. Data that does not decrypt is left as is: it is either an old
+ * plaintext spec, or corrupt and rejected by decoding. */
 static void decrypt_spec(const struct runtime *runtime, const char *pod_id, struct buf *bytes)
 {
     const struct runtime_cipher *cipher = &runtime->cipher;
@@ -132,7 +132,7 @@ static void resume_backoff(struct managed_container *container)
     deadline_set(&container->pod->runtime->deadlines, &container->timer, left_ms);
 }
 
-/* `from` is the shim's entry for the container, or NULL. */
+/* Restores a container's state. `from` is the shim's entry for it, or NULL. */
 static void adopt_container(struct managed_container *container,
                             const struct shim_container_entry *from)
 {
@@ -248,8 +248,8 @@ static void stop_unknown_pods(struct runtime *runtime, const struct shim_message
     }
 }
 
-/* Adopts a stored pod that the shim does not have. While `adopting` is set, a stop from the
- * callback is only recorded. */
+/* Adopts a stored pod that the shim does not have. If `on_adopted` stops the pod, the stop is only
+ * recorded while `adopting` is set. */
 static void adopt_missing(struct managed_pod *pod)
 {
     bool finished = is_finished(pod);

@@ -48,8 +48,8 @@ static int copy(struct arena *arena, const struct runtime_container *from,
     return result;
 }
 
-/* Checks the pod as it would be with the container. This comes before the copy, because memory in
- * the pod's arena is not freed until the pod is gone. */
+/* Validates the pod with the container added. Call before copying the container, because the pod's
+ * arena is not freed until the pod is gone. */
 static int check_extended(const struct runtime_pod *pod, const struct runtime_container *container,
                           struct error *error)
 {

@@ -34,7 +34,7 @@ static struct managed_pod *find_or_fail(const struct runtime *runtime, const cha
 {
     struct managed_pod *pod = runtime_find(runtime, id);
     if (pod == NULL || pod->gone) {
-        error_set(error, ERROR_NOT_FOUND, "no pod %s on this node", id ? id : "(none)");
+        error_set(error, ERROR_NOT_FOUND, "there is no pod %s on this node", id ? id : "(none)");
         return NULL;
     }
     return pod;

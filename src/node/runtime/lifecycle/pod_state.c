@@ -10,12 +10,13 @@
 #include "policy/pod_phase.h"
 #include "runtime_internal.h"
 
-/* Short, as in the kubelet, because the pod keeps filling the disk until it stops. */
+/* Grace period of an evicted pod. Short, as in the kubelet, because the pod keeps filling the disk
+ * until it stops. */
 #define EVICTION_GRACE_MS        1000
 #define ACTIVE_DEADLINE_RETRY_MS 1000
 /* How often a pod killed at its deadline checks for an extension. */
 #define EXPIRED_RETRY_MS 500
-/* The kubelet's minimum grace period, used once the pod's has run out. */
+/* Minimum grace period for sidecars after the pod's grace period has run out, as in the kubelet. */
 #define SIDECAR_GRACE_MS_MIN 2000
 
 int managed_pod_compare(const struct managed_pod *a, const struct managed_pod *b)
@@ -124,9 +125,10 @@ void managed_pod_prepared(struct managed_pod *pod, uint32_t epoch, const struct 
     call_start_pod(pod);
 }
 
-/* Returns true if the network can be attached as soon as the pause process is cloned. With a user
- * namespace, the process enters its network namespace later. With only cgroup v1, it joins its
- * cgroup later, and netns_open() checks the cgroup. */
+/* Returns true if the network can be attached as soon as the pause process is cloned. That is too
+ * early with a user namespace, where the process enters its network namespace later. It is also too
+ * early without cgroup v2, where the process has not yet joined the cgroup that netns_open()
+ * checks. */
 static bool has_network_at_clone(const struct managed_pod *pod)
 {
     return pod->runtime->groups.unified[0] != 0 && pod->spec.users_base == 0;
@@ -137,7 +139,7 @@ void managed_pod_on_accepted(struct managed_pod *pod, pid_t pause_pid, const str
     if (pod->stage != POD_PAUSE || pod->pause_pid != 0)
         return;
     if (error != NULL) {
-        /* If the shim is gone, the next shim's list settles the outcome. */
+        /* If the shim is gone, wait for the next shim's pod list instead. */
         if (error->code != ERROR_UNAVAILABLE)
             sandbox_failed(pod, error);
         return;
@@ -451,7 +453,8 @@ void managed_pod_stop(struct managed_pod *pod, uint32_t grace_ms, const char *re
         pod->stop_began_ms = uv_now(pod->runtime->loop);
     if (pod->adopting)
         return;
-    /* Later calls only shorten the grace period, and the record may already be discarded. */
+    /* Save only on the first call. Later calls only shorten the grace period, and the record may
+     * already be discarded. */
     if (first && pod->stored)
         job_save_record(pod, NULL);
     managed_pod_mark_dirty(pod);

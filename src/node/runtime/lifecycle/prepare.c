@@ -242,7 +242,9 @@ static int create_message_file(const struct managed_pod *pod, const char *name, 
     char path[RUNTIME_PATH_BYTES_MAX];
     snprintf(text, sizeof(text), "logs/%s/message", name);
     managed_pod_path(pod, path, text);
-    (void)unlink(path); /* An earlier attempt may have left a lease or attributes on the file. */
+    /* Recreate the file, since an earlier attempt may have left a file lease or attributes on
+     * it. */
+    (void)unlink(path);
     if (fs_write_text(path, "", 0666) < 0 || chmod(path, 0666) < 0)
         return error_set_errno(error, errno, "%s", path);
     return 0;

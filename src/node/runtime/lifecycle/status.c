@@ -92,8 +92,8 @@ static void fill_waiting(const struct managed_container *container,
              container->message[0] ? container->message : pod->message);
 }
 
-/* Returns the full termination message, unless another one, such as an eviction's, has replaced
- * it. */
+/* Returns the container's full termination message, unless another message, such as an eviction
+ * reason, has replaced it. */
 static const char *termination_message_of(const struct managed_container *container)
 {
     const struct runtime_termination *last = &container_record(container)->last;

@@ -42,7 +42,8 @@ int runtime_try_users(const char *data_dir, struct error *error)
     int major = 0, minor = 0;
     if (uname(&kernel) < 0 || sscanf(kernel.release, "%d.%d", &major, &minor) != 2 ||
         major < KERNEL_MAJOR_MIN || (major == KERNEL_MAJOR_MIN && minor < KERNEL_MINOR_MIN))
-        return error_set(error, ERROR_UNSUPPORTED, "Linux %s is older than %d.%d", kernel.release,
+        return error_set(error, ERROR_UNSUPPORTED,
+                         "Linux %s is too old; version %d.%d or later is required", kernel.release,
                          KERNEL_MAJOR_MIN, KERNEL_MINOR_MIN);
     int users_fd = users_create(ID_RANGES_FIRST, 0);
     if (users_fd < 0)

@@ -14,7 +14,7 @@
 #define TRIES_MAX   8
 #define BLOCK_BYTES 65536
 
-/* Number 0 is the current file, 1 the previous one, and so on. */
+/* Opens a log file by rotation number: 0 is the current file, 1 the previous one, and so on. */
 static int open_number(const char *path, unsigned number)
 {
     char name[FS_PATH_BYTES_MAX];
@@ -33,7 +33,7 @@ static bool same_file(int a, int b)
            left.st_dev == right.st_dev;
 }
 
-/* Returns the highest existing number, or -1. Gaps occur only during a rotation. */
+/* Returns the highest existing rotation number, or -1. Gaps occur only during a rotation. */
 static int oldest_number(const char *path)
 {
     int oldest = -1;
@@ -61,7 +61,7 @@ int log_files_open_oldest(const char *path)
     return -1;
 }
 
-/* Returns the current number of the open file, or -1 if it was deleted. */
+/* Returns the open file's current rotation number, or -1 if it was deleted. */
 static int number_of(const char *path, int fd)
 {
     for (unsigned number = 0; number < LOG_FILES_MAX; number++) {

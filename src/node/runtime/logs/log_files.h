@@ -16,7 +16,7 @@ int log_files_open_next(const char *path, int fd);
  * log_files_open_oldest(). */
 int log_files_open_tail(const char *path, uint64_t lines);
 
-/* Kept short, because pod statuses are sent to every peer. */
+/* Maximum size of the last log line. It goes into the pod status, which is sent to every peer. */
 #define LOG_LAST_LINE_BYTES_MAX 160
 /* Returns the start of the last nonblank line, or "" if there is none. */
 void log_files_last_line(const char *path, char ret_line[static LOG_LAST_LINE_BYTES_MAX]);

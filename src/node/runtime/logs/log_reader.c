@@ -63,7 +63,7 @@ static int choose_attempt(struct runtime_log *log, const struct managed_pod *pod
             return error_set(error, ERROR_NOT_FOUND, "container %s has not been restarted", name);
         log->attempt = record->attempt - 1;
     } else if (record->attempt > 0) {
-        /* If the next attempt has no log yet, show the previous one. */
+        /* If the current attempt has no log yet, show the previous attempt's log. */
         log_path(log, record->attempt, path);
         if (access(path, F_OK) < 0)
             log->attempt = record->attempt - 1;
@@ -145,7 +145,7 @@ int runtime_log_open(struct runtime *runtime, const char *pod_id,
 {
     struct managed_pod *pod = runtime_find(runtime, pod_id);
     if (pod == NULL || pod->gone)
-        return error_set(error, ERROR_NOT_FOUND, "no pod %s on this node", pod_id);
+        return error_set(error, ERROR_NOT_FOUND, "there is no pod %s on this node", pod_id);
     struct runtime_log *log = MEM_NEW(struct runtime_log);
     *log = (struct runtime_log){
         .runtime = runtime, .fd = -1, .options = *options, .on_more = on_more, .user = user};
@@ -276,12 +276,12 @@ static void take(struct runtime_log *log, struct buf *out, const char *data, siz
     }
 }
 
-/* Skips a file that was last written before `since_wall_ms`. Parsing it would produce no output, so
- * the caller would not yield to the event loop. */
+/* Skips a file that was last written before `since_wall_ms`. Parsing it would produce no output,
+ * and would block the event loop meanwhile. */
 static void skip_if_old(const struct runtime_log *log)
 {
     struct stat status;
-    /* File times are coarse: allow for a second more. */
+    /* Allow an extra second, because file times are coarse. */
     if (log->options.since_wall_ms > 0 && fstat(log->fd, &status) == 0 &&
         (wall_ms_t)status.st_mtime + 2 <= log->options.since_wall_ms / 1000 &&
         lseek(log->fd, 0, SEEK_CUR) == 0)

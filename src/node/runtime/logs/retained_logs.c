@@ -16,7 +16,8 @@
 #include "os/file.h"
 #include "pod/pod_store.h"
 
-/* Allows for the pods that were removed since the last pruning. */
+/* Maximum entries to list. It exceeds RETAINED_PODS_MAX, because pods accumulate between
+ * prunings. */
 #define ENTRIES_MAX     (4 * RETAINED_PODS_MAX)
 #define MEASURE_MS_MAX  20
 #define ABOUT_BYTES_MAX 1024 /* Namespace, pod name and container name. */

@@ -22,8 +22,8 @@ struct meter_point {
     uint32_t memory_kib;
 };
 
-/* `points` is a ring buffer of at most METER_POINTS_MAX. Once it is full, `next` indexes the
- * oldest. Zero-initialize the struct. */
+/* Usage samples; zero-initialize. `points` is a ring buffer of at most METER_POINTS_MAX. Once it is
+ * full, `next` indexes the oldest point. */
 struct meter {
     struct meter_reading last;
     uint64_t last_ms;   /* 0 if there is no sample since the last restart. */

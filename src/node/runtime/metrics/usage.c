@@ -108,8 +108,8 @@ static uint64_t read_interface(const char *name, const char *file)
     return file_read_string(AT_FDCWD, path, text, sizeof(text)) > 0 ? strtoull(text, NULL, 10) : 0;
 }
 
-/* Reads only the default route's interface, because bridges, tunnels and pods would count traffic
- * twice. */
+/* Reads the counters of the default route's interface. Adding bridges, tunnels and veths would
+ * count traffic twice. */
 static struct traffic read_node_traffic(void)
 {
     char text[4096], name[64];

@@ -176,8 +176,8 @@ int pod_store_each(const char *data_dir, void (*each)(void *user, const char *po
     return 0;
 }
 
-/* Takes the lock and returns 0 or an errno. Retries briefly, because an agent killed while starting
- * its shim leaves the lock with the child until execve(). */
+/* Takes the lock and returns 0 or an errno. Retries briefly, because if an agent was killed while
+ * starting its shim, the forked child holds the lock until execve(). */
 static int lock(int fd)
 {
     const struct timespec pause = {.tv_nsec = LOCK_PAUSE_MS * 1000000L};

@@ -44,12 +44,12 @@ static int validate_action(const struct runtime_action *action, const char *what
             return error_set(error, ERROR_INVALID, "%s: path \"%s\" is not an absolute URL path",
                              what, action->path);
         if (action->headers_count > RUNTIME_HEADERS_MAX)
-            return error_set(error, ERROR_LIMIT, "%s: more than %d headers", what,
+            return error_set(error, ERROR_LIMIT, "%s: at most %d headers are allowed", what,
                              RUNTIME_HEADERS_MAX);
         for (size_t i = 0; i < action->headers_count; i++)
             if (!podrules_is_header_name(action->headers[i].name) ||
                 !podrules_is_header_value(action->headers[i].value))
-                return error_set(error, ERROR_INVALID, "%s: malformed header", what);
+                return error_set(error, ERROR_INVALID, "%s has a malformed header", what);
         return 0;
     case RUNTIME_ACTION_GRPC:
         if (!is_probe || action->port == 0)
@@ -80,7 +80,8 @@ static int validate_actions(const struct runtime_container *container, struct er
 static int validate_layers(const char *const *layers, size_t count, struct error *error)
 {
     if (count == 0 || count > RUNTIME_LAYERS_MAX)
-        return error_set(error, ERROR_INVALID, "must have 1 to %d layers", RUNTIME_LAYERS_MAX);
+        return error_set(error, ERROR_INVALID, "the image must have 1 to %d layers",
+                         RUNTIME_LAYERS_MAX);
     for (size_t i = 0; i < count; i++)
         if (!podrules_is_path(layers[i]))
             return error_set(error, ERROR_INVALID, "the path of layer %zu is not absolute", i);
@@ -90,7 +91,7 @@ static int validate_layers(const char *const *layers, size_t count, struct error
 static int validate_volumes(const struct runtime_pod *pod, struct error *error)
 {
     if (pod->volumes_count > RUNTIME_VOLUMES_MAX)
-        return error_set(error, ERROR_LIMIT, "more than %d volumes", RUNTIME_VOLUMES_MAX);
+        return error_set(error, ERROR_LIMIT, "at most %d volumes are allowed", RUNTIME_VOLUMES_MAX);
     for (size_t i = 0; i < pod->volumes_count; i++) {
         const struct runtime_volume *volume = &pod->volumes[i];
         if (!podrules_is_label(volume->name))
@@ -126,7 +127,7 @@ static int validate_mounts(const struct runtime_pod *pod, const struct runtime_c
                            struct error *error)
 {
     if (container->mounts_count > RUNTIME_MOUNTS_MAX)
-        return error_set(error, ERROR_LIMIT, "more than %d mounts", RUNTIME_MOUNTS_MAX);
+        return error_set(error, ERROR_LIMIT, "at most %d mounts are allowed", RUNTIME_MOUNTS_MAX);
     for (size_t i = 0; i < container->mounts_count; i++) {
         const struct runtime_mount *mount = &container->mounts[i];
         if (mount->volume == NULL || !has_volume(pod, mount->volume))
@@ -154,7 +155,7 @@ static int validate_devices(const struct runtime_container *container, struct er
     if (container->devices_count > RUNTIME_DEVICES_MAX ||
         container->allocated_devices_count > RUNTIME_DEVICES_MAX ||
         container->files_count > RUNTIME_FILES_MAX)
-        return error_set(error, ERROR_LIMIT, "more than %d devices or %d device mounts",
+        return error_set(error, ERROR_LIMIT, "at most %d devices and %d device mounts are allowed",
                          RUNTIME_DEVICES_MAX, RUNTIME_FILES_MAX);
     for (size_t i = 0; i < container->devices_count; i++)
         if (strncmp(container->devices[i].path, "/dev/", 5) != 0 ||
@@ -172,9 +173,10 @@ static int validate_devices(const struct runtime_container *container, struct er
 static int validate_process(const struct runtime_container *container, struct error *error)
 {
     if (container->argv_count == 0 || container->argv[0] == NULL)
-        return error_set(error, ERROR_INVALID, "no command to run");
+        return error_set(error, ERROR_INVALID, "there is no command to run");
     if (container->argv_count > RUNTIME_ARGUMENTS_MAX || container->env_count > RUNTIME_ENV_MAX)
-        return error_set(error, ERROR_LIMIT, "more than %d arguments or %d variables",
+        return error_set(error, ERROR_LIMIT,
+                         "at most %d arguments and %d environment variables are allowed",
                          RUNTIME_ARGUMENTS_MAX, RUNTIME_ENV_MAX);
     for (size_t i = 0; i < container->env_count; i++)
         if (container->env[i].name == NULL || container->env[i].name[0] == 0 ||
@@ -184,14 +186,15 @@ static int validate_process(const struct runtime_container *container, struct er
         return error_set(error, ERROR_INVALID, "working directory \"%s\" is not absolute",
                          container->cwd);
     if (container->groups_count > RUNTIME_GROUPS_MAX)
-        return error_set(error, ERROR_LIMIT, "more than %d groups", RUNTIME_GROUPS_MAX);
+        return error_set(error, ERROR_LIMIT, "at most %d supplementary groups are allowed",
+                         RUNTIME_GROUPS_MAX);
     if (container->run_as_uid < RUNTIME_ID_UNSET || container->run_as_uid >= UINT32_MAX ||
         container->run_as_gid < RUNTIME_ID_UNSET || container->run_as_gid >= UINT32_MAX)
-        return error_set(error, ERROR_INVALID, "user or group ID out of range");
+        return error_set(error, ERROR_INVALID, "the user or group ID is out of range");
     if (container->stop_signal < 0 || container->stop_signal > 64)
         return error_set(error, ERROR_INVALID, "invalid stop signal %d", container->stop_signal);
     if (container->oom_score_adj < -1000 || container->oom_score_adj > 1000)
-        return error_set(error, ERROR_INVALID, "oom_score_adj out of range");
+        return error_set(error, ERROR_INVALID, "oom_score_adj is out of range");
     if (container->seccomp == RUNTIME_SECCOMP_LOCALHOST &&
         (container->seccomp_profile == NULL || !stays_below(container->seccomp_profile)))
         return error_set(error, ERROR_INVALID, "the seccomp profile must be a relative path");
@@ -229,7 +232,7 @@ int runtime_pod_validate(const struct runtime_pod *pod, struct error *error)
     if (pod->hostname != NULL && strpbrk(pod->hostname, "/ \t\r\n") != NULL)
         return error_set(error, ERROR_INVALID, "pod %s: invalid hostname", pod->name);
     if (pod->tag_bytes > RUNTIME_TAG_BYTES_MAX)
-        return error_set(error, ERROR_LIMIT, "pod %s: tag larger than %d bytes", pod->name,
+        return error_set(error, ERROR_LIMIT, "pod %s has a tag larger than %d bytes", pod->name,
                          RUNTIME_TAG_BYTES_MAX);
     if (pod->containers_count == 0 || pod->containers_count > RUNTIME_CONTAINERS_MAX)
         return error_set(error, ERROR_INVALID, "pod %s: must have 1 to %d containers", pod->name,

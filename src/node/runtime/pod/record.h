@@ -10,8 +10,8 @@
 #include "base/address.h"
 #include "runtime/pod.h"
 
-/* `ended` implies `begun` and `has_last`. `final` implies `ended`, unless the container will never
- * start. */
+/* A container's persistent state. Invariant: `ended` implies `begun` and `has_last`; `final`
+ * implies `ended`, unless the container will never start. */
 struct container_record {
     uint32_t attempt; /* The current or last attempt, counted from 0. */
     bool begun;       /* The shim may have been asked to start this attempt. */

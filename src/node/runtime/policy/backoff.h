@@ -11,7 +11,7 @@ struct backoff_limits {
     uint32_t reset_ms;
 };
 
-/* `next_ms` is 0 before the first restart, and between `initial_ms` and `max_ms` afterward. */
+/* `next_ms` is the next restart delay: 0 at first, then between `initial_ms` and `max_ms`. */
 struct backoff {
     uint32_t next_ms;
 };

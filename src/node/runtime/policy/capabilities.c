@@ -35,8 +35,8 @@ static int mask_of(const char *name, uint64_t *ret_mask, struct error *error)
     return error_set(error, ERROR_INVALID, "unknown capability \"%s\"", name);
 }
 
-/* Sets or clears the named bits. Applies only the "ALL" entries if `all` is true, and only the
- * others otherwise. */
+/* Sets or clears the named capabilities. With `all`, applies only "ALL" entries; without it, only
+ * the other entries. */
 static int apply(const char *const *names, size_t count, bool all, bool set, uint64_t *mask,
                  struct error *error)
 {

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-/* Evicting a pod that uses less than 1/1000 of the disk would not help. */
+/* A pod that uses less than 1/1000 of the disk is not evicted, because that would not help. */
 #define MIN_SHARE_DIVISOR 1000
 
 #define QUANTITY_BYTES 32

@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Thresholds for disk pressure. */
+/* There is disk pressure below these percentages of free bytes or inodes. */
 #define EVICT_FREE_PERCENT       10
 #define EVICT_FREE_FILES_PERCENT 5
 

@@ -6,7 +6,7 @@
 #include "base/pod_rules.h"
 
 #define FRAME_HEADER_BYTES   9
-#define FRAME_BYTES_MAX      16384 /* The default, which we never raise (RFC 9113 4.2). */
+#define FRAME_BYTES_MAX      16384 /* HTTP/2's default maximum frame size (RFC 9113 4.2). */
 #define MESSAGE_PREFIX_BYTES 5     /* Compression flag and length. */
 #define STREAM               1
 

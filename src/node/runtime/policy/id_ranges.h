@@ -5,12 +5,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* The range that systemd leaves unused (UIDS-GIDS), limited to IDs that fit in a signed 32-bit
- * integer. */
+/* The pool of host IDs: those that systemd leaves unused (UIDS-GIDS) and that fit in a signed
+ * 32-bit integer. */
 #define ID_RANGES_FIRST 0x70000000u
 #define ID_RANGES_MAX   0x0ffeu
 
-/* All ranges are free when zeroed. */
+/* The ranges that are in use. A zeroed struct has all ranges free. */
 struct id_ranges {
     bool taken[ID_RANGES_MAX];
 };

@@ -23,10 +23,11 @@ int seccomp_program_export(scmp_filter_ctx context, struct buf *out, struct erro
     }
     close(fd);
     if (result < 0 || count < 0)
-        return error_set(error, ERROR_INTERNAL, "cannot export the seccomp profile: error %d",
-                         result);
+        return error_set(error, ERROR_INTERNAL,
+                         "cannot export the seccomp profile (libseccomp result %d)", result);
     if (out->size_bytes > SECCOMP_BPF_BYTES_MAX)
-        return error_set(error, ERROR_LIMIT, "%zu instructions exceed the kernel's limit of %zu",
+        return error_set(error, ERROR_LIMIT,
+                         "the seccomp filter has %zu instructions; the kernel's limit is %zu",
                          out->size_bytes / 8, (size_t)SECCOMP_BPF_BYTES_MAX / 8);
     return 0;
 }

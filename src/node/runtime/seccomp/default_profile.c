@@ -92,7 +92,8 @@ static int build(scmp_filter_ctx context, uint64_t caps_mask)
     /* Calls from x32 and other ABIs fail instead of killing the process. */
     if (result == 0)
         result = seccomp_attr_set(context, SCMP_FLTATR_ACT_BADARCH, SCMP_ACT_ERRNO(ENOSYS));
-    /* A binary tree needs about ten comparisons per system call instead of hundreds. */
+    /* Compile to a binary tree, which needs about ten comparisons per system call instead of
+     * hundreds. */
     if (result == 0)
         result = seccomp_attr_set(context, SCMP_FLTATR_CTL_OPTIMIZE, 2);
     for (unsigned i = 0; result == 0 && i < seccomp_calls_allowed_count; i++)
@@ -141,7 +142,8 @@ static const uint32_t families_rejected[] = {AF_DECnet, AF_ECONET, AF_ATMSVC, AF
 #define CALL_SOCKET     1 /* First argument of socketcall(2). */
 #endif
 
-/* Appends code that continues to the family check for socket(2) and skips it for other calls. */
+/* Appends code that jumps to the address family check for socket(2), and past it for other
+ * calls. */
 static void append_dispatch(struct buf *out)
 {
     const uint32_t newest_call = newest_known_call();

@@ -14,8 +14,8 @@
 #include "policy/capabilities.h"
 #include "runtime/root.h"
 
-/* The compiled profile is saved next to the writable layer for later execs, because the source file
- * may change. */
+/* The file next to the writable layer that keeps the compiled profile for later execs, because the
+ * profile's source may change. */
 #define KEPT_NAME "seccomp"
 
 static void name_kept(const struct managed_pod *pod, const struct runtime_container *container,
@@ -95,8 +95,8 @@ static int choose_localhost(const struct managed_pod *pod,
         return error_prefix(error, "seccomp profile %s", container->seccomp_profile);
     filter->bpf = filter->own.data;
     filter->bpf_bytes = filter->own.size_bytes;
-    /* A filter that is installed last need not allow the setup calls. That requires no_new_privs,
-     * and is not possible under our init process, which must be filtered too. */
+    /* Install the filter last if possible, so that it need not allow the setup calls. This requires
+     * no_new_privs, and no init process, which must be filtered too. */
     filter->bpf_last = container->no_new_privs && !container->init_process;
     return 0;
 }

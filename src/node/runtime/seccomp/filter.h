@@ -7,7 +7,7 @@
 enum filter_use {
     FILTER_START, /* Container start: reload any Localhost profile. */
     FILTER_ENTER, /* Exec: reuse the running container's filter. */
-    FILTER_COPY,  /* File copy: ignore a Localhost profile, which may forbid it. */
+    FILTER_COPY,  /* File copy: ignore a Localhost profile, which may block copying. */
 };
 
 struct filter {
@@ -18,7 +18,8 @@ struct filter {
     struct buf own;
 };
 
-/* Worker thread only. The program is valid until the next call or filter_fini(). */
+/* Selects the filter, whose program is valid until the next call or filter_fini(). Worker thread
+ * only. */
 int filter_choose(const struct managed_pod *pod, const struct runtime_container *container,
                   enum filter_use use, struct filter *ret_filter, struct error *error);
 void filter_fini(struct filter *filter); /* Call even after a failure. */

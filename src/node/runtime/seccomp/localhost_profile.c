@@ -53,7 +53,8 @@ static int check_keys(const struct compiler *compiler, json_t *object, const cha
     return 0;
 }
 
-/* Treats null as absent, because Go programs write null for empty fields. */
+/* Returns an object's member. A JSON null counts as absent, because Go programs write null for
+ * empty fields. */
 static const json_t *member(const json_t *object, const char *key)
 {
     const json_t *value = json_object_get(object, key);
@@ -391,7 +392,8 @@ static int compile(struct compiler *compiler, json_t *root, struct buf *out)
         result = add_rules(compiler, root);
     if (result == 0 && !compiler->allows_execve)
         result = profile_error(compiler, where, "must allow execve, or no program can start");
-    /* A binary tree needs about ten comparisons per system call instead of hundreds. */
+    /* Compile to a binary tree, which needs about ten comparisons per system call instead of
+     * hundreds. */
     if (result == 0 && seccomp_attr_set(compiler->context, SCMP_FLTATR_CTL_OPTIMIZE, 2) < 0)
         result = profile_error(compiler, where, "cannot be compiled to a binary tree");
     if (result == 0)
@@ -408,7 +410,8 @@ int seccomp_localhost_compile(struct bytes text, uint64_t caps_mask, struct buf 
     json_t *root =
         json_loadb((const char *)text.data, text.size_bytes, JSON_REJECT_DUPLICATES, &fault);
     if (root == NULL)
-        return error_set(error, ERROR_INVALID, "line %d: %s", fault.line, fault.text);
+        return error_set(error, ERROR_INVALID, "invalid JSON on line %d: %s", fault.line,
+                         fault.text);
     int result = compile(&compiler, root, out);
     json_decref(root);
     return result;

@@ -12,8 +12,8 @@
 
 #define SECCOMP_LOCALHOST_BYTES_MAX ((size_t)1 << 20)
 
-/* Appends the BPF program for a process with `caps_mask`. Fails with ERROR_INVALID, and the
- * location, if `text` is not a valid profile. */
+/* Appends the BPF program for a process with `caps_mask`. Fails with ERROR_INVALID if `text` is not
+ * a valid profile; the message says where. */
 int seccomp_localhost_compile(struct bytes text, uint64_t caps_mask, struct buf *out,
                               struct error *error);
 

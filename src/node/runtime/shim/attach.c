@@ -10,7 +10,8 @@
 #include "protocol.h"
 #include "shim_internal.h"
 
-/* How long a client may read nothing. A dead client connection can take much longer to detect. */
+/* A client that reads nothing for this long is detached. Detecting a dead connection could take
+ * much longer. */
 #define STALL_TIMEOUT_MS 10000
 /* Output kept for the first client; a few screens. */
 #define EARLY_BYTES_MAX ((size_t)16 << 10)
@@ -131,7 +132,7 @@ static void push(struct shim *shim, struct attachment *attachment)
         update_backpressure(shim, attachment->instance);
 }
 
-/* If nothing is buffered, the event can only be a hangup. */
+/* Flushes buffered output. If there is none, the event can only be a hangup. */
 static void on_writable(struct shim *shim, struct attachment *attachment, int stream)
 {
     if (attachment->left[stream].size_bytes > 0)

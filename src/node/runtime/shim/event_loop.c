@@ -206,7 +206,7 @@ static void shim_run(struct shim *shim)
     }
 }
 
-/* Called only when the shim has no pods. */
+/* Frees the shim's resources. Called only when it has no pods. */
 static void shim_fini(struct shim *shim)
 {
     if (shim->connection.fd >= 0)

@@ -59,7 +59,7 @@ static int bind_socket(int type, uint32_t ip, uint16_t port)
         return -1;
     if (both)
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &zero, sizeof(zero));
-    else /* The gateway interface may be recreated at any time. */
+    else /* IP_FREEBIND allows binding while the gateway interface is being recreated. */
         (void)setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &one, sizeof(one));
     /* For UDP, this allows binding one address while another resolver is bound to the wildcard. */
     (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));

@@ -6,7 +6,7 @@
 
 /* Sustained rate per container: ample for logs, yet cheap in CPU and disk. */
 #define BYTES_PER_MS ((uint64_t)8 << 10)
-/* Allows for startup output and stack traces. */
+/* Burst size, for startup output and stack traces. */
 #define BURST_BYTES ((uint64_t)16 << 20)
 /* Reading resumes once this much of the burst is available again. */
 #define PAUSE_BYTES ((uint64_t)1 << 20)

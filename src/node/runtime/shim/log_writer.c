@@ -11,7 +11,8 @@
 #include "base/memory.h"
 #include "shim_internal.h"
 
-/* Holds one full pipe as records. All loggers share the buffer, since there is only one thread. */
+/* Buffer size for one full pipe's output as records. All loggers share the buffer, since there is
+ * only one thread. */
 #define BATCH_BYTES ((size_t)256 << 10)
 #define PATH_BYTES  4096
 

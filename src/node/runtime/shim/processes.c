@@ -13,7 +13,8 @@
 #include "protocol.h"
 #include "shim_internal.h"
 
-/* Limits reads after an exit, because another process may hold the pipe open and keep writing. */
+/* Maximum reads from a pipe after its process exits. Another process may hold the pipe open and
+ * keep writing. */
 #define DRAIN_READS_MAX 16
 
 static int shim_compare_pods(const struct pod *a, const struct pod *b)

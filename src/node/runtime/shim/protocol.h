@@ -1,6 +1,6 @@
 /* The protocol between the agent and the shim. Each frame is a 4-byte big-endian length and one
  * `struct shim_message` (proto/runtime/shim.toml). A reply repeats the ID of its call, and events
- * have no ID. Never renumber, because a shim also serves newer agents. */
+ * have no ID. Never renumber the message types, because a shim also serves newer agents. */
 #ifndef SHOAL_RUNTIME_SHIM_PROTOCOL_H
 #define SHOAL_RUNTIME_SHIM_PROTOCOL_H
 
@@ -16,7 +16,8 @@
 #define SHIM_PODS_MAX        4096
 #define SHIM_FRAME_BYTES_MAX ((size_t)4 << 20)
 #define SHIM_HEADER_BYTES    4
-/* An agent that falls this far behind is disconnected. It resynchronizes with LIST. */
+/* Maximum output queued for the agent. Beyond it, the agent is disconnected and resynchronizes with
+ * LIST. */
 #define SHIM_QUEUE_BYTES_MAX ((size_t)16 << 20)
 
 /* The comments list the fields of each message, and after "->" those of its reply. */

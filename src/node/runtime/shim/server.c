@@ -18,7 +18,7 @@ void serve_send(struct shim *shim, const struct shim_message *message)
     if (shim->connection.fd < 0)
         return;
     shim_frame_encode(message, &frame);
-    /* Overflow is sticky. serve_flush() disconnects the agent later, when no handler is running. */
+    /* If this overflows, serve_flush() disconnects the agent later, when no handler is running. */
     buf_append(&shim->output, frame.data, frame.size_bytes);
     buf_fini(&frame);
 }
@@ -57,7 +57,7 @@ static void call_hello(struct shim *shim, uint64_t id)
                                             .in_use_count = count});
 }
 
-/* Adds the entry's approximate encoded size to `*list_bytes`. */
+/* Builds an instance's LIST entry, and adds its approximate encoded size to `*list_bytes`. */
 static struct shim_container_entry list_instance(struct instance *instance, size_t *list_bytes)
 {
     struct process *process = &instance->process;
@@ -72,7 +72,7 @@ static struct shim_container_entry list_instance(struct instance *instance, size
     entry.has_exited = true;
     entry.wait_status = process->wait_status;
     entry.exited_wall_ms = process->exited_wall_ms;
-    /* The list must fit one frame even if every container failed with a long message. */
+    /* Omit failure messages once the list is large, so that it always fits one frame. */
     if (*list_bytes < SHIM_FRAME_BYTES_MAX / 4)
         entry.failure = shim_explain_start(process);
     if (entry.failure.text != NULL)
@@ -245,8 +245,8 @@ static void drop_passed(struct shim *shim)
     shim->passed_fd = -1;
 }
 
-/* Reads from the agent. A call's first byte may carry a descriptor. The kernel ends the read before
- * the next descriptor (unix(7)), so it belongs to the first call that completes. */
+/* Reads from the agent. A call's first byte may carry a descriptor. One read never returns two
+ * descriptors (unix(7)), so the descriptor belongs to the first call that completes. */
 static ssize_t receive(struct shim *shim, uint8_t *bytes, size_t size_bytes)
 {
     union {

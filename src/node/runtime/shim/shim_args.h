@@ -1,5 +1,5 @@
-/* The shim's command line and inherited descriptors. An agent starts only shims of its own
- * build. */
+/* The shim's command line and inherited descriptors. They may change between builds, because an
+ * agent starts only shims of its own build. */
 #ifndef SHOAL_RUNTIME_SHIM_ARGS_H
 #define SHOAL_RUNTIME_SHIM_ARGS_H
 

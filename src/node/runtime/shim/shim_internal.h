@@ -78,8 +78,8 @@ struct instance {
     int input_fd;         /* The container's stdin or terminal; -1 if none. */
     bool takes_input, input_once, has_terminal;
     bool is_blocked;     /* An attached client has unread output. */
-    bool keeps_early;    /* No client has attached yet. */
-    struct buf early[2]; /* The latest output before the first attach, per stream. */
+    bool keeps_early;    /* No client has attached yet, so output is kept in `early`. */
+    struct buf early[2]; /* Latest output from before any client attached, per stream. */
     /* Log rate limiting (shim/log_throttle.c). Output is not read while the instance is throttled.
      */
     LIST_ENTRY(instance) in_throttled;
@@ -170,7 +170,7 @@ struct shim {
     struct shim_pods pods;
     unsigned pods_count;
     struct shim_processes processes;
-    uint64_t limit_ms; /* Lower bound on every pod's `until_ms`. */
+    uint64_t limit_ms; /* No pod's `until_ms` is earlier than this. */
     struct exec_list execs;
     unsigned execs_count;
     struct attachment_list attachments;
@@ -237,11 +237,12 @@ struct launch_container;
 struct launch_exec;
 int spawn_pod(struct shim *shim, const struct launch_pod *launch, struct process *process,
               struct spawn_fds *ret_fds, struct step_failure *failure);
-/* `target_pidfd` is the container whose PID namespace to join, or -1. */
+/* Spawns a container. It joins the PID namespace of `target_pidfd`, unless that is -1. */
 int spawn_container(struct shim *shim, const struct launch_container *launch,
                     const struct process *pause, int target_pidfd, struct process *process,
                     struct spawn_fds *ret_fds, struct step_failure *failure);
-/* The exec sends its standard streams over `channel_fd`. If that is -1, they go to `ret_fds`. */
+/* Spawns an exec, which sends its standard streams over `channel_fd`. If `channel_fd` is -1, the
+ * streams are returned in `ret_fds`. */
 int spawn_exec(struct shim *shim, const struct launch_exec *launch, const struct process *target,
                int channel_fd, struct process *process, struct spawn_fds *ret_fds,
                struct step_failure *failure);

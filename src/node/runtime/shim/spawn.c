@@ -15,7 +15,8 @@
 #include "shim_internal.h"
 
 #define NAMESPACES_OF_POD (CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWPID)
-/* With a user namespace, child/sandbox.c creates the other namespaces so that it owns them. */
+/* For a pod with a user namespace. child/sandbox.c creates the remaining namespaces, so that the
+ * user namespace owns them. */
 #define NAMESPACES_OF_NODE (CLONE_NEWNS | CLONE_NEWPID)
 
 /* Index 0 of each pair is the shim's end. */
@@ -94,7 +95,7 @@ static pid_t clone_process(const struct launch_cgroups *cgroups, uint64_t flags,
     return pid;
 }
 
-/* Closes the child's ends in the parent and returns the shim's ends. Closes both if `pid` is
+/* In the parent, closes the child's pipe ends and returns the shim's. Closes all ends if `pid` is
  * negative. */
 static int finish_spawn(pid_t pid, struct pipes *pipes, struct spawn_fds *ret_fds)
 {

@@ -35,10 +35,12 @@ struct shim_failure shim_explain_start(struct process *process)
     if (has_report && failure->step == STEP_PROGRAM)
         program_explain(failure);
     else if (!has_report && WIFSIGNALED(status))
-        step_fail(failure, STEP_FORK, 0, "killed by signal %d during startup%s", WTERMSIG(status),
+        step_fail(failure, STEP_FORK, 0, "the process was killed by signal %d during startup%s",
+                  WTERMSIG(status),
                   WTERMSIG(status) == SIGKILL ? " (is the memory limit too small?)" : "");
     else if (!has_report)
-        step_fail(failure, STEP_FORK, 0, "exited with code %d during startup", WEXITSTATUS(status));
+        step_fail(failure, STEP_FORK, 0, "the process exited with code %d during startup",
+                  WEXITSTATUS(status));
     return (struct shim_failure){failure->step, failure->errnum, failure->text};
 }
 
@@ -99,7 +101,7 @@ void shim_finish_start(struct shim *shim, struct process *process)
         report_started(shim, process);
 }
 
-/* EOF means that execve() succeeded or that the process is exiting. */
+/* Handles the error pipe. EOF means that execve() succeeded or that the process is exiting. */
 static void start_ready(struct shim *shim, struct watch *watch)
 {
     struct process *process = PROCESS_OF(watch);
@@ -331,8 +333,8 @@ void shim_start_exec(struct shim *shim, uint64_t call_id, struct bytes body, str
         reply_error(shim, call_id, ERROR_NOT_FOUND, "the container is not running");
         return;
     }
-    /* Probes and hooks are limited by the number of containers. If they could be rejected here, one
-     * pod's processes would make the liveness probes of all others fail. */
+    /* Limit only interactive sessions. Probes and hooks are bounded by the number of containers,
+     * and rejecting them would let one pod fail the liveness probes of all others. */
     if (launch.streams.wanted && shim->execs_count >= SHIM_EXECS_MAX) {
         reply_error(shim, call_id, ERROR_LIMIT, "too many exec sessions on this node");
         return;

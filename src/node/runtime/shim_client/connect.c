@@ -20,8 +20,8 @@
 #include "start_shim.h"
 
 #define RESPONSE_MS_MAX 5000
-/* Replacing an old shim takes up to three tries, because it may accept one more connection after
- * QUIT. The fourth covers a shim that was about to exit anyway. */
+/* Maximum connection attempts. Replacing an old shim takes up to three, because it may accept one
+ * more connection after QUIT. The fourth covers a shim that was about to exit anyway. */
 #define CONNECT_TRIES 4
 #define SOCKET_NAME   "socket"
 

@@ -60,7 +60,7 @@ void runtime_serve_ingress_proxy(struct runtime *runtime,
     runtime->ingress_proxy = *ingress_proxy;
     runtime->ingress_proxy_wanted = true;
     deadline_cancel(&runtime->deadlines, &runtime->ingress_proxy_retry);
-    ingress_proxy_send_config(runtime); /* Repeated when a shim connects. */
+    ingress_proxy_send_config(runtime); /* The settings are sent again when a shim connects. */
 }
 
 int runtime_connect_ingress_proxy(const struct runtime *runtime, struct error *error)

@@ -18,7 +18,8 @@
 
 #define COPY_BYTES_MAX ((size_t)1 << 30)
 
-/* Prepared before vfork(), because the child may only make system calls until execve(). */
+/* Everything that the child needs, prepared before vfork() because the child may only make system
+ * calls until execve(). */
 struct starter {
     int image_fd;
     int listen_fd;
@@ -131,7 +132,7 @@ static void starter_close(struct starter *starter)
         close(starter->procs_fds[i]);
 }
 
-/* Runs after vfork(), so it shares the agent's memory. */
+/* Executes the shim. Runs after vfork(), so it shares the agent's memory. */
 __attribute__((noinline)) static _Noreturn void become_shim(const struct starter *starter,
                                                             char *const argv[])
 {

@@ -8,8 +8,8 @@
 #include "connect.h"
 #include "launch/launch.h"
 
-/* A sealed in-memory copy that neither a container (through /proc, CVE-2019-5736) nor an upgrade
- * can modify. */
+/* A sealed in-memory copy of the executable, which neither a container (through /proc,
+ * CVE-2019-5736) nor an upgrade can modify. */
 struct shim_image {
     int fd;
     char build[LINK_BUILD_CHARS + 1]; /* Hash of the contents. */

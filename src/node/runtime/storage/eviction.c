@@ -20,7 +20,8 @@
 /* Time budget for measuring, divided among all pods. */
 #define WALK_MS_MAX 10000
 #define WALK_MS_MIN 100
-/* Up to this size, the files in a pod's etc directory are taken to be the ones that we wrote. */
+/* A pod's etc directory counts as usage only above this size, because the runtime itself writes
+ * those files. */
 #define ETC_BYTES_FREE ((uint64_t)1 << 20)
 /* Consecutive good checks needed to clear disk pressure. */
 #define ENOUGH_COUNT 3
@@ -89,8 +90,8 @@ static void measure_pod(const struct eviction_job *job, struct evict_pod *pod, u
     }
 }
 
-/* Containers can write to /etc/hosts and the files beside it (CVE-2020-8557). They are shared, and
- * count toward the first container. */
+/* Charges the pod's shared /etc files to its first container, because containers can write to them
+ * (CVE-2020-8557). */
 static void measure_etc(const struct eviction_job *job, struct evict_pod *pod)
 {
     char path[RUNTIME_PATH_BYTES_MAX];
@@ -127,7 +128,8 @@ static void run_measure(struct worker_job *worker_job)
 
 static void arm(struct runtime *runtime)
 {
-    /* A node that is low on space gets no pods, so it must keep checking without any. */
+    /* Keep checking under disk pressure even without pods, because the node gets none until the
+     * pressure clears. */
     bool is_needed = runtime->pods_count > 0 || runtime->eviction.is_low;
     if (is_needed && !runtime->eviction.running && !runtime->eviction_timer.is_set)
         deadline_set(&runtime->deadlines, &runtime->eviction_timer, runtime->disk_interval_ms);

@@ -25,8 +25,8 @@ struct fs_group_job {
     struct error error;
 };
 
-/* New files inherit the directory's group, so only the root is checked (Kubernetes,
- * fsGroupChangePolicy: OnRootMismatch). */
+/* Returns true if the volume's root already has the group. New files inherit it, so the rest is not
+ * checked (Kubernetes, fsGroupChangePolicy: OnRootMismatch). */
 static bool has_group(const char *path, gid_t group)
 {
     struct stat status;

@@ -19,8 +19,8 @@ struct abort_job {
     char paths[][RUNTIME_PATH_BYTES_MAX];
 };
 
-/* MNT_FORCE aborts pending requests (umount2(2)). The pause process keeps the mount busy, so it
- * stays in place and this can be repeated. */
+/* Aborts pending NFS requests with MNT_FORCE (umount2(2)). The pause process keeps the mounts busy,
+ * so they stay in place and this can be repeated. */
 static void *run(void *context)
 {
     struct abort_job *abort_job = context;

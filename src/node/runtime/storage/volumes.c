@@ -15,7 +15,7 @@
 #include "policy/resolv_conf.h"
 
 #define RESOLV_CONF_BYTES_MAX ((size_t)64 << 10)
-#define HOSTS_BYTES_MAX       ((size_t)8 << 20) /* Ad-blocking lists can have 100,000 lines. */
+#define HOSTS_BYTES_MAX       ((size_t)8 << 20) /* Fits ad-blocking lists of 100,000 lines. */
 
 static int create_empty_dir(const struct managed_pod *pod, const struct runtime_volume *volume,
                             struct error *error)
@@ -62,11 +62,11 @@ static int check_host_path(const struct runtime_volume *volume, struct error *er
     struct stat status;
     if (volume->host_path_kind == RUNTIME_HOST_PATH_DIRECTORY_OR_CREATE &&
         fs_create_dirs(path, 0755) < 0)
-        return error_set_errno(error, errno, "hostPath %s", path);
+        return error_set_errno(error, errno, "cannot use hostPath %s", path);
     if (volume->host_path_kind == RUNTIME_HOST_PATH_FILE_OR_CREATE && create_host_file(path) < 0)
-        return error_set_errno(error, errno, "hostPath %s", path);
+        return error_set_errno(error, errno, "cannot use hostPath %s", path);
     if (stat(path, &status) < 0)
-        return error_set_errno(error, errno, "hostPath %s", path);
+        return error_set_errno(error, errno, "cannot use hostPath %s", path);
     if (kinds[volume->host_path_kind].name == NULL ||
         (status.st_mode & S_IFMT) == kinds[volume->host_path_kind].mode)
         return 0;
@@ -138,9 +138,9 @@ static int write_hosts(const struct managed_pod *pod, const struct address *addr
     return result;
 }
 
-/* Reads the host's resolv.conf or, behind a loopback resolver (systemd-resolved, NetworkManager
- * with dnsmasq), its upstream list. The result is empty if the pod can reach none of the
- * servers. */
+/* Reads the host's resolv.conf. If that names a loopback resolver (systemd-resolved, NetworkManager
+ * with dnsmasq), reads the resolver's upstream list. The result is empty if the pod can reach none
+ * of the servers. */
 static void read_resolver(bool host_network, struct buf *ret_text)
 {
     static const char *const paths[] = {

@@ -53,7 +53,7 @@ struct sim_options {
     bool liar;             /* The last node is malicious. Needs at least three nodes. */
     bool run_once;         /* Users create only work that must not run twice. */
     uint32_t cron_runs;    /* If nonzero, only run one CronJob this many times. */
-    bool cron_forbids;     /* That CronJob's concurrencyPolicy is Forbid. */
+    bool cron_forbids;     /* That CronJob has concurrencyPolicy: Forbid. */
     bool trace;            /* Print all trace lines and faults to stdout. */
     struct script *script; /* A scenario that replaces random users and faults, or NULL. */
     FILE *csv, *svg;       /* Outputs for measurements; may be NULL. */

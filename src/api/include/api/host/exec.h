@@ -1,4 +1,4 @@
-/* Programs in this node's containers, and connections to the ports of its pods. */
+/* Runs programs in this node's containers, and connects to the ports of its pods. */
 #ifndef SHOAL_API_HOST_EXEC_H
 #define SHOAL_API_HOST_EXEC_H
 

@@ -12,8 +12,8 @@ struct api_blob_request {
     const char *image;
     const char *secrets; /* Pull secrets for `image`, as "NAMESPACE/NAME,...", or NULL. */
     uint64_t size_bytes; /* Expected size; used with `image`. */
-    /* Rejects a blob that is still downloading. Otherwise, nodes that fetch the same blob from each
-     * other would deadlock. */
+    /* Serve the blob only if it is fully downloaded. Otherwise, nodes that fetch the same blob from
+     * each other would deadlock. */
     bool complete;
 };
 

@@ -22,8 +22,7 @@ struct api_host_ingress {
      * before returning, when the requests in progress have finished. Returns false if the node is
      * already leaving. */
     bool (*drain)(void *context, void (*done)(void *user), void *user);
-    /* Undoes the drain after the leave was rejected: the ingress proxy accepts connections
-     * again. */
+    /* Undoes `drain` if the node cannot leave: the ingress proxy accepts connections again. */
     void (*resume)(void *context);
     /* Checks that a server can use this certificate and key (both PEM). Fails with
      * ERROR_INVALID. */

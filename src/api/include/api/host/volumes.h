@@ -38,7 +38,8 @@ struct api_host_volumes {
                 void **ret_copy, struct error *error);
     uint64_t (*copied_bytes)(void *context, void *copy);
     void (*copy_cancel)(void *context, void *copy);
-    /* Calls `done` exactly once, possibly before returning, with a NULL `error` on success. */
+    /* Attaches an existing volume to a PVC. Calls `done` exactly once, possibly before returning,
+     * with a NULL `error` on success. */
     void (*assign)(void *context, const struct api_volume_assignment *assignment,
                    void (*done)(void *user, const struct error *error), void *user);
 };

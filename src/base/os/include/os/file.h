@@ -26,7 +26,7 @@ int directory_sync(const char *path);
 
 /* Writes all of `data`, continuing after short writes and EINTR. */
 int fd_write_all(int fd, const void *data, size_t size_bytes);
-/* Returns the number of bytes read, which is less than `size_bytes` only at the end of the file. */
+/* Reads until `size_bytes` or the end of the file, and returns the number of bytes read. */
 ssize_t fd_read_full(int fd, void *ret_data, size_t size_bytes);
 /* Closes `fd` unless it is negative. Preserves errno. */
 void fd_close(int fd);

@@ -12,7 +12,7 @@
 #include "base/error.h"
 #include "model/encoding/yaml_reader.h"
 
-/* Total size of the files in one ConfigMap or Secret, which is limited to 1 MiB. */
+/* Maximum total size of the files in one ConfigMap or Secret, which may hold 1 MiB. */
 #define COMPOSEFILE_EMBEDDED_BYTES_MAX ((size_t)512 << 10)
 
 /* Callbacks for the variables and files that a Compose file refers to. Paths are passed as
@@ -34,8 +34,9 @@ struct composefile_io {
 };
 
 struct composefile_options {
-    const char *project;         /* The default project name; must be a valid label. */
-    const char *const *profiles; /* Services without a profile are always included. */
+    const char *project; /* The default project name; must be a valid label. */
+    /* Active profiles. Services without a profile are always included. */
+    const char *const *profiles;
     size_t profiles_count;
 };
 

@@ -57,8 +57,8 @@ struct control_view {
     const struct store *store;
     const struct control_member *members; /* Sorted by node ID; includes this node. */
     size_t members_count;
-    /* The time at which the disk counts as stuck unless a write completes first; BOOT_MS_NEVER if
-     * no write is pending. */
+    /* When the disk counts as stuck, unless a write completes first; BOOT_MS_NEVER if no write is
+     * pending. */
     boot_ms_t disk_late_boot_ms;
     const char *pressure; /* Why this node accepts no new pods; NULL if it accepts them. */
     /* True if the node has synchronized with a peer (or is alone), has adopted its running pods,
@@ -67,7 +67,7 @@ struct control_view {
     bool leaving;
     /* Set by `control_plan`: PVCs that a controller would create count as new PVCs. */
     bool is_plan;
-    bool repelled;        /* Some member may evict pods (see `place_has_no_execute_taint`). */
+    bool repelled;        /* Some member has a NoExecute taint, which may evict pods. */
     bool lacks_majority;  /* A majority of the voters has been unreachable for a few seconds. */
     bool is_minority;     /* Fewer than half of the members are reachable. */
     bool has_old_members; /* Some member starts run-once Pods without a permit (pods/run_once.c). */
@@ -115,14 +115,14 @@ struct control_lease_response {
 struct control_output {
     void *context;
     struct effects *effects;
-    /* Returns the disk sequence number at which the assignment is durable. */
+    /* Publishes an assignment. Returns the disk sequence number at which it is durable. */
     uint64_t (*publish_assignment)(void *context, struct wire_assignment *assignment,
                                    const uint64_t *notify_first, size_t notify_first_count);
     /* Persists the version that the slot last ran here, for `control_restore_history`. NULL deletes
      * the record. */
     void (*persist_history)(void *context, const struct wire_slot *slot,
                             const struct wire_assignment *history);
-    /* Returns false if the write is not possible now. The reason is traced. */
+    /* Writes an object. Returns false, and traces the reason, if that is not possible now. */
     bool (*write_object)(void *context, const struct control_write *write);
     /* Requests the object with this UID, or its tombstone, from `node` and a few other peers. */
     void (*fetch_object)(void *context, const char *key, const uint8_t uid[static 16],
@@ -141,7 +141,7 @@ struct control_output {
                              bool awaited);
     void (*publish_decline)(void *context, struct wire_decline *decline);
     void (*publish_status)(void *context, const struct wire_resources *allocated);
-    /* `usage` must fit into one message (see the limits of `struct wire_usage`). */
+    /* Sends usage to a node. It must fit in one message (see `struct wire_usage`). */
     void (*send_usage)(void *context, uint64_t node, const struct wire_usage *usage);
     void (*send_offers)(void *context, uint64_t node, const char *workload_key,
                         const struct wire_offer *offers, size_t offers_count, bool again);
@@ -150,12 +150,11 @@ struct control_output {
 struct control *control_new(const struct control_config *config);
 void control_free(struct control *control);
 
-/* Takes the usage of this node's pods and the request rates of its proxy, every 15 s and in any
+/* Reports the usage of local pods and the proxy's request rates, every 15 s, with no limit on their
  * number. Forwards what each autoscaler needs to its coordinator. O(autoscalers * (pods +
  * rates)). */
 void control_report_usage(struct control *control, const struct control_view *view,
                           const struct wire_usage *usage, const struct control_output *output);
-/* Records the usage that another node forwarded. */
 void control_usage_received(struct control *control, uint64_t node, const struct wire_usage *usage,
                             boot_ms_t now_boot_ms);
 /* Reports that this node accepts pods again, so pending slots are retried. O(workloads). */
@@ -176,7 +175,7 @@ void control_disown(struct control *control, const struct control_view *view, co
 /* Reports that all writes up to `sequence` are durable, so pods that waited for them may start.
  * O(log workloads) per pod, and O(workloads) once after the disk was stuck. */
 void control_persisted(struct control *control, uint64_t sequence, boot_ms_t now_boot_ms);
-/* Reconciles every workload that ever had this key, because one may have lost the name.
+/* Reconciles every workload that ever had this key, which may now belong to another workload.
  * O(workloads). */
 void control_name_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
 void control_assignments_changed(struct control *control, const uint8_t workload_uid[static 16],
@@ -221,7 +220,7 @@ void control_on_register_response(struct control *control,
                                   const struct control_register_response *response,
                                   boot_ms_t now_boot_ms);
 
-/* Reports that this node accepted the write, and therefore offers the slots to other nodes. */
+/* Reports that this node accepted the workload's write and must offer its slots. */
 void control_submitted(struct control *control, const uint8_t workload_uid[static 16],
                        boot_ms_t now_boot_ms);
 
@@ -276,13 +275,11 @@ void control_run(struct control *control, const struct control_view *view,
 bool control_has_work(const struct control *control, boot_ms_t now_boot_ms);
 boot_ms_t control_deadline(const struct control *control);
 
-/* Reports that the node's devices have changed. */
 void control_set_devices(struct control *control, const struct wire_resources *capacity);
 const struct place_allocator *control_allocator(const struct control *control);
-/* Returns the number of workload reconciliations so far. */
 uint64_t control_reconciles_count(const struct control *control);
-/* Return the number of local pods, and the number of unfinished local pods plus the start permits
- * that this node has yet to hand over. O(pods + workloads). */
+/* `control_pods_count` counts local pods. `control_running` counts unfinished local pods plus the
+ * start permits that this node has yet to hand over. O(pods + workloads). */
 size_t control_pods_count(const struct control *control);
 size_t control_running(const struct control *control);
 /* Stops all pods, when the node leaves the cluster. */

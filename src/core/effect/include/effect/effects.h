@@ -18,8 +18,8 @@ enum effect_kind {
     /* Send `payload`, at most DATAGRAM_BYTES_MAX, to `address` (`node`, or 0 if unknown). */
     EFFECT_DATAGRAM,
     EFFECT_STREAM, /* Send `payload` reliably to `address` (`node`, or 0 if unknown). */
-    /* Keep a connection open to `node` at `address` and to no other; 0 for none. EVENT_WATCH_LOST
-     * reports its end. */
+    /* Keep a single connection open, to `node` (0 for none) at `address`. EVENT_WATCH_LOST reports
+     * when it closes. */
     EFFECT_WATCH,
     /* Write `payload` under `key` in `table`; an empty payload deletes. EVENT_PERSISTED confirms
      * `sequence`. */
@@ -42,7 +42,7 @@ enum effect_kind {
      * the node ID. */
     EFFECT_NOTIFY,
     EFFECT_TRACK,    /* Report the finished PipelineRun `key` to its MLflow server. */
-    EFFECT_SERVICES, /* Services may have changed. Not repeated until they have been read. */
+    EFFECT_SERVICES, /* Services may have changed. Not sent again until the driver has read them. */
     /* Exit with the error `text`, for example because a newer host runs with this node's key. */
     EFFECT_FATAL,
     /* Log the line `text`, which is part of the trace hash. `key` ("dead", "ping"), `node` and
@@ -64,7 +64,7 @@ enum effect_table {
     EFFECT_TABLE_META,     /* Small facts about this node. Key: EFFECT_META_PREFIX and a name. */
 };
 
-/* The agent keeps its own facts in the same table, under other keys. */
+/* Prefix of the core's keys in EFFECT_TABLE_META, which the agent also uses. */
 #define EFFECT_META_PREFIX "core/"
 
 enum effect_direction {
@@ -139,7 +139,7 @@ void effects_notify(struct effects *effects, enum effect_table table, enum effec
                     struct bytes key, struct bytes payload);
 void effects_trace(struct effects *effects, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* Traces an event of one member. `what` names it in a word. */
+/* Traces an event about a member. `what` is a one-word event name. */
 void effects_trace_member(struct effects *effects, uint64_t node, const char *what,
                           const char *format, ...) __attribute__((format(printf, 4, 5)));
 /* Traces a message for `core_watch_protocol`. */

@@ -13,7 +13,7 @@
 #include "base/buf.h"
 #include "base/time.h"
 
-/* Longer than an update is retransmitted (11 rounds of 50 ms), and shorter than any expiry. */
+/* Entry lifetime: above retransmission (11 rounds of 50 ms), below any expiry. */
 #define GOSSIP_HEARD_MS 3000
 /* Messages are looked up by this prefix, which holds a record's writer and version. Shorter
  * messages are not cached. */

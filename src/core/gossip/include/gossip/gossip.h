@@ -22,7 +22,7 @@
 #include "base/buf.h"
 #include "base/time.h"
 
-/* Each class is guaranteed half of every packet, so neither can starve the other. */
+/* Update classes. Each is guaranteed half of every packet, so neither starves. */
 enum gossip_class {
     GOSSIP_SYSTEM, /* Membership. */
     GOSSIP_STATE,  /* Objects, assignments and node status. */
@@ -36,15 +36,15 @@ enum gossip_class {
 struct gossip_config {
     size_t updates_max; /* 0 means 8,192. */
     size_t bytes_max;   /* Total message size; 0 means 16 MiB. */
-    /* Minimum interval between flushes of new updates; 0 means 10. The first after a pause waits a
-     * fifth of it. */
+    /* Minimum interval between flushes of new updates; 0 means 10. After a pause, a fifth of this
+     * applies. */
     uint32_t coalesce_ms;
     uint32_t round_gap_ms; /* Interval between retransmissions; 0 means 50. */
 };
 
 enum gossip_verdict {
     GOSSIP_QUEUED,
-    /* The queue is full of higher-priority updates. Anti-entropy will deliver it. */
+    /* The queue is full of higher-priority updates. Anti-entropy delivers this one. */
     GOSSIP_DROPPED,
 };
 
@@ -53,7 +53,7 @@ struct gossip;
 struct gossip *gossip_new(const struct gossip_config *config);
 void gossip_free(struct gossip *gossip); /* Accepts NULL. */
 
-/* The key and version of an update, sent in its place. */
+/* An update's key and version, sent instead of the full update. */
 struct gossip_hint {
     uint64_t key, high, low;
 };
@@ -62,17 +62,17 @@ struct gossip_entry {
     enum gossip_class class;
     uint64_t key;
     uint64_t variant;   /* 0 replaces all variants of the key. */
-    uint64_t origin;    /* The node that it came from, for fairness. */
+    uint64_t origin;    /* The update's source node, for fair queuing. */
     uint64_t high, low; /* The version. */
-    bool may_hint;      /* A peer can request it by key. */
+    bool may_hint;      /* Peers can request the update by key. */
     struct bytes message;
 };
 /* Queues a copy of an update, replacing any with the same (class, key, variant). When the queue is
  * full, drops the most transmitted update, from the busiest origin. O(log n). */
 enum gossip_verdict gossip_enqueue(struct gossip *gossip, struct instant now,
                                    const struct gossip_entry *entry);
-/* Notes a duplicate of the update from a peer. In a storm, it is then sent only as a hint. O(log
- * n). */
+/* Records that a peer sent a duplicate. Under load (`gossip_in_storm`), the update is then sent
+ * only as a hint. O(log n). */
 void gossip_heard_again(struct gossip *gossip, enum gossip_class class, uint64_t key);
 void gossip_clear(struct gossip *gossip);
 
@@ -83,8 +83,8 @@ void gossip_clear(struct gossip *gossip);
  * members. O(appended * log n), or O(n) when continuing. */
 size_t gossip_fill(struct gossip *gossip, struct buf *packet, size_t packet_bytes_max,
                    size_t members_count, bool fresh_target);
-/* Starts a new target and returns up to `hints_max` hints for it, which exist only in a storm. Each
- * counts as a transmission, and `gossip_fill` does not repeat it for this target. */
+/* Starts a new target and returns up to `hints_max` hints for it; none unless `gossip_in_storm`.
+ * Each hint counts as a transmission, and `gossip_fill` skips that update for this target. */
 size_t gossip_hints(struct gossip *gossip, struct gossip_hint *ret_hints, size_t hints_max,
                     size_t members_count);
 /* Takes the next update that is too large for a datagram, or returns false. Stream it to

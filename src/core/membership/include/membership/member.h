@@ -40,7 +40,7 @@ struct member_config {
     struct address seeds[MEMBER_SEEDS_MAX];
     size_t seeds_count;
     size_t members_max; /* Includes this node. 0 means `MEMBER_MEMBERS_MAX`. */
-    /* Shares records with other tables in this process, and must outlive them. May be NULL. */
+    /* Pool of records shared by the tables in this process. Must outlive them; may be NULL. */
     struct intern *shared;
 };
 
@@ -51,7 +51,7 @@ enum member_via {
 };
 
 enum member_verdict {
-    MEMBER_OK,             /* Changed the table or got a response. */
+    MEMBER_OK,             /* The message changed the table or got a response. */
     MEMBER_DUPLICATE,      /* Already known. */
     MEMBER_STALE,          /* Older than the known state. */
     MEMBER_NOT_FOR_US,     /* A ping for another node, or an unsolicited response. */
@@ -116,7 +116,7 @@ void member_watch_lost(struct member_table *table, struct instant now, uint64_t 
 void member_duplicate_seen(struct member_table *table, struct instant now,
                            const struct address *address, struct member_output *output);
 
-/* Returns true once this process has stopped because another one uses its node key. */
+/* Returns true if this process has stopped because another process uses its node key. */
 bool member_is_displaced(const struct member_table *table);
 /* Returns true if the record is signed by its subject, or if `signer` verifies nothing. */
 bool member_record_is_authentic(const struct wire_member *record, const struct signer *signer);
@@ -175,14 +175,13 @@ bool member_name_is_shared(const struct member_table *table, uint64_t node);
  * (proto/gossip.md 4.10). Returns false if either coordinate is unknown. */
 bool member_latency_us(const struct member_table *table, uint64_t a, uint64_t b,
                        uint32_t *ret_latency_us);
-/* Returns the coordinate that this node advertises. */
 struct wire_coordinate member_coordinate(const struct member_table *table);
 /* Returns how often this process stalled for more than two periods (proto/gossip.md 4.8). O(1). */
 uint64_t member_gaps(const struct member_table *table);
 /* Returns true while the isolation guard pauses healing. */
 bool member_is_healing_paused(const struct member_table *table);
 
-/* Returns false to exclude an alive member. */
+/* Filter for `member_pick`. Returns false to exclude a member. */
 typedef bool (*member_filter)(void *context, const struct member_view *view);
 /* Picks up to `count` (at most `MEMBER_PICK_MAX`) distinct alive peers at random, and returns how
  * many. Skips `exclude` unless it is 0, and those that `filter` rejects unless it is NULL. O(count)
@@ -194,7 +193,7 @@ struct member_stats {
     uint64_t probes_sent, probes_failed, verifications, suspicions, refutations, deaths, restarts;
     uint64_t push_pulls, stale_messages, conflicts, gaps, forgeries;
     uint32_t local_health; /* From 0 (healthy) to `MEMBER_LOCAL_HEALTH_MAX`. */
-    /* These include this node. */
+    /* Members by status, including this node. */
     size_t unknown_count, alive_count, suspect_count, dead_count, left_count;
     /* Equal on members that agree on the live members and their generations and incarnations. */
     uint64_t view_hash;

@@ -5,7 +5,7 @@
 #include <stdint.h>
 
 struct member_timing {
-    uint32_t period_ms; /* One probe round. */
+    uint32_t period_ms; /* Duration of a probe round. */
     /* Lower bound of the ping timeout, which is the smoothed RTT plus 4 deviations. */
     uint32_t timeout_min_ms;
     uint32_t timeout_max_ms;    /* Upper bound, also used before the first sample. */
@@ -21,9 +21,10 @@ struct member_timing {
     uint32_t heal_interval_ms; /* Interval for retrying the seeds and two dead members. */
     uint32_t push_pull_min_ms; /* Initial interval between exchanges caused by differing views. */
     uint32_t push_pull_max_ms;
-    uint32_t guard_window_ms; /* Losing more than 55% of the members in this time is a mass loss. */
-    uint32_t guard_hold_ms;   /* How long a mass loss pauses healing. */
-    uint32_t dead_memory_ms;  /* How long dead and departed members are remembered. */
+    /* Losing over 55% of the members within this window counts as a mass loss. */
+    uint32_t guard_window_ms;
+    uint32_t guard_hold_ms;  /* How long a mass loss pauses healing. */
+    uint32_t dead_memory_ms; /* How long dead and departed members are remembered. */
 };
 
 struct member_timing member_timing_lan(void);

@@ -66,7 +66,6 @@ bool place_allocator_holds(const struct place_allocator *allocator,
  * admitted with `force` may start. O(pods * ports). */
 bool place_allocator_is_clear(const struct place_allocator *allocator,
                               const uint8_t pod_uid[static 16]);
-/* Asserts that the totals match the entries. */
 void place_allocator_validate(const struct place_allocator *allocator);
 
 /* Returns the reserved resources, for the node status. The devices point into `devices_out` and the

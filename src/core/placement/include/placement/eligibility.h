@@ -9,8 +9,8 @@
 #include "placement/allocator.h"
 #include "wire/wire.h"
 
-/* The taint of a node that is leaving the cluster. No toleration matches it, because a pod that
- * stayed would be stopped shortly afterward anyway. */
+/* The taint of a node that is leaving the cluster. It cannot be tolerated, because the node will
+ * soon stop all its pods. */
 #define PLACE_TAINT_LEAVING "shoal.dev/leaving"
 
 enum place_verdict {

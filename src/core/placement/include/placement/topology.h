@@ -32,7 +32,6 @@ void place_topology_fini(struct place_topology *topology); /* Accepts a zeroed s
 /* Adds the next node. `counts` means that a spread constraint includes its domain. */
 void place_topology_add_node(struct place_topology *topology, const struct wire_member *member,
                              const char *key, bool counts);
-/* Counts one more matching pod on the node. */
 void place_topology_add_pod(struct place_topology *topology, size_t node);
 /* Undoes `place_topology_add_pod`. Returns false if the node's domain has no pods. */
 bool place_topology_remove_pod(struct place_topology *topology, size_t node);
@@ -44,8 +43,8 @@ uint32_t place_topology_count(const struct place_topology *topology, size_t node
  * O(1), and O(domains) once after a pod was added. */
 bool place_rule_allows(const struct model_pod_rule *rule, struct place_topology *topology,
                        bool counts_itself, size_t node);
-/* Returns true if the node's domain is the first of the fullest and violates a required spread
- * constraint. */
+/* Returns true if the node's domain has the most pods (the first such domain, in a tie) and
+ * violates a required spread constraint. */
 bool place_rule_is_broken(const struct model_pod_rule *rule, struct place_topology *topology,
                           size_t node);
 /* Writes why the rule excludes the node, for `describe`. */

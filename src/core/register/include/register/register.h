@@ -34,11 +34,13 @@
 
 struct registers_config {
     uint64_t node;
-    uint64_t seed;        /* Seeds all random choices. Must differ for each run. */
-    size_t registers_max; /* Per pool on an acceptor; 0 means `REGISTERS_MAX_DEFAULT`. */
+    uint64_t seed; /* Seeds all random choices. Must differ for each run. */
+    /* Maximum registers per pool on a voter; 0 means `REGISTERS_MAX_DEFAULT`. */
+    size_t registers_max;
 };
 
-/* Each pool has its own limit, so that Leases cannot use up the registers that workloads need. */
+/* Register pools. Each has its own limit, so that Leases cannot use up the registers that workloads
+ * need. */
 enum register_pool {
     REGISTER_POOL_LEASES, /* API Lease objects, with the prefix "leases/". */
     REGISTER_POOL_SYSTEM, /* All other keys. */
@@ -85,14 +87,14 @@ enum register_outcome {
 #define REGISTER_OUTCOMES_COUNT 6
 const char *register_outcome_name(enum register_outcome outcome);
 
-/* Valid during the callback. */
+/* The result of an operation. Valid only during the callback. */
 struct register_result {
     uint64_t id;
     enum register_outcome outcome;
     bool has_value; /* False if the register has no value or it is unknown. */
     struct wire_register_value value;
     uint64_t age_ms; /* A lower bound on the value's age. */
-    /* After an acquire or renew, the holder may rely on the lease until then. */
+    /* After an acquire or renew, the time until which the holder may rely on the lease. */
     boot_ms_t holds_until_boot_ms;
     const struct wire_register_record
         *records; /* The result of `REGISTER_LIST` in key order, without roster keys. */
@@ -162,8 +164,8 @@ boot_ms_t registers_deadline(const struct registers *registers);
 void registers_reset(struct registers *registers, struct instant now,
                      struct register_output *output);
 
-/* Makes the next registers_timer check whether the roster should change, unless that is due within
- * a second anyway. */
+/* Makes the next `registers_timer` review the roster, unless a review is already due within a
+ * second. */
 void registers_review_roster(struct registers *registers, struct instant now);
 
 const struct register_roster *registers_roster(const struct registers *registers);

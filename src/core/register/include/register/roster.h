@@ -14,7 +14,7 @@
 
 #define ROSTER_VOTERS_MAX WIRE_ROSTER_VOTERS_COUNT_MAX
 #define ROSTER_EPOCH_MAX  UINT64_C(4194303)
-/* A reset skips this many epochs, which the old voters may have decided unnoticed. */
+/* Epochs that a reset skips, because the old voters may have used them unnoticed. */
 #define ROSTER_RESET_EPOCHS 64
 
 struct register_roster {
@@ -34,8 +34,8 @@ bool register_roster_of_wire(const struct wire_roster *wire, struct register_ros
 struct wire_roster register_roster_to_wire(const struct register_roster *roster);
 
 bool register_roster_has(const struct register_roster *roster,
-                         uint64_t node); /* Checks `voters` and `next`. */
-/* Checks only `voters`. */
+                         uint64_t node); /* Returns true if `node` is in `voters` or `next`. */
+/* Returns true if `node` is in `voters`. */
 bool register_roster_is_voter(const struct register_roster *roster, uint64_t node);
 /* Returns true if `a` replaces `b` (proto/registers.md 4.5). */
 bool register_roster_supersedes(const struct register_roster *a, const struct register_roster *b);
@@ -52,7 +52,8 @@ struct register_quorum {
     size_t voters_needed, next_needed; /* `next_needed` is 0 unless the quorum is joint. */
 };
 
-/* With `of_old`, ignores `next`, because a roster is changed by its own quorum. */
+/* Computes the roster's quorum. `of_old` ignores `next`, because only the current voters decide a
+ * roster change. */
 void register_quorum_of(const struct register_roster *roster, bool of_old,
                         struct register_quorum *ret_quorum);
 /* Returns the node's bit, or 0 if it has no vote. */
@@ -67,7 +68,7 @@ uint32_t register_quorum_count(uint32_t mask);
 struct register_member {
     uint64_t node;
     uint64_t zone_hash; /* 0 if there is no roster. */
-    bool outdated;      /* Has not left, and runs an agent that predates freeing registers. */
+    bool outdated;      /* Has not left, and its agent is too old to support freeing registers. */
     bool live;          /* Alive in this node's view. */
     bool stable;        /* Has been alive long enough to vote. */
     bool gone;          /* Is leaving, has left, or has been dead long enough to lose its vote. */

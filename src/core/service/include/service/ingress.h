@@ -9,10 +9,10 @@
 #include "model/decode/ingress.h"
 #include "service/service.h"
 
-/* The budget of a namespace. It is filled with the oldest Ingresses first. */
+/* Per-namespace Ingress budget. The oldest Ingresses are admitted first. */
 #define INGRESS_ROUTES_MAX       4096
 #define INGRESS_CERTIFICATES_MAX 512
-/* Counts the objects and the strings of their expanded routes. */
+/* Maximum size of the Ingress objects plus the strings of their expanded routes. */
 #define INGRESS_BYTES_MAX ((size_t)3 << 20)
 
 /* Returns the namespace that owns exactly this host, or NULL. O(log n). */

@@ -1,4 +1,4 @@
-/* Measures how much of their budgets the Services and Ingresses of the fullest namespace use. */
+/* Measures Service and Ingress budget usage in the namespace that uses the most. */
 #ifndef SHOAL_SERVICE_LIMITS_H
 #define SHOAL_SERVICE_LIMITS_H
 

@@ -17,14 +17,15 @@
 /* A set index that means no restriction. */
 #define POLICY_ANY UINT32_MAX
 
-/* Allows connections with some peers on some ports. Both are indexes into `policy_result.sets`. */
+/* Allows connections with `peers` on `ports`. Both are indexes into `policy_result.sets`. */
 struct policy_grant {
     uint32_t peers;
     uint32_t ports; /* POLICY_ANY means all ports of all protocols. */
     enum model_protocol protocol;
 };
 
-/* Pods that accept (MODEL_POLICY_INGRESS) or open only the connections that a grant allows. */
+/* Restricts `pods` to the connections that `grants` allow: incoming for MODEL_POLICY_INGRESS,
+ * otherwise outgoing. */
 struct policy_rule {
     enum model_policy_direction direction;
     struct number_set pods;
@@ -40,7 +41,7 @@ struct policy_namespace {
     size_t rules_count;
     /* NULL, or why all of `pods` must be isolated. There are no rules in that case. */
     const char *problem;
-    const char *policy_name; /* The policy with the problem, or else the namespace's first. */
+    const char *policy_name; /* The policy with `problem`, else the first policy. */
 };
 
 struct policy_result {

@@ -29,7 +29,6 @@ struct services_source {
     uint16_t ingress_ports[2]; /* Host ports; 0 for none. */
     struct service_agent_ports agent_ports;
 };
-/* Returns true if there are unprocessed changes. */
 bool services_stale(const struct services *services);
 /* Processes at most `steps_max` objects and workloads. Returns true if no changes remain. */
 bool services_refresh(struct services *services, const struct services_source *source,

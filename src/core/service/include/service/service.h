@@ -21,13 +21,13 @@ struct service_endpoint {
     uint64_t node;         /* 0 for a manual address. */
     uint32_t ip;           /* IPv4 in host byte order; never 0. */
     const char *pod_name;  /* In the Service's namespace; "" for a manual address. */
-    const char *node_name; /* As written for a manual address; otherwise "". */
+    const char *node_name; /* The node name given for a manual address; otherwise "". */
     /* The pod's DNS name is HOSTNAME.SERVICE.NAMESPACE.svc.cluster.local; "" if it has none. */
     const char *hostname;
     bool serving;     /* The pod passes its readiness probes. */
     bool terminating; /* The pod is about to be stopped. */
     /* The endpoint gets new requests: it is serving and not terminating, or
-     * publishNotReadyAddresses is set, or it is serving and no other is ready. */
+     * publishNotReadyAddresses is set, or it is serving and no other endpoint is ready. */
     bool ready;
     /* The target port for each Service port, in host byte order; 0 if the pod has no port of that
      * name. */
@@ -47,7 +47,8 @@ struct service {
     const char *name;
     uint8_t uid[16];
     /* The cluster IP in host byte order; 0 for headless and ExternalName Services. `address_taken`
-     * means that it differs from the spec, whose address an older Service or the API has. */
+     * means that an older Service or the API has the requested IP, so `cluster_ip` differs from the
+     * spec. */
     uint32_t cluster_ip;
     bool address_taken;
     /* The host port for each Service port, in host byte order, or 0. `balancer_ports` are for type
@@ -61,8 +62,8 @@ struct service {
     /* Clients see EndpointSlices generated from `endpoints`. False if users wrote the slices
      * themselves. */
     bool generates_slices;
-    /* The Service has no endpoints or host ports, because Services with lower names have used up
-     * the namespace's budget. */
+    /* The Service has no endpoints or host ports, because Services that sort before it by name used
+     * up the namespace's budget. */
     bool over_budget;
     uint64_t revision; /* The revision of the last change to any field. */
 };
@@ -73,7 +74,7 @@ struct services;
  * O(log n). */
 const struct service *services_find(const struct services *services, const char *namespace_name,
                                     const char *name);
-/* Return false to stop. */
+/* Visitor callback. Returns false to stop the iteration. */
 typedef bool (*service_visit)(void *context, const struct service *service);
 /* Visits Services by namespace and name. A NULL `namespace_name` selects all namespaces. */
 void services_each(const struct services *services, const char *namespace_name, service_visit visit,
@@ -90,11 +91,11 @@ bool services_each_changed(const struct services *services, uint64_t revision, s
  * did you mean app=web?". O(workloads). */
 bool service_why(const struct services *services, const struct service *service, struct buf *text);
 
-/* Returns a free cluster IP for a new Service, or 0. It derives from the name, so that all nodes
- * choose the same. O(n). */
+/* Returns a free cluster IP for a new Service, or 0. The IP derives from the name, so all nodes
+ * agree. O(n). */
 uint32_t services_choose_address(const struct services *services, const char *namespace_name,
                                  const char *name);
-/* Returns a free node port that is not in `avoid` for the port with this index, or 0. */
+/* Returns a free node port, not in `avoid`, for the Service port at `index`; or 0. */
 uint16_t services_choose_port(const struct services *services, enum model_protocol protocol,
                               const char *namespace_name, const char *name, size_t index,
                               const uint16_t *avoid, size_t avoid_count);
@@ -103,8 +104,8 @@ uint16_t services_choose_port(const struct services *services, enum model_protoc
 const struct service *services_at(const struct services *services, uint32_t cluster_ip);
 const struct service *services_at_port(const struct services *services,
                                        enum model_protocol protocol, uint16_t port);
-/* Returns the host ports for Ingress HTTP and HTTPS; 0 for none. If a Service has such a port
- * (`services_at_port`), it is older than all Ingresses and has the port exclusively. */
+/* Returns the host ports for Ingress HTTP and HTTPS; 0 for none. A Service that is older than all
+ * Ingresses may hold such a port exclusively (`services_at_port`). */
 const uint16_t *services_ingress_ports(const struct services *services);
 /* Append the requested ports that are taken: "host port 80 is used by Service a/b". */
 void service_ports_taken(const struct services *services, const struct service *service,

@@ -11,11 +11,12 @@ enum request_place {
     REQUEST_OUTSIDE,     /* Not a known address of the cluster. */
     REQUEST_POD_NETWORK, /* In a node's pod subnet. */
     REQUEST_NODE,        /* A node's address. */
-    REQUEST_HOST_PORT,   /* A port of this node where no host program listens, but a pod may. */
-    REQUEST_RESERVED,    /* A gossip port, or a node's address in the pod network. */
+    /* A port of this node that no host process listens on, but that a pod may use. */
+    REQUEST_HOST_PORT,
+    REQUEST_RESERVED, /* A gossip port, or a node's address in the pod network. */
 };
 
-/* The agent acts as a pod with these labels in this namespace. */
+/* The pod identity (namespace and labels) under which the agent connects. */
 struct tenant_request {
     const char *namespace_name;
     struct model_pairs labels;

@@ -32,7 +32,6 @@ size_t store_serial_ranges_count(const struct store *store);
 #define STORE_SET_ASIDE_MAX       4096
 #define STORE_SET_ASIDE_BYTES_MAX ((size_t)32 << 20)
 
-/* Returns true while store_sweep_deleted has work. */
 bool store_sweep_is_due(const struct store *store);
 /* Scans at most `*budget` entries for an object whose serial is deleted, and reduces `*budget`.
  * Returns true if it set one aside, which `ret_change` reports like a deletion. */

@@ -63,8 +63,8 @@ bool store_await_assignment(struct store *store, uint64_t node, const uint8_t po
 /* Returns true if the assignment is visible only because of `store_await_assignment`. */
 bool store_assignment_is_awaited(const struct store *store, uint64_t node,
                                  const uint8_t pod_uid[static 16]);
-/* Drops all records of a node that has been dead for a day. Its known generations are rejected for
- * `STORE_TOMBSTONE_KEEP_MS`, so that peers that forget it later do not bring them back. */
+/* Drops all records of a node that has been dead for a day. Its known generations are then rejected
+ * for `STORE_TOMBSTONE_KEEP_MS`, so that slower peers cannot restore the records. */
 void store_forget_node(struct store *store, struct instant now, uint64_t node);
 
 /* ---- Reading. Unless noted, stale, released and expired records are skipped. */
@@ -76,7 +76,7 @@ typedef bool (*store_decline_visit)(void *context, const struct wire_decline *de
 /* Visits assignments in (workload UID, ordinal, node, pod UID) order. Each is valid until the
  * callback returns. */
 void store_each_assignment(const struct store *store, store_assignment_visit visit, void *context);
-/* A position in that order, which stays valid across changes. A zeroed cursor is the start. */
+/* A position in assignment order that stays valid across changes. A zeroed cursor is the start. */
 struct store_assignment_cursor {
     uint8_t workload_uid[16];
     uint32_t ordinal;

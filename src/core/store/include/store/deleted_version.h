@@ -3,7 +3,8 @@
 
 #include "store/store.h"
 
-/* Returns the parent (hlc) of the newest tombstone of `key`, or 0 if there is none. */
+/* Returns the HLC of the version that the newest tombstone of `key` deleted; 0 if there is no
+ * tombstone. */
 uint64_t store_deleted_version(const struct store *store, const char *key);
 
 #endif

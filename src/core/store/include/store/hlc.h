@@ -12,14 +12,14 @@
 #include "base/time.h"
 
 #define HLC_COUNTER_BITS 16
-/* 2024-01-01 and 2200-01-01. A time outside this range comes from a clock that was never set. The
- * upper bound on versions leaves space for the counter and keeps the top bit free for summaries
- * (proto/state.md 6). */
+/* Valid wall times: 2024-01-01 to 2200-01-01. Other times come from a clock that was never set. The
+ * upper bound leaves space for the counter and keeps the top bit free for summaries (proto/state.md
+ * 6). */
 #define HLC_WALL_MIN_MS UINT64_C(1704067200000)
 #define HLC_WALL_MAX_MS UINT64_C(7258118400000)
-/* A version further ahead than this is reported. */
+/* A version this far ahead of the local clock is reported as skew. */
 #define HLC_AHEAD_REPORT_MS 500
-/* Agents before schema 10 reject a version that is further ahead than this. */
+/* Agents before schema 10 reject versions that lead their clock by more than this. */
 #define HLC_AHEAD_MAX_MS ((uint64_t)24 * 3600 * 1000)
 /* 2150-01-01. Later clocks and versions are rejected, which keeps the version clock 50 years below
  * `HLC_WALL_MAX_MS`. */
@@ -32,15 +32,14 @@ struct hlc {
     boot_ms_t anchor_boot_ms;
 };
 
-/* Returns false for a time that no correct clock shows. */
+/* Returns false if no correctly set clock could show this time. */
 bool hlc_is_plausible(wall_ms_t wall_ms);
 /* Returns true if a stored time is too far ahead to be skew, which means that a wrong clock wrote
  * it. */
 bool hlc_is_future(wall_ms_t stored_ms, wall_ms_t now_wall_ms);
-/* Returns version time, the time to pass to hlc_next. It is the wall clock, unless a wrong clock
- * has left versions in the future. Then it continues from the newest of them, at 15/16 of the speed
- * of the boot clock, until the wall clock catches up. So versions keep ordering writes by real
- * time, and tombstones keep aging. */
+/* Returns "version time", the time to pass to hlc_next. This is the wall clock, unless a wrong
+ * clock wrote versions in the future. In that case it runs from the newest version at 15/16 of real
+ * speed until the wall clock catches up, so that writes stay ordered and tombstones keep aging. */
 wall_ms_t hlc_time_ms(const struct hlc *hlc, struct instant now);
 /* Anchors version time to `latest`. Call this whenever `latest` may have increased. */
 void hlc_anchor(struct hlc *hlc, boot_ms_t now_boot_ms);
@@ -55,9 +54,10 @@ uint64_t hlc_next(struct hlc *hlc, wall_ms_t wall_ms);
  * again. Each run therefore starts in its own millisecond, 1 to 128 after the stored one. This
  * assumes that fewer than 65,536 versions were lost. */
 void hlc_resume(struct hlc *hlc, uint64_t stored, uint64_t generation);
-/* Observes a peer's version. `*ret_ahead_ms` is how far it is ahead of both the wall clock and all
- * earlier values, or 0. Returns false and ignores the version if that exceeds `HLC_AHEAD_MAX_MS`,
- * or if it is 0 or after `HLC_WALL_MAX_MS`. */
+/* Advances the clock to at least `remote`. Sets `*ret_ahead_ms` to its lead over the wall clock and
+ * all earlier values, or 0. Returns false and changes nothing if `remote` is 0, is after
+ * `HLC_WALL_MAX_MS`, or leads by more than `HLC_AHEAD_MAX_MS`. The lead is ignored if the wall
+ * clock is not set. */
 bool hlc_observe(struct hlc *hlc, uint64_t remote, wall_ms_t wall_ms, uint64_t *ret_ahead_ms);
 
 #endif

@@ -5,7 +5,6 @@
 #include "base/limit.h"
 #include "store/store.h"
 
-/* Sets the store's entries of `limits`. O(namespaces). */
 void store_measure_limits(const struct store *store, struct limits *limits);
 
 #endif

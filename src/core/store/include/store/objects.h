@@ -29,7 +29,7 @@ struct store_request {
     enum store_verb verb;
     const char *key;
     struct bytes body;   /* Empty for a deletion. */
-    bool spec_changed;   /* A replacement increments the generation. */
+    bool spec_changed;   /* If set, a replacement increments the generation. */
     uint8_t new_uid[16]; /* A unique UID, used if the object is created. */
     /* If nonzero, the write fails with `ERROR_CONFLICT` unless this is a revision of the current
      * version. */
@@ -48,10 +48,10 @@ struct store_request {
  * `ERROR_INVALID`, or `ERROR_UNAVAILABLE` if this node's clock is ahead. */
 int store_write(struct store *store, struct instant now, const struct store_request *request,
                 struct store_change *ret_change, struct error *error);
-/* Limits `store_write` to what every peer can hold. This node's own limits apply until then, and
- * always apply to records from peers. */
+/* Limits `store_write` to what every peer can hold. This node's own limits apply before the first
+ * call, and always apply to records from peers. */
 void store_limit_writes(struct store *store, size_t objects_max, size_t body_bytes_max);
-size_t store_objects_count(const struct store *store); /* Counted as for the limit. O(1). */
+size_t store_objects_count(const struct store *store); /* As counted for the object limit. O(1). */
 /* Like `store_apply`, but for a decoded object. */
 enum store_verdict store_put_object(struct store *store, struct instant now,
                                     const struct wire_object *object, enum store_origin origin,

@@ -9,7 +9,7 @@
 #include "base/trail.h"
 #include "store/objects.h"
 
-/* Replaces the set of quarantined versions, which need not be held yet. Copies `versions`. */
+/* Replaces the set of quarantined versions, stored or not. Copies `versions`. */
 void store_set_quarantined(struct store *store, const struct wire_version *versions, size_t count);
 bool store_has_quarantines(const struct store *store);
 /* O(log quarantined versions). */
@@ -33,7 +33,7 @@ bool store_holds_version(const struct store *store, const char *key,
  * work in these two calls. */
 void store_enter(const struct store *store, const char *key);
 void store_leave(const struct store *store);
-/* The result is valid as long as the store. */
+/* Returns the crash trail, which lives as long as the store. */
 struct trail *store_trail(const struct store *store);
 
 #endif

@@ -37,10 +37,10 @@ struct store_config {
     /* Ranges of deleted serials (proto/state.md 4.2). The default is 262,144 plus the number of
      * objects and tombstones that can separate ranges. */
     size_t serial_ranges_max;
-    /* 2,048. A store with more records compares leaves before listing records, because 32 records
-     * per bucket take as many bytes as the bucket's leaves. */
+    /* 2,048. Above this many records, anti-entropy compares leaves before listing records, because
+     * 32 records per bucket take as many bytes as the bucket's leaves. */
     size_t listed_whole_max;
-    /* Shares encoded T2 records with other stores in this process, and must outlive them. May be
+    /* Pool of encoded T2 records shared by the stores in this process. Must outlive them; may be
      * NULL. */
     struct intern *shared;
 };
@@ -65,7 +65,7 @@ enum store_verdict {
     STORE_STALE,         /* Older than the stored record, whose writer had seen it. */
     STORE_CONFLICT_LOST, /* Lost to a concurrent write. Kept in the history and reported. */
     STORE_DEAD,          /* Belongs to a deleted UID or to an earlier generation of a node. */
-    /* A peer has a record of this node that is no longer true. Write a newer one. */
+    /* A peer has an outdated record that this node wrote. The caller must supersede it. */
     STORE_FOREIGN_OWN,
     STORE_LIMIT,   /* Dropped because a limit was reached. */
     STORE_INVALID, /* Dropped because it is inconsistent. */
@@ -132,9 +132,9 @@ struct store_clock {
 void store_set_clock(struct store *store, struct store_clock clock);
 /* Returns true if new versions would be too far ahead for nodes that run an older release. */
 bool store_is_too_far_ahead(const struct store *store, struct instant now);
-/* Returns the wall time at which the version `hlc` was written. Use it instead of hlc_wall_ms to
- * compare a version with the wall clock. While version time is ahead (hlc_time_ms) it is an
- * estimate, and versions from before that began look older than they are. */
+/* Returns the wall time at which version `hlc` was written. Use this instead of hlc_wall_ms for
+ * comparisons with the wall clock. While version time is ahead (hlc_time_ms), the result is an
+ * estimate that overstates the age of earlier versions. */
 wall_ms_t store_written_wall_ms(const struct store *store, struct instant now, uint64_t hlc);
 /* Returns the newest version written or seen. */
 uint64_t store_hlc(const struct store *store);

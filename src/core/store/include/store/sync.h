@@ -29,7 +29,7 @@ void store_put_digest(const struct store *store, bool wants_reply, struct buf *d
 #define STORE_HINTS_MAX 32
 bool store_summary_of(const struct store *store, const struct store_change *change,
                       struct wire_summary *ret_summary);
-/* The caller responds to a hinted `want`, of at most this many keys, with datagrams.
+/* Maximum keys in a `want` caused by a hint, which the caller responds to with datagrams.
  * `store_put_newest` appends the newest record for a key hash, if any. */
 #define STORE_REQUESTED_MAX 8
 void store_put_newest(struct store *store, uint64_t key_hash, struct buf *out);

@@ -4,7 +4,7 @@
 
 #include "dns/resolve.h"
 
-/* libc uses three servers. A few more cost nothing. */
+/* Maximum name servers; libc uses only three. */
 #define DNS_SERVERS_MAX 8
 
 struct dns_config {
@@ -15,7 +15,7 @@ struct dns_config {
     bool rotates; /* "options rotate" */
 };
 
-/* Skips what it does not understand, as libc does. That includes addresses with a zone. */
+/* Parses the file. Like libc, skips unknown input, including addresses with an IPv6 zone. */
 void dns_config_parse(struct bytes text, struct dns_config *ret_config);
 
 #endif

@@ -80,7 +80,7 @@ struct dns_reader {
 
 /* Returns false unless the packet is a response to exactly one question. */
 bool dns_reader_init(struct dns_reader *reader, struct bytes packet);
-/* Returns false at the end, or if the rest is malformed. */
+/* Reads the next record. Returns false at the end, or if the rest is malformed. */
 bool dns_reader_next(struct dns_reader *reader, struct dns_record *ret_record);
 /* Reads a name within a record's data. */
 bool dns_reader_name(const struct dns_reader *reader, size_t at, struct dns_name *ret_name);

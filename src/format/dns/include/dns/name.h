@@ -28,7 +28,7 @@ bool dns_name_equal(const struct dns_name *a, const struct dns_name *b);
 size_t dns_name_labels_count(const struct dns_name *name);
 /* Removes the first `count` labels, or all if there are fewer. */
 void dns_name_parent(const struct dns_name *name, size_t count, struct dns_name *ret_name);
-/* Also returns true if the names are equal. */
+/* Returns true if `name` equals `ancestor` or is a subdomain of it. */
 bool dns_name_is_below(const struct dns_name *name, const struct dns_name *ancestor);
 /* Prepends the first `count` labels of `name` to `suffix`. Returns false if the result is too
  * long. */

@@ -17,7 +17,7 @@
 struct dns_domains {
     struct dns_name cluster;  /* "cluster.local". Names below it are never forwarded. */
     struct dns_name services; /* "svc.cluster.local" */
-    /* The host's search domains, which end the pods' lists. */
+    /* The host's search domains, which come last in a pod's search list. */
     struct dns_name searches[DNS_SEARCHES_MAX];
     size_t searches_count;
 };

@@ -14,7 +14,7 @@
 
 #define DOCKERFILE_BYTES_MAX        ((size_t)256 << 10)
 #define DOCKERFILE_INSTRUCTIONS_MAX 4096
-/* Enough for any file of DOCKERFILE_BYTES_MAX. */
+/* Arena size that is enough to parse any file of DOCKERFILE_BYTES_MAX. */
 #define DOCKERFILE_ARENA_BYTES_MAX ((size_t)64 << 20)
 
 enum dockerfile_verb {

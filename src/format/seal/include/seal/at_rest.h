@@ -12,7 +12,7 @@
 #define SEAL_TEXT_KEY_BYTES   32
 #define SEAL_TEXT_EXTRA_BYTES (24 + 16) /* The nonce and tag. */
 
-/* Appends the encrypted `text`. It opens only with the same `context`, which names where it is
+/* Appends the encrypted `text`. Decryption needs the same `context`, which names where the value is
  * stored. */
 void seal_text(const uint8_t key[static SEAL_TEXT_KEY_BYTES], const char *context,
                struct bytes text, struct buf *sealed);

@@ -1,5 +1,5 @@
-/* A cluster's ID and its ring of up to 8 shared keys. The primary key seals, and all keys open.
- * Every header carries the key ID in the clear, so opening never tries several keys. */
+/* A cluster's ID and its ring of up to 8 shared keys. The primary key encrypts; any key can
+ * decrypt. Every header carries the key ID in the clear, so decryption never tries several keys. */
 #ifndef SHOAL_SEAL_CLUSTER_H
 #define SHOAL_SEAL_CLUSTER_H
 
@@ -28,8 +28,8 @@ struct seal_cluster {
     struct seal_key keys[SEAL_KEYS_MAX];
     uint8_t keys_count;
     uint8_t primary; /* Index of the key that seals. */
-    /* 0 for the cluster's real keys. For a join token, its expiry in Unix seconds; the single
-     * secret then opens streams but seals no datagrams. */
+    /* 0 for the cluster's real keys. For a join token, its expiry in Unix seconds; the token's
+     * secret works for streams but not for datagrams. */
     uint64_t token_expires_wall_s;
 };
 

@@ -20,7 +20,7 @@
 #define SEAL_DATAGRAM_EXTRA_BYTES  (SEAL_DATAGRAM_HEADER_BYTES + SEAL_DATAGRAM_TAG_BYTES)
 /* The public key and a hash under the cluster key. */
 #define SEAL_DATAGRAM_INTRODUCTION_BYTES 48
-/* With all headers, this fits in the 1,400 bytes that common network paths carry. */
+/* Maximum payload. With all headers, it fits in the 1,400 bytes that common network paths carry. */
 #define SEAL_DATAGRAM_PAYLOAD_BYTES_MAX 1200
 #define SEAL_DATAGRAM_BYTES_MAX                                                                    \
     (SEAL_DATAGRAM_PAYLOAD_BYTES_MAX + SEAL_DATAGRAM_EXTRA_BYTES +                                 \

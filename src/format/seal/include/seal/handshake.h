@@ -31,9 +31,9 @@ enum seal_purpose {
 struct seal_peer {
     uint64_t id;
     uint8_t public_key[SEAL_PUBLIC_KEY_BYTES];
-    uint8_t key_id; /* The cluster key that it used, or that its token was derived from. */
-    bool by_token;  /* It has a join token instead of the key. */
-    bool is_client; /* It is a CLI command with a temporary key, not a node. */
+    uint8_t key_id; /* The cluster key that the peer used, or that its token was derived from. */
+    bool by_token;  /* The peer has a join token instead of the key. */
+    bool is_client; /* The peer is a CLI command with a temporary key, not a node. */
     enum seal_purpose purpose;
 };
 

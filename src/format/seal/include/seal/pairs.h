@@ -11,7 +11,7 @@
 #include "seal/identity.h"
 
 #define SEAL_PAIR_SECRET_BYTES 32
-/* More than the largest cluster. Each entry takes about 120 bytes. */
+/* Cache capacity, larger than any cluster. Each entry takes about 120 bytes. */
 #define SEAL_PAIRS_MAX 16384
 
 struct seal_pairs;
@@ -38,8 +38,7 @@ void seal_pairs_learn(struct seal_pairs *pairs,
  * addition. */
 const uint8_t *seal_pairs_find(struct seal_pairs *pairs, uint64_t node);
 
-/* Returns true if the node has proven that it has this node's public key. An uncached node is never
- * introduced. */
+/* Returns true if the node is cached and has proven that it has this node's public key. */
 bool seal_pairs_is_introduced(const struct seal_pairs *pairs, uint64_t node);
 void seal_pairs_introduced(struct seal_pairs *pairs, uint64_t node, bool introduced);
 

@@ -1,5 +1,5 @@
-/* Randomness and libsodium initialization. The rest of this module is deterministic, and the core
- * never calls these. */
+/* Randomness and libsodium initialization. The rest of this module is deterministic. The core never
+ * calls these functions. */
 #ifndef SHOAL_SEAL_RANDOM_H
 #define SHOAL_SEAL_RANDOM_H
 

@@ -30,7 +30,7 @@ struct tarball_target {
     /* If `path` is a directory, true unpacks a tree into it under its own name, and false merges
      * the contents. A file always goes into it under its name. */
     bool into;
-    /* Allow links that escape the tree. Safe in a container, which confines them. */
+    /* Allow links that point outside the tree. Safe in a container, whose root confines them. */
     bool all_links;
 };
 

@@ -17,9 +17,9 @@
 
 #include <bsd/sys/queue.h>
 
-/* Connections that may stay beyond ANON_POOL_GRACE_MS, such as health checks. */
+/* Maximum number of connections that may stay beyond ANON_POOL_GRACE_MS, such as health checks. */
 #define ANON_POOL_SETTLED_MAX 128
-/* Enough for a TLS handshake and one request over a slow link. */
+/* Time to authenticate; enough for a TLS handshake and one request over a slow link. */
 #define ANON_POOL_GRACE_MS 3000
 /* A connection weighs 1, plus 1 for each HTTP/2 stream up to the number that can be open at once.
  */
@@ -47,14 +47,15 @@ struct anon_pool {
     uint32_t buckets[ANON_POOL_BUCKETS_COUNT];
 };
 
-/* `seed` must be secret, or a client could choose addresses that collide with another's. */
+/* Initializes the pool. `seed` must be secret, or a client could choose addresses whose hashes
+ * collide with another client's. */
 void anon_pool_init(struct anon_pool *pool, size_t weight_max, uint64_t seed);
 /* `address` is an IPv4 or IPv6 address as text. An IPv6 /64 counts as one address. */
 void anon_pool_add(struct anon_pool *pool, struct anon_pool_member *member, const char *address,
                    uint64_t now_ms);
 /* Counts one more HTTP/2 stream. Does nothing if the member is not in the pool. */
 void anon_pool_charge(struct anon_pool *pool, struct anon_pool_member *member);
-/* Call it when the connection authenticates or closes. Does nothing the second time. */
+/* Removes a connection that has authenticated or closed. Idempotent. */
 void anon_pool_remove(struct anon_pool *pool, struct anon_pool_member *member);
 
 /* Returns the member to close if the pool is over its weight, or NULL. Never returns `spared`.

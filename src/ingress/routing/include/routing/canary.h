@@ -8,7 +8,7 @@
 /* An empty string disables a rule. */
 struct canary {
     const char *header;
-    /* Selects requests with this value; others fall through to the next rules. */
+    /* Selects requests whose header has this value; others fall through to the next rules. */
     const char *header_value;
     const char *cookie;
     /* Selects `weight` out of `weight_total` requests; the total is positive. */

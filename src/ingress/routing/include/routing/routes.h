@@ -15,9 +15,10 @@ struct route {
     bool exact;       /* If false, matches by prefix: "/a" matches "/a/b" but not "/ab". */
     uint64_t order;   /* Among equal routes, the lowest order wins. */
     void *target;
-    const char *owner; /* The namespace. It gets no requests for another namespace's hosts. */
-    /* For a canary, selects the requests that it takes from the route with the same host and path.
-     * It gets no others. NULL for an ordinary route. */
+    /* The route's namespace. The route never matches hosts that another namespace owns. */
+    const char *owner;
+    /* For a canary, selects the requests that it takes over from the route with the same host and
+     * path. NULL for an ordinary route. */
     const struct canary *rules;
     const struct route *canary; /* This route's canary, or NULL. Set by `routes_sort`. */
 };
@@ -38,8 +39,9 @@ const char *routes_owner(const struct route *routes, size_t count, struct bytes 
 const struct route *routes_find(const struct route *routes, size_t count, struct bytes host,
                                 struct bytes target);
 
-/* Returns true for the path of an HTTP-01 challenge (RFC 8555 8.3), which must work without TLS. It
- * has a single plain segment after the prefix, so that no server takes it for another path. */
+/* Returns true for the path of an HTTP-01 challenge (RFC 8555 8.3), which must work without TLS.
+ * Only a single plain segment may follow the prefix, so that no server can read it as another
+ * path. */
 bool routes_is_acme_challenge(struct bytes target);
 
 /* Appends the target with its whole path, or the part that the route matched, replaced. The query

@@ -7,15 +7,15 @@
 
 #include "model/load.h"
 
-/* Lists the amounts of a pod that were defaulted, in the same format as Kubernetes. */
+/* Annotation that lists the requests and limits that were defaulted, in the Kubernetes format. */
 #define MODEL_ANNOTATION_LIMITS "kubernetes.io/limit-ranger"
 
 /* Adds the defaults of the canonical LimitRange `range` to the pods of `document`, an unvalidated
  * object of kind `info`. Invalid fields are left unchanged. */
 void model_limitrange_complete(const json_t *range, const struct model_kind_info *info,
                                json_t *document);
-/* Copies the defaults that `before` received into `document`. A pod's resources are immutable, so
- * later changes to LimitRanges must not affect them. */
+/* Copies the default requests and limits from `before`, the stored object, into `document`. A pod's
+ * resources are immutable, so later changes to LimitRanges must not affect them. */
 void model_limitrange_keep(json_t *before, const struct model_kind_info *info, json_t *document);
 
 /* Adds an issue for each amount in the canonical `object` that `range` forbids. Returns the number

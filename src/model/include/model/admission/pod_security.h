@@ -21,8 +21,8 @@ struct model_pod_security {
     uint32_t minor; /* Use the rules of Kubernetes 1.`minor`; UINT32_MAX for the latest. */
 };
 
-/* Returns the level that a namespace's labels set for `mode` ("enforce" or "warn"). The level is
- * privileged if there is no label or no object, as may be the case for "default". */
+/* Returns the level that a namespace's labels set for `mode` ("enforce" or "warn"). Returns
+ * privileged if the label or the Namespace object is missing. */
 struct model_pod_security model_pod_security_of(struct bytes canonical_namespace, const char *mode);
 /* Appends the level, such as "restricted:latest". */
 void model_pod_security_format(const struct model_pod_security *security, struct buf *text);

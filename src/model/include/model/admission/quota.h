@@ -14,7 +14,7 @@
 struct model_quota_object {
     const struct model_kind_info *info;
     json_t *json;        /* Canonical; NULL unless `model_quota_reads` is true. */
-    uint32_t pods_count; /* Current or potential pods; 0 if another object accounts for them. */
+    uint32_t pods_count; /* Pods that it has or may have; 0 if they count toward another object. */
 };
 
 /* Returns true if usage depends on the contents of objects of this kind, not only on their

@@ -9,7 +9,7 @@
 #include "model/types.h"
 
 struct model_budget {
-    bool selects; /* False if there is no selector, which matches no pods. */
+    bool selects; /* False if the budget has no selector and so matches no pods. */
     struct model_selector selector;
     bool is_max_unavailable; /* True if `share` is maxUnavailable, false if minAvailable. */
     struct model_int_or_percent share;

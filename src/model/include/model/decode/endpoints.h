@@ -5,9 +5,9 @@
 
 #include "model/decode/service.h"
 
-/* Addresses per EndpointSlice or Endpoints subset, as in Kubernetes. */
+/* Maximum addresses per EndpointSlice or Endpoints subset, as in Kubernetes. */
 #define MODEL_ENDPOINTS_MAX 1000
-/* Subsets per Endpoints object. */
+/* Maximum subsets per Endpoints object. */
 #define MODEL_ENDPOINT_GROUPS_MAX 100
 #define MODEL_LABEL_SERVICE_NAME  "kubernetes.io/service-name"
 
@@ -24,7 +24,7 @@ struct model_endpoint_port {
     uint16_t port;
 };
 
-/* Every address serves all of the ports. */
+/* A set of addresses that all serve the same ports. */
 struct model_endpoint_group {
     const struct model_endpoint_port *ports;
     size_t ports_count;

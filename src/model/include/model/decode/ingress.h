@@ -15,7 +15,7 @@
 #define MODEL_INGRESS_CONTROLLER "shoal.dev/ingress"
 #define MODEL_INGRESS_RULES_MAX  256
 #define MODEL_INGRESS_PATHS_MAX  256
-/* Length of a path or rewrite target. nginx limits a whole request line to 8 KiB. */
+/* Maximum length of a path or rewrite target. nginx limits a whole request line to 8 KiB. */
 #define MODEL_INGRESS_PATH_BYTES_MAX 4096
 
 /* Which requests without TLS are redirected to HTTPS. */
@@ -29,8 +29,7 @@ enum model_ingress_redirect {
 /* A host that appears in the routes. */
 struct model_ingress_host {
     const char *name; /* Same format as a route's host. */
-    /* The name is "" and comes only from the default backend of an Ingress that lists other
-     * hosts. */
+    /* True if `name` is "" only because an Ingress for other hosts has a default backend. */
     bool is_fallback;
 };
 
@@ -56,11 +55,12 @@ struct model_ingress_certificate {
  * same host and path. Unset rules are "" (routing/canary.h). */
 struct model_ingress_canary {
     const char *header, *header_value, *cookie;
-    uint32_t weight, weight_total;   /* `weight_total` is 0 if this is not a canary. */
-    bool mirrors;                    /* Receives copies of requests; its responses are dropped. */
-    uint32_t errors_max_percent;     /* 100 means never stop. */
-    const char *stopped;             /* Why the canary was stopped (its weight is then 0), or "". */
-    struct model_canary_steps steps; /* If set, `weight` is 0 and the CanaryProgress supplies it. */
+    uint32_t weight, weight_total; /* `weight_total` is 0 unless the Ingress is a canary. */
+    bool mirrors;                  /* Receives copies of requests; its responses are dropped. */
+    uint32_t errors_max_percent;   /* Stop the canary above this error rate; 100 means never. */
+    const char *stopped;           /* Why the canary was stopped (its weight is then 0), or "". */
+    /* With steps, `weight` is 0 and the CanaryProgress has the weight. */
+    struct model_canary_steps steps;
 };
 
 struct model_ingress {
@@ -89,12 +89,13 @@ int model_ingress_decode(struct bytes canonical, struct model_ingress *ret_ingre
 bool model_ingress_class_served(struct bytes body);
 void model_ingress_fini(struct model_ingress *ingress); /* Accepts a zeroed struct. */
 
-/* Parses an ingress-nginx path pattern such as "/api(/|$)(.*)", which captures the rest of the path
- * as "$2". Returns false if `path` has regex characters but is not a known form. `ret_path_bytes`
- * is the length of the literal prefix. `ret_rest` is the capture group with the rest, or 0. */
+/* Parses an ingress-nginx path pattern such as "/api(/|$)(.*)". Sets `ret_path_bytes` to the length
+ * of the literal prefix, and `ret_rest` to the group that captures the rest of the path (2 here),
+ * or 0. Returns false for an unsupported regular expression. */
 bool model_ingress_pattern(const char *path, size_t *ret_path_bytes, int *ret_rest);
-/* Parses a rewrite-target. Returns false if it does not match the capture group `rest`. `ret_bytes`
- * is the length of its literal prefix. `ret_all` is set if it replaces the whole path. */
+/* Parses a rewrite-target. Sets `ret_bytes` to the length of its literal prefix, and `ret_all` if
+ * it replaces the whole path. Returns false if it is inconsistent with `rest`, the pattern's
+ * capture group. */
 bool model_ingress_rewrite(const char *target, int rest, size_t *ret_bytes, bool *ret_all);
 /* Parses a percentage such as "5%", up to "100%". */
 bool model_ingress_percent(const char *text, uint32_t *ret_percent);
@@ -104,8 +105,9 @@ bool model_ingress_size(const char *text, uint64_t *ret_bytes);
 /* Default and minimum of canary-weight-total. ingress-nginx raises smaller values to this. */
 #define MODEL_INGRESS_WEIGHT_TOTAL 100
 
-/* An error rate such as "5%". Above it, the cluster stops the canary and records the reason in the
- * canary-stopped annotation. Removing that annotation resumes the canary. */
+/* The maximum error rate of a canary, such as "5%". Above it, the cluster stops the canary and
+ * records the reason in the canary-stopped annotation. Removing canary-stopped resumes the
+ * canary. */
 #define MODEL_ANNOTATION_CANARY_ERRORS  "shoal.dev/canary-max-errors"
 #define MODEL_ANNOTATION_CANARY_STOPPED "shoal.dev/canary-stopped"
 #define MODEL_ANNOTATION_CANARY_MIRROR  "shoal.dev/canary-mirror" /* true, false */

@@ -36,7 +36,7 @@ struct model_policy_port {
 };
 
 struct model_policy_rule {
-    bool all_peers; /* No peers are listed. A rule with only IPv6 blocks matches nothing. */
+    bool all_peers; /* True if the rule lists no peers. False if it lists only IPv6 blocks. */
     const struct model_policy_peer *peers;
     size_t peers_count;
     const struct model_policy_port *ports; /* Empty means all ports and protocols. */

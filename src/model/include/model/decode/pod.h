@@ -54,7 +54,7 @@ struct model_value {
     const char *object; /* For KEY, the object as named in model/pod/config_refs.h: "secrets/db". */
     bool optional;      /* For KEY, omit the variable or file if the key is missing. */
     enum model_amount_name amount;
-    uint64_t divisor; /* For AMOUNT; in millicores for CPU. */
+    uint64_t divisor; /* For AMOUNT, the unit of the value (in millicores for CPU). */
 };
 
 struct model_env {
@@ -167,7 +167,7 @@ struct model_probe {
     uint32_t timeout_seconds; /* At least 1. */
     uint32_t success_threshold;
     uint32_t failure_threshold;
-    int64_t grace_seconds; /* Overrides the pod's for liveness and startup; -1 if unset. */
+    int64_t grace_seconds; /* Overrides the pod's grace period if the probe fails; -1 if unset. */
 };
 
 struct model_security {
@@ -183,7 +183,7 @@ struct model_security {
     struct model_strings capabilities_drop;
 };
 
-/* 0 means unset. A missing request defaults to the limit. */
+/* A container's requests and limits; 0 if unset. A missing request defaults to the limit. */
 struct model_container_resources {
     uint64_t cpu_request_milli, cpu_limit_milli;
     uint64_t memory_request_bytes, memory_limit_bytes;
@@ -257,11 +257,11 @@ struct model_pod {
     size_t sysctls_count;
     const char *hostname;        /* "" for the pod's name. */
     const char *subdomain;       /* The Service under which the pod has a DNS name, or "". */
-    const char *service_account; /* "default" */
+    const char *service_account; /* Such as "default". */
     enum model_token_mount token_mount;
     bool no_service_links;             /* enableServiceLinks: false */
     struct model_strings pull_secrets; /* Names of Secrets with registry credentials. */
-    int64_t fs_group; /* Owns the volumes and includes all containers; or MODEL_ID_NONE. */
+    int64_t fs_group; /* Group of the volumes and all containers, or MODEL_ID_NONE. */
     const int64_t *supplemental_groups;
     size_t supplemental_groups_count;
     const char *hosts; /* Lines for /etc/hosts from hostAliases, or "". */

@@ -36,7 +36,7 @@ enum model_service_type {
 };
 
 struct model_service_port {
-    const char *name; /* "" if unnamed, which only a single port may be. */
+    const char *name; /* "" if unnamed; allowed only if the Service has one port. */
     enum model_protocol protocol;
     uint16_t port;
     uint16_t node_port;       /* 0 if there is none. */
@@ -70,7 +70,7 @@ void model_service_fini(struct model_service *service); /* Accepts a zeroed stru
 /* The parts of a pod template that Services and DNS need. */
 struct model_pod_template {
     struct model_pairs labels;
-    /* Per-pod labels with the pod's name and slot number. NULL if there are none. */
+    /* Keys of the labels that hold the pod's name and slot number, or NULL. */
     const char *name_label, *index_label;
     const char *hostname;    /* "" for the pod's name. */
     const char *host_prefix; /* Precedes the slot number in an Indexed Job's hostnames, or "". */

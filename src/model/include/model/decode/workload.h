@@ -14,7 +14,7 @@
 #define MODEL_ANNOTATION_PLACEMENT "shoal.dev/placement" /* spread, pack */
 #define MODEL_ANNOTATION_REBALANCE "shoal.dev/rebalance" /* always, never */
 
-/* A larger count is assumed to be a typo. */
+/* Maximum replicas of a workload. A larger count is assumed to be a typo. */
 #define MODEL_REPLICAS_MAX 100000
 
 /* maxSurge and maxUnavailable: a count, or a percentage of the replicas. */
@@ -83,7 +83,7 @@ struct model_pod_rule {
     uint32_t weight; /* 1 to 100, for preferences. */
     const char *topology_key;
     /* The pods that the rule matches. */
-    bool counts_none;     /* There is no labelSelector. */
+    bool counts_none;     /* No labelSelector, so no pod matches. */
     bool same_template;   /* Only pods of the same workload revision. */
     bool other_templates; /* Only pods of other revisions or workloads. */
     struct model_selector selector;
@@ -94,7 +94,7 @@ struct model_pod_rule {
     struct model_selector namespace_selector;
     /* For spread rules: */
     uint32_t skew_max;
-    uint32_t domains_min; /* With fewer domains, the global minimum is taken as 0. */
+    uint32_t domains_min; /* minDomains: with fewer domains, skew is measured from 0 pods. */
     bool all_nodes;       /* Include nodes that nodeSelector or nodeAffinity excludes. */
     bool honors_taints;   /* Exclude nodes whose taints are not tolerated. */
 };
@@ -119,7 +119,7 @@ struct model_failure_rule {
 struct model_job {
     uint32_t parallelism;
     uint32_t completions; /* Unused if `any_completes` is set. */
-    bool any_completes;   /* A work queue: the first success completes the Job. */
+    bool any_completes;   /* Work queue: the first successful pod completes the Job. */
     bool indexed;
     bool gang;        /* All pods start together or not at all. */
     bool has_results; /* Keep each index's termination message (grid.h). */

@@ -1,5 +1,5 @@
-/* Parses the JSON of stored objects. One write is parsed about twenty times on its way to a running
- * pod, and jansson's parser takes 20 ns for each byte of a string (docs/adr/0059). */
+/* A fast JSON parser for stored objects. An object is parsed about twenty times before its pod
+ * runs, and jansson's parser takes 20 ns per string byte (docs/adr/0059). */
 #ifndef SHOAL_MODEL_ENCODING_JSON_PARSER_H
 #define SHOAL_MODEL_ENCODING_JSON_PARSER_H
 

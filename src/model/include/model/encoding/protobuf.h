@@ -15,10 +15,9 @@
 
 bool model_is_protobuf(struct bytes body);
 
-/* Returns, as a new reference, the document that the client would have sent as JSON. It is not yet
- * validated, and includes fields that Shoal does not support. Fails with ERROR_INVALID or
- * ERROR_LIMIT if the body is malformed, exceeds a limit, or has a kind or a nonzero field that the
- * schema lacks. */
+/* Decodes a protobuf body into the equivalent JSON document, as a new reference. The result is not
+ * validated and may have unsupported fields. Fails with ERROR_INVALID or ERROR_LIMIT if the body is
+ * malformed, exceeds a limit, or has a kind or a nonzero field that the schema lacks. */
 int model_protobuf_read(struct bytes body, json_t **ret_document, struct error *error);
 
 #endif

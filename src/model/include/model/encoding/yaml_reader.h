@@ -31,7 +31,7 @@ struct model_limits {
         .nodes_max = 200000, .keys_max = 4096                                                      \
     }
 
-/* 1-based. Line 0 means unknown. */
+/* A position in a file, counted from 1. Line 0 means unknown. */
 struct model_position {
     uint32_t line;
     uint32_t column;

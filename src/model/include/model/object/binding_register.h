@@ -7,12 +7,12 @@
 #include "base/buf.h"
 #include "model/kind.h"
 
-#define MODEL_BINDING_KEY_CHARS_MAX 253 /* The limit for register keys. */
+#define MODEL_BINDING_KEY_CHARS_MAX 253 /* Maximum length of any register key. */
 
 struct model_binding_keys {
     char subject[MODEL_KEY_TEXT_BYTES_MAX]; /* Store key of the PVC or volume. */
     bool is_claim;
-    /* The register name, or if that is too long, its prefix, "#" and a hash. The key always
+    /* The register's key: its name or, if too long, a prefix of the name, "#" and a hash. It always
      * contains the whole namespace, so keys of different namespaces never collide. */
     char current[MODEL_BINDING_KEY_CHARS_MAX + 1];
     /* The key used before schema 10: a non-cryptographic hash. */

@@ -10,7 +10,7 @@
 #include "base/error.h"
 #include "model/kind.h"
 
-/* Increasing weights, each but the last followed by a pause: "5:10m, 25:30m, 100". */
+/* Annotation with a canary's steps as WEIGHT:PAUSE, such as "5:10m, 25:30m, 100". */
 #define MODEL_ANNOTATION_CANARY_STEPS "shoal.dev/canary-steps"
 #define MODEL_CANARY_STEPS_MAX        20 /* Enough to reach 100 in steps of 5. */
 

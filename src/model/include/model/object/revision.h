@@ -27,7 +27,7 @@
 #define MODEL_REVISION_HASH_BYTES 10
 const char *model_revision_hash(const struct model_kind_info *workload, uint64_t template_hash,
                                 char text[static MODEL_REVISION_HASH_BYTES]);
-/* Returns how much of a workload's name fits in a pod name that has `more_chars` more characters.
+/* Returns how many characters of `workload_name` fit in a pod name with a suffix of `more_chars`.
  * Pod names are also hostnames, which are limited to 63 characters (RFC 1123). */
 size_t model_revision_prefix(const char *workload_name, size_t more_chars);
 /* Length of the suffix that a pod name adds to its revision's name: "-" and five letters. */

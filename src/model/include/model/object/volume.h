@@ -17,7 +17,7 @@
 /* The CSI driver name of volumes that Shoal provisions. */
 #define MODEL_VOLUME_DRIVER "disk.shoal.dev"
 
-/* On a PVC created by `shoal volume snapshot`, the name of the source if it fits. */
+/* Label on a PVC created by `shoal volume snapshot`: the source PVC's name, if it fits. */
 #define MODEL_LABEL_SNAPSHOT_OF "shoal.dev/snapshot-of"
 
 /* A PVC with this annotation gets no volume until it adopts one (`shoal volume adopt`). */
@@ -32,11 +32,11 @@ struct model_binding {
     /* The destination of a move in progress, or 0. No pod uses the PVC during a move. */
     uint64_t moving_to;
     char moving_to_name[MODEL_NAMESPACE_CHARS_MAX + 1];
-    bool anywhere; /* A network volume; `node` only records who bound it. */
+    bool anywhere; /* A network volume; `node` is only the node that created the binding. */
     /* Increases with each phase of a move, so that stale copies can be detected. */
     uint32_t revision;
-    /* The last completed move, or 0: `node` received the data from `moved_from` and computed this
-     * digest (dirtree/stream.h) from its own disk. */
+    /* The last completed move: its source node, and the digest (dirtree/stream.h) that `node`
+     * computed from its own copy of the data. Both are 0 if there was no move. */
     uint64_t moved_from, moved_digest;
 };
 
@@ -103,7 +103,7 @@ struct model_pv {
     struct model_pairs labels;
     bool is_provisioned; /* Its data is in a directory that Shoal manages. */
     bool is_remote;      /* A network volume that all nodes can reach. */
-    /* The PVC that it is reserved for, or "". */
+    /* The PVC that the volume is reserved for, or "". */
     const char *claim_namespace, *claim_name, *claim_uid;
     struct model_workload where; /* `node_terms` selects the nodes that have the volume. */
     void *memory;

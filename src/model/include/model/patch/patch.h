@@ -8,9 +8,10 @@
 #include "base/error.h"
 #include "model/schema/schema.h"
 
-/* Operations per JSON patch, as in Kubernetes (maxJSONPatchOperations). */
+/* Maximum operations per JSON patch, as in Kubernetes (maxJSONPatchOperations). */
 #define MODEL_PATCH_OPERATIONS_MAX 10000
-/* Total size that one patch may copy, because copies of copies grow exponentially. */
+/* Maximum bytes that one patch may copy. Repeated "copy" operations can grow a document
+ * exponentially. */
 #define MODEL_PATCH_COPIED_BYTES_MAX ((size_t)3 << 20)
 
 /* These three functions modify `document` in place and return 0. On failure they return -1, and the

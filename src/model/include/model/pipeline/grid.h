@@ -10,10 +10,10 @@
 
 #include "base/error.h"
 
-/* JSON values in the annotation, counting parameter names and values. */
+/* Maximum JSON values in the grid annotation, counting parameter names and values. */
 #define MODEL_GRID_VALUES_MAX     1024
 #define MODEL_GRID_PARAMETERS_MAX 8
-#define MODEL_GRID_MAX            256 /* Combinations. */
+#define MODEL_GRID_MAX            256 /* Maximum combinations. */
 /* Output limit per combination, so that all outputs fit in one object. */
 #define MODEL_GRID_OUTPUTS_BYTES_MAX 512
 /* Annotation on a Job's pod template that holds the grid as JSON. */

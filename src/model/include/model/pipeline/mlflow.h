@@ -7,7 +7,7 @@
 
 #include "base/time.h"
 
-/* Attempts per run, with exponential backoff: 10 s, 40 s, 160 s and so on. */
+/* Maximum export attempts per run. Retries back off exponentially: 10 s, 40 s, 160 s and so on. */
 #define MODEL_MLFLOW_ATTEMPTS_MAX 6
 #define MODEL_MLFLOW_NEVER        UINT64_MAX
 /* The tag used to find a partially exported run. */

@@ -13,17 +13,17 @@
 
 #define MODEL_STEPS_MAX      100 /* Per pipeline. */
 #define MODEL_PARAMETERS_MAX 100
-/* This variable holds the path of the file to which a step appends "NAME=VALUE" lines. */
+/* Environment variable with the path of the file to which a step appends "NAME=VALUE" lines. */
 #define MODEL_OUTPUTS_VARIABLE  "SHOAL_OUTPUTS"
-#define MODEL_OUTPUTS_BYTES_MAX 4096 /* The rest of the file is ignored. */
-/* This variable holds the directory where a step writes files for later steps. Steps that list it
- * in `files` see them at the same path. */
+#define MODEL_OUTPUTS_BYTES_MAX 4096 /* Output beyond this size is ignored. */
+/* Environment variable with the directory where a step writes files. Later steps that list the step
+ * in `files` see the files at the same path. */
 #define MODEL_FILES_VARIABLE  "SHOAL_FILES"
 #define MODEL_FILES_PATH      "/files" /* Followed by the step's name. */
 #define MODEL_FILES_BYTES_MAX (UINT64_C(8) << 30)
-/* Steps from which one step may take files. Each one counts as a container. */
+/* Maximum entries in a step's `files`. Each entry counts as a container. */
 #define MODEL_FILES_SOURCES_MAX 16
-/* The output in which the node records the digest of the files. */
+/* Name of the step output that holds the digest of the step's files. */
 #define MODEL_FILES_OUTPUT "files"
 /* Pod annotation: {"to": "train", "from": {"prepare": "sha256:..."}}. Both keys are optional. */
 #define MODEL_ANNOTATION_FILES "shoal.dev/files"
@@ -32,7 +32,7 @@
 #define MODEL_FILES_IMAGE_BYTES_MAX 160
 void model_files_image(const char *namespace_name, const char *digest,
                        char ret_name[static MODEL_FILES_IMAGE_BYTES_MAX]);
-/* Builds the key of the object that resolves the name of a loaded image, which no registry has. */
+/* Builds the key of the LoadedImage object for the image `name`, which is in no registry. */
 void model_loaded_image_key(const char *name, struct model_key *ret_key);
 
 /* Labels on a step's Job and pods. */
@@ -57,8 +57,8 @@ int model_pipeline_should_run(const json_t *run, const json_t *step, const json_
 json_t *model_pipeline_job(const json_t *run, const json_t *step, const json_t *outputs,
                            struct error *error);
 
-/* The digest of a step's Job is independent of the run. Jobs with equal digests have the same
- * template, values and files. */
+/* Computes a digest of a step's Job that is independent of the run. Jobs with equal digests have
+ * the same template, values and files. */
 #define MODEL_STEP_DIGEST_CHARS 32
 void model_pipeline_digest(const json_t *job, const char *pipeline,
                            char ret_digest[static MODEL_STEP_DIGEST_CHARS + 1]);

@@ -48,7 +48,7 @@ bool model_config_key(const json_t *configs, const char *name, const char *key, 
 /* Returns the keys and string values available to envFrom, or NULL. */
 json_t *model_config_strings(const json_t *configs, const char *name);
 
-/* Total size of the files in one volume. It needs a limit because items may repeat a key. */
+/* Maximum total size of the files in one volume. Several files may repeat the same key. */
 #define MODEL_CONFIG_VOLUME_BYTES_MAX ((size_t)4 << 20)
 
 struct model_file {

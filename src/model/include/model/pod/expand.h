@@ -1,4 +1,4 @@
-/* $(NAME) in command, args and env values, as Kubernetes expands it. */
+/* Expands $(NAME) in command, args and env values, as Kubernetes does. */
 #ifndef SHOAL_MODEL_POD_EXPAND_H
 #define SHOAL_MODEL_POD_EXPAND_H
 

@@ -1,7 +1,5 @@
-/*
- * Limits on the size of JSON documents (docs/adr/0059). Time and stack use grow with the number of
- * values and with their depth rather than with bytes, so both are limited before any other work.
- */
+/* Limits on the number of values in a JSON document and on its depth (docs/adr/0059). These
+ * determine time and stack use more than the byte size does, so they are checked first. */
 #ifndef SHOAL_MODEL_SCHEMA_LIMITS_H
 #define SHOAL_MODEL_SCHEMA_LIMITS_H
 
@@ -10,23 +8,24 @@
 #include "base/buf.h"
 #include "base/error.h"
 
-/* Nested maps and lists. The deepest field of any kind is at about 15, its managedFields at 20. */
+/* Maximum nesting of maps and lists. Real fields reach a depth of about 15, or 20 in
+ * managedFields. */
 #define MODEL_DEPTH_MAX 64
-/* Values in one object as a user writes it. A large real workload has about 2,000. */
+/* Maximum JSON values in a user-written object. A large real workload has about 2,000. */
 #define MODEL_OBJECT_VALUES_MAX 32768
-/* Items of lists with a merge key (variables, ports, mounts and so on) in one object. Each has an
- * entry of its own in managedFields, which makes it several times as expensive as other values. */
+/* Maximum items in all of an object's lists with a merge key (variables, ports, mounts and so on).
+ * Each item has its own managedFields entry, so it costs several times as much as other values. */
 #define MODEL_NAMED_ITEMS_MAX 4096
-/* Values in one request: an object, and its managedFields and status if a client sends them back.
- */
+/* Maximum JSON values in a request, including any managedFields and status that the client
+ * sends. */
 #define MODEL_REQUEST_VALUES_MAX 60000
 
 /* Parses user-supplied JSON. Returns a new reference to a value of any type, or NULL with
  * ERROR_LIMIT (checked before anything is allocated) or ERROR_INVALID. */
 json_t *model_parse_bounded(struct bytes text, size_t values_max, struct error *error);
 
-/* Adds the values in `json` to `*values_count`. `depth` is the number of maps and lists that
- * enclose it. Returns 0, or -1 with ERROR_LIMIT as soon as a limit is exceeded. */
+/* Adds the number of values in `json` to `*values_count`. `depth` is the number of maps and lists
+ * that enclose `json`. Returns 0, or -1 with ERROR_LIMIT as soon as a limit is exceeded. */
 int model_measure(const json_t *json, size_t depth, size_t values_max, size_t *values_count,
                   struct error *error);
 

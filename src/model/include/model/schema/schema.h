@@ -77,13 +77,13 @@ struct model_schema_field {
     bool required;
     /* Keep a zero value (0, false, "", {}), because it differs from unset. */
     bool keep_zero;
-    /* The quantity may have thousandths. Otherwise, its resource name decides. */
+    /* Allow thousandths in the quantity. If false, that depends on the resource name. */
     bool milli;
     int64_t min, max;          /* For numbers. If both are 0, the type's range applies. */
     uint32_t items_max;        /* For lists and maps; 0 for the default limit. */
     uint32_t bytes_max;        /* For strings; 0 for the default limit. */
     const char *const *values; /* The allowed strings, NULL-terminated. */
-    /* The default, in manifest syntax. For unsupported fields, the meaning of unset. */
+    /* The default, in manifest syntax. For unsupported fields, the value that omission implies. */
     const char *default_value;
     const char *harmless; /* For unsupported fields, a value that matches Shoal's behavior. */
     /* The field that identifies an item when lists are merged. "" means a set of strings, and NULL
@@ -109,8 +109,8 @@ struct model_schema_object {
 const struct model_schema_field *model_schema_find(const struct model_schema_object *object,
                                                    const char *name);
 
-/* Return the limits that validation enforces: the entries of a list or map, and the bytes of each
- * string. A field that sets no limit has a default, so no field is unbounded. */
+/* Return a field's maximum number of list or map entries, and maximum bytes per string. A default
+ * applies if the field sets no limit. */
 uint32_t model_schema_items_max(const struct model_schema_field *field);
 uint32_t model_schema_bytes_max(const struct model_schema_field *field);
 /* Returns the name under which OpenAPI publishes the format, such as "label-name". */

@@ -1,5 +1,5 @@
 /* Kubernetes kinds that Shoal does not support, so that errors can say "not supported" instead of
- * "unknown". Entries that also appear in the table of supported kinds are skipped. */
+ * "unknown". Lookups skip any entry whose kind is supported. */
 #ifndef SHOAL_MODEL_SCHEMA_UNSUPPORTED_KINDS_H
 #define SHOAL_MODEL_SCHEMA_UNSUPPORTED_KINDS_H
 

@@ -17,7 +17,7 @@ struct zone;
 struct model_schedule {
     uint64_t minutes;
     uint32_t hours, days, months, weekdays;
-    bool either_day; /* Both day fields are restricted, so either may match. */
+    bool either_day; /* A date matches if either `days` or `weekdays` does. */
     const struct zone *zone;
 };
 

@@ -6,7 +6,8 @@
 
 #define MODEL_WORD_CHARS_MAX 63
 
-/* Offer candidates one at a time. `best` is the closest so far, or NULL if none is close enough. */
+/* A search for the word closest to `typed`. `best` is the closest candidate offered so far, or NULL
+ * if none is close enough. */
 struct model_nearest {
     const char *typed;
     const char *best;

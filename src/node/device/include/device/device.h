@@ -14,7 +14,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 
-#define DEVICE_KINDS_MAX      32  /* The most that a node record can hold. */
+#define DEVICE_KINDS_MAX      32  /* Maximum kinds that a node record can hold. */
 #define DEVICE_ITEMS_MAX      256 /* Devices per kind. */
 #define DEVICE_EDITS_MAX      128 /* Device nodes, files or variables per device. */
 #define DEVICE_KIND_CHARS_MAX 253

@@ -1,7 +1,7 @@
 /* Operations on untrusted directory trees of any depth and size, such as those that containers
  * create. Every function works with directory descriptors and single names, uses a fixed number of
- * descriptors and bytes, and never follows a symbolic link or crosses a mount (openat2(2),
- * RESOLVE_NO_XDEV). */
+ * descriptors and amount of memory, and never follows a symbolic link or crosses a mount
+ * (openat2(2), RESOLVE_NO_XDEV). */
 #ifndef SHOAL_DIRTREE_H
 #define SHOAL_DIRTREE_H
 
@@ -31,9 +31,9 @@ struct dirtree_size {
  * the tree. Stops after about `time_ms_max`. Uses 24 bytes per level. */
 void dirtree_measure(int dir_fd, const char *name, uint32_t time_ms_max, struct dirtree_size *size);
 
-/* Applies Kubernetes' fsGroup to `dir_fd` and everything below it: sets the group, and gives it rw
- * on files, and rwx and setgid on directories. The top directory is changed last, so a caller that
- * finds it done may skip the rest. Ignores symbolic links. Returns -1 with errno if anything could
+/* Applies Kubernetes' fsGroup to `dir_fd` recursively: sets the group, and grants it rw on files,
+ * and rwx and setgid on directories. The top directory is changed last, so if it is already
+ * correct, so is the whole tree. Ignores symbolic links. Returns -1 with errno if anything could
  * not be changed. */
 int dirtree_set_group(int dir_fd, gid_t group);
 
@@ -45,7 +45,7 @@ struct dirtree_copy_options {
     int from_fd;                  /* The source directory, which may change meanwhile. */
     int to_fd;                    /* An empty directory that nothing else writes to. */
     int links_fd;                 /* An empty scratch directory next to `to_fd`, for hard links. */
-    uint32_t free_percent_min;    /* Fail with ENOSPC before less of the disk is free. */
+    uint32_t free_percent_min;    /* Minimum free disk space; ENOSPC below it. */
     const atomic_bool *cancelled; /* Aborts the copy with ECANCELED. May be NULL. */
 };
 

@@ -36,7 +36,7 @@ struct dirtree_receive_options {
     void *context;
     int to_fd;    /* An empty directory. */
     int links_fd; /* A scratch directory on the same file system; the caller removes it. */
-    uint32_t free_percent_min; /* Fail with ERROR_NO_SPACE before less of the disk is free. */
+    uint32_t free_percent_min; /* Minimum free disk space; ERROR_NO_SPACE below it. */
 };
 
 /* Creates the tree in `to_fd` and returns the sender's digest. Does not sync. Touches nothing

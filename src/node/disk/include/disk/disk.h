@@ -18,7 +18,7 @@
 
 #define DISK_KEY_BYTES_MAX   500 /* Slightly below LMDB's limit of 511. */
 #define DISK_VALUE_BYTES_MAX ((size_t)16 << 20)
-/* A batch may hold the entire state, such as after a join or a full disk. */
+/* Maximum batch size. After a join or a full disk, one batch may hold the entire state. */
 #define DISK_BATCH_BYTES_MAX    ((size_t)2 << 30)
 #define DISK_FILE_BYTES_DEFAULT ((uint64_t)8 << 30)
 
@@ -27,7 +27,7 @@ enum disk_table {
     DISK_OBJECTS,     /* Replicated objects. */
     DISK_ASSIGNMENTS, /* This node's assignments and status. */
     DISK_MEMBERS,     /* Known peers, including dead ones. */
-    DISK_PODS,        /* Intents and runtime state of local pods. */
+    DISK_PODS,        /* Desired and runtime state of local pods. */
     DISK_HISTORY,     /* Earlier versions of objects. */
     DISK_REGISTERS,   /* The voter's promises and accepted values, and the roster. */
     DISK_TABLES_COUNT,
@@ -94,7 +94,7 @@ struct disk_usage {
     uint64_t file_bytes;     /* Size of the file. */
     uint64_t used_bytes;     /* The part that holds live data. */
     uint64_t file_bytes_max; /* The configured limit. */
-    uint64_t commits;        /* Since the file was created. */
+    uint64_t commits;        /* Commits since the file was created. */
 };
 void disk_usage(struct disk *disk, struct disk_usage *ret_usage);
 

@@ -30,9 +30,9 @@ struct http_request {
     const struct http_tls *tls;
     unsigned int scopes;           /* Bitmask of allowed address scopes. */
     const struct address *address; /* Connects here instead of resolving the URL's host, if set. */
-    int connected_fd;             /* An existing connection, which the exchange takes over, or 0. */
-    uint32_t idle_timeout_ms;     /* 0 selects HTTP_IDLE_TIMEOUT_MS. */
-    const atomic_bool *cancelled; /* May be NULL. */
+    int connected_fd;              /* Connected socket to use and close, or 0. */
+    uint32_t idle_timeout_ms;      /* 0 selects HTTP_IDLE_TIMEOUT_MS. */
+    const atomic_bool *cancelled;  /* May be NULL. */
 };
 #define HTTP_IDLE_TIMEOUT_MS 30000
 

@@ -29,8 +29,8 @@ struct http_response {
     /* Receives the body, including that of an error response. Check `status`. */
     void (*on_body)(void *context, struct bytes data);
     void *context;
-    /* Set `may_upgrade` if the request asked for an upgrade. After a 101, all input goes to
-     * `on_body`. */
+    /* The caller sets `may_upgrade` if the request asked for an upgrade. A 101 response then sets
+     * `upgraded`, and all further input goes to `on_body`. */
     bool may_upgrade, upgraded;
 };
 

@@ -9,7 +9,7 @@
 #include "image/pack.h"
 #include "image/reference.h"
 
-/* Must not move while it is open. */
+/* An archive being written. The struct must not move in memory while it is open. */
 struct image_archive {
     int fd;
     int layer_fd; /* Holds a new layer until its size and digest are known. */

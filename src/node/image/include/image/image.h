@@ -56,8 +56,8 @@ struct image {
     /* Absolute, distinct, read-only directories, topmost first as overlayfs's `lowerdir=` expects.
      * An image without layers has one empty directory. */
     struct image_strings lowerdirs;
-    /* Every lowerdir is "<layers_dir>/<name>/fs". Paths relative to this directory keep the
-     * mount(2) options for sixty layers under the 4,096-byte limit. */
+    /* Parent of the layers: every lowerdir is "<layers_dir>/<name>/fs". Paths relative to it keep
+     * the mount(2) options for 60 layers under the 4,096-byte limit. */
     char *layers_dir;
     uint64_t size_bytes; /* Unpacked size. */
     bool is_pulled;      /* Pulled from a registry or peer, not loaded manually. */

@@ -40,8 +40,8 @@ struct image_source {
     /* Reports that a blob failed verification. Returns true, at most once per digest, if a retry
      * will use another origin. NULL if there is no other origin. */
     bool (*report_corrupt)(void *context, const char *digest);
-    /* The source controls access to the image, so every manifest is requested from it even if the
-     * store already has that digest. */
+    /* True if the source controls access to the image. Every manifest is then requested from it,
+     * even if the store already has that digest. */
     bool authorizes;
 };
 

@@ -36,7 +36,7 @@ struct image_limits {
     uint64_t file_bytes_max;        /* Apparent size of one file in a layer; 16 GiB. */
     uint32_t archive_entries_max;   /* Files in the outer archive; 16,384. */
     uint32_t layer_entries_max;     /* Files in one layer; 2,000,000. */
-    uint32_t compression_ratio_max; /* Output to input, enforced above 64 MiB of output; 1,000. */
+    uint32_t compression_ratio_max; /* Maximum output/input, after 64 MiB of output; 1,000. */
     uint32_t path_bytes_max;        /* Path length in a layer; 4,095. */
     uint32_t path_depth_max;        /* Path components in a layer; 256. */
     uint32_t layers_max;            /* Layers per image; 256. */
@@ -143,8 +143,8 @@ int image_store_remove(struct image_store *store, const char *reference, struct 
 
 /* Protects an image from image_store_gc(), even if it loses its references. `name` identifies the
  * holder, usually a pod's UID: [A-Za-z0-9._-]{1,128}, not starting with a dot. Pinning the same
- * name again moves the pin. Pins survive every crash that a pod survives. Fails with
- * ERROR_NOT_FOUND for an unknown image ID, or ERROR_INVALID for a bad name. */
+ * name again moves the pin. Pins survive an agent crash, as pods do. Fails with ERROR_NOT_FOUND for
+ * an unknown image ID, or ERROR_INVALID for a bad name. */
 int image_store_pin(struct image_store *store, const char *name, const char *image_id,
                     struct error *error);
 /* Succeeds even if the pin does not exist. */

@@ -23,7 +23,7 @@
 #define PODNET_PREFIX_BITS_MAX   30
 #define PODNET_NAME_DEFAULT      "shoal0"
 #define PODNET_NAME_BYTES_MAX    16
-#define PODNET_OVERLAP_BYTES_MAX 161  /* `overlap` in proto/gossip.toml, plus a NUL. */
+#define PODNET_OVERLAP_BYTES_MAX 161  /* Size of `overlap` in proto/gossip.toml, plus a NUL. */
 #define PODNET_KEY_BYTES         32   /* A WireGuard (Curve25519) key. */
 #define PODNET_GOSSIP_PORT       7600 /* The agent's default port, TCP and UDP. */
 #define PODNET_TUNNEL_PORT       7601 /* VXLAN, over UDP. */
@@ -105,7 +105,7 @@ void podnet_release(struct podnet *podnet, const struct address *address);
 int podnet_sync(struct podnet *podnet, struct error *error);
 
 /* Returns a descriptor, owned by `podnet`, that becomes readable when the host's network changes,
- * even through this module. Call podnet_reconcile() then. */
+ * including changes that this module makes. Call podnet_reconcile() then. */
 int podnet_watch_fd(const struct podnet *podnet);
 struct podnet_changes {
     bool repaired;      /* Part of the pod network had to be restored. */
@@ -120,8 +120,8 @@ struct podnet_changes {
 int podnet_reconcile(struct podnet *podnet, struct podnet_changes *ret_changes,
                      struct error *error);
 
-/* Another node. It and its pods may reach every port of local pods, while other hosts reach only
- * published ports. */
+/* A peer node. The peer and its pods may reach every port of local pods, while hosts outside the
+ * cluster reach only published ports. */
 struct podnet_node {
     struct address node;   /* IP and gossip port. Port 0 means the same as this agent's. */
     struct address subnet; /* The node's pod subnet; may be unset. */
@@ -215,7 +215,7 @@ struct podnet_policies {
     size_t tenants_count;
     const struct number_set *sets; /* No set is empty. */
     size_t sets_count;
-    struct number_set known; /* All other pods are blocked, including those attached later. */
+    struct number_set known; /* Pods not in this set are blocked, even if attached later. */
 };
 /* Replaces all policy rules atomically, or removes them if `policies` is NULL. Existing connections
  * continue. A pod can always reach itself and its node, and cluster nodes can always reach the pod.

@@ -20,7 +20,8 @@
 #define RUNTIME_CONTAINERS_MAX    POD_CONTAINERS_MAX
 #define RUNTIME_SERVICE_LINKS_MAX 500 /* Service link environment variables. */
 #define RUNTIME_EPHEMERAL_MAX     8   /* Ephemeral containers per pod. */
-/* The user-facing limits, plus the volume, mount and variables that give each pod API access. */
+/* Internal limits: the user-facing limits, plus the volume, mount and variables that give each pod
+ * API access. */
 #define RUNTIME_VOLUMES_MAX   (POD_VOLUMES_MAX + 1)
 #define RUNTIME_MOUNTS_MAX    (POD_MOUNTS_MAX + 1)
 #define RUNTIME_PORTS_MAX     (POD_CONTAINERS_MAX * POD_PORTS_MAX) /* Host ports. */
@@ -30,7 +31,7 @@
 #define RUNTIME_GROUPS_MAX    (POD_GROUPS_MAX + 1) /* One extra for fsGroup. */
 #define RUNTIME_CAPS_MAX      POD_CAPS_MAX
 #define RUNTIME_HEADERS_MAX   POD_HEADERS_MAX
-#define RUNTIME_DEVICES_MAX   64     /* Applies to device files and to device names. */
+#define RUNTIME_DEVICES_MAX   64     /* Maximum device files, and maximum device names. */
 #define RUNTIME_FILES_MAX     256    /* Host files per container. */
 #define RUNTIME_USERS_COUNT   65536u /* IDs in a pod's user namespace. */
 /* Maximum encoded size of a pod: POD_PROCESSES_BYTES_MAX plus image metadata and layer paths. */
@@ -71,7 +72,7 @@ struct runtime_action {
     enum runtime_action_kind kind;
     const char *const *argv;
     size_t argv_count;
-    /* An IP to connect to from inside the pod. NULL: the pod IP, from the host. */
+    /* IP to connect to from inside the pod. If NULL, the host connects to the pod IP. */
     const char *host;
     uint16_t port;
     const char *path; /* HTTP path (default "/") or gRPC service (default: the whole server). */
@@ -195,12 +196,12 @@ enum runtime_seccomp {
 
 struct runtime_container {
     const char *name;    /* Unique in the pod, including init containers. */
-    bool init_container; /* Must succeed before the next container starts. */
+    bool init_container; /* An init container: must succeed before the next starts. */
     /* Marks an init container that keeps running. The next container starts once the sidecar's
      * startup probe passes. Sidecars stop after the main containers. */
     bool sidecar;
-    /* Non-NULL for an ephemeral container (runtime_add_container()), which runs once and blocks
-     * nothing. The string is opaque and is returned in the status. */
+    /* Non-NULL for an ephemeral container (runtime_add_container()), which runs once and does not
+     * delay other containers. The string is opaque and is returned in the status. */
     const char *ephemeral;
     const char *target;       /* Container whose PID namespace to join; NULL to use `pids`. */
     const char *message_path; /* Absolute terminationMessagePath; may be NULL. */
@@ -322,7 +323,7 @@ enum runtime_phase {
 enum runtime_container_state {
     RUNTIME_CONTAINER_WAITING = 0, /* ContainerCreating, PodInitializing or CrashLoopBackOff. */
     RUNTIME_CONTAINER_RUNNING,
-    /* Completed, Error, OOMKilled, StartError or ContainerStatusUnknown. */
+    /* The reason is Completed, Error, OOMKilled, StartError or ContainerStatusUnknown. */
     RUNTIME_CONTAINER_TERMINATED,
 };
 
@@ -342,8 +343,8 @@ struct runtime_container_status {
     bool init_container;
     const char *ephemeral; /* Same as in the spec. */
     enum runtime_container_state state;
-    char reason[RUNTIME_REASON_BYTES_MAX]; /* Set while WAITING. */
-    /* Set while WAITING, or to the last probe result if not ready. */
+    char reason[RUNTIME_REASON_BYTES_MAX]; /* Why the container is WAITING. */
+    /* Why the container is WAITING, or the last probe result if it is not ready. */
     char message[RUNTIME_MESSAGE_BYTES_MAX];
     pid_t pid;                 /* Host PID while RUNNING. */
     wall_ms_t started_wall_ms; /* Set while RUNNING. */

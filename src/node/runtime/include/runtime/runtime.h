@@ -57,7 +57,7 @@ struct runtime_config {
     struct address host_address; /* The IP of host-network pods; may be unset. */
     struct runtime_network network;
     struct runtime_cipher cipher;
-    /* Limits for all pods together, which reserve capacity for the host. 0 for no limit. */
+    /* Limits for all pods together, so that capacity remains for the host. 0 for no limit. */
     uint64_t pods_memory_bytes_max;
     uint64_t pods_pids_max;
     /* Called on the worker thread when a container exits. `directory` is its overlayfs upperdir,

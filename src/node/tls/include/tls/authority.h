@@ -12,16 +12,16 @@
 #include "base/error.h"
 
 #define TLS_SEED_BYTES 32
-/* The CA is never renewed, because all clients would need an update. A key rotation after a ban
- * replaces it. */
+/* Lifetime of the CA. It is never renewed, because all clients would need an update. Only a key
+ * rotation after a ban replaces it. */
 #define TLS_AUTHORITY_YEARS 20
-/* The agent renews its certificate long before it expires. */
+/* Lifetime of a node certificate. The agent renews it long before it expires. */
 #define TLS_CERTIFICATE_DAYS 365
 
 struct tls_authority;
 
-/* Returns the time to pass to tls_authority_new. It is the key's creation time, unless a wrong
- * clock recorded one with which the certificate would not be valid now. */
+/* Returns the time to pass to tls_authority_new: the key's creation time, unless that came from a
+ * wrong clock and would make the CA certificate invalid now. */
 uint64_t tls_authority_begin_s(uint64_t created_wall_s, uint64_t now_wall_s);
 /* Derives the CA. The same seed and time always give the same key, name and validity period. */
 struct tls_authority *tls_authority_new(const uint8_t seed[static TLS_SEED_BYTES],

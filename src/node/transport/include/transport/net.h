@@ -98,7 +98,7 @@ struct net_stats {
     uint64_t datagrams_send_failed;
     uint64_t unreachable;            /* Errors reported to `on_unreachable`. */
     uint64_t unreachable_unverified; /* Ignored ICMP errors that quote none of our datagrams. */
-    uint64_t streams_opened, streams_accepted; /* With a completed handshake. */
+    uint64_t streams_opened, streams_accepted; /* Counted after the handshake. */
     uint64_t streams_failed; /* Outgoing streams that failed to connect or broke. */
     /* Handshakes and frames that failed verification. */
     uint64_t streams_rejected[SEAL_VERDICTS_COUNT];
@@ -152,16 +152,16 @@ int net_send_datagram(struct net *net, uint64_t to_id, const struct address *add
  * Later failures are reported through `on_stream_failed`. */
 int net_send_stream_message(struct net *net, uint64_t to_id, const struct address *address,
                             struct bytes message, struct error *error);
-/* Like `net_send_stream_message`, but opens a new connection with key `key_id` if that key still
- * exists. This is for peers that may lack the primary key. 0 selects the primary key. */
+/* Like `net_send_stream_message`, but a new connection uses key `key_id` if that key still exists.
+ * This is for peers that may lack the primary key. 0 selects the primary key. */
 int net_send_stream_message_under(struct net *net, uint64_t to_id, const struct address *address,
                                   uint8_t key_id, struct bytes message, struct error *error);
-/* Keeps an idle connection open to `id`, replacing any previous one; 0 only closes the previous
- * one. Its loss is reported through `on_watch_lost`. Fails with ERROR_LIMIT at the connection
- * limit, and then no node is watched. */
+/* Keeps an idle connection open to node `id` and reports its loss through `on_watch_lost`. Closes
+ * the previous watch connection; with `id` 0, does nothing else. Fails with ERROR_LIMIT at the
+ * connection limit, and then no node is watched. */
 int net_watch(struct net *net, uint64_t id, const struct address *address, struct error *error);
-/* Fails all connections that use a local address that this host has lost. Their users are
- * notified. */
+/* Fails all connections whose local address is `address`, which this host no longer has. Their
+ * failure callbacks run. */
 void net_leave_address(struct net *net, const struct address *address);
 /* Closes the connections with a dead, banned or departed node, except tunnels. Neither
  * `on_stream_failed` nor `on_watch_lost` is called. */

@@ -13,9 +13,9 @@
 
 #include "transport/net.h"
 
-/* A write that would exceed this limit is rejected. Callers should stop earlier, when
+/* Maximum size of the write queue; a write beyond it is rejected. Callers should stop earlier, when
  * `net_tunnel_is_writable` returns false. */
-#define NET_TUNNEL_QUEUE_BYTES_MAX ((size_t)32 << 20) /* A list of 12,000 pods is 24 MB. */
+#define NET_TUNNEL_QUEUE_BYTES_MAX ((size_t)32 << 20) /* Fits a 24 MB list of 12,000 pods. */
 /* A tunnel is writable below this queue size. */
 #define NET_TUNNEL_WRITABLE_BYTES ((size_t)256 << 10)
 

@@ -10,7 +10,7 @@
 #include "base/error.h"
 
 #define VOLUME_PVC_BYTES_MAX 384
-/* How many times a node can lose its state between a backup and its restore. */
+/* Maximum node IDs in a manifest. A node gets a new ID each time it loses its state. */
 #define VOLUME_NODES_MAX 8
 
 /* Earlier versions of Shoal wrote only "claim", "uid" and "retain". Missing fields are zero. */
@@ -24,12 +24,12 @@ struct volume_manifest {
     uint64_t nodes[VOLUME_NODES_MAX];
     uint64_t inode;        /* Inode of the data directory, to detect copies. */
     uint64_t moved_digest; /* Digest of the move that brought the data here. */
-    /* The PVC has used other data since this copy. Only an administrator can bind or delete a stale
-     * copy. */
+    /* The PVC has used other data since this copy was current. Only an administrator can bind or
+     * delete a stale copy. */
     bool stale;
 };
 
-/* Invalid input yields an empty manifest. */
+/* Decodes a manifest. Invalid input yields an empty manifest. */
 void volume_manifest_decode(struct bytes text, struct volume_manifest *ret_manifest);
 void volume_manifest_read(const char *data_dir, const char *name,
                           struct volume_manifest *ret_manifest);

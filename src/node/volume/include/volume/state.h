@@ -6,8 +6,8 @@
 #include "volume/manifest.h"
 
 enum volume_presence {
-    VOLUME_NODE_UNSURE, /* This node has not been in the cluster long enough to know. */
-    VOLUME_NODE_UP,     /* That node has been running at the same time as this one. */
+    VOLUME_NODE_UNSURE, /* This node joined too recently to know whether the bound node is up. */
+    VOLUME_NODE_UP,     /* The bound node has run at the same time as this node. */
     VOLUME_NODE_GONE,
 };
 
@@ -30,7 +30,7 @@ struct volume_facts {
         enum volume_presence presence; /* Presence of `node`. */
         uint64_t moving_to;
         uint64_t moved_digest; /* Digest of the last completed move. */
-        bool confirms_receipt; /* The move in this copy's receipt was verified. */
+        bool confirms_receipt; /* The binding shows the move in the local receipt as verified. */
     } binding;
     struct {
         uint64_t version; /* 0 if there is no PersistentVolume. */
@@ -54,7 +54,7 @@ enum volume_state {
 struct volume_verdict {
     enum volume_state state;
     const char *reason; /* Why the volume is orphaned. A string literal, never NULL. */
-    bool is_displaced;  /* The PVC is bound to other data, so pods must stop using this. */
+    bool is_displaced;  /* The PVC is bound to other data, so pods must stop using this copy. */
 };
 
 /* Updates `manifest` from `facts` and returns the volume's state. The caller stores the manifest if

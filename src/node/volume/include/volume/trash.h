@@ -10,7 +10,8 @@
 
 #define VOLUME_TRASH_SECONDS 86400
 
-/* Only the next two functions create a proof. They return NULL if the evidence is insufficient. */
+/* Permission to delete a volume. Only the next two functions create a proof. They return NULL if
+ * the evidence is insufficient. */
 struct volume_proof;
 
 /* Proves that this node has the tombstone of the volume's PVC and that the reclaim policy is

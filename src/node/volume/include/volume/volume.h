@@ -53,10 +53,10 @@ bool volume_is_name(const char *name);
 bool volume_was_created(const char *data_dir, const char *name);
 int volume_note_created(const char *data_dir, const char *name, struct error *error);
 /* Returns true if the data directory has creation records. Without them, as after a restore onto an
- * empty disk, `volume_was_created` is unreliable. `create` starts the records. */
+ * empty disk, `volume_was_created` is unreliable. With `create`, starts keeping records. */
 bool volume_records_exist(const char *data_dir, bool create);
-/* Makes `volume_records_exist` return false until the records are started again. A restored state
- * may have PVCs whose volumes were deleted later, and those are no longer in the records. */
+/* Makes `volume_records_exist` return false until it is called with `create`. Used after a restore,
+ * because the backup may have PVCs whose volumes and records were deleted later. */
 int volume_distrust_records(const char *data_dir, struct error *error);
 
 /* Appends the staging path for a volume that comes from another node. Nothing exists at that path
@@ -77,8 +77,8 @@ typedef void (*volume_trash_visit)(void *context, const char *name, uint64_t sin
                                    struct bytes about);
 int volume_each_discarded(const char *data_dir, volume_trash_visit visit, void *context,
                           struct error *error);
-/* Measures a volume's disk usage. `since_seconds` selects a trash entry, or a live volume if it is
- * 0. Stops after about `time_ms_max`. */
+/* Measures a volume's disk usage. `since_seconds` is the deletion time of a trash entry, or 0 for a
+ * live volume. Stops after about `time_ms_max`. */
 struct dirtree_size volume_measure(const char *data_dir, const char *name, uint64_t since_seconds,
                                    uint32_t time_ms_max);
 
