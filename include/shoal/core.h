@@ -54,14 +54,15 @@ struct core_config {
                            (model/admission/pod_security.h). */
     /* Why user namespaces (hostUsers: false) are unavailable; "" if they work. */
     char userns_problem[CORE_PRESSURE_BYTES_MAX];
-    bool safe_mode; /* Objects are replicated and writable, but nothing acts on them. */
+    bool safe_mode; /* In safe mode, objects are replicated and writable, but no controllers run. */
     bool joining;   /* The node expects peers, even if no seed address is known yet. */
     /* Host ports for HTTP and HTTPS while any Ingress exists; 0 for none. */
     uint16_t ingress_ports[2];
     struct service_agent_ports agent_ports;
     size_t objects_max;     /* 0 selects 100,000. */
     size_t assignments_max; /* 0 selects 200,000. */
-    size_t tombstones_max; /* Limits both young and old tombstones; 0 selects 100,000 and 65,536. */
+    /* Limit for recent tombstones and for old ones; 0 selects 100,000 and 65,536, respectively. */
+    size_t tombstones_max;
     /* Pool of immutable records shared by the cores of one process. Must outlive them; may be
      * NULL. */
     struct intern *shared;
@@ -77,14 +78,14 @@ void core_free(struct core *core);
 int core_restore(struct core *core, enum effect_table table, struct bytes key, struct bytes payload,
                  struct error *error);
 
-/* A started core's own records, valid until its next step. Lets a simulation start from a formed
- * cluster. */
+/* The records that a running core publishes about itself, valid until the next `core_step`.
+ * Simulations use them to start with an already formed cluster. */
 struct core_introduction {
     const void *record, *status; /* Only for `core_introduce`. */
 };
 struct core_introduction core_introduction(const struct core *core);
-/* Adds another core with the same `shared` pool as a live, unbanned member, as if learned by
- * gossip. Nothing is sent or written. O(n). */
+/* Adds another core as a live, unbanned member, as if it had been learned by gossip. Both cores
+ * must use the same `shared` pool. Nothing is sent or written. O(n). */
 void core_introduce(struct core *core, struct instant now,
                     const struct core_introduction *introduction);
 
@@ -98,16 +99,19 @@ enum event_kind {
     EVENT_UNREACHABLE,
     EVENT_STREAM_FAILED, /* A stream to `address` failed. `node` may be 0. */
     EVENT_WATCH_LOST,    /* The EFFECT_WATCH connection to `node` closed or could not be opened. */
-    EVENT_DUPLICATE_IDENTITY, /* A datagram with this node's ID and a later boot came from
-                                 `address`. */
-    EVENT_SEEDS,              /* `seeds` holds the newly resolved seed addresses. */
-    EVENT_MOVED,              /* Peers now reach this node at `address`. */
+    /* Another process uses this node's ID: a datagram from `address` had that ID and a later boot
+     * nonce. */
+    EVENT_DUPLICATE_IDENTITY,
+    EVENT_SEEDS,      /* `seeds` holds the newly resolved seed addresses. */
+    EVENT_MOVED,      /* Peers now reach this node at `address`. */
     EVENT_POD_SUBNET, /* `payload` is the node's new pod subnet, encoded as in its member record. */
     /* `payload` is an encoded wire_member with this node's new labels, taints, cordon and
      * devices. */
     EVENT_NODE_METADATA,
-    EVENT_REQUEST,     /* A client's `request`. */
-    EVENT_POD_ADOPTED, /* `pod` was found running. `payload` is its tag from EFFECT_POD_START. */
+    EVENT_REQUEST, /* A client's `request`. */
+    /* `pod` was found running at startup. `payload` is the data that EFFECT_POD_START attached to
+     * it. */
+    EVENT_POD_ADOPTED,
     EVENT_ADOPTION_DONE,
     EVENT_POD_STATUS, /* The status of `pod` changed. */
     /* `payload` says why the node accepts no new pods, in at most CORE_PRESSURE_BYTES_MAX bytes;
@@ -117,7 +121,7 @@ enum event_kind {
     EVENT_NETWORK_PROBLEM,
     /* `payload` describes a host route that overlaps a cluster subnet; empty if none does. */
     EVENT_OVERLAP,
-    EVENT_USAGE,     /* `usage` has this node's pod usage and proxy request rates, every 15 s. */
+    EVENT_USAGE, /* Sent every 15 s. `usage` holds this node's pod usage and proxy request rates. */
     EVENT_PERSISTED, /* All writes up to `sequence` are on disk. */
 };
 
@@ -127,7 +131,8 @@ struct core_pod {
     uint8_t pod_uid[16];
     enum wire_assignment_state state;
     bool ready;
-    /* The pod cannot start here, for `reason`. It is retried with backoff unless it is released. */
+    /* This node cannot start the pod; `reason` says why. The pod is retried with backoff unless its
+     * state is released. */
     bool refused;
     uint8_t ip[16];      /* All zero if the pod has no address. */
     const char *reason;  /* May be NULL. */
@@ -146,18 +151,20 @@ enum core_verb {
     /* Deletes an object, or one pod ("pods/ns/name") of a workload, which is then replaced. */
     CORE_DELETE,
     /* The steps of a key rotation (proto/keys.md 4). */
-    /* Installs `ring_key`; ERROR_CONFLICT if another key is being installed. A non-cluster key is
-     * used immediately; ERROR_EXISTS if its purpose already has a key, unless `force`. A new
-     * authority key replaces the others. */
+    /* Installs `ring_key`. Fails with ERROR_CONFLICT if another key is being installed. An
+     * authority or data key is used immediately, and fails with ERROR_EXISTS if there already is
+     * one, unless `force` is set. A new authority key replaces the old ones. */
     CORE_KEY_INSTALL,
-    /* Seals with `key_id` from now on. ERROR_UNAVAILABLE while a live member lacks it. */
+    /* Makes `key_id` the sealing key. Fails with ERROR_UNAVAILABLE while a live member lacks it. */
     CORE_KEY_USE,
-    /* Removes `key_id`. ERROR_UNAVAILABLE while a live member seals with it; ERROR_CONFLICT if an
-     * unreachable member would be locked out, unless `force`. A non-cluster key is named by the
-     * purpose and fingerprint of `ring_key`; ERROR_CONFLICT if it is active. */
+    /* Removes `key_id`. Fails with ERROR_UNAVAILABLE while a live member seals with it. Fails with
+     * ERROR_CONFLICT if an unreachable member would be locked out, unless `force` is set. To remove
+     * an authority or data key, set the purpose and fingerprint in `ring_key`; removing the active
+     * one fails with ERROR_CONFLICT. */
     CORE_KEY_REMOVE,
-    /* Leaves the cluster. Pods get up to `ack_timeout_ms` to start elsewhere; then the rest stop
-     * and peers are notified. The reply comes at the end. */
+    /* Leaves the cluster. Waits up to `ack_timeout_ms` for this node's pods to start elsewhere,
+     * then stops any that remain and notifies the peers. The reply is sent when all of this is
+     * done. */
     CORE_LEAVE,
     /* These act on the set-aside object `key` (shoal/set_aside.h), and fail with ERROR_NOT_FOUND if
      * there is none. */
@@ -176,18 +183,19 @@ enum core_register_verb {
     CORE_LEASE_ACQUIRE,  /* Uses `holder` and `duration_ms`. */
     CORE_LEASE_RENEW,    /* Uses `token`. */
     CORE_LEASE_RELEASE,  /* Uses `token`. */
-    /* Renews the lease if `holder` has it, otherwise acquires it; an empty holder releases it.
-     * ERROR_CONFLICT if there is no lease. */
+    /* Renews the lease if `holder` has it, and otherwise acquires it. An empty `holder` releases
+     * it. Fails with ERROR_CONFLICT if the lease does not exist. */
     CORE_LEASE_REPLACE,
     CORE_REGISTER_DELETE, /* ERROR_CONFLICT if there is no value. */
-    CORE_ROSTER_RESET,    /* An operator declares the other voters permanently lost. */
+    /* Resets the voters after an operator declares the others permanently lost. */
+    CORE_ROSTER_RESET,
 };
 
 struct core_register_request {
     enum core_register_verb verb;
     struct bytes holder; /* The holder's identity, 1 to 128 bytes. */
     uint64_t token;
-    uint32_t duration_ms; /* 1,000 to 600,000. */
+    uint32_t duration_ms; /* Must be from 1,000 to 600,000. */
     /* Require the value's sequence number to be `sequence` (0 for no value). */
     bool check_sequence;
     uint64_t sequence;
@@ -199,20 +207,20 @@ enum core_ack {
     /* More than half of the known members. Dead members count until they leave or are forgotten. */
     CORE_ACK_MAJORITY,
     CORE_ACK_ALL, /* A majority, and every live member. */
-    /* This node's disk, and visible on every live member, so that clients read their writes on any
-     * node. After `ack_timeout_ms`, the local disk suffices. */
+    /* The write is on this node's disk and visible on every live member, so that clients can read
+     * it on any node. After `ack_timeout_ms`, this node's disk alone is enough. */
     CORE_ACK_SHOWN,
 };
 #define CORE_ACK_TIMEOUT_MS 10000
 
 struct core_request {
-    uint64_t id; /* Nonzero, chosen by the driver, and returned in EFFECT_REPLY. */
+    uint64_t id; /* Request ID: nonzero, chosen by the caller, and returned in EFFECT_REPLY. */
     enum core_verb verb;
     const char *key;   /* "plural[.group]/namespace/name". */
     struct bytes body; /* Canonical JSON; empty for a deletion. */
     /* The expected resourceVersion, or 0. A mismatch fails with ERROR_CONFLICT. */
     uint64_t precondition_hlc;
-    const uint8_t *precondition_uid; /* 16 bytes, or NULL. */
+    const uint8_t *precondition_uid; /* The expected UID (16 bytes), or NULL. */
     bool dry_run;
     bool orphans;    /* For a deletion: orphan the dependents. */
     bool foreground; /* For a deletion: keep the object until its dependents are gone. */
@@ -220,11 +228,12 @@ struct core_request {
      * terminating pod can only be shortened. */
     uint32_t grace_ms;
     const struct core_register_request *strong; /* For CORE_REGISTER. */
-    /* If too few disks have the write after `ack_timeout_ms` (0 selects CORE_ACK_TIMEOUT_MS), the
-     * reply is ERROR_TIMEOUT with the object. The write is kept anyway. */
+    /* If too few disks have the write after `ack_timeout_ms`, the reply is ERROR_TIMEOUT and
+     * includes the object. The write is not undone. A timeout of 0 selects CORE_ACK_TIMEOUT_MS. */
     enum core_ack ack;
     uint32_t ack_timeout_ms;
-    const struct wire_ring_key *ring_key; /* Uses fingerprint, id, created_wall_ms and secret. */
+    /* For key requests. Only fingerprint, id, created_wall_ms and secret are used. */
+    const struct wire_ring_key *ring_key;
     uint8_t key_id;
     bool force;
 };
@@ -236,7 +245,8 @@ struct event {
     bool refused;
     struct bytes payload;
     uint8_t key_id; /* The cluster key that sealed a datagram or stream; 0 if unknown. */
-    bool by_token;  /* The stream's sender has a join token instead of the key. */
+    /* The stream's sender authenticated with a join token instead of the cluster key. */
+    bool by_token;
     uint64_t sequence;
     const struct address *seeds;
     size_t seeds_count;
@@ -251,8 +261,8 @@ void core_step(struct core *core, struct instant now, const struct event *event,
                struct effects *effects);
 /* Returns when EVENT_TIMER is due, or BOOT_MS_NEVER. O(log n) or better. */
 boot_ms_t core_deadline(const struct core *core);
-/* While `paused`, steps handle their events but run no controllers. Controllers resume at the first
- * step after the pause. For a driver that has been busy for too long. */
+/* While `paused`, `core_step` handles events but runs no controllers. They resume at the first call
+ * after the pause. Use this when the event loop has been busy for too long. */
 void core_pause_control(struct core *core, bool paused);
 
 /* Turns message tracing on or off. Every incoming and outgoing message then produces an
@@ -285,11 +295,11 @@ void core_each_object_after(const struct core *core, const char *prefix, const c
  * assignments have changed since (store/revision.h). A write may use either as its precondition.
  * O(log n). */
 uint64_t core_revision(const struct core *core, const struct core_object *object);
-/* Returns a revision of the same version that is greater than `above`, for a change that has no
- * revision of its own. */
+/* Returns a revision that is greater than `above` but still refers to the same version as
+ * `revision`. Use it for a change that has no revision of its own. */
 uint64_t core_revision_raise(uint64_t revision, uint64_t above);
-/* Visits earlier and losing versions, newest first, without the current one. `lost` means that the
- * writer that replaced the version had not seen it. */
+/* Visits the object's past versions, including those that lost a conflict, newest first. `lost` is
+ * true if the version was replaced by a writer that had not seen it. */
 typedef bool (*core_version_visit)(void *context, const struct core_object *object, bool lost);
 void core_each_version(const struct core *core, const char *key, core_version_visit visit,
                        void *context);
@@ -311,7 +321,7 @@ uint64_t core_hlc(const struct core *core);
 bool core_is_deleted(const struct core *core, const char *key, const uint8_t uid[static 16]);
 
 enum core_member_status {
-    CORE_MEMBER_UNKNOWN, /* Known, but has not responded yet. */
+    CORE_MEMBER_UNKNOWN, /* The member is known but has not responded yet. */
     CORE_MEMBER_ALIVE,
     CORE_MEMBER_SUSPECT,
     CORE_MEMBER_DEAD,
@@ -326,24 +336,28 @@ struct core_member {
     const struct wire_member *record; /* Never NULL. Includes the generation and incarnation. */
     enum core_member_status status;
     bool self;
-    bool evictable; /* Other nodes may take over its slots. */
+    bool evictable; /* Other nodes may take over the member's pods. */
     bool banned;
     bool assignments_complete;
-    boot_ms_t since_boot_ms;              /* When the member entered this status. */
-    boot_ms_t last_heard_boot_ms;         /* The last authenticated packet; 0 if none. */
-    uint32_t rtt_us;                      /* Smoothed; 0 if unknown. */
-    uint32_t distance_us;                 /* Estimated from network coordinates; 0 if unknown. */
-    bool name_shared;                     /* Another live member has the same name. */
-    uint64_t accusers[CORE_ACCUSERS_MAX]; /* Set while the member is suspect. */
+    boot_ms_t since_boot_ms;      /* When the member entered this status. */
+    boot_ms_t last_heard_boot_ms; /* The last authenticated packet; 0 if none. */
+    uint32_t rtt_us;              /* Smoothed; 0 if unknown. */
+    uint32_t distance_us;         /* Estimated from network coordinates; 0 if unknown. */
+    bool name_shared;             /* Another live member has the same name. */
+    /* The nodes that suspect this member. Set only while it is suspect. */
+    uint64_t accusers[CORE_ACCUSERS_MAX];
     size_t accusers_count;
     const struct wire_resources *allocated; /* NULL until known. */
-    struct bytes pressure;        /* Why it accepts no new pods; empty if it accepts them. */
-    struct bytes network_problem; /* Why its pods cannot reach other nodes; empty if they can. */
+    struct bytes pressure; /* Why the member accepts no new pods; empty if it accepts them. */
+    /* Why the member's pods cannot reach other nodes; empty if they can. */
+    struct bytes network_problem;
     struct bytes overlap; /* A route of the node that overlaps a cluster subnet; empty if none. */
-    const struct wire_problem *problems; /* Errors first; see shoal/problems.h. */
+    /* The node's problems, errors first; see shoal/problems.h. */
+    const struct wire_problem *problems;
     size_t problems_count;
-    /* Replication lag: the newest record received from the member in this generation, and when its
-     * digest last matched and last differed from this node's. Each is 0 if there is none. */
+    /* Replication lag. `records_seq` is the newest record received from the member's current
+     * generation. The times are when its digest last matched this node's, and last differed. Each
+     * is 0 if there is none. */
     uint64_t records_seq;
     boot_ms_t digest_equal_boot_ms, digest_differs_boot_ms;
 };
@@ -353,8 +367,8 @@ typedef bool (*core_member_visit)(void *context, const struct core_member *membe
 void core_each_member(const struct core *core, core_member_visit visit, void *context);
 /* Returns false if the node is unknown. */
 bool core_member(const struct core *core, uint64_t node, struct core_member *ret_member);
-/* Returns true if every member that has not left, including dead ones, implements this version of
- * the wire schema. A feature that older agents would misunderstand stays off until then. O(n). */
+/* Returns true if all members support this wire schema version. Dead members count; those that left
+ * do not. Use it to keep a feature off until all agents understand it. O(n). */
 bool core_all_support(const struct core *core, uint16_t schema);
 struct wire_coordinate core_coordinate(const struct core *core);
 
@@ -380,18 +394,18 @@ void core_each_assignment_after(const struct core *core, const struct core_assig
                                 core_assignment_visit visit, void *context);
 void core_each_assignment_of_slot(const struct core *core, const struct wire_slot *slot,
                                   core_assignment_visit visit, void *context);
-/* Visits the assignments of the namespace's workloads whose names are a prefix of `pod_name`.
+/* Visits the assignments of each workload in the namespace whose name is a prefix of `pod_name`.
  * O(workloads). */
 void core_each_assignment_by_name(const struct core *core, const char *namespace_name,
                                   const char *pod_name, core_assignment_visit visit, void *context);
 const struct wire_assignment *core_assignment_of_pod(const struct core *core,
                                                      const uint8_t pod_uid[static 16]);
 
-/* Returns the workload version that the pod runs, as canonical JSON; later edits do not affect it.
- * Empty if it is no longer in the history or the workload is deleted. */
+/* Returns the workload version that the pod runs, as canonical JSON. Later edits to the workload do
+ * not affect it. Empty if the version has left the history or the workload is deleted. */
 struct bytes core_assignment_body(struct core *core, const struct wire_assignment *assignment);
 
-/* Writes why a slot has no Ready pod, or "" if it has one. Returns `text`. */
+/* Writes to `text` why the slot has no Ready pod, or "" if it has one. Returns `text`. */
 const char *core_why_pending(struct core *core, const uint8_t workload_uid[static 16],
                              uint32_t ordinal, char *text, size_t text_bytes_max);
 
@@ -418,8 +432,8 @@ const struct services *core_services(struct core *core);
 /* Compiles the NetworkPolicies for this node's pods (service/policy.h). The result is allocated in
  * `arena`. */
 struct policy_result core_network_policies(struct core *core, struct arena *arena);
-/* Returns NULL if the agent may connect to `to` on behalf of a namespace, or else the reason.
- * Replaces the address of a Service by that of an endpoint. */
+/* Returns NULL if the agent may connect to `to` on behalf of a namespace, or else the reason for
+ * denial. If `to` is a Service address, replaces it with an endpoint's address. */
 struct tenant_request;
 const char *core_route_request(struct core *core, const struct tenant_request *request,
                                struct address *to);
@@ -431,18 +445,18 @@ const char *core_route_request(struct core *core, const struct tenant_request *r
 int core_keys_decode(struct bytes ring, struct wire_ring_key ret_keys[CORE_KEYS_MAX],
                      size_t *ret_count, struct error *error);
 
-/* Decodes a ring's used keys of a non-cluster purpose (proto/keys.md 8), with the active key first.
- * Returns their number. */
+/* Decodes the ring's authority or data keys (proto/keys.md 8) that are or were in use, with the
+ * active key first. Returns their number. */
 size_t core_keys_of_purpose(struct bytes ring, enum wire_key_purpose purpose,
                             struct wire_ring_key ret_keys[CORE_KEYS_MAX]);
 
-/* A live key. The sealing key is visited first. Members list the keys they have confirmed in their
- * member records. */
+/* A key that has not been removed. `core_each_key` visits the sealing key first. Each member record
+ * lists the keys that the member has confirmed. */
 struct core_key {
     uint8_t id;
     uint64_t fingerprint;
     bool seals;
-    bool used; /* The key seals or has sealed; otherwise it is only installed. */
+    bool used; /* True if the key is or was the sealing key; false if it has only been installed. */
     wall_ms_t created_wall_ms;
 };
 typedef bool (*core_key_visit)(void *context, const struct core_key *key);
@@ -452,12 +466,13 @@ bool core_key_was_removed(const struct core *core, uint8_t key_id);
 
 struct core_stats {
     uint64_t datagrams_received, streams_received,
-        messages_rejected;   /* Rejected messages were undecodable or invalid. */
+        messages_rejected;   /* `messages_rejected` counts undecodable or invalid messages. */
     uint64_t versions_ahead; /* Versions whose writer's clock was more than 500 ms ahead. */
-    uint64_t versions_ahead_rejected; /* Versions more than a day ahead. */
-    uint64_t records_forged;          /* Member records that their subject did not sign. */
-    uint64_t banned_rejected;         /* Messages from banned nodes, and records about them. */
-    uint64_t records_implausible;     /* Records that the node they name cannot have written. */
+    /* Versions rejected for being more than a day in the future. */
+    uint64_t versions_ahead_rejected;
+    uint64_t records_forged;  /* Member records that were not signed by the node they describe. */
+    uint64_t banned_rejected; /* Messages from banned nodes, and records about them. */
+    uint64_t records_implausible; /* Records that cannot have been written by the node they name. */
     uint64_t rejected_by_verdict[16]; /* Indexed by `enum wire_verdict`. */
     uint64_t probes_sent, probes_failed, suspicions_raised, refutations, deaths_declared;
     uint64_t verifications, restarts, push_pulls, stale_messages, name_conflicts, gaps;
@@ -480,12 +495,13 @@ void core_stats(const struct core *core, struct core_stats *ret_stats);
 /* The state of clock synchronization (proto/state.md 2). */
 struct core_clocks {
     int64_t ahead_ms;     /* The system clock minus the peers' time. */
-    int64_t base_ms;      /* The time that the core uses, minus the boot clock. */
+    int64_t base_ms;      /* Offset from the boot clock to the wall time that the core uses. */
     bool is_checked;      /* `base_ms` is more reliable than a new reading of the system clock. */
     bool rejects_writes;  /* This node cannot safely timestamp versions. */
     uint32_t peers_count; /* Peers compared so far; 0 if nothing is known yet. */
-    /* `versions_ahead`: the writer's clock was over 500 ms ahead. `versions_rejected`: too far
-     * ahead to accept. `last_writer`: the last such writer, or 0. */
+    /* `versions_ahead` counts versions whose writer's clock was over 500 ms ahead, and
+     * `versions_rejected` those too far ahead to accept. `last_writer` is the last node that wrote
+     * such a version, or 0. */
     uint64_t versions_ahead, versions_rejected;
     uint64_t last_writer, last_ahead_ms;
 };

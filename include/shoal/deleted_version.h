@@ -3,8 +3,8 @@
 
 #include "shoal/core.h"
 
-/* Returns the version (hlc) of the object that the last deletion of `key` removed, as the deleting
- * node saw it. Returns 0 if this node has no tombstone of that key. O(log n). */
+/* Returns the HLC of the object version that the last deletion of `key` removed, as seen by the
+ * deleting node. Returns 0 if this node has no tombstone for the key. O(log n). */
 uint64_t core_deleted_version(const struct core *core, const char *key);
 
 #endif

@@ -19,7 +19,8 @@ enum identity_verdict {
     IDENTITY_IN_USE, /* Another process responded as this node. */
     /* Peers see the node alive elsewhere, but it does not respond to this agent. */
     IDENTITY_UNREACHABLE,
-    IDENTITY_SUPERSEDED, /* A copy has run elsewhere since this disk last ran here. */
+    /* Another copy of this disk has run as the node more recently than this one. */
+    IDENTITY_SUPERSEDED,
 };
 
 struct identity_config {
@@ -32,9 +33,11 @@ struct identity_result {
     enum identity_verdict verdict;
     struct address other; /* Address of the other process, unless the verdict is IDENTITY_FREE. */
     uint64_t generation;  /* The node's highest known generation; 0 if none. */
-    bool was_here; /* This disk last ran at this address, and the other process is elsewhere. */
-    /* The verdict is IDENTITY_FREE only because no peer responded. The agent may start, but must
-     * continue the check and send nothing with its key until this is false. */
+    /* This disk was last used at this agent's address, and the other process has a different
+     * address. */
+    bool was_here;
+    /* True if the verdict is IDENTITY_FREE only because no peer responded. The agent may start, but
+     * must continue the check, and must not send with its node key until this is false. */
     bool is_unconfirmed;
 };
 
@@ -53,8 +56,8 @@ void identity_check_restore(struct identity_check *check, struct bytes payload);
 
 void identity_check_tick(struct identity_check *check, boot_ms_t now_boot_ms,
                          struct effects *effects);
-/* Handles EVENT_STREAM and EVENT_STREAM_FAILED. The sender must be authenticated. A failure has
- * `refused` set if an agent is there but does not accept the cluster key. */
+/* Handles EVENT_STREAM and EVENT_STREAM_FAILED. The sender must be authenticated. In a failure
+ * event, `refused` means that an agent at the address rejected the cluster key. */
 void identity_check_take(struct identity_check *check, boot_ms_t now_boot_ms,
                          const struct event *event);
 struct identity_result identity_check_result(const struct identity_check *check,

@@ -14,22 +14,22 @@
 /* The key of a record is this prefix followed by the version's HLC and writer in hex. */
 #define CORE_QUARANTINE_PREFIX    "quarantines.shoal.dev//"
 #define CORE_QUARANTINE_KEY_BYTES 64
-/* This many records block a namespace. One faulty template may cause two: a Deployment and its
- * ReplicaSet. */
+/* A namespace is blocked once it has this many quarantine records. One faulty template can cause
+ * two, for a Deployment and its ReplicaSet. */
 #define CORE_QUARANTINES_BLOCKING 5
 /* `core_enter_newest` ignores objects older than this. */
 #define CORE_SUSPECT_AGE_MS_MAX 600000
 
-/* ---- attributing a crash */
+/* ---- Attributing a crash */
 
 /* Returns the crash trail, which lives as long as the core. */
 const struct trail *core_trail(const struct core *core);
-/* These bracket the processing of the object `key`, which need not exist. Visitors of
- * `core_each_object` and `core_each_version` are already bracketed. */
+/* Call these before and after processing the object `key`, which need not exist. `core_each_object`
+ * and `core_each_version` already do so for their visitors. */
 void core_enter(const struct core *core, const char *key);
 void core_leave(const struct core *core);
-/* Like `core_enter`, for a client's request to write `key` at `wall_ms`. A crash produces a record
- * that hides no object but counts toward blocking the namespace. */
+/* Like `core_enter`, for a client's request to write `key` at `wall_ms`. If the agent crashes, no
+ * object is quarantined, but the crash counts toward blocking the namespace. */
 void core_enter_request(const struct core *core, const char *key, wall_ms_t wall_ms);
 /* Like `core_enter`, for work that combines many objects. Blames the most recently written object
  * whose key starts with one of the NULL-terminated `prefixes`. O(matching objects). */
@@ -39,10 +39,11 @@ void core_enter_newest(const struct core *core, const char *const *prefixes, wal
  * unknown kinds. */
 void core_restore_culprit(struct core *core, const struct trail_subject *culprit);
 
-/* Returns true once the records of all restored culprits are on this node's disk. */
+/* Returns true once every version passed to `core_restore_culprit` has a quarantine record on this
+ * node's disk. */
 bool core_has_recorded_culprits(const struct core *core);
 
-/* ---- safe mode (core_config.safe_mode) */
+/* ---- Safe mode (core_config.safe_mode) */
 
 /* Why the node accepts no new pods, as other nodes see it in `core_member.pressure`. */
 #define CORE_SAFE_MODE_PRESSURE "the agent runs with --safe-mode"
@@ -58,7 +59,8 @@ struct core_quarantine {
     wall_ms_t since_wall_ms;
 };
 
-/* `is_current` means that the object has not been edited or deleted since. Return false to stop. */
+/* `is_current` is true if the object has not been edited or deleted since it was quarantined.
+ * Return false to stop. */
 typedef bool (*core_quarantine_visit)(void *context, const struct core_quarantine *quarantine,
                                       bool is_current);
 void core_each_quarantine(const struct core *core, core_quarantine_visit visit, void *context);
@@ -68,8 +70,8 @@ bool core_version_is_quarantined(const struct core *core, const struct wire_vers
 /* Returns true if the namespace has CORE_QUARANTINES_BLOCKING records or more. Controllers then
  * create no objects in it, and the API accepts writes there only from cluster administrators. */
 bool core_namespace_is_blocked(const struct core *core, const char *namespace_name);
-/* Returns the number of reads that omitted a quarantined object. Do not act on a decision during
- * which it increased. */
+/* Returns how many reads have omitted a quarantined object. If the count increases while you make a
+ * decision, do not act on that decision. */
 uint64_t core_hidden_count(const struct core *core);
 
 /* Like `core_object` and `core_each_object_after`, but including quarantined objects, so that they

@@ -46,7 +46,7 @@
 /* Open file limit. It covers peer and API connections, pods, images and state. */
 #define FILES_MAX 16384
 
-/* ---- packets */
+/* ---- Packets */
 
 static void on_datagram(void *context, const struct net_origin *from, struct bytes payload)
 {
@@ -151,7 +151,7 @@ static int parse_listen(const struct agent *agent, struct address *ret_listen, s
     return 0;
 }
 
-/* ---- the core */
+/* ---- The core */
 
 /* Determines which pod features this node does not allow. */
 static int find_rejected(const struct agent *agent, struct core_config *config, struct error *error)
@@ -211,7 +211,7 @@ static int open_core(struct agent *agent, struct error *error)
     return result == 0 ? keys_publish(agent, error) : -1;
 }
 
-/* ---- startup */
+/* ---- Startup */
 
 static int create_dir(const char *path, mode_t mode, struct error *error)
 {
@@ -239,7 +239,7 @@ static int open_workloads(struct agent *agent, struct error *error)
 
 static int open_all(struct agent *agent, struct error *error)
 {
-    if (subnet_check_given(agent, error) < 0) /* Check before joining a cluster. */
+    if (subnet_check_given(agent, error) < 0) /* Validate --pod-cidr before joining a cluster. */
         return -1;
     if (create_dir(agent->options->data_dir, 0700, error) < 0 ||
         create_dir(agent->options->run_dir, 0755, error) < 0 || state_open(agent, error) < 0 ||
@@ -321,7 +321,7 @@ static void free_all(struct agent *agent)
     mem_free(agent);
 }
 
-/* ---- the process */
+/* ---- The process */
 
 static void on_signal(uv_signal_t *signal, int number)
 {
@@ -395,7 +395,8 @@ static int set_name(struct agent *agent, const char *name, struct error *error)
                : error_set(error, ERROR_INVALID, "the host name is empty; use --name");
 }
 
-/* Raises the open file limit, so that clients leave enough descriptors for pods and state. */
+/* Raises the open file limit, so that enough descriptors remain for pods and state even with many
+ * clients. */
 static void raise_files_limit(void)
 {
     struct rlimit files;
@@ -421,7 +422,8 @@ int agent_run(const struct agent_options *options, struct error *error)
 {
     uv_loop_t loop;
     struct agent_options filled = *options;
-    /* Zero asks for a random seed, so that users cannot choose JSON keys that collide. */
+    /* A seed of 0 selects a random one, so that users cannot choose JSON keys whose hashes
+     * collide. */
     json_object_seed(0);
     if (filled.data_dir == NULL)
         filled.data_dir = AGENT_DATA_DIR_DEFAULT;

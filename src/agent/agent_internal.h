@@ -50,24 +50,25 @@ struct agent {
     struct ingress_drain *ingress_drain;  /* NULL unless ingress requests are draining. */
     struct mlflow_export *mlflow_exports; /* Exports in progress. */
 
-    /* The life cycle. */
+    /* Startup and shutdown state. */
     boot_ms_t opened_boot_ms;
     bool stepping;
     bool leaves, has_left;
     uv_timer_t left_timer; /* Stops the agent after it has left the cluster. */
-    bool displaced;        /* Another host runs as this node, so pods must stop with this agent. */
+    /* Another host has taken over this node's identity, so pods must stop when the agent does. */
+    bool displaced;
     uv_signal_t sigterm, sigint;
     bool closing;
     bool shut_down;     /* Shutting down; the core is no longer stepped. */
-    struct error fatal; /* Why the event loop stopped, unless by a signal. */
+    struct error fatal; /* The error that stopped the event loop, if any. */
 };
 
 struct instant agent_now(void);
 void agent_log(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Stops the event loop, which shuts the agent down. */
 void agent_stop(struct agent *agent);
-/* Initializes a timer with the agent as its `data`. Shutdown closes every handle with that `data`
- * before it frees the subsystems. */
+/* Initializes a timer and sets its `data` to the agent. Shutdown closes all such handles before it
+ * frees the subsystems. */
 void agent_timer_init(struct agent *agent, uv_timer_t *timer);
 
 #endif

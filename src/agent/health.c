@@ -20,7 +20,7 @@
 
 struct health {
     uv_timer_t timer;
-    struct limit_usage open_files; /* Most recent count. */
+    struct limit_usage open_files; /* The most recent count of open files. */
     boot_ms_t files_due_boot_ms;
 };
 

@@ -157,7 +157,7 @@ int host_capacity(const struct agent *agent, struct wire_resources *ret_capacity
     return 0;
 }
 
-/* ---- the advertised address */
+/* ---- The advertised address */
 
 /* Gets the source address that the kernel would use to reach `peer`. Sends nothing. */
 static bool address_towards(const struct address *peer, struct address *ret_address)
@@ -177,7 +177,7 @@ static bool address_towards(const struct address *peer, struct address *ret_addr
     return found;
 }
 
-/* A documentation address (RFC 5737), which is reached through the default route. */
+/* Used to look up the default route. The address is reserved for documentation (RFC 5737). */
 static const struct address default_route_probe = {.ip = {[10] = 0xff, 0xff, 192, 0, 2, 1},
                                                    .port = 9};
 
@@ -273,8 +273,8 @@ bool host_address_changed(const struct agent *agent, struct address *ret_address
     if (agent->options->advertise != NULL || !is_wildcard(&bound) ||
         !find_own_address(agent, ret_address))
         return false;
-    /* Among several addresses, keep the advertised one, but switch back to a lost address that
-     * returns. */
+    /* Keep the advertised address while the host still has it, unless a previously lost address has
+     * come back. */
     bool kept = !is_loopback(&agent->advertise) && is_local(&agent->advertise) &&
                 !address_equal(ret_address, &agent->lost_address);
     return !kept && !address_equal(ret_address, &agent->advertise);

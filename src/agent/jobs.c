@@ -42,7 +42,7 @@ static void in_thread(void *context)
 {
     struct job *job = context;
     sigset_t all;
-    (void)sigfillset(&all); /* The event loop's thread handles signals. */
+    (void)sigfillset(&all); /* Block all signals; the event loop's thread handles them. */
     (void)pthread_sigmask(SIG_SETMASK, &all, NULL);
     /* On Linux, affects only this thread and its children. */
     (void)setpriority(PRIO_PROCESS, 0, NICE);
@@ -80,7 +80,7 @@ bool jobs_start(struct jobs *jobs, void (*run)(void *context), void (*ended)(voi
     return true;
 }
 
-/* ---- calls to the event loop */
+/* ---- Calls to the event loop */
 
 static void on_wakeup(uv_async_t *async)
 {
@@ -90,7 +90,8 @@ static void on_wakeup(uv_async_t *async)
     jobs->calls = NULL;
     uv_mutex_unlock(&jobs->lock);
     while (call != NULL) {
-        struct call *next = call->next; /* `call` is invalid once its thread resumes. */
+        /* Read `next` first, because `call` becomes invalid once its thread resumes. */
+        struct call *next = call->next;
         call->function(jobs->owner, call->argument);
         uv_sem_post(&call->done);
         call = next;
@@ -112,7 +113,7 @@ void jobs_call(struct jobs *jobs, void (*function)(void *owner, void *argument),
     uv_sem_destroy(&call.done);
 }
 
-/* ---- lifecycle */
+/* ---- Lifecycle */
 
 struct jobs *jobs_new(uv_loop_t *loop, void *owner)
 {

@@ -1,5 +1,5 @@
-/* Measures the duration of event loop iterations, because a peer's ping waits for the current one
- * to finish. Costs three clock reads per iteration. */
+/* Measures how long event loop iterations take, because a long one delays the response to a peer's
+ * ping. Costs three clock reads per iteration. */
 #ifndef SHOAL_AGENT_LOOP_STATS_H
 #define SHOAL_AGENT_LOOP_STATS_H
 

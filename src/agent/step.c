@@ -31,8 +31,8 @@
 #include "volumes/volume_clone.h"
 #include "volumes/volume_review.h"
 
-/* Minimum traffic and interval between heap trims. A trim takes milliseconds, and bulk transfers
- * should keep their buffers. */
+/* The heap is trimmed only after this much traffic and time. A trim takes milliseconds, and bulk
+ * transfers should keep their buffers. */
 #define HEAP_TRIM_BYTES ((size_t)1 << 20)
 #define HEAP_TRIM_MS    10000
 
@@ -41,9 +41,10 @@ struct stepper {
     uv_timer_t timer;
     struct deferred *deferred;
     size_t deferred_count, deferred_capacity;
-    /* When controllers began waiting for an idle iteration, or 0. */
+    /* When the controllers were postponed, or 0 if they are not. */
     boot_ms_t control_paused_boot_ms;
-    size_t passed_bytes; /* Bytes of events and responses since the heap was trimmed. */
+    /* Bytes of events and responses processed since the heap was last trimmed. */
+    size_t passed_bytes;
     boot_ms_t heap_trimmed_boot_ms;
 };
 
@@ -54,10 +55,10 @@ static uint64_t clock_us(clockid_t clock)
     return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
 }
 
-/* Offset from the boot clock to the core's wall time while that time is more reliable than the
- * system clock; otherwise 0. Worker threads also read it. */
+/* Offset from the boot clock to the core's wall time, or 0 unless that time is more reliable than
+ * the system clock. Worker threads also read it. */
 static _Atomic int64_t checked_base_ms;
-/* The system clock is used unchanged if it is this close to the core's time. */
+/* If the system clock is this close to the core's time, it is used without correction. */
 #define CLOCK_AGREES_MS 100
 
 static struct instant system_now(void)
@@ -108,7 +109,7 @@ struct deferred *agent_defer(struct agent *agent, enum event_kind kind)
     return deferred;
 }
 
-/* ---- effects */
+/* ---- Effects */
 
 static void send_datagram(struct agent *agent, const struct effect *effect)
 {
@@ -127,7 +128,7 @@ static void send_stream(struct agent *agent, const struct effect *effect)
     deferred->address = effect->address;
 }
 
-/* What a change to an object of each kind affects on this node. */
+/* For each kind, what this node must update when an object changes. */
 static const struct dependents {
     bool pod_files, pull_credentials, clones, volumes;
     enum ingress_scope ingresses;
@@ -269,10 +270,10 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
     UNREACHABLE();
 }
 
-/* ---- stepping the core, which happens nowhere else */
+/* ---- Stepping the core, which happens nowhere else */
 
-/* Returns free heap pages to the kernel after heavy traffic. Bulk allocations leave holes that the
- * C library keeps: several MiB after 100,000 assignments. */
+/* Returns free heap pages to the kernel after heavy traffic. Otherwise the C library keeps them,
+ * which wastes several MiB after 100,000 assignments. */
 static void trim_heap(struct agent *agent)
 {
     boot_ms_t now_boot_ms = agent_now().boot_ms;
@@ -284,8 +285,8 @@ static void trim_heap(struct agent *agent)
     (void)malloc_trim(0);
 }
 
-/* Controllers are postponed once a loop iteration has used BUSY_ITERATION_US of CPU time, for at
- * most CONTROL_PAUSE_MS_MAX. */
+/* Once a loop iteration has used BUSY_ITERATION_US of CPU time, controllers are postponed for up to
+ * CONTROL_PAUSE_MS_MAX. */
 #define BUSY_ITERATION_US    20000
 #define CONTROL_PAUSE_MS_MAX 2000
 
@@ -293,14 +294,14 @@ static void on_core_timer(uv_timer_t *timer)
 {
     struct agent *agent = timer->data;
     agent_step(agent, &(struct event){.kind = EVENT_TIMER});
-    /* libuv reruns a due timer before it polls, which would starve the sockets. */
+    /* Delay the timer by 1 ms, or libuv would rerun it before polling and starve the sockets. */
     if (uv_is_active((uv_handle_t *)timer) && uv_timer_get_due_in(timer) == 0)
         (void)uv_timer_start(timer, on_core_timer, 1, 0);
     trim_heap(agent);
 }
 
-/* Postpones the controllers, for a limited time, once a loop iteration has run long. One iteration
- * can contain many steps, and each would run them. */
+/* Postpones the controllers for a limited time if the loop iteration is taking long. An iteration
+ * can call `core_step` many times, and each call would run them. */
 static void pace_control(struct agent *agent, boot_ms_t now_boot_ms)
 {
     bool is_busy = iterations_current_cpu_us(&agent->iterations) > BUSY_ITERATION_US;
@@ -356,7 +357,7 @@ static void step_once(struct agent *agent, const struct event *event)
     core_step(agent->core, now, event, &agent->stepper->effects);
     core_clocks(agent->core, &clocks);
     checked_base_ms = clocks.is_checked ? clocks.base_ms : 0;
-    /* Executing an effect never steps the core, so the list does not change meanwhile. */
+    /* Executing an effect never calls `core_step`, so the list cannot change during this loop. */
     effects = agent->stepper->effects;
     for (size_t i = 0; i < effects.count; i++)
         execute_effect(agent, &effects.items[i]);
@@ -385,7 +386,7 @@ void agent_step(struct agent *agent, const struct event *event)
     agent->stepper->passed_bytes += event->payload.size_bytes + event->request.body.size_bytes;
     step_once(agent, event);
     for (size_t i = 0; i < agent->stepper->deferred_count; i++) {
-        /* Copy it, because a step may move the array. */
+        /* Copy the event, because handling it may reallocate the array. */
         struct deferred deferred = agent->stepper->deferred[i];
         step_deferred(agent, &deferred);
     }

@@ -1,4 +1,4 @@
-/* Steps the core and executes its effects. */
+/* Passes events to the core and executes the resulting effects. */
 #ifndef SHOAL_AGENT_STEP_H
 #define SHOAL_AGENT_STEP_H
 
@@ -21,11 +21,11 @@ struct deferred {
 void stepper_init(struct agent *agent);
 void stepper_free(struct agent *agent);
 
-/* Must not be called during a step. Use `agent_defer` there. */
+/* Must not be called while the core is processing an event; use `agent_defer` instead. */
 void agent_step(struct agent *agent, const struct event *event);
 /* Queues an event for the caller to fill in. The result is valid until the next call. */
 struct deferred *agent_defer(struct agent *agent, enum event_kind kind);
-/* Delivers deferred events to the core, unless a step is in progress. */
+/* Delivers deferred events to the core, unless `core_step` is running. */
 void agent_flush(struct agent *agent);
 /* Counts bytes sent to clients or peers. The heap is trimmed after heavy traffic. */
 void agent_count_traffic(struct agent *agent, size_t size_bytes);

@@ -20,12 +20,13 @@ struct pending_submit {
 
 struct submits {
     struct pending_submit *pending;
-    struct pending_submit *replied; /* Replies to deliver after the current step, oldest first. */
+    /* Replies to deliver after the current `core_step`, oldest first. */
+    struct pending_submit *replied;
     bool delivering;
     uint64_t created_count;
 };
 
-/* Returns true if the disk cannot take the request. A nearly full disk accepts only deletions. */
+/* Returns true if the disk cannot store the write. A nearly full disk accepts only deletions. */
 static bool cannot_store(const struct agent *agent, const struct core_request *request,
                          struct error *error)
 {
@@ -90,8 +91,8 @@ static void free_submit(struct pending_submit *submit)
     mem_free(submit);
 }
 
-/* A reply callback may submit the next request immediately, as a pipelined connection does, and
- * that steps the core. Replies are therefore delivered one at a time, and never during a step. */
+/* Delivers replies one at a time, and never during `core_step`. A reply callback may submit the
+ * next request, as a pipelined connection does, and that calls `core_step`. */
 void host_deliver(struct agent *agent)
 {
     if (agent->stepping || agent->submits->delivering)

@@ -1,4 +1,4 @@
-/* Submits write requests to the core, and delivers its replies between steps. */
+/* Submits write requests to the core, and delivers its replies outside `core_step`. */
 #ifndef SHOAL_AGENT_SUBMIT_H
 #define SHOAL_AGENT_SUBMIT_H
 
@@ -16,7 +16,7 @@ void host_submit(void *context, const struct core_request *request,
                                struct bytes object),
                  void *user);
 void host_reply(struct agent *agent, const struct effect *effect);
-/* Delivers the results of submitted requests. Call it after a step. */
+/* Delivers the results of submitted requests. Call it after `core_step`. */
 void host_deliver(struct agent *agent);
 /* Fails the requests that are waiting for the disk, because it cannot be written. */
 void host_disk_failed(struct agent *agent, const struct error *disk_error);

@@ -17,11 +17,11 @@ TAILQ_HEAD(works, work);
 /* A cache of serialized objects that were recently sent to watches. */
 #define WATCH_CACHE_COUNT 32
 struct watch_cache {
-    uint64_t changed; /* Revision of the journal entry; unique. */
+    uint64_t changed; /* The journal entry's unique `changed` position. */
     char *text;       /* NULL if the cache entry is unused. */
 };
 
-/* A dead member and its generation at the time. */
+/* A dead member, and its generation when it was marked dead. */
 struct absent {
     uint64_t node, generation;
 };
@@ -37,7 +37,7 @@ struct evicted {
 struct credentials {
     struct access_user *users;
     size_t count, capacity;
-    bool known;   /* If false, the table is reloaded on the next lookup. */
+    bool known;   /* False if the table must be reloaded on the next lookup. */
     bool changed; /* Requests in progress must be authorized again. */
 };
 
@@ -57,8 +57,9 @@ struct api {
     uint64_t generated_names_count; /* For metadata.generateName. */
     struct credentials credentials;
     struct journal *journal;
-    struct wire_arena arena;    /* For temporary decoding. */
-    uint64_t peer;              /* Identifies this run of the agent in revisions; 0 until known. */
+    struct wire_arena arena; /* For temporary decoding. */
+    /* Included in revisions to show which agent process issued them; 0 until known. */
+    uint64_t peer;
     uint64_t services_revision; /* The journal has all Service changes up to this revision. */
     bool services_known;
     struct keyset endpoints; /* Key hashes of the existing Endpoints and EndpointSlices. */

@@ -16,7 +16,7 @@ struct network {
 static const struct network networks[] = {
     {IPV4(127, 0, 0, 0), 96 + 8, ADDRESS_SCOPE_LOOPBACK},
     {IPV4(0, 0, 0, 0), 96 + 8, ADDRESS_SCOPE_LOOPBACK}, /* Linux treats 0.0.0.0 as local. */
-    {{0}, 127, ADDRESS_SCOPE_LOOPBACK},                 /* :: and ::1 */
+    {{0}, 127, ADDRESS_SCOPE_LOOPBACK},                 /* Matches both "::" and "::1". */
     {IPV4(169, 254, 0, 0), 96 + 16, ADDRESS_SCOPE_LINK_LOCAL},
     {{0xfe, 0x80}, 10, ADDRESS_SCOPE_LINK_LOCAL},
     /* 169.254.0.0/16 behind NAT64 (RFC 6052). */

@@ -8,7 +8,7 @@
 #include "base/memory.h"
 
 #define BLOCK_BYTES_MIN ((size_t)4096)
-/* Largest block that `arena_clear` keeps for reuse. */
+/* `arena_clear` keeps a block for reuse only if it is at most this large. */
 #define KEEP_BYTES ((size_t)64 << 10)
 
 struct arena_block {

@@ -8,8 +8,8 @@
 
 static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-/* Digit values by ASCII code, or -1. Comparisons would be several times slower on sealed data,
- * which is random and defeats branch prediction. */
+/* Maps an ASCII code to its digit value, or -1. A table is several times faster than comparisons,
+ * because sealed data is random and defeats branch prediction. */
 /* clang-format off */
 static const int8_t values[128] = {
     -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1,

@@ -45,7 +45,8 @@ void intern_free(struct intern *intern)
 static struct interned *interned_of(const void *block)
 {
     uintptr_t at = (uintptr_t)block - offsetof(struct interned, block);
-    return (struct interned *)at; /* Blocks are const only for their holders. */
+    /* Casts away const, which only stops callers from changing the block. */
+    return (struct interned *)at;
 }
 
 static bool is_key(const struct interned *interned, uint32_t hash, struct bytes key,

@@ -9,7 +9,7 @@
 #include "base/assert.h"
 #include "model/validation/suggest.h"
 
-/* The getopt_long() value of option 0, chosen to be above every letter. */
+/* getopt_long() returns this plus the option's index. It is above every short option letter. */
 #define LONG_FIRST 1000
 
 void arguments_init(struct cli_arguments *arguments, const struct cli_command *command)
@@ -25,7 +25,7 @@ void arguments_register(struct cli_arguments *arguments, const struct cli_option
     }
 }
 
-/* ---- parsing */
+/* ---- Parsing */
 
 struct getopt_tables {
     struct option longs[ARGUMENTS_OPTIONS_MAX + 1];
@@ -69,7 +69,8 @@ static int reject_unknown(const struct cli_arguments *arguments, const char *wor
     struct model_nearest nearest;
     if (optopt > 0 && optopt < LONG_FIRST)
         return error_set(error, ERROR_INVALID, "unknown option -%c", optopt);
-    if (optopt >= LONG_FIRST) /* getopt_long() reports an unexpected value this way. */
+    /* getopt_long() sets `optopt` like this if a long option got a value that it does not take. */
+    if (optopt >= LONG_FIRST)
         return error_set(error, ERROR_INVALID, "%s does not take a value", word);
     size_t length = strcspn(word, "=");
     (void)snprintf(typed, sizeof(typed), "%.*s", (int)length, word);
@@ -98,7 +99,7 @@ static bool is_choice(const struct cli_option *option, const char *value)
         if (choice == length && strncmp(list, value, length) == 0)
             return true;
         if (choice < length && list[choice - 1] == '=' && strncmp(list, value, choice) == 0)
-            return true; /* A prefix such as "jsonpath=", followed by user input. */
+            return true; /* The choice is a prefix such as "jsonpath=", and any text may follow. */
         list += choice + (list[choice] == '|');
     }
     return false;
@@ -199,7 +200,7 @@ void arguments_inherit(struct cli_arguments *arguments, const struct cli_argumen
             };
 }
 
-/* ---- accessors */
+/* ---- Accessors */
 
 const char *cli_value_at(const struct cli_arguments *arguments, const char *name, size_t index)
 {

@@ -140,7 +140,7 @@ void cli_each_command(const struct cli *cli, cli_command_visit visit, void *cont
                 return;
 }
 
-/* ---- errors */
+/* ---- Errors */
 
 static void print_error(struct cli *cli, const char *text)
 {
@@ -202,7 +202,7 @@ int cli_unknown_command(struct cli *cli, const char *name)
     return CLI_USAGE;
 }
 
-/* ---- command lookup */
+/* ---- Command lookup */
 
 struct command_search {
     char *const *words;
@@ -270,7 +270,7 @@ static const struct cli_command *find_command(struct cli *cli, const struct cli_
     return search.best;
 }
 
-/* ---- connecting to the agent */
+/* ---- Connecting to the agent */
 
 static const char *environment(const struct cli *cli, const char *name)
 {
@@ -305,7 +305,7 @@ int cli_connect(struct cli *cli, const struct cli_arguments *arguments, struct c
     return cli->client != NULL ? 0 : -1;
 }
 
-/* ---- dispatch */
+/* ---- Dispatch */
 
 static int check_operands(struct cli *cli, const struct cli_arguments *arguments)
 {
@@ -399,7 +399,7 @@ int cli_main(const struct cli_program *program, const struct cli_io *io, int arg
     return output_finish(&cli, code);
 }
 
-/* ---- the process environment */
+/* ---- The process environment */
 
 static const char *real_environment(const char *name)
 {

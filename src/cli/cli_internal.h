@@ -36,7 +36,7 @@ const char *cli_command_hint(const char *word);
 void help_overview(const struct cli *cli, FILE *out);
 void help_command(const struct cli *cli, const struct cli_command *command, FILE *out);
 
-/* ---- commands */
+/* ---- Commands */
 extern const struct cli_command command_access_create;
 extern const struct cli_command command_access_list;
 extern const struct cli_command command_access_revoke;

@@ -48,7 +48,7 @@ static void all_first_words(const struct cli *cli, FILE *out)
     buf_fini(&writer.seen);
 }
 
-/* ---- bash */
+/* ---- Bash */
 
 /* Writes the `case` branches for options that take a value, offering choices or files. */
 static void bash_values(FILE *out, const struct cli_option *options)
@@ -175,7 +175,7 @@ static void write_bash(const struct cli *cli, FILE *out)
     buf_fini(&writer.seen);
 }
 
-/* ---- fish */
+/* ---- Fish */
 
 /* Escapes `text` for use inside single quotes. */
 static void fish_text(FILE *out, const char *text)
@@ -275,7 +275,7 @@ static void write_fish(const struct cli *cli, FILE *out)
     cli_each_command(cli, fish_command, &writer);
 }
 
-/* ---- shoal completion */
+/* ---- Shoal completion */
 
 static int run_completion(struct cli *cli, const struct cli_arguments *arguments)
 {

@@ -103,7 +103,7 @@ void help_command(const struct cli *cli, const struct cli_command *command, FILE
     }
 }
 
-/* ---- shoal help */
+/* ---- Shoal help */
 
 struct help_search {
     const char *name;

@@ -128,7 +128,8 @@ static int add_each(const struct cli_arguments *arguments, const char *name, siz
 {
     size_t count = cli_values_count(arguments, name);
     if (count > count_max)
-        return error_set(error, ERROR_LIMIT, "--%s is given more than %zu times", name, count_max);
+        return error_set(error, ERROR_LIMIT, "--%s can be given at most %zu times", name,
+                         count_max);
     for (size_t i = 0; i < count; i++) {
         char *text = mem_strdup(cli_value_at(arguments, name, i));
         pieces->texts[pieces->count++] = text;
@@ -172,7 +173,8 @@ static int parse_port(const struct cli_arguments *arguments, const char *option,
     return 0;
 }
 
-/* The range of --max-objects. Near the maximum, the 512 MiB size limit is usually reached first. */
+/* Valid range of --max-objects. With a value near the maximum, the store usually reaches its 512
+ * MiB limit first. */
 #define OBJECTS_MIN 100
 #define OBJECTS_MAX 1000000
 

@@ -39,7 +39,7 @@ struct report {
 
 typedef enum finding (*check)(struct report *report);
 
-/* ---- the kernel */
+/* ---- The kernel */
 
 static enum finding check_kernel(struct report *report)
 {
@@ -118,8 +118,8 @@ static void advise_modules(struct report *report, const char *names)
         buf_printf(&report->advice, "reboot: %s is missing, probably after a kernel upgrade", path);
 }
 
-/* Checks for overlayfs with an invalid mount. The kernel loads the module, or fails with ENODEV,
- * before it rejects the options. */
+/* Checks for overlayfs by attempting a mount with invalid options. The kernel fails with ENODEV if
+ * it cannot load the module, before it looks at the options. */
 static enum finding check_overlay(struct report *report)
 {
     int failure = mount("overlay", "/", "overlay", MS_RDONLY, "lowerdir=/nowhere") < 0 ? errno : 0;
@@ -130,7 +130,7 @@ static enum finding check_overlay(struct report *report)
     return known ? FINDING_OK : FINDING_FAILURE;
 }
 
-/* ---- the network */
+/* ---- The network */
 
 /* Sets up the pod network as an agent would, in a temporary network namespace. */
 static int try_network(struct error *error)
@@ -192,7 +192,7 @@ static enum finding check_ports(struct report *report)
     static const struct {
         uint16_t port;
         int type;
-        const char *needs; /* The option that selects another port. */
+        const char *needs; /* The option that changes this port. */
         bool must;
     } ports[] = {
         {7600, SOCK_STREAM, "--listen", true},     {7600, SOCK_DGRAM, "--listen", true},
@@ -221,7 +221,7 @@ static enum finding check_ports(struct report *report)
     return finding;
 }
 
-/* ---- disk and clock */
+/* ---- Disk and clock */
 
 static enum finding check_disk(struct report *report)
 {
@@ -259,7 +259,7 @@ static enum finding check_clock(struct report *report)
     return FINDING_WARNING;
 }
 
-/* ---- the command */
+/* ---- The command */
 
 static const struct {
     const char *name;

@@ -24,7 +24,7 @@
 #define PAUSE_MS          100
 #define ACTIVE_CHECK_MS   1000 /* Interval for checking that the service is still active. */
 
-/* ---- atomic file replacement */
+/* ---- Atomic file replacement */
 
 static int finish_file(int fd, const char *temporary, const char *path, struct error *error)
 {
@@ -69,7 +69,7 @@ static int copy_file(const char *from, const char *to, mode_t mode, struct error
     struct stat source, target;
     int source_fd = open(from, O_RDONLY | O_CLOEXEC);
     if (source_fd < 0 || fstat(source_fd, &source) < 0)
-        return error_set_errno(error, errno, "cannot read %s", from);
+        return error_set_errno(error, errno, "cannot read blob %s", from);
     bool same =
         stat(to, &target) == 0 && target.st_dev == source.st_dev && target.st_ino == source.st_ino;
     int fd = same ? -1 : begin_file(to, mode, temporary, error);
@@ -88,7 +88,7 @@ static int copy_file(const char *from, const char *to, mode_t mode, struct error
     return error_set(error, ERROR_IO, "cannot copy %s to %s", from, to);
 }
 
-/* ---- service configuration */
+/* ---- Service configuration */
 
 /* Formats the options as given, except that --token-file points to the installed copy. */
 static int format_flags(const struct cli_arguments *arguments, struct buf *text,
@@ -137,7 +137,7 @@ static int write_settings(const struct cli_arguments *arguments, struct error *e
     return result;
 }
 
-/* ---- the service */
+/* ---- The service */
 
 /* Runs a space-separated command line. Returns its exit status, or -1 if it cannot be started. */
 static int run(const char *command, struct error *error)

@@ -40,8 +40,10 @@ static int parse_ttl(const char *text, uint64_t *ret_ttl_s, struct error *error)
             *ret_ttl_s = count * units[i].seconds;
             return 0;
         }
-    return error_set(error, ERROR_INVALID,
-                     "--ttl %.40s: expected a whole number of s, m, h or d, at most 366d", text);
+    return error_set(
+        error, ERROR_INVALID,
+        "invalid --ttl '%.40s': expected a whole number followed by s, m, h or d, at most 366d",
+        text);
 }
 
 static int read_key(const char *path, const char *data_dir, struct seal_cluster *ret_cluster,

@@ -9,7 +9,7 @@
 
 struct endpoint {
     uv_loop_t *loop;
-    char *address; /* As the user gave it. */
+    char *address; /* The server address as the user typed it. */
     struct seal_cluster cluster;
     struct net *net;
 };

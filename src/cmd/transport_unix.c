@@ -128,7 +128,8 @@ static bool unix_is_writable(void *context)
     return writable;
 }
 
-/* Defers write errors, because the agent may have responded without reading the whole request. */
+/* Reports a write error only after reading the response, because the agent may respond before it
+ * has read the whole request. */
 static void on_written(uv_write_t *write, int status)
 {
     struct stream *stream = write->handle->data;

@@ -100,7 +100,8 @@ static int remove_files(struct error *error)
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
         if (access(paths[i], F_OK) == 0 && unlink(paths[i]) < 0)
             return error_set_errno(error, errno, "cannot remove %s", paths[i]);
-    (void)rmdir(SETTINGS); /* Fails if the directory holds other files, such as registries.yaml. */
+    /* The directory stays if it holds other files, such as registries.yaml. */
+    (void)rmdir(SETTINGS);
     return access(SYSTEMD_DIR, F_OK) == 0 ? service_control("systemctl daemon-reload", error) : 0;
 }
 

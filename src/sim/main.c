@@ -344,7 +344,7 @@ int sim_main(int argc, char **argv)
     }
     if (command.options.script != NULL) {
         command.options.nodes = command.options.script->nodes;
-        command.options.loss_ppm = 0; /* The scenario sets the loss. */
+        command.options.loss_ppm = 0; /* Scenario files set their own packet loss. */
     }
     if (command.options.csv != NULL)
         (void)fputs("seed,virtual_ms,line,name,value\n", command.options.csv);

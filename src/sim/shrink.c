@@ -11,7 +11,8 @@
 #include "sim/sim.h"
 
 #define RUNS_MAX 200
-/* Seeds tried per attempt, because any change to the options shifts all later random draws. */
+/* Seeds to try for each smaller set of options. One is not enough, because changing the options
+ * changes the random choices. */
 #define SEEDS_EACH 3
 
 /* ---- Running in a child process */
@@ -36,7 +37,7 @@ void sim_run_in_child(const struct sim_options *options, struct sim_result *ret_
     int status = 0;
     (void)fflush(NULL);
     pid_t child = pipe(ends) == 0 ? fork() : -1;
-    if (child < 0) { /* Fall back to this process. */
+    if (child < 0) { /* Cannot fork, so run in this process. */
         sim_run(options, ret_result);
         return;
     }

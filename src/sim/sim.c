@@ -9,11 +9,11 @@
 #include "scenario/script.h"
 #include "scenario/stats.h"
 
-/* The time allowed for convergence after the last fault (invariants 10 and 18). It covers, in
- * sequence, the isolation guard, an unconfirmed suspicion, the startup delay, declines (15 s) and
- * probing of dead nodes. */
+/* Time allowed to converge after the last fault (invariants 10 and 18). It is enough for these
+ * delays in a row: the isolation guard, an unconfirmed suspicion, the startup delay, declined
+ * assignments (15 s) and the probing of dead nodes. */
 #define SETTLE_MS_MAX 120000
-/* How often a node is checked for the reasons of pending slots. */
+/* Interval for checking the reasons that a node gives for pending slots. */
 #define CHECK_PERIOD_MS 250
 
 static void plan(struct sim *sim)
@@ -142,7 +142,7 @@ static void run_scenario(struct sim *sim)
             core_validate(sim->nodes[i].core);
 }
 
-/* Runs user writes and faults, and then the final checks. */
+/* Runs the simulation with random user writes and faults, and then the final checks. */
 static void run_swarm(struct sim *sim)
 {
     uint64_t end_ms = sim->now_ms + sim->options.duration_ms;

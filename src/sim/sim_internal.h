@@ -23,13 +23,13 @@ enum sim_event_kind {
     SIM_POD_ENDED, /* A Job's pod exits on its own. */
     SIM_POD_GONE,
     SIM_POD_UNTIL, /* The shim stops a pod whose deadline was not extended. */
-    SIM_WAKE,      /* The core's deadline. */
+    SIM_WAKE,      /* The core's timer expires. */
     SIM_BOOT,      /* The agent starts. */
-    SIM_RESUME,    /* A stall ends. */
+    SIM_RESUME,    /* A paused agent resumes. */
     SIM_FAULT,
     SIM_FLAP, /* A flapping partition starts or heals. */
     SIM_WRITE,
-    SIM_LEASE,  /* Register client `number` acts. */
+    SIM_LEASE,  /* Register client `number` sends its next request. */
     SIM_UPDATE, /* A scenario writes `number` bytes to a new key. */
     SIM_LIE,    /* The malicious node acts. */
     SIM_CHECK,  /* Check the invariants that always hold. */
@@ -37,12 +37,13 @@ enum sim_event_kind {
 
 struct sim_event {
     uint64_t at_ms;
-    uint64_t order; /* Breaks ties in FIFO order. */
+    uint64_t order; /* Events with the same time run in this order. */
     enum sim_event_kind kind;
     uint32_t to; /* Node index. */
     uint32_t from;
-    uint64_t incarnation; /* The incarnation of `to` when scheduled. Stale events are dropped. */
-    uint64_t number;      /* A persist sequence, a wakeup number, or as noted above. */
+    /* The event is dropped if node `to` has restarted since this incarnation. */
+    uint64_t incarnation;
+    uint64_t number; /* A disk write or wakeup number, unless the event's kind says otherwise. */
     uint8_t pod_uid[16];
     struct address address;
     struct bytes payload; /* Owned. */
@@ -62,11 +63,11 @@ struct sim_pod {
     uint8_t uid[16];
     struct bytes tag; /* Owned. */
     bool ready, stopping;
-    bool finished, failed;   /* For a Job's pod. */
+    bool finished, failed;   /* Used only for a Job's pod. */
     bool is_cron_run;        /* Belongs to the CronJob that forbids concurrent runs. */
     bool in_statefulset;     /* Belongs to the StatefulSet. */
     boot_ms_t until_boot_ms; /* Deadline at which the pod is stopped, or 0. */
-    bool late;               /* Stopped at its deadline; restarts if that is extended. */
+    bool late; /* Stopped at its kill deadline; restarts if the deadline is extended. */
     struct wire_slot slot;
     uint64_t generation, template_hash;
     uint64_t cpu_milli, memory_bytes;
@@ -78,7 +79,8 @@ struct sim_slot {
     RB_ENTRY(sim_slot) link;
     struct wire_slot slot;
     uint64_t generation;
-    /* An older pod that a power loss interrupted, which may resume. Zeroed if none. */
+    /* A pod of an older generation that a power loss interrupted, and that may restart. Zeroed if
+     * none. */
     uint8_t interrupted_uid[16];
 };
 RB_HEAD(sim_slots, sim_slot);
@@ -87,7 +89,8 @@ RB_HEAD(sim_slots, sim_slot);
 struct sim_uid {
     RB_ENTRY(sim_uid) link;
     uint8_t uid[16];
-    uint64_t sequence; /* The persist sequence of the deletion, or 0 once it is on disk. */
+    /* Number of the disk write that stores the deletion; 0 once it is on disk. */
+    uint64_t sequence;
 };
 RB_HEAD(sim_uids, sim_uid);
 
@@ -95,24 +98,24 @@ struct sim_node {
     uint32_t index;
     uint64_t node_id;
     uint64_t incarnation;  /* Increases with every agent start. */
-    uint64_t generation;   /* Survives restarts. */
+    uint64_t generation;   /* Increases with every agent start, and survives restarts. */
     bool powered;          /* The host has power. */
     bool stalled;          /* The agent is paused. */
-    uint32_t watched;      /* The node that it watches, or `SIM_NO_NODE`. */
+    uint32_t watched;      /* The node that this one watches, or `SIM_NO_NODE`. */
     struct core *core;     /* NULL while the agent is down. */
     int64_t clock_skew_ms; /* Wall clock offset. */
-    int32_t drift_ppm;     /* Applies to both clocks. */
+    int32_t drift_ppm;     /* Applies to the wall clock and the boot clock. */
     bool disturbed;        /* Had a fault in this measurement window (scenario/stats.h). */
     bool newer;            /* Uses a newer protocol version. */
     uint64_t wake_number;
     boot_ms_t wake_at_ms;
     uint64_t disk_busy_until_ms;
-    uint64_t requested_sequence, persisted_sequence; /* For this incarnation. */
+    uint64_t requested_sequence, persisted_sequence; /* Disk writes since the agent started. */
     struct sim_records disk;
     struct sim_pods pods;
     struct sim_slots slots;
     struct sim_uids deleted;
-    uint8_t shown[16][16]; /* The UID that it shows for each workload. */
+    uint8_t shown[16][16]; /* The UID that this node reports for each workload. */
     bool is_shown[16];
     uint64_t used_cpu_milli, used_memory_bytes;
     struct sim_event *parked; /* Events that arrived during a stall. */
@@ -121,7 +124,8 @@ struct sim_node {
 
 #define SIM_CPU_MILLI    UINT64_C(8000)
 #define SIM_MEMORY_BYTES (UINT64_C(16) << 30)
-/* Memory of every fourth node. It fits only five user pods, so that nodes decline pods. */
+/* Memory of every fourth node. Only five user pods fit, which forces these nodes to decline
+ * assignments. */
 #define SIM_MEMORY_SMALL_BYTES (UINT64_C(640) << 20)
 #define SIM_PODS_MAX           110
 
@@ -160,7 +164,7 @@ struct sim_volume {
 #define SIM_COMPLETIONS_MAX 5
 
 struct sim_job {
-    bool seen;    /* All nodes have seen it finish. */
+    bool seen;    /* All nodes have seen the Job finish. */
     uint8_t gang; /* The gang size, or 0 if pods start independently. */
     uint8_t failures[SIM_COMPLETIONS_MAX];
 };
@@ -179,7 +183,7 @@ struct sim_rollout {
     bool checked;
     bool updates_lost; /* Updates may be lost or very late, so the surge is not checked. */
     uint8_t uid[16];
-    uint32_t desired; /* Slots that exist both before and after. */
+    uint32_t desired; /* The smaller of the old and new replica counts. */
     uint32_t surge, unavailable;
 };
 
@@ -196,11 +200,11 @@ struct sim {
     uint64_t orders;
     struct sim_node *nodes;
     struct effects effects;
-    struct intern *shared; /* Interns the records of all nodes and disks. */
+    struct intern *shared; /* Deduplicated storage for the records of all nodes and disks. */
     uint32_t *side;        /* Each node's side of the partition. */
     bool one_way;          /* Side 0 does not receive from side 1. */
-    bool partitioned;      /* False while a flapping partition is healed. */
-    uint32_t bridge;       /* The node that reaches all sides, or `SIM_NO_NODE`. */
+    bool partitioned;      /* False while a flapping partition is in its healed phase. */
+    uint32_t bridge;       /* The node that reaches all sides of the partition, or `SIM_NO_NODE`. */
     uint64_t flap_until_ms;
     uint32_t writes_left;
     uint32_t loss_ppm;
@@ -215,10 +219,10 @@ struct sim {
     struct sim_job jobs[SIM_JOBS_MAX];
     uint32_t jobs_count;
     bool has_cronjob;               /* A user has tried to create the CronJob. */
-    uint32_t daemons_count;         /* Versions of the DaemonSet. */
-    uint32_t affinity_writes_count; /* Writes of Deployments with pod affinity rules. */
-    uint32_t sets_count;            /* Versions of the StatefulSet. */
-    uint32_t pvc_users_count;       /* Versions of the Deployment that uses a PVC. */
+    uint32_t daemons_count;         /* Number of DaemonSet versions written. */
+    uint32_t affinity_writes_count; /* Number of writes of Deployments with pod affinity. */
+    uint32_t sets_count;            /* Number of StatefulSet versions written. */
+    uint32_t pvc_users_count;       /* Number of writes of the Deployment that uses a PVC. */
     struct sim_volume *volumes;
     size_t volumes_count, volumes_capacity;
     struct sim_pending *pending;
@@ -287,11 +291,11 @@ void sim_pods_start(struct sim *sim, struct sim_node *node, const struct effect 
 void sim_pods_stop(struct sim *sim, struct sim_node *node, const struct effect *effect);
 /* Sets the result of the pod's readiness probe. */
 void sim_pods_probe(struct sim *sim, struct sim_node *node, struct sim_pod *pod, bool ready);
-/* Sets the pod's deadline, which is `at_ms` in virtual time. */
+/* Sets the pod's kill deadline to the virtual time `at_ms`. */
 void sim_pods_limit(struct sim *sim, struct sim_node *node, const struct effect *effect,
                     uint64_t at_ms);
-/* Stops a pod at its deadline, as the shim does without an agent. The agent restarts it if the
- * deadline is extended. */
+/* Stops a pod at its kill deadline, as the shim does even without an agent. The agent restarts the
+ * pod if the deadline is extended. */
 void sim_pods_expire(struct sim *sim, struct sim_node *node, const struct sim_event *event);
 /* Delivers a pod's readiness or exit. */
 void sim_pods_deliver(struct sim *sim, struct sim_node *node, const struct sim_event *event);
@@ -301,7 +305,7 @@ void sim_pods_adopt(struct sim *sim, struct sim_node *node);
 void sim_pods_lose(struct sim_node *node);
 
 /* ---- cluster/disk.c */
-/* Adds a write to the batch that a step commits atomically. */
+/* Adds a write to `batch`, which is later committed atomically. */
 void sim_disk_collect(struct buf *batch, const struct effect *effect);
 void sim_disk_commit(struct sim *sim, struct sim_node *node, struct buf *batch, uint64_t sequence);
 void sim_disk_apply(struct sim *sim, struct sim_node *node, struct bytes batch);
@@ -335,7 +339,7 @@ struct sim_node *users_pick(struct sim *sim);
 void users_write(struct sim *sim);
 /* Applies a Deployment with this many replicas. */
 void users_apply(struct sim *sim, uint32_t replicas);
-/* Writes an object that is used only for statistics. */
+/* Writes a new object whose only purpose is to measure update latency. */
 void users_update(struct sim *sim, size_t size_bytes);
 /* Returns the workload's manifest with a new template; the caller frees it. `strategy` is JSON, or
  * NULL for the default. */
@@ -345,9 +349,9 @@ void users_put(struct sim *sim, uint32_t workload, const char *body, uint32_t re
 void users_reply(struct sim *sim, struct sim_node *node, const struct effect *effect);
 
 /* ---- workloads/pipelines.c */
-/* Creates a pipeline run instead of Job `number`. */
+/* Creates a PipelineRun in place of Job `number`. */
 void runs_write(struct sim *sim, struct sim_node *node, uint32_t number);
-/* Returns true if the node sees pipeline run `number` as finished, or the run does not exist. */
+/* Returns true if the node sees PipelineRun `number` as finished, or if it does not exist. */
 bool runs_settled(const struct sim_node *node, uint32_t number, char *reason);
 
 /* ---- workloads/jobs.c */
@@ -363,14 +367,16 @@ bool jobs_settled(struct sim *sim, char *reason);
 /* ---- workloads/run_once.c, for `options.run_once` */
 /* Creates or edits a Pod with restartPolicy Never. The first call also creates a CronJob. */
 void once_write(struct sim *sim);
-/* Checks a pod that starts or restarts. Returns how long it runs, or 0 if until stopped. */
+/* Checks a pod that starts or restarts. Returns its run time in ms, or 0 if it runs until
+ * stopped. */
 uint64_t once_pod_started(struct sim *sim, struct sim_pod *pod,
                           const struct wire_assignment *assignment);
 /* Runs the final checks after the faults, in place of the usual checks. */
 void once_settle(struct sim *sim);
-/* Creates Pod "o<number>", which runs until it is stopped unless it `ends`. Returns the number. */
+/* Creates Pod "o<number>" and returns the number. If `ends` is set, the Pod exits on its own. */
 uint32_t once_create(struct sim *sim, struct sim_node *node, bool ends);
-/* Returns true if the node shows the Pod in this final phase, or in any if `phase` is NULL. */
+/* Returns true if the node reports the Pod in the terminal phase `phase`. NULL matches any terminal
+ * phase. */
 bool once_has_ended(struct sim_node *node, uint32_t number, const char *phase);
 /* Creates a CronJob "f" that runs each minute. */
 void once_create_cronjob(struct sim *sim, struct sim_node *node, const char *policy,
@@ -391,11 +397,11 @@ bool daemons_has(const struct wire_assignment *assignment); /* True for a Daemon
 bool daemons_settled(struct sim *sim, char *reason);
 
 /* ---- workloads/affinity.c */
-uint32_t sim_zone(uint32_t node); /* 0 to 2 */
+uint32_t sim_zone(uint32_t node); /* Returns the node's zone, from 0 to 2. */
 /* Occasionally changes a Deployment with pod affinity rules. */
 void affinity_write(struct sim *sim, struct sim_node *node);
 bool affinity_has(
-    const struct wire_assignment *assignment); /* True for a pod of such a Deployment. */
+    const struct wire_assignment *assignment); /* True for a pod with affinity rules. */
 /* Returns true if all nodes see the pods running within their affinity rules. Otherwise sets
  * `reason`. */
 bool affinity_settled(struct sim *sim, char *reason);
@@ -405,7 +411,7 @@ void statefulset_write(struct sim *sim, struct sim_node *node);
 bool statefulset_has(const struct wire_assignment *assignment); /* True for a StatefulSet pod. */
 void statefulset_pod_started(struct sim *sim, const struct sim_node *node,
                              const struct wire_assignment *assignment);
-/* Deletes the StatefulSet if lost disks may have destroyed the voter majority. */
+/* Deletes the StatefulSet if disks were lost, because the voters may lack a majority. */
 void statefulset_faults_end(struct sim *sim);
 /* Returns true if all nodes see a pod for each StatefulSet replica. Otherwise sets `reason`. */
 bool statefulset_settled(struct sim *sim, char *reason);
@@ -417,7 +423,7 @@ void volumes_write(struct sim *sim, struct sim_node *node);
 void volumes_write_set(struct sim *sim, struct sim_node *node);
 /* Applies fixed manifests of the PVC, its Deployment and the StatefulSet. */
 void volumes_apply_all(struct sim *sim, struct sim_node *node);
-/* Deletes those objects and the StatefulSet's PVCs. */
+/* Deletes the objects of volumes_apply_all(), and the StatefulSet's PVCs. */
 void volumes_delete_all(struct sim *sim, struct sim_node *node);
 bool volumes_has(const struct wire_assignment *assignment); /* True for a pod that uses a PVC. */
 void volumes_pod_started(struct sim *sim, const struct sim_node *node,
@@ -434,7 +440,7 @@ enum core_ack durability_level(struct sim *sim);
 void durability_lose_disk(struct sim *sim, struct sim_node *node);
 /* Records a request to delete `uid`. */
 void durability_deleting(struct sim *sim, uint32_t workload, const uint8_t uid[static 16]);
-/* Records that the last deletion request produced no version newer than `hlc`. */
+/* Records `hlc` as an upper bound on the version of the last requested deletion. */
 void durability_deletion_sent(struct sim *sim, uint32_t workload, uint64_t hlc);
 /* Returns true if a user has ever requested the deletion of `uid`. */
 bool durability_is_deleting(const struct sim *sim, uint32_t workload, const uint8_t uid[static 16]);
@@ -447,7 +453,8 @@ void leases_init(struct sim *sim);
 void leases_fini(struct sim *sim);
 void leases_act(struct sim *sim, uint64_t number);
 bool leases_reply(struct sim *sim,
-                  const struct effect *effect); /* False if the request is not a lease client's. */
+                  /* Returns false if the reply is not for a lease client. */
+                  const struct effect *effect);
 void leases_power_off(struct sim *sim, const struct sim_node *node);
 void leases_check(struct sim *sim); /* Call after the faults have ended. */
 
@@ -468,11 +475,11 @@ bool sim_wants_fast(uint32_t workload);
 bool sim_is_fast(uint32_t node);
 void check_constraints(struct sim *sim, const struct sim_node *node,
                        const struct wire_assignment *assignment);
-/* Returns true if a slot is backing off because nodes repeatedly died soon after starting its
+/* Returns true if a slot is in backoff because several nodes died soon after starting its
  * workload. */
 bool sim_backs_off(const struct sim *sim);
 #define SIM_BACK_OFF_MS_MAX 300000
-/* Checks the pending reasons of a random workload on a random node. */
+/* Checks the reasons that a random node gives for a random workload's pending slots. */
 void check_reasons(struct sim *sim);
 
 /* ---- faults/malicious_node.c, for `options.liar` */
@@ -489,9 +496,9 @@ void check_starts_free(struct sim_node *node);
 /* ---- checks/replication.c */
 void check_object(struct sim *sim, struct sim_node *node, const char *key);
 void check_settled(struct sim *sim);
-/* Frees the node's check history. */
+/* Frees the history that the invariant checks keep for the node. */
 void check_free(struct sim_node *node);
-/* Drops the history that was not on disk when the agent crashed. */
+/* After a crash, makes the invariant checks forget what had not reached the node's disk. */
 void check_forget(struct sim_node *node);
 
 /* ---- checks/convergence.c */

@@ -1,4 +1,3 @@
-/* State private to this directory. */
 #ifndef SHOAL_AGENT_CLUSTER_INTERNAL_H
 #define SHOAL_AGENT_CLUSTER_INTERNAL_H
 
@@ -24,7 +23,7 @@ struct cluster {
     uv_timer_t secrets_timer;
     struct seal_cluster token; /* Used to fetch the keys. Valid if `has_token`. */
     bool has_token;
-    boot_ms_t unknown_key_log_boot_ms; /* Earliest time for the next log message. */
+    boot_ms_t unknown_key_log_boot_ms; /* Earliest time to log another unknown key. */
 
     struct address seeds[CORE_SEEDS_MAX];
     size_t seeds_count;

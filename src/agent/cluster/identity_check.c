@@ -17,8 +17,9 @@
 #include "seal/random.h"
 #include "transport/net.h"
 
-/* Disk key that marks this data directory as a rejected copy, so that it cannot take over when the
- * original reboots. The value is the node's ID, so a new identity is unaffected. */
+/* Disk key that marks this data directory as a rejected copy, so that it cannot take over while the
+ * original node reboots. The value is the node's ID, so the mark does not apply to a new
+ * identity. */
 #define REJECTED_KEY "rejected-copy"
 /* Slower tick interval for a check that continues while all peers are down. */
 #define UNCONFIRMED_TICK_MS 250
@@ -164,7 +165,8 @@ static int begin(struct agent *agent, struct error *error)
     return disk_each(agent->disk, DISK_MEMBERS, restore_member, run->check, error);
 }
 
-/* Waits for the result, which is undecided if a signal stops the agent first. */
+/* Waits for the result of the identity check. The result is undecided if a signal stops the agent
+ * first. */
 static struct identity_result await_result(struct agent *agent)
 {
     for (;;) {
@@ -195,7 +197,7 @@ bool identity_admits_stream(struct agent *agent, uint64_t from_id)
     return true;
 }
 
-/* ---- the disk */
+/* ---- The disk */
 
 /* Writes a metadata key to disk, or deletes it if `value` is NULL. */
 static int write_meta(struct agent *agent, const char *key, const char *value, struct error *error)
@@ -234,8 +236,9 @@ static bool was_rejected(struct agent *agent)
     return found;
 }
 
-/* Raises the generation above `known`, because peers drop packets from an older generation. Needed
- * after a restore if the clock is behind now, or was ahead at an earlier start. */
+/* Raises the generation above `known`, because peers drop packets from an older generation. This is
+ * needed after a restore if the clock is behind, or if it was ahead when the agent started
+ * before. */
 static int raise_generation(struct agent *agent, uint64_t known, struct error *error)
 {
     char text[32];
@@ -270,7 +273,7 @@ int identity_open(struct agent *agent, const struct address *listen, struct erro
     return raise_generation(agent, result.generation, error);
 }
 
-/* ---- a node that a copy has displaced */
+/* ---- A node that a copy has displaced */
 
 struct stopping {
     struct runtime *runtime;
@@ -281,7 +284,7 @@ static void on_adopted(void *user, const struct runtime_status *status, bool los
 {
     struct stopping *stopping = user;
     struct error ignored = ERROR_INIT;
-    if (lost) /* The pod would otherwise be restarted. */
+    if (lost) /* Stop a lost pod, which would otherwise be restarted. */
         (void)runtime_stop_pod(stopping->runtime, status->id, 0, "Displaced", &ignored);
 }
 

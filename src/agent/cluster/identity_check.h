@@ -6,17 +6,19 @@
 
 struct agent;
 
-/* Fails if this data directory is a copy that must not start as its node. Runs the loop; call it
- * before the first packet under the node key. May raise the generation. */
+/* Fails if this data directory is a copy and must not be used to run the node. Runs the event loop
+ * and may raise the generation. Call it before sending any packet with the node key. */
 int identity_open(struct agent *agent, const struct address *listen, struct error *error);
-/* Ends an identity check that is still running because no peer responded. Any datagram from a peer
- * shows that the cluster expects this node here. */
+/* Stops an identity check that is still waiting for a response. Any datagram from a peer is enough
+ * to show that the cluster expects this node at this address. */
 void identity_close(struct agent *agent);
 /* Returns true if the effect must be dropped because the identity check is still running. */
 bool identity_holds_back(struct agent *agent, const struct effect *effect);
-/* Returns false only for a stream message from this agent's own identity check. */
+/* Returns false if the stream message comes from this agent's own identity check, and true
+ * otherwise. */
 bool identity_admits_stream(struct agent *agent, uint64_t from_id);
-/* Stops the pods of a displaced node. The agent's own runtime must be closed. Runs the loop. */
+/* Stops this node's pods after another host has taken over its identity. Close the agent's runtime
+ * first. Runs the event loop. */
 void identity_stop_pods(struct agent *agent);
 
 #endif

@@ -12,10 +12,10 @@
 #include "transport/net.h"
 
 #define REQUEST_INTERVAL_MS 500
-/* Rejections needed to conclude that the token is bad. A peer that is starting or overloaded also
- * closes connections. */
+/* The token is considered bad after this many rejections. One is not enough, because a peer that is
+ * starting or overloaded also closes connections. */
 #define REJECTIONS_MAX 5
-/* How long a node that has keys waits for newer ones before it continues with its own. */
+/* A node that already has keys waits this long for newer ones, then continues with its own. */
 #define KNOWN_MS_MAX 3000
 
 struct join {

@@ -28,7 +28,7 @@ static void set_cluster_id(struct agent *agent, const uint8_t id[static SEAL_CLU
     hex_encode(id, SEAL_CLUSTER_ID_BYTES, agent->cluster_id);
 }
 
-/* ---- the key ring */
+/* ---- The key ring */
 
 static int take_ring(struct agent *agent, struct bytes ring, struct error *error)
 {
@@ -80,7 +80,7 @@ void keys_generate(struct agent *agent, struct wire_ring_key *ret_key)
     memcpy(ret_key->secret, key.bytes, sizeof(ret_key->secret));
 }
 
-/* ---- startup */
+/* ---- Startup */
 
 static void put_cluster_id(const struct agent *agent, struct disk_batch *batch)
 {
@@ -131,8 +131,8 @@ static int load_ring_file(struct agent *agent, struct buf *ring, struct error *e
     return 0;
 }
 
-/* Loads the stored key ring. A ring inside the state, left by `shoal restore`, takes precedence and
- * is moved to the ring file. */
+/* Loads the stored key ring. If `shoal restore` left a ring in the state database, that ring takes
+ * precedence and is moved to the ring file. */
 static int load_stored(struct agent *agent, struct disk_batch *batch, bool *ret_stored,
                        struct error *error)
 {
@@ -154,7 +154,7 @@ static int load_stored(struct agent *agent, struct disk_batch *batch, bool *ret_
         (void)error_prefix(error, "the cluster keys in %s", agent->options->data_dir);
     else if (restored)
         result = put(agent, batch, error);
-    else /* Store the cluster ID, which a recreated state file lacks and backups need. */
+    else /* Store the cluster ID: backups need it, and a recreated state file does not have it. */
         put_cluster_id(agent, batch);
     buf_fini(&ring);
     return result;
@@ -282,7 +282,7 @@ const struct seal_cluster *keys_current(const struct agent *agent)
     return &agent->cluster->keys;
 }
 
-/* ---- key rotation */
+/* ---- Key rotation */
 
 void keys_changed(struct agent *agent, const struct effect *effect)
 {

@@ -10,7 +10,8 @@
 
 struct agent;
 
-/* Loads the keys from disk, or a token to fetch them with, or creates a new cluster in `batch`. */
+/* Loads the keys from disk. If there are none, loads a join token for fetching them, or else
+ * creates a new cluster in `batch`. */
 int keys_load(struct agent *agent, struct disk_batch *batch, struct error *error);
 /* Stores the key ring that a peer sent. The ring is durable on return. */
 int keys_joined(struct agent *agent, struct bytes ring, struct error *error);

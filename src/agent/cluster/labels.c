@@ -15,9 +15,10 @@
 #include "state/persistence.h"
 #include "step.h"
 
-#define LABELS_KEY "marks" /* JSON in DISK_META. */
+/* The DISK_META key under which users' label changes are stored as JSON. */
+#define LABELS_KEY "marks"
 
-/* ---- labels */
+/* ---- Labels */
 
 /* Lists the built-in labels and those from flags. */
 static size_t initial_labels(const struct agent *agent,
@@ -73,7 +74,7 @@ static json_t *changed_labels(const struct agent *agent, const json_t *node)
     return changes;
 }
 
-/* ---- the member record */
+/* ---- The member record */
 
 void labels_fill(const struct agent *agent, struct labels *labels, struct wire_member *ret_record)
 {
@@ -109,7 +110,7 @@ void labels_fill(const struct agent *agent, struct labels *labels, struct wire_m
     ret_record->unschedulable = field_true(agent->cluster->labels, "unschedulable");
 }
 
-/* ---- persistence */
+/* ---- Persistence */
 
 int labels_load(struct agent *agent, struct error *error)
 {

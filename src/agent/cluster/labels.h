@@ -1,6 +1,6 @@
-/* The node's labels, taints and cordon. They start from the agent's flags. Changes by users
- * (`kubectl label node`, `taint`, `cordon`) are stored as a difference, so that flags added later
- * still take effect. */
+/* The node's labels, taints and cordon state. The agent's flags set the initial values. Changes by
+ * users (`kubectl label node`, `taint`, `cordon`) are stored as a diff against the flags, so that
+ * flags added later still take effect. */
 #ifndef SHOAL_AGENT_CLUSTER_LABELS_H
 #define SHOAL_AGENT_CLUSTER_LABELS_H
 

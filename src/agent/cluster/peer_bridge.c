@@ -8,8 +8,8 @@
 #include "base/memory.h"
 #include "transport/tunnel.h"
 
-#define READ_BYTES 4096 /* Small, because requests are short. */
-/* The tunnel is paused while this much is queued for the thread. */
+#define READ_BYTES 4096 /* Read buffer size; small because requests are short. */
+/* The tunnel is paused while this much data is queued for the worker thread. */
 #define QUEUE_BYTES_MAX ((size_t)1 << 20)
 
 /* Freed when the pipe has closed, which is after the tunnel has closed. */
@@ -46,7 +46,7 @@ static size_t queued_bytes(const struct bridge *bridge)
     return uv_stream_get_write_queue_size((const uv_stream_t *)&bridge->pipe);
 }
 
-/* ---- from the peer to the thread */
+/* ---- From the peer to the thread */
 
 static void on_written(uv_write_t *write, int status)
 {
@@ -98,12 +98,12 @@ static void on_tunnel_closed(void *context, struct net_tunnel *tunnel, const str
 {
     struct bridge *bridge = context;
     (void)tunnel;
-    (void)error; /* The thread sees a truncated or missing response. */
+    (void)error; /* The worker thread detects the error as a truncated or missing response. */
     bridge->tunnel = NULL;
     finish(bridge);
 }
 
-/* ---- from the thread to the peer */
+/* ---- From the thread to the peer */
 
 static void alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *buffer)
 {

@@ -8,7 +8,7 @@
 #include "keys.h"
 #include "submit.h"
 
-/* How long a node that lacks a key waits for a peer's ring before it generates one. */
+/* How long a node waits to receive a missing key from a peer before it generates the key itself. */
 #define CREATE_MS 10000
 
 static enum wire_key_purpose purpose_at(size_t index)
@@ -57,7 +57,7 @@ void secrets_generate(struct agent *agent, enum wire_key_purpose purpose,
     ret_key->phase = WIRE_KEY_PHASE_USED;
 }
 
-/* ---- upgrading from a version without these keys */
+/* ---- Upgrading from a version without these keys */
 
 static void on_created(void *user, enum error_code code, const char *message, struct bytes object)
 {

@@ -1,4 +1,5 @@
-/* The cluster's authority and data keys, which do not seal packets (proto/keys.md 8). */
+/* The cluster's authority key and data key (proto/keys.md 8). The keys that seal packets are in
+ * keys.h. */
 #ifndef SHOAL_AGENT_CLUSTER_PURPOSE_KEYS_H
 #define SHOAL_AGENT_CLUSTER_PURPOSE_KEYS_H
 

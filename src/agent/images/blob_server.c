@@ -21,14 +21,14 @@
 #include "registry/registry.h"
 #include "step.h"
 
-/* Concurrent registry fetches for peers. Beyond this limit, peers try the next node. */
+/* Maximum concurrent registry fetches for peers. At the limit, peers try the next node. */
 #define FETCHES_MAX 8
 /* Polling interval for readers of a blob that is still downloading. */
 #define WAIT_MS 20
 /* Read-ahead size, so that the event loop finds the next chunks in the page cache. */
 #define AHEAD_BYTES (4 << 20)
-/* How long blobs are kept after the last fetch for peers; enough for all nodes that start a
- * workload together. */
+/* How long blobs that were fetched for peers are kept after the last fetch. This gives all nodes
+ * that start a workload time to download them. */
 #define KEEP_MS 600000
 
 /* A blob that is being downloaded from the registry. */
@@ -71,7 +71,7 @@ struct blobs {
     size_t handles_count;
 };
 
-/* ---- fetching from the registry */
+/* ---- Fetching from the registry */
 
 static void run(void *context)
 {
@@ -90,7 +90,8 @@ static void run(void *context)
                                 registry_source(registry), &fetch->progress, &fetch->error);
     registry_free(registry);
     json_decref(options.logins);
-    buf_fini(&missing); /* The requesting node reports missing Secrets itself. */
+    /* Not reported here; the requesting node checks for missing Secrets itself. */
+    buf_fini(&missing);
 }
 
 static void release(struct fetch *fetch)
@@ -154,7 +155,7 @@ static int begin_fetch(struct blobs *blobs, const struct api_blob_request *reque
     return 0;
 }
 
-/* ---- reading */
+/* ---- Reading */
 
 /* Resolves `text`, a digest or an image name, to a digest. A name resolves to its manifest. */
 static int find_digest(struct agent *agent, const char *text,
@@ -222,7 +223,8 @@ static void on_timer(uv_timer_t *timer)
     while (reader != NULL) {
         struct reader *next = TAILQ_NEXT(reader, entry);
         if (reader->waits)
-            reader->on_more(reader->user); /* May close this reader, but no other. */
+            /* The callback may close this reader, but must not close others. */
+            reader->on_more(reader->user);
         reader = next;
     }
     if (TAILQ_EMPTY(&blobs->readers))
@@ -235,7 +237,7 @@ static int at_end(struct reader *reader, enum image_blob_state state, enum api_l
 {
     struct stat status;
     bool fetching = reader->fetch != NULL && !reader->fetch->ended;
-    /* A discarded partial download is unlinked; a complete blob is not. */
+    /* The download is lost if its file was unlinked, which never happens to a complete blob. */
     bool gone = reader->fd >= 0 && (fstat(reader->fd, &status) < 0 || status.st_nlink == 0);
     if (gone || (state == IMAGE_BLOB_NONE && !fetching))
         return error_set(error, ERROR_UNAVAILABLE, "the download of the blob was aborted");
@@ -258,7 +260,8 @@ int blobs_read_one(void *context, void *blob, struct buf *out, size_t size_bytes
     struct reader *reader = blob;
     uint8_t data[64 << 10];
     reader->waits = false;
-    /* Check the state before reading, so that a complete blob is known to have all of its bytes. */
+    /* Get the blob's state before reading. If it is complete at this point, the read cannot miss
+     * any bytes. */
     enum image_blob_state state =
         image_store_blob(agent->image_store, reader->digest, reader->fd < 0 ? &reader->fd : NULL);
     if (reader->fd < 0)
@@ -267,7 +270,7 @@ int blobs_read_one(void *context, void *blob, struct buf *out, size_t size_bytes
         pread(reader->fd, data, size_bytes_max < sizeof(data) ? size_bytes_max : sizeof(data),
               (off_t)reader->offset_bytes);
     if (size < 0)
-        return error_set_errno(error, errno, "cannot read %s", reader->digest);
+        return error_set_errno(error, errno, "cannot read blob %s", reader->digest);
     if (size == 0)
         return at_end(reader, state, ret_state, error);
     if (reader->offset_bytes % AHEAD_BYTES < (uint64_t)size)
@@ -288,15 +291,15 @@ void blobs_close_one(void *context, void *blob)
     if (reader->fd >= 0)
         (void)close(reader->fd);
     if (reader->fetch != NULL) {
-        /* The fetch continues without a reader, because a disconnected peer will soon request the
-         * rest. */
+        /* Keep fetching even without readers, because a peer that disconnected will soon request
+         * the rest. */
         reader->fetch->readers_count--;
         release(reader->fetch);
     }
     mem_free(reader);
 }
 
-/* ---- lifecycle */
+/* ---- Lifecycle */
 
 void blobs_open(struct agent *agent)
 {

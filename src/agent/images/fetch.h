@@ -5,13 +5,13 @@
 #include "loaded_images.h"
 #include "peer_source.h"
 
-/* Specifies which image to fetch for a name. */
+/* The image to fetch, and where it may come from. */
 struct fetch_request {
     const char *image; /* As written in the pod spec. */
     /* The digest that other pods of this workload version run (pinned_digest.h), or "". */
     char pinned_digest[IMAGE_DIGEST_BYTES_MAX];
-    /* The manually loaded image, used if no digest is pinned. Its digest is empty if none
-     * exists. */
+    /* The manually loaded image with this name, used if no digest is pinned. Its digest is "" if
+     * there is no such image. */
     struct loaded_image loaded;
     const char *secrets; /* Pull secrets in the format of pull_secrets.h, or "". */
 };

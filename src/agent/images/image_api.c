@@ -14,7 +14,7 @@ struct upload {
     struct agent *agent;
     struct image_load *load;
     struct image_load_result result;
-    struct buf references; /* One per line. */
+    struct buf references; /* The names of the loaded images, one per line. */
     struct error error;
     bool failed;
     void (*done)(void *user, const char *references, const struct error *error);

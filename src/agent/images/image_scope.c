@@ -14,7 +14,7 @@
 
 #define DIRECTORY "private-images"
 
-/* ---- pipeline files */
+/* ---- Pipeline files */
 
 static bool is_files(const char *name)
 {
@@ -44,7 +44,8 @@ int image_scope_check_name(const char *reference, const char *namespace_name, st
                : 0;
 }
 
-/* Namespaces that produced identical files share one image, which has a name for each of them. */
+/* Fails if the image holds the pipeline files of other namespaces only. Namespaces that produced
+ * identical files share one image, which has one name per namespace. */
 int image_scope_check(const struct image *image, const char *namespace_name, struct error *error)
 {
     bool files = false;
@@ -56,14 +57,15 @@ int image_scope_check(const struct image *image, const char *namespace_name, str
     return files ? deny(namespace_name, error) : 0;
 }
 
-/* ---- private images */
+/* ---- Private images */
 
 static void format_path(const char *data_dir, const char *id, char path[static PATH_MAX])
 {
     (void)snprintf(path, PATH_MAX, "%s/" DIRECTORY "/%s", data_dir, id);
 }
 
-/* Returns 1 if the file lists the namespace of `secrets`, 0 if not, and -1 if there is no file. */
+/* Looks in the file at `path` for the namespace that `secrets` belong to. Returns 1 if it is
+ * listed, 0 if not, and -1 if the file does not exist. */
 static int find_namespace(const char *path, const char *secrets)
 {
     char line[MODEL_NAMESPACE_CHARS_MAX + 2];

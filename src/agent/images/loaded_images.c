@@ -23,7 +23,7 @@
 #define KEY_PREFIX "images.shoal.dev//"
 #define CHECK_MS   100
 
-/* ---- the objects */
+/* ---- The objects */
 
 static void format_key(const char *name, char key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
@@ -60,13 +60,13 @@ bool loaded_find(struct agent *agent, const struct image_reference *reference,
     char name[IMAGE_REFERENCE_BYTES_MAX];
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     if (reference->digest[0] != '\0')
-        return false; /* A digest identifies the contents, so any source will do. */
+        return false; /* An image that is named by digest can come from any source. */
     format_key(image_reference_format(reference, name), key);
     return core_object(agent->core, key, &object) && parse(&object, ret_image) &&
            strcmp(ret_image->name, name) == 0;
 }
 
-/* ---- announcing images */
+/* ---- Announcing images */
 
 struct announcement {
     struct agent *agent;
@@ -190,7 +190,7 @@ void loaded_announce(struct agent *agent, struct image_strings *references,
         struct error ignored = ERROR_INIT;
         if (image_reference_parse(references->items[i], &reference, &ignored) < 0 ||
             reference.digest[0] != '\0' || !image_store_has(agent->image_store, &reference, &known))
-            continue; /* An unnamed image needs no object. */
+            continue; /* An image without a name needs no LoadedImage object. */
         image_strings_add(&announcement->digests, known.manifest_digest);
         if (!loaded_find(agent, &reference, &before) ||
             strcmp(before.digest, known.manifest_digest) != 0)
@@ -212,7 +212,7 @@ void loaded_forget(struct agent *agent, const struct image_reference *reference,
     host_submit(agent, &request, reply, user);
 }
 
-/* ---- keeping replicas */
+/* ---- Keeping replicas */
 
 static bool keep(void *context, const struct core_object *object)
 {

@@ -1,6 +1,6 @@
 /* Replicates images that a user loaded on any node. A LoadedImage object maps the name to a digest
- * for the whole cluster. Three nodes of the right architecture, chosen by digest, keep a copy, so
- * that the image survives the loss of the original node. */
+ * for the whole cluster. Three nodes with the image's architecture keep a copy, so that the image
+ * survives the loss of the original node. The digest determines which three. */
 #ifndef SHOAL_AGENT_IMAGES_LOADED_IMAGES_H
 #define SHOAL_AGENT_IMAGES_LOADED_IMAGES_H
 
@@ -13,7 +13,7 @@ struct agent;
 #define LOADED_REPLICAS_MAX 3
 
 struct loaded_image {
-    char name[IMAGE_REFERENCE_BYTES_MAX]; /* Canonical form. */
+    char name[IMAGE_REFERENCE_BYTES_MAX]; /* The image name in canonical form. */
     char digest[IMAGE_DIGEST_BYTES_MAX];  /* Digest of the manifest. */
     char architecture[16];                /* "" if unknown. */
     uint64_t node;                        /* The node where it was loaded. */
@@ -29,8 +29,8 @@ void loaded_announce(struct agent *agent, struct image_strings *references,
                      void (*done)(void *user), void *user);
 #define LOADED_COPY_MS_MAX 60000
 
-/* Deletes the name from the cluster. `reply` is called later on the event loop, with
- * ERROR_NOT_FOUND if no such image was loaded. */
+/* Deletes the name of a manually loaded image from the cluster. `reply` is called later on the
+ * event loop, with ERROR_NOT_FOUND if no such image was loaded. */
 void loaded_forget(struct agent *agent, const struct image_reference *reference,
                    void (*reply)(void *user, enum error_code code, const char *message,
                                  struct bytes object),

@@ -12,13 +12,14 @@
 #include "image/digest.h"
 #include "ranking.h"
 
-/* Number of nodes that may fetch a blob from the registry, so that two can fail. */
+/* Number of nodes that may fetch a blob from the registry. Three allow for two failures. */
 #define COORDINATORS_MAX 3
-/* Number of peers to try that already run the image. One of them may be stopping. */
+/* How many peers that already run the image to try. More than one, because a peer may be
+ * stopping. */
 #define HOLDERS_MAX    2
 #define CANDIDATES_MAX (HOLDERS_MAX + RANKING_MAX + 1)
-/* Timeout for a peer's response headers, after which the peer is not used again. Peers send headers
- * without waiting for the registry. */
+/* Timeout for a peer's response headers. A peer that misses it is not used again. Peers send
+ * headers without waiting for the registry. */
 #define HEAD_MS_MAX 1000
 /* Longer header timeout for manually loaded images, which have no registry to fall back on. */
 #define HEAD_LOADED_MS_MAX 5000
@@ -36,7 +37,7 @@ struct peers {
     bool distrusted; /* A peer sent bad data, so only the registry is used. */
 };
 
-/* ---- choosing peers, on the event loop */
+/* ---- Choosing peers, on the event loop */
 
 struct query {
     const struct peers_options *options;
@@ -44,7 +45,8 @@ struct query {
     const char *running; /* See `struct peers`. */
     uint64_t nodes[CANDIDATES_MAX];
     size_t count;
-    /* Leading entries that run the image and must not contact the registry. */
+    /* The first `holders_count` nodes run the image. They are not asked to fetch from the
+     * registry. */
     size_t holders_count;
 };
 
@@ -83,7 +85,7 @@ static void choose_peers_on_loop(void *owner, void *context)
         .running = query->running,
         .ranking = {.digest = query->digest, .count_max = HOLDERS_MAX},
     };
-    /* For a loaded image, try more than its three replica nodes: a node that has dropped in rank
+    /* For a manually loaded image, try more than the three replica nodes, because a former replica
      * may still have it. */
     struct ranking coordinators = {.digest = query->digest, .count_max = COORDINATORS_MAX};
     if (loaded != NULL)
@@ -100,14 +102,14 @@ static void choose_peers_on_loop(void *owner, void *context)
     query->holders_count = query->count;
     for (size_t i = 0; i < coordinators.count; i++) {
         if (coordinators.nodes[i] == self && loaded == NULL)
-            return; /* This node is the coordinator, so the registry is next. */
+            return; /* This node is the next coordinator, so it contacts the registry itself. */
         add(query, coordinators.nodes[i], self);
     }
     if (loaded != NULL)
         add(query, loaded->node, self);
 }
 
-/* ---- requesting from one peer */
+/* ---- Requesting from one peer */
 
 /* Records whether any bytes reached the sink, and whether the sink caused a failure. */
 struct transfer {
@@ -160,7 +162,7 @@ static int fetch_from_peer(struct peers *peers, uint64_t node, const struct peer
     return result;
 }
 
-/* ---- the source */
+/* ---- The source */
 
 static bool has_failed(struct peers *peers, uint64_t node)
 {
@@ -180,8 +182,8 @@ static void remember_failure(struct peers *peers, uint64_t node)
     pthread_mutex_unlock(&peers->lock);
 }
 
-/* Records the digest of the first manifest, which identifies the image in the assignments of nodes
- * that run it. */
+/* Records the digest of the first manifest fetched. Assignments identify the image by this digest,
+ * so it finds the nodes that run the image. */
 static void learn_digest(struct peers *peers, const struct buf *manifest)
 {
     char digest[IMAGE_DIGEST_BYTES_MAX];
@@ -212,8 +214,8 @@ static struct peer_target blob_target(const struct peers *peers, const char *dig
     peer_target_segment(&target, digest);
     peer_target_number(&target, "offset", offset_bytes);
     peer_target_number(&target, "size", size_bytes);
-    /* Ask only for complete blobs of a loaded image. Partial downloads can be streamed only for
-     * registry blobs, whose peers fetch in a fixed order. */
+    /* For a manually loaded image, request only complete blobs. Streaming a partial download is
+     * safe only for registry blobs, because nodes fetch those from each other in a fixed order. */
     if (peers->options.registry == NULL)
         peer_target_query(&target, "complete", "1");
     if (may_fetch)
@@ -234,7 +236,8 @@ static int from_peers(struct peers *peers, const char *digest, uint64_t size_byt
     choose_peers(peers, &query, running);
     for (size_t i = 0; i < query.count; i++) {
         uint64_t node = query.nodes[i];
-        /* Peers do not fetch manifests (size 0) for us; those come directly from the registry. */
+        /* Ask a peer to fetch only blobs from the registry. This node fetches manifests (size 0)
+         * itself. */
         bool may_fetch =
             i >= query.holders_count && peers->options.registry != NULL && size_bytes > 0;
         if (has_failed(peers, node))
@@ -248,7 +251,7 @@ static int from_peers(struct peers *peers, const char *digest, uint64_t size_byt
             return -1;
         if (error->code != ERROR_NOT_FOUND)
             remember_failure(peers, node);
-        if (transfer.begun) /* The store knows where to resume. */
+        if (transfer.begun) /* Fail the attempt; the image store resumes from the bytes it has. */
             return error_set(error, ERROR_UNAVAILABLE, "a peer interrupted the transfer");
     }
     return 1;
@@ -292,7 +295,8 @@ static int manifest(void *context, const struct image_reference *reference, stru
     const struct image_source *registry = peers->options.registry;
     const struct image_sink sink = {.context = text, .write = on_manifest_bytes};
     /* Only the registry can resolve a tag. It is also tried first for a digest, because peers
-     * cannot authorize access. An image that the workload already runs needs no authorization. */
+     * cannot authorize access. The exception is an image that the workload already runs, which
+     * needs no authorization. */
     int result = 1;
     if (reference->digest[0] != '\0' &&
         (registry == NULL || peers->options.pinned_digest[0] != '\0'))

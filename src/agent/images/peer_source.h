@@ -13,7 +13,7 @@
 
 /* Progress that the event loop reads. */
 struct peers_progress {
-    atomic_uint_fast64_t node; /* The node that is sending, or 0 for the registry. */
+    atomic_uint_fast64_t node; /* The node that is sending the blob, or 0 if it is the registry. */
 };
 
 /* Everything referenced must outlive the source. */

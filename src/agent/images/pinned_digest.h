@@ -8,8 +8,8 @@
 struct agent_pod;
 struct agent;
 
-/* Gets the manifest digest that this container runs in the oldest other pod of the same version, or
- * else from the workload's history. The result is "" for a new version. */
+/* Gets the manifest digest of the container's image from the oldest other pod of the same workload
+ * version, or else from the workload's history. The result is "" for a new version. */
 void pinned_image_digest(const struct agent *agent, const struct agent_pod *pod,
                          const char *container, char ret_digest[static IMAGE_DIGEST_BYTES_MAX]);
 

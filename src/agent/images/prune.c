@@ -28,7 +28,7 @@ struct prune {
     void *user;
 };
 
-/* ---- finding referenced images */
+/* ---- Finding referenced images */
 
 /* Adds every value of `member`, such as "\"image\":\"", found at any depth of a canonical JSON
  * object. */
@@ -76,7 +76,7 @@ static void add_digests(struct image_strings *wanted, struct bytes body)
 static void add_body(struct image_strings *wanted, struct bytes body)
 {
     add_values(wanted, body, "\"image\":\"");
-    add_values(wanted, body, "\"reference\":\""); /* Image volumes. */
+    add_values(wanted, body, "\"reference\":\""); /* Matches the images of image volumes. */
     add_digests(wanted, body);
 }
 
@@ -96,7 +96,7 @@ static bool add_object(void *context, const struct core_object *object)
     return true;
 }
 
-/* ---- in a job */
+/* ---- In a job */
 
 static void run(void *context)
 {
@@ -156,7 +156,7 @@ static void prune_all(struct prune *prune, uint64_t before_wall_s)
     start(prune);
 }
 
-/* ---- on request */
+/* ---- On request */
 
 static void on_name_deleted(void *user, enum error_code code, const char *message,
                             struct bytes object)
@@ -208,7 +208,7 @@ void prune_or_remove(void *context, const char *name,
         loaded_forget(agent, &reference, on_name_deleted, prune);
 }
 
-/* ---- on low disk space */
+/* ---- On low disk space */
 
 static void on_pruned(void *user, const char *names, uint64_t freed_bytes,
                       const struct error *error)

@@ -11,10 +11,10 @@
 #include "model/kind.h"
 #include "pods/configs.h"
 
-/* Limit for one Docker configuration. It fits 50 registries with the longest tokens. */
+/* Maximum size of a Docker config file; enough for 50 registries with very long tokens. */
 #define CONFIG_BYTES_MAX ((size_t)256 << 10)
 
-/* ---- listing a pod's Secrets */
+/* ---- Listing a pod's Secrets */
 
 static void append(const char *namespace_name, const char *name, struct buf *secrets)
 {
@@ -40,7 +40,7 @@ void pull_secrets_list(struct agent *agent, const struct model_pod *pod, struct 
     json_decref(account);
 }
 
-/* ---- reading the Secrets */
+/* ---- Reading the Secrets */
 
 /* Parses the value of a key as JSON. Returns NULL if it is missing or invalid. */
 static json_t *load_key(const json_t *secret, const char *key)

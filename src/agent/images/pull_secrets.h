@@ -8,8 +8,8 @@
 
 struct agent;
 
-/* Appends the pod's pull secrets as "NAMESPACE/NAME,...". As in Kubernetes, a pod without any uses
- * those of its service account. */
+/* Appends the pod's pull secrets as "NAMESPACE/NAME,...". As in Kubernetes, a pod that lists none
+ * uses its service account's pull secrets. */
 void pull_secrets_list(struct agent *agent, const struct model_pod *pod, struct buf *secrets);
 
 /* Returns a new array with the current Docker config.json of each Secret. Appends a message to

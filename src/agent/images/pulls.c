@@ -29,7 +29,7 @@
 enum pull_state {
     PULL_QUEUED,
     PULL_RUNNING, /* A job is running. */
-    PULL_FAILED,  /* Queued again at `next_boot_ms`. */
+    PULL_FAILED,  /* The pull failed and is queued again at `next_boot_ms`. */
     PULL_DONE,    /* Kept until the waiting pods have started. */
 };
 
@@ -38,12 +38,14 @@ struct pull {
     struct pulls *pulls;
     char *image, *secrets;
     struct fetch_request request; /* Points to `image` and `secrets`. */
-    bool kept, still_kept;        /* This node replicates the image, which counts as one waiter. */
+    /* `kept` means that this node replicates the image, which counts as one waiter. */
+    bool kept, still_kept;
     enum pull_state state;
     size_t pods_count; /* Number of waiters. */
     struct image_progress progress;
-    struct peers_progress peer_progress; /* The current sender. */
-    bool succeeded;                      /* The running job owns this field and `error`. */
+    /* Progress of the transfer, including the peer that is sending. */
+    struct peers_progress peer_progress;
+    bool succeeded; /* The running job owns this field and `error`. */
     struct error error;
     unsigned int failures_count;
     boot_ms_t failed_boot_ms, next_boot_ms;
@@ -58,10 +60,10 @@ struct pulls {
     uv_timer_t tick, review;
     size_t handles_count;
     uv_work_t clean_work;
-    bool cleaning, dirty; /* Another cleanup is due after the current one. */
+    bool cleaning, dirty; /* `dirty` means that another cleanup must follow the current one. */
 };
 
-/* ---- the job */
+/* ---- The job */
 
 static void run(void *context)
 {
@@ -79,7 +81,7 @@ static void start(struct pull *pull)
     atomic_store(&pull->progress.total_bytes, 0);
     atomic_store(&pull->progress.done_bytes, 0);
     if (!jobs_start(pull->pulls->agent->jobs, run, on_ended, pull))
-        return; /* The pull stays queued, and the next tick retries. */
+        return; /* The pull stays queued and is retried on the next tick. */
     pull->state = PULL_RUNNING;
     pull->pulls->running_count++;
 }
@@ -92,13 +94,14 @@ static void start_queued(struct pulls *pulls)
             start(pull);
 }
 
-/* ---- leftovers */
+/* ---- Leftovers */
 
 static void clean_in_worker(uv_work_t *work)
 {
     const struct pulls *pulls = work->data;
     struct error ignored = ERROR_INIT;
-    (void)image_store_clean(pulls->agent->image_store, &ignored); /* The next cleanup retries. */
+    /* Ignore errors; the next cleanup tries again. */
+    (void)image_store_clean(pulls->agent->image_store, &ignored);
 }
 
 static void clean(struct pulls *pulls);
@@ -127,7 +130,7 @@ static void clean(struct pulls *pulls)
     ASSERT(uv_queue_work(pulls->agent->loop, &pulls->clean_work, clean_in_worker, on_cleaned) == 0);
 }
 
-/* ---- waiters */
+/* ---- Waiters */
 
 static void forget(struct pull *pull)
 {
@@ -217,10 +220,10 @@ void pulls_secret_changed(struct agent *agent, const char *secret)
         return;
     TAILQ_FOREACH (pull, &agent->images->pulls->list, entry)
         if (pull->state == PULL_FAILED && uses_secret(pull, secret))
-            pull->next_boot_ms = 0; /* The next tick queues the pull. */
+            pull->next_boot_ms = 0; /* Queue the pull again on the next tick. */
 }
 
-/* ---- replicas of loaded images */
+/* ---- Replicas of loaded images */
 
 void pulls_keep_begin(struct agent *agent)
 {
@@ -265,7 +268,7 @@ void pulls_reconcile_soon(struct agent *agent)
     (void)uv_timer_start(&agent->images->pulls->review, on_review, 0, 0);
 }
 
-/* ---- progress messages */
+/* ---- Progress messages */
 
 static uint64_t megabytes(uint64_t size_bytes)
 {
@@ -331,7 +334,7 @@ void pulls_describe(const struct agent_pod *pod, struct pulls_wait *wait)
         describe(first, wait);
 }
 
-/* ---- on the event loop */
+/* ---- On the event loop */
 
 static void fail(struct pull *pull)
 {
@@ -348,7 +351,8 @@ static void fail(struct pull *pull)
 static void finish(struct pull *pull)
 {
     pull->pulls->running_count--;
-    if (pull->succeeded && pull->kept) { /* The stored image needs no further hold. */
+    /* The replicated image is now stored, so stop counting it as a waiter. */
+    if (pull->succeeded && pull->kept) {
         pull->kept = false;
         pull->pods_count--;
     }

@@ -19,20 +19,21 @@ void pulls_open(struct agent *agent);
 /* Waits for the threads, which exit within a second. Call it after the last pod was dropped. */
 void pulls_close(struct agent *agent);
 
-/* Makes the pod wait for this image, and returns true if it has been pulled. `pods_try_waiting` is
- * called whenever a pull finishes. */
+/* Makes the pod wait for this image. Returns true if the image has been pulled. Each finished pull
+ * calls `pods_try_waiting`. */
 bool pulls_join(struct agent *agent, struct agent_pod *pod, const struct fetch_request *request);
 /* Retries failed pulls that use this Secret, given as "NAMESPACE/NAME". */
 void pulls_secret_changed(struct agent *agent, const char *secret);
 /* Describes the first unfinished pull that the pod waits for, preferring failed ones. Leaves `wait`
  * unchanged if there is none. */
 void pulls_describe(const struct agent_pod *pod, struct pulls_wait *wait);
-/* Between begin and end, call `pulls_keep` for every image that this node must replicate. They are
- * pulled as if a pod waited for them. Pulls of images that are no longer listed are canceled. */
+/* Call `pulls_keep` for every image that this node must replicate, between `pulls_keep_begin` and
+ * `pulls_keep_end`. These images are pulled as if a pod needed them. Pulls of images that are no
+ * longer listed are canceled. */
 void pulls_keep_begin(struct agent *agent);
 void pulls_keep(struct agent *agent, const struct loaded_image *image);
 void pulls_keep_end(struct agent *agent);
-/* Schedules `loaded_reconcile` to run after the current step. */
+/* Schedules `loaded_reconcile` to run after the current `core_step`. */
 void pulls_reconcile_soon(struct agent *agent);
 /* `pulls_hold` joins or starts the pull of an image for a caller other than a pod. */
 struct pull;

@@ -8,13 +8,14 @@
 #include "base/memory.h"
 #include "ingress_proxy.h"
 
-/* Maximum drain time, a pod's default grace period. Remaining WebSockets are then closed. */
+/* Maximum drain time, equal to a pod's default grace period. Any remaining WebSockets are then
+ * closed. */
 #define WAIT_MS_MAX 30000
 #define CHECK_MS    50
 
 struct ingress_drain {
     uv_timer_t timer;
-    int fd; /* Hangs up when the draining proxy process exits. */
+    int fd; /* Reports POLLHUP when the draining proxy process exits. */
     uint64_t until_ms;
     void (*done)(void *user);
     void *user;

@@ -13,7 +13,7 @@
 #include "service_entries.h"
 #include "tls/certificate.h"
 
-/* An admitted Ingress always fits a frame, with a certificate of at most 32 KiB. */
+/* An admitted Ingress and a certificate of up to 32 KiB must fit in one frame. */
 _Static_assert(INGRESS_BYTES_MAX + (64 << 10) <= INGRESS_FRAME_BYTES_MAX,
                "an Ingress must fit in a frame");
 
@@ -69,8 +69,9 @@ static void put_routes(const struct services *services, const struct model_ingre
     buf_fini(&value);
 }
 
-/* Appends a certificate for the hosts of a TLS entry, or of the rules if the entry lists none. They
- * remain TLS hosts even without a certificate, so that they are not served in plain text. */
+/* Appends a certificate for the hosts of a TLS entry. If the entry lists no hosts, uses those in
+ * the Ingress's rules. The hosts require TLS even if the certificate is missing, so they are never
+ * served in plain text. */
 static void put_certificate(const struct model_ingress *ingress, size_t index,
                             const struct ingress_certificate *pem, wall_ms_t created_wall_ms,
                             struct buf *frames)

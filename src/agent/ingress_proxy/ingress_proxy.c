@@ -28,17 +28,18 @@
 #include "shoal/quarantine.h"
 #include "table_cache.h"
 
-/* Limits per loop iteration: time spent, and bytes of a full table sent. */
+/* Limits per event loop iteration: the time spent, and how much of a full table is sent. */
 #define ITERATION_US     2000
-#define SERVICES_MAX     100 /* Services processed between clock reads. */
+#define SERVICES_MAX     100 /* Number of Services to process between checks of the time budget. */
 #define ITERATION_BYTES  ((size_t)256 << 10)
 #define UNSENT_BYTES_MAX ((size_t)1 << 20)
-/* Maximum wait to synchronize with peers before sending a table. Until then, a running proxy has
- * better data than a newly started agent. */
+/* Maximum time to wait for synchronization with peers before sending a table. Until then, a running
+ * proxy has better data than a newly started agent. */
 #define SYNC_TIMEOUT_MS 10000
 /* Retry interval while the process is restarting. */
 #define CONNECT_RETRY_MS 200
-/* Reconnect delay after the proxy closes the connection. Its replacement is already running. */
+/* Reconnect delay after the proxy closes the connection. It is short because the next proxy process
+ * is already running. */
 #define CONNECT_AGAIN_MS 10
 #define READ_BYTES       ((size_t)64 << 10)
 /* The agent polls this file once a second and sends it to the proxy, which cannot read it. */
@@ -85,7 +86,7 @@ static void schedule(struct ingress_proxy *ingress_proxy, uint64_t delay_ms)
                              delay_ms > 0 ? delay_ms : 1, 0);
 }
 
-/* ---- the connection */
+/* ---- The connection */
 
 struct write {
     uv_write_t request;
@@ -181,7 +182,8 @@ static void put_resolver(struct ingress_proxy *ingress_proxy, bool always, struc
     size_t size_bytes = count > 0 ? (size_t)count : 0;
     if (fd >= 0)
         close(fd);
-    text[size_bytes++] = '\n'; /* An empty value would remove the entry. */
+    /* Never send an empty value, which would remove the resolver entry. */
+    text[size_bytes++] = '\n';
     uint64_t hash = hash64(text, size_bytes, 0);
     if (always || hash != ingress_proxy->resolver_hash)
         ingress_put_frame(frames, INGRESS_RESOLVER, (struct bytes){0},
@@ -220,7 +222,7 @@ static bool connect_ingress_proxy(struct ingress_proxy *ingress_proxy)
     return true;
 }
 
-/* ---- building the table */
+/* ---- Building the table */
 
 static bool mark_service(void *context, const struct service *service)
 {
@@ -237,7 +239,7 @@ static void mark_ingress(struct ingress_proxy *ingress_proxy, const struct model
     char name[sizeof(INGRESS_PREFIX) + MODEL_NAMESPACE_CHARS_MAX + MODEL_NAME_CHARS_MAX + 2];
     (void)snprintf(name, sizeof(name), INGRESS_PREFIX "%s/%s", key->namespace_name, key->name);
     table_cache_mark(ingress_proxy->mirror, name);
-    /* Start the proxy even without pods, because clients connect to any node. */
+    /* Start the proxy even if this node has no pods, because clients may connect to any node. */
     runtime_start_ingress_proxy(ingress_proxy->agent->runtime);
 }
 
@@ -249,7 +251,8 @@ static bool visit_ingress(void *context, const struct core_object *object)
     return true;
 }
 
-/* Handles an Ingress that has gained or lost a host name, or its place in the budget. */
+/* Called when an Ingress gains or loses a host name, or starts or stops exceeding its namespace's
+ * budget. */
 static void on_problems_changed(void *context, const char *text)
 {
     struct ingress_proxy *ingress_proxy = context;
@@ -343,7 +346,7 @@ static bool rebuild_marked(struct ingress_proxy *ingress_proxy, uint64_t end_us,
     return true;
 }
 
-/* Appends the next part of the full table for a new process. */
+/* Appends the next part of the full table that a newly started proxy needs. */
 static void append_full_table(struct ingress_proxy *ingress_proxy, struct buf *frames)
 {
     while (ingress_proxy->resending && frames->size_bytes < ITERATION_BYTES)
@@ -360,7 +363,7 @@ static bool is_synced(const struct ingress_proxy *ingress_proxy)
 }
 
 /* Chooses the Ingress ports, and returns true if they changed. Skips ports that a Service uses,
- * because a listener on the host would block that Service. */
+ * because listening on them would block the Service. */
 static bool choose_ports(struct ingress_proxy *ingress_proxy)
 {
     const struct services *services = core_services(ingress_proxy->agent->core);
@@ -383,7 +386,8 @@ static void follow_ingresses(struct ingress_proxy *ingress_proxy)
         return;
     bool serves = table_cache_has_prefix(ingress_proxy->mirror, INGRESS_PREFIX);
     if (serves != ingress_proxy->serves_http)
-        ingress_proxy->services_stale = true; /* Adds or removes the Services' backends. */
+        /* Service backends are sent only while an Ingress exists. */
+        ingress_proxy->services_stale = true;
     ingress_proxy->serves_http = serves;
     if (choose_ports(ingress_proxy))
         ingress_proxy_update_listeners(ingress_proxy->agent);
@@ -394,7 +398,7 @@ static void on_update_timer(uv_timer_t *timer)
     struct ingress_proxy *ingress_proxy = timer->data;
     struct buf frames = BUF_INIT;
     uint64_t end_us = now_us() + ITERATION_US;
-    /* Process all marked objects first, so that a new process gets a complete table. */
+    /* Rebuild all changed objects first, so that a newly started proxy gets a complete table. */
     bool done = mark_changes(ingress_proxy) && rebuild_marked(ingress_proxy, end_us, &frames);
     if (done)
         follow_ingresses(ingress_proxy);
@@ -415,7 +419,7 @@ static void on_update_timer(uv_timer_t *timer)
     send_frames(ingress_proxy, &frames); /* `on_written` sends the rest. */
 }
 
-/* ---- the interface */
+/* ---- The interface */
 
 void ingress_proxy_serving(struct agent *agent, const char *problem)
 {
@@ -535,7 +539,7 @@ void ingress_proxy_open(struct agent *agent)
     ingress_proxy->update_timer.data = ingress_proxy->resolver_check.data = ingress_proxy;
     ingress_proxy->counts = request_counts_new();
     ingress_proxy->ingresses_stale = true;
-    /* Keep the ports open that a previous agent opened. */
+    /* Keep the ports open if they were open before the agent restarted. */
     each_ingress(agent, NULL, note_ingress, &ingress_proxy->serves_http);
     (void)choose_ports(ingress_proxy);
     agent->ingress_proxy = ingress_proxy;

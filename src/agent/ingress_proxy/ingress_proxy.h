@@ -20,7 +20,7 @@ void ingress_proxy_serving(struct agent *agent, const char *problem);
 struct limit_usage ingress_proxy_largest_namespace(const struct agent *agent);
 /* Handles a change to Services or their endpoints. */
 void ingress_proxy_services_changed(struct agent *agent);
-/* The Ingresses whose table entries depend on an object. */
+/* Specifies which Ingresses have table entries that depend on an object. */
 enum ingress_scope {
     INGRESS_SCOPE_NONE,
     INGRESS_SCOPE_OBJECT,

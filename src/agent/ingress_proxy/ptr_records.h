@@ -18,7 +18,8 @@ void ptr_records_free(struct ptr_records *pointers); /* Accepts NULL. */
 void ptr_records_add(struct ptr_records *pointers, const struct ingress_frame *frame);
 void ptr_records_remove(struct ptr_records *pointers, const struct ingress_frame *frame);
 
-/* Returns the best candidate for the frame's key, or the frame's own value if there is none. */
+/* Returns the preferred PTR value for the frame's key, or the frame's own value if no candidate
+ * exists. */
 struct bytes ptr_records_choose(struct ptr_records *pointers, const struct ingress_frame *frame);
 
 #endif

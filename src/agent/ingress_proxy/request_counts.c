@@ -13,11 +13,13 @@ _Static_assert(API_DURATIONS_COUNT == INGRESS_BUCKETS_COUNT, "the duration bucke
 struct entry {
     RB_ENTRY(entry) node;
     uint64_t codes[INGRESS_CODES_COUNT], buckets[INGRESS_BUCKETS_COUNT + 1], duration_ms;
-    bool is_seen; /* `seen_count` holds the total at the last `request_counts_each_delta`. */
+    /* If true, `seen_count` is the request total at the last `request_counts_each_delta`. */
+    bool is_seen;
     uint64_t seen_count;
-    bool is_checked; /* The next two fields hold the totals at the start of the canary check. */
+    /* If true, the next two fields hold the totals at the start of the canary check. */
+    bool is_checked;
     uint64_t checked_count, checked_failed_count;
-    const char *host, *path, *service; /* Point into `key`. */
+    const char *host, *path, *service; /* These point into `key`. */
     char key[];                        /* Four NUL-terminated strings. */
 };
 

@@ -23,8 +23,8 @@ typedef void (*request_delta_visit)(void *user, const char *ingress, const char 
 void request_counts_each_delta(struct request_counts *counts, request_delta_visit visit,
                                void *user);
 
-/* Returns true if too many of a path's requests failed. The path's counts are reset in that case,
- * or after API_CANARY_REQUESTS. */
+/* Returns true if too many requests to a path failed. The path's counts are reset if so, or after
+ * API_CANARY_REQUESTS requests. */
 typedef bool (*canary_check)(void *user, const char *ingress, uint64_t requests_count,
                              uint64_t failed_count);
 void request_counts_check_canaries(struct request_counts *counts, canary_check judge, void *user);

@@ -31,7 +31,8 @@ RB_HEAD(objects, object);
 TREE_GENERATE(objects, object, node, compare)
 TAILQ_HEAD(object_queue, object);
 
-/* The budget of the objects with one prefix. It exists while it has bytes or rejected objects. */
+/* Tracks the budget of the objects that share a name prefix. A group exists only while it holds
+ * frames or has rejected objects. */
 struct group {
     RB_ENTRY(group) node;
     size_t size_bytes, rejected_count;
@@ -126,7 +127,7 @@ static struct object *first_with(const struct table_cache *cache, const char *pr
     return found != NULL && string_has_prefix(found->name, prefix) ? found : NULL;
 }
 
-/* ---- budgets */
+/* ---- Budgets */
 
 static struct group *find_or_add_group(struct table_cache *cache, const char *name)
 {
@@ -140,7 +141,7 @@ static struct group *find_or_add_group(struct table_cache *cache, const char *na
     return old != NULL ? old : group;
 }
 
-/* Marks as many of the rejected objects as fit now. */
+/* Marks for rebuilding as many previously rejected objects as now fit. */
 static void retry_rejected(struct table_cache *cache, const struct group *group)
 {
     size_t free_bytes = TABLE_CACHE_GROUP_BYTES_MAX - group->size_bytes;
@@ -187,7 +188,7 @@ bool table_cache_admit(struct table_cache *cache, const char *name, struct buf *
     return fits;
 }
 
-/* ---- computing the difference */
+/* ---- Computing the difference */
 
 /* A previously sent frame, with hashes of its key and value. */
 struct sent {
@@ -224,7 +225,7 @@ static int compare_sent(const void *a, const void *b)
     return left < right ? -1 : left > right;
 }
 
-/* Appends the entry. A reverse name gets the best value that any object has for it. */
+/* Appends the entry. For a PTR entry, uses the preferred name among all objects. */
 static void put_entry(struct table_cache *cache, const struct ingress_frame *frame, struct buf *out)
 {
     ingress_put_frame(out, frame->kind, frame->key, ptr_records_choose(cache->pointers, frame));

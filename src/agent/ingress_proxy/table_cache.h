@@ -1,6 +1,6 @@
-/* Caches the table entries sent to the ingress proxy, by object, so that a change sends only the
- * difference and a new process can get the full table. Only reverse DNS names may belong to several
- * objects (ptr_records.h). Performs no I/O. */
+/* Caches the table entries sent to the ingress proxy, grouped by object. A change then sends only
+ * the difference, and a restarted proxy can get the full table. Only reverse DNS names may belong
+ * to several objects (ptr_records.h). Performs no I/O. */
 #ifndef SHOAL_AGENT_INGRESS_PROXY_TABLE_CACHE_H
 #define SHOAL_AGENT_INGRESS_PROXY_TABLE_CACHE_H
 
@@ -8,8 +8,9 @@
 
 #include "base/buf.h"
 
-/* Maximum frame bytes per group, enough for about 50,000 pods behind headless Services. A group is
- * the objects whose names match up to the last '/', such as a namespace's Services. */
+/* Maximum size of one group's frames, enough for about 50,000 pods behind headless Services.
+ * Objects are in the same group if their names match up to the last '/', such as a namespace's
+ * Services. */
 #define TABLE_CACHE_GROUP_BYTES_MAX ((size_t)16 << 20)
 
 struct table_cache;
@@ -19,13 +20,15 @@ void table_cache_free(struct table_cache *cache); /* Accepts NULL. */
 
 /* Marks the object's frames for rebuilding. */
 void table_cache_mark(struct table_cache *cache, const char *object);
-/* Returns the object that was marked first, or NULL. The name is valid until that object is set. */
+/* Returns the object that has waited longest for a rebuild, or NULL. The name is valid until
+ * `table_cache_set` is called for it. */
 const char *table_cache_marked(const struct table_cache *cache);
-/* Checks an object against its group's budget; call it before `table_cache_set`. Returns false and
- * empties `frames` if they do not fit. The object is marked again when space is free. */
+/* Checks that an object's frames fit in its group's budget; call it before `table_cache_set`. If
+ * not, empties `frames` and returns false. The object is then rebuilt when space becomes free. */
 bool table_cache_admit(struct table_cache *cache, const char *object, struct buf *frames);
-/* Unmarks the object and takes ownership of its new frames. Appends new and changed entries to
- * `changes`, then empty entries for removed ones. O(n log n) in its frames. */
+/* Clears the object's rebuild mark and takes ownership of its new frames. Appends to `changes` the
+ * new and changed entries, then an empty entry for each removed one. O(n log n) in the number of
+ * frames. */
 void table_cache_set(struct table_cache *cache, const char *object, struct buf *frames,
                      struct buf *changes);
 

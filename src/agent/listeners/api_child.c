@@ -19,7 +19,7 @@
 #include "connections.h"
 #include "ingress/api_proxy.h"
 
-/* Minimum time between starts, so that a crashing proxy costs little. */
+/* Minimum time between proxy starts, so that a crash loop uses little CPU. */
 #define RESTART_MS 1000
 /* Limits on what one proxy process may write to the agent's log. */
 #define LOG_LINES_MAX      20
@@ -67,7 +67,7 @@ static void polled_close(struct polled **polled)
     *polled = NULL;
 }
 
-/* ---- the control socket */
+/* ---- The control socket */
 
 static void kill_child(struct api_child *child)
 {
@@ -76,7 +76,8 @@ static void kill_child(struct api_child *child)
     polled_close(&child->control);
 }
 
-/* Sends a message, with `fd` unless it is -1. Kills a proxy that does not read its messages. */
+/* Sends a message to the proxy, and passes `fd` with it unless it is -1. Kills the proxy if it is
+ * not reading its messages. */
 static void send_message(struct api_child *child, struct iovec data, int fd)
 {
     _Alignas(struct cmsghdr) char rights[CMSG_SPACE(sizeof(fd))] = {0};
@@ -128,7 +129,8 @@ static void read_control(struct api_child *child)
         ssize_t size_bytes = recv(child->control->fd, data, sizeof(data), MSG_DONTWAIT);
         if (size_bytes < 0 && (errno == EAGAIN || errno == EINTR))
             return;
-        /* ECONNRESET is reported once, and unread messages may follow. */
+        /* Keep reading after ECONNRESET: it is reported only once, and unread messages may
+         * remain. */
         if (size_bytes < 0 && errno == ECONNRESET)
             continue;
         if (size_bytes <= 0)
@@ -150,7 +152,7 @@ static void on_control(uv_poll_t *poll, int status, int events)
     listeners_arm(child->agent);
 }
 
-/* ---- the process */
+/* ---- The process */
 
 static void on_client(uv_poll_t *poll, int status, int events);
 
@@ -288,7 +290,7 @@ static void on_client(uv_poll_t *poll, int status, int events)
     restart_later(child);
 }
 
-/* ---- the interface */
+/* ---- The interface */
 
 struct api_child *api_child_new(struct agent *agent)
 {

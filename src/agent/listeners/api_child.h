@@ -1,8 +1,6 @@
-/*
- * The agent's side of the API proxy (ingress/api_proxy.h). The agent holds the listening sockets
- * but never accepts a connection: it starts the proxy when one is waiting, and again after it
- * exits.
- */
+/* The agent's side of the API proxy (ingress/api_proxy.h). The agent holds the listening sockets
+ * but never accepts connections. It starts the proxy when a connection is waiting, and again after
+ * the proxy exits. */
 #ifndef SHOAL_AGENT_LISTENERS_API_CHILD_H
 #define SHOAL_AGENT_LISTENERS_API_CHILD_H
 
@@ -19,8 +17,9 @@ void api_child_free(struct api_child *child);
 /* Sets the certificate and key (PEM, copied) for new connections. Call it before adding listeners.
  */
 void api_child_set_certificate(struct api_child *child, const char *certificate, const char *key);
-/* Replaces listener `index` (below API_PROXY_LISTENERS_COUNT) with the socket `fd`, which it takes
- * over, or -1. Restarts a running proxy, which closes its connections. */
+/* Replaces listener `index`, which must be below API_PROXY_LISTENERS_COUNT. Takes ownership of the
+ * socket `fd`; -1 removes the listener. Restarts the proxy if it is running, which closes its
+ * connections. */
 void api_child_set_listener(struct api_child *child, size_t index, int fd);
 
 #endif

@@ -18,7 +18,8 @@
 
 /* Interval between checks of the listeners and the certificate. */
 #define RECONCILE_MS 10000
-/* Age at which the one-year certificate is renewed; early, in case the clock has jumped. */
+/* Age at which the certificate is renewed. This is far below its one-year lifetime, in case the
+ * clock has jumped. */
 #define RENEW_S   (30 * UINT64_C(86400))
 #define NAMES_MAX 16
 /* Maximum number of host addresses in the certificate. */
@@ -34,14 +35,16 @@ struct api_port {
     struct agent *agent;
     uv_timer_t timer;
     struct api_child *proxy;
-    struct listener listeners[API_PROXY_LISTENERS_COUNT]; /* The advertised address and loopback. */
+    /* One for the advertised address, and one for loopback. */
+    struct listener listeners[API_PROXY_LISTENERS_COUNT];
     struct tls_authority *authority;
     uint64_t authority_fingerprint, authority_wall_s;
-    uint64_t issued_wall_s;   /* 0 if there is no certificate. */
-    struct address issued_to; /* The advertised address when the certificate was issued. */
+    uint64_t issued_wall_s; /* 0 if there is no certificate. */
+    /* The node's advertised address at the time the certificate was issued. */
+    struct address issued_to;
 };
 
-/* ---- the certificate */
+/* ---- The certificate */
 
 /* Updates the certificate authority from the key ring. Returns false if the ring has no authority
  * key yet. */
@@ -147,7 +150,7 @@ bool api_port_authority(void *context, struct buf *text)
     return true;
 }
 
-/* ---- the port */
+/* ---- The port */
 
 /* Returns a listening socket, or a negative errno value. */
 static int listen_at(const struct address *address)
@@ -212,7 +215,7 @@ static void reconcile_port(struct api_port *api_port)
     agent_failure(api_port->agent, "APIUnavailable", "Kubernetes clients cannot connect", &error);
 }
 
-/* ---- lifecycle */
+/* ---- Lifecycle */
 
 static void reconcile(uv_timer_t *timer)
 {

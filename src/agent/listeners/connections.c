@@ -19,11 +19,11 @@
 
 /* Interval between checks of whether the API may start accepting clients. */
 #define LISTEN_RETRY_MS 20
-/* How long clients wait for an agent that cannot catch up with its peers. */
+/* Maximum time that clients wait for the agent to catch up with its peers. */
 #define SYNC_WAIT_MS 3000
 #define READ_BYTES   ((size_t)64 << 10)
 
-/* ---- the local socket, and channels of the API proxy */
+/* ---- The local socket, and channels of the API proxy */
 
 struct local {
     LIST_ENTRY(local) entry; /* In `agent->listeners->locals`. */
@@ -107,7 +107,8 @@ static void local_abort(void *context)
 
 static void local_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *buffer)
 {
-    static char shared[READ_BYTES]; /* Data is consumed immediately. */
+    /* Connections can share one buffer, because data is consumed immediately. */
+    static char shared[READ_BYTES];
     (void)handle;
     (void)suggested_bytes;
     *buffer = uv_buf_init(shared, sizeof(shared));
@@ -187,8 +188,8 @@ bool listeners_adopt(struct agent *agent, int fd)
     return local_start(local);
 }
 
-/* Starts accepting clients once the agent has synchronized with its peers. A restarted agent would
- * otherwise report recent objects as missing. The wait for unresponsive peers is limited. */
+/* Starts accepting clients once the agent has synchronized with its peers, or the wait has timed
+ * out. Otherwise, a restarted agent would report recent objects as missing. */
 static void listen_when_synced(struct agent *agent)
 {
     bool waited = agent_now().boot_ms >= agent->opened_boot_ms + SYNC_WAIT_MS;
@@ -227,8 +228,8 @@ void listeners_arm(struct agent *agent)
         return;
     }
     /* Wait at least 1 ms: libuv would run a 0 ms timer in the same iteration, so a long list
-     * response would delay all datagrams. Do not restart a timer that is about to fire, or rapid
-     * steps would postpone it forever. */
+     * response would delay all datagrams. Do not restart a timer that is about to fire, or frequent
+     * calls would postpone it forever. */
     uint64_t delay_ms = due_boot_ms > now_boot_ms ? due_boot_ms - now_boot_ms : 1;
     if (delay_ms > 1 || !uv_is_active((const uv_handle_t *)&agent->listeners->api_timer) ||
         uv_timer_get_due_in(&agent->listeners->api_timer) > 1)
@@ -246,7 +247,8 @@ int listeners_open(struct agent *agent, struct error *error)
     host_init(agent, &host);
     agent->api = api_new(&host);
     api_port_open(agent);
-    (void)unlink(path); /* The data directory lock proves that the socket is stale. */
+    /* This agent holds the data directory lock, so any existing socket is stale. */
+    (void)unlink(path);
     mode_t old_mask = umask(0177);
     int status = uv_pipe_bind(&agent->listeners->socket, path);
     (void)umask(old_mask);
@@ -258,7 +260,7 @@ int listeners_open(struct agent *agent, struct error *error)
     return 0;
 }
 
-/* ---- tunnels */
+/* ---- Tunnels */
 
 struct remote {
     LIST_ENTRY(remote) entry; /* In `agent->listeners->remotes`. */
@@ -388,7 +390,7 @@ void listeners_close(struct agent *agent)
     struct local *local;
     LIST_FOREACH (local, &agent->listeners->locals, entry)
         local_drop(local);
-    /* The transport closes its tunnels without callbacks. */
+    /* Free the connections here, because the transport closes its tunnels without calling back. */
     while (!LIST_EMPTY(&agent->listeners->remotes)) {
         struct remote *remote = LIST_FIRST(&agent->listeners->remotes);
         net_tunnel_close(remote->tunnel);

@@ -1,4 +1,3 @@
-/* State private to this directory. */
 #ifndef SHOAL_AGENT_LISTENERS_INTERNAL_H
 #define SHOAL_AGENT_LISTENERS_INTERNAL_H
 

@@ -40,9 +40,9 @@ struct probe {
     struct sockaddr_in at;
     const char *hint; /* A description of the network path, or NULL. */
     bool plain;       /* The path uses VXLAN, which can be read and forged in transit. */
-    const char *name; /* The name to query over UDP, or NULL to test only a TCP connection. */
+    const char *name; /* The DNS name to query over UDP, or NULL to test only a TCP connection. */
     const char *dns_problem; /* What is wrong with the DNS answer, or NULL. */
-    bool may_be_starting;    /* Targets this node's DNS server, which the check starts if needed. */
+    bool may_be_starting; /* The target is this node's DNS server, which may still be starting. */
     int fd;
     bool is_done;
     int errnum;
@@ -59,7 +59,7 @@ struct net_check {
     size_t members_count, services_count;
 };
 
-/* ---- listing the probes, on the event loop */
+/* ---- Listing the probes, on the event loop */
 
 static struct probe *add(struct net_check *check, const char *what, uint32_t ip, uint16_t port)
 {
@@ -147,7 +147,7 @@ static bool add_service(void *context, const struct service *service)
     return check->services_count < SERVICES_MAX;
 }
 
-/* ---- running the probes, in the worker */
+/* ---- Running the probes, in the worker */
 
 static uint64_t now_ms(void)
 {
@@ -234,8 +234,8 @@ static void run_pending(struct net_check *check, uint64_t began_ms)
     mem_free(waits);
 }
 
-/* Resets probes that were refused by a DNS server that may be starting. Returns true if there were
- * any. */
+/* Resets the probes that a DNS server refused while it may have been starting. Returns true if
+ * there were any. */
 static bool reset_refused_probes(struct net_check *check)
 {
     bool any = false;
@@ -262,7 +262,7 @@ static void work(uv_work_t *request)
     }
 }
 
-/* ---- reporting, on the event loop */
+/* ---- Reporting, on the event loop */
 
 static json_t *probe_to_json(const struct probe *probe)
 {

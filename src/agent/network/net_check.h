@@ -5,7 +5,7 @@
 #include <jansson.h>
 
 /* Runs all probes concurrently in a worker, for at most a second. Then calls `done` on the event
- * loop with an array that it takes ownership of. `context` is the agent. */
+ * loop and passes it ownership of the results. `context` is the agent. */
 void net_check_begin(void *context, void (*done)(void *user, json_t *probes), void *user);
 
 #endif

@@ -1,4 +1,3 @@
-/* State private to this directory. */
 #ifndef SHOAL_AGENT_NETWORK_INTERNAL_H
 #define SHOAL_AGENT_NETWORK_INTERNAL_H
 
@@ -6,7 +5,7 @@
 
 struct network {
     struct subnet pod_subnet;
-    /* These are NULL until opened, and always in safe mode. */
+    /* These are NULL until opened, and stay NULL in safe mode. */
     struct network_watch *watch;
     struct service_feed *services;
     struct policy_feed *policies;

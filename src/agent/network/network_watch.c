@@ -18,19 +18,19 @@
 
 /* Delay that batches related kernel notifications. */
 #define GATHER_MS 20
-/* Maximum backoff between repairs when something keeps undoing them. */
+/* Maximum backoff between network repairs, if something keeps undoing them. */
 #define PAUSE_MS_MAX     5000
 #define BACKOFF_RESET_MS 10000
-/* Delay before reacting to a lost address, which often returns after a replacement or DHCP
+/* How long to wait after the host loses its address. The address often comes back, as after a DHCP
  * renewal. */
 #define MOVED_MS 300
 
-/* Delay from a change to the check of connectivity from pods to other nodes, so that pods can send
- * traffic first. Later checks back off exponentially. Nodes without pods skip them. */
+/* Delay between a network change and checking that pods can reach other nodes, so that pods can
+ * send traffic first. Later checks back off exponentially. Nodes without pods skip the checks. */
 #define CHECK_MS     10000
 #define CHECK_MS_MAX 320000
 
-/* The descriptor is polled if and only if neither `timer` nor `work` is active. */
+/* `poll` is active exactly when neither `timer` nor `work` is. */
 struct network_watch {
     struct agent *agent;
     uv_poll_t poll;
@@ -53,20 +53,22 @@ struct network_watch {
     struct error error;
 };
 
-/* ---- in the worker */
+/* ---- In the worker */
 
 /* Runs `podnet_sync` after configuring the peer nodes. Without them, new connections through this
  * node to a remote pod would get no response. */
 static int settle(struct network_watch *watch)
 {
     struct podnet *podnet = watch->agent->podnet;
-    struct error ignored = ERROR_INIT; /* `work` sets the nodes again. */
+    /* Ignore errors here; `work` calls `podnet_set_nodes` again. */
+    struct error ignored = ERROR_INIT;
     (void)podnet_set_nodes(podnet, watch->nodes, watch->nodes_count, &ignored);
     if (podnet_sync(podnet, &watch->error) == 0)
         return 0;
     if (watch->error.code != ERROR_UNSUPPORTED)
         return -1;
-    watch->error = ERROR_INIT; /* The connectivity check reports the missing support. */
+    /* Not fatal; the connectivity check reports that support is missing. */
+    watch->error = ERROR_INIT;
     return 0;
 }
 
@@ -86,7 +88,7 @@ static void work(uv_work_t *request)
         watch->found_problem = podnet_problem(podnet);
 }
 
-/* ---- address changes */
+/* ---- Address changes */
 
 static void on_moved(uv_timer_t *timer)
 {
@@ -104,7 +106,7 @@ static void on_moved(uv_timer_t *timer)
     agent_step(agent, &(struct event){.kind = EVENT_MOVED, .address = new});
 }
 
-/* ---- on the event loop */
+/* ---- On the event loop */
 
 static void wake(struct network_watch *watch);
 
@@ -174,9 +176,9 @@ static void back_off(struct network_watch *watch)
     watch->repaired_boot_ms = now_boot_ms;
 }
 
-/* ---- peers */
+/* ---- Peers */
 
-/* Allows VXLAN only within a zone, because it can be read and forged in transit. */
+/* Allows VXLAN only within a zone, because its packets can be read and forged in transit. */
 static bool may_tunnel(const struct agent *agent, const struct core_member *member)
 {
     const char *zone = agent->options->zone != NULL ? agent->options->zone : "";
@@ -236,7 +238,7 @@ static void finish_subnet_change(struct network_watch *watch)
                                .payload = subnet_encode(&agent->network->pod_subnet, encoded)});
 }
 
-/* ---- scheduling the worker */
+/* ---- Scheduling the worker */
 
 static void on_worked(uv_work_t *request, int status)
 {

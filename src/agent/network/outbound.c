@@ -29,7 +29,7 @@ static bool visit_member(void *context, const struct core_member *member)
     } else if (search->place == REQUEST_OUTSIDE &&
                subnet_decode(member->record->pod_subnet, &pods) &&
                subnet_overlaps(&pods, &(struct subnet){*address, 32})) {
-        pods.network.ip[15]++; /* The gateway. */
+        pods.network.ip[15]++; /* The gateway is the subnet's first address. */
         search->place = memcmp(pods.network.ip, address->ip, sizeof(address->ip)) == 0
                             ? REQUEST_RESERVED
                             : REQUEST_POD_NETWORK;
@@ -42,7 +42,7 @@ static bool is_local(const struct address *address)
     struct ifaddrs *all;
     bool found = false;
     if (getifaddrs(&all) < 0)
-        return true; /* Assume the stricter case. */
+        return true; /* If in doubt, treat the address as local, which is stricter. */
     for (const struct ifaddrs *at = all; at != NULL && !found; at = at->ifa_next)
         found = at->ifa_addr != NULL && at->ifa_addr->sa_family == AF_INET &&
                 memcmp(&((const struct sockaddr_in *)(void *)at->ifa_addr)->sin_addr,
@@ -51,7 +51,8 @@ static bool is_local(const struct address *address)
     return found;
 }
 
-/* Returns true if a host process listens on the address. No pod can publish such a port. */
+/* Returns true if a host process listens on the address, in which case no pod can publish the
+ * port. */
 static bool has_listener(const struct address *address)
 {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons(address->port)};

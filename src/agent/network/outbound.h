@@ -7,9 +7,9 @@
 
 struct agent;
 
-/* Checks that a pod with the namespace and labels of the object `key` could connect to `to`, and
- * replaces `to` with the address to use. Do not resolve the host name again afterward. Call it on
- * the event loop. Fails with ERROR_DENIED, or with ERROR_NOT_FOUND if the object is gone. */
+/* Checks that a pod with the same namespace and labels as the object `key` could connect to `to`,
+ * and replaces `to` with the address to use. Do not resolve the host name again afterward. Call it
+ * on the event loop. Fails with ERROR_DENIED, or with ERROR_NOT_FOUND if the object is gone. */
 int outbound_route(struct agent *agent, const char *key, struct address *to, struct error *error);
 
 #endif

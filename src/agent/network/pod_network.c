@@ -15,7 +15,7 @@
 #include "services.h"
 #include "transport/net.h"
 
-/* ---- lifecycle */
+/* ---- Lifecycle */
 
 void network_init(struct agent *agent)
 {
@@ -80,7 +80,7 @@ void network_free(struct agent *agent)
     mem_free(agent->network);
 }
 
-/* ---- runtime callbacks */
+/* ---- Runtime callbacks */
 
 /* Converts a runtime pod to the pod network's type; the two modules are independent. */
 static struct podnet_pod pod_of(const struct runtime_pod *pod)

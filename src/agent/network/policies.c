@@ -25,7 +25,7 @@ struct policy_feed {
     struct agent *agent;
     uv_timer_t timer;
     uv_work_t work;
-    struct trail_subject suspect; /* Blamed if the worker crashes. */
+    struct trail_subject suspect; /* The object to blame if the worker crashes. */
     bool working, stopped;
     uint64_t revision; /* Revision of the installed rules; 0 forces a rebuild. */
     struct arena arena;
@@ -35,7 +35,7 @@ struct policy_feed {
     uint64_t reported_hash; /* Hash of the problems last reported as Events. */
 };
 
-/* ---- conversion to the pod network's types */
+/* ---- Conversion to the pod network's types */
 
 _Static_assert(POLICY_ANY == PODNET_ANY, "set indexes are copied unchanged");
 
@@ -76,7 +76,7 @@ struct podnet_policies policies_convert(const struct policy_result *result, stru
                                     .known = result->pods};
 }
 
-/* ---- in the worker */
+/* ---- In the worker */
 
 static void install(void *context)
 {
@@ -91,7 +91,7 @@ static void work(uv_work_t *request)
     crashes_run(&feed->suspect, install, feed);
 }
 
-/* ---- reporting */
+/* ---- Reporting */
 
 /* Returns why the namespace's policies are not in effect, or NULL if they are. */
 static const char *problem_of(const struct policy_feed *feed, size_t index)
@@ -162,7 +162,7 @@ static void report_isolation(const struct policy_feed *feed)
     buf_fini(&message);
 }
 
-/* ---- on the event loop */
+/* ---- On the event loop */
 
 static void on_timer(uv_timer_t *timer);
 
@@ -212,7 +212,8 @@ static void on_timer(uv_timer_t *timer)
 
 void policies_update(struct agent *agent)
 {
-    /* Further changes do not postpone a pending update, but they do bring a retry forward. */
+    /* Schedule the update within GATHER_MS. This shortens a retry delay, but never postpones a
+     * pending update. */
     if (agent->network->policies != NULL &&
         (!uv_is_active((uv_handle_t *)&agent->network->policies->timer) ||
          uv_timer_get_due_in(&agent->network->policies->timer) > GATHER_MS))

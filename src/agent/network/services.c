@@ -19,11 +19,12 @@
 #include "shoal/quarantine.h"
 #include "state/crashes.h"
 
-/* Objects and workloads processed per loop iteration; about a millisecond. */
+/* Objects and workloads to process per event loop iteration. This takes about 1 ms. */
 #define STEPS_PER_ITERATION 500
 /* Retry interval after a failure, or while a host process holds a port. */
 #define RETRY_MS 30000
-/* First retry delay after a port was released, giving its previous owner time to close it. */
+/* Delay before the first retry after a port was released, so that its previous owner has time to
+ * close it. */
 #define RETRY_SOON_MS 250
 
 /* `owners` points only into `arena`. The worker has exclusive use of both while `working`. */
@@ -32,7 +33,7 @@ struct service_feed {
     uv_timer_t timer, retry_timer;
     uint64_t retry_ms; /* Doubles up to RETRY_MS. */
     uv_work_t work;
-    struct trail_subject suspect; /* Blamed if the worker crashes. */
+    struct trail_subject suspect; /* The object to blame if the worker crashes. */
     bool working, stopped;
     bool changed;          /* Set if anything changed since the last batch. */
     uint64_t revision;     /* Table revision of the last batch; 0 forces a full update. */
@@ -47,7 +48,7 @@ struct service_feed {
     struct error error;
 };
 
-/* ---- converting a Service to frontends */
+/* ---- Converting a Service to frontends */
 
 static uint8_t protocol_of(enum model_protocol protocol)
 {
@@ -118,8 +119,8 @@ static void put_port(struct service_feed *feed, const struct service *service, s
                                              .port = places[i].port,
                                              .sticky = spec->client_affinity};
         put_backends(feed, service, port, places[i].local, frontend);
-        /* externalTrafficPolicy applies only to external clients. The host and its pods are still
-         * served. */
+        /* With externalTrafficPolicy Local and no local backends, still serve the host and its
+         * pods. The policy applies only to external clients. */
         frontend->inside_only =
             frontend->ip == 0 && places[i].local && frontend->backends_count == 0;
         if (frontend->inside_only)
@@ -127,7 +128,8 @@ static void put_port(struct service_feed *feed, const struct service *service, s
     }
 }
 
-/* Derives the owner's ID from the name, which is all that remains of a deleted Service. */
+/* Derives the owner's ID from the Service's name, because only the name is known after the Service
+ * is deleted. */
 static void name_owner(struct service_feed *feed, const struct service *service,
                        struct podnet_owner *owner)
 {
@@ -157,7 +159,7 @@ static bool visit(void *context, const struct service *service)
     return true;
 }
 
-/* ---- in the worker */
+/* ---- In the worker */
 
 static void install(void *context)
 {
@@ -176,7 +178,7 @@ static void work(uv_work_t *request)
     crashes_run(&feed->suspect, install, feed);
 }
 
-/* ---- on the event loop */
+/* ---- On the event loop */
 
 static void wake(struct service_feed *feed);
 
@@ -259,7 +261,8 @@ static void on_timer(uv_timer_t *timer)
         (void)visit(feed, api);
     feed->revision = services_revision(services);
     feed->api_revision = api->revision;
-    /* Keep the previous agent's frontends until this agent has synchronized. */
+    /* Keep the frontends that the previous agent process installed until this one has
+     * synchronized. */
     feed->settle = listeners_are_ready(feed->agent);
     core_leave(core);
     feed->working = true;

@@ -21,7 +21,7 @@
 /* Candidates to try before accepting a subnet that conflicts with a host route. */
 #define ATTEMPTS_MAX 256u
 
-/* ---- encoding in member records */
+/* ---- Encoding in member records */
 
 struct bytes subnet_encode(const struct subnet *subnet, uint8_t storage[static 5])
 {
@@ -53,7 +53,7 @@ bool subnet_overlaps(const struct subnet *a, const struct subnet *b)
     return number_of(a) >> (32 - common_bits) == number_of(b) >> (32 - common_bits);
 }
 
-/* ---- choosing */
+/* ---- Choosing */
 
 struct search {
     const struct subnet *candidate;
@@ -123,7 +123,7 @@ int subnet_check_given(const struct agent *agent, struct error *error)
     return 0;
 }
 
-/* ---- on disk */
+/* ---- On disk */
 
 static void path_of(const struct agent *agent, char path[static 4096])
 {

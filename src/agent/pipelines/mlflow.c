@@ -37,7 +37,7 @@ struct mlflow_export {
     struct mlflow_export *next;
 };
 
-/* ---- in a job */
+/* ---- In a job */
 
 static void resolve(void *context)
 {
@@ -177,7 +177,7 @@ static void run(void *context)
         (void)post(task, "runs/update", model_mlflow_end(task->status, task->run_id), error);
 }
 
-/* ---- on the event loop */
+/* ---- On the event loop */
 
 static void export_free(struct mlflow_export *task)
 {
@@ -192,7 +192,8 @@ static void on_recorded(void *user, enum error_code code, const char *message, s
     (void)user;
     (void)code;
     (void)message;
-    (void)object; /* If the write failed, the export is repeated and finds the existing run. */
+    /* If the status write failed, the export runs again and reuses the existing MLflow run. */
+    (void)object;
 }
 
 /* Records the outcome in the run's current status. */

@@ -53,7 +53,7 @@ static int read_wanted(const struct model_pod *spec, json_t **ret_wanted, struct
     return 0;
 }
 
-/* ---- checking availability */
+/* ---- Checking availability */
 
 /* Returns true if the image with these files is stored locally. Only peers can provide it. */
 static bool is_available(struct agent *agent, struct agent_pod *pod, const char *name,
@@ -99,7 +99,7 @@ bool step_files_are_available(struct agent *agent, struct agent_pod *pod,
     return all;
 }
 
-/* ---- volumes */
+/* ---- Volumes */
 
 static void add_mount(struct podspec *podspec, struct model_container *container, const char *step,
                       bool read_only)
@@ -133,7 +133,8 @@ static const struct model_container *add_mounts(struct podspec *podspec,
     return changed;
 }
 
-/* Adds the volume and mounts it in all containers, under the name of the step that writes it. */
+/* Adds the volume and mounts it in all containers. The mount point is named after `step`, the
+ * pipeline step that writes the files. */
 static void add_volume(struct podspec *podspec, const struct model_volume *volume, const char *step)
 {
     struct model_pod *spec = &podspec->spec;
@@ -150,8 +151,8 @@ static void add_volume(struct podspec *podspec, const struct model_volume *volum
         add_mounts(podspec, spec->containers, spec->containers_count, step, read_only);
 }
 
-/* Adds the image's only layer as a volume, directly from the store. `place` is the index of its
- * pin. */
+/* Adds the image's only layer as a volume, mounted directly from the image store. `place` is the
+ * pin index to use for the image. */
 static int add_from(struct agent *agent, const struct agent_pod *pod, struct podspec *podspec,
                     size_t place, const char *step, const char *digest, struct error *error)
 {

@@ -19,7 +19,7 @@ struct agent_pod;
 struct agent;
 struct pulls_wait;
 
-/* Creates the directory. */
+/* Creates the `files` directory in the data directory. */
 int step_files_open(struct agent *agent, struct error *error);
 /* Removes the files of pods that no longer exist. Call it once the previous agent's pods are
  * adopted. */
@@ -32,7 +32,7 @@ void step_files_remove_orphans(struct agent *agent);
 bool step_files_are_available(struct agent *agent, struct agent_pod *pod,
                               const struct model_pod *spec, struct pulls_wait *wait);
 /* Adds the input and output volumes, and pins the input images. Call it after pinning the
- * containers' images, whose pins come first. */
+ * containers' images, which use the first pin indexes. */
 int step_files_add(struct agent *agent, const struct agent_pod *pod, struct podspec *podspec,
                    struct error *error);
 
@@ -40,8 +40,8 @@ int step_files_add(struct agent *agent, const struct agent_pod *pod, struct pods
 
 /* Implements `runtime_config.keep_volumes`. */
 void step_files_save(void *user, const char *pod_id, const char *directory);
-/* Checks the files in the directory `name` against the limits of a step (ERROR_LIMIT) and resets
- * their times. Blocks. */
+/* Checks the files in the directory `name` against the limits for a step's output, and resets their
+ * timestamps. Fails with ERROR_LIMIT if they exceed the limits. Blocks the calling thread. */
 int step_files_prepare(int dir_fd, const char *name, struct error *error);
 #define STEP_FILES_DIRECTORY "files"
 #define STEP_FILES_VOLUME    "shoal-step-files"

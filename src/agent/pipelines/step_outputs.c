@@ -46,14 +46,14 @@ static int open_directory(const struct agent *agent, const uint8_t pod_uid[stati
     return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
-/* ---- state files */
+/* ---- State files */
 
 static bool read_text(int dir_fd, const char *name, char ret_text[static TEXT_BYTES_MAX])
 {
     return file_read_string(dir_fd, name, ret_text, TEXT_BYTES_MAX) > 0;
 }
 
-/* Writes the file atomically. It is recreated if a host crash loses it. */
+/* Writes the file atomically. If a host crash loses the file, it is recreated later. */
 static void write_text(int dir_fd, const char *name, const char *text)
 {
     int fd = openat(dir_fd, "new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
@@ -64,7 +64,7 @@ static void write_text(int dir_fd, const char *name, const char *text)
         (void)renameat(dir_fd, "new", dir_fd, name);
 }
 
-/* ---- creating the image, in a job */
+/* ---- Creating the image, in a job */
 
 int step_files_prepare(int dir_fd, const char *name, struct error *error)
 {
@@ -179,7 +179,7 @@ static void start_save(struct agent *agent, struct agent_pod *pod, int fd)
     mem_free(save_job);
 }
 
-/* ---- reporting to the core */
+/* ---- Reporting to the core */
 
 void step_files_adjust_status(struct agent *agent, struct agent_pod *pod, struct pod_status *report,
                               struct core_pod *status)
@@ -220,7 +220,7 @@ void step_files_save(void *user, const char *pod_id, const char *directory)
     (void)rename(from, to); /* Fails if the pod has no output files. */
 }
 
-/* ---- cleaning up */
+/* ---- Cleaning up */
 
 struct removal {
     int fd; /* The files/ directory. */

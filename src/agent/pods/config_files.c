@@ -17,7 +17,8 @@
 
 #define DATA_LINK     "..data"
 #define DATA_LINK_NEW "..data.new"
-#define GENERATION    "..%016" PRIx64 /* A directory named by the hash of its files. */
+/* Name of a directory of files, built from the hash of those files. */
+#define GENERATION "..%016" PRIx64
 
 int config_files_open_directory(int dir_fd, const char *name, struct error *error)
 {
@@ -93,7 +94,7 @@ static int add_to_hash(void *context, const struct model_file *file, struct erro
 
 /* ---- per-pod limits */
 
-/* Limits for writing files on the event loop; this much takes about 10 ms. */
+/* Files are written on the event loop only up to these limits, which take about 10 ms to write. */
 #define SMALL_ENTRIES_MAX 128
 #define SMALL_BYTES_MAX   ((size_t)2 << 20)
 
@@ -116,11 +117,11 @@ static int count_file(void *context, const struct model_file *file, struct error
     if (totals->entries_count <= CONFIG_FILES_ENTRIES_MAX &&
         totals->size_bytes <= CONFIG_FILES_BYTES_MAX)
         return 0;
-    return error_set(
-        error, ERROR_LIMIT,
-        "the configMap, secret, downwardAPI and projected volumes of a pod are limited to %d files "
-        "and directories and %zu MiB in total; select keys with items",
-        CONFIG_FILES_ENTRIES_MAX, CONFIG_FILES_BYTES_MAX >> 20);
+    return error_set(error, ERROR_LIMIT,
+                     "the configMap, secret, downwardAPI and projected volumes of a pod are "
+                     "limited to %d files and directories and %zu MiB in total; use the volume's "
+                     "\"items\" field to mount fewer keys",
+                     CONFIG_FILES_ENTRIES_MAX, CONFIG_FILES_BYTES_MAX >> 20);
 }
 
 int config_files_check(const struct model_pod *pod, const struct model_pod_facts *facts,
@@ -138,7 +139,7 @@ int config_files_check(const struct model_pod *pod, const struct model_pod_facts
     return 0;
 }
 
-/* ---- one volume, in the layout of the kubelet's AtomicWriter. The container sees links NAME ->
+/* ---- One volume, in the layout of the kubelet's AtomicWriter. The container sees links NAME ->
  * ..data/NAME. ..data links to the directory with the files and is replaced atomically. */
 
 /* Creates links for the entries of the new directory, and removes stale links and directories. */
@@ -183,7 +184,7 @@ int config_files_update(int volume_fd, const struct model_volume *volume,
     ssize_t length = readlinkat(volume_fd, DATA_LINK, current, sizeof(current) - 1);
     if (length > 0 && strncmp(current, generation, sizeof(current)) == 0)
         return 0;
-    (void)dirtree_remove(volume_fd, generation); /* A crash may have left it half written. */
+    (void)dirtree_remove(volume_fd, generation); /* Remove any partial directory left by a crash. */
     int fd = config_files_open_directory(volume_fd, generation, error);
     struct directory directory = {.fd = fd, .group = pod->fs_group, .users_base = users_base};
     int result =

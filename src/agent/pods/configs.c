@@ -38,14 +38,15 @@
 #define OBJECTS_BYTES_MAX ((size_t)8 << 20)
 #define TOKENS_MAX        16
 
-/* ---- reading objects */
+/* ---- Reading objects */
 
 json_t *configs_object(struct agent *agent, const char *key, struct error *error)
 {
     struct api_host host;
     struct core_object object;
     const struct model_kind_info *kind = model_key_kind(key);
-    /* Reporting a quarantined object as missing would delete the files of optional volumes. */
+    /* Fail instead of reporting a quarantined object as missing, which would delete the files of
+     * optional volumes. */
     if (core_is_quarantined(agent->core, key)) {
         (void)error_set(error, ERROR_UNAVAILABLE, "%s is quarantined", key);
         return NULL;
@@ -113,7 +114,7 @@ int configs_read(struct agent *agent, struct podspec *podspec, const struct pods
     return result;
 }
 
-/* ---- volume directories */
+/* ---- Volume directories */
 
 static int open_configs(const struct agent *agent, struct error *error)
 {
@@ -164,7 +165,7 @@ static int write_volumes(const struct agent *agent, int pod_fd, const struct pod
     return 0;
 }
 
-/* ---- writing many files in a job, one pod at a time */
+/* ---- Writing many files in a job, one pod at a time */
 
 struct writing {
     struct agent *agent;
@@ -227,7 +228,8 @@ static void begin_writing(struct agent *agent, const uint8_t pod_uid[static 16],
     mem_free(writing);
 }
 
-/* Writes a few files immediately. Leaves many files to a job and fails with ERROR_UNAVAILABLE. */
+/* Writes the pod's files immediately if there are few. Otherwise starts a background job and fails
+ * with ERROR_UNAVAILABLE. */
 static int write_files(struct agent *agent, const uint8_t pod_uid[static 16], int pod_fd,
                        struct podspec **podspec, struct error *error)
 {
@@ -240,7 +242,7 @@ static int write_files(struct agent *agent, const uint8_t pod_uid[static 16], in
     return error_set(error, ERROR_UNAVAILABLE, "the pod's volume files are being written");
 }
 
-/* ---- the pods */
+/* ---- The pods */
 
 static bool has_files(const struct model_pod *spec)
 {
@@ -294,7 +296,7 @@ void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16])
     struct error error = ERROR_INIT;
     char id[RUNTIME_POD_ID_CHARS + 1];
     if (is_being_written(agent, pod_uid))
-        return; /* `on_written` removes the files. */
+        return; /* `on_written` will remove the files when the job finishes. */
     int fd = open_configs(agent, &error);
     int run_fd = open(agent->options->run_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int secrets_fd = openat(run_fd, SECRET_DIR_NAME, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -308,7 +310,7 @@ void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16])
         fd_close(fds[i]);
 }
 
-/* ---- changes */
+/* ---- Changes */
 
 /* Reads the pod's description. Returns false if the pod has no config files. */
 static bool read_description(int pod_fd, struct buf *text)
@@ -339,7 +341,7 @@ static int update_pod(struct agent *agent, int pod_fd, const uint8_t *uid, struc
     if (result == 0)
         result = write_files(agent, uid, pod_fd, &podspec, error);
     if (podspec == NULL)
-        return 0; /* A job has taken the podspec. */
+        return 0; /* A background job now owns the podspec. */
     podspec_free(podspec);
     return result;
 }
@@ -398,7 +400,8 @@ static void on_timer(uv_timer_t *timer)
     }
     uint64_t began_us = iterations_cpu_us();
     bool has_more = refresh_some(agent);
-    /* After an expensive pod, leave at least half of the time to everything else. */
+    /* Pause for at least as long as the refresh took, so that it uses at most half of the event
+     * loop's time. */
     uint64_t pause_ms = REFRESH_PAUSE_MS + (iterations_cpu_us() - began_us) / 1000;
     uv_update_time(agent->loop);
     if (has_more || agent->pods->configs_changed)

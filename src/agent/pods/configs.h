@@ -19,8 +19,9 @@ json_t *configs_object(struct agent *agent, const char *key, struct error *error
  * ERROR_LIMIT if they are too large or too many. */
 int configs_read(struct agent *agent, struct podspec *podspec, const struct podspec_place *place,
                  struct error *error);
-/* Writes the files of the pod's volumes. If there are many, fails with ERROR_UNAVAILABLE; a job
- * writes them and then retries the pod. The job may take `*podspec` and set it to NULL. */
+/* Writes the files of the pod's volumes. If there are many, fails with ERROR_UNAVAILABLE, and a
+ * background job writes them and then retries the pod. The job may take ownership of `*podspec` and
+ * set it to NULL. */
 int configs_write(struct agent *agent, struct agent_pod *pod, struct podspec **podspec,
                   struct error *error);
 void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16]);

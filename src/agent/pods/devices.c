@@ -13,7 +13,7 @@
 #define HELD_NAME_BYTES 512 /* "nvidia.com/gpu=GPU-8f6e..." */
 #define HELD_MAX        4096
 
-/* ---- discovery */
+/* ---- Discovery */
 
 static bool same_devices(const struct device_table *a, const struct device_table *b)
 {
@@ -88,7 +88,7 @@ void devices_advertise(const struct agent *agent, struct wire_resources *capacit
     capacity->devices_count = agent->pods->devices->table.kinds_count;
 }
 
-/* ---- allocation */
+/* ---- Allocation */
 
 struct held {
     const char *names[HELD_MAX]; /* Owned by the runtime. */

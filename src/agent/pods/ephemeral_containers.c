@@ -130,7 +130,7 @@ static bool has_image(const struct addition *addition)
     struct image *image = NULL;
     if (container->pull_policy == MODEL_PULL_ALWAYS || !is_granted(addition) ||
         image_store_find(addition->agent->image_store, container->image, &image, &ignored) < 0)
-        /* With pull policy Never, the start reports the missing image. */
+        /* With pull policy Never, a missing image is reported when the container is started. */
         return container->pull_policy == MODEL_PULL_NEVER;
     image_free(image);
     return true;

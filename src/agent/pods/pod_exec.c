@@ -76,7 +76,7 @@ static void pod_exec_close(void *context, void *exec)
     runtime_exec_close(exec);
 }
 
-/* ---- port forwarding */
+/* ---- Port forwarding */
 
 static int pod_dial_open(void *context, const uint8_t pod_uid[static 16], uint16_t port,
                          const struct api_dial_callbacks *callbacks, void **ret_dial,

@@ -22,11 +22,11 @@
 #include "volumes/nfs_servers.h"
 #include "volumes/pvc.h"
 
-/* Total size limit for a pod's image configurations, each typically 10 KB. They are parsed on the
- * event loop, once per container and volume. */
+/* Limit on the total size of a pod's image configurations, which are typically 10 KB each. They are
+ * parsed on the event loop, once for each container or volume. */
 #define CONFIGS_BYTES_MAX ((size_t)4 << 20)
 
-/* ---- checking availability */
+/* ---- Checking availability */
 
 struct wanted_image {
     const char *name;
@@ -115,9 +115,10 @@ static bool all_are_available(struct agent *agent, struct agent_pod *pod,
     return ready;
 }
 
-/* ---- pinning */
+/* ---- Pinning */
 
-/* Pins the image under the container's index and adds it to `podspec`. */
+/* Pins the container's image, under a name that includes the container's index, and adds the image
+ * to `podspec`. */
 static int pin_image(struct agent *agent, struct podspec *podspec, const struct agent_pod *pod,
                      const struct model_container *container, struct error *error)
 {
@@ -186,7 +187,8 @@ void podspec_place_here(const struct agent *agent, const uint8_t uid[static 16],
 {
     struct wire_resources capacity = {.pods = 0};
     struct error ignored = ERROR_INIT;
-    (void)host_capacity(agent, &capacity, &ignored); /* Validated at startup. */
+    /* Cannot fail, because --capacity was validated at startup. */
+    (void)host_capacity(agent, &capacity, &ignored);
     (void)address_format_ip(agent->advertise.ip, host_ip);
     struct address gateway;
     podnet_gateway(agent->podnet, &gateway);

@@ -9,8 +9,8 @@ struct agent_pod;
 struct agent;
 struct pulls_wait;
 
-/* Fills in everything but the tag for a pod on this node. The strings are borrowed from the
- * arguments. */
+/* Fills in `ret_place` for a pod on this node, except for its `tag` field. The strings are borrowed
+ * from the arguments. */
 void podspec_place_here(const struct agent *agent, const uint8_t uid[static 16], const char *key,
                         char host_ip[static ADDRESS_TEXT_BYTES_MAX],
                         struct podspec_place *ret_place);

@@ -129,8 +129,8 @@ static void summarize(const struct runtime_status *status, const struct pod_stat
     }
 }
 
-/* Appends the last termination message, as in "back-off 10 s restarting failed container web: open
- * volume: ...". The backoff message alone would hide the cause. */
+/* Appends the last termination message to the backoff message, which alone would not show the
+ * cause. Example: "back-off 10 s restarting failed container web: open volume: ...". */
 static void explain(const struct runtime_container_status *from, char *message, size_t bytes_max)
 {
     const char *last = from->has_terminated ? from->last.message : "";
@@ -138,7 +138,8 @@ static void explain(const struct runtime_container_status *from, char *message, 
     (void)snprintf(message, bytes_max, "%s%s%s", from->message, both ? ": " : "", last);
 }
 
-/* Gets the architecture-independent digest by which registries and peers know the pinned image. */
+/* Gets the manifest digest of the pinned image. Registries and peers identify the image by this
+ * digest, regardless of architecture. */
 static bool find_manifest(const struct agent *agent, const char *pin,
                           char ret_digest[static IMAGE_DIGEST_BYTES_MAX])
 {

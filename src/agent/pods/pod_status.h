@@ -14,7 +14,7 @@ struct pod_status {
     char image_ids[WIRE_ASSIGNMENT_CONTAINERS_COUNT_MAX][IMAGE_DIGEST_BYTES_MAX];
     /* Each container's waiting message and last termination message. */
     char messages[WIRE_ASSIGNMENT_CONTAINERS_COUNT_MAX][2 * RUNTIME_MESSAGE_BYTES_MAX];
-    char devices[WIRE_CONTAINER_STATUS_DEVICES_BYTES_MAX]; /* For all containers. */
+    char devices[WIRE_CONTAINER_STATUS_DEVICES_BYTES_MAX]; /* The device names of all containers. */
     size_t devices_bytes;
     /* For a pipeline step: `message` adds the output digest to a container's message, and `problem`
      * says why saving the output failed. */

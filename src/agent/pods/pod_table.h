@@ -1,4 +1,4 @@
-/* This node's pods, and the names that pin their images. */
+/* The table of this node's pods, and the names under which their images are pinned. */
 #ifndef SHOAL_AGENT_PODS_POD_TABLE_H
 #define SHOAL_AGENT_PODS_POD_TABLE_H
 
@@ -13,10 +13,13 @@ struct agent_pod {
     TAILQ_ENTRY(agent_pod) in_queue; /* In the start queue if `is_queued`. */
     bool is_queued;
     uint8_t uid[16];
-    bool in_runtime; /* The runtime has the pod. Otherwise it is waiting for an image. */
+    /* False while the pod waits to be passed to the runtime, as for an image pull. */
+    bool in_runtime;
     bool stop_requested;
-    bool is_leftover; /* The pod died in a reboot and is being removed. The core is not notified. */
-    bool start_when_gone; /* Start once the leftovers of a previous run are removed. */
+    /* The pod was lost in a host reboot, and its remains are being removed. The core is not
+     * notified. */
+    bool is_leftover;
+    bool start_when_gone; /* Start the pod once its remains from before the reboot are removed. */
     char *key;            /* "namespace/name" */
     struct buf tag;
     struct buf body;                       /* The workload's canonical JSON. */

@@ -5,8 +5,8 @@
 #include "agent_internal.h"
 #include "seal/at_rest.h"
 
-/* Derives the key from the node's own key, since only this node reads the descriptions. Cluster key
- * rotation does not affect it. */
+/* Derives the encryption key for pod descriptions from the node key, since only this node reads
+ * them. Cluster key rotation does not affect it. */
 static void derive_key(const struct agent *agent, uint8_t ret_key[static SEAL_TEXT_KEY_BYTES])
 {
     uint8_t seed[SEAL_SEED_BYTES];

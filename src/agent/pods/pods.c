@@ -40,12 +40,13 @@
 #define REJECTED_RETRY_MS     10000
 #define REJECTED_RETRY_MS_MAX 300000
 #define TEARDOWN_MS_MAX       3000 /* Maximum wait for the shim and cgroup to go away. */
-/* CPU time after which a loop iteration starts no more pods. A typical pod takes 1 ms. */
+/* Once an event loop iteration has used this much CPU time on starting pods, it starts no more. A
+ * typical pod takes 1 ms. */
 #define STARTS_CPU_US_MAX 20000
-/* A pod whose failed start took this much CPU time is retried with backoff. */
+/* If a failed attempt to start a pod used this much CPU time, the pod is retried with backoff. */
 #define START_COSTLY_US 100000
 
-/* ---- reporting to the core */
+/* ---- Reporting to the core */
 
 static struct deferred *defer_status(struct agent *agent, const struct agent_pod *pod,
                                      enum wire_assignment_state state, const char *reason,
@@ -83,10 +84,10 @@ void pods_report_progress(struct agent *agent)
     agent_flush(agent);
 }
 
-/* ---- starting */
+/* ---- Starting */
 
-/* Schedules a retry with exponential backoff, like a crashing container. The runtime will usually
- * reject the pod again, unless the cause was a limit. */
+/* Schedules a retry with exponential backoff, as for a crashing container. The runtime usually
+ * rejects the pod again, unless it had hit a limit. */
 static void try_later(struct agent_pod *pod)
 {
     pod->retry_pause_ms = pod->retry_pause_ms == 0 ? REJECTED_RETRY_MS : pod->retry_pause_ms * 2;
@@ -151,13 +152,14 @@ static void start_soon(struct agent *agent)
 {
     if (agent->closing || uv_is_active((uv_handle_t *)&agent->pods->start_timer))
         return;
-    /* Not 0 ms: libuv would run the timer again before it polls for I/O. */
+    /* Use 1 ms, because libuv would run a 0 ms timer again before it polls for I/O. */
     uv_update_time(agent->loop);
     (void)uv_timer_start(&agent->pods->start_timer, on_start_timer, 1, 0);
 }
 
-/* Tries the queued pods in order until this loop iteration has used its CPU budget. A pod that is
- * expensive and cannot start backs off, so that its retries do not keep the loop busy. */
+/* Tries to start the queued pods in order, until this loop iteration has used its CPU budget. If a
+ * start is expensive and fails, that pod backs off, so that its retries do not keep the loop
+ * busy. */
 static void start_queued(struct agent *agent)
 {
     struct agent_pod *pod = NULL;
@@ -206,7 +208,7 @@ void pods_stop(struct agent *agent, const struct effect *effect)
     pod_id_format(effect->pod_uid, id);
     if (pod == NULL)
         pod = pods_add(agent, effect->pod_uid);
-    if (pod->is_leftover) { /* The pod was never restarted. */
+    if (pod->is_leftover) { /* The pod has not run since the host rebooted. */
         pod->start_when_gone = false;
         (void)defer_status(agent, pod, WIRE_ASSIGNMENT_STATE_RELEASED, "", "");
         return;
@@ -243,10 +245,10 @@ void pods_try_waiting(struct agent *agent)
     agent_flush(agent);
 }
 
-/* ---- runtime callbacks */
+/* ---- Runtime callbacks */
 
-/* Handles the removal of a previous run's leftovers, and starts the pod if that was requested
- * meanwhile. */
+/* Called when a pod's remains from before the reboot have been removed. Starts the pod if that was
+ * requested meanwhile. */
 static void on_leftover_gone(struct agent *agent, struct agent_pod *pod)
 {
     bool start = pod->start_when_gone;
@@ -274,7 +276,8 @@ static void retry_writers(struct agent *agent)
     while ((pod = pods_next(agent, pod)) != NULL)
         if (!pod->in_runtime && strcmp(pod->reason, WRITERS_REASON) == 0)
             pods_enqueue(agent, pod);
-    /* Defer the start: the runtime holds a removed pod's ID until its callback returns. */
+    /* Start the pods later, because the runtime keeps a removed pod's ID reserved until this
+     * callback returns. */
     if (!TAILQ_EMPTY(&agent->pods->start_queue))
         start_soon(agent);
 }
@@ -353,7 +356,7 @@ static void on_adoption_done(void *user)
     pods_unpin_unknown(agent);
     step_files_remove_orphans(agent);
     network_start_reconciling(agent);
-    configs_refresh(agent); /* Tokens may have expired meanwhile. */
+    configs_refresh(agent); /* Tokens may have expired while the agent was down. */
     agent_step(agent, &(struct event){.kind = EVENT_ADOPTION_DONE});
     volume_review_open(agent);
 }
@@ -440,7 +443,7 @@ int pods_open(struct agent *agent, struct error *error)
     return 0;
 }
 
-/* ---- shutdown */
+/* ---- Shutdown */
 
 struct teardown {
     uv_timer_t limit;
@@ -490,8 +493,8 @@ static bool find_address(void *context, const struct service *service)
     return !*found;
 }
 
-/* Returns true if clients may reach pods on other nodes through this one. Forwarding must then
- * continue, because the agent may only be restarting. */
+/* Returns true if clients may be using this node to reach pods on other nodes. If so, forwarding
+ * must continue after the agent stops, because it may only be restarting. */
 static bool forwards(struct agent *agent)
 {
     bool found = ingress_proxy_serves_http(agent);

@@ -1,4 +1,3 @@
-/* State and functions private to this directory. */
 #ifndef SHOAL_AGENT_PODS_INTERNAL_H
 #define SHOAL_AGENT_PODS_INTERNAL_H
 
@@ -15,7 +14,7 @@ RB_HEAD(agent_pods, agent_pod);
 
 struct pods {
     struct agent_pods by_uid;
-    TAILQ_HEAD(, agent_pod) start_queue; /* Pods to start, oldest first. */
+    TAILQ_HEAD(, agent_pod) start_queue; /* The pods that are waiting to start, oldest first. */
     uint64_t starts_cpu_us; /* CPU time spent starting pods since `start_timer` last ran. */
     uv_timer_t start_timer;
     struct devices *devices;

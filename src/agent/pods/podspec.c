@@ -18,7 +18,7 @@
 #include "resolv_conf.h"
 #include "secret_dir.h"
 
-/* The largest pod that the runtime accepts, plus space for its tables. */
+/* Size limit of an expanded pod: the runtime's maximum, plus space for the pod's tables. */
 #define EXPANDED_BYTES_MAX (4 * RUNTIME_POD_BYTES_MAX)
 
 const char *podspec_strdup(struct podspec *podspec, const char *text)
@@ -34,8 +34,8 @@ void podspec_format_uid(const uint8_t uid[static 16], char text[static 37])
     }
 }
 
-/* Fails if images, ConfigMaps and $(NAME) expansion have made the pod too large. Call it after each
- * container or volume, which adds a bounded amount. */
+/* Fails if images, ConfigMaps and $(NAME) expansion have made the pod too large. Call it after
+ * adding each container or volume. */
 static int check_size(const struct podspec *podspec, struct error *error)
 {
     return podspec->arena.used_bytes > EXPANDED_BYTES_MAX
@@ -45,7 +45,7 @@ static int check_size(const struct podspec *podspec, struct error *error)
                : 0;
 }
 
-/* ---- a container */
+/* ---- A container */
 
 static uint32_t ms_of(uint32_t seconds)
 {
@@ -267,7 +267,7 @@ static int build_container(struct podspec *podspec, const struct podspec_place *
     return 0;
 }
 
-/* ---- the pod */
+/* ---- The pod */
 
 static enum runtime_host_path_kind host_path_kind(enum model_host_path_type type)
 {
@@ -318,7 +318,8 @@ static void build_claim(struct podspec *podspec, const char *claim, struct runti
     volume->persistent = true;
 }
 
-/* Builds an image volume. `image` is NULL for an ephemeral container: its pod has the volume. */
+/* Builds an image volume. `image` is NULL for an ephemeral container, which uses the running pod's
+ * existing volume. */
 static void build_image(const struct image *image, struct runtime_volume *volume)
 {
     volume->kind = RUNTIME_VOLUME_IMAGE;
@@ -458,8 +459,8 @@ const struct model_container *podspec_container(const struct podspec *podspec, s
                : &spec->containers[index - spec->init_containers_count];
 }
 
-/* Checks that the pod fits the podspec's arrays. The API's limit on volumes does not cover those
- * from volumeClaimTemplates. */
+/* Checks that the pod fits the podspec's arrays. This is needed because the API's volume limit does
+ * not count volumeClaimTemplates. */
 static int check_counts(const struct model_pod *spec, struct error *error)
 {
     if (spec->init_containers_count + spec->containers_count > POD_CONTAINERS_MAX ||
@@ -472,7 +473,8 @@ static int check_counts(const struct model_pod *spec, struct error *error)
 struct podspec *podspec_new(struct bytes canonical, struct error *error)
 {
     struct podspec *podspec = MEM_NEW(struct podspec);
-    arena_init(&podspec->arena, SIZE_MAX); /* Limited by `check_size`. */
+    /* No arena limit is needed, because `check_size` enforces one. */
+    arena_init(&podspec->arena, SIZE_MAX);
     if (model_pod_decode(canonical, &podspec->spec, error) == 0 &&
         check_counts(&podspec->spec, error) == 0)
         return podspec;

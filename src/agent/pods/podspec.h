@@ -54,13 +54,15 @@ struct podspec {
 struct podspec_place {
     const uint8_t *uid; /* 16 bytes. */
     const char *key;    /* "namespace/name" */
-    struct bytes tag;   /* Must outlive the podspec. */
+    /* Opaque data that the runtime stores with the pod. Must outlive the podspec. */
+    struct bytes tag;
     const char *node_name;
     const char *host_ip;
     char dns_ip[16];                /* The DNS server for this node's pods. */
     const char *data_dir, *run_dir; /* Locations of the config files (configs.h). */
     uint32_t users_base; /* For a pod with a user namespace; see `runtime_choose_users`. */
-    /* Resources for all pods together: the advertised capacity, and the host's actual memory. */
+    /* Resources for all pods together. The first three are the advertised capacity;
+     * `pods_memory_bytes` is based on the host's actual memory. */
     uint64_t cpu_milli, memory_bytes, ephemeral_bytes;
     uint64_t pods_memory_bytes;
 };

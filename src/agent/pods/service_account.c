@@ -19,7 +19,7 @@
 #define CA_KEY      "ca.crt"
 #define MODE        0644
 
-/* ---- the account */
+/* ---- The account */
 
 /* Returns a new reference to the service account, or NULL if it does not exist. */
 static json_t *find_account(const struct agent *agent, const struct model_pod *spec,
@@ -48,7 +48,7 @@ static bool wants_token(const struct agent *agent, const struct model_pod *spec)
     return !rejected;
 }
 
-/* ---- the volume */
+/* ---- The volume */
 
 static bool has_volume(const struct model_pod *spec, const char *name)
 {
@@ -95,10 +95,10 @@ static void add_volume(struct podspec *podspec)
     spec->volumes = volumes;
 }
 
-/* ---- containers */
+/* ---- Containers */
 
-/* Returns false if the container mounts something at or below the path, and so has its own API
- * access. */
+/* Returns false if the container mounts something at or below the token's path, and so provides its
+ * own API credentials. */
 static bool is_path_free(const struct model_container *container)
 {
     const size_t length = strlen(SERVICE_ACCOUNT_PATH);
@@ -172,7 +172,7 @@ void service_account_add(const struct agent *agent, struct podspec *podspec)
     spec->containers = add_api_access(podspec, spec->containers, spec->containers_count, mounted);
 }
 
-/* ---- file contents */
+/* ---- File contents */
 
 static void put_authority(const struct agent *agent, json_t *configs)
 {

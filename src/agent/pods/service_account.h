@@ -12,8 +12,8 @@ struct agent;
 /* Interval between token refreshes. A refreshed token is valid for at least 480 s more. */
 #define SERVICE_ACCOUNT_RENEW_MS 300000
 
-/* Adds the variables, and the token volume unless the pod or its account opts out. Call it before
- * reading the pod's objects. */
+/* Adds the API address variables. Also adds the token volume, unless the pod or its service account
+ * opts out. Call it before reading the pod's ConfigMaps and Secrets. */
 void service_account_add(const struct agent *agent, struct podspec *podspec);
 /* Adds the token or CA certificate that `name` (model/pod/config_refs.h) refers to. Returns false
  * if `name` refers to a stored object. */

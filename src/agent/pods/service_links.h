@@ -7,8 +7,8 @@
 
 struct agent;
 
-/* Adds the variables before the containers' own, which take precedence. Adds at most
- * RUNTIME_SERVICE_LINKS_MAX, taking Services in name order. */
+/* Adds the Service environment variables to each container. The container's own variables take
+ * precedence. Adds at most RUNTIME_SERVICE_LINKS_MAX, in order of Service name. */
 void service_links_add(const struct agent *agent, struct podspec *podspec);
 
 #endif

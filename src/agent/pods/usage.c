@@ -35,7 +35,7 @@ static void add_pod(void *user, const struct pod_usage *usage)
     pod_id_parse(usage->id, usage_item->pod_uid);
 }
 
-/* ---- requests */
+/* ---- Requests */
 
 struct rates {
     struct agent *agent;
@@ -94,7 +94,7 @@ static void add_up(struct rates *rates)
     rates->count = count;
 }
 
-/* ---- the timer */
+/* ---- The timer */
 
 static void on_timer(uv_timer_t *timer)
 {

@@ -6,10 +6,11 @@
 
 struct agent;
 
-/* Starts recording crashes, and passes the culprits of earlier ones to the core. Call it before
- * EVENT_START. On failure, logs the error and continues without this protection. */
+/* Starts recording crashes, and passes the objects blamed for earlier crashes to the core. Call it
+ * before EVENT_START. On failure, logs the error and continues without recording. */
 void quarantine_open(struct agent *agent);
-/* Forgets the culprits once the core's records of them are on disk. Call it after a commit. */
+/* Clears the crash file's blamed objects once their quarantine records are on disk. Call it after a
+ * commit. */
 void quarantine_committed(struct agent *agent);
 
 /* Records the pod's workload in the crash trail, so that a crash is blamed on it. Always call

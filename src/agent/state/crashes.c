@@ -14,9 +14,10 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-#define FILE_NAME  "crashes"
-#define FILE_MAGIC UINT64_C(0x3168736172637368) /* Change it when `struct table` changes. */
-/* Number of versions to remember. A new one replaces the oldest. */
+#define FILE_NAME "crashes"
+/* Must be changed whenever `struct table` changes. */
+#define FILE_MAGIC UINT64_C(0x3168736172637368)
+/* Number of suspect object versions to remember. A new one replaces the oldest. */
 #define SUSPECTS_MAX 16
 /* The handler needs a stack of its own to record a stack overflow. */
 #define SIGNAL_STACK_BYTES ((size_t)64 << 10)
@@ -27,7 +28,7 @@ static const int fatal_signals[] = {SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SI
 /* The file format, in host byte order. */
 struct table {
     uint64_t magic;
-    uint64_t next; /* Entry for the next new suspect, modulo SUSPECTS_MAX. */
+    uint64_t next; /* Index for the next new suspect, modulo SUSPECTS_MAX. */
     struct suspect {
         uint64_t crashes_count;
         struct trail_subject subject;
@@ -39,7 +40,7 @@ static struct {
     struct crashes_limits limits;
     struct table table;
     int fd;
-    pid_t pid; /* Needed because a forked child inherits the handlers. */
+    pid_t pid; /* The agent's PID, so that handlers inherited by a forked child record nothing. */
     pthread_t loop_thread;
     pid_t loop_tid;
     atomic_flag recorded; /* Only the first failure is recorded. */
@@ -88,8 +89,9 @@ static bool share_namespace(const char *a, const char *b)
     return a[0] != '\0' && strncmp(a, b, strcspn(a + 1, "/") + 2) == 0;
 }
 
-/* Blames a failure on an object and a request; either may be NULL. A request is not repeated after
- * a restart, so one failure makes it a culprit, unless the object is in another namespace. */
+/* Blames a crash or hang on an object and a request; either may be NULL. One failure is enough to
+ * quarantine the request, because it is not repeated after a restart. The request is not blamed if
+ * the object is in another namespace. */
 static void record(const struct trail_subject *object, const struct trail_subject *request,
                    const char *what)
 {
@@ -119,11 +121,12 @@ static void on_fatal_signal(int number, siginfo_t *info, void *context)
     for (size_t i = 0; i < FATAL_SIGNALS_COUNT; i++)
         if (fatal_signals[i] == number)
             (void)sigaction(number, &crashes.previous[i], NULL);
-    if (!is_fault || number == SIGTRAP) /* Other faults recur when the handler returns. */
+    /* A fault other than SIGTRAP recurs by itself when the handler returns. */
+    if (!is_fault || number == SIGTRAP)
         (void)raise(number);
 }
 
-/* ---- the watchdog */
+/* ---- The watchdog */
 
 static uint64_t loop_cpu_ms(void)
 {
@@ -172,8 +175,8 @@ static bool loop_hangs(struct visit *visit)
                (uint64_t)limits->busy_checks * limits->check_every_ms;
 }
 
-/* The watchdog thread. Blames a hang on the outermost subject, because an infinite loop may enter
- * and leave inner subjects. */
+/* The watchdog thread. Blames a hang on the outermost object being processed, because an infinite
+ * loop may keep entering and leaving inner ones. */
 static void watch(void *unused)
 {
     struct visit visit = {.number = 0};
@@ -194,9 +197,10 @@ static void watch(void *unused)
     uv_mutex_unlock(&crashes.lock);
 }
 
-/* ---- opening and closing */
+/* ---- Opening and closing */
 
-/* Loads and rewrites the crash file, so that the signal handler can update it on a full disk. */
+/* Loads the crash file and rewrites it to allocate its space, so that the signal handler can update
+ * it even on a full disk. */
 static int load(const char *data_dir, struct error *error)
 {
     char path[PATH_MAX];
@@ -210,7 +214,7 @@ static int load(const char *data_dir, struct error *error)
         *table = (struct table){.magic = FILE_MAGIC};
     for (size_t i = 0; i < SUSPECTS_MAX; i++)
         table->suspects[i].subject.key[TRAIL_KEY_BYTES - 1] = '\0';
-    errno = ENOSPC; /* Reported for a short write. */
+    errno = ENOSPC; /* A short write does not set errno, so default to ENOSPC. */
     if (save())
         return 0;
     (void)error_set_errno(error, errno, "cannot write %s", path);
@@ -271,7 +275,7 @@ void crashes_close(void)
     crashes.trail = NULL;
 }
 
-/* ---- culprits */
+/* ---- Culprits */
 
 void crashes_each_culprit(void (*visit)(void *context, const struct trail_subject *culprit),
                           void *context)
@@ -291,7 +295,7 @@ void crashes_forget_culprits(void)
     (void)save();
 }
 
-/* ---- worker threads */
+/* ---- Worker threads */
 
 void crashes_capture(struct trail_subject *ret_subject)
 {
@@ -308,7 +312,7 @@ void crashes_run(const struct trail_subject *subject, void (*run)(void *context)
     for (size_t i = 0; i < FATAL_SIGNALS_COUNT; i++)
         (void)sigaddset(&fatal, fatal_signals[i]);
     (void)pthread_sigmask(SIG_UNBLOCK, &fatal,
-                          &previous_mask); /* The kernel skips the handler of a blocked signal. */
+                          &previous_mask); /* A blocked signal would bypass the handler. */
     stack_install(&stack, &previous_stack);
     worker_subject = subject->key[0] != '\0' ? subject : NULL;
     run(context);

@@ -10,13 +10,16 @@
 #include "base/error.h"
 #include "base/trail.h"
 
-/* Crashes on one object version before it is quarantined. A single crash may be a coincidence. */
+/* Number of crashes after which an object version is quarantined. A single crash may be a
+ * coincidence. */
 #define CRASHES_PER_CULPRIT 2
 
-/* How long the event loop may spend on one object before the agent aborts, in watchdog checks. */
+/* Limits on how long the event loop may spend on one object before the agent aborts. They are
+ * counted in watchdog intervals of `check_every_ms`. */
 struct crashes_limits {
     uint32_t check_every_ms;
-    uint32_t busy_checks;    /* Limit on CPU time, which a slow or paused node does not reach. */
+    /* Limit on CPU time, so that a slow or paused node does not trigger it. */
+    uint32_t busy_checks;
     uint32_t blocked_checks; /* Limit on time asleep in a system call, excluding disk waits. */
 };
 #define CRASHES_LIMITS_DEFAULT                                                                     \
@@ -30,14 +33,15 @@ int crashes_open(const char *data_dir, const struct trail *trail, struct crashes
 /* Does nothing unless open. */
 void crashes_close(void);
 
-/* Visits the object versions on which earlier agents failed at least CRASHES_PER_CULPRIT times, and
- * the requests on which an agent failed once. */
+/* Visits the object versions that crashed or hung the agent at least CRASHES_PER_CULPRIT times, and
+ * the requests that did so once. */
 void crashes_each_culprit(void (*visit)(void *context, const struct trail_subject *culprit),
                           void *context);
-/* Removes the culprits from the file. Call it once their quarantine is on disk. */
+/* Removes the blamed objects from the crash file. Call it once their quarantine records are on
+ * disk. */
 void crashes_forget_culprits(void);
 
-/* Copies the subject that the event loop is processing, to be passed to crashes_run. */
+/* Copies the object or request that the event loop is processing, for use with crashes_run. */
 void crashes_capture(struct trail_subject *ret_subject);
 /* Calls `run` on the calling worker thread, and attributes a crash in it to `subject`. */
 void crashes_run(const struct trail_subject *subject, void (*run)(void *context), void *context);

@@ -15,7 +15,7 @@
 #include "volume/manifest.h"
 #include "volume/volume.h"
 
-/* Returns an edit that removes all node-specific state and keeps the cluster's. */
+/* Returns an edit that removes the node-specific state and keeps the cluster state. */
 static struct disk_edit omit_identity(struct disk_batch *changes)
 {
     disk_batch_delete(changes, DISK_META, bytes_of_string("node-seed"));
@@ -25,7 +25,7 @@ static struct disk_edit omit_identity(struct disk_batch *changes)
                               .changes = changes};
 }
 
-/* Adds the key ring, which is a separate file on a node but part of the state in a backup. */
+/* Adds the key ring to the backup's state. On a node, the ring is a separate file. */
 static int add_ring(const char *data_dir, struct disk_batch *changes, struct error *error)
 {
     uint8_t cluster_id[SEAL_CLUSTER_ID_BYTES];
@@ -60,7 +60,7 @@ int backup_offline(const char *data_dir, const char *file, bool with_keys, struc
     struct disk *disk = NULL;
     const struct disk_config config = {.path = data_dir};
     (void)snprintf(path, sizeof(path), "%s/state.mdb", data_dir);
-    if (access(path, F_OK) != 0) /* Opening would create the file. */
+    if (access(path, F_OK) != 0) /* Check first, because opening would create the file. */
         return error_set_errno(error, errno, "there is no state in %s", data_dir);
     if (disk_open(&config, &disk, error) < 0)
         return -1;
@@ -69,7 +69,7 @@ int backup_offline(const char *data_dir, const char *file, bool with_keys, struc
     return result;
 }
 
-/* ---- reading objects */
+/* ---- Reading objects */
 
 struct reading {
     struct wire_ring_key keys[2 * CORE_KEYS_MAX]; /* Data keys only. */
@@ -160,7 +160,7 @@ int backup_each_object(const char *file, const char *data_dir, backup_object_vis
     return result < 0 ? -1 : reading.result;
 }
 
-/* ---- restoring a whole node */
+/* ---- Restoring a whole node */
 
 static void note_sealed(void *context, const char *key, const uint8_t uid[static 16],
                         wall_ms_t written_wall_ms, json_t *object, bool is_sealed)

@@ -23,10 +23,10 @@
 
 /* Delay before a batch is retried after a failed commit, such as on a full disk. */
 #define COMMIT_RETRY_MS 1000
-/* How long peers' member records, which nothing waits for, are batched before a commit. */
+/* How long changes to peers' member records are batched before a commit. Nothing waits for them. */
 #define COMMIT_GATHER_MS 100
-/* The retry delay grows by COMMIT_RETRY_MS for each multiple of this batch size, because large
- * commits are slow. */
+/* Large commits are slow, so the retry delay grows by COMMIT_RETRY_MS for every RETRY_BYTES in the
+ * batch. */
 #define RETRY_BYTES ((size_t)64 << 20)
 
 static const enum disk_table disk_tables[] = {
@@ -35,7 +35,7 @@ static const enum disk_table disk_tables[] = {
     [EFFECT_TABLE_REGISTER] = DISK_REGISTERS, [EFFECT_TABLE_META] = DISK_META,
 };
 
-/* ---- identity */
+/* ---- Identity */
 
 static int load_identity(struct agent *agent, struct disk_batch *batch, struct error *error)
 {
@@ -74,7 +74,7 @@ static int load_generation(struct agent *agent, struct disk_batch *batch, struct
         return -1;
     buf_fini(&value);
     uint64_t now_s = agent_now().wall_ms / 1000;
-    if (now_s > UINT32_MAX * UINT64_C(2)) /* Before 1970 or after 2242. */
+    if (now_s > UINT32_MAX * UINT64_C(2)) /* Ignore a clock that is before 1970 or after 2242. */
         now_s = 0;
     agent->generation = last + 1 > now_s ? last + 1 : now_s;
     (void)snprintf(text, sizeof(text), "%" PRIu64, agent->generation);
@@ -109,7 +109,7 @@ int state_open(struct agent *agent, struct error *error)
     return result;
 }
 
-/* ---- the core's tables */
+/* ---- The core's tables */
 
 struct restoring {
     struct agent *agent;
@@ -224,7 +224,7 @@ static void commit_failed(struct agent *agent)
 {
     agent->state->disk_error = agent->state->commit_error;
     host_disk_failed(agent, &agent->state->disk_error);
-    /* The batch has dropped changes, so only a restart can bring the disk up to date. */
+    /* The batch overflowed and lost changes, so only a restart can bring the disk up to date. */
     if (agent->state->disk_error.code == ERROR_LIMIT) {
         agent->fatal = agent->state->disk_error;
         agent_stop(agent);
@@ -274,7 +274,8 @@ static void on_gathered(uv_timer_t *timer)
     state_commit(agent);
 }
 
-/* Member records arrive in bursts and need not be durable, so they are batched. */
+/* Commits pending changes. Member records arrive in bursts and need not be durable, so their commit
+ * is delayed. */
 void state_commit(struct agent *agent)
 {
     if (agent->state->committing || (disk_batch_count(agent->state->filling) == 0 &&

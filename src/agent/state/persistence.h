@@ -24,7 +24,7 @@ void state_free(struct agent *agent);
 /* Both add a change to the next commit. */
 void state_persist(struct agent *agent, const struct effect *effect);
 void state_put_meta(struct agent *agent, const char *key, const char *value);
-/* Starts a commit if one is due. Call it after each step. */
+/* Starts a commit if one is due. Call it after each `core_step`. */
 void state_commit(struct agent *agent);
 
 const struct state_origin *state_origin(const struct agent *agent);

@@ -1,4 +1,3 @@
-/* State private to this directory. */
 #ifndef SHOAL_AGENT_STATE_INTERNAL_H
 #define SHOAL_AGENT_STATE_INTERNAL_H
 
@@ -11,7 +10,8 @@ struct state {
     /* Key rings to write to the ring file; empty if unchanged. */
     struct buf filling_ring, writing_ring;
     uint64_t filling_sequence, writing_sequence;
-    bool filling_urgent; /* The batch holds more than member records. */
+    /* The batch has changes other than member records, so it is committed without delay. */
+    bool filling_urgent;
     bool committing;
     struct error disk_error; /* ERROR_NONE if the last commit succeeded. */
     struct error commit_error;
@@ -19,7 +19,8 @@ struct state {
     uv_timer_t commit_retry, commit_gather;
 
     struct state_origin origin;
-    bool has_culprits; /* Objects blamed for crashes are not yet quarantined on disk. */
+    /* True while objects blamed for crashes have no quarantine record on disk. */
+    bool has_culprits;
     uint64_t backups_created_count;
 };
 

@@ -22,7 +22,7 @@
 #include "volume_review.h"
 #include "volumes_internal.h"
 
-/* ---- cluster state */
+/* ---- Cluster state */
 
 static json_t *read_object(const struct agent *agent, const char *key,
                            struct core_object *ret_object)
@@ -67,8 +67,8 @@ bool pvc_is_inherited(const struct agent *agent, const struct bound_pvc *bound)
     model_binding_volume_name(bound->binding.claim_uid, own);
     if (bound->binding.node != agent->identity.id || strcmp(bound->binding.volume, own) != 0)
         return false;
-    /* Check that the binding predates the state load by both the wall clock then and now, because
-     * the clock may have been changed. */
+    /* Check that the binding is older than the state load. The clock may have been changed since,
+     * so compare using both its reading at the load and its reading now. */
     bool is_older =
         bound->bound_wall_ms < origin->restored_at.wall_ms &&
         bound->bound_wall_ms + (now.boot_ms - origin->restored_at.boot_ms) < now.wall_ms;
@@ -120,8 +120,8 @@ json_t *pvc_static_volume_data(const struct agent *agent, const char *name, stru
     return NULL;
 }
 
-/* The volume's name does not prove ownership: the UID of a StatefulSet's PVC is a hash of its key,
- * and another namespace could force a collision. */
+/* Checks which PVC owns the volume. The volume's name is no proof: the UID of a StatefulSet's PVC
+ * is a hash of its key, so another namespace could force a collision. */
 int pvc_check_owner(const struct agent *agent, const char *claim_key,
                     const uint8_t claim_uid[static 16], const char *volume, struct error *error)
 {
@@ -164,7 +164,7 @@ json_t *pvc_data(const struct agent *agent, const char *claim_key,
     return text;
 }
 
-/* ---- creating a volume */
+/* ---- Creating a volume */
 
 struct creation {
     struct agent *agent;
@@ -198,7 +198,7 @@ static void on_created(void *context)
     mem_free(creation);
     if (created && !agent->closing) {
         pods_try_waiting(agent);
-        volume_review_soon(agent); /* Completes the manifest. */
+        volume_review_soon(agent); /* Reconciling fills in the new volume's manifest. */
     }
 }
 
@@ -227,7 +227,7 @@ static int start_creation(struct agent *agent, const char *claim_key,
                      failed ? agent->volumes->failed_message : "the volume is being created");
 }
 
-/* ---- a pod's PVCs */
+/* ---- A pod's PVCs */
 
 static int read_claim(struct agent *agent, const struct model_pod *spec, const char *name,
                       json_t *claims, struct error *error)

@@ -9,7 +9,7 @@
 
 struct agent;
 
-/* A bound PVC. Valid until the core's next step. */
+/* A bound PVC. Valid until the next `core_step`. */
 struct bound_pvc {
     struct core_object claim;
     struct model_binding binding;

@@ -16,8 +16,8 @@
 struct adoption {
     struct agent *agent;
     struct api_volume_assignment wanted;
-    bool displaced; /* Another volume had the new name. */
-    bool released;  /* The volume has its own PersistentVolume and no PVC. */
+    bool displaced; /* True if another volume already had the new name. */
+    bool released;  /* True if the volume has a PersistentVolume but no PVC. */
     struct error error;
     void (*done)(void *user, const struct error *error);
     void *user;
@@ -55,8 +55,8 @@ static int check(struct adoption *adoption, struct volume_inquiry *ret_inquiry)
     return 0;
 }
 
-/* Adopts the volume. Its manifest stays marked stale until the binding names this node, so that a
- * failure in between leaves it orphaned. */
+/* Adopts the volume. Its manifest stays marked stale until the binding names this node, so that the
+ * volume remains orphaned if adoption fails partway. */
 static void run(void *context)
 {
     struct adoption *adoption = context;
@@ -65,7 +65,8 @@ static void run(void *context)
     struct volume_inquiry inquiry = {.name = NULL};
     uv_mutex_lock(volume_review_lock(adoption->agent));
     if (check(adoption, &inquiry) == 0) {
-        /* The volume may be orphaned because this node missed a change to Retain. */
+        /* Retain by default: the volume may be orphaned because this node missed a change of the
+         * reclaim policy to Retain. */
         struct volume_manifest manifest = {.retain = !wanted->discard, .stale = true};
         (void)snprintf(manifest.pvc, sizeof(manifest.pvc), "%s", wanted->pvc);
         (void)model_uid_format(wanted->pvc_uid, manifest.uid);

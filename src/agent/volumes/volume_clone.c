@@ -17,13 +17,14 @@
 #include "volumes_internal.h"
 
 #define ARENA_BYTES_MAX ((size_t)64 << 10)
-/* Delay before checking for clones, so that a source in the same manifest can arrive. */
+/* Delay before looking for PVCs to clone, so that a source PVC from the same manifest has time to
+ * arrive. */
 #define GATHER_MS 100
-/* Retry delay after a failure. It is long because each attempt would refill a full disk. */
+/* Retry delay after a failure. It is long because each attempt may fill up the disk again. */
 #define RETRY_MS 30000
 
-/* The clone in progress; only one runs at a time. Any step may be interrupted, and the next check
- * resumes the work. */
+/* The clone in progress; only one runs at a time. If it is interrupted at any point, the next check
+ * resumes it. */
 struct clone {
     struct agent *agent;
     struct model_key key; /* Key of the new PVC. */
@@ -77,7 +78,7 @@ static void finish(struct clone *clone)
     mem_free(clone);
 }
 
-/* ---- binding, as src/core/controllers/volumes/constraints.c does for the first pod of other PVCs
+/* ---- Binding, as src/core/controllers/volumes/constraints.c does for the first pod of other PVCs
  */
 
 static void on_published(void *user, enum error_code code, const char *message, struct bytes object)
@@ -165,8 +166,8 @@ static bool decode_response(struct bytes encoded, struct model_binding *ret_bind
     return valid;
 }
 
-/* Returns true if `other` belongs to a duplicate of the PVC that has a volume and therefore becomes
- * current again. */
+/* Returns true if `other` is the binding of another PVC with the same name that was never deleted.
+ * That PVC has a volume, so it will replace this one. */
 static bool is_bound_duplicate(const struct clone *clone, const struct model_binding *other)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
@@ -191,10 +192,10 @@ static void on_read(void *user, enum error_code code, const char *message, struc
         publish_binding(clone);
     } else if (same ||
                (valid && now.claim_created_wall_ms > clone->binding.claim_created_wall_ms)) {
-        finish(clone); /* Another node was faster, or the PVC was recreated. */
+        finish(clone); /* Another node bound the PVC first, or the PVC was recreated. */
     } else if (valid && is_bound_duplicate(clone, &now)) {
         (void)error_set(&clone->error, ERROR_CONFLICT,
-                        "an earlier claim with this name has a volume");
+                        "an earlier PVC with this name already has a volume");
         finish(clone);
     } else {
         write_register(clone, sequence);
@@ -210,7 +211,7 @@ static void begin_binding(struct clone *clone)
     host_submit(clone->agent, &request, on_read, clone);
 }
 
-/* ---- copying */
+/* ---- Copying */
 
 static void copy(void *context)
 {
@@ -229,7 +230,7 @@ static void on_copied(void *context)
         begin_binding(clone);
 }
 
-/* ---- finding work */
+/* ---- Finding work */
 
 struct search {
     struct agent *agent;
@@ -279,7 +280,7 @@ static void prepare(struct search *search, const struct core_object *claim, char
     search->found = clone;
 }
 
-/* Prepares a clone and stops the search if this node has work to do for the PVC. */
+/* If this node must clone the PVC, prepares the clone and stops the search. */
 static bool consider(void *context, const struct core_object *object)
 {
     struct search *search = context;
@@ -320,7 +321,7 @@ void volume_clone_reconcile(struct agent *agent)
         return;
     (void)model_key_prefix(&model_kind_persistentvolumeclaim, NULL, prefix);
     core_each_object_after(agent->core, prefix, agent->volumes->clone_last, consider, &search);
-    if (search.found == NULL) /* Wrap around. */
+    if (search.found == NULL) /* Continue the search from the first PVC. */
         core_each_object(agent->core, prefix, consider, &search);
     struct clone *clone = search.found;
     if (clone == NULL)

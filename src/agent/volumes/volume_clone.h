@@ -9,7 +9,8 @@ struct agent;
 
 /* Schedules a check for clones that are due. */
 void volume_clone_check_soon(struct agent *agent);
-/* Starts a clone that is due; any others follow it. Call it periodically. */
+/* Starts cloning the next PVC that needs it; the others follow one at a time. Call it
+ * periodically. */
 void volume_clone_reconcile(struct agent *agent);
 
 #endif

@@ -22,9 +22,10 @@
 #include "volume_send.h"
 #include "volumes_internal.h"
 
-/* Time after synchronizing in which a peer marked dead may still turn out to be alive. */
+/* For this long after synchronizing, a peer that is marked dead may still turn out to be alive. */
 #define GONE_AFTER_MS 3000
-/* Time after which a peer still marked alive must be running, or it would be marked dead. */
+/* A peer that is still marked alive after this long must be running; otherwise it would have been
+ * marked dead. */
 #define UP_AFTER_MS 60000
 
 _Static_assert(VOLUME_PVC_BYTES_MAX >= MODEL_KEY_TEXT_BYTES_MAX, "any key must fit in a manifest");
@@ -41,7 +42,7 @@ enum volume_presence volume_facts_presence(const struct agent *agent, uint64_t n
     return gone && synced_ms > GONE_AFTER_MS ? VOLUME_NODE_GONE : VOLUME_NODE_UNSURE;
 }
 
-/* ---- the PVC that has the volume on this node */
+/* ---- The PVC that has the volume on this node */
 
 struct holder_search {
     const struct agent *agent;
@@ -50,8 +51,8 @@ struct holder_search {
     bool found;
 };
 
-/* Returns true if the PVC holds the volume. PVCs in two namespaces can share a UID (pvc.c), so a
- * matching volume name is not enough. */
+/* Returns true if the volume belongs to the PVC. A matching volume name is not enough, because PVCs
+ * in two namespaces can share a UID (pvc.c). */
 static bool holds(const struct holder_search *search, const struct bound_pvc *bound)
 {
     char own[MODEL_NAME_CHARS_MAX + 1];
@@ -83,8 +84,8 @@ static void name_holder(struct volume_manifest *manifest, const struct core_obje
     json_decref(json);
 }
 
-/* Finds the PVC that holds the volume. A retained volume may belong to a PVC that its manifest does
- * not name yet. */
+/* Finds the PVC that the volume is bound to. For a retained volume, this may differ from the PVC in
+ * the volume's manifest. */
 static void find_holder(const struct agent *agent, struct volume_inquiry *inquiry)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
@@ -98,7 +99,7 @@ static void find_holder(const struct agent *agent, struct volume_inquiry *inquir
         name_holder(&inquiry->manifest, &search.holder.claim);
 }
 
-/* ---- facts */
+/* ---- Facts */
 
 static void read_claim(const struct agent *agent, struct volume_inquiry *inquiry)
 {
@@ -151,7 +152,8 @@ static void read_policy(const struct agent *agent, struct volume_inquiry *inquir
 
 static void on_retained(void *user, enum error_code code, const char *message, struct bytes object)
 {
-    (void)user, (void)code, (void)message, (void)object; /* The next review retries. */
+    /* Ignore errors; the next reconciliation tries again. */
+    (void)user, (void)code, (void)message, (void)object;
 }
 
 /* Sets Retain on the PersistentVolume too, because a move does not transfer the manifest. */

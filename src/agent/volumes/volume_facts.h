@@ -8,17 +8,17 @@ struct agent;
 
 struct volume_inquiry {
     const char *name;
-    struct volume_manifest stored;   /* As stored on disk. */
-    struct volume_manifest manifest; /* Updated with the facts. */
+    struct volume_manifest stored;   /* The manifest as stored on disk. */
+    struct volume_manifest manifest; /* `stored`, updated from `facts`. */
     struct volume_facts facts;
     struct volume_verdict verdict;
     bool is_complete;
 };
 
-/* Assesses the volume `name`, which must outlive the inquiry. Returns false if an object is
- * quarantined or the agent is stopping. Call it from a job's thread. */
+/* Determines the state of the volume `name`; the string must outlive the inquiry. Returns false if
+ * a related object is quarantined or the agent is stopping. Call it from a job's thread. */
 bool volume_facts_assess(struct agent *agent, const char *name, struct volume_inquiry *ret_inquiry);
-/* Returns whether another node has been running at the same time as this one. Call it on the event
+/* Returns whether `node` has been running at the same time as this node. Call it on the event
  * loop. */
 enum volume_presence volume_facts_presence(const struct agent *agent, uint64_t node);
 /* Stops the local pods that mount the volume. Call it on the event loop. */

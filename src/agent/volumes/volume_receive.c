@@ -17,7 +17,8 @@
 #include "volume/volume.h"
 #include "volumes_internal.h"
 
-/* Request attempts. The source node may still be stopping a pod or be unaware of the move. */
+/* Maximum attempts to request the data. The source node may still be stopping a pod or be unaware
+ * of the move. */
 #define ATTEMPTS_MAX 50
 #define ATTEMPT_MS   200
 #define HEAD_MS_MAX  5000
@@ -40,7 +41,7 @@ struct volume_receiver {
     void *user;
 };
 
-/* ---- in a job */
+/* ---- In a job */
 
 static int read_piece(void *context, struct bytes *ret_piece, struct error *error)
 {
@@ -92,7 +93,7 @@ static void run(void *context)
     http_end(copy->exchange);
 }
 
-/* ---- on the event loop */
+/* ---- On the event loop */
 
 static void free_copy(struct volume_receiver *copy)
 {

@@ -18,31 +18,32 @@
 #include "volumes_internal.h"
 
 #define REVIEW_MS 30000
-/* Delay before a requested review, so that objects written together have all arrived. */
+/* Delay before a requested reconciliation, so that objects written together have all arrived. */
 #define SOON_MS 200
-/* Interval while the node is not synchronized or is waiting to rebind a volume. */
+/* Retry interval while the node is not synchronized or is waiting to rebind a volume. */
 #define RETRY_MS 1000
-/* How often the age of the trash is saved. A restart loses at most this much. */
+/* How often the age of trash entries is saved. A restart loses at most this much of their age. */
 #define TRASH_MS 300000
 /* Maximum number of bindings restored concurrently. */
 #define RECOVERIES_MAX 16
 
 struct volume_review {
     uv_mutex_t lock;
-    json_t *results; /* Results of the last review, by volume name. */
-    bool again;      /* Something changed during this review. */
+    json_t *results; /* Results of the last reconciliation, by volume name. */
+    bool again;      /* Something changed during this reconciliation pass. */
     size_t recoveries_count;
     bool trash_is_aging;
-    boot_ms_t trash_boot_ms; /* The trash has been aged up to this time. */
+    boot_ms_t trash_boot_ms; /* The age of trash entries includes the time up to this point. */
     /* Seconds that the background job adds to the age of each trash entry. */
     uint64_t trash_seconds;
     struct error trash_error;
 };
 
-/* State of one review, used by the job's thread, or by the event loop while that thread waits. */
+/* State of one volume reconciliation pass. The event loop may access it only while the job's thread
+ * is waiting. */
 struct review {
     struct agent *agent;
-    bool first; /* First review since the agent started. */
+    bool first; /* True for the first reconciliation since the agent started. */
     bool undecided;
     json_t *results;
     json_t *expected; /* The volumes that should be on this node. */
@@ -78,7 +79,7 @@ static const char *short_name(const char *claim_key)
     return slash != NULL ? slash + 1 : claim_key;
 }
 
-/* ---- existing volumes, in the job */
+/* ---- Existing volumes, in the job */
 
 static void plan_recovery(struct review *review, const char *claim, uint64_t from)
 {
@@ -102,7 +103,8 @@ static int act(struct review *review, struct volume_inquiry *inquiry)
                                  ? volume_proof_of_move(name, manifest, facts)
                                  : volume_proof_of_tombstone(name, manifest, facts),
                              agent_now().wall_ms / 1000, &review->error);
-    /* Record both node IDs before rebinding, in case the state is lost again. */
+    /* Before rebinding, record the old and new node IDs in the manifest, in case the node loses its
+     * state again. */
     if (state == VOLUME_RECOVERED) {
         volume_manifest_add_node(manifest, facts->binding.node);
         volume_manifest_add_node(manifest, facts->self);
@@ -123,7 +125,7 @@ static bool review_volume(void *context, const char *name, struct bytes about)
 {
     struct review *review = context;
     struct volume_inquiry inquiry;
-    (void)about; /* The manifest is read again under the lock. */
+    (void)about; /* Unused, because the manifest is read again under the lock. */
     uv_mutex_lock(&review->agent->volumes->review->lock);
     if (volume_facts_assess(review->agent, name, &inquiry)) {
         const char *policy = inquiry.manifest.retain                ? "Retain"
@@ -141,9 +143,10 @@ static bool review_volume(void *context, const char *name, struct bytes about)
     return !atomic_load(jobs_closing(review->agent->jobs));
 }
 
-/* ---- expected volumes */
+/* ---- Expected volumes */
 
-/* Collects the bindings to this node and to former nodes with its name. Runs on the event loop. */
+/* Collects the bindings to this node, or to an earlier node with the same name. Runs on the event
+ * loop. */
 static bool note_expected(void *context, const struct core_object *object)
 {
     struct review *review = context;
@@ -206,7 +209,8 @@ static void check_expected(struct review *review, const json_t *item)
         return;
     if (field_true(item, "inherited") && !volume_was_created(data_dir, name))
         (void)volume_note_created(data_dir, name, &review->error);
-    if (from != 0 && has_files(field_text(item, "path"))) /* A local PersistentVolume. */
+    /* A local PersistentVolume has its data at `path`. */
+    if (from != 0 && has_files(field_text(item, "path")))
         plan_recovery(review, claim, from);
     else if ((from != 0 || volume_was_created(data_dir, name)) && review->missing_count++ == 0)
         (void)snprintf(review->missing, sizeof(review->missing), "%s", claim);
@@ -229,7 +233,7 @@ static void run_review(void *context)
         (void)volume_records_exist(data_dir, true);
 }
 
-/* ---- after the review, on the event loop */
+/* ---- After the review, on the event loop */
 
 static void on_recovered(void *user, const char *claim, const struct error *error)
 {
@@ -301,7 +305,7 @@ static void on_reviewed(void *context)
     mem_free(review);
 }
 
-/* ---- the trash has its own job, because removing a volume may take minutes */
+/* ---- The trash has its own job, because removing a volume may take minutes */
 
 static void age_trash(void *context)
 {
@@ -325,7 +329,7 @@ static void start_trash_job(struct agent *agent)
     boot_ms_t now_boot_ms = agent_now().boot_ms;
     if (state->trash_is_aging || now_boot_ms < state->trash_boot_ms + TRASH_MS)
         return;
-    /* Time in which the node was suspended does not count. */
+    /* Add a fixed amount, so that time spent suspended does not count. */
     state->trash_seconds = TRASH_MS / 1000;
     state->trash_boot_ms = now_boot_ms < state->trash_boot_ms + 2 * TRASH_MS
                                ? state->trash_boot_ms + TRASH_MS

@@ -24,17 +24,17 @@ struct volume_send {
     struct volume_receipt receipt;
     int out_fd; /* The thread's end of the pipe. */
     int in_fd;
-    struct error error; /* Owned by the thread until it exits. */
+    struct error error; /* Only the sending thread may access this until it exits. */
     bool packed, closed, poll_closed;
     uv_poll_t poll;
     void (*on_more)(void *user);
     void *user;
 };
 
-/* ---- packing, in a job */
+/* ---- Packing, in a job */
 
-/* Writes the volume to the pipe, and stores the receipt before the stream ends. Without a receipt,
- * the move still completes, but the local copy is orphaned. */
+/* Writes the volume to the pipe, and stores the move receipt before the stream ends. If that fails,
+ * the move still completes, but the local copy becomes orphaned. */
 static void pack(void *context)
 {
     struct volume_send *send = context;
@@ -64,12 +64,12 @@ static void on_packed(void *context)
     struct volume_send *send = context;
     send->packed = true;
     if (!send->closed)
-        send->on_more(send->user); /* May close `send`. */
+        send->on_more(send->user); /* The callback may close `send`. */
     else
         release(send);
 }
 
-/* ---- sending, on the event loop */
+/* ---- Sending, on the event loop */
 
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
@@ -162,11 +162,11 @@ int volume_send_read(void *context, void *volume, struct buf *out, size_t size_b
     if (size_bytes > 0)
         buf_append(out, data, (size_t)size_bytes);
     if (size_bytes < 0 && errno != EAGAIN && errno != EINTR)
-        return error_set_errno(error, errno, "read");
+        return error_set_errno(error, errno, "cannot read the file");
     *ret_state = size_bytes > 0 ? API_LOG_MORE : API_LOG_WAIT;
     if (size_bytes < 0) {
         (void)uv_poll_start(&send->poll, UV_READABLE, on_readable);
-        /* If the job has not ended yet, `on_packed` follows shortly. */
+        /* At end of file, wait for the packing job's result; `on_packed` follows shortly. */
     } else if (size_bytes == 0 && send->packed) {
         *error = send->error;
         *ret_state = API_LOG_END;
@@ -178,7 +178,8 @@ int volume_send_read(void *context, void *volume, struct buf *out, size_t size_b
 static void on_poll_closed(uv_handle_t *handle)
 {
     struct volume_send *send = handle->data;
-    (void)close(send->in_fd); /* A thread that is still writing gets EPIPE. */
+    /* If the sending thread is still writing, this makes it fail with EPIPE. */
+    (void)close(send->in_fd);
     send->poll_closed = true;
     release(send);
 }
@@ -191,7 +192,7 @@ void volume_send_close(void *context, void *volume)
     uv_close((uv_handle_t *)&send->poll, on_poll_closed);
 }
 
-/* ---- after the move */
+/* ---- After the move */
 
 struct proof {
     const char *volume;

@@ -13,8 +13,8 @@ int volume_send_read(void *context, void *volume, struct buf *out, size_t size_b
                      enum api_log_state *ret_state, struct error *error);
 void volume_send_close(void *context, void *volume);
 
-/* Returns true if the volume's receipt (volume/receipt.h) and its binding prove that another node
- * has verified a copy of the current data. O(bindings) if there is a receipt. */
+/* Returns true if another node has a verified copy of the volume's current data, as shown by the
+ * volume's receipt (volume/receipt.h) and binding. O(bindings) if there is a receipt. */
 bool volume_send_has_moved(const struct agent *agent, const char *volume);
 
 #endif

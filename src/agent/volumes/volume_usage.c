@@ -11,7 +11,8 @@
 #include "volume_review.h"
 #include "volume_send.h"
 
-/* Time limit for all volumes together. The node that collects the responses waits 1.5 s. */
+/* Time limit for measuring all volumes. It must be below the 1.5 s that the requesting node
+ * waits. */
 #define MEASURE_MS_MAX 800
 
 struct volume_usage {
@@ -24,10 +25,10 @@ struct volume_usage {
     void *user;
 };
 
-/* ---- in the worker */
+/* ---- In the worker */
 
-/* Measures a volume and adds it to `list`. It gets half of the remaining time, so that a large
- * volume does not starve the others. */
+/* Measures a volume and adds it to `list`. Each volume gets half of the remaining time, so that a
+ * large one does not starve the others. */
 static json_t *add(const struct volume_usage *volume_usage, json_t *list, const char *name,
                    uint64_t since_seconds, struct bytes about)
 {
@@ -76,10 +77,11 @@ static void work(uv_work_t *request)
     (void)volume_each_discarded(data_dir, add_discarded, volume_usage, &ignored);
 }
 
-/* ---- on the event loop */
+/* ---- On the event loop */
 
-/* Adds the volume's state. Returns false if it was deleted since it was measured, as happens after
- * a move. Existence is checked last, because the receipt is deleted with the volume. */
+/* Adds the volume's state. Returns false if the volume was deleted after it was measured, as
+ * happens after a move. This is checked last, because deleting a volume also deletes its move
+ * receipt. */
 static bool add_state(const struct agent *agent, json_t *volume)
 {
     struct buf path = BUF_INIT;

@@ -8,7 +8,7 @@
 #include "runtime/active_pods.h"
 #include "shoal/quarantine.h"
 
-/* Arena size for decoding a pod's tag, which is one encoded assignment. */
+/* Arena size for decoding the assignment that is attached to a runtime pod as its `tag`. */
 #define TAG_ARENA_BYTES_MAX ((size_t)1 << 20)
 
 struct search {
@@ -16,15 +16,16 @@ struct search {
     const struct podspec *podspec;
     struct wire_arena arena;
     struct wire_assignment own;
-    model_access_modes_t modes[RUNTIME_VOLUMES_MAX]; /* By volume; 0 if it is not a PVC. */
+    /* Indexed by volume; 0 for a volume that is not a PVC. */
+    model_access_modes_t modes[RUNTIME_VOLUMES_MAX];
     struct error *error;
     bool found;
 };
 
 /* How another pod relates to the starting pod. */
 struct relation {
-    bool is_replaced;  /* It is the same replica of the same workload, and is terminating. */
-    bool is_abandoned; /* Its workload was deleted. */
+    bool is_replaced;  /* The other pod is terminating, and the starting pod replaces it. */
+    bool is_abandoned; /* The other pod's workload was deleted. */
 };
 
 static bool is_same_data(const struct runtime_volume *a, const struct runtime_volume *b)

@@ -47,7 +47,7 @@ void backup_handle(struct api_connection *connection);
 enum reseal_step {
     RESEAL_DONE,
     RESEAL_INSTALL, /* Install the new key `ret_key`. */
-    RESEAL_WAIT,    /* Nodes or Secret writes are pending; call again. */
+    RESEAL_WAIT,    /* Waiting for other nodes or for Secret writes; call again. */
     RESEAL_REMOVE,  /* Remove `ret_key`, which is no longer used. */
 };
 enum reseal_step reseal_next(struct api *api, struct wire_ring_key *ret_key);

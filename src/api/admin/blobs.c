@@ -17,7 +17,8 @@ void blobs_handle(struct api_connection *connection)
     const struct api_host *host = &connection->api->host;
     const struct request *request = &connection->request;
     struct error error = ERROR_INIT;
-    const char *of = request_query(request, "of"); /* Requests the manifest of this image. */
+    /* `of` names an image whose manifest is requested. */
+    const char *of = request_query(request, "of");
     const struct api_blob_request wanted = {
         .digest = of != NULL ? of : request->name,
         .offset_bytes = number(request, "offset"),

@@ -148,7 +148,7 @@ static bool note_ban(void *context, const struct core_object *object)
     return true;
 }
 
-/* Replaces the CA only if a node was banned after it was created, because that node could
+/* Replaces the CA only if a node has been banned since the CA was created, because that node could
  * impersonate the API server. Replacing the CA invalidates all kubeconfig files. */
 static void renew_authority(struct api_connection *connection)
 {

@@ -1,5 +1,5 @@
 /* /shoal/v1/leave. POST makes this node leave the cluster and its agent exit. GET lists the volumes
- * that leaving would strand. */
+ * that would be lost, because their only copy is on this node. */
 #include <stdlib.h>
 
 #include "admin.h"
@@ -47,7 +47,8 @@ static void on_left(void *user, enum error_code code, const char *message, struc
         host->ingress->resume(host->context);
 }
 
-/* Calls `reply` and returns true if leaving would strand volumes. Takes ownership of `disk`. */
+/* If leaving would lose the only copy of a volume, calls `reply` and returns true. Takes ownership
+ * of `disk`. */
 static bool rejects(struct leaving *leaving, json_t *disk,
                     void (*reply)(void *user, enum error_code code, const char *message,
                                   struct bytes object))

@@ -1,6 +1,7 @@
 /* Rotates the data key together with the cluster key (proto/keys.md 8): installs a new key, reseals
- * the Secrets and removes the old key. The client requests one step at a time until done. Each step
- * is derived from the current state, so an interrupted rotation resumes where it stopped. */
+ * the Secrets and removes the old key. The client sends one request per step until the rotation is
+ * done. Each step is derived from the current state, so an interrupted rotation resumes where it
+ * stopped. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,7 +13,7 @@
 #include "model/encoding/json_parser.h"
 #include "server/pending.h"
 
-/* Secrets resealed per step, to keep each step short. */
+/* Secrets resealed per rotation request, to keep each request short. */
 #define OBJECTS_MAX 32
 
 /* ---- Key state of the other nodes */
@@ -59,8 +60,8 @@ static bool note_primary(void *context, const struct core_key *key)
 
 /* ---- Resealing objects */
 
-/* A batch of resealed Secrets. They are collected first and written later, because writes step the
- * core. */
+/* A batch of resealed Secrets. They are collected first and written later, because each write calls
+ * `core_step`. */
 struct stale {
     struct api *api;
     uint64_t fingerprint; /* Fingerprint of the current key. */
@@ -104,7 +105,7 @@ static bool collect(void *context, const struct core_object *object)
     return stale->count < OBJECTS_MAX;
 }
 
-/* Reseals a batch of objects and returns its size. */
+/* Reseals a batch of objects with `key`. Returns the number of objects in the batch. */
 static size_t seal_some(struct api *api, const struct wire_ring_key *key)
 {
     struct stale *stale = MEM_NEW(struct stale);
@@ -151,7 +152,8 @@ enum reseal_step reseal_next(struct api *api, struct wire_ring_key *ret_key)
         step = RESEAL_WAIT;
     } else if (others.complete &&
                api->host.keys->find_old(api->host.context, WIRE_KEY_PURPOSE_DATA, ret_key)) {
-        /* Only if all nodes are reachable: an absent node may still use the key. */
+        /* Remove the old key only if all nodes are reachable, because an unreachable node may still
+         * use it. */
         step = RESEAL_REMOVE;
     }
     explicit_bzero(&key, sizeof(key));

@@ -7,8 +7,8 @@
 #include "server/route.h"
 #include "set_aside.h"
 
-/* Returns true for user-writable kinds. Controllers recreate other objects once the owner is
- * restored. */
+/* Returns true for kinds that users can write. Objects of other kinds are recreated by controllers
+ * once their owner is restored. */
 static bool is_restorable(const struct model_key *key)
 {
     return model_kind_info(key->kind)->writable;

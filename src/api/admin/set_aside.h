@@ -7,7 +7,7 @@
 
 void set_aside_list(struct api_connection *connection);
 void set_aside_restore(struct api_connection *connection);
-/* Discards all objects if `key` is not given. */
+/* Discards the set-aside object named by the `key` parameter, or all of them if it is absent. */
 void set_aside_discard(struct api_connection *connection);
 
 #endif

@@ -114,7 +114,7 @@ static void serve_local(struct api_connection *connection, uint64_t duration_ms)
 }
 
 struct search {
-    const char *name; /* A name or node ID. */
+    const char *name; /* A node name or ID. */
     uint64_t node;
 };
 

@@ -322,8 +322,8 @@ static void impersonate(struct api_connection *connection)
         user->role = ACCESS_ADMIN;
 }
 
-/* Takes the user from a peer's request. The tunnel closes afterward, so no later bytes can name
- * another user. */
+/* Authenticates a forwarded request as the user that the peer names. The tunnel closes after this
+ * request, so later input cannot name another user. */
 static void authenticate_peer(struct api_connection *connection)
 {
     struct request *request = &connection->request;

@@ -41,22 +41,23 @@ void access_log(struct api_connection *connection, const char *verb, const char 
 void access_format(const struct access_user *user, struct buf *text);
 
 /* ---- escalation.c: privilege escalation checks. A failed check sends the error response. */
-/* Checks that running a pod as the service account, or getting its token, would not extend the
- * user's rights. */
+/* Checks that the user would gain no permissions by running a pod as the service account or by
+ * getting its token. */
 bool escalation_allows_account(struct api_connection *connection, const char *namespace_name,
                                const char *name);
-/* Returns true if a token that this user requests must be confined to the account's namespace. */
+/* Returns true if a service account token that this user requests must be confined to the account's
+ * namespace. */
 bool escalation_confines_token(const struct api_connection *connection, const char *namespace_name,
                                const char *name);
 /* Checks the privileges and the service account of the pods of a canonical object. */
 bool escalation_allows_pods(struct api_connection *connection, const struct model_key *key,
                             struct bytes body);
-/* Checks that the user could have created the running pod that the request accesses, as with exec.
- * The pod's service account is checked only if `sees_files` is set. */
+/* For requests such as exec, checks that the user would be allowed to create the running pod. The
+ * pod's service account is checked only if `sees_files` is set. */
 bool escalation_allows_entering(struct api_connection *connection,
                                 const struct wire_assignment *assignment, bool sees_files);
-/* Check the "escalate" verb for a role, the "bind" verb for a binding, and the pinned images of a
- * ReplicaSet. */
+/* Check for privilege escalation through a role ("escalate" verb), a binding ("bind" verb), or a
+ * ReplicaSet's pinned images. */
 bool escalation_allows_role(struct api_connection *connection, const struct model_object *object);
 bool escalation_allows_binding(struct api_connection *connection,
                                const struct model_object *object);

@@ -18,7 +18,8 @@
 #define TTL_S_MAX     (366 * 24 * 3600)
 /* Maximum tokens per credential. Each file written by `shoal kubeconfig` has its own token. */
 #define TOKENS_MAX 64
-/* Creating a credential also deletes a few that expired more than this long ago. */
+/* When a credential is created, a few credentials that expired more than this long ago are
+ * deleted. */
 #define EXPIRED_MS_MAX   (7 * UINT64_C(86400000))
 #define EXPIRED_AT_ONCE  8
 #define ACCESS_KEY_BYTES (sizeof(ACCESS_PREFIX) + ACCESS_NAME_CHARS_MAX)
@@ -209,8 +210,8 @@ struct params {
     json_int_t ttl_s;
 };
 
-/* Returns true for names that the log uses for clients without a token (older nodes use "member").
- * Names cannot contain a colon, so "system:" needs no check. */
+/* Returns true if the log uses `name` for clients without a token; older nodes use "member".
+ * "system:" names need no check, because credential names cannot contain a colon. */
 static bool is_system_name(const char *name)
 {
     return strcmp(name, "root") == 0 || strcmp(name, "member") == 0 ||

@@ -1,6 +1,6 @@
-/* Prevents privilege escalation. Rejects requests that a role permits but whose effect would exceed
- * that role: pods that are root on a node, service accounts with more permissions, and roles and
- * bindings. See docs/adr/0053-credentials-stay-in-their-namespace.md. */
+/* Prevents privilege escalation. Rejects requests that the user's role permits but that would give
+ * the user more access: pods with root access to a node, more powerful service accounts, and roles
+ * or bindings. See docs/adr/0053-credentials-stay-in-their-namespace.md. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -30,7 +30,7 @@ static void find_account(struct api *api, const char *namespace_name, const char
 static bool is_cluster_wide(const struct api_connection *connection)
 {
     struct access_attrs attrs = access_attrs_of(&connection->request);
-    attrs.namespace_name = "*"; /* "*" is no namespace, so no RoleBinding applies. */
+    attrs.namespace_name = "*"; /* No namespace is named "*", so no RoleBinding applies. */
     return access_may(connection->api, &connection->user, &attrs);
 }
 
@@ -75,7 +75,8 @@ bool escalation_confines_token(const struct api_connection *connection, const ch
 
 /* ---- Pods */
 
-/* Rejects pods with privileges that require an administrator. Host ports do not require one. */
+/* Rejects pods with privileges that only an administrator may use. Host ports are not such a
+ * privilege. */
 static bool allows_privileges(struct api_connection *connection, const struct model_key *key,
                               struct bytes body)
 {
@@ -158,8 +159,8 @@ static const json_t *pinned_images(const json_t *object)
     return json_object_get(field_at(object, "metadata.annotations"), MODEL_ANNOTATION_IMAGES);
 }
 
-/* Lets only cluster administrators set pinned image digests. Nodes trust them without asking a
- * registry, so they could expose any private image. */
+/* Allows only cluster administrators to set pinned image digests. Nodes trust these digests without
+ * asking a registry, so a forged one could expose any private image. */
 bool escalation_allows_pinned_images(struct api_connection *connection,
                                      const struct model_object *object)
 {
@@ -192,8 +193,8 @@ static struct access_attrs rbac_attrs(const char *verb, const struct model_kind_
                                  .name = name};
 }
 
-/* Warns if credentials are confined to a subject's namespace. Only cluster administrators may see
- * this. */
+/* Warns if the namespace of a binding's subject has credentials that are confined to it. Only
+ * cluster administrators may see this warning. */
 static void warn_of_tenants(struct api_connection *connection, const json_t *binding,
                             const char *namespace_name)
 {
@@ -222,7 +223,7 @@ bool escalation_allows_binding(struct api_connection *connection, const struct m
         rbac_attrs("bind", is_role ? &model_kind_role : &model_kind_clusterrole, namespace_name,
                    field_text(binding, "roleRef.name"));
     /* A RoleBinding grants at most the permissions of a namespace administrator. A user who can
-     * write any Role in the namespace can already grant those. */
+     * write any Role in the namespace can already grant those permissions. */
     const struct access_attrs any_role =
         rbac_attrs("escalate", &model_kind_role, namespace_name, "");
     bool allowed =

@@ -123,7 +123,7 @@ static bool rules_permit(const json_t *rules, const struct access_attrs *attrs)
 
 static const struct {
     const char *name;
-    enum access_role role; /* With ACCESS_NONE, only `rules` apply. */
+    enum access_role role; /* With ACCESS_NONE, the permissions come from `rules` alone. */
     const char *rules;
 } builtins[] = {
     {"cluster-admin", ACCESS_ADMIN,
@@ -153,8 +153,9 @@ bool clusterroles_is_builtin(const char *name)
     return builtin_find(name) < BUILTINS_COUNT;
 }
 
-/* Checks an action against a built-in role. Only cluster-admin has root on the nodes and can grant
- * permissions everywhere; the other roles apply per namespace, even if bound cluster-wide. */
+/* Checks an action against a built-in role. Only cluster-admin allows root access to nodes and
+ * granting permissions everywhere. The other roles apply only within namespaces, even if bound
+ * cluster-wide. */
 static bool builtin_permits(size_t index, const char *namespace_name,
                             const struct access_attrs *attrs)
 {
@@ -261,8 +262,8 @@ static bool check_binding(void *context, const struct core_object *object)
     return !binding_search->permitted;
 }
 
-/* Returns true if a namespace administrator may do this. Roles cannot grant more, because that
- * administrator can write them. */
+/* Returns true if a namespace administrator may perform the action. A Role must not grant more than
+ * this, because namespace administrators can write Roles. */
 static bool is_within_namespace(const struct access_attrs *attrs)
 {
     struct access_user admin = {.role = ACCESS_ADMIN};
@@ -280,8 +281,9 @@ bool rbac_permits(struct api *api, const struct access_user *user, const struct 
     if (user->role == ACCESS_NOBODY ||
         (attrs->path != NULL && !access_rule_is_bindable(attrs->rule)))
         return false;
-    /* A namespace administrator can give a credential any name. So for actions that this
-     * administrator may not perform, only bindings for all users apply. */
+    /* A namespace administrator can give a credential any name. So a confined credential gets
+     * nothing from bindings to its name beyond what that administrator may do; only bindings for
+     * all users apply. */
     if (user->namespace_name[0] != '\0' &&
         (!within || strcmp(user->namespace_name, attrs->namespace_name) != 0))
         binding_search.subjects = SUBJECTS_EVERYONE;

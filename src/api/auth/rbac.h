@@ -11,7 +11,8 @@
 bool rbac_permits(struct api *api, const struct access_user *user,
                   const struct access_attrs *attrs);
 /* Searches for a binding outside `namespace_name` that names `account` directly and does not apply
- * to `user`. If one exists, appends its key to the empty `key` and returns true. O(bindings). */
+ * to `user`. If one exists, appends its key to `key`, which must be empty, and returns true.
+ * O(bindings). */
 bool rbac_find_outside(struct api *api, const struct access_user *account,
                        const char *namespace_name, const struct access_user *user, struct buf *key);
 /* Invalidates the cache for a changed object. Returns false if it is not an RBAC object. */

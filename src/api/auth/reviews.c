@@ -51,7 +51,7 @@ static bool is_allowed(struct api *api, const struct access_user *user, const js
         attrs.verb = field_text(other, "verb");
         attrs.path = field_text(other, "path");
         attrs.rule = route_rule_of(attrs.verb, attrs.path);
-        /* Ignore the namespace that kubectl sends for cluster-scoped kinds. */
+        /* kubectl sends a namespace even for cluster-scoped kinds; ignore it. */
     } else if (kind != NULL && !kind->namespaced) {
         attrs.namespace_name = kind->defines_namespace ? attrs.name : "";
     }

@@ -21,7 +21,9 @@ static const struct {
     enum level level;
     bool cluster_wide; /* Denied to users confined to one namespace. */
     bool nodes;        /* Allowed for anonymous peer tunnels. */
-    bool bindable;     /* False for routes that are equivalent to owner access. */
+    /* True if an RBAC binding can grant the route. False if it amounts to cluster administrator
+     * access. */
+    bool bindable;
 } rules[] = {
     [RULE_OWNER] = {LEVEL_OWNER, true, false, false},
     [RULE_OWNER_OR_NODE] = {LEVEL_OWNER, true, true, false},
@@ -32,20 +34,21 @@ static const struct {
     [RULE_AUTHENTICATED] = {LEVEL_NONE, false, false, true},
     [RULE_PUBLIC] = {LEVEL_NOBODY, false, false, true},
     [RULE_UNSERVED] = {LEVEL_OWNER, true, false, true},
-    /* Fallbacks for a route outside /api and /apis that uses a resource rule by mistake. */
+    /* If a route outside /api and /apis uses a resource rule by mistake, only cluster
+     * administrators may call it. */
     [RULE_RESOURCE] = {LEVEL_OWNER, true, false, false},
     [RULE_RESOURCE_CREATE] = {LEVEL_OWNER, true, false, false},
 };
 
-/* Exceptions to the default, which is that `view` reads and `edit` writes. A NULL `resource`
- * matches the whole group. */
+/* By default, the `view` role can read a resource and `edit` can write it. These are the
+ * exceptions. A NULL `resource` matches the whole group. */
 static const struct {
     const char *group, *resource;
     enum level read, write;
-    bool anywhere; /* Concerns only the calling user, so no namespace applies. */
+    bool anywhere; /* The resource concerns only the calling user, so the namespace is ignored. */
 } resources[] = {
     {"", "secrets", LEVEL_EDIT, LEVEL_EDIT, false},
-    /* Namespace labels can allow privileged pods. */
+    /* Writing a Namespace's labels could allow privileged pods. */
     {"", "namespaces", LEVEL_VIEW, LEVEL_OWNER, false},
     {"", "nodes", LEVEL_VIEW, LEVEL_OWNER, false},
     /* These objects restrict the users of a namespace. */
@@ -54,7 +57,7 @@ static const struct {
     /* These objects can give pods access to host directories. */
     {"", "persistentvolumes", LEVEL_VIEW, LEVEL_OWNER, false},
     {"storage.k8s.io", "storageclasses", LEVEL_VIEW, LEVEL_OWNER, false},
-    /* Nodes connect to any address in these objects (CVE-2021-25740). */
+    /* These objects can make nodes connect to arbitrary addresses (CVE-2021-25740). */
     {"", "endpoints", LEVEL_VIEW, LEVEL_OWNER, false},
     {"discovery.k8s.io", "endpointslices", LEVEL_VIEW, LEVEL_OWNER, false},
     /* Writing these objects grants permissions in the namespace. */
@@ -133,7 +136,7 @@ bool access_permits(const struct access_user *user, const struct access_attrs *a
     }
     if (user->namespace_name[0] != '\0')
         return strcmp(user->namespace_name, attrs->namespace_name) == 0 && has_level(user, needed);
-    /* Only owners may write cluster-scoped objects. */
+    /* Only cluster administrators may write cluster-scoped objects. */
     if (!reading && attrs->namespace_name[0] == '\0')
         needed = LEVEL_OWNER;
     return has_level(user, needed);

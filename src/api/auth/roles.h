@@ -18,7 +18,7 @@
 /* Each role includes the permissions of the preceding ones. */
 enum access_role {
     ACCESS_NOBODY, /* Unauthenticated. */
-    ACCESS_NONE,   /* Authenticated, with permissions from bindings only. */
+    ACCESS_NONE,   /* Authenticated, with permissions only from RBAC bindings. */
     ACCESS_VIEW,
     ACCESS_EDIT,
     ACCESS_ADMIN,
@@ -31,7 +31,8 @@ struct access_user {
      * binding to its name applies outside this namespace. */
     char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
     bool is_node; /* An anonymous peer tunnel; the role is ACCESS_NOBODY. */
-    /* Key hash of the token's pod or Secret. If that object changes, the token is checked again. */
+    /* Hash of the key of the pod or Secret that the token is bound to. If that object changes, the
+     * token is checked again. */
     uint64_t bound_hash;
     /* Hash and expiration time of the token. The time is 0 if no token was needed. For a service
      * account, only the time is set. */
@@ -45,15 +46,17 @@ bool access_role_find(const char *name, enum access_role *ret_role);
 
 /* Who may call a route. The zero value is the strictest. */
 enum access_rule {
-    RULE_OWNER,                  /* Cluster administrators only; cannot be granted separately. */
-    RULE_OWNER_OR_NODE,          /* Also admits anonymous peer tunnels. */
-    RULE_ADMIN,                  /* Any administrator; the handler enforces their namespace. */
-    RULE_CLUSTER_VIEWER,         /* For responses that cover all namespaces. */
-    RULE_CLUSTER_VIEWER_OR_NODE, /* Also admits anonymous peer tunnels. */
-    RULE_VIEWER,                 /* A viewer of any namespace. */
+    RULE_OWNER,          /* Cluster administrators only; RBAC bindings cannot grant it. */
+    RULE_OWNER_OR_NODE,  /* Cluster administrators and anonymous peer tunnels. */
+    RULE_ADMIN,          /* Any administrator; the handler restricts them to their namespace. */
+    RULE_CLUSTER_VIEWER, /* For responses that cover all namespaces. */
+    RULE_CLUSTER_VIEWER_OR_NODE, /* Cluster administrators and anonymous peer tunnels. */
+    RULE_VIEWER,                 /* A user who can view at least one namespace. */
     RULE_AUTHENTICATED,
     RULE_PUBLIC,
-    RULE_UNSERVED,        /* No such route. Bindings apply, since reviews may ask about any path. */
+    /* The route does not exist. Bindings still apply, because an access review may ask about any
+     * path. */
+    RULE_UNSERVED,
     RULE_RESOURCE,        /* Decided by verb, group, resource, namespace and name. */
     RULE_RESOURCE_CREATE, /* Like RULE_RESOURCE, but the verb is always "create", as for exec. */
 };
@@ -70,7 +73,8 @@ struct access_attrs {
 };
 
 bool access_permits(const struct access_user *user, const struct access_attrs *attrs);
-/* Returns true if `nonResourceURLs` of a ClusterRole can grant a path with this rule. */
+/* Returns true if a ClusterRole's `nonResourceURLs` can grant access to paths that have this
+ * rule. */
 bool access_rule_is_bindable(enum access_rule rule);
 /* Returns true for a cluster administrator, who has full access, including to the nodes. */
 bool access_is_owner(const struct access_user *user);

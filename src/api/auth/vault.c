@@ -13,12 +13,13 @@
 #define FINGERPRINT_BYTES 8
 #define LAST_APPLIED      "kubectl.kubernetes.io/last-applied-configuration"
 
-/* The location that a value is bound to, such as "secrets/default/db data password". */
+/* Where a sealed value is stored, such as "secrets/default/db data password". The value can be
+ * decrypted only there. */
 struct location {
     const struct api_host *host;
-    const char *key; /* The object's key. */
+    const char *key; /* The object's store key, not an encryption key. */
     const char *map, *name;
-    bool encoded; /* The plaintext is base64-encoded in the object. */
+    bool encoded; /* True if the object holds the unsealed value in base64. */
 };
 
 static void format_location(const struct location *location, struct buf *text)
@@ -163,7 +164,7 @@ int vault_open(const struct api_host *host, const char *key, json_t *object, str
     return convert_all(host, key, object, open_value, error);
 }
 
-/* Number of leading base64 digits that encode only the key fingerprint and no ciphertext. */
+/* Number of leading base64 digits that encode only the key fingerprint, without ciphertext bits. */
 #define WHOLE_DIGITS (FINGERPRINT_BYTES * 8 / 6)
 
 bool vault_is_sealed_with(struct bytes stored, uint64_t fingerprint)

@@ -62,7 +62,7 @@ static bool repeats(const struct entry *entry, const struct api_object_event *ev
            (event->warning || strcmp(entry->message, event->message) == 0);
 }
 
-/* Removes and returns the entry, which leaves a free position at the end of the ring. */
+/* Removes and returns the entry at `index`, shifting later entries down. */
 static struct entry remove_entry(struct event_ring *ring, size_t index)
 {
     struct entry entry = ring->entries[index];
@@ -81,8 +81,8 @@ static char *copy_truncated(const char *text)
     return mem_strndup(text, size_bytes);
 }
 
-/* Returns the suffix of the Event's name. It is unique on this node, or equal on all nodes for a
- * shared Event. */
+/* Returns the suffix of the Event's name. A shared Event gets the same suffix on all nodes; any
+ * other gets one that is unique on this node. */
 static uint64_t id_of(struct event_ring *ring, const struct api_object_event *event,
                       wall_ms_t now_wall_ms)
 {

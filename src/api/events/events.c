@@ -14,11 +14,12 @@
 
 #define EVENTS_SHOWN_MAX   1000 /* Limit across all nodes; the newest are kept. */
 #define EVENTS_OF_PEER_MIN 20
-/* Polling interval of a watch: a base plus a share per node, because each round queries every
- * node. */
+/* A watch polls every WATCH_PAUSE_MS plus WATCH_PAUSE_MEMBER_MS per node, because each poll queries
+ * every node. */
 #define WATCH_PAUSE_MS        250
 #define WATCH_PAUSE_MEMBER_MS 10
-/* Recent Events that a watch requests per node. If they are all new, it requests the full list. */
+/* Number of recent Events that a watch requests from each node. If they are all new, it requests
+ * the full list. */
 #define WATCH_LAST 50
 
 struct reading {
@@ -30,7 +31,8 @@ struct reading {
     uint64_t since;
     bool sent_any;
     bool needs_bookmark; /* Send a bookmark after the initial Events. */
-    /* This round fetches only recent Events; `missed` if that was too few. */
+    /* `recent_only`: this poll fetches only recent Events. `missed`: that did not cover all new
+     * Events. */
     bool recent_only, missed;
 };
 
@@ -124,8 +126,8 @@ static void take(void *state, const json_t *respond_events)
             (void)json_array_append(reading->events, json_array_get(items, i));
 }
 
-/* Consumes the gathered Events and returns the most recent ones, oldest first. Of an Event that
- * several nodes report, only the earliest copy is kept. */
+/* Consumes the gathered Events and returns the most recent ones, oldest first. If several nodes
+ * report the same Event, keeps only the earliest copy. */
 static json_t *sorted_events(struct reading *reading)
 {
     size_t count = json_array_size(reading->events);
@@ -194,9 +196,9 @@ static void send_event(struct reading *reading, struct api_connection *connectio
     reading->sent_any = true;
 }
 
-/* Sends the new and modified Events. The first round skips Events up to the client's
- * resourceVersion. Later rounds compare by name, because node clocks differ. A full round also
- * forgets Events that no node has anymore. */
+/* Sends the new and modified Events. The first poll skips Events up to the client's
+ * resourceVersion. Later polls compare by name, because node clocks differ. A poll of all Events
+ * also forgets those that no node has anymore. */
 static void send_changes(struct reading *reading, struct api_connection *connection)
 {
     json_t *events = sorted_events(reading);
@@ -270,7 +272,8 @@ static size_t members_count(struct api *api)
     return count;
 }
 
-/* Sends the changes and schedules the next round, which takes over the contents of `state`. */
+/* Sends the changes and schedules the watch's next poll, which takes ownership of the contents of
+ * `state`. */
 static void finish_watch_round(void *state, struct api_connection *connection)
 {
     const struct api_host *host = &connection->api->host;

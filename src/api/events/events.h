@@ -4,7 +4,7 @@
 
 #include "server/server.h"
 
-/* Serve the Events of all live nodes, or of this node only. */
+/* Serve the Events of all live nodes (`events_read`), or of this node only (`events_local`). */
 void events_read(struct api_connection *connection, const struct resource_path *path);
 void events_local(struct api_connection *connection);
 

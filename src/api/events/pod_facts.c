@@ -89,7 +89,7 @@ static void note_wait(struct fact_scan *fact_scan, const struct wire_container_s
     copy(container->reason, reason, sizeof(reason));
     copy(container->message, message, sizeof(message));
     if (strcmp(reason, "CrashLoopBackOff") == 0) {
-        message[0] = message[0] == 'b' ? 'B' : message[0]; /* "back-off 10 s restarting ..." */
+        message[0] = message[0] == 'b' ? 'B' : message[0]; /* Capitalize "back-off ...". */
         note(fact_scan, true, "BackOff", container->restarts, "%s", message);
     } else if (strstr(reason, "Error") != NULL) {
         note(fact_scan, true, "Failed", hash64(message, strlen(message), 0), "Error: %s", message);

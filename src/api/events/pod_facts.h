@@ -1,7 +1,6 @@
-/* Derives a pod's Events from its assignment, without side effects. An assignment implies a set of
- * facts, such as "container web has been running since 12:00". Each fact that was absent at the
- * previous check produces one Event. Facts that appear and disappear between two checks are
- * missed. */
+/* Derives a pod's Events from its assignment, without side effects. Each check reads facts from the
+ * assignment, such as "container web has been running since 12:00", and produces one Event per new
+ * fact. Facts that appear and disappear between two checks are missed. */
 #ifndef SHOAL_API_EVENTS_POD_FACTS_H
 #define SHOAL_API_EVENTS_POD_FACTS_H
 

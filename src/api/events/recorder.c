@@ -16,12 +16,12 @@
 #include "pod_facts.h"
 #include "service/ingress.h"
 
-/* Number of nodes that report a member's death: its next live successors in ID order. */
+/* A member's death is reported by this many live nodes: the next ones after it in ID order. */
 #define WITNESSES_COUNT 3
 #define SWEEP_COUNT_MIN 64
 
-/* Backoff range for checking whether the pods of a workload written through this node are
- * scheduled. Scheduling normally takes about 100 ms. */
+/* After a workload is written through this node, it checks whether the pods are scheduled, with
+ * backoff in this range. Scheduling normally takes about 100 ms. */
 #define PENDING_MS_MIN 3000
 #define PENDING_MS_MAX 300000
 #define FOLLOWED_MAX   100
@@ -44,7 +44,8 @@ struct recorder {
     size_t count, sweep_at;
     uint64_t *dead; /* Members whose death this node reported. */
     size_t dead_count, dead_capacity;
-    struct followed followed[FOLLOWED_MAX]; /* Oldest first. */
+    /* Workloads whose scheduling is being checked, oldest first. */
+    struct followed followed[FOLLOWED_MAX];
     size_t followed_count;
 };
 
@@ -98,8 +99,8 @@ static const struct wire_assignment *own_assignment(struct api *api, const uint8
     return assignment != NULL && assignment->node == relay_self(api) ? assignment : NULL;
 }
 
-/* Forgets deleted pods, for which there is no notification. Runs whenever the pod count has
- * doubled. */
+/* Forgets deleted pods, because their deletion is not reported here. Runs whenever the pod count
+ * has doubled. */
 static void sweep(struct api *api)
 {
     struct recorder *recorder = api->recorder;
@@ -132,7 +133,7 @@ static void on_progress(void *context, const struct api_object_event *event)
     api_object_event(context, event);
 }
 
-/* Discards the Events of an adopted pod, which the previous run of the agent already reported. */
+/* Discards the Events of an adopted pod, because the agent reported them before it restarted. */
 static void discard_event(void *context, const struct api_object_event *event)
 {
     (void)context;
@@ -158,7 +159,7 @@ void record_assignment(struct api *api, struct bytes pod_uid)
 
 struct succession {
     uint64_t subject, self;
-    /* Live members between the subject's ID and this node's, wrapping around. */
+    /* Number of live members with IDs between `subject` and `self`, wrapping around. */
     size_t between_count;
 };
 
@@ -317,8 +318,8 @@ struct ingress_problems {
     const char *last_reason;
 };
 
-/* Records an Ingress problem as an Event, once per reason, because hundreds of hosts may
- * conflict. */
+/* Records an Ingress problem as an Event. Records only one per reason, because hundreds of hosts
+ * may conflict. */
 static void record_ingress_problem(void *context, const char *reason, const char *message)
 {
     struct ingress_problems *problems = context;

@@ -1,4 +1,5 @@
-/* Records Events about local pods, neighboring nodes and objects written through this node. */
+/* Records Events about local pods, the nodes that precede this one in ID order, and objects written
+ * through this node. */
 #ifndef SHOAL_API_EVENTS_RECORDER_H
 #define SHOAL_API_EVENTS_RECORDER_H
 
@@ -26,7 +27,7 @@ void record_user_write(struct api *api, const struct model_kind_info *kind,
 void record_created(struct api *api, const struct core_object *owner,
                     const struct core_object *object);
 
-/* Records an Event if this node wrote the changed Ingress and it is a stopped canary. */
+/* Records an Event if the changed Ingress is a stopped canary and this node made the change. */
 void record_stopped(struct api *api, const char *key);
 
 #endif

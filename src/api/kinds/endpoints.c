@@ -40,7 +40,7 @@ static json_t *ports_of(const struct service *service, const struct service_endp
     return list;
 }
 
-/* Returns false for a user-written address of a Service with a selector. Those addresses appear
+/* Returns false for a user-written address if the Service has a selector. Such addresses appear
  * only in the objects that the user wrote. */
 static bool is_visible(const struct service *service, size_t index)
 {
@@ -55,7 +55,7 @@ static bool has_same_ports(const struct service *service, size_t index, size_t f
                   service->spec->ports_count * sizeof(uint16_t)) == 0;
 }
 
-/* Returns true if this is the first visible endpoint with its set of ports. */
+/* Returns true if the endpoint is visible and no earlier visible endpoint has the same ports. */
 static bool is_first(const struct service *service, size_t index)
 {
     for (size_t i = 0; i < index; i++)

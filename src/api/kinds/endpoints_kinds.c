@@ -88,7 +88,8 @@ static bool add_items(void *context, const struct service *service)
     return !listing->stopped;
 }
 
-/* Hides Endpoints that a user wrote before the Service got a selector. */
+/* Adds a user-written object to the list, unless it is an Endpoints object whose Service now has a
+ * selector. */
 static bool add_written(void *context, json_t *item)
 {
     const struct listing *listing = context;

@@ -15,7 +15,8 @@
 #include "model/encoding/json_parser.h"
 #include "service/ingress.h"
 
-/* Limits for one TLS Secret. A typical chain has three 2 KiB certificates, each parsed in 1 ms. */
+/* Limits for one TLS Secret. A typical chain has three certificates of 2 KiB, and each takes 1 ms
+ * to parse. */
 #define PEM_BYTES_MAX    ((size_t)32 << 10)
 #define CHAIN_LENGTH_MAX 10
 /* Maximum total size of an Ingress's Secrets, which are all read in one event loop iteration. */

@@ -10,8 +10,8 @@
 #include "model/object/revision.h"
 #include "write/write.h"
 
-/* Adds the revision annotation. Clients roll back by replacing all annotations, so the map must
- * exist. */
+/* Adds the revision annotation. This also ensures that the annotations map exists, which clients
+ * need because they roll back by replacing it. */
 static void complete_deployment(json_t *item)
 {
     json_t *metadata = json_object_get(item, "metadata");

@@ -8,11 +8,11 @@
 /* Builds a pod's status. `spec` is the spec of the version that the pod runs. */
 json_t *pod_status(struct api *api, const struct wire_assignment *assignment, const json_t *spec);
 /* Returns the canonical object with its sealed values decrypted. Values that cannot be decrypted
- * are left as they are, which is invalid base64. */
+ * stay sealed, so they are not valid base64. */
 json_t *present_body(struct api *api, const struct core_object *object);
 json_t *present_object(struct api *api, const struct core_object *object,
                        const struct model_kind_info *kind);
-/* Returns the status that the object's controller recorded in a helper object of kind `kind`. */
+/* Returns the status that the object's controller stored in a separate object of kind `kind`. */
 json_t *progress_status(struct api *api, const struct core_object *object, enum model_kind kind);
 json_t *cronjob_status(struct api *api, const struct core_object *object);
 json_t *workload_status(struct api *api, const struct core_object *object);
@@ -46,7 +46,8 @@ bool nodes_each(struct api *api, const char *namespace_name, struct list_cursor 
 json_t *nodes_find(struct api *api, const char *namespace_name, const char *name);
 void nodes_write(struct api_connection *connection, const struct resource_path *path);
 void nodes_lease_handle(struct api_connection *connection);
-/* Number of built-in namespaces. Each is a separate part at the start of a namespace list. */
+/* Number of built-in namespaces. A namespace list starts with them, each in its own
+ * `list_cursor.part`. */
 #define NAMESPACES_BUILTIN_COUNT 4
 bool namespaces_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                      list_item add, void *context);
@@ -75,39 +76,43 @@ struct api_kind {
     void (*warn)(struct api_connection *connection, const char *namespace_name);
     /* Handles every GET, for kinds that must query other nodes. */
     void (*read)(struct api_connection *connection, const struct resource_path *path);
-    /* Handles all other methods, for kinds that are not in the store. */
+    /* Handles all methods except GET, for kinds that are not in the store. */
     void (*write)(struct api_connection *connection, const struct resource_path *path);
-    /* Returns the status as a new reference. NULL if the kind has no status. */
+    /* Returns the status as a new reference. The hook is NULL if the kind has no status. */
     json_t *(*status)(struct api *api, const struct core_object *object);
-    /* Optional. Sets the fields that are derived from the status. */
+    /* Optional. Sets the fields of `item` that are derived from its status. */
     void (*complete)(json_t *item);
     /* `find` can return implicit objects, such as the "default" namespace. The first write stores
      * them. */
     bool implicit;
-    /* Objects of this kind restrict admission, so admission fails while one is quarantined. */
+    /* Objects of this kind restrict what their namespace admits, so admission fails while one is
+     * quarantined. */
     bool restricts_namespace;
-    bool (*is_builtin)(const char *name); /* Optional. Built-in objects are read-only. */
+    /* Optional. Returns true for a built-in object, which is read-only. */
+    bool (*is_builtin)(const char *name);
     /* Optional. Adds values that the cluster computed to `json`, the stored object. */
     void (*enrich)(struct api *api, const struct core_object *object, json_t *json);
-    /* Optional. Fills in values that this node chooses, before the document is validated. Sends an
-     * error response and returns false on failure. */
+    /* Optional. Fills in server-assigned values before the document is validated. Sends an error
+     * response and returns false on failure. */
     bool (*choose)(struct api_connection *connection, const struct resource_path *path,
                    json_t *json);
     /* Optional. Runs first in admission. Sends an error response and returns false on denial. */
     bool (*admit)(struct api_connection *connection, const struct model_object *object);
     bool (*is_permanent)(const char *name); /* Optional. Permanent objects cannot be deleted. */
-    /* Optional. Describes the ports that the object needs on the nodes but another object holds. */
+    /* Optional. Describes the node or host ports that the object needs but another object already
+     * uses. */
     void (*ports_taken)(const struct services *services, const char *key, struct buf *text);
     /* Optional. Records Events when an object changes, on any node. */
     void (*record_change)(struct api *api, const char *key);
-    /* The setting that keeps a rolling update from running old and new pods at once. NULL if they
-     * never overlap. */
+    /* The setting that prevents old and new pods from running together in a rolling update. NULL if
+     * they never do. */
     const char *no_surge_setting;
 };
 const struct api_kind *api_kind(const struct model_kind_info *info);
 
 /* ---- write/admission.c */
-/* Warns about existing workloads that violate a stricter Pod Security level. Returns true. */
+/* Warns about existing workloads that violate the namespace's new Pod Security level. Always
+ * returns true. */
 bool namespace_admit(struct api_connection *connection, const struct model_object *namespace);
 
 /* ---- unscheduled.c */

@@ -289,7 +289,7 @@ static void delete_lease(struct lease_op *lease_op, const char *namespace_name)
 {
     struct api_connection *connection = lease_op->connection;
     struct delete_options options;
-    /* Pass ConfigMap as an arbitrary kind that has no dependents. */
+    /* DeleteOptions parsing needs a kind; ConfigMap will do, because it has no dependents. */
     if (!delete_options_parse(connection, model_kind_info(MODEL_KIND_CONFIGMAP), &options)) {
         mem_free(lease_op);
         return;

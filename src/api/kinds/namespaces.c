@@ -40,7 +40,7 @@ json_t *namespaces_find(struct api *api, const char *namespace_name, const char 
     return namespace_is_builtin(name) ? present_builtin(name) : NULL;
 }
 
-/* Lists the built-in namespaces, one list part each, and then the stored namespaces. */
+/* Lists the built-in namespaces, each in its own `cursor->part`, and then the stored namespaces. */
 bool namespaces_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                      list_item add, void *context)
 {

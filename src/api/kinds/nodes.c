@@ -69,7 +69,8 @@ static const char *ready_status(const struct core_member *member)
     return "Unknown";
 }
 
-/* Returns a condition that is "True" if `reason` is not empty, with `reason` as its message. */
+/* Builds a Node condition. If `reason` is not empty, the status is "True" and `reason` is the
+ * message. */
 static json_t *condition(const char *type, struct bytes reason, const char *bad_reason,
                          const char *good_reason, const json_t *ready)
 {
@@ -167,7 +168,8 @@ static json_t *present(struct api *api, const struct core_member *member)
 
 struct node_listing {
     struct api *api;
-    const char *name; /* If NULL, passes all nodes after `after` to `add`. */
+    /* The node to find. If NULL, every node with an ID above `after` is passed to `add`. */
+    const char *name;
     uint64_t after;
     struct list_cursor *cursor;
     list_item add;
@@ -196,7 +198,7 @@ static bool visit(void *context, const struct core_member *member)
     json_decref(listing->found);
     listing->found = present(listing->api, member);
     return member->status == CORE_MEMBER_DEAD ||
-           member->status == CORE_MEMBER_LEFT; /* Keep looking for a live node. */
+           member->status == CORE_MEMBER_LEFT; /* Keep looking for a live node with this name. */
 }
 
 bool nodes_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
@@ -264,7 +266,8 @@ void nodes_lease_handle(struct api_connection *connection)
     const char *heard = field_text(field_find(field_at(node, "status.conditions"), "type", "Ready"),
                                    "lastHeartbeatTime");
     struct buf time = BUF_INIT;
-    buf_printf(&time, "%.*s.000000Z", (int)strcspn(heard, "Z"), heard); /* MicroTime format. */
+    /* Convert to Kubernetes' MicroTime format. */
+    buf_printf(&time, "%.*s.000000Z", (int)strcspn(heard, "Z"), heard);
     if (node != NULL)
         respond_json(connection, 200,
                      json_pack("{s:s, s:s, s:{s:s, s:s}, s:{s:s, s:i, s:s}}", "apiVersion",

@@ -64,7 +64,7 @@ static bool is_sidecar(const json_t *spec, struct bytes name)
     return false;
 }
 
-/* Returns true if an init container has succeeded, or if any other container is Ready. */
+/* Returns true if the container is Ready or, for an init container, has succeeded. */
 static bool is_done(const struct wire_container_status *status, const json_t *spec)
 {
     return status->init && !is_sidecar(spec, status->name)
@@ -155,7 +155,9 @@ static bool is_initialized(const struct wire_assignment *assignment, const json_
         if (!assignment->containers[i].init &&
             assignment->containers[i].ephemeral.size_bytes == 0 &&
             assignment->containers[i].started_wall_ms > 0)
-            return true; /* Initialized, even if a sidecar has since stopped. */
+            /* A main container has started, so the pod is initialized even if a sidecar has since
+             * stopped. */
+            return true;
     for (size_t i = 0; i < assignment->containers_count; i++)
         if (assignment->containers[i].init && !is_done(&assignment->containers[i], spec) &&
             !(is_sidecar(spec, assignment->containers[i].name) &&

@@ -183,7 +183,7 @@ static json_t *metadata_of(struct api *api, const struct wire_assignment *assign
 }
 
 /* Adds status that the assignment lacks: what the pod is waiting for while its node is unreachable,
- * and the failure of a run-once Pod. */
+ * and the failure of a Pod that is never restarted. */
 static void complete_status(struct api *api, const struct wire_assignment *assignment,
                             enum model_kind kind, json_t *status)
 {
@@ -268,7 +268,7 @@ static uint64_t parse_hex(const char **at, int digits_count)
     return strtoull(digits, NULL, 16);
 }
 
-/* Decodes a cursor. A malformed one is harmless, because it yields an arbitrary position. */
+/* Decodes a cursor. A malformed cursor needs no error; it just yields an arbitrary position. */
 static struct core_assignment_cursor decode_cursor(const struct list_cursor *cursor)
 {
     struct core_assignment_cursor at = {.node = 0};
@@ -290,7 +290,7 @@ static bool add_pod(void *context, const struct wire_assignment *assignment)
                         (listing->namespace_name[0] == '\0' ||
                          strcmp(key.namespace_name, listing->namespace_name) == 0);
     struct wire_assignment copy =
-        *assignment; /* The copy's data is valid until the next store access. */
+        *assignment; /* The data that the copy points to is valid until the next store access. */
     if (listing->add(listing->context, in_namespace ? present(listing, &copy, &key) : NULL))
         encode_cursor(&copy, listing->cursor);
     else
@@ -305,7 +305,8 @@ static bool note_assignment(void *context, const struct wire_assignment *assignm
     return false;
 }
 
-/* Returns the recorded state of a run-once Pod whose node is gone, or NULL for other Pods. */
+/* Returns the recorded state of a Pod that is never restarted and whose node is gone, or NULL for
+ * other Pods. */
 static json_t *present_recorded(struct api *api, const struct core_object *object)
 {
     json_t *status = core_workload_status(api->host.core, object->uid);

@@ -107,7 +107,8 @@ bool secret_choose(struct api_connection *connection, const struct resource_path
     if (good)
         good = create_token(connection, namespace_name, json, account, data);
     else if (dry_run != NULL && dry_run[0] != '\0')
-        good = true; /* In a dry run, the manifest may be about to create the account. */
+        /* Allow a missing account in a dry run, because the same manifest may create it. */
+        good = true;
     else
         respond_failure(connection, 422, "Invalid", NULL,
                         "metadata.annotations[" ANNOTATION

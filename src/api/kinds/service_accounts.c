@@ -56,7 +56,8 @@ static bool add_default(void *context, json_t *namespace)
     return more;
 }
 
-/* The list part of the stored accounts. The implicit accounts use the parts before it. */
+/* The `cursor->part` in which stored accounts are listed. Earlier parts list the implicit
+ * accounts. */
 #define PART_STORED (NAMESPACES_BUILTIN_COUNT + 1)
 
 bool serviceaccounts_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,

@@ -1,6 +1,7 @@
 /* API hooks for Services. The node that receives a write allocates the cluster IP and node ports.
- * After a partition, the effective values can differ from the stored ones (see the service module).
- * Clients see the effective values, and a write that sends them back keeps the stored ones. */
+ * After a partition, the values in use can differ from the stored ones (see the service module).
+ * Clients see the values in use. If a client writes those back, the stored values stay
+ * unchanged. */
 #include <stdio.h>
 #include <string.h>
 
@@ -28,7 +29,7 @@ void service_enrich(struct api *api, const struct core_object *object, json_t *j
     const struct service *service = services_find(table_of(api), field_text(metadata, "namespace"),
                                                   field_text(metadata, "name"));
     if (service == NULL || memcmp(service->uid, object->uid, sizeof(service->uid)) != 0)
-        return; /* This happens in a dry run. */
+        return; /* The Service is not in the table, as in a dry run. */
     if (service->cluster_ip != 0)
         (void)json_object_set_new(spec, "clusterIP", present_ipv4(service->cluster_ip));
     if (service->spec->type != MODEL_SERVICE_EXTERNAL_NAME) {
@@ -120,7 +121,8 @@ json_t *service_status(struct api *api, const struct core_object *object)
     json_decref(balancer_nodes.ingress);
     if (balancer_nodes.service != NULL)
         add_conditions(services, balancer_nodes.service, status);
-    /* Transition times are not tracked, but clients need a stable value. */
+    /* Transition times are not tracked. Use the object's write time, because clients need a stable
+     * value. */
     json_t *conditions = json_object_get(status, "conditions");
     for (size_t i = 0; i < json_array_size(conditions); i++)
         (void)json_object_set_new(json_array_get(conditions, i), "lastTransitionTime",
@@ -191,8 +193,8 @@ static void choose_node_port(const struct writing *writing, json_t *port, size_t
         (void)json_object_set_new(port, "nodePort", json_integer(number));
 }
 
-/* Keeps the stored node port if the client omitted it or sent back the effective one. Removes it if
- * the Service's type no longer uses node ports. */
+/* Keeps the stored node port if the client omitted it or sent back the port currently in use.
+ * Removes the port if the Service's type no longer has node ports. */
 static void complete_port(const struct writing *writing, json_t *port, size_t index, bool on_nodes)
 {
     int stored_index = find_port(writing, port);
@@ -245,7 +247,8 @@ static void complete_address(const struct writing *writing, bool external)
         (void)json_object_set_new(writing->spec, "clusterIP", present_ipv4(ip));
 }
 
-/* Removes type-specific fields that a client sent back unchanged when it changed the type. */
+/* When the Service's type changes, removes the fields of the old type that the client sent back
+ * unchanged. */
 static void drop_leftovers(const struct writing *writing, bool external, bool on_nodes)
 {
     static const char traffic[] = "externalTrafficPolicy", name[] = "externalName";
@@ -282,7 +285,7 @@ static bool check_address(struct api_connection *connection, const struct writin
     struct error ignored = ERROR_INIT;
     if (address_parse(text, 0, &address, &ignored) < 0 || !address_is_ipv4(&address))
         return true; /* Leave a missing or invalid address to validation. */
-    /* Allow the stored address, even if another Service has since taken it. */
+    /* The Service may keep its stored address, even if another Service now uses it. */
     if (strcmp(text, field_text(writing->stored, "clusterIP")) == 0)
         return true;
     const uint8_t *bytes = address.ip + 12;
@@ -354,8 +357,8 @@ static bool check_ports(struct api_connection *connection, const struct writing 
 
 struct tally {
     const struct writing *writing;
-    /* Node ports of: the Service being written; other Services in its namespace; all other
-     * Services. */
+    /* Node ports used by the Service being written, by other Services in its namespace, and by all
+     * other Services. */
     int64_t current_count, own_count, all_count;
 };
 

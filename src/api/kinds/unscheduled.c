@@ -6,7 +6,7 @@
 #include "model/encoding/json_field.h"
 
 #define WARNINGS_MAX 5
-/* Grace period for scheduling after a write. */
+/* Do not warn about unscheduled pods for this long after a write. */
 #define PLACING_MS 3000
 
 struct search {

@@ -43,9 +43,9 @@ static void add_window(json_t *item, const struct usage *usage)
     (void)json_object_set_new(item, "window", json_string(window));
 }
 
-/* Selects the pod or node whose usage history is requested along with the current usage. */
+/* Selects the pod or node whose usage history is returned with the current usage. */
 struct history {
-    uint64_t seconds;                 /* 0 for no history. */
+    uint64_t seconds;                 /* How far back the history goes; 0 for no history. */
     const char *namespace_name, *pod; /* `pod` is NULL for a node's history. */
     const char *node;
 };

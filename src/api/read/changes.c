@@ -65,7 +65,8 @@ static void watch_absence(struct api *api, uint64_t node)
         api->absent[api->absent_count++] =
             (struct absent){.node = node, .generation = member.record->generation};
     } else if (member.status == CORE_MEMBER_ALIVE && (known || api->absent_count == ABSENT_MAX)) {
-        /* A member that restarted has no clients that could resume a watch here. */
+        /* Skip a member that restarted, because it has no clients that could resume a watch
+         * here. */
         if (!known || api->absent[at].generation == member.record->generation)
             journal_rejoined(api->journal, now_of(api));
         if (known)
@@ -96,8 +97,8 @@ static void note_assignment(struct api *api, enum effect_change change, struct b
         return;
     (void)model_key_format(&pod, text);
     credentials_on_change(api, bytes_of_string(text));
-    /* Report a change instead if the Pod object remains, or if a pod of this name now runs
-     * elsewhere. */
+    /* Report a change instead of a deletion if the Pod object still exists, or if a pod with this
+     * name now runs elsewhere. */
     struct wire_assignment other;
     if ((standalone && exists) ||
         (change == EFFECT_VANISHED && pods_in_slot(api, &assignment.slot, name, &other)))

@@ -3,7 +3,7 @@
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 
-/* Maps to which the server adds its own keys. */
+/* The JSON objects to which the server adds its own keys. */
 static const char *const maps[] = {"spec", "metadata.annotations"};
 static const char *const identity[] = {"uid", "resourceVersion", "creationTimestamp"};
 
@@ -11,7 +11,8 @@ struct versions {
     json_t *shown, *stored; /* NULL if the object does not exist. */
 };
 
-/* Returns the presented and stored object, or two NULLs if they never differ for this kind. */
+/* Returns the object as clients see it and as it is stored. Both are NULL if the two never differ
+ * for this kind. */
 static struct versions read_versions(struct api *api, const struct resource_path *path)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
@@ -30,7 +31,8 @@ static void release(const struct versions *versions)
     json_decref(versions->stored);
 }
 
-/* If `json` has the field's presented value, replaces it with the stored value or removes it. */
+/* If the field in `json` equals its value in `shown`, replaces it with the value in `stored`, or
+ * removes it if there is none. */
 static void translate(json_t *json, const json_t *shown, const json_t *stored, const char *name)
 {
     const json_t *given = json_object_get(json, name);

@@ -49,8 +49,8 @@ static json_t *resource(const struct model_kind_info *info)
     return json;
 }
 
-/* Lists an unsupported resource, so that clients send the request and get a clear error. It has no
- * verbs, which hides it from user-facing listings. */
+/* Builds the discovery entry of an unsupported resource, so that clients send their request and get
+ * a clear error. The entry has no verbs, which hides it from user-facing listings. */
 static json_t *absent_resource(const struct model_unsupported *absent)
 {
     json_t *json =
@@ -100,7 +100,7 @@ static void add_subresources(json_t *list, const struct model_kind_info *info)
     }
 }
 
-/* Leases are registers rather than stored objects (kinds/leases.c). */
+/* The Lease API. Leases are stored in registers, not as objects (kinds/leases.c). */
 #define LEASE_GROUP   "coordination.k8s.io"
 #define LEASE_VERSION "v1"
 

@@ -8,10 +8,10 @@
 
 #define COUNTER_BITS 16
 #define ONE_MS       (UINT64_C(1) << COUNTER_BITS)
-/* Marks a revision as a journal position. The lower bits of the counter identify the node. */
+/* This counter bit marks a revision as a journal position. The bits below it identify the node. */
 #define IS_POSITION   UINT64_C(0x8000)
 #define NODE_TAG_MASK UINT64_C(0x7fff)
-/* Time for the state that an agent had at startup to reach the other nodes. */
+/* Time allowed for an agent's state at startup to reach the other nodes. */
 #define START_MS 5000
 
 RB_HEAD(entries_by_key, journal_entry);
@@ -23,7 +23,7 @@ struct journal {
     size_t count, bytes;
     uint64_t clock; /* The latest position. */
     uint64_t began, dropped;
-    uint64_t rejoined; /* Position of the last rejoin, or 0. */
+    uint64_t rejoined; /* Position at which a node last returned from a partition, or 0. */
 };
 
 static int compare(const struct journal_entry *a, const struct journal_entry *b)
@@ -202,11 +202,13 @@ bool journal_resume(struct journal *journal, struct instant now, uint64_t revisi
     uint64_t position = seen > overlap ? seen - overlap : 0;
     bool own = journal_is_own(revision, peer) && seen <= end;
     if (own)
-        position = seen > 0 ? seen - 1 : 0; /* More changes may share that millisecond. */
+        /* Step back, because more changes may have the same millisecond. */
+        position = seen > 0 ? seen - 1 : 0;
     else if (seen < journal->began + at_ms(START_MS) || position <= journal->rejoined)
         return false;
     if (journal->dropped == journal->began && position < journal->began && seen >= journal->began)
-        position = journal->began; /* Nothing has been dropped yet. */
+        /* Start at the beginning, since the journal is still complete. */
+        position = journal->began;
     *ret_position = position;
     return position >= journal->dropped && position <= end;
 }

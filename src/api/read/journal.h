@@ -28,13 +28,14 @@ struct journal_entry {
     RB_ENTRY(journal_entry) by_key;
     TAILQ_ENTRY(journal_entry) by_change;
     uint64_t changed;
-    uint64_t appeared;       /* Latest creation under this key; 0 if it predates the entry. */
-    uint64_t appeared_first; /* Earliest creation under this key. */
+    /* Position of the key's latest creation; 0 if that was before this entry existed. */
+    uint64_t appeared;
+    uint64_t appeared_first; /* Position of the key's earliest creation. */
     bool gone;
     boot_ms_t changed_boot_ms;
-    /* The last change sent to a watch and the revision that it was given, or 0. */
+    /* The last change sent to a watch, and the revision sent with it; 0 if none. */
     uint64_t shown, shown_revision;
-    /* For a pod, its slot. */
+    /* For a pod, its workload and ordinal. */
     uint8_t workload_uid[16];
     uint32_t ordinal;
     struct buf last; /* State at the last deletion, from EFFECT_NOTIFY; may be empty. */
@@ -54,7 +55,8 @@ struct journal_entry *journal_find(const struct journal *journal, const char *ke
 
 /* Returns the current position. All future changes come after it. */
 uint64_t journal_position(struct journal *journal, struct instant now);
-/* Returns the oldest valid position. Changes up to that position have been dropped. */
+/* Returns the oldest position that a watch can resume from. Changes up to that position have been
+ * dropped. */
 uint64_t journal_dropped(const struct journal *journal);
 /* Return the first entry changed after `position`, or the entry after `entry`. NULL marks the
  * end. */
@@ -64,8 +66,8 @@ struct journal_entry *journal_next(const struct journal_entry *entry);
 /* ---- Revisions. The resourceVersion of a list or bookmark is a position in one node's journal.
  * The top bit of its counter is set, and the other counter bits identify the node. */
 
-/* Returns the current position as a revision. `peer` is any number unique to this run of the
- * agent. */
+/* Returns the current position as a revision. `peer` is any number that is unique to this agent
+ * process. */
 uint64_t journal_revision(struct journal *journal, struct instant now, uint64_t peer);
 bool journal_is_own(uint64_t revision, uint64_t peer);
 /* Records that a node has returned from a partition. Its changes may be older than revisions that
@@ -82,8 +84,9 @@ bool journal_resume(struct journal *journal, struct instant now, uint64_t revisi
 /* ---- Watch events for an entry */
 
 struct journal_events {
-    bool deleted;         /* First, delete the object that the client has. */
-    bool added, modified; /* Then, send the current object. */
+    bool deleted; /* Send a DELETED event first, for the object that the client has. */
+    /* Send the current object as ADDED or MODIFIED, after any DELETED event. */
+    bool added, modified;
 };
 /* Returns the watch events to send for an entry. `exists` is true if the object exists now. The
  * client has all changes up to `from`, and may also have objects created up to `seen`. */

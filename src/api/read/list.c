@@ -74,8 +74,8 @@ struct list_response {
     struct list_cursor cursor;
     uint64_t revision;
     uint64_t limit, count; /* A `limit` of 0 means no limit. */
-    bool more;             /* More items follow the limit. */
-    bool taken;            /* An item was processed in this iteration. */
+    bool more;             /* The limit was reached, and more items remain. */
+    bool taken;            /* True if an item was processed in this event loop iteration. */
     struct buf text;
 };
 

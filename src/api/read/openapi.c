@@ -39,7 +39,8 @@ static void put_message(struct buf *buf, uint32_t field, struct buf *message)
     buf_fini(message);
 }
 
-/* Writes a vendor extension as a NamedAny. Fields: 1 name, 2 Any (2 yaml). */
+/* Writes a vendor extension as a NamedAny: field 1 is the name, and field 2 is an Any with the YAML
+ * in its field 2. */
 static void put_extension(struct buf *buf, uint32_t field, const char *name, const char *yaml)
 {
     struct buf any = BUF_INIT, named = BUF_INIT;
@@ -127,8 +128,8 @@ static void put_merging(const struct model_schema_field *field, struct buf *sche
         put_extension(schema, 31, OPENAPI_PATCH_STRATEGY, strategy);
 }
 
-/* Writes a field's Schema. Fields: 22 type, and 23 items (1 schema) for a list or 21
- * additionalProperties (1 schema) for a map. */
+/* Writes a field's Schema. Protobuf fields: 22 is `type`, 23 is `items` (lists), and 21 is
+ * `additionalProperties` (maps). The last two hold a Schema in field 1. */
 static void put_field(struct openapi_types *types, const struct model_schema_field *field,
                       struct buf *schema)
 {
@@ -146,8 +147,8 @@ static void put_field(struct openapi_types *types, const struct model_schema_fie
     put_message(schema, 22, &type);
 }
 
-/* Writes an object's Schema. Fields: 19 required, 22 type, 25 properties (1 NamedSchema: 1 name, 2
- * schema), 31 extensions. */
+/* Writes an object's Schema. Protobuf fields: 19 `required`, 22 `type`, 25 `properties`, 31
+ * extensions. Each property is a NamedSchema in field 1, with 1 `name` and 2 `schema`. */
 static void put_object(struct openapi_types *types, const struct model_schema_object *object,
                        const struct model_kind_info *kind, struct buf *schema)
 {
@@ -195,8 +196,8 @@ static void put_definitions(struct buf *definitions)
 
 /* ---- Paths */
 
-/* Writes a query parameter (2 in, 4 name, 6 type), nested in ParametersItem field 1, Parameter
- * field 2 and NonBodyParameter field 3. */
+/* Writes a query parameter (fields: 2 `in`, 4 `name`, 6 `type`). It is nested in field 3 of
+ * NonBodyParameter, field 2 of Parameter and field 1 of ParametersItem. */
 static void put_query_parameter(struct buf *operation, const char *name)
 {
     struct buf query = BUF_INIT, other = BUF_INIT, parameter = BUF_INIT, item = BUF_INIT;
@@ -209,8 +210,9 @@ static void put_query_parameter(struct buf *operation, const char *name)
     put_message(operation, 8, &item);
 }
 
-/* Writes a kind's NamedPathItem (field 2: 1 name, 2 PathItem with 8 patch). Clients read only the
- * PATCH operation, to see whether it supports dryRun. */
+/* Writes a kind's NamedPathItem as field 2. In it, field 1 is the name, and field 2 is a PathItem
+ * with the PATCH operation in field 8. Clients read only that operation, to see whether it supports
+ * dryRun. */
 static void put_path(struct buf *paths, const struct model_kind_info *kind)
 {
     struct buf operation = BUF_INIT, item = BUF_INIT, named = BUF_INIT, text = BUF_INIT;
@@ -228,7 +230,8 @@ static void put_path(struct buf *paths, const struct model_kind_info *kind)
     buf_fini(&text);
 }
 
-/* Serves the Document. Fields: 1 swagger, 2 info (1 title, 2 version), 8 paths, 9 definitions. */
+/* Serves the Document. Protobuf fields: 1 `swagger`, 2 `info` (with 1 `title` and 2 `version`), 8
+ * `paths`, 9 `definitions`. */
 void openapi_handle(struct api_connection *connection)
 {
     struct buf document = BUF_INIT, info = BUF_INIT, paths = BUF_INIT, definitions = BUF_INIT;

@@ -45,7 +45,8 @@ static json_t *type_of(struct openapi_types *types, const struct model_schema_fi
         struct buf name = BUF_INIT;
         buf_append_text(&name, "#/components/schemas/");
         openapi_type_name(types, field->object, &name);
-        /* Use allOf, because siblings of "$ref" are ignored (OpenAPI 3.0.3, "Reference Object"). */
+        /* Use allOf, because keys next to "$ref" are ignored (OpenAPI 3.0.3, "Reference
+         * Object"). */
         json_t *json = json_pack("{s:[{s:s}]}", "allOf", "$ref", buf_text(&name));
         buf_fini(&name);
         return json;
@@ -165,7 +166,8 @@ static json_t *document(const char *group, const char *version, const char *soft
         if (kind->schema != NULL)
             (void)openapi_type_index(&types, kind->schema);
     }
-    for (size_t i = 0; i < types.count; i++) { /* Grows as types reference other types. */
+    /* `types.count` grows as referenced types are added. */
+    for (size_t i = 0; i < types.count; i++) {
         buf_clear(&text);
         openapi_type_name(&types, types.items[i], &text);
         (void)json_object_set_new(schemas, buf_text(&text), object_schema(&types, types.items[i]));

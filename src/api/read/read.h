@@ -17,7 +17,8 @@ json_t *object_stored(struct api *api, const char *key);
 /* Removes server-computed fields from `json`, the replacement for the object at `path`, so that
  * clients can write back what they read. */
 void computed_fields_remove(struct api *api, const struct resource_path *path, json_t *json);
-/* Adds the computed fields of the current object to `json`, the result of a proposed write. */
+/* Copies the server-computed fields of the current object to `json`, which is the result of a
+ * proposed write. */
 void computed_fields_add(struct api *api, const struct resource_path *path, json_t *json);
 
 /* ---- view.c */
@@ -41,8 +42,8 @@ const struct model_legacy_version *view_old_version(const struct request *reques
 /* Converts `item` to `old_version`. Consumes one reference to `item`, which may be shared. */
 json_t *view_in_version(const struct model_legacy_version *old_version, json_t *item);
 json_t *view_columns(const struct view *view);
-/* Format `item` as a list element, or as a standalone response or event. Both take ownership of
- * it. */
+/* Format `item` as a list element (`view_item`), or as a complete response or event
+ * (`view_standalone`). Both take ownership of `item`. */
 json_t *view_item(const struct view *view, struct api *api, json_t *item);
 json_t *view_standalone(const struct view *view, struct api *api, json_t *item, bool columns);
 /* Narrows `path` to a single object if the field selector names one. */
@@ -52,11 +53,11 @@ void view_narrow(const struct view *view, struct resource_path *path);
 /* A list position. Iteration resumes after the last key, even if that object was deleted. A zeroed
  * cursor starts at the beginning. */
 struct list_cursor {
-    unsigned part; /* Index of the source in a composite list, 0 to 9. */
+    unsigned part; /* Which source is being listed, if the list combines several; 0 to 9. */
     char after[MODEL_KEY_TEXT_BYTES_MAX];
 };
-/* Receives ownership of `item`, which is NULL for a scanned object that is not part of the list.
- * Returns false to pause; the list then resumes with the same item. */
+/* Takes ownership of `item`, which is NULL if the scanned object is not part of the list. Returns
+ * false to pause; the list later resumes with the same item. */
 typedef bool (*list_item)(void *context, json_t *item);
 /* Passes the objects at `path` to `add`. Returns false if `add` paused; `*cursor` has the
  * position. */

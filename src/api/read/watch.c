@@ -12,15 +12,17 @@
 #include "keyset.h"
 #include "read.h"
 
-/* Bounds for the pause between rounds, which is nine times the duration of the last round. */
+/* Limits on the pause between rounds of serving watches. The pause is nine times as long as the
+ * last round. */
 #define GAP_MS_MIN 20
 #define GAP_MS_MAX 1000
 /* Interval between bookmarks. Clients resume from them, so it must be well below
  * JOURNAL_KEEP_MS. */
 #define BOOKMARK_MS 60000
-/* Time to wait for changes that another node already served to reach this node, even if it died. */
+/* How long to wait for changes that another node has already served to clients. This allows for the
+ * other node having died. */
 #define SETTLE_MS 500
-/* Upper bound for the propagation of a revision: one second, in HLC units. */
+/* Maximum time that a revision takes to propagate: one second, in HLC units. */
 #define LATE (UINT64_C(1000) << 16)
 
 struct watch {
@@ -31,15 +33,16 @@ struct watch {
     struct view view;
     char *namespace_name, *name;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX]; /* Key prefix to match, or the exact key if named. */
-    bool sent_any; /* An event has been sent. Only the first Table includes columns. */
-    bool begun;    /* The initial objects have been sent. */
+    /* True after the first event. Only the first Table includes column definitions. */
+    bool sent_any;
+    bool begun; /* The initial objects have been sent. */
     struct list_cursor cursor;
-    bool taken;          /* An item was processed in this iteration. */
+    bool taken;          /* True if an item was processed in this event loop iteration. */
     uint64_t position;   /* The journal has been read up to here. */
     uint64_t from, seen; /* See `journal_events`. */
-    /* `selects` is true if objects can start or stop matching the selectors. `known` then holds the
-     * objects that the client has, but is reliable only for changes after the position
-     * `certain`. */
+    /* `selects` is true if objects can start or stop matching the selectors. In that case, `known`
+     * is the set of objects that the client has. The set is reliable only for changes after
+     * position `certain`. */
     bool selects, resumed;
     struct keyset known;
     uint64_t certain;
@@ -157,7 +160,7 @@ static struct journal_events select_events(const struct watch *watch,
         return (struct journal_events){.deleted = had && (!matches || events.deleted),
                                        .added = matches && (!had || events.deleted),
                                        .modified = matches && had && !events.deleted};
-    if (exists && !matches) /* It may have stopped matching. */
+    if (exists && !matches) /* The object may have matched the selectors before. */
         return (struct journal_events){.deleted = entry->appeared_first <= watch->seen};
     return events;
 }
@@ -169,7 +172,8 @@ static void raise_revision(struct journal_entry *entry, json_t *item)
     json_t *metadata = json_object_get(item, "metadata");
     const char *text = json_string_value(json_object_get(metadata, "resourceVersion"));
     uint64_t revision = text != NULL ? strtoull(text, NULL, 10) : 0;
-    /* A revision much older than the change has probably appeared in a list already. */
+    /* If the revision is much older than the change, assume that clients have already seen it in a
+     * list. */
     if (entry->shown_revision == 0 && revision + LATE < entry->changed)
         entry->shown_revision = revision;
     if (revision <= entry->shown_revision) {
@@ -327,8 +331,8 @@ static void on_writable(void *state)
 
 /* ---- Request parameters */
 
-/* Returns true if an update can change whether an object matches. Name and namespace never
- * change. */
+/* Returns true if an update can change whether an object matches the selectors. This is false for
+ * selectors on name and namespace, which never change. */
 static bool selects(const struct view *view)
 {
     bool named_only = true;

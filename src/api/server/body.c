@@ -25,7 +25,8 @@ static json_t *causes_of(const struct model_issues *issues)
     return causes;
 }
 
-/* Formats an issue. Clients match on the wording `unknown field "spec.replicass"`. */
+/* Formats a validation issue. Clients depend on the exact wording `unknown field
+ * "spec.replicass"`. */
 static void put_issue(const struct model_issue *issue, struct buf *text)
 {
     static const char words[] = "unknown field";

@@ -1,6 +1,6 @@
-/* Rejects reads as well as writes until the node has synchronized, because clients act on a 404 or
- * an empty list: Helm reinstalls a release with new passwords, and an operator creates a second
- * database. */
+/* Rejects reads as well as writes until the node has synchronized. Clients would act on a false 404
+ * or empty list: Helm would reinstall a release with new passwords, and an operator would create a
+ * second database. */
 #include "bootstrap.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
-/* Restricts the requests that a node serves before its first synchronization (proto/state.md
- * 10). */
+/* Restricts which requests a new node serves until it has received the cluster's state
+ * (proto/state.md 10). */
 #ifndef SHOAL_API_SERVER_BOOTSTRAP_H
 #define SHOAL_API_SERVER_BOOTSTRAP_H
 

@@ -19,7 +19,7 @@ _Static_assert(API_HEADERS_BYTES_MAX == HTTP1_HEAD_BYTES_MAX, "the parser enforc
 enum repeat {
     REPEAT_REPLACES,
     REPEAT_LISTS,       /* The values form one list (RFC 9110 5.3). */
-    REPEAT_INVALIDATES, /* The values are concatenated, so the result matches nothing. */
+    REPEAT_INVALIDATES, /* The values are concatenated, which makes the header invalid. */
 };
 
 static const struct {
@@ -140,7 +140,7 @@ static void reject(struct api_connection *connection, int status, const char *re
     respond_failure(connection, status, reason, NULL, "%s", message);
 }
 
-/* Passes on input that arrived after the request that upgraded the connection. */
+/* Passes input that arrived after an upgrade request to the new protocol's handler. */
 static void pass_input(struct api_connection *connection)
 {
     struct buf waiting = connection->waiting;
@@ -154,7 +154,7 @@ static void pass_input(struct api_connection *connection)
 
 static void end_request(struct api_connection *connection)
 {
-    connection->busy = true; /* The next request waits for this response. */
+    connection->busy = true; /* Do not process the next request until this one has a response. */
     limits_enter(connection, PHASE_RESPONSE);
     if (connection->pending.body_end != NULL)
         connection->pending.body_end(connection->pending.state);
@@ -198,7 +198,8 @@ static bool read_head(struct api_connection *connection)
     unsigned status = 400;
     if (connection->phase == PHASE_IDLE)
         limits_enter(connection, PHASE_HEAD);
-    if (input->size_bytes >= 2 && memcmp(input->data, "\r\n", 2) == 0) /* RFC 9112 2.2 */
+    /* Skip a leading empty line (RFC 9112 2.2). */
+    if (input->size_bytes >= 2 && memcmp(input->data, "\r\n", 2) == 0)
         buf_consume(input, 2);
     enum http1_verdict verdict = http1_read_request_as_server(
         (struct bytes){input->data, input->size_bytes}, &head, &status);

@@ -8,7 +8,7 @@
 
 /* Limit for concurrent queries, each of which uses a stream. */
 #define QUERIES_MAX 16
-/* The longest that an unresponsive node can delay the client. */
+/* Maximum time to wait for other nodes to respond. */
 #define GATHER_MS_MAX      1500
 #define RESPONSE_BYTES_MAX ((size_t)4 << 20)
 

@@ -1,5 +1,5 @@
-/* Timeouts and memory limits for remote clients. They do not apply to root on this node
- * (`transport.local`), which also has reserved connections and so is served regardless of load. */
+/* Timeouts and memory limits for remote clients. Root on this node (`transport.local`) is exempt
+ * and has reserved connections, so it is served even under load. */
 #include <string.h>
 
 #include "api/token.h"
@@ -10,8 +10,8 @@
 
 /* Time to receive all request headers, measured from the first byte. */
 #define HEAD_MS_MAX 10000
-/* A request body must advance by BODY_BYTES_MIN in this time. It is long to allow for slow
- * uploads. */
+/* A client must send at least BODY_BYTES_MIN of a request body in this time, which is long to allow
+ * slow uploads. */
 #define BODY_MS_MAX    120000
 #define BODY_BYTES_MIN ((uint64_t)16 << 10)
 /* Maximum time that a client may go without reading, such as when a user pauses in a pager. */
@@ -72,7 +72,7 @@ static uint64_t limit_ms(const struct api_connection *connection)
     if (queued_bytes(connection) > 0)
         return UNREAD_MS_MAX;
     if (connection->closing)
-        return HEAD_MS_MAX; /* Time for the client to disconnect. */
+        return HEAD_MS_MAX; /* Give the client time to disconnect. */
     switch (connection->phase) {
     case PHASE_IDLE:
         return IDLE_MS_MAX;
@@ -115,7 +115,8 @@ static bool is_tenant(const struct api_connection *connection)
 }
 
 /* Returns the tenant that a user's requests count against: the credential's namespace, or else the
- * user's name. Limits are not per credential, because a tenant can create any number of them. */
+ * user's name. Limits are not per credential, because a tenant can create any number of
+ * credentials. */
 static struct bytes tenant_of(const struct access_user *user)
 {
     const char *name = user->namespace_name[0] != '\0' ? user->namespace_name : user->name;

@@ -4,7 +4,8 @@
 
 #include "server.h"
 
-/* Callbacks from `struct api_host`, such as `blob_read` and `blob_close`. */
+/* Callbacks that read and close the stream, such as `blob_read` and `blob_close` of `struct
+ * api_host`. */
 struct outflow_source {
     int (*read)(void *context, void *handle, struct buf *out, size_t size_bytes_max,
                 enum api_log_state *ret_state, struct error *error);
@@ -13,10 +14,12 @@ struct outflow_source {
 
 struct outflow;
 
-/* Creates a stream. Pass it and `outflow_on_more` to the agent's open function. */
+/* Creates a stream. Pass the stream and `outflow_on_more` to the agent function that opens its
+ * source. */
 struct outflow *outflow_new(struct api_connection *connection, const struct outflow_source *source);
 void outflow_on_more(void *outflow);
-/* Starts streaming from the opened `handle`. After a read error, the final chunk is omitted. */
+/* Starts streaming from the opened `handle`. After a read error, the final chunk is omitted, so
+ * that the client sees a truncated response. */
 void outflow_begin(struct outflow *outflow, void *handle);
 /* Frees a stream whose source could not be opened. */
 void outflow_free(struct outflow *outflow);

@@ -24,7 +24,7 @@ bool peer_request_upgrades(const struct request *request)
 static void add_upgrade(struct head *head, const struct request *request)
 {
     const char *subprotocols = buf_text(&request->subprotocols);
-    /* "close" makes older nodes also close the tunnel if they do not switch protocols. */
+    /* Add "close", so that an older node closes the tunnel if it does not switch protocols. */
     add_header(head, "Connection", "Upgrade, close");
     if (upgrade_kind(request) == UPGRADE_SPDY) {
         add_header(head, "Upgrade", "SPDY/3.1");

@@ -1,5 +1,5 @@
-/* The only way for this module to send a request to another node (enforced by scripts/check). A
- * tunnel carries one request, and therefore one identity. See
+/* The only way for this module to send a request to another node (enforced by scripts/check). Each
+ * tunnel carries one request, so it has only one user identity. See
  * docs/adr/0052-one-identity-per-tunnel.md. */
 #ifndef SHOAL_API_SERVER_PEER_REQUEST_H
 #define SHOAL_API_SERVER_PEER_REQUEST_H
@@ -11,7 +11,7 @@
 struct peer_request {
     const struct peer_target *target;
     /* The client whose method, body, upgrade headers and identity are forwarded. If NULL, the
-     * request is an anonymous GET, which can only reach routes that admit nodes. */
+     * request is an anonymous GET, which works only for routes that allow anonymous peers. */
     const struct api_connection *client;
 };
 

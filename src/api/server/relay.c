@@ -8,7 +8,8 @@
 
 #define SWITCHING       "HTTP/1.1 101 "
 #define SWITCHING_BYTES (sizeof(SWITCHING) - 1)
-/* Maximum client input before the 101 response. Clients send at most their first frames early. */
+/* Maximum client input before the 101 response. Clients send no more than a few frames that
+ * early. */
 #define EARLY_BYTES_MAX ((size_t)64 << 10)
 
 struct relay {
@@ -17,7 +18,7 @@ struct relay {
     void *peer;
     char status[SWITCHING_BYTES]; /* The first bytes of the response. */
     size_t status_bytes;
-    struct buf early; /* Client input received before the status. */
+    struct buf early; /* Client input received before the peer's response status. */
     bool paused;      /* Client input is paused until the peer catches up. */
 };
 
@@ -63,7 +64,7 @@ static void relay_input(void *state, struct bytes data)
         return;
     }
     if (memcmp(relay->status, SWITCHING, SWITCHING_BYTES) != 0)
-        return; /* The connection closes after the response. */
+        return; /* The upgrade failed, so discard the input. The connection will close. */
     if (host->peers->write(host->context, relay->peer, data, &error) < 0)
         connection->transport.abort(connection->transport.context);
     else if (!host->peers->is_writable(host->context, relay->peer))

@@ -93,9 +93,9 @@ void respond_json(struct api_connection *connection, int status, json_t *json)
     buf_fini(&body);
 }
 
-/* Builds Status.details, which clients use in their own messages. As in Kubernetes, an invalid
- * object is named by kind and any other by resource. Takes ownership of `causes`. Returns NULL if
- * there are no details. */
+/* Builds Status.details, which clients use in their own messages. As in Kubernetes, details.kind is
+ * the kind for "Invalid" errors, and the resource otherwise. Takes ownership of `causes`. Returns
+ * NULL if there are no details. */
 static json_t *details_of(const struct request *request, const char *reason, json_t *causes)
 {
     const struct resource_path *subject = &request->subject;

@@ -282,7 +282,7 @@ static void parse_url(struct request *request)
     struct resource_url url = {.group = core ? "" : request->parts[1],
                                .version = request->parts[at - 1],
                                .namespace_name = ""};
-    /* A Namespace has subresources too. Their names never collide with resource names. */
+    /* A Namespace has its own subresources, whose names never collide with resource names. */
     if (is(request, at, "namespaces") && request->parts_count >= at + 3 &&
         subresource_find(&model_kind_namespace, request->parts[at + 2]) == NULL) {
         url.namespace_name = request->parts[at + 1];
@@ -420,7 +420,7 @@ enum access_rule route_rule_of(const char *verb, const char *path)
         enum http1_method method;
     } verbs[] = {{"get", HTTP1_GET}, {"post", HTTP1_POST},  {"create", HTTP1_POST},
                  {"put", HTTP1_PUT}, {"update", HTTP1_PUT}, {"delete", HTTP1_DELETE}};
-    /* The default; no non-resource route uses PATCH. */
+    /* Treat unknown verbs as PATCH, which no non-resource route accepts. */
     struct request request = {.method = HTTP1_PATCH};
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
         if (strcmp(verbs[i].verb, verb) == 0)
@@ -447,7 +447,7 @@ void route(struct api_connection *connection)
     struct request *request = &connection->request;
     resolve(request);
     const struct model_kind_info *kind = kind_of(&request->url);
-    /* Checked first, because authorization needs stored objects. */
+    /* Check this first, because authorization needs the cluster's objects. */
     if (bootstrap_excludes(connection)) {
         bootstrap_reject(connection);
         return;

@@ -14,7 +14,7 @@ struct route {
      * in `request.name`. A trailing "..." matches one or more segments. The first match wins. */
     const char *path;
     void (*handle)(struct api_connection *connection);
-    /* Called after the headers, to stream the body. If set, `handle` is NULL. */
+    /* If set, this is called after the headers to stream the body, and `handle` is NULL. */
     void (*begin)(struct api_connection *connection);
     enum access_rule rule;
 };
@@ -28,15 +28,15 @@ enum access_rule route_rule_of(const char *verb, const char *path);
 
 struct subresource {
     const char *name; /* "scale" */
-    /* The only kind that has this subresource. If it is NULL, `supported` selects the kinds. */
+    /* The only kind that has this subresource, or NULL to let `supported` decide for each kind. */
     const struct model_kind_info *parent;
     bool (*supported)(const struct model_kind_info *kind);
     void (*handle)(struct api_connection *connection, const struct resource_path *path);
     enum http1_method methods[ROUTE_METHODS_MAX];
     size_t methods_count;
-    /* The request and response type, for discovery. `kind` is NULL for subresources that discovery
-     * omits, such as Shoal's extensions. */
-    const char *group, *version, *kind; /* "" means the resource's own group. */
+    /* The request and response type that discovery reports. `kind` is NULL if discovery omits the
+     * subresource, as for Shoal's extensions. */
+    const char *group, *version, *kind; /* A `group` of "" means the resource's own group. */
     enum access_rule rule;              /* RULE_RESOURCE or RULE_RESOURCE_CREATE. */
 };
 

@@ -56,7 +56,7 @@ struct request {
     struct buf authorization; /* The Authorization header. */
     struct buf on_behalf;     /* The user of a request forwarded by a peer; otherwise empty. */
     struct buf upgrade, websocket_key;
-    struct buf subprotocols;      /* Offered for the protocol in `upgrade`. */
+    struct buf subprotocols;      /* The subprotocols that the client offers for `upgrade`. */
     struct buf as_user, as_group; /* Impersonation headers, from `kubectl --as`. */
     /* The object to name in error details. `kind` is NULL if there is none. */
     struct resource_path subject;
@@ -85,10 +85,10 @@ struct pending {
 
 /* What a connection is waiting for. See server/limits.c. */
 enum phase {
-    PHASE_IDLE,     /* The next request. */
-    PHASE_HEAD,     /* The rest of the headers. */
-    PHASE_BODY,     /* The rest of the body. */
-    PHASE_RESPONSE, /* The server's response. */
+    PHASE_IDLE,     /* Waiting for the next request. */
+    PHASE_HEAD,     /* Waiting for the rest of the headers. */
+    PHASE_BODY,     /* Waiting for the rest of the body. */
+    PHASE_RESPONSE, /* Waiting for the server's response. */
 };
 
 struct api_connection {
@@ -99,18 +99,19 @@ struct api_connection {
     bool closing;
     bool busy;                 /* True from the end of a request to the end of its response. */
     bool chunked;              /* The current response uses chunked encoding. */
-    bool in_parser;            /* `connection_feed` is on the stack. */
+    bool in_parser;            /* True while `connection_feed` is running. */
     struct http1_framing body; /* Framing of the request body during PHASE_BODY. */
     struct request request;
     struct access_user user; /* The authenticated user. */
-    bool impersonating;      /* `user` is impersonated by the client. */
+    bool impersonating;      /* True if the client is impersonating `user`. */
     struct buf waiting;      /* Input that arrived while busy. */
     struct buf warnings;     /* Warning headers for the response. */
     struct pending pending;
     boot_ms_t busy_since_boot_ms;
     enum phase phase;
     uint64_t received_bytes, written_bytes;
-    boot_ms_t checked_boot_ms; /* Time and byte count of the client's last progress. */
+    /* When the client last made progress, and how many bytes had been transferred by then. */
+    boot_ms_t checked_boot_ms;
     uint64_t checked_bytes;
 };
 
@@ -124,7 +125,7 @@ struct work {
 };
 /* Returns false once requests have used their time budget for this event loop iteration. */
 bool work_has_budget(struct api *api);
-/* Starts a new time budget within the current iteration. */
+/* Restarts the time budget within the current event loop iteration. */
 void work_reset_budget(struct api *api);
 /* Schedules `work` for a later iteration. */
 void work_later(struct api *api, struct work *work);
@@ -143,8 +144,8 @@ void connection_pause_input(struct api_connection *connection, bool *state, bool
 void limits_enter(struct api_connection *connection, enum phase phase);
 /* Sends data to the client. All output goes through this function. */
 void connection_send(struct api_connection *connection, struct bytes data);
-/* Returns the client's deadline for progress, or BOOT_MS_NEVER if the server is not waiting for
- * it. */
+/* Returns the time by which the client must make progress, or BOOT_MS_NEVER if the server is not
+ * waiting for the client. */
 boot_ms_t limits_due(const struct api_connection *connection);
 /* Returns true if the client missed its deadline. */
 bool limits_expired(struct api_connection *connection);

@@ -2,7 +2,8 @@
  * responding to peers, so lists and initial watch events run in short slices across iterations. */
 #include "server.h"
 
-/* Time budget per event loop iteration for all requests. Watches get the same budget again. */
+/* Time budget per event loop iteration, shared by all requests. Watches have a separate budget of
+ * the same size. */
 #define BUDGET_US 2000
 
 static uint64_t now_us(const struct api *api)

@@ -34,8 +34,8 @@ static void on_added(void *user, const struct error *error)
     mem_free(addition);
 }
 
-/* Returns the one container that is in the body but not in the pod. Otherwise, responds and returns
- * NULL. */
+/* Returns the container that the request adds to the pod. Sends an error response and returns NULL
+ * unless there is exactly one. */
 static json_t *find_new(struct api_connection *connection, const json_t *pod, const json_t *wanted)
 {
     const json_t *there = field_at(pod, "spec.ephemeralContainers");

@@ -16,7 +16,7 @@
 struct local_log {
     struct api_connection *connection;
     void *log;
-    struct buf why_none; /* The error to return if the log is empty, if any. */
+    struct buf why_none; /* The error to return if the log is empty. May be empty. */
 };
 
 static void local_cancel(void *state)
@@ -113,7 +113,8 @@ static const struct wire_container_status *find_container(const struct wire_assi
     return NULL;
 }
 
-/* Explains why a container that never ran has no logs. Leaves `why` empty if it did run. */
+/* Sets `why` to the reason that a container never ran and so has no logs. Leaves it empty if the
+ * container ran. */
 static void explain_none(const struct wire_assignment *assignment, const char *container,
                          struct buf *why)
 {

@@ -140,8 +140,8 @@ static void open_stream(struct forwarding *forwarding, const struct spdy_event *
     const char *id = spdy_header(event, "requestid");
     struct forwarded *one =
         type != NULL && port != NULL ? find(forwarding, id != NULL ? id : port) : NULL;
-    /* Reject streams after the pod is dialed: a second connection's callbacks would outlive
-     * `one`. */
+    /* Reject new streams once connected to the pod, because a second connection's callbacks would
+     * outlive `one`. */
     if (one == NULL || one->dial != NULL) {
         spdy_link_reset(&forwarding->spdy, event->stream);
         return;

@@ -195,7 +195,7 @@ static void begin(struct ports *ports, const uint8_t pod_uid[static 16])
                              &error) < 0) {
             on_ended(port, &error);
             if (last)
-                return; /* `ports` has been freed. */
+                return; /* `on_ended` has freed `ports`. */
         }
     }
 }

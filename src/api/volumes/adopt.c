@@ -112,7 +112,8 @@ static void on_assigned(void *user, const struct error *error)
         binding_publish(change, on_bound);
     } else {
         set_local_node(change);
-        /* This is not a move, so the previous node must keep its data. */
+        /* Adoption is not a move, so clear the fields that would let the previous node delete its
+         * data. */
         change->binding.moved_from = change->binding.moved_digest = 0;
         if (adoption->is_bound)
             binding_write(change, on_bound);

@@ -76,8 +76,9 @@ static void publish_volume(struct binding_change *change)
     json_decref(json);
 }
 
-/* Finishes the change. A timeout counts as success, because a slow node receives the binding later.
- * Until then, that node neither sends the volume's data nor starts a pod without the data. */
+/* Finishes the change. A timeout counts as success, because a slow node will receive the binding
+ * later. Until then, that node does not send the volume's data, and does not start a pod that needs
+ * it. */
 static void on_published(void *user, enum error_code code, const char *message, struct bytes object)
 {
     struct binding_change *change = user;
@@ -92,7 +93,7 @@ void binding_publish(struct binding_change *change, binding_done done)
     change->done = done;
     if (read_object(change, &object, &known) && known.revision <= change->binding.revision)
         publish_volume(change);
-    /* Writing steps the core, which invalidates the object. */
+    /* Read the object again, because writing calls `core_step`, which invalidates it. */
     if (!read_object(change, &object, &known)) {
         done(change, ERROR_NOT_FOUND, DELETED);
         return;
@@ -163,14 +164,14 @@ static void on_restored(void *user, enum error_code code, const char *message,
     struct model_binding stored;
     if (code == ERROR_NONE)
         (void)decode_response(change, response, &stored);
-    if (code == ERROR_CONFLICT) /* Another node restored it first. */
+    if (code == ERROR_CONFLICT) /* Another node has already restored the register. */
         binding_read(change, change->done);
     else
         change->done(change, code, message);
 }
 
-/* Returns true if the register belongs to a newer PVC of the same name that this node has not
- * seen. */
+/* Returns true if the register belongs to a newer PVC that has the same name and has not reached
+ * this node yet. */
 static bool is_superseded(const struct binding_change *change, const struct model_binding *stored)
 {
     return memcmp(stored->claim_uid, change->binding.claim_uid, sizeof(stored->claim_uid)) != 0 &&
@@ -230,7 +231,8 @@ void binding_set_target(struct binding_change *change, uint64_t node, const char
 {
     struct model_binding *binding = &change->binding;
     if (binding->moving_to == node) {
-        binding_publish(change, done); /* An earlier attempt may have stopped before publishing. */
+        /* Publish the binding, in case an earlier attempt stopped before doing so. */
+        binding_publish(change, done);
         return;
     }
     binding->moving_to = node;

@@ -24,7 +24,8 @@
 
 /* Interval of progress reports, which also keep the connection alive. */
 #define PROGRESS_MS 500
-/* Minimum schema version for a move. Older agents use tar, which loses hard links and xattrs. */
+/* Minimum wire schema version for a move. Older agents use tar, which loses hard links and
+ * xattrs. */
 #define MOVE_SCHEMA 10
 
 struct move {
@@ -80,7 +81,7 @@ static void cancel(void *state)
     struct move *move = state;
     move->connection = NULL;
     if (move->copy == NULL)
-        return; /* The core's pending reply frees the move. */
+        return; /* The callback for the core's pending reply will free the move. */
     host_of(move)->volumes->copy_cancel(host_of(move)->context, move->copy);
     mem_free(move);
 }
@@ -91,7 +92,8 @@ static void wait_for_core(struct move *move)
         (struct pending){.state = move, .cancel = cancel, .times_out = !move->streams};
 }
 
-/* Finishes the request and returns false if the register read failed or the client disconnected. */
+/* If the register read failed or the client disconnected, finishes the request and returns
+ * false. */
 static bool proceeds(struct binding_change *change, enum error_code code, const char *message)
 {
     if (code == ERROR_NONE && ((struct move *)change)->connection != NULL)
@@ -364,7 +366,8 @@ static void on_copy_read(struct binding_change *change, enum error_code code, co
     if (!proceeds(change, code, message))
         return;
     if (change->binding.node == move->to)
-        binding_publish(change, end); /* An earlier attempt stopped before publishing. */
+        /* An earlier attempt stopped before it published the binding. */
+        binding_publish(change, end);
     else if (change->binding.moving_to != move->to)
         end(change, ERROR_CONFLICT, "this move was canceled or replaced by another move");
     else if (check_nodes(move, &error) < 0)

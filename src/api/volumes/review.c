@@ -14,21 +14,22 @@
 #include "shoal/volume_moves.h"
 
 #define REVIEW_MS 1000
-/* Time without renewal before a move is canceled. Clients renew several times per second. */
+/* A volume move is canceled if its client does not renew it for this long. Clients renew several
+ * times per second. */
 #define IDLE_MS 10000
 
 struct volumes_review {
     struct api *api;
     boot_ms_t due_boot_ms;
-    bool busy; /* `change` is in progress. */
+    bool busy; /* True while `change` is being written. */
     struct binding_change change;
 
-    uint64_t newest_hlc;      /* Newest version among the moves that this node may cancel. */
-    boot_ms_t active_boot_ms; /* When `newest_hlc` last rose or a move was renewed. */
+    uint64_t newest_hlc;      /* The newest version of any move that this node may cancel. */
+    boot_ms_t active_boot_ms; /* When `newest_hlc` last increased or a move was renewed. */
     uint32_t revision;        /* Revision of the move being canceled. */
 
-    /* `core_roster_lineage` (changes on voter reset) of the last completed restore, and of the
-     * current one. */
+    /* Values of `core_roster_lineage`, which changes when the voters are reset: for the last
+     * completed restore, and for the current one. */
     uint64_t restored_lineage, lineage;
     char after[MODEL_KEY_TEXT_BYTES_MAX]; /* The last PVC whose register was restored. */
 };
@@ -95,7 +96,7 @@ struct search {
     struct volumes_review *review;
     uint64_t self;
     uint64_t newest_hlc;
-    size_t count; /* Moves from or to this node. */
+    size_t count; /* Number of moves from or to this node. */
     bool found;   /* `review->change` holds a move that this node may cancel. */
 };
 
@@ -171,9 +172,9 @@ static bool find_bound(void *context, const struct core_object *pvc)
     return !review->busy;
 }
 
-/* Restores binding registers lost in a voter reset. Without its register, a PVC could be bound
- * again by a node that lacks the VolumeBinding. Each voter checks once per reset and once per
- * restart. */
+/* Restores the binding registers that were lost when the voters were reset. Without its register, a
+ * PVC could be bound again by a node that lacks the VolumeBinding. Each voter checks once per reset
+ * and once per restart. */
 static void restore_registers(struct volumes_review *review)
 {
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
@@ -200,7 +201,8 @@ void api_review_volumes(struct api *api)
     review->due_boot_ms = BOOT_MS_NEVER;
     if (review->busy || !core_synced(core_of(review)) || core_is_in_safe_mode(core_of(review)))
         return;
-    /* Do not rescan all bindings after each restored register. */
+    /* While registers are being restored, skip the scan for interrupted moves, which reads all
+     * bindings. */
     bool restoring = review->lineage != review->restored_lineage && review->newest_hlc == 0 &&
                      core_is_voter(core_of(review));
     if (restoring || !cancel_interrupted(review))

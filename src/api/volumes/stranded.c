@@ -7,7 +7,8 @@
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 
-/* Maximum length of the volume names in the error message, so that the advice still fits. */
+/* Maximum total length of the volume names in the error message, so that the advice after them is
+ * not truncated. */
 #define NAMES_BYTES_MAX 400
 
 struct search {
@@ -33,7 +34,8 @@ static bool note_pvc(void *context, const struct core_object *pvc)
     return true;
 }
 
-/* Records a volume as stranded unless the node would delete it automatically. */
+/* Records a volume whose data would be lost if this node left, unless the volume is due for
+ * deletion. */
 static void note_volume(struct search *search, const json_t *volume)
 {
     const char *name = field_text(volume, "name"), *state = field_text(volume, "state");

@@ -4,9 +4,9 @@
 
 #include "api_internal.h"
 
-/* Returns a new array with a description of each such volume. If there are any, appends the reason
- * not to leave to `why`. `disk` is the result of `api_host.volumes->measure`; without it, only
- * bound volumes are found. O(bindings + volumes). */
+/* Returns a new array that describes each volume whose only copy is on this node. If there are any,
+ * appends to `why` the reason that the node should not leave. `disk` is the result of
+ * `api_host.volumes->measure`; without it, only bound volumes are found. O(bindings + volumes). */
 json_t *stranded_find(struct api *api, const json_t *disk, struct buf *why);
 
 #endif

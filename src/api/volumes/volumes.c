@@ -25,7 +25,7 @@ void pvc_enrich(struct api *api, const struct core_object *object, json_t *json)
                                   json_string(binding.volume));
 }
 
-/* Ignores a volumeName that the client merely sends back after `pvc_enrich` added it. */
+/* Ignores volumeName if the client only sent back the value that `pvc_enrich` added. */
 bool pvc_choose(struct api_connection *connection, const struct resource_path *path, json_t *json)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
@@ -48,7 +48,7 @@ bool pvc_choose(struct api_connection *connection, const struct resource_path *p
     return true;
 }
 
-/* Returns the node's current name. The binding stores its name at the time of binding. */
+/* Returns the node's current name, which may differ from the name stored in the binding. */
 static const char *node_name_of(struct api *api, const struct model_binding *binding,
                                 char text[static 256])
 {

@@ -5,7 +5,7 @@
 
 #include "write.h"
 
-/* Maximum time that a write waits by default to become visible on all live nodes, so that the
+/* By default, a write waits up to this long to become visible on all live nodes, so that the
  * client's next request can go to any node. */
 #define SHOWN_MS 100
 

@@ -13,8 +13,8 @@
 #include "shared_volume_warning.h"
 #include "write.h"
 
-/* Limits on the workloads that are checked, and reported, when a namespace's level becomes
- * stricter. */
+/* How many existing workloads are checked, and how many are named in warnings, when a namespace's
+ * Pod Security level becomes stricter. */
 #define EXISTING_CHECKED_MAX 500
 #define EXISTING_NAMED_MAX   10
 
@@ -40,8 +40,8 @@ static struct bytes template_of(const struct model_kind_info *info, struct bytes
     return object;
 }
 
-/* Returns true if the pod templates have the same bytes; the template hash could collide. A Pod's
- * metadata is ignored, because it may change while the Pod runs. */
+/* Returns true if the pod templates are byte-for-byte equal. Comparing hashes is not enough,
+ * because they could collide. Ignores a Pod's metadata, which may change while the Pod runs. */
 static bool same_template(const struct model_kind_info *info, struct bytes before,
                           struct bytes after, bool with_metadata)
 {
@@ -65,8 +65,8 @@ static bool find_hash(void *context, const struct wire_assignment *assignment)
     return search->body.size_bytes == 0;
 }
 
-/* Rejects a template whose hash collides with that of a running pod. Nodes look up a pod's spec by
- * template hash, so a collision could make a privileged pod pass the exec checks. Sends an error
+/* Rejects a template whose hash collides with a running pod's template hash. Nodes look up a pod's
+ * spec by this hash, so a collision could let a privileged pod pass the exec checks. Sends an error
  * response and returns false on a collision. */
 static bool hash_is_unique(struct api_connection *connection, const struct model_kind_info *info,
                            const char *key, struct bytes after)
@@ -90,7 +90,7 @@ static bool hash_is_unique(struct api_connection *connection, const struct model
 }
 
 /* Returns true if the change neither modifies nor adds pods. Such changes skip admission, so that a
- * workload that violates a newer level can still be relabeled or scaled down. */
+ * workload can be relabeled or scaled down even if it violates the current Pod Security level. */
 static bool creates_no_pods(const struct model_kind_info *info, struct bytes before,
                             struct bytes after)
 {

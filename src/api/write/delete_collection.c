@@ -16,7 +16,7 @@ struct collection {
     struct api_connection *connection; /* NULL if the client has disconnected. */
     struct delete_options options;
     struct resource_path path;
-    char *namespace_name; /* Owns the string in `path`. */
+    char *namespace_name; /* Owned; `path` points to it. */
     struct view view;
     struct list_cursor cursor;
     bool listed; /* The list is exhausted. */
@@ -92,7 +92,8 @@ static void submit(struct collection *collection)
     const struct api_host *host = &collection->api->host;
     size_t count = collection->keys_count;
     collection->keys_count = 0;
-    collection->in_flight = count; /* Set up front, since replies may arrive immediately. */
+    /* Set this before submitting, because replies may arrive immediately. */
+    collection->in_flight = count;
     for (size_t i = 0; i < count; i++) {
         char *key = collection->keys[i];
         const struct core_request request = {

@@ -10,8 +10,8 @@
 #include "shoal/quarantine.h"
 #include "write.h"
 
-/* How long an eviction is remembered, in case it never reaches the pod's node, and how many are
- * kept (DeletionTimeout and MaxDisruptedPodSize in Kubernetes). */
+/* How long an eviction is remembered if it never reaches the pod's node, and how many evictions are
+ * remembered (DeletionTimeout and MaxDisruptedPodSize in Kubernetes). */
 #define EVICTED_MS  120000
 #define EVICTED_MAX 2000
 

@@ -9,8 +9,8 @@
 
 #include <string.h>
 
-/* Time after startup in which a coordinator allows no evictions. It may not yet know all pods, or
- * what the previous coordinator allowed. */
+/* How long after startup a coordinator denies evictions. It may not yet know all pods, or which
+ * evictions the previous coordinator allowed. */
 #define COORDINATOR_WARMUP_MS 3000
 
 /* ---- Choosing the coordinator */
@@ -22,7 +22,7 @@ struct coordinator {
     boot_ms_t since_boot_ms;
 };
 
-/* Selects the first live node in rendezvous hashing order. */
+/* Visitor that finds the first live node in rendezvous hashing order. */
 static bool compare_member(void *context, const struct core_member *member)
 {
     struct coordinator *coordinator = context;
@@ -46,7 +46,8 @@ static json_t *success(json_t *object)
                      "status", "Success");
 }
 
-/* Responds with 429 in Kubernetes' wording, which clients match before they retry. */
+/* Responds with 429 and the same message as Kubernetes, because clients check that message before
+ * they retry. */
 static void defer(struct api_connection *connection, const char *cause)
 {
     respond_failure(connection, 429, "TooManyRequests",
@@ -72,7 +73,9 @@ static bool decide(struct api_connection *connection, const json_t *pod, const s
     const char *uid = field_text(pod, "metadata.uid");
     bool healthy = budget_pod_is_healthy(api, pod);
     if (budget_was_evicted(api, uid))
-        return true; /* Already counted; the pod's node may have missed the deletion. */
+        /* Allow a repeated eviction, since the pod's node may have missed the first. It is already
+         * counted. */
+        return true;
     if (!model_budget_allows(&match->budget, &match->state, healthy)) {
         reject(connection, match);
         return false;

@@ -48,7 +48,8 @@ void limitranges_complete(struct api *api, const struct resource_path *path, jso
                                      : field_text(json, "metadata.namespace");
     if (path->kind->pod_keys == NULL)
         return;
-    /* Keep the defaults of existing pods, so that they are not replaced. */
+    /* Keep the defaults that existing pods already have, because changing them would replace the
+     * pods. */
     if (!path->kind->has_rollouts && !path->kind->has_indirect_pods &&
         model_key_set(&key, path->kind->kind, namespace_name, field_text(json, "metadata.name"))) {
         json_t *before = object_stored(api, model_key_format(&key, text));

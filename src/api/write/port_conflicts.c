@@ -47,9 +47,9 @@ static bool wants_port(const struct service *service, const struct model_service
     return false;
 }
 
-/* Rejects a LoadBalancer port that is already in use. The oldest Service wins a port, so otherwise
- * an edit to an old Service could take it from a newer one. A tenant's Service could also take 80
- * and 443 when the Ingresses are recreated. */
+/* Rejects a LoadBalancer port that is already in use. Conflicts go to the oldest Service, so
+ * without this check, editing an old Service could take a newer one's port. A tenant's Service
+ * could also take ports 80 and 443 while the Ingresses are being recreated. */
 static void check_balancer_port(struct write_check *check, const struct service *stored,
                                 const struct model_service_port *port)
 {

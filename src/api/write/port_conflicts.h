@@ -4,8 +4,8 @@
 
 #include "server/server.h"
 
-/* Checks the hosts and the budget of an Ingress, the ports of a LoadBalancer Service, and the host
- * ports of a workload. Sends an error response and returns false on denial. */
+/* Checks an Ingress's hosts and namespace budget, a LoadBalancer Service's ports, or a workload's
+ * host ports. Sends an error response and returns false on denial. */
 bool exposure_allows(struct api_connection *connection, const char *key,
                      const struct model_object *object);
 

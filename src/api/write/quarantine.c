@@ -118,7 +118,7 @@ bool safe_mode_excludes(struct api_connection *connection)
     for (size_t i = 0; i < sizeof(served) / sizeof(served[0]); i++)
         if (string_has_prefix(route->path, served[i]))
             return false;
-    /* Health checks and discovery. */
+    /* Safe mode still serves health checks and discovery. */
     return route->rule != RULE_PUBLIC && route->rule != RULE_AUTHENTICATED;
 }
 

@@ -16,8 +16,8 @@
 /* Limit for the PVCs counted per workload. The store cannot hold more objects than this. */
 #define PVCS_COUNTED_MAX 20000
 
-/* Maximum data parsed to sum all quotas of a namespace, with one pass per quota. Ten times as much
- * would block the event loop until the watchdog aborts the agent. */
+/* Maximum data to parse for all quotas of a namespace; each quota needs its own pass. Ten times as
+ * much would block the event loop long enough for the watchdog to abort the agent. */
 #define PARSED_MIB_MAX 32
 
 /* A namespace's usage of one quota. */
@@ -25,7 +25,7 @@ struct tally {
     struct api *api;
     const char *namespace_name;
     const json_t *quota;
-    json_t *used;   /* Milli-units by resource. */
+    json_t *used;   /* Maps each resource to its usage in thousandths. */
     json_t *scaled; /* Maps "Deployment/web" to its autoscaler's maxReplicas. */
     uint32_t nodes_count;
     const struct model_kind_info *info; /* The kind being scanned. */
@@ -125,7 +125,7 @@ static bool pvc_exists(const struct tally *tally, const char *name)
            core_object(tally->api->host.core, text, &pvc);
 }
 
-/* Adds the object, and the PVCs that have yet to be created from its templates. */
+/* Counts the object toward the quota, along with the PVCs that its templates have yet to create. */
 static void add(struct tally *tally, const struct model_quota_object *object)
 {
     const json_t *templates = field_at(object->json, "spec.volumeClaimTemplates");

@@ -50,8 +50,8 @@ static model_access_modes_t modes_of(struct api *api, const char *namespace_name
                : 0;
 }
 
-/* Describes the risk that an update poses to the volume. Returns NULL if the volume is meant to be
- * shared, as shown by a PVC's access mode or, for a directory, by multiple replicas. */
+/* Describes the risk that a rolling update poses to the volume. Returns NULL if the volume is meant
+ * to be shared: a PVC whose access mode says so, or a directory that several replicas use. */
 static const char *danger_of(struct api *api, const struct model_workload *workload,
                              const struct model_volume *volume)
 {

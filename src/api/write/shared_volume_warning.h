@@ -4,7 +4,8 @@
 
 #include "server/server.h"
 
-/* Adds a Warning header for the first such volume of the canonical workload, if any. */
+/* Adds a Warning header if a rolling update of the workload (canonical JSON) would run two pods on
+ * one writable volume. Only the first such volume is reported. */
 void writers_warn(struct api_connection *connection, struct bytes workload);
 
 #endif

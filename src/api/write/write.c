@@ -302,9 +302,9 @@ void write_checked(struct api_connection *connection, const struct resource_path
         write_submit(connection, path->kind, request, present);
 }
 
-/* Completes the deletion of an object when its last finalizer is removed. The rest of the write is
- * not validated, because an older version may have stored data that is rejected today. Returns
- * false for any other write. */
+/* If the write removes the object's last finalizer, completes the deletion; otherwise returns
+ * false. The rest of the write is not validated, because an older Shoal version may have stored
+ * data that is now invalid. */
 static bool complete_deletion(struct api_connection *connection, const struct resource_path *path,
                               const json_t *json, struct core_request *request)
 {

@@ -102,7 +102,7 @@ static int parse_selection(const struct cli_arguments *arguments, struct selecti
     rest->operands_count--;
     int result = rest->operands_count > 0 ? resources_parse(rest, &selection->resources, error) : 0;
     mem_free(rest);
-    /* Only a listing covers every namespace by default. */
+    /* Without a namespace option, only --list without object names covers every namespace. */
     bool has_names = selection->resources.count > 0 && selection->resources.items[0].name != NULL;
     if (cli_flag(arguments, "all-namespaces", false))
         selection->namespace_name = NULL;
@@ -136,7 +136,7 @@ void backup_objects_fini(struct backup_objects *objects)
     mem_free(objects->items);
 }
 
-/* ---- listing */
+/* ---- Listing */
 
 static void print_table(struct cli *cli, const struct backup_objects *objects)
 {

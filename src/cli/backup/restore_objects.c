@@ -68,7 +68,8 @@ static bool lacks_volume(const struct restore *restore, const struct backup_obje
 static const struct data_rule {
     bool (*lacks_data)(const struct restore *restore, const struct backup_object *object);
     const char *reason;
-    /* Report the object even if a controller created it, because the data is not recreated. */
+    /* Report the skipped object even if a controller will recreate it, because its data stays
+     * missing. */
     bool reports_generated;
 } data_rules[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_STATEFULSET] = {.lacks_data = lacks_claim,
@@ -81,7 +82,8 @@ static const struct data_rule {
          .reports_generated = true},
 };
 
-/* Returns why a missing object is not restored unless named explicitly, or NULL. */
+/* Returns why the object is restored only if the user names it, or NULL if it is always
+ * restored. */
 static const char *needs_name(const struct restore *restore, const struct backup_object *object)
 {
     const struct model_kind_info *kind = model_kind_info(object->key.kind);
@@ -109,7 +111,7 @@ static void print(const struct restore *restore, const struct backup_object *obj
     buf_fini(&line);
 }
 
-/* ---- the object to write */
+/* ---- The object to write */
 
 /* Points each owner reference at the current owner of that name, or removes it. A restored owner
  * has a new UID, and a stale reference would get the object garbage collected. */
@@ -176,7 +178,7 @@ static int write_object(const struct restore *restore, const struct model_key *k
     return result;
 }
 
-/* ---- one object */
+/* ---- One object */
 
 static int create(const struct restore *restore, const struct backup_object *object, json_t *json,
                   struct error *error)
@@ -240,7 +242,7 @@ static int restore_one(const struct restore *restore, const struct backup_object
     return result;
 }
 
-/* ---- all objects */
+/* ---- All objects */
 
 /* Returns true if the object is skipped because its controller recreates it. */
 static bool is_left_to_controller(const struct backup_object *object)

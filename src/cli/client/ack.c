@@ -2,7 +2,7 @@
 
 #include "arguments.h"
 
-#define TIMEOUT_S_MAX 25 /* The agent responds to every request within 30 s. */
+#define TIMEOUT_S_MAX 25 /* Must be below the agent's 30 s limit per request. */
 
 int ack_put_query(const struct cli_arguments *arguments, char first, struct buf *path,
                   struct error *error)

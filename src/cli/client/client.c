@@ -28,7 +28,7 @@ struct client {
     uv_timer_t pause;
     uv_signal_t signals[2];
     bool interrupted;
-    char *address; /* Used in error messages. */
+    char *address; /* The agent's address, for error messages. */
     struct cli_transport transport;
     void *stream; /* NULL when not connected. */
     struct http_response http;
@@ -43,7 +43,7 @@ struct client {
     struct error error;
 };
 
-/* ---- finishing an exchange */
+/* ---- Finishing an exchange */
 
 static void drop_stream(struct client *client)
 {
@@ -88,7 +88,7 @@ static void restart_idle_timeout(struct client *client)
                              limit_ms != 0 ? limit_ms : CLIENT_IDLE_TIMEOUT_MS, 0);
 }
 
-/* ---- receiving */
+/* ---- Receiving */
 
 static bool is_success(int status)
 {
@@ -109,7 +109,8 @@ static void on_data(void *context, struct bytes data)
 {
     struct client *client = context;
     struct error error = ERROR_INIT;
-    if (client->request == NULL) { /* Unsolicited data: the next request reconnects. */
+    /* Unsolicited data: close the connection. The next request reconnects. */
+    if (client->request == NULL) {
         drop_stream(client);
         return;
     }
@@ -153,7 +154,7 @@ static void on_closed(void *context, const struct error *cause)
     }
 }
 
-/* ---- sending */
+/* ---- Sending */
 
 static void write_text(struct client *client, const struct buf *text)
 {
@@ -254,7 +255,7 @@ uv_loop_t *client_loop(struct client *client)
     return &client->loop;
 }
 
-/* ---- requests */
+/* ---- Requests */
 
 static int open_stream(struct client *client, struct error *error)
 {
@@ -379,7 +380,7 @@ void client_response_fini(struct client_response *response)
     buf_fini(&response->body);
 }
 
-/* ---- interpreting responses */
+/* ---- Interpreting responses */
 
 static enum error_code code_of(int status, const char *reason)
 {
@@ -439,7 +440,7 @@ int client_get(struct client *client, const char *path, json_t **ret_json, struc
     return result;
 }
 
-/* ---- lifecycle */
+/* ---- Lifecycle */
 
 static void on_pause_over(uv_timer_t *timer)
 {

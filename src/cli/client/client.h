@@ -21,7 +21,7 @@ struct client;
 
 struct client_request {
     const char *method;
-    const char *path; /* Includes the query string. */
+    const char *path; /* Request path, including the query string. */
     const char *content_type;
     struct bytes body;
     /* Alternative to `body`: appends the next piece to `chunk`, or nothing at the end. Returning -1
@@ -67,7 +67,7 @@ int client_response_check(const struct client_response *response, struct error *
 /* GETs a JSON object and checks the status. `ret_json` receives a new reference. */
 int client_get(struct client *client, const char *path, json_t **ret_json, struct error *error);
 
-/* These are valid while a WebSocket request is in progress. */
+/* Call these only while a WebSocket request is in progress. */
 void client_send(struct client *client, struct bytes data);
 bool client_can_send(const struct client *client);
 /* Returns the client's event loop. Close any handles added to it before client_free(). */

@@ -15,7 +15,7 @@
 
 #define READ_BYTES 65536
 
-/* ---- finding files */
+/* ---- Finding files */
 
 static bool is_manifest_name(const char *name)
 {
@@ -47,7 +47,7 @@ static int add_directory(struct manifests *manifests, const char *directory, str
     struct dirent **entries = NULL;
     int count = scandir(directory, &entries, choose, alphasort);
     if (count < 0)
-        return error_set_errno(error, errno, "cannot read %s", directory);
+        return error_set_errno(error, errno, "cannot read blob %s", directory);
     int result = 0;
     if (count == 0)
         result = error_set(error, ERROR_NOT_FOUND,
@@ -80,7 +80,7 @@ static int find_files(const struct cli_arguments *arguments, struct manifests *m
     return 0;
 }
 
-/* ---- reading */
+/* ---- Reading */
 
 static int reject_size(const char *name, uint64_t size_bytes, struct error *error)
 {
@@ -104,7 +104,7 @@ static int read_stream(FILE *stream, const char *name, struct buf *text, struct 
         if (text->size_bytes > MODEL_LIMITS_DEFAULT.size_bytes_max || text->overflowed)
             return reject_size(name, 0, error);
     }
-    return ferror(stream) != 0 ? error_set_errno(error, errno, "cannot read %s", name) : 0;
+    return ferror(stream) != 0 ? error_set_errno(error, errno, "cannot read blob %s", name) : 0;
 }
 
 static int read_manifest(const char *path, struct buf *text, struct error *error)
@@ -112,10 +112,10 @@ static int read_manifest(const char *path, struct buf *text, struct error *error
     struct stat info;
     FILE *file = fopen(path, "rbe");
     if (file == NULL)
-        return error_set_errno(error, errno, "cannot read %s", path);
+        return error_set_errno(error, errno, "cannot read blob %s", path);
     int result = 0;
     if (fstat(fileno(file), &info) < 0)
-        result = error_set_errno(error, errno, "cannot read %s", path);
+        result = error_set_errno(error, errno, "cannot read blob %s", path);
     else if (S_ISDIR(info.st_mode))
         result = error_set(error, ERROR_INVALID, "%s is a directory", path);
     else if (info.st_size > 0 && (uint64_t)info.st_size > MODEL_LIMITS_DEFAULT.size_bytes_max)
@@ -126,7 +126,7 @@ static int read_manifest(const char *path, struct buf *text, struct error *error
     return result;
 }
 
-/* ---- validation */
+/* ---- Validation */
 
 static void note_warning(struct manifests *manifests, const struct model_issue *issue)
 {

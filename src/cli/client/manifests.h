@@ -7,7 +7,7 @@
 #include "cli_internal.h"
 #include "model/load.h"
 
-#define MANIFEST_FILES_MAX   1000 /* Includes files found in directories. */
+#define MANIFEST_FILES_MAX   1000 /* Maximum manifest files, including those in directories. */
 #define MANIFEST_OBJECTS_MAX 10000
 
 struct manifest_object {

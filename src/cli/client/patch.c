@@ -5,7 +5,7 @@
 
 #include "output/output.h"
 
-/* Matches "a=b" or "a-". No object name contains '=' or ends with '-'. */
+/* Returns true for an operand such as "a=b" or "a-". Object names cannot have these forms. */
 static bool is_change(const char *operand)
 {
     size_t length = strlen(operand);
@@ -25,7 +25,8 @@ int patch_parse(const struct cli_arguments *arguments, struct resources *ret_res
     if (resources_parse(&objects, ret_resources, error) < 0)
         return -1;
     if (ret_resources->items[0].name == NULL)
-        return error_set(error, ERROR_INVALID, "specify what to change: KIND NAME, or KIND/NAME");
+        return error_set(error, ERROR_INVALID,
+                         "specify the object to change, as KIND NAME or KIND/NAME");
     return 0;
 }
 

@@ -8,7 +8,7 @@
 #include "model/schema/unsupported_kinds.h"
 #include "output/output.h"
 
-/* ---- parsing operands */
+/* ---- Parsing operands */
 
 static int add(struct resources *resources, const struct model_kind_info *kind, const char *name,
                struct error *error)
@@ -78,7 +78,7 @@ static int parse_kinds(const struct cli_arguments *arguments, struct resources *
             return -1;
     }
     if (count == 0)
-        return error_set(error, ERROR_INVALID, "'%.100s' does not name a kind", typed);
+        return error_set(error, ERROR_INVALID, "unknown kind '%.100s'", typed);
     if (cli_operands_count(arguments) == 1)
         for (size_t i = 0; i < count; i++)
             if (add(resources, kinds[i], NULL, error) < 0)
@@ -185,7 +185,7 @@ void resource_title(const struct model_kind_info *kind, const char *name, struct
     output_plain(title, name);
 }
 
-/* ---- fetching */
+/* ---- Fetching */
 
 static int by_name(const void *left, const void *right)
 {
@@ -230,7 +230,7 @@ int resource_select(struct client *client, const struct model_kind_info *kind,
         buf_printf(&path, "?%.*s", (int)strlen(selectors) - 1, selectors);
     int result = client_get(client, buf_text(&path), &list, error);
     buf_fini(&path);
-    if (result == 0) /* Unnamed kinds such as events stay in time order. */
+    if (result == 0) /* Sort by name, except for kinds such as events, which stay in time order. */
         *ret_items =
             kind->unnamed ? json_incref(field_at(list, "items")) : sorted(field_at(list, "items"));
     json_decref(list);

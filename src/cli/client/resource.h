@@ -9,7 +9,7 @@
 #include "client.h"
 #include "model/kind.h"
 
-#define RESOURCES_MAX 64 /* Per command line. */
+#define RESOURCES_MAX 64 /* Maximum resources on one command line. */
 
 struct resource {
     const struct model_kind_info *kind;

@@ -1,4 +1,4 @@
-/* shoal access create, list and revoke: manage API credentials. */
+/* Implements `shoal access create`, `list` and `revoke`, which manage API credentials. */
 #include "access.h"
 
 #include <stdlib.h>
@@ -33,7 +33,7 @@ int access_request(struct client *client, const char *method, const char *path, 
     return result;
 }
 
-/* ---- create */
+/* ---- Create */
 
 static const struct cli_option create_options[] = {
     {.name = "role", .value = "admin|edit|view|none", .help = "Role to grant"},
@@ -112,7 +112,7 @@ const struct cli_command command_access_create = {
     .run = run_create,
 };
 
-/* ---- list */
+/* ---- List */
 
 static void show_list(struct cli *cli, const json_t *list)
 {
@@ -176,7 +176,7 @@ const struct cli_command command_access_list = {
     .run = run_list,
 };
 
-/* ---- revoke */
+/* ---- Revoke */
 
 static const struct cli_option revoke_options[] = {{.name = NULL}};
 

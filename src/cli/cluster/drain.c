@@ -65,7 +65,7 @@ static int run_uncordon(struct cli *cli, const struct cli_arguments *arguments)
     return set_unschedulable(cli, arguments, false);
 }
 
-/* ---- drain */
+/* ---- Drain */
 
 /* Returns false for DaemonSet pods and finished pods, which are not evicted. */
 static bool is_evictable(const json_t *pod)

@@ -11,7 +11,7 @@ struct drain {
     struct cli *cli;
     struct client *client;
     uint64_t until_ms; /* Deadline on the client_now_ms() clock. */
-    long grace_s;      /* -1 uses each pod's own grace period. */
+    long grace_s;      /* Grace period in seconds; -1 uses each pod's own. */
     bool force;        /* Also evict pods that have no controller. */
     /* If set, evict only pods that have a controller and match these PodDisruptionBudgets. If NULL,
      * evict all pods except those of DaemonSets. */

@@ -15,7 +15,7 @@
 /* Default timeout; enough to broadcast, repair missed updates and detect a failed node. */
 #define TIMEOUT_TEXT "60s"
 
-/* ---- requests */
+/* ---- Requests */
 
 static int step(struct client *client, const char *action, int64_t id, bool force,
                 json_t **ret_ring, struct error *error)
@@ -91,7 +91,8 @@ static int wait_settled(struct rotation *rotation)
         output_progress(rotation->cli, "waiting for all live nodes to confirm");
         if (!wait_to_retry(rotation))
             return error_set(rotation->error, ERROR_TIMEOUT,
-                             "not all live nodes confirmed in time; see `shoal key list`");
+                             "timed out waiting for all live nodes to confirm the key change; see "
+                             "`shoal key list`");
     }
 }
 
@@ -107,7 +108,7 @@ static void print(struct cli *cli, const char *before, int64_t id, const char *a
     cli_print(cli, line);
 }
 
-/* ---- rotate */
+/* ---- Rotate */
 
 /* Installs a new key, or reuses the key of an interrupted rotation. */
 static int install_key(struct rotation *rotation, const json_t *ring, int64_t *ret_id)
@@ -144,7 +145,8 @@ static int remove_others(struct rotation *rotation, int64_t forced)
         if (retry_step(rotation, "remove", id, id == forced) == 0) {
             print(rotation->cli, "key ", id, " is removed");
         } else {
-            result = error_prefix(error, "key %lld is still accepted", (long long)id);
+            result = error_prefix(error, "cannot remove key %lld, so it is still accepted",
+                                  (long long)id);
             break;
         }
     }
@@ -252,7 +254,7 @@ const struct cli_command command_key_rotate = {
     .run = run_rotate,
 };
 
-/* ---- revoke */
+/* ---- Revoke */
 
 static int revoke_key(struct rotation *rotation, int64_t id)
 {
@@ -315,7 +317,7 @@ const struct cli_command command_key_revoke = {
     .run = run_revoke,
 };
 
-/* ---- list */
+/* ---- List */
 
 static void add_names(struct table *table, enum tone tone, const json_t *names)
 {

@@ -31,7 +31,7 @@ static const struct cli_option reset_options[] = {
     {.name = NULL},
 };
 
-/* ---- lease state */
+/* ---- Lease state */
 
 static bool is_held(const json_t *lease)
 {
@@ -68,7 +68,7 @@ static const char *token_of(const json_t *lease)
     return token == NULL ? "" : token;
 }
 
-/* ---- list */
+/* ---- List */
 
 static void add_row(const json_t *lease, bool namespaces, struct table *table)
 {
@@ -152,7 +152,7 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;
 }
 
-/* ---- show */
+/* ---- Show */
 
 static void line(struct cli *cli, const char *name, const char *value)
 {
@@ -207,7 +207,7 @@ static int run_show(struct cli *cli, const struct cli_arguments *arguments)
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;
 }
 
-/* ---- reset */
+/* ---- Reset */
 
 static int run_reset(struct cli *cli, const struct cli_arguments *arguments)
 {

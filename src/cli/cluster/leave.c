@@ -8,8 +8,8 @@
 #include "model/units/timestamp.h"
 #include "volumes/volume_move.h"
 
-/* Timeout added to the time for moving pods: 30 s for Ingress requests, 75 s to hand over the
- * node's vote on leases, and 40 s for pods to stop. */
+/* Time allowed for leaving, besides moving pods. It covers 30 s for Ingress requests, 75 s to hand
+ * over the node's vote on leases, and 40 s for pods to stop. */
 #define STOP_MS     165000
 #define MOVE_MS     120000
 #define MOVE_MS_MAX 3600000
@@ -25,7 +25,7 @@ static const struct cli_option options[] = {
     {.name = NULL},
 };
 
-/* ---- volumes */
+/* ---- Volumes */
 
 /* Fails before any pod is evicted if leaving would strand volumes on the node. */
 static int check_volumes(const struct volume_mover *mover, bool moves, bool keeps,
@@ -60,7 +60,7 @@ static int check_volumes(const struct volume_mover *mover, bool moves, bool keep
     return -1;
 }
 
-/* ---- evicting pods that have a PodDisruptionBudget */
+/* ---- Evicting pods that have a PodDisruptionBudget */
 
 /* Returns the agent's own node, or NULL if no other node is ready to take its pods. */
 static const json_t *find_self(const json_t *nodes)

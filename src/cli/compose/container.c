@@ -40,7 +40,7 @@ static json_t *security_of(struct service *service)
     return security;
 }
 
-/* ---- image and command */
+/* ---- Image and command */
 
 void container_image(struct service *service, json_t *value, const struct model_path *path)
 {
@@ -56,7 +56,8 @@ void container_pull_policy(struct service *service, json_t *value, const struct 
         (void)json_object_set_new(service->container, "imagePullPolicy", json_string("Never"));
 }
 
-/* Escapes $(NAME) for defined variables, which Kubernetes would expand but Compose does not. */
+/* Escapes each $(NAME) that names a container variable, because Kubernetes would expand it and
+ * Compose does not. */
 static json_t *escape(const struct service *service, const char *text)
 {
     struct buf escaped = BUF_INIT;
@@ -97,7 +98,7 @@ void container_entrypoint(struct service *service, json_t *value, const struct m
     set_words(service, "command", value, path);
 }
 
-/* ---- environment */
+/* ---- Environment */
 
 static void set_variable(struct service *service, const char *name, const char *value)
 {
@@ -176,7 +177,7 @@ void container_env_file(struct service *service, json_t *value, const struct mod
     }
 }
 
-/* ---- user and privileges */
+/* ---- User and privileges */
 
 /* Sets a numeric user or group ID. Returns false for a name, which only the image can resolve. */
 static bool set_id(struct service *service, const char *field, const char *text)
@@ -294,7 +295,7 @@ void container_stop_signal(struct service *service, json_t *value, const struct 
                   json_sprintf("%s%s", strncmp(text, "SIG", 3) == 0 ? "" : "SIG", text)));
 }
 
-/* ---- health */
+/* ---- Health */
 
 /* Converts ["CMD", ...], ["CMD-SHELL", script] or a script string to a command. Returns NULL if
  * there is none. */

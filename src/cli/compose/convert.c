@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "convert.h"
 
-/* ---- manifests */
+/* ---- Manifests */
 
 json_t *convert_object(const struct conversion *conversion, const char *api_version,
                        const char *kind, const char *name, const char *app, json_t *body)

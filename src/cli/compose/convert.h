@@ -14,7 +14,7 @@ struct conversion {
     const struct composefile_io *io;
     const struct model_documents *documents;
     const struct model_document *document;
-    json_t *file; /* With variables expanded. */
+    json_t *file; /* The Compose file, with variables expanded. */
     const char *project;
     json_t *data;      /* ConfigMaps, Secrets and PVCs, which are emitted first. */
     json_t *workloads; /* Workloads and their Services. */
@@ -27,7 +27,7 @@ enum service_kind { SERVICE_DEPLOYMENT, SERVICE_DAEMON_SET, SERVICE_JOB };
 /* A service being converted. It owns all of its JSON until `service_convert` emits it. */
 struct service {
     struct conversion *conversion;
-    const char *name; /* As written in the file. */
+    const char *name; /* The service's name as written in the Compose file. */
     char object_name[NAME_BYTES_MAX];
     enum service_kind kind;
     bool is_built;    /* Has a `build` section. */
@@ -62,7 +62,7 @@ void convert_note(struct conversion *conversion, const struct model_path *path, 
 /* Converts the fields of a map. Unknown fields are rejected unless they start with "x-". */
 void convert_fields(struct service *service, json_t *object, const struct model_path *path,
                     const struct convert_field *fields);
-/* Returns a string, or a number or boolean as written. Returns NULL after reporting an error. */
+/* Returns the text of a string, number or boolean. Returns NULL after reporting an error. */
 const char *convert_text(struct conversion *conversion, json_t *value,
                          const struct model_path *path);
 /* Returns `otherwise` if the value is missing or invalid. */
@@ -130,8 +130,8 @@ service_reader volumes_read, volumes_inherit, volumes_check_extends;
 service_reader mounts_tmpfs, mounts_configs, mounts_secrets, mounts_shared_memory;
 service_reader ports_published, ports_exposed, ports_links, ports_networks;
 
-/* Mounts a volume named after `volume`, adding it to the pod if necessary. Takes ownership of
- * `source`, the value of the volume's `field`. */
+/* Mounts `volume` at `target`, adding it to the pod if necessary. `field` is the volume type and
+ * `source` its settings. Takes ownership of `source`. */
 void mounts_add(struct service *service, const char *volume, const char *field, json_t *source,
                 const char *target, const char *subpath, bool read_only);
 /* Mounts a tmpfs. Takes ownership of `size`, which may be NULL. */

@@ -9,7 +9,7 @@
 
 #define GPU "nvidia.com/gpu"
 
-/* ---- replicas */
+/* ---- Replicas */
 
 void deploy_replicas(struct service *service, json_t *value, const struct model_path *path)
 {
@@ -33,7 +33,7 @@ enum service_kind deploy_kind(struct conversion *conversion, json_t *mode,
     return SERVICE_DEPLOYMENT;
 }
 
-/* ---- resources */
+/* ---- Resources */
 
 static void set_resource(struct service *service, const char *when, const char *name,
                          json_t *quantity)
@@ -154,7 +154,7 @@ static void read_resources(struct service *service, json_t *value, const struct 
     convert_fields(service, value, path, fields);
 }
 
-/* ---- placement */
+/* ---- Placement */
 
 static json_t *child(json_t *object, const char *key)
 {
@@ -180,7 +180,8 @@ static const char *label_of(const char *field)
     return NULL;
 }
 
-/* Returns the single node selector term, so that all constraints must match. */
+/* Returns the pod's node selector term, creating it if needed. All constraints share one term, so
+ * that all must match. */
 static json_t *expressions_of(struct service *service)
 {
     json_t *required = child(child(child(service->pod, "affinity"), "nodeAffinity"),
@@ -204,7 +205,7 @@ static void read_constraint(struct service *service, const char *text,
     }
     const char *label = label_of(field);
     if (strcmp(field, "node.role") == 0)
-        return; /* Nodes have no roles. */
+        return; /* Ignored: Shoal nodes have no roles. */
     if (label == NULL)
         convert_note(service->conversion, path, "ignored: nodes have no %s", field);
     else
@@ -267,7 +268,7 @@ static void read_placement(struct service *service, json_t *value, const struct 
     convert_fields(service, value, path, fields);
 }
 
-/* ---- updates */
+/* ---- Updates */
 
 static void read_update(struct service *service, json_t *value, const struct model_path *path)
 {
@@ -284,7 +285,7 @@ static void read_update(struct service *service, json_t *value, const struct mod
     service->rolls_back = strcmp(field_text(value, "failure_action"), "rollback") == 0;
     if (service->kind != SERVICE_DEPLOYMENT)
         return;
-    /* 0 means all at once. */
+    /* A parallelism of 0 updates all pods at once. */
     json_t *step = parallelism > 0 ? json_integer(parallelism) : json_string("100%");
     (void)json_object_set_new(service->workload, "strategy",
                               json_pack("{s:{s:o, s:i}}", "rollingUpdate",
@@ -304,10 +305,10 @@ void deploy_read(struct service *service, json_t *value, const struct model_path
         {.name = "resources", .read = read_resources},
         {.name = "placement", .read = read_placement},
         {.name = "update_config", .read = read_update},
-        {.name = "rollback_config"}, /* Rollbacks use the update strategy. */
-        {.name = "restart_policy"},  /* Containers are always restarted. */
+        {.name = "rollback_config"}, /* Ignored: rollbacks use update_config. */
+        {.name = "restart_policy"},  /* Ignored: containers are always restarted. */
         {.name = "endpoint_mode"},
-        {.name = "labels"}, /* These label the service, not its containers. */
+        {.name = "labels"}, /* Ignored: these are service labels, not container labels. */
         {.name = NULL}};
     convert_fields(service, value, path, fields);
 }

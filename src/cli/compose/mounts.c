@@ -18,7 +18,7 @@ bool convert_is_external(json_t *declared)
     return json_is_true(external) || json_is_object(external);
 }
 
-/* ---- pod volumes */
+/* ---- Pod volumes */
 
 /* Adds a volume under a unique name. Names can collide, as with a volume "data" and a tmpfs at
  * /data. */
@@ -62,7 +62,7 @@ void mounts_memory(struct service *service, const char *target, json_t *size)
     mounts_add(service, target, "emptyDir", source, target, NULL, false);
 }
 
-/* ---- files stored in ConfigMaps and Secrets */
+/* ---- Files stored in ConfigMaps and Secrets */
 
 /* Stores a text file in data, and any other file in binaryData. */
 static void add_file(json_t *body, const char *name, const char *encoded)
@@ -89,7 +89,7 @@ static bool has_script(json_t *files)
     json_t *encoded = NULL;
     json_object_foreach(files, name, encoded)
     {
-        if (strncmp(json_text(encoded), "IyEv", 4) == 0) /* "#!/" in base64. */
+        if (strncmp(json_text(encoded), "IyEv", 4) == 0) /* "IyEv" is "#!/" in base64. */
             return true;
     }
     return false;
@@ -125,7 +125,7 @@ void mounts_files(struct service *service, const char *target, bool directory, j
                directory ? NULL : json_object_iter_key(json_object_iter(files)), true);
 }
 
-/* ---- tmpfs */
+/* ---- Tmpfs */
 
 /* Converts entries such as "/run" or "/run:size=64m,mode=1777". */
 void mounts_tmpfs(struct service *service, json_t *value, const struct model_path *path)
@@ -152,7 +152,7 @@ void mounts_shared_memory(struct service *service, json_t *value, const struct m
     mounts_memory(service, "/dev/shm", convert_size(service->conversion, value, path));
 }
 
-/* ---- configs and secrets */
+/* ---- Configs and secrets */
 
 struct shared_kind {
     const char *section, *kind, *volume, *name_field, *directory;

@@ -44,7 +44,7 @@ static void add_port(json_t *ports, long port, long target, const char *protocol
     (void)json_array_append_new(ports, result);
 }
 
-/* ---- parsing */
+/* ---- Parsing */
 
 struct port_mapping {
     const char *host, *published, *target, *protocol, *mode;
@@ -68,7 +68,8 @@ static void publish(struct service *service, const struct port_mapping *mapping,
                       "must have the form PUBLISHED:CONTAINER, such as 8080:80");
         return;
     }
-    /* A port bound to one address is not published, because a Service listens everywhere. */
+    /* A port bound to one host address is not published, because a Service would expose it on all
+     * addresses. */
     bool local = !is_every_address(mapping->host);
     if (local)
         convert_note(service->conversion, path,
@@ -187,7 +188,7 @@ void ports_exposed(struct service *service, json_t *value, const struct model_pa
     json_decref(list);
 }
 
-/* ---- aliases */
+/* ---- Aliases */
 
 static void add_name(json_t *names, const char *name)
 {
@@ -229,7 +230,7 @@ void ports_links(struct service *service, json_t *value, const struct model_path
     json_decref(list);
 }
 
-/* ---- the Services */
+/* ---- The Services */
 
 static void add_service(const struct service *service, const char *name, const char *type,
                         json_t *ports)
@@ -239,7 +240,7 @@ static void add_service(const struct service *service, const char *name, const c
         (void)json_object_set_new(spec, "type", json_string(type));
     if (json_array_size(ports) > 0)
         (void)json_object_set(spec, "ports", ports);
-    else /* A headless Service exposes all ports of the pods. */
+    else /* Without ports, use a headless Service, which exposes all ports of the pods. */
         (void)json_object_set_new(spec, "clusterIP", json_string("None"));
     (void)json_array_append_new(service->conversion->workloads,
                                 convert_object(service->conversion, "v1", "Service", name,

@@ -13,7 +13,7 @@
 
 #define MESSAGE_BYTES_MAX 1024
 
-/* ---- messages */
+/* ---- Messages */
 
 __attribute__((format(printf, 4, 0))) static void report(const struct conversion *conversion,
                                                          const struct model_path *path, bool note,
@@ -49,7 +49,7 @@ void convert_note(struct conversion *conversion, const struct model_path *path, 
     va_end(arguments);
 }
 
-/* ---- fields */
+/* ---- Fields */
 
 static const struct convert_field *find_field(struct service *service, const char *name,
                                               const struct model_path *path,
@@ -95,7 +95,7 @@ void convert_fields(struct service *service, json_t *object, const struct model_
     }
 }
 
-/* ---- strings and numbers */
+/* ---- Strings and numbers */
 
 const char *convert_text(struct conversion *conversion, json_t *value,
                          const struct model_path *path)
@@ -189,7 +189,7 @@ json_t *convert_size(struct conversion *conversion, json_t *value, const struct 
     return json_string(model_quantity_format_whole((uint64_t)number, quantity));
 }
 
-/* ---- lists and maps */
+/* ---- Lists and maps */
 
 json_t *convert_list(struct conversion *conversion, json_t *value, const struct model_path *path)
 {

@@ -6,7 +6,7 @@
 #include "model/encoding/json_field.h"
 #include "model/object/revision.h"
 
-/* ---- pod fields */
+/* ---- Pod fields */
 
 static void read_host_name(struct service *service, json_t *value, const struct model_path *path)
 {
@@ -177,7 +177,7 @@ static void read_labels(struct service *service, json_t *value, const struct mod
     json_decref(map);
 }
 
-/* ---- workload kind */
+/* ---- Workload kind */
 
 /* With `restart: no`, returns true if the service has neither `ports` nor `expose`. Otherwise,
  * returns true if another service waits for it to complete. */
@@ -241,12 +241,12 @@ static void read_build(struct service *service, json_t *value, const struct mode
     buf_fini(&command);
 }
 
-/* ---- all fields of a service (github.com/compose-spec/compose-spec, 05-services.md) */
+/* ---- All fields of a service (github.com/compose-spec/compose-spec, 05-services.md) */
 
 #define NO_SUCH_LIMIT "pods have no equivalent limit; only memory, CPU and processes are limited"
 
 static const struct convert_field fields[] = {
-    {.name = "image"}, /* `read_first` handles this field and the next two. */
+    {.name = "image"}, /* These three are converted in `read_first`. */
     {.name = "env_file"},
     {.name = "environment"},
     {.name = "build", .read = read_build},
@@ -327,7 +327,8 @@ static const struct convert_field fields[] = {
     {.name = "cgroup_parent", .note = "each pod has its own cgroup"},
     {.name = "userns_mode", .note = "set hostUsers: false to run the pod in a user namespace"},
     {.name = "credential_spec", .note = "it applies only to Windows"},
-    {.name = "volumes_from", .is_list = true}, /* `service_convert` handles it after `volumes`. */
+    /* Converted by `service_convert`, after `volumes`. */
+    {.name = "volumes_from", .is_list = true},
     {.name = "external_links", .note = "all Services are reachable by name"},
     {.name = "extends", .read = volumes_check_extends},
     {.name = "label_file", .note = "list the labels under `labels`"},
@@ -339,7 +340,7 @@ static const struct convert_field fields[] = {
     {.name = NULL},
 };
 
-/* ---- the workload */
+/* ---- The workload */
 
 static json_t *build_template(struct service *service)
 {
@@ -402,8 +403,8 @@ static void name_service(struct service *service, const struct model_path *path)
                      service->object_name);
 }
 
-/* Converts the fields that others depend on: `build` needs the image, and commands may refer to
- * variables. */
+/* Converts `image` and the environment first, because `build` needs the image and commands may
+ * refer to variables. */
 static void read_first(struct service *service, json_t *source, const struct model_path *path)
 {
     static const struct convert_field first[] = {

@@ -131,7 +131,7 @@ json_t *variables_expand(struct conversion *conversion, json_t *value,
     return result != NULL ? result : json_incref(value);
 }
 
-/* ---- environment files */
+/* ---- Environment files */
 
 static void add_line(json_t *variables, char *line)
 {

@@ -1,5 +1,5 @@
-/* Converts a service's `volumes`. Data that a container can write must outlive its pod, so each
- * mount is either preserved or rejected. */
+/* Converts a service's `volumes`. Data that a container can write must outlive its pod, so a mount
+ * that cannot guarantee this is rejected. */
 #include <string.h>
 
 #include "base/base64.h"
@@ -8,20 +8,20 @@
 #include "convert.h"
 #include "model/encoding/json_field.h"
 
-#define CLAIM_SIZE     "1Gi" /* A PVC requires a size, but it is not enforced. */
+#define CLAIM_SIZE     "1Gi" /* Placeholder: a PVC must specify a size, which is not enforced. */
 #define HOST_DIRECTORY "/var/lib/compose"
 /* Limits how far `extends` is followed, which also breaks cycles. */
 #define INHERITANCE_DEPTH_MAX 8
 
 /* One `volumes` entry, in short or long syntax. */
 struct mount {
-    char *source; /* "" for an anonymous volume. */
+    char *source; /* The volume name or host path; "" for an anonymous volume. */
     char *target;
     const char *subpath;
     bool is_bind, read_only;
 };
 
-/* ---- parsing */
+/* ---- Parsing */
 
 /* Returns true if a list such as "z,ro" contains `wanted`. */
 static bool has_option(const char *options, const char *wanted)
@@ -67,7 +67,7 @@ static void mount_fini(struct mount *mount)
     mem_free(mount->target);
 }
 
-/* ---- bind mounts */
+/* ---- Bind mounts */
 
 static bool is_within(const char *path, const char *directory)
 {
@@ -158,7 +158,7 @@ static void mount_bind(struct service *service, const struct mount *mount,
                        const struct model_path *path)
 {
     struct conversion *conversion = service->conversion;
-    struct error error = ERROR_INIT; /* Ignored; large or missing files become a hostPath. */
+    struct error error = ERROR_INIT; /* Ignored: unreadable or large files use a hostPath volume. */
     json_t *files = NULL;
     bool is_directory = false;
     if (strstr(mount->source, "docker.sock") != NULL) {
@@ -183,7 +183,7 @@ static void mount_bind(struct service *service, const struct mount *mount,
     json_decref(files);
 }
 
-/* ---- named and anonymous volumes */
+/* ---- Named and anonymous volumes */
 
 /* Adds a PVC. `origin` is the volume's name in the Compose file. */
 static void add_claim(struct service *service, const char *name, const char *origin,
@@ -285,8 +285,8 @@ static bool has_replicas(const struct conversion *conversion, const char *name)
     return json_integer_value(count) > 1;
 }
 
-/* Mounts an anonymous volume. As in Compose, it survives recreating the container, and replicas
- * must not share it. */
+/* Mounts an anonymous volume. As in Compose, each replica has its own, and the data survives when
+ * the container is recreated. */
 static void mount_anonymous(struct service *service, const char *owner, const struct mount *mount,
                             const struct model_path *path)
 {
@@ -304,7 +304,7 @@ static void mount_anonymous(struct service *service, const char *owner, const st
     buf_fini(&origin);
 }
 
-/* ---- entries */
+/* ---- Entries */
 
 static bool is_mounted(const struct service *service, const char *target)
 {
@@ -381,7 +381,7 @@ void volumes_inherit(struct service *service, json_t *value, const struct model_
         inherit_from(service, json_text(json_array_get(value, i)), MODEL_PATH_INDEX(path, i));
 }
 
-/* Rejects `extends`, which is not converted, if ignoring it would drop a volume. */
+/* `extends` is not supported. Reports an error if ignoring it would drop a volume. */
 void volumes_check_extends(struct service *service, json_t *value, const struct model_path *path)
 {
     static const char advice[] =

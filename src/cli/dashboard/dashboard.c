@@ -107,7 +107,7 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
     create_secret(dashboard->cookie);
     int result = cli_connect(cli, arguments, &dashboard->client, &error);
     json_t *version = NULL;
-    if (result == 0) /* Fail here instead of in the browser. */
+    if (result == 0) /* Check now that the agent is reachable. */
         result = client_get(dashboard->client, "/version", &version, &error);
     json_decref(version);
     if (result == 0) {

@@ -71,7 +71,7 @@ enum auth_verdict {
 enum auth_verdict dashboard_authenticate(const struct http1_head *head, const char *key,
                                          const char *cookie, uint16_t port);
 
-/* ---- request handlers; each takes over a connection whose request head is in `head` */
+/* ---- Request handlers; each takes over a connection whose request head is in `head` */
 /* Forwards the request to the agent. */
 void relay_begin(struct browser *browser, const struct http1_head *head);
 /* Serves "/watch/pods,nodes": streams all objects of these kinds and their changes as lines of

@@ -12,7 +12,7 @@ struct output {
     uint8_t data[];
 };
 
-/* ---- closing */
+/* ---- Closing */
 
 static void on_closed(uv_handle_t *handle)
 {
@@ -55,7 +55,7 @@ void browser_finish(struct browser *browser)
     }
 }
 
-/* ---- writing */
+/* ---- Writing */
 
 static void on_written(uv_write_t *write, int status)
 {
@@ -94,7 +94,7 @@ void browser_respond(struct browser *browser, unsigned status, const char *type,
     browser_finish(browser);
 }
 
-/* ---- routing */
+/* ---- Routing */
 
 static void reject(struct browser *browser, unsigned status, const char *text)
 {
@@ -125,7 +125,8 @@ static bool serve_file(struct browser *browser, struct bytes target)
 /* Invalidates the one-time link, sets the cookie, and removes the key from the address bar. */
 static void log_in(struct browser *browser)
 {
-    /* An HTTP redirect would count as cross-site, so the browser would omit the cookie. */
+    /* Redirect with a meta refresh. An HTTP redirect would count as cross-site, and the browser
+     * would omit the cookie. */
     static const char page[] = "<!doctype html><link rel=icon href=data:,>"
                                "<meta http-equiv=refresh content=\"0; url=/\">";
     struct dashboard *dashboard = browser->dashboard;
@@ -165,7 +166,7 @@ static void serve(struct browser *browser, const struct http1_head *head)
         reject(browser, 404, "Not found.\n");
 }
 
-/* ---- reading */
+/* ---- Reading */
 
 static void read_head(struct browser *browser)
 {

@@ -141,7 +141,8 @@ static bool watch(struct feed *feed, const struct model_kind_info *kind, struct 
     watched->http.context = watched;
     buf_append_text(&head, "GET ");
     resource_path(kind, NULL, NULL, &head);
-    /* A bookmark follows the existing objects, which tells the page that its list is complete. */
+    /* With sendInitialEvents, a bookmark event follows the existing objects and tells the page that
+     * its list is complete. */
     buf_append_text(&head, "?watch=1&sendInitialEvents=true HTTP/1.1\r\nHost: shoal\r\n"
                            "Connection: close\r\n\r\n");
     feed->transport->write(watched->stream, (struct bytes){head.data, head.size_bytes});

@@ -21,7 +21,7 @@ static const struct cli_option options[] = {
     {.name = NULL},
 };
 
-/* ---- lines */
+/* ---- Lines */
 
 void describe_line(const struct describe *describe, const char *name, const char *text)
 {
@@ -81,7 +81,7 @@ void describe_time(const struct describe *describe, const char *name, const char
                         timestamp_format_age(time, describe->cli->io.now_wall_ms(), age));
 }
 
-/* ---- containers */
+/* ---- Containers */
 
 static void list_of_texts(const struct describe *describe, const char *name, const json_t *list)
 {
@@ -184,7 +184,7 @@ void describe_container(const struct describe *describe, const json_t *container
     buf_fini(&ports);
 }
 
-/* ---- pod tables */
+/* ---- Pod tables */
 
 static bool is_wanted(const json_t *pod, const char *node, const char *owner_uid)
 {
@@ -244,7 +244,7 @@ int describe_pods(const struct describe *describe, const char *namespace_name, c
     return 0;
 }
 
-/* ---- the command */
+/* ---- The command */
 
 /* Kinds with a specialized description. The others use describe_plain(). */
 static int (*const describers[MODEL_KINDS_COUNT])(const struct describe *describe,

@@ -31,7 +31,7 @@ void describe_container(const struct describe *describe, const json_t *container
 int describe_pods(const struct describe *describe, const char *namespace_name, const char *node,
                   const char *owner_uid, struct error *error);
 
-/* ---- kinds */
+/* ---- Kinds */
 int describe_pod(const struct describe *describe, const json_t *pod, struct error *error);
 int describe_workload(const struct describe *describe, const json_t *workload, struct error *error);
 int describe_pipelinerun(const struct describe *describe, const json_t *run, struct error *error);

@@ -87,7 +87,7 @@ static void problems(const struct describe *describe, const json_t *ingress)
         describe_line(describe, "Problem", json_text(json_array_get(list, i)));
 }
 
-/* ---- an Ingress and its canaries */
+/* ---- An Ingress and its canaries */
 
 static bool decode(const json_t *ingress, struct model_ingress *ret_ingress)
 {

@@ -9,7 +9,7 @@
 #include "model/units/display.h"
 #include "output/table.h"
 
-/* ---- deployments */
+/* ---- Deployments */
 
 static void replicas(const struct describe *describe, const json_t *deployment)
 {
@@ -154,7 +154,7 @@ static void nodes(const struct describe *describe, const json_t *daemonset)
     buf_fini(&text);
 }
 
-/* ---- jobs */
+/* ---- Jobs */
 
 static void completions(const struct describe *describe, const json_t *job)
 {
@@ -198,7 +198,7 @@ int describe_workload(const struct describe *describe, const json_t *workload, s
                          field_text(workload, "metadata.uid"), error);
 }
 
-/* ---- nodes */
+/* ---- Nodes */
 
 static void capacity(const struct describe *describe, json_t *allocatable, const json_t *allocated)
 {
@@ -259,7 +259,7 @@ int describe_node(const struct describe *describe, const json_t *node, struct er
     return describe_pods(describe, NULL, field_text(node, "metadata.name"), NULL, error);
 }
 
-/* ---- namespaces */
+/* ---- Namespaces */
 
 int describe_namespace(const struct describe *describe, const json_t *object, struct error *error)
 {
@@ -296,7 +296,7 @@ int describe_secret(const struct describe *describe, const json_t *object, struc
     return 0;
 }
 
-/* ---- any kind */
+/* ---- Any kind */
 
 int describe_plain(const struct describe *describe, const json_t *object, struct error *error)
 {

@@ -94,7 +94,8 @@ static void conditions(const struct describe *describe, const json_t *pod)
         const json_t *item = json_array_get(list, i);
         const char *reason = field_text(item, "reason");
         const char *message = field_text(item, "message");
-        if (strcmp(message, previous) == 0) /* ContainersReady and Ready share a message. */
+        /* The ContainersReady and Ready conditions can have the same message. */
+        if (strcmp(message, previous) == 0)
             message = "";
         else
             previous = message;

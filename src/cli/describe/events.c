@@ -24,7 +24,7 @@ struct events {
     struct client *client;
     const char *namespace_name; /* NULL for all namespaces. */
     const struct model_kind_info *kind;
-    const char *name; /* NULL for all objects. */
+    const char *name; /* The object to filter by; NULL for all objects. */
     const char *types;
     struct table table;
     bool headers; /* The header row has not been printed yet. */
@@ -86,7 +86,7 @@ static int list(const struct events *events, json_t **ret_list, struct error *er
     return result;
 }
 
-/* ---- for describe */
+/* ---- For describe */
 
 int events_describe(const struct describe *describe, const struct model_kind_info *kind,
                     const json_t *object, struct error *error)
@@ -120,7 +120,7 @@ int events_describe(const struct describe *describe, const struct model_kind_inf
     return 0;
 }
 
-/* ---- watching (one JSON document per line) */
+/* ---- Watching (one JSON document per line) */
 
 static bool on_watch(void *context, struct bytes data)
 {
@@ -165,7 +165,7 @@ static int watch(struct events *events, const char *version, struct error *error
     return result;
 }
 
-/* ---- the command */
+/* ---- The command */
 
 static int run(struct events *events, const struct cli_arguments *arguments)
 {
@@ -188,7 +188,7 @@ static int run(struct events *events, const struct cli_arguments *arguments)
     return result < 0 ? cli_fail(events->cli, &error) : CLI_OK;
 }
 
-/* Reads the object from the operands or from --for. */
+/* Parses the object whose events to show, from the operands or --for. */
 static int take_subject(const struct cli_arguments *arguments, struct events *events,
                         struct resources *subject, struct error *error)
 {

@@ -17,13 +17,13 @@
 #define UNPACK_MS_MAX (10 * 60 * 1000)
 #define PROGRESS_MS   100
 
-/* ---- load */
+/* ---- Load */
 
 struct upload {
     struct cli *cli;
     const char *name;
     FILE *file;
-    uint64_t size_bytes; /* CLIENT_BODY_UNKNOWN for a pipe. */
+    uint64_t size_bytes; /* Archive size; CLIENT_BODY_UNKNOWN for a pipe. */
     uint64_t sent_bytes;
     wall_ms_t shown_wall_ms;
     bool quiet; /* The caller prints the result. */
@@ -55,7 +55,8 @@ static int next_piece(void *context, struct buf *piece, struct error *error)
     uint8_t data[PIECE_BYTES];
     size_t wanted = sizeof(data);
     if (upload->size_bytes - upload->sent_bytes < wanted)
-        wanted = (size_t)(upload->size_bytes - upload->sent_bytes); /* The file may have grown. */
+        /* Send only the announced size, even if the file grew. */
+        wanted = (size_t)(upload->size_bytes - upload->sent_bytes);
     size_t size_bytes = wanted > 0 ? fread(data, 1, wanted, upload->file) : 0;
     if (ferror(upload->file) != 0)
         return error_set_errno(error, errno, "cannot read the image archive");
@@ -173,7 +174,7 @@ const struct cli_command command_image_load = {
     .run = run_load,
 };
 
-/* ---- list */
+/* ---- List */
 
 static const struct cli_option list_options[] = {
     {.name = "output", .letter = 'o', .value = "json", .help = "Output format"},

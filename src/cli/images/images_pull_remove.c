@@ -11,7 +11,7 @@
 #include "model/units/display.h"
 #include "output/output.h"
 
-/* ---- pull */
+/* ---- Pull */
 
 struct pull {
     struct cli *cli;
@@ -82,7 +82,7 @@ int cli_pull_image(struct cli *cli, struct client *client, const char *image, st
     return result < 0 ? error_prefix(error, "%s", image) : 0;
 }
 
-/* ---- rm, prune */
+/* ---- Rm, prune */
 
 static int remove_images(struct cli *cli, struct client *client, const char *image,
                          struct error *error)

@@ -59,7 +59,7 @@ static int save_blob(struct client *client, const char *image, const json_t *des
     buf_printf(&path,
                "/shoal/v1/blobs/%s?size=%" PRId64 "&image=", field_text(descriptor, "digest"),
                size_bytes);
-    resource_escape(&path, image); /* Lets the agent fetch a missing blob from the registry. */
+    resource_escape(&path, image); /* With the image name, the agent can pull a missing blob. */
     const struct client_request request = {
         .method = "GET", .path = buf_text(&path), .on_body = on_blob, .context = archive};
     int result = client_request(client, &request, &response, error);

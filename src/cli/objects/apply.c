@@ -47,7 +47,7 @@ struct apply {
     struct buf query; /* Appended to every request. */
 };
 
-/* Returns true in a dry run if the manifests would create the object's namespace. */
+/* Returns true if this is a dry run and the manifests define the object's namespace. */
 static bool waits_for_namespace(const struct apply *apply, const struct model_key *key)
 {
     for (size_t i = 0; i < apply->manifests->count; i++) {

@@ -9,8 +9,8 @@
  * the path and starts with "?". Returns 0 if a response arrived, whatever its status. */
 int apply_request(struct client *client, const struct manifest_object *item, const char *query,
                   struct client_response *ret_response, struct error *error);
-/* Gets a new reference to the object as it would be after apply. If its namespace does not exist
- * yet (the same files may create it), the result is the object from the file. */
+/* Gets a new reference to the object as it would be after `apply`. If its namespace does not exist
+ * yet, gets the object as written in the file. */
 int apply_dry_run(struct client *client, const struct manifest_object *item, json_t **ret_object,
                   struct error *error);
 /* Removes the status and the server-managed metadata, which change with every write. */

@@ -40,10 +40,10 @@ struct conversion {
     struct cli *cli;
     const char *name;  /* File name, for messages. */
     char *directory;   /* Absolute path of the file's directory. */
-    json_t *variables; /* From the .env file in that directory. */
+    json_t *variables; /* Variables from the .env file next to the Compose file. */
 };
 
-/* ---- files */
+/* ---- Files */
 
 static int add_file(const char *path, json_t *files, struct error *error)
 {
@@ -75,11 +75,11 @@ static int add_directory(const char *directory, json_t *files, struct error *err
     struct stat info;
     size_t sum_bytes = 0;
     int count = scandir(directory, &entries, choose, alphasort);
-    int result = count < 0 ? error_set_errno(error, errno, "cannot read %s", directory) : 0;
+    int result = count < 0 ? error_set_errno(error, errno, "cannot read blob %s", directory) : 0;
     if (result == 0 && (count == 0 || count > FILES_IN_DIRECTORY_MAX))
-        result =
-            error_set(error, ERROR_LIMIT, "%s has %d files: it is empty or has too many to embed",
-                      directory, count);
+        result = error_set(error, ERROR_LIMIT,
+                           "cannot embed %s: the directory is empty or has too many files (%d)",
+                           directory, count);
     for (int i = 0; i < count; i++) {
         struct buf path = BUF_INIT;
         buf_printf(&path, "%s/%s", directory, entries[i]->d_name);
@@ -126,7 +126,7 @@ static int read_files(void *context, const char *path, bool *ret_directory, json
     int result = 0;
     resolve(context, path, &full);
     if (stat(buf_text(&full), &info) < 0)
-        result = error_set_errno(error, errno, "cannot read %s", buf_text(&full));
+        result = error_set_errno(error, errno, "cannot read blob %s", buf_text(&full));
     else if (S_ISDIR(info.st_mode))
         result = add_directory(buf_text(&full), files, error);
     else if (S_ISREG(info.st_mode))
@@ -142,7 +142,7 @@ static int read_files(void *context, const char *path, bool *ret_directory, json
     return result;
 }
 
-/* ---- variables */
+/* ---- Variables */
 
 static const char *variable(void *context, const char *name)
 {
@@ -164,7 +164,7 @@ static json_t *read_variables(const char *directory)
     return variables;
 }
 
-/* ---- the command */
+/* ---- The command */
 
 static void report_issue(void *context, bool note, struct model_position position, const char *path,
                          const char *message)

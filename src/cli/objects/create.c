@@ -108,7 +108,7 @@ static json_t *object_of(const struct model_kind_info *kind, const char *name)
                      "metadata", "name", name);
 }
 
-/* ---- deployments */
+/* ---- Deployments */
 
 static int put_deployment(const struct cli_arguments *arguments, json_t *object,
                           struct error *error)
@@ -134,7 +134,7 @@ static int put_deployment(const struct cli_arguments *arguments, json_t *object,
     return 0;
 }
 
-/* ---- jobs and cronjobs */
+/* ---- Jobs and cronjobs */
 
 /* Returns a Job spec whose command is the operands after the name, or NULL if --image is
  * missing. */
@@ -161,7 +161,8 @@ static int put_cronjob(const struct cli_arguments *arguments, json_t *object, st
 {
     const char *schedule = cli_value(arguments, "schedule");
     if (schedule == NULL)
-        return error_set(error, ERROR_INVALID, "--schedule is required, such as '30 2 * * *'");
+        return error_set(error, ERROR_INVALID,
+                         "--schedule is required, for example --schedule '30 2 * * *'");
     json_t *spec = job_spec(arguments, field_text(object, "metadata.name"), "OnFailure", error);
     if (spec == NULL)
         return -1;
@@ -219,12 +220,12 @@ static int put_from(struct cli *cli, const struct cli_arguments *arguments,
     return 0;
 }
 
-/* ---- commands */
+/* ---- Commands */
 
 /* The kinds that can be created without a manifest. */
 static const struct creator {
     int (*put)(const struct cli_arguments *arguments, json_t *object, struct error *error);
-    bool name_only;                       /* The name is sufficient, and `put` is NULL. */
+    bool name_only;                       /* Only a name is needed, so `put` is NULL. */
     bool takes_type;                      /* A type may precede the name: "secret tls NAME". */
     bool takes_command;                   /* A command may follow the name. */
     const struct model_kind_info *source; /* The kind that --from names, or NULL. */

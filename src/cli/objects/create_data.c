@@ -10,8 +10,10 @@
 #include "base/memory.h"
 #include "os/file.h"
 
-#define FILE_BYTES_MAX ((size_t)1 << 20) /* Kubernetes' size limit for a ConfigMap. */
-#define DOCKER_HUB     "https://index.docker.io/v1/"
+#define FILE_BYTES_MAX                                                                             \
+    ((size_t)1 << 20) /* Maximum file size: Kubernetes' limit for a ConfigMap.                     \
+                       */
+#define DOCKER_HUB "https://index.docker.io/v1/"
 
 /* Adds one entry. Secret values go into `data` as base64, and non-UTF-8 ConfigMap values into
  * `binaryData`. */

@@ -10,8 +10,8 @@
  * be read, or with ERROR_INVALID if an option is missing or invalid. */
 int create_configmap_entries(const struct cli_arguments *arguments, json_t *object,
                              struct error *error);
-/* Does the same for a Secret. The operand before the name, if any, is its type: generic, tls or
- * docker-registry. */
+/* Adds the data entries of a Secret. An optional operand before the name gives the type: generic,
+ * tls or docker-registry. */
 int create_secret_entries(const struct cli_arguments *arguments, json_t *object,
                           struct error *error);
 

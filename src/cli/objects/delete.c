@@ -117,7 +117,7 @@ static void delete_one(struct deletion *deletion, const struct model_kind_info *
         deletion->code = cli_fail(deletion->cli, &error);
 }
 
-/* ---- waiting for the pods */
+/* ---- Waiting for the pods */
 
 static bool belongs(const struct deleted *deleted, const json_t *pod)
 {
@@ -189,7 +189,7 @@ static int await_termination(struct deletion *deletion, uint64_t timeout_ms, con
     return result < 0 ? cli_fail(deletion->cli, &error) : CLI_OK;
 }
 
-/* ---- the command */
+/* ---- The command */
 
 static int delete_files(struct deletion *deletion, const struct cli_arguments *arguments)
 {

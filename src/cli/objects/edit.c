@@ -26,7 +26,7 @@ struct edit {
     char file[64]; /* The temporary file. */
 };
 
-/* ---- the file */
+/* ---- The file */
 
 static int write_file(const struct edit *edit, const char *last_error, const char *text,
                       struct error *error)
@@ -50,14 +50,16 @@ static int read_without_comments(const struct edit *edit, struct buf *text, stru
     size_t capacity = 0;
     FILE *file = fopen(edit->file, "r");
     if (file == NULL)
-        return error_set_errno(error, errno, "cannot read %s", edit->file);
+        return error_set_errno(error, errno, "cannot read blob %s", edit->file);
     buf_init(text, FILE_BYTES_MAX);
     for (ssize_t length = 0; (length = getline(&line, &capacity, file)) > 0;)
         if (line[0] != '#')
             buf_append(text, line, (size_t)length);
     free(line);
     (void)fclose(file);
-    return text->overflowed ? error_set(error, ERROR_LIMIT, "%s is too long", edit->file) : 0;
+    return text->overflowed
+               ? error_set(error, ERROR_LIMIT, "the edited file %s is too large", edit->file)
+               : 0;
 }
 
 /* Runs the editor named by the environment, which may include arguments ("code --wait"). */
@@ -88,7 +90,7 @@ static int run_editor(const struct edit *edit, struct error *error)
     return good ? 0 : -1;
 }
 
-/* ---- the object */
+/* ---- The object */
 
 static int read_object(const struct edit *edit, struct buf *text, struct error *error)
 {

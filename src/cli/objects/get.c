@@ -70,7 +70,7 @@ static struct columns columns_of(const struct get *get, const struct model_kind_
     };
 }
 
-/* ---- fetching */
+/* ---- Fetching */
 
 static void print_error(struct get *get, const struct error *error)
 {
@@ -99,7 +99,7 @@ static void collect(struct get *get, const struct resource *resource, json_t *ob
     }
 }
 
-/* ---- printing */
+/* ---- Printing */
 
 static void show_table(struct get *get, const struct model_kind_info *kind, const json_t *objects)
 {
@@ -162,7 +162,7 @@ static int write_document(struct get *get, json_t *json)
                : CLI_OK;
 }
 
-/* ---- watching */
+/* ---- Watching */
 
 static void identify(const json_t *object, struct buf *id)
 {
@@ -268,7 +268,7 @@ static int watch(struct get *get, const struct resource *resource, const json_t 
     return result < 0 ? cli_fail(get->cli, &error) : CLI_OK;
 }
 
-/* ---- the command */
+/* ---- The command */
 
 /* Fetches named objects one by one, but prints each kind as one table. */
 static void get_all(struct get *get, const struct resources *resources)

@@ -19,7 +19,7 @@ static const struct cli_option options[] = {
     {.name = NULL},
 };
 
-/* ---- pods */
+/* ---- Pods */
 
 /* Prints one line per action, such as "2 pods are replaced on m1 m3". */
 static void show_action(const struct cli *cli, const json_t *pods, const char *action,
@@ -77,7 +77,7 @@ static int plan_pods(const struct cli *cli, struct client *client, const struct 
     return result;
 }
 
-/* ---- objects */
+/* ---- Objects */
 
 static int plan_one(const struct cli *cli, struct client *client,
                     const struct manifest_object *item, struct error *error)

@@ -45,8 +45,8 @@ static int delete_one(const struct prune *prune, const struct model_kind_info *k
     return result;
 }
 
-/* Detects generated objects. A StatefulSet's PVCs have its labels and no owner, but did not come
- * from a file. */
+/* Returns true if a controller generated the object. An example is a StatefulSet's PVC, which has
+ * the set's labels and no owner. */
 static bool is_generated(const json_t *object)
 {
     uint8_t uid[16];
@@ -75,7 +75,7 @@ static int prune_kind(const struct prune *prune, const struct model_kind_info *k
     return result;
 }
 
-/* Returns true if an earlier manifest has the same namespace. */
+/* Returns true if this manifest's namespace was already pruned for an earlier manifest. */
 static bool was_pruned(const struct manifests *manifests, size_t index)
 {
     for (size_t i = 0; i < index; i++)

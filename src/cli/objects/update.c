@@ -20,7 +20,7 @@ static int report_error(struct cli *cli, const struct cli_arguments *arguments,
                                         : cli_fail(cli, error);
 }
 
-/* ---- scale */
+/* ---- Scale */
 
 static const struct cli_option scale_options[] = {
     {.name = "namespace",
@@ -64,7 +64,7 @@ const struct cli_command command_scale = {
     .run = run_scale,
 };
 
-/* ---- patch */
+/* ---- Patch */
 
 static const struct cli_option patch_options[] = {
     {.name = "namespace",
@@ -117,7 +117,7 @@ const struct cli_command command_patch = {
     .run = run_patch,
 };
 
-/* ---- label, annotate */
+/* ---- Label, annotate */
 
 /* Returns a patch of the form {"metadata": {FIELD: {"a": "b", "c": null}}}. */
 static json_t *metadata_patch(const struct patch_changes *changes, const char *field)
@@ -199,7 +199,7 @@ const struct cli_command command_annotate = {
     .run = run_annotate,
 };
 
-/* ---- set image */
+/* ---- Set image */
 
 /* Adds "CONTAINER=IMAGE" to `patch`, a strategic merge patch of the pod spec. The container must
  * exist, because the patch would otherwise add a container with the mistyped name. */

@@ -37,7 +37,7 @@ struct waiting {
     enum wanted wanted;
     char *name; /* The condition type. */
     struct jsonpath *path;
-    const char *value; /* For a path, NULL accepts any non-empty value. */
+    const char *value; /* The expected value. For a JSONPath, NULL accepts any non-empty value. */
     uint64_t until_ms;
     const char *timeout;
 };
@@ -97,7 +97,7 @@ static bool is_met(const struct waiting *waiting, json_t *object)
     return met;
 }
 
-/* ---- waiting */
+/* ---- Waiting */
 
 static int await(const struct waiting *waiting, const struct model_kind_info *kind,
                  const char *namespace_name, const char *name, struct error *error)

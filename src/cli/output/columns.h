@@ -12,7 +12,7 @@ struct columns {
     const struct model_kind_info *kind;
     bool namespaces; /* Add a NAMESPACE column (-A). */
     bool wide;
-    bool labels;               /* Add a final LABELS column. */
+    bool labels;               /* Add a LABELS column at the end. */
     const char *label_columns; /* Label keys to show as columns ("app,tier"), or NULL. */
     bool kinds;                /* Print names as "pod/x", for output with several kinds. */
     wall_ms_t now_wall_ms;

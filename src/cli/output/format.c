@@ -10,7 +10,7 @@
 #define JSONPATH "jsonpath="
 #define COLUMNS  "custom-columns="
 
-/* ---- parsing */
+/* ---- Parsing */
 
 /* Parses one column such as "NAME:.metadata.name". A path may contain commas and colons inside
  * brackets. */
@@ -78,7 +78,7 @@ void format_fini(struct format *format)
     *format = (struct format){.template = NULL};
 }
 
-/* ---- printing */
+/* ---- Printing */
 
 bool format_is_custom(const struct format *format)
 {
@@ -134,7 +134,7 @@ void format_print(const struct format *format, const struct cli *cli, json_t *js
     table_fini(&table);
 }
 
-/* ---- sorting */
+/* ---- Sorting */
 
 struct sorted {
     json_t *object, *key; /* `key` is NULL if the field is missing. */

@@ -15,7 +15,7 @@ struct format {
     struct jsonpath *template; /* From jsonpath=, or NULL. */
     struct format_column columns[TABLE_COLUMNS_MAX];
     size_t columns_count;
-    struct jsonpath *sort; /* NULL sorts by name. */
+    struct jsonpath *sort; /* The --sort-by path; NULL sorts by name. */
 };
 
 /* Parses the values of -o and --sort-by, either of which may be NULL. Call format_fini() even after

@@ -142,7 +142,7 @@ json_t *jsonpath_find(const struct jsonpath *path, json_t *document)
     return walk(&path->parts[0].path, document, document);
 }
 
-/* ---- printing */
+/* ---- Printing */
 
 void jsonpath_print_value(const json_t *value, struct buf *out)
 {

@@ -11,11 +11,11 @@
 struct jsonpath_filter;
 
 enum jsonpath_step_kind {
-    STEP_FIELD,       /* .name, ['name'] */
-    STEP_ELEMENTS,    /* [2], [-1], [1:3], [::2] */
+    STEP_FIELD,       /* A field: .name or ['name']. */
+    STEP_ELEMENTS,    /* An index or slice: [2], [-1], [1:3] or [::2]. */
     STEP_ALL,         /* .*, [*] */
     STEP_DESCENDANTS, /* ".." selects the value and all its descendants. */
-    STEP_FILTER,      /* [?(@.ready==true)] */
+    STEP_FILTER,      /* A filter, such as [?(@.ready==true)]. */
 };
 
 struct jsonpath_step {
@@ -40,7 +40,7 @@ struct jsonpath_operand {
 
 struct jsonpath_filter {
     struct jsonpath_operand left, right;
-    char comparison[3]; /* Such as "==" or "<". Empty tests whether `left` exists. */
+    char comparison[3]; /* Such as "==" or "<". If empty, the filter tests whether `left` exists. */
 };
 
 enum jsonpath_part_kind { PART_TEXT, PART_PATH, PART_RANGE, PART_END };

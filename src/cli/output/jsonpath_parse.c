@@ -13,7 +13,7 @@ struct parser {
     unsigned depth;
 };
 
-/* ---- freeing */
+/* ---- Freeing */
 
 static void free_path(struct jsonpath_path *path)
 {
@@ -43,7 +43,7 @@ void jsonpath_free(struct jsonpath *jsonpath)
     mem_free(jsonpath);
 }
 
-/* ---- characters */
+/* ---- Characters */
 
 static int expected(const struct parser *parser, const char *what)
 {
@@ -87,7 +87,7 @@ static int take_quoted(struct parser *parser, struct buf *out)
     return 0;
 }
 
-/* ---- paths */
+/* ---- Paths */
 
 static struct jsonpath_step *add_step(struct jsonpath_path *path, enum jsonpath_step_kind kind)
 {
@@ -220,7 +220,7 @@ static int take_path(struct parser *parser, struct jsonpath_path *path)
             result = *parser->at == '[' ? 0 : take_field(parser, path);
         } else if (*parser->at == '.') {
             parser->at++;
-            /* "{.}" is the value itself, and ".['a']" the same as "['a']". */
+            /* No field name follows the dot in "{.}" or ".['a']". */
             result = strchr("}[ )", *parser->at) != NULL ? 0 : take_field(parser, path);
         } else if (*parser->at == '[') {
             parser->at++;
@@ -233,7 +233,7 @@ static int take_path(struct parser *parser, struct jsonpath_path *path)
     }
 }
 
-/* ---- templates */
+/* ---- Templates */
 
 static struct jsonpath_part *add_part(struct jsonpath *jsonpath, enum jsonpath_part_kind kind)
 {
@@ -326,8 +326,9 @@ int jsonpath_parse_path(const char *text, struct jsonpath **ret_path, struct err
     buf_fini(&whole);
     if (result == 0 && (jsonpath->parts_count != 1 || jsonpath->parts[0].kind != PART_PATH)) {
         jsonpath_free(jsonpath);
-        return error_set(error, ERROR_INVALID,
-                         "\"%.200s\" is not a single path like .metadata.name", text);
+        return error_set(
+            error, ERROR_INVALID,
+            "invalid JSONPath \"%.200s\": expected a single path, such as .metadata.name", text);
     }
     if (result == 0)
         *ret_path = jsonpath;

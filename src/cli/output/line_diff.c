@@ -100,7 +100,7 @@ static struct edits edits_of(const struct lines *before, const struct lines *aft
     return edits;
 }
 
-/* ---- hunks */
+/* ---- Hunks */
 
 static void print_line(const struct cli *cli, const struct edit *edit)
 {

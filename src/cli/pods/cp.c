@@ -48,7 +48,7 @@ static struct location parse_location(const char *text, const char *namespace_na
     const char *slash = strchr(text, '/');
     if (colon == NULL)
         return (struct location){.path = text};
-    if (strncmp(text, "pod/", 4) == 0) { /* The form that `get -o name` prints. */
+    if (strncmp(text, "pod/", 4) == 0) { /* Accept "pod/NAME", as printed by `get -o name`. */
         text += 4;
         slash = NULL;
     }
@@ -65,7 +65,7 @@ static void location_fini(struct location *location)
     mem_free(location->pod);
 }
 
-/* ---- local files */
+/* ---- Local files */
 
 static void print(void *user, const char *text)
 {
@@ -106,8 +106,8 @@ static int copy(struct cli *cli, struct client *client, const struct cli_argumen
     char *name = base_name(remote->path);
     struct files files = {.cli = cli, .path = local->path, .name = name, .packs = !out};
     if (pipe2(fds, O_CLOEXEC) < 0)
-        return error_set_errno(error, errno, "pipe");
-    (void)signal(SIGPIPE, SIG_IGN); /* Either side may stop first and report its own error. */
+        return error_set_errno(error, errno, "cannot create a pipe");
+    (void)signal(SIGPIPE, SIG_IGN); /* Either end of the pipe may close first. */
     files.fd = fds[out ? 0 : 1];
     FILE *stream = fdopen(fds[out ? 1 : 0], out ? "w" : "r");
     int result = uv_thread_create(&thread, work, &files);
@@ -122,7 +122,8 @@ static int copy(struct cli *cli, struct client *client, const struct cli_argumen
     bool failed_locally = ferror(stream) != 0;
     (void)fclose(stream);
     (void)uv_thread_join(&thread);
-    /* Skip a local failure caused by a remote failure, which is already printed. */
+    /* Report a local failure, unless the remote command's failure caused it. That error is already
+     * printed. */
     if (result == 0 && files.result < 0 && (*ret_code == 0 || failed_locally)) {
         *error = files.error;
         result = -1;

@@ -96,7 +96,8 @@ static int add(const struct debugging *debugging, struct error *error)
         .path = buf_text(&path),
         .content_type = "application/strategic-merge-patch+json",
         .body = {(const uint8_t *)text, strlen(text)},
-        .idle_timeout_ms = CLIENT_IDLE_TIMEOUT_NEVER, /* The image pull may be slow. */
+        /* No timeout, because the image pull may be slow. */
+        .idle_timeout_ms = CLIENT_IDLE_TIMEOUT_NEVER,
     };
     int result = client_request(debugging->client, &request, &response, error);
     if (result == 0) {
@@ -177,7 +178,7 @@ static int interact(const struct debugging *debugging, int *ret_code, struct err
         return -1;
     bool interactive = state > 0 && (debugging->input || debugging->terminal);
     int result = interactive ? attach(debugging, error) : follow_log(debugging, error);
-    while (result == 0 && state > 0) { /* The exit status may arrive slightly later. */
+    while (result == 0 && state > 0) { /* Wait for the exit status, which may lag the output. */
         state = await_start(debugging, ret_code, error);
         if (state > 0)
             client_sleep(debugging->client, POLL_MS);

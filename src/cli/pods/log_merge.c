@@ -26,9 +26,9 @@ struct source {
     unsigned number;
     void *stream; /* NULL once closed. */
     struct http_response http;
-    struct buf text;            /* Unprinted output starts at `at`. */
-    size_t at;                  /* Always the start of a line. */
-    size_t ready_at;            /* Lines before this offset have waited long enough. */
+    struct buf text;            /* Received log text; the unprinted part starts at `at`. */
+    size_t at;                  /* Offset in `text`; always the start of a line. */
+    size_t ready_at;            /* Lines before this offset are ready to print. */
     char last[STAMP_CHARS + 1]; /* Timestamp of the last line, or "". */
     /* After a reconnect, lines up to this timestamp were already printed. */
     char skip[STAMP_CHARS + 1];
@@ -46,7 +46,7 @@ struct log_merge {
     uv_timer_t timer;
 };
 
-/* ---- lines */
+/* ---- Lines */
 
 static bool has_stamp(const char *line, size_t size_bytes)
 {
@@ -149,7 +149,7 @@ static void write_lines(struct log_merge *merge)
     (void)fflush(merge->cli->io.out);
 }
 
-/* ---- streams */
+/* ---- Streams */
 
 static void end_source(struct source *source)
 {
@@ -214,7 +214,7 @@ static void on_closed(void *context, const struct error *error)
 
 static void on_writable(void *context)
 {
-    (void)context; /* The request is too short to block. */
+    (void)context; /* Nothing to do: the request fits in one write. */
 }
 
 static void open_source(struct source *source)
@@ -238,7 +238,7 @@ static void open_source(struct source *source)
     buf_printf(&head, "/log?%stimestamps=true&follow=%s&container=", merge->options.query,
                merge->options.follow ? "true" : "false");
     resource_escape(&head, source->container);
-    /* `sinceTime` has whole seconds; write_line() skips the duplicates. */
+    /* `sinceTime` is rounded down to a second, so write_line() skips the repeated lines. */
     if (source->skip[0] != '\0')
         buf_printf(&head, "&sinceTime=%.19sZ", source->skip);
     buf_append_text(&head, " HTTP/1.1\r\nHost: shoal\r\nConnection: close\r\n\r\n");
@@ -269,9 +269,10 @@ void log_merge_add(struct log_merge *merge, const char *pod, const char *contain
     open_source(source);
 }
 
-/* ---- lifecycle */
+/* ---- Lifecycle */
 
-/* Marks the lines received so far as ready to print at the next tick. */
+/* Prints the lines that were received before the previous tick, and marks the newer ones for the
+ * next tick. */
 static void on_tick(uv_timer_t *timer)
 {
     struct log_merge *merge = timer->data;

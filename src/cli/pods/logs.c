@@ -22,7 +22,7 @@ static const struct cli_option options[] = {
     {.name = NULL},
 };
 
-/* ---- the request */
+/* ---- The request */
 
 /* Builds the query sent for every container, such as "tailLines=5&previous=true&". */
 static int build_query(const struct cli_arguments *arguments, long tail, struct buf *query,
@@ -113,7 +113,7 @@ static int show_one(struct cli *cli, struct client *client, const struct cli_arg
     return result;
 }
 
-/* ---- multiple containers */
+/* ---- Multiple containers */
 
 /* Follows the logs, adding new pods as they appear, until no pod can write any more. */
 static int follow(struct log_merge *merge, struct client *client, struct logs_selection *selection,

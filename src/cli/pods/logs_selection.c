@@ -114,7 +114,7 @@ int logs_select(struct client *client, struct logs_selection *selection, struct 
                                     selection->namespace_name, selection->pod, &pod, error)
                      : list_pods(client, selection, &pods, &object, error);
     clear(selection);
-    /* A Job or a single pod finishes, whereas other workloads keep creating pods. */
+    /* Only a single pod or a Job can finish. Other workloads keep creating pods. */
     selection->is_finished = result < 0 || selection->pod != NULL ||
                              (selection->kind != NULL && selection->kind->runs_to_completion);
     if (pod != NULL)

@@ -64,7 +64,8 @@ struct relay {
     struct http_response http;
     struct websocket_reader reader;
     uint8_t channel;
-    unsigned greetings; /* Initial messages still to be skipped; they only repeat the port. */
+    /* Number of initial messages left to skip. They carry only the port number. */
+    unsigned greetings;
     char bytes[READ_BYTES];
 };
 
@@ -73,7 +74,7 @@ struct output {
     uint8_t data[];
 };
 
-/* ---- closing */
+/* ---- Closing */
 
 static void on_relay_closed(uv_handle_t *handle)
 {
@@ -119,7 +120,7 @@ static void print_error(const struct relay *relay, const char *text)
     (void)fprintf(relay->port->forward->cli->io.err, "shoal: %s\n", text);
 }
 
-/* ---- local client to pod */
+/* ---- Local client to pod */
 
 static void send_channel(struct relay *relay, uint8_t channel, struct bytes data)
 {
@@ -163,7 +164,7 @@ static void on_writable(void *context)
         (void)uv_read_start((uv_stream_t *)&relay->tcp, on_alloc, on_read);
 }
 
-/* ---- pod to local client */
+/* ---- Pod to local client */
 
 static void on_written(uv_write_t *write, int status)
 {
@@ -237,7 +238,7 @@ static void on_stream_closed(void *context, const struct error *error)
     close_relay(relay);
 }
 
-/* ---- accepting connections */
+/* ---- Accepting connections */
 
 static void send_request(struct relay *relay)
 {
@@ -286,7 +287,7 @@ static void on_connection(uv_stream_t *listener, int status)
     }
 }
 
-/* ---- the command */
+/* ---- The command */
 
 /* Parses "80" or "8080:80". A local port of 0 selects any free port. */
 static int parse_port(const char *text, struct port *port, struct error *error)
@@ -296,8 +297,8 @@ static int parse_port(const char *text, struct port *port, struct error *error)
     long remote = *end == ':' ? strtol(end + 1, &end, 10) : local;
     if (end == text || *end != '\0' || local < 0 || local > UINT16_MAX || remote < 1 ||
         remote > UINT16_MAX)
-        return error_set(error, ERROR_INVALID, "a port must be REMOTE or LOCAL:REMOTE, not '%.60s'",
-                         text);
+        return error_set(error, ERROR_INVALID,
+                         "invalid port '%.60s': expected REMOTE or LOCAL:REMOTE", text);
     port->local = (uint16_t)local;
     port->remote = (uint16_t)remote;
     return 0;

@@ -33,7 +33,7 @@ struct session {
     bool is_file; /* Regular files are always readable, and epoll rejects them. */
     uv_poll_t poll;
     uv_signal_t resized;
-    bool polling, listening; /* Which handles must be closed. */
+    bool polling, listening; /* True if the corresponding handle is open. */
     bool begun;
     struct termios normal;
     bool is_raw;
@@ -43,7 +43,7 @@ struct session {
     int code;
 };
 
-/* ---- sending */
+/* ---- Sending */
 
 static void send_channel(struct session *session, uint8_t channel, struct bytes data)
 {
@@ -121,7 +121,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     pump_input(poll->data);
 }
 
-/* ---- receiving */
+/* ---- Receiving */
 
 static void take_status(struct session *session)
 {
@@ -167,10 +167,10 @@ static bool on_data(void *context, struct bytes data)
         if (part.opcode == WEBSOCKET_BINARY || part.opcode == WEBSOCKET_TEXT)
             take_message(session, &part);
     }
-    return result == 0 && !ferror(session->out); /* The reader may have closed the pipe. */
+    return result == 0 && !ferror(session->out); /* Also stop if stdout was closed. */
 }
 
-/* ---- the local terminal */
+/* ---- The local terminal */
 
 static int open_input(struct session *session, struct error *error)
 {
@@ -208,7 +208,7 @@ static void restore_terminal(struct session *session)
     buf_fini(&session->status);
 }
 
-/* ---- the request */
+/* ---- The request */
 
 static int interact(struct session *session, const char *path, struct error *error)
 {

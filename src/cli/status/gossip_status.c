@@ -17,7 +17,7 @@ static const struct cli_option options[] = {
     {.name = NULL},
 };
 
-/* ---- members */
+/* ---- Members */
 
 static const char *name_of(const json_t *members, const char *id)
 {
@@ -148,7 +148,7 @@ static void show_nodes(struct cli *cli, const json_t *members, bool wide)
     mem_free(order);
 }
 
-/* ---- counters */
+/* ---- Counters */
 
 /* Prints counters under a heading. Zero counters are omitted unless `zeros` is set. */
 static void show_counters(struct cli *cli, const char *heading, json_t *counters, bool zeros)

@@ -79,7 +79,8 @@ static int run_net_check(struct cli *cli, const struct cli_arguments *arguments)
         resource_list(client, model_kind_info(MODEL_KIND_NODE), NULL, &nodes, &error) < 0)
         return cli_fail(cli, &error);
     check_nodes(client, nodes, &summary);
-    /* A new node starts its DNS server during its own check, so earlier probes must be repeated. */
+    /* Probe again: a new node starts its DNS server only when it is checked, so earlier probes of
+     * it failed. */
     if (summary.pods_refused) {
         table_fini(&summary.table);
         check_nodes(client, nodes, &summary);

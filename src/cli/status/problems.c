@@ -10,7 +10,7 @@
 
 /* Subjects listed per line; the rest are counted. */
 #define SUBJECTS_SHOWN_MAX 3
-/* The runtime's prefix for a crash loop reason. The delay that follows keeps growing. */
+/* Precedes the delay in a crash loop message. Comparisons ignore the delay, because it grows. */
 #define PAUSE "back-off "
 
 /* Returns true if the strings differ only in the backoff delay. */

@@ -8,7 +8,7 @@
 #include "base/buf.h"
 #include "cli_internal.h"
 
-#define PROBLEMS_MAX 20 /* Further problems are only counted. */
+#define PROBLEMS_MAX 20 /* Maximum problems listed. Any others are only counted. */
 
 struct problem {
     struct buf cause;
@@ -19,7 +19,7 @@ struct problem {
 
 struct problems {
     struct problem items[PROBLEMS_MAX];
-    size_t count; /* Items are in insertion order. */
+    size_t count;
     size_t more_count;
 };
 

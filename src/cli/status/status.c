@@ -38,7 +38,7 @@ const struct model_kind_info *const status_kinds[STATUS_KINDS_COUNT] = {
     &model_kind_ingress,
     &model_kind_service};
 
-/* ---- nodes */
+/* ---- Nodes */
 
 static enum tone tone_of(const char *state)
 {
@@ -93,7 +93,7 @@ static void show_nodes(struct status *status)
     table_fini(&table);
 }
 
-/* ---- workloads */
+/* ---- Workloads */
 
 /* Appends the workload's pod count per node, such as "m1:2 m2:3". */
 static void describe_placement(const struct status *status, const char *uid, struct buf *text)
@@ -127,7 +127,7 @@ static void add_workload(struct status *status, const struct model_kind_info *ki
     resource_title(kind, field_text(workload, "metadata.name"), &title);
     table_cell(table, TONE_NONE, "%s", field_text(workload, "metadata.namespace"));
     table_cell(table, TONE_BOLD, "%s", buf_text(&title));
-    /* The workload is quarantined, or the agent is in safe mode. */
+    /* There is no status if the workload is quarantined or the agent is in safe mode. */
     if (field_at(workload, "status") == NULL)
         table_cell(table, TONE_WARN, "?/%lld", desired);
     else
@@ -187,7 +187,7 @@ static void show_workloads(struct status *status)
     table_fini(&table);
 }
 
-/* ---- the report */
+/* ---- The report */
 
 static void show_headline(struct status *status)
 {
@@ -268,8 +268,8 @@ static int show_json(const struct status *status, bool problems_only)
     return text != NULL ? CLI_OK : CLI_FAILURE;
 }
 
-/* Lists a kind, unless the node has no state yet; the request would then block and hide that
- * problem. */
+/* Lists a kind. Returns an empty list if the node has not received the cluster state yet, because
+ * the request would block instead of showing that problem. */
 static int read_objects(struct client *client, const struct status *status,
                         const struct model_kind_info *kind, json_t **ret_list, struct error *error)
 {

@@ -18,10 +18,10 @@ struct status {
     struct cli *cli;
     wall_ms_t now_wall_ms;
     json_t *gossip, *nodes, *pods, *quarantines;
-    json_t *lists;            /* Keyed by the plural names of `status_kinds`. */
-    struct problems problems; /* Something does not work. */
+    json_t *lists; /* Object lists, keyed by the kind's plural name; see `status_kinds`. */
+    struct problems problems; /* Failures that need attention. */
     struct problems warnings; /* Something needs attention. */
-    struct problems notes;    /* Possibly harmless, and not always fixable. */
+    struct problems notes;    /* Findings that may be harmless or cannot be fixed. */
 };
 
 /* Fills in `problems`, `warnings` and `notes`. */

@@ -20,7 +20,7 @@ static void add(struct problems *problems, const json_t *node, const char *subje
     buf_fini(&cause);
 }
 
-/* ---- nodes */
+/* ---- Nodes */
 
 /* Any true condition other than Ready is a problem, even if this client does not know its type. */
 static void diagnose_condition(struct status *status, const json_t *node, const char *subject,
@@ -78,7 +78,7 @@ static void diagnose_node(struct status *status, const json_t *node)
     buf_fini(&subject);
 }
 
-/* ---- workloads */
+/* ---- Workloads */
 
 bool status_pod_serves(const json_t *pod, const char *workload_uid)
 {
@@ -229,7 +229,7 @@ static void diagnose_job(struct status *status, const json_t *job)
         diagnose_workload(status, &model_kind_job, job);
 }
 
-/* ---- volumes, Services and Ingresses */
+/* ---- Volumes, Services and Ingresses */
 
 static void diagnose_pvc(struct status *status, const json_t *pvc)
 {
@@ -261,7 +261,7 @@ static void diagnose_service(struct status *status, const json_t *service)
     buf_fini(&subject);
 }
 
-/* Adds the problems that `describe` also shows. */
+/* Adds the problems listed in the Ingress's status. */
 static void ingress_problems(struct status *status, const json_t *ingress)
 {
     const json_t *problems = field_at(ingress, "status.shoal.problems");
@@ -278,7 +278,7 @@ static void ingress_problems(struct status *status, const json_t *ingress)
     buf_fini(&subject);
 }
 
-/* ---- the cluster */
+/* ---- The cluster */
 
 static void each(struct status *status, const json_t *list,
                  void (*diagnose)(struct status *, const json_t *))

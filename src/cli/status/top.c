@@ -44,7 +44,7 @@ struct top {
     struct client *client;
     const struct model_kind_info *kind;
     const char *namespace_name; /* NULL for all namespaces. */
-    const char *name;           /* NULL for all namespaces. */
+    const char *name;           /* NULL for all objects. */
     const char *selector, *sort_by;
     uint64_t since_ms; /* 0 for current usage. */
     bool containers, headers;
@@ -53,7 +53,7 @@ struct top {
     size_t rows_count, rows_capacity;
 };
 
-/* ---- amounts */
+/* ---- Amounts */
 
 /* Parses a CPU quantity into millicores. Nanocores ("12345n") are rounded up. */
 static uint64_t cpu_of(const char *text)
@@ -73,7 +73,7 @@ static void add(struct amount *sum, const json_t *amounts)
         sum->memory_bytes += bytes;
 }
 
-/* ---- rows */
+/* ---- Rows */
 
 static const json_t *find_object(const struct top *top, const json_t *item)
 {
@@ -136,7 +136,7 @@ static int compare(const void *left, const void *right, void *context)
     return order != 0 ? order : strverscmp(a->name, b->name);
 }
 
-/* ---- the table */
+/* ---- The table */
 
 static void put_cpu(struct table *table, uint64_t milli)
 {
@@ -202,7 +202,7 @@ static void print_pods(const struct top *top, struct table *table)
     }
 }
 
-/* ---- the command */
+/* ---- The command */
 
 static int read_metrics(struct top *top, const struct buf *selectors, struct error *error)
 {

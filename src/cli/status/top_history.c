@@ -66,7 +66,7 @@ static void put_bars(struct table *table, const json_t *points, enum column colu
     for (size_t i = 0; i < count; i++) {
         const json_t *point = json_array_get(points, i);
         uint64_t at = (value_at(point, COLUMN_TIME) - first_s) * parts_count / length_s;
-        if (at < parts_count) /* The clock may have been set back. */
+        if (at < parts_count) /* Out of range if the clock was set back. */
             add(&parts[at], value_at(point, column));
     }
     for (size_t i = 0; i < parts_count; i++)

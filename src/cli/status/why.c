@@ -12,7 +12,7 @@ static const struct cli_option options[] = {
     {.name = NULL},
 };
 
-/* ---- printing */
+/* ---- Printing */
 
 static void show_slots(struct cli *cli, const json_t *slots)
 {
@@ -67,7 +67,7 @@ static void show(struct cli *cli, const json_t *slots)
         show_nodes(cli, json_array_get(slots, 0));
 }
 
-/* ---- querying */
+/* ---- Querying */
 
 static int query(struct client *client, const struct cli_arguments *arguments,
                  const struct model_kind_info *kind, const char *name, json_t **ret_response,

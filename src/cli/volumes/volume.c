@@ -35,11 +35,11 @@ static int volumes_read(struct client *client, const char *namespace_name,
         return 0;
     if (error->code != ERROR_DENIED)
         return -1;
-    *error = ERROR_INIT; /* A namespaced user may not see the nodes' disks. */
+    *error = ERROR_INIT; /* Users limited to a namespace cannot list the nodes' disks. */
     return 0;
 }
 
-/* ---- building the listing */
+/* ---- Building the listing */
 
 static bool has_ended(const json_t *pod)
 {
@@ -151,7 +151,7 @@ static json_t *describe(const struct volumes *volumes, const char *namespace_nam
                      collect(volumes->nodes, "discarded", namespace_name, NULL));
 }
 
-/* ---- tables */
+/* ---- Tables */
 
 static void put_text(struct table *table, const json_t *item, const char *field)
 {
@@ -270,7 +270,7 @@ static void print_all(struct cli *cli, const json_t *json, bool namespaces, bool
     }
 }
 
-/* ---- the command */
+/* ---- The command */
 
 static const struct cli_option list_options[] = {
     {.name = "namespace", .letter = 'n', .value = "NAME", .help = "Namespace (default: default)"},

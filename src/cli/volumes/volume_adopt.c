@@ -10,11 +10,13 @@
 #include "volume.h"
 
 #define POLL_MS 250
-/* Time allowed for the volume's node to see the temporary PVC's PersistentVolume. */
+/* How long to wait for the volume's node to see the PersistentVolume of the temporary PVC. */
 #define POLICY_WAIT_MS 30000
-/* Storage class of the temporary PVC. It does not exist, so the reclaim policy is Delete. */
+/* Storage class of the temporary PVC. No such class exists, so the default reclaim policy, Delete,
+ * applies. */
 #define DISCARD_CLASS "discard.shoal.dev"
-/* Namespace of the temporary PVC. Anyone who can create pods there could read the volume. */
+/* Namespace of the temporary PVC. It must be a restricted one, because anyone who can create pods
+ * in it could read the volume. */
 #define DISCARD_NAMESPACE "kube-system"
 
 struct adoption {
@@ -130,7 +132,7 @@ static int bind_claim(struct adoption *adoption, struct error *error)
     return result;
 }
 
-/* ---- adopt */
+/* ---- Adopt */
 
 #define NODE_OPTION                                                                                \
     {                                                                                              \
@@ -186,7 +188,7 @@ const struct cli_command command_volume_adopt = {
     .run = run_adopt,
 };
 
-/* ---- delete (only deleting a PVC deletes data, so a temporary PVC adopts the volume first) */
+/* ---- Delete (only deleting a PVC deletes data, so a temporary PVC adopts the volume first) */
 
 static int await_policy(const struct adoption *adoption, struct error *error)
 {

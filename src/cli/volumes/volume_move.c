@@ -22,7 +22,7 @@ static const char *name_at(const struct volume_plan *plan, size_t index)
     return field_text(json_array_get(plan->claims, index), "metadata.name");
 }
 
-/* ---- stopping the pods */
+/* ---- Stopping the pods */
 
 /* Evicts a pod; one that is already gone counts as success. If a budget blocks the eviction,
  * returns 0 and sets `ret_rejection`. */
@@ -93,7 +93,7 @@ static int stop_users(const struct volume_mover *mover, const struct volume_plan
     return left == 0 ? 0 : -1;
 }
 
-/* ---- copying the data */
+/* ---- Copying the data */
 
 struct copying {
     struct cli *cli;
@@ -179,15 +179,15 @@ static int copy_with_retry(const struct volume_mover *mover, const struct volume
     return 0;
 }
 
-/* ---- one move */
+/* ---- One move */
 
 static void print_moved(const struct volume_mover *mover, const char *name, const char *node)
 {
     (void)fprintf(mover->cli->io.out, "persistentvolumeclaim/%s moved to %s\n", name, node);
 }
 
-/* Cancels the moves of the PVCs from index `first` on, and adds their outcome to `error`. Returns 0
- * if all had completed and only the response was lost. */
+/* Cancels the moves of the PVCs from index `first` on, and adds the outcome to `error`. Returns 0
+ * if they had all completed already, which means that only a response was lost. */
 static int cancel(const struct volume_mover *mover, const struct volume_plan *plan, size_t first,
                   struct error *error)
 {
@@ -264,7 +264,7 @@ static int move(const struct volume_mover *mover, json_t *claim, const char *nod
     return result;
 }
 
-/* ---- all volumes of a node */
+/* ---- All volumes of a node */
 
 static bool is_on(const json_t *claim, const char *node)
 {
@@ -314,7 +314,7 @@ int volume_move_all(const struct volume_mover *mover, const char *node, struct e
     return result;
 }
 
-/* ---- the command */
+/* ---- The command */
 
 /* Handles a move to the node that already has the data, which cancels any move in progress. */
 static int stay(const struct volume_mover *mover, const json_t *claim, const char *node,

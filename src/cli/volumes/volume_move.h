@@ -16,7 +16,7 @@ struct volume_mover {
 struct volume_plan {
     const char *namespace_name;
     const char *node; /* The target node. */
-    json_t *claims;   /* Owned array of PVCs. */
+    json_t *claims;   /* The PVCs to move; an owned array. */
 };
 
 /* ---- volume_plan.c */

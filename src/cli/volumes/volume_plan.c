@@ -98,8 +98,8 @@ static int check_claim(const struct volume_mover *mover, const json_t *claim,
     return result;
 }
 
-/* Finds the node's entry in `disks`. A node that has just failed is missing there, although it
- * still counts as alive. */
+/* Finds the node's entry in `disks`. A node that has just failed may still count as alive but have
+ * no entry. */
 static const json_t *find_disk(const json_t *disks, const char *node, struct error *error)
 {
     const json_t *disk = field_find(field_at(disks, "items"), "node", node);
@@ -194,6 +194,6 @@ int volume_plan_anywhere(const struct volume_mover *mover, json_t *claim, const 
     json_decref(nodes);
     if (plan->node != NULL)
         return 0;
-    return error_set(error, ERROR_CONFLICT, "no node can take the PVC: %s",
+    return error_set(error, ERROR_CONFLICT, "cannot move the PVC to any node: %s",
                      first.code != ERROR_NONE ? first.message : "all others are down or cordoned");
 }

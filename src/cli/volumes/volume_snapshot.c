@@ -92,8 +92,8 @@ static int wait(const struct snapshot *snapshot, struct error *error)
     return 0;
 }
 
-/* Deletes an unfinished snapshot. If it completed later, its data would not match the time in its
- * name. */
+/* Deletes an unfinished snapshot, so that it cannot complete later with data newer than the time in
+ * its name. */
 static void delete_snapshot(const struct snapshot *snapshot, const char *path)
 {
     struct error ignored = ERROR_INIT;

@@ -15,7 +15,7 @@
 
 #define POLL_MS 250
 
-/* ---- run */
+/* ---- Run */
 
 static const struct cli_option run_options[] = {
     {.name = "namespace",
@@ -136,7 +136,7 @@ const struct cli_command command_pipeline_run = {
     .run = run_run,
 };
 
-/* ---- list */
+/* ---- List */
 
 static const struct cli_option list_options[] = {
     {.name = "namespace", .letter = 'n', .value = "NAME", .help = "Namespace (default: default)"},
@@ -227,7 +227,7 @@ const struct cli_command command_pipeline_list = {
     .run = run_list,
 };
 
-/* ---- logs */
+/* ---- Logs */
 
 static const struct cli_option logs_options[] = {LOGS_OPTIONS, {.name = NULL}};
 

@@ -111,7 +111,7 @@ static const json_t *find(const json_t *revisions, const char *number, struct er
     return NULL;
 }
 
-/* ---- history */
+/* ---- History */
 
 static void print_table(struct cli *cli, const json_t *revisions)
 {
@@ -184,7 +184,7 @@ static int run_history(struct cli *cli, const struct cli_arguments *arguments)
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;
 }
 
-/* ---- undo */
+/* ---- Undo */
 
 static int run_undo(struct cli *cli, const struct cli_arguments *arguments)
 {

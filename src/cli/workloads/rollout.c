@@ -74,7 +74,7 @@ static int run_resume(struct cli *cli, const struct cli_arguments *arguments)
                            "resumed");
 }
 
-/* ---- status */
+/* ---- Status */
 
 /* Reads a pod count. DaemonSets use different field names than other workloads. */
 static long long count(const json_t *workload, const char *of_pods, const char *of_nodes)
@@ -96,7 +96,7 @@ static bool waits_for(const json_t *workload, const char *title, struct buf *tex
     if (kept > wanted)
         kept = wanted;
     if (strcmp(field_text(workload, "spec.updateStrategy.type"), "OnDelete") == 0)
-        return false; /* Pods are replaced only when a user deletes them. */
+        return false; /* With OnDelete, there is no rollout to wait for. */
     buf_clear(text);
     buf_printf(text, "Waiting for %s to finish: ", title);
     if (field_number(workload, "status.observedGeneration", 0) <

@@ -51,7 +51,7 @@ struct running {
     struct buf name;      /* The pod's name. */
 };
 
-/* ---- creating the pod */
+/* ---- Creating the pod */
 
 static int add_env(json_t *env, struct cli *cli, const char *text, struct error *error)
 {
@@ -182,7 +182,7 @@ static void delete_pod(struct running *running)
     buf_fini(&path);
 }
 
-/* ---- following the pod */
+/* ---- Following the pod */
 
 static int get_pod(const struct running *running, json_t **ret_pod, struct error *error)
 {
@@ -191,7 +191,7 @@ static int get_pod(const struct running *running, json_t **ret_pod, struct error
                         error);
 }
 
-/* Returns true for statuses that are unlikely to resolve while an interactive user waits. */
+/* Returns true for pod statuses that are unlikely to clear up soon. */
 static bool is_fatal(const char *status)
 {
     static const char *const reasons[] = {
@@ -261,7 +261,7 @@ static int show_output(struct running *running, struct error *error)
 static int interact(struct running *running, struct error *error)
 {
     struct buf path = BUF_INIT;
-    int ignored = 0; /* The exit code is read from the pod's status. */
+    int ignored = 0; /* Unused: the exit code comes from the pod's status. */
     session_path(resource_namespace(running->arguments), buf_text(&running->name), "attach",
                  running->input, running->terminal, NULL, &path);
     int result = session_run(running->cli, running->client, buf_text(&path), running->input,

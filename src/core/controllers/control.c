@@ -17,8 +17,8 @@
 #define MEMBERS_COALESCE_MS     50
 #define MEMBERS_COALESCE_MS_MAX 5000
 #define MEMBERS_SLOTS_PER_MS    20
-/* Poll interval for a quarantined workload, which is not notified when the offending object is
- * released or deleted. */
+/* Poll interval for a workload that is frozen by a quarantine. No event reports the end of the
+ * quarantine. */
 #define FROZEN_RETRY_MS 5000
 
 struct control *control_new(const struct control_config *config)
@@ -26,7 +26,7 @@ struct control *control_new(const struct control_config *config)
     ASSERT(config->node != 0 && config->generation != 0);
     struct control *control = MEM_NEW(struct control);
     control->config = *config;
-    /* The allocator has its own copy. */
+    /* Clear the capacity here; the allocator keeps its own copy. */
     control->config.capacity = (struct wire_resources){.pods = 0};
     control->allocator_changed = true;
     prng_seed(&control->prng, config->seed);
@@ -66,7 +66,7 @@ void control_free(struct control *control)
     mem_free(control);
 }
 
-/* ---- change notifications */
+/* ---- Change notifications */
 
 void control_object_changed(struct control *control, const uint8_t workload_uid[static 16],
                             const char *key, boot_ms_t now_boot_ms)
@@ -79,9 +79,8 @@ void control_name_changed(struct control *control, const char *key, boot_ms_t no
     workloads_schedule_by_key(control, key, now_boot_ms);
 }
 
-/* Returns how long to batch assignment changes. Reconciling costs about a microsecond per slot, and
- * each pod changes three times while starting, so large workloads wait longer to stay below 0.5% of
- * the time. */
+/* Returns how long to batch assignment changes. Larger workloads wait longer, to keep CPU usage
+ * below 0.5%: reconciling costs about 1 us per slot, and each starting pod changes three times. */
 static uint64_t coalesce_ms(const struct control_workload *workload)
 {
     uint64_t ms = ASSIGNMENTS_COALESCE_MS + (workload->slots_count + workload->nodes_count) / 5;
@@ -152,7 +151,7 @@ void control_members_changed(struct control *control, boot_ms_t now_boot_ms)
     workloads_schedule_unsettled(control, now_boot_ms + ms);
 }
 
-/* ---- requests from peers */
+/* ---- Requests from peers */
 
 struct occupancy {
     const struct control_view *view;
@@ -185,7 +184,8 @@ static void handle_offer(const struct reconcile_context *ctx, struct control_wor
         workload->generation != offer->object_generation ||
         offer->slot.ordinal >= workload->slots_count || self == NULL)
         return;
-    /* The slot may have an old pod, whose node offers it because the new pod does not fit there. */
+    /* The slot may still have an old pod, whose node sent this offer because the new pod does not
+     * fit there. */
     uint32_t surge, unavailable;
     model_strategy_resolve(&workload->spec->strategy, workload->spec->replicas, &surge,
                            &unavailable);
@@ -221,7 +221,8 @@ void control_offered(struct control *control, const struct control_view *view,
     size_t run_bytes = control->run_bytes;
     store_enter(view->store, workload->key);
     workload_refresh(&ctx, workload);
-    control->run_bytes = run_bytes; /* Do not charge the one-time decoding to later offers. */
+    /* Decoding the spec does not count against the budget for offers. */
+    control->run_bytes = run_bytes;
     handle_offer(&ctx, workload, offer);
     workload_release_spec(control, workload);
     store_leave(view->store);
@@ -244,7 +245,7 @@ bool control_evict(struct control *control, const struct control_view *view,
     return true;
 }
 
-/* ---- main loop */
+/* ---- Main loop */
 
 /* Frees a deleted workload once none of its pods runs on any node. A newer workload of the same
  * name may then start. */

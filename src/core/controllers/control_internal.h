@@ -24,35 +24,37 @@
 
 /* The successor of rank r takes over a vacant slot after r times this delay. */
 #define SUCCESSOR_STEP_MS 300
-/* Extra delay for a successor that runs more replicas of the workload than the first successor. It
- * exceeds the second that all nodes need to learn of a death. */
+/* Extra delay for a successor that runs more of the workload's replicas than the first successor.
+ * It is longer than the 1 s in which all nodes learn of a death. */
 #define SUCCESSOR_CROWDED_MS 1500
-/* Successors wait this long for a slot that was never assigned, because the node that accepted the
- * write offers it first. */
+/* How long other nodes wait before filling a slot that was never assigned. This lets the node that
+ * received the workload offer the slot first. */
 #define FIRST_PLACEMENT_WAIT_MS 1000
-/* Time for an intent to reach the other candidates: a LAN round trip plus the gossip fast path (20
- * ms). */
+/* Time for a new assignment to reach competing nodes: a LAN round trip plus 20 ms of gossip
+ * delay. */
 #define INTENT_ROUND_MS 100
 /* An unanswered offer goes to the next candidate after this time. */
 #define OFFER_RETRY_MS 300
-/* How long the node that accepted a write keeps offering its slots. */
+/* How long a node keeps offering the slots of a workload that a client wrote through it. */
 #define OFFER_SPAN_MS 10000
-/* The number of candidates that compete by load for a new slot and are notified of an assignment
- * first. */
+/* Number of top-ranked candidates whose load is compared when placing a new slot. They are also
+ * notified of an assignment first. */
 #define TOP_CANDIDATES 4
 /* How long a decline is valid. Afterward the node is a candidate again. */
 #define DECLINE_HOLD_MS 15000
-/* Validity of a decline due to inter-pod rules. The conflicting pods may leave at any time. */
+/* How long a decline due to inter-pod affinity is valid. It is short because the conflicting pods
+ * may leave at any time. */
 #define APART_HOLD_MS 1000
-/* Validity of a decline by a node that could not start the pod. */
+/* How long a decline is valid if the node could not start the pod. */
 #define REJECTED_HOLD_MS 600000
-/* Validity of a decline by a node that evicted the pod. A pod that filled a disk soon fills it
- * again. */
+/* How long a decline is valid after the node evicted the pod. A pod that filled a disk would soon
+ * fill it again. */
 #define FAILED_HOLD_MS 60000
-/* How many of its own declines this node remembers for early retraction. Each retraction is a
- * broadcast. */
+/* Maximum declines that this node remembers so that it can retract them early. Each retraction
+ * costs a broadcast. */
 #define DECLINES_REMEMBERED_MAX 64
-/* Maximum replicas per workload. A larger count is reported by `describe` and is not fatal. */
+/* Maximum replicas per workload. `describe` reports a larger count as a problem, but the workload
+ * still runs. */
 #define SLOTS_MAX 10000
 /* The number of settled workloads whose decoded specs (about 500 bytes each) stay cached. Unsettled
  * workloads always keep theirs, because decoding costs more than reconciling. */
@@ -66,14 +68,15 @@ struct control_slot {
 };
 
 struct slot_history {
-    uint64_t generation;    /* 0 if unknown. */
+    uint64_t generation;    /* The workload's generation; 0 if unknown. */
     uint64_t template_hash; /* 0 if the template need not be remembered. */
 };
 
 struct control_offer {
-    boot_ms_t offered_boot_ms; /* BOOT_MS_NEVER if no offer is outstanding. */
-    uint64_t node;             /* 0 if no offer was ever sent. */
-    bool again;                /* The previous offer went to the same node. */
+    /* When the slot was offered; BOOT_MS_NEVER if no offer is outstanding. */
+    boot_ms_t offered_boot_ms;
+    uint64_t node; /* Recipient of the last offer; 0 if none. */
+    bool again;    /* The previous offer went to the same node. */
 };
 
 RB_HEAD(control_workload_pods, control_pod);
@@ -81,30 +84,33 @@ RB_HEAD(control_workload_pods, control_pod);
 /* Nodes that died soon after starting a pod of the workload (workload/node_death_backoff.c). */
 struct control_deaths {
     uint32_t count;
-    bool is_pinned;         /* A volume pins the pod to its node, which shortens the pause. */
-    uint64_t template_hash; /* The deaths count only for this template. */
+    bool is_pinned;         /* A volume pins the pod to its node, so the backoff is shorter. */
+    uint64_t template_hash; /* The template that `count` applies to. */
     boot_ms_t noted_boot_ms;
 };
 
 struct control_workload {
-    uint32_t attempt_bytes; /* The cost of trying one pod on this node; see RUN_BYTES_MAX. */
-    uint16_t next_offered, next_healed; /* Where interrupted passes resume. */
+    /* The cost of one attempt to place a pod on this node; see RUN_BYTES_MAX. */
+    uint32_t attempt_bytes;
+    /* The slots at which interrupted offering and healing passes resume. */
+    uint16_t next_offered, next_healed;
     RB_ENTRY(control_workload) by_uid;
     RB_ENTRY(control_workload) by_key;
     RB_ENTRY(control_workload) by_due;
     uint8_t uid[16];
     char *key;
     const struct controller *controller; /* The controller for the workload's kind. */
-    bool leased; /* New pods need a lease on their names, and no volume binds them to a node. */
+    bool leased; /* New pods need a lease on their names. False if a volume pins them to a node. */
     struct control_workload_pods pods; /* Local pods, by UID. */
     uint64_t hlc, writer;      /* The version that `spec` was decoded from; 0 if not decoded yet. */
-    wall_ms_t written_wall_ms; /* When that version was written. */
+    wall_ms_t written_wall_ms; /* When the decoded version was written. */
     uint64_t generation;
     bool deleted; /* The object no longer exists, so local pods are stopped. */
     bool spec_valid;
     bool frozen;   /* Quarantined: existing pods keep running and no new pod starts. */
     bool rescaled; /* An autoscaler's decision for this workload has changed. */
-    /* Each slot has one pod of the current template. Idle until assignments change. */
+    /* Each slot has one pod of the current template, so nothing is reconciled until assignments
+     * change. */
     bool settled;
     /* At the last reconciliation, all pods ran the current template and were available. */
     bool complete;
@@ -113,7 +119,7 @@ struct control_workload {
     uint64_t occupancy;        /* `workload_view.occupancy` at the last reconciliation. */
     int32_t priority;          /* From the PriorityClass. */
     bool preempts;             /* May preempt pods of lower priority. */
-    bool has_rules; /* The spec has required inter-pod rules and is never evicted from the cache. */
+    bool has_rules;            /* The spec has required inter-pod rules, so it stays cached. */
     TAILQ_ENTRY(control_workload) with_rules;
     /* NULL if invalid or evicted from the cache (see `workload_release_spec`). */
     struct model_workload *spec;
@@ -130,7 +136,9 @@ struct control_workload {
     uint32_t histories_count, histories_capacity;
     struct control_offer *offers; /* One per slot; NULL if no offer is outstanding. */
     boot_ms_t due_boot_ms;
-    boot_ms_t submitted_until_boot_ms; /* Offer slots until then; 0 if not the writer. */
+    /* If a client wrote the workload through this node, it offers the slots until this time.
+     * Otherwise 0. */
+    boot_ms_t submitted_until_boot_ms;
     /* When `may_heal` became true. Successor delays count from this time. */
     boot_ms_t heal_since_boot_ms;
     struct control_deaths deaths;
@@ -148,11 +156,13 @@ struct control_pod {
     uint8_t uid[16];
     uint32_t ordinal;
     uint64_t grace_ms;
-    boot_ms_t intent_until_boot_ms; /* BOOT_MS_NEVER once the pod has started. */
-    /* The pod starts when this disk sequence number is reached, which makes its assignment and
-     * workload version durable. 0 if they already are. */
+    /* Earliest start of the pod; BOOT_MS_NEVER once it has started. */
+    boot_ms_t intent_until_boot_ms;
+    /* The pod starts once this disk write is durable, and with it the pod's assignment and workload
+     * version. 0 if there is nothing to wait for. */
     uint64_t sequence;
-    TAILQ_ENTRY(control_pod) waiting; /* Linked while `sequence` is not 0. */
+    /* Links the pod into `control.waiting` while `sequence` is not 0. */
+    TAILQ_ENTRY(control_pod) waiting;
     bool stopping;
     bool disrupted; /* Stopped by `pod_disrupt`. */
     /* When the drain ends and the pod is stopped; BOOT_MS_NEVER if not draining. */
@@ -166,8 +176,10 @@ struct control_pod {
     boot_ms_t moves_after_boot_ms;
     bool preempts; /* The pod starts once its preemption victims are gone (scheduling/preemption.c).
                     */
-    boot_ms_t preempts_until_boot_ms; /* Victims' exit deadline; 0 until they are stopped. */
-    bool replace; /* Assign the slot here again as soon as this pod is gone (stop-first rollout). */
+    /* When the preempted pods must have exited; 0 until they are stopped. */
+    boot_ms_t preempts_until_boot_ms;
+    /* Assign the slot to this node again once the pod is gone (stop-first rollout). */
+    bool replace;
     struct control_lease *lease;     /* The lease on the pod's name; NULL if none was requested. */
     struct control_lease *run_lease; /* The lease shared by the pods of a parallel Job, or NULL. */
     struct once_pod once;
@@ -181,10 +193,10 @@ struct control_lease {
     char *name;
     uint64_t ticket; /* Identifies the outstanding request; 0 if there is none. */
     enum control_lease_outcome outcome;
-    uint64_t token;                 /* From the last grant; 0 if never granted. */
+    uint64_t token;                 /* Token of the last lease grant; 0 if never granted. */
     boot_ms_t until_boot_ms;        /* The pod may run until this time; 0 if it may not run. */
     boot_ms_t sent_until_boot_ms;   /* The expiry last sent to the shim. */
-    boot_ms_t next_request_boot_ms; /* When to send the next request. */
+    boot_ms_t next_request_boot_ms; /* When to send the next lease request. */
     boot_ms_t start_boot_ms;        /* The pod does not start before this time. */
     bool shared;                    /* The holder is the Job, not the pod. */
     uint64_t again_ms;              /* The retry delay; 0 unless the last request failed. */
@@ -216,7 +228,7 @@ struct balance {
     bool members_changed; /* Members changed since `known` was built. */
     bool has_begun;       /* This node's startup period is over. */
     struct newcomer newcomers[NEWCOMERS_MAX];
-    size_t newcomers_count; /* Total ever added to the ring buffer `newcomers`. */
+    size_t newcomers_count; /* Number of entries ever added to the ring buffer `newcomers`. */
 };
 
 RB_HEAD(control_workloads, control_workload);
@@ -234,17 +246,17 @@ RB_HEAD(control_pods, control_pod);
  * (docs/adr/0059). Other work is charged as the number of bytes that would take as long. Each run
  * handles at least one task and one workload, however large. */
 #define RUN_BYTES_MAX ((size_t)256 << 10)
-/* Pause before resuming a workload whose vacant slots exceeded RUN_BYTES_MAX. */
+/* Delay before resuming a workload that used up RUN_BYTES_MAX while filling vacant slots. */
 #define SLOTS_PAUSE_MS 100
 
 struct control {
-    /* Work done since the current run began or the last one ended; see RUN_BYTES_MAX. */
+    /* Work done in the current `control_run`, or since the last one ended; see RUN_BYTES_MAX. */
     size_t run_bytes;
     struct control_config config;
     struct prng prng;
     struct place_allocator allocator;
     struct control_workloads workloads;
-    struct control_names names; /* The same workloads, by key and UID. */
+    struct control_names names; /* `workloads`, indexed by key and UID. */
     struct control_due due;
     /* Settled workloads with a cached spec, least recently reconciled first. */
     struct control_idle idle;
@@ -257,7 +269,7 @@ struct control {
     uint64_t reconciles_count;
     bool allocator_changed;
     struct balance balance;
-    bool may_await;      /* Some workload tolerates, or used to tolerate, an unreachable node. */
+    bool may_await;      /* Some workload's pods wait, or used to wait, for unreachable nodes. */
     bool has_priorities; /* Some workload has or had a nonzero priority. */
     struct control_waiting waiting; /* Pods whose assignments are being persisted, in order. */
     bool disk_missed;               /* Work was skipped because the disk is stuck. */
@@ -297,10 +309,11 @@ struct version {
 /* Options for assigning a slot to this node. */
 struct assign_options {
     uint32_t rank; /* This node's position in the slot's preference list. */
-    bool round;    /* Publish an intent and wait for one round instead of starting immediately. */
+    /* Announce the assignment and wait INTENT_ROUND_MS for competing nodes before starting. */
+    bool round;
     bool decline_if_full; /* Publish a decline if the pod does not fit. */
-    bool stop_first;      /* The previous pod on this node was stopped for this one. */
-    bool preempts;        /* The pod does not fit until pods of lower priority have stopped. */
+    bool stop_first; /* This node stopped the slot's previous pod before starting the new one. */
+    bool preempts;   /* The pod does not fit until pods of lower priority have stopped. */
     const uint64_t *notify_first; /* Nodes that are notified before all others. */
     size_t notify_first_count;
 };
@@ -309,8 +322,8 @@ struct assign_options {
 struct control_workload *workload_find(const struct control *control, const uint8_t uid[static 16]);
 struct control_workload *workload_ensure(struct control *control, const uint8_t uid[static 16],
                                          const char *key);
-/* Returns true, and reschedules the workload, if a pass over its slots has used up its budget since
- * `control.run_bytes` was `run_bytes_before`. */
+/* Returns true, and reschedules the workload, if its slots have exceeded the work budget.
+ * `run_bytes_before` is `control.run_bytes` at the start of the pass. */
 bool workload_must_pause(const struct reconcile_context *ctx, struct control_workload *workload,
                          size_t run_bytes_before);
 void workload_free(struct control *control, struct control_workload *workload);
@@ -342,13 +355,15 @@ struct control_workload *workloads_first(const struct control *control);
 struct control_workload *workloads_after(const struct control_workload *workload);
 /* Returns the total slots of the workloads that depend on membership. O(workloads). */
 uint64_t workloads_unsettled_slots(const struct control *control);
-/* Schedules the unsettled workloads, and those with inter-pod rules, which also depend on
- * membership. */
+/* Schedules the workloads that depend on membership: unsettled ones and those with inter-pod
+ * rules. */
 void workloads_schedule_unsettled(struct control *control, boot_ms_t boot_ms);
 void workloads_schedule_by_key(struct control *control, const char *key, boot_ms_t boot_ms);
-/* Schedules the workloads that have a vacant slot, or local pods and pending work. */
+/* Schedules the workloads that have a vacant slot, and those that have both local pods and pending
+ * work. */
 void workloads_capacity_freed(struct control *control, boot_ms_t boot_ms);
-/* Asserts that idle workloads are settled, have a spec, and are within the limit. */
+/* Asserts that the workloads in `control.idle` are settled, have a spec, and do not exceed
+ * SPECS_IDLE_MAX. */
 void workloads_validate(const struct control *control);
 
 /* ---- workload/vacancies.c */
@@ -357,7 +372,7 @@ boot_ms_t slot_vacant_since(const struct control_workload *workload, uint32_t or
 void slot_set_vacant_since(struct control_workload *workload, uint32_t ordinal, boot_ms_t boot_ms);
 /* Resizes the array of vacancy times. The times of new slots are unknown. */
 void vacancies_resize(struct control_workload *workload, uint32_t slots_allocated_before);
-/* Returns true if any slot is vacant. Otherwise frees the array of vacancy times. */
+/* Frees the array of vacancy times if no slot is vacant. Returns true if a slot is vacant. */
 bool vacancies_trim(struct control_workload *workload);
 
 /* ---- workload/slot_history.c */
@@ -378,7 +393,7 @@ bool disk_is_stuck(const struct reconcile_context *ctx);
 #define DISK_STUCK_REASON "the disk is full or slow"
 
 /* ---- pods/failed.c: failed pods that give up their slots */
-/* Returns true if an assignment in this state gives up its slot to another pod. */
+/* Returns true if an assignment in `state` no longer occupies its slot. */
 bool slot_is_released(const struct control_workload *workload, enum wire_assignment_state state);
 /* Removes failed local pods. The last one of each slot stays visible for a while. */
 void failed_pods_clean_up(const struct reconcile_context *ctx, struct control_workload *workload);
@@ -400,12 +415,12 @@ void tasks_schedule(struct control *control, const char *key, boot_ms_t boot_ms)
 void run_refresh(const struct control_view *view, struct control_workload *workload);
 void run_show(const struct control_workload *workload, struct workload_view *view);
 void run_free(struct control_workload *workload);
-/* Returns true if the cluster terminated the pod, as opposed to the pod exiting. */
+/* Returns true if the pod was evicted rather than exiting by itself. */
 bool assignment_is_evicted(const struct wire_assignment *assignment);
 
 /* ---- kinds/rollout.c */
 
-/* Marks the Progressing condition, if present, as failed when the rollout has failed. */
+/* If the rollout has failed, updates the Progressing condition in `status`, if there is one. */
 void rollout_status(const struct control_view *view, const struct control_workload *workload,
                     json_t *status);
 
@@ -531,8 +546,8 @@ bool lease_allows(const struct reconcile_context *ctx, const struct control_pod 
 /* Returns how long the pod may run before it must be stopped, unless its lease is renewed;
  * UINT64_MAX if it has no lease. */
 uint64_t lease_spare_ms(const struct reconcile_context *ctx, const struct control_pod *pod);
-/* Restores the lease of a pod that was found running. Until it is renewed, only the shim knows how
- * long the pod may run. */
+/* Restores the lease of a pod that was running when the agent started. Until the next renewal, only
+ * the shim knows when the lease expires. */
 void lease_adopt(const struct reconcile_context *ctx, struct control_pod *pod,
                  const struct wire_assignment *assignment);
 /* Sets whether the workload's new pods need a lease. `body` is its current version. */
@@ -555,7 +570,7 @@ void pod_drain(const struct reconcile_context *ctx, struct control_pod *pod,
 void workload_end_drains(const struct reconcile_context *ctx, struct control_workload *workload);
 
 /* ---- workload/node_death_backoff.c */
-/* Returns how many nodes died in a row, each soon after starting the current template. */
+/* Returns how many nodes in a row died soon after starting a pod of the current template. */
 uint32_t deaths_known(const struct control_workload *workload, boot_ms_t now_boot_ms);
 /* Returns the time until which no replacement pod of the current template is started. */
 boot_ms_t deaths_pause_end(const struct control_workload *workload, boot_ms_t now_boot_ms);
@@ -581,9 +596,9 @@ bool version_current(const struct control_view *view, const struct control_workl
  * history. */
 bool version_of(const struct control_view *view, const struct control_workload *workload,
                 uint64_t generation, uint64_t template_hash, struct version *ret_version);
-/* Finds the newest version with this template and at least this generation, to create a pod of an
- * old template. A pod of that newer version may have run here and lost the slot to an older
- * version's pod. */
+/* Finds the newest version with this template and at least this generation, for creating a pod of
+ * an old template. It must be the newest, because the slot may already have run that version on
+ * this node. */
 bool version_newest_of(const struct control_view *view, const struct control_workload *workload,
                        uint64_t generation, uint64_t template_hash, struct version *ret_version);
 void version_fini(struct version *version);

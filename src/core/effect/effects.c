@@ -11,8 +11,8 @@
 #define TEXT_BYTES_MAX    512
 #define EFFECTS_MAX       ((size_t)1 << 20)
 #define EFFECTS_BYTES_MAX ((size_t)256 << 20)
-/* Capacity kept between steps. A typical step has a handful of effects, but one that receives a
- * megabyte has thousands. */
+/* Capacity that the effect list keeps when cleared. The core usually emits a handful of effects per
+ * call, but thousands for a large message. */
 #define EFFECTS_KEEP 256
 
 void effects_init(struct effects *effects)

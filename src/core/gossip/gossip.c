@@ -10,15 +10,16 @@
 
 #define UPDATES_MAX_DEFAULT  8192u
 #define BYTES_MAX_DEFAULT    ((size_t)16 << 20)
-#define COALESCE_MS_DEFAULT  10u /* Batches related changes, well below a noticeable delay. */
-#define ROUND_GAP_MS_DEFAULT 50u /* Outlasts a short burst of packet loss. */
+#define COALESCE_MS_DEFAULT  10u /* Long enough to batch related changes, too short to notice. */
+#define ROUND_GAP_MS_DEFAULT 50u /* Longer than a short burst of packet loss. */
 /* More than `STORM_UPDATES` state updates per window, or 100 per second, is a storm. */
 #define STORM_WINDOW_MS 250u
 #define STORM_UPDATES   25u
-/* How often an update is sent in full during a storm, unless a duplicate arrives first. At three,
- * one member in twenty must request it, which minimizes the total cost. */
+/* During a burst of updates, each is sent in full this many times (fewer if a duplicate arrives),
+ * and then only as a hint. With 3, one member in twenty must request it, which minimizes the total
+ * cost. */
 #define STORM_FULL 3
-/* A storm multiplies the coalescing time by this, to fill packets. */
+/* Multiplies the coalescing time during a burst of updates, to fill packets. */
 #define STORM_COALESCE 2
 #define HINT_BYTES     40
 /* How many oversized updates are skipped in search of smaller ones. */
@@ -66,8 +67,8 @@ static uint32_t log2_up(size_t n)
 
 /* See proto/gossip.md 8.2. With k transmissions per member, an update misses a member with
  * probability at most e^-k. So k = ln N + 7 gives one miss per thousand updates, which anti-entropy
- * repairs. Small clusters need fewer, because each flush reaches most members. Accusations and
- * refutations race a 600 ms timeout, and get 2 log2 N. */
+ * repairs. Small clusters need fewer, because each flush reaches most members. Membership updates
+ * get 2 log2 N, because refutations must arrive within 600 ms. */
 uint32_t gossip_transmissions(enum gossip_class class, size_t members_count)
 {
     uint32_t doublings = log2_up(members_count + 1);
@@ -103,7 +104,8 @@ bool gossip_in_storm(const struct gossip *gossip, struct instant now)
            is_storm(&gossip->storm);
 }
 
-/* Returns true to reduce the update to a hint. In a storm, most traffic is duplicates. */
+/* Returns true if the update may now be sent as a hint only. This applies during bursts, when most
+ * traffic is duplicates. */
 static bool becomes_hint(const struct gossip *gossip, const struct update *update)
 {
     return update->class == GOSSIP_STATE && update->may_hint && !update->hinted &&
@@ -145,8 +147,8 @@ static void supersede(struct gossip *gossip, struct lane *lane, uint64_t key, ui
     }
 }
 
-/* Returns when to send a new update. The first after a pause goes almost at once, so that three
- * hops take under 30 ms; later updates are batched. */
+/* Returns when to send a new update. After an idle period it is sent almost at once, so that three
+ * hops take under 30 ms. Otherwise updates are batched. */
 static boot_ms_t update_due(const struct gossip *gossip, struct instant now,
                             enum gossip_class class)
 {

@@ -21,13 +21,13 @@ struct update {
     RB_ENTRY(update) by_order;
     uint64_t key;
     uint64_t variant;
-    uint64_t high, low; /* The version, for hints. */
+    uint64_t high, low; /* The update's version, which hints carry. */
     uint64_t tag;       /* Fair-queueing tag; lower goes first. */
     uint64_t sequence;  /* Unique, to break ties. */
-    uint64_t pass;      /* The last `gossip.pass` (one per target) in which it was sent. */
+    uint64_t pass;      /* The value of `gossip.pass` when it was last sent. */
     struct origin *origin;
     enum gossip_class class;
-    bool may_hint, hinted; /* If `hinted`, it is sent only as a hint. */
+    bool may_hint, hinted; /* `hinted`: only the key and version are sent. */
     uint32_t sent;
     uint32_t size_bytes;
     uint8_t message[];
@@ -49,7 +49,7 @@ struct lane {
     size_t bytes;
 };
 
-/* State updates in the current and previous windows. */
+/* Counts GOSSIP_STATE updates in the current and previous time windows, to detect bursts. */
 struct storm {
     boot_ms_t since_boot_ms;
     uint32_t updates, updates_before;
@@ -75,14 +75,14 @@ struct gossip_by_order *update_order(struct lane *lane, const struct update *upd
 void lane_drop(struct lane *lane, struct update *update);
 /* Counts a transmission and moves the update back in the order. */
 void lane_sent(struct lane *lane, struct update *update);
-/* Sends the update only as a hint from now on. */
+/* From now on, sends only the update's key and version. */
 void lane_hint(struct lane *lane, struct update *update);
 /* Adds an update. The caller has ensured capacity. */
 struct update *lane_add(struct lane *lane, uint64_t sequence, const struct gossip_entry *updates);
 /* Returns the tag that a new update from `origin` would get. */
 uint64_t lane_next_tag(struct lane *lane, uint64_t origin, size_t size_bytes);
-/* Returns the update to drop first, or NULL: the most transmitted, and then the one whose origin
- * most exceeds its share. */
+/* Returns the update to drop first, or NULL. This is the most transmitted one; in a tie, the one
+ * whose origin is furthest over its share. */
 struct update *lane_worst(struct lane *lane);
 /* Returns the key's first variant, or NULL. Iterate with `RB_NEXT(gossip_by_key)`. */
 struct update *lane_first_of_key(struct lane *lane, uint64_t key);

@@ -3,7 +3,8 @@
 #include "base/assert.h"
 #include "table.h"
 
-/* Returns true if the accuser is live. The message's sender always counts as live. */
+/* Returns true if the accuser is another live member. The message's sender always counts as
+ * live. */
 static bool may_accuse(struct member_table *table, uint64_t from_node, uint64_t accuser,
                        uint64_t subject)
 {
@@ -81,8 +82,8 @@ static int compare_age(const struct wire_accuse *accuse, const struct wire_membe
     return record_compare_age(&cited, value);
 }
 
-/* Handles a stale accusation: replies with the newer record if the accuser sent it, and drops it if
- * relayed. */
+/* Drops an accusation that cites an outdated record. If it came directly from the accuser, replies
+ * with the newer record. */
 static enum member_verdict stale(struct member_table *table, uint32_t slot, uint64_t from_node,
                                  const struct address *from_address,
                                  const struct wire_accuse *accuse, struct member_output *output)
@@ -160,7 +161,8 @@ bool accuse_put(struct member_table *table, uint32_t slot, struct buf *buf)
     };
     uint64_t age_s = (table->now_ms - entry->settled_ms) / 1000;
     if (entry->status == MEMBER_ALIVE) {
-        accuse.accuser = inquiry->accusers[0]; /* Only relay the accusation to its subject. */
+        /* Pass on the peer's accusation; this node has none yet. */
+        accuse.accuser = inquiry->accusers[0];
     } else if (entry->status != MEMBER_SUSPECT) {
         bool dead = entry->status == MEMBER_DEAD;
         accuse.status = dead ? WIRE_MEMBER_STATUS_DEAD : WIRE_MEMBER_STATUS_LEFT;

@@ -9,10 +9,11 @@
 #define RETRY_MS        1000u
 #define RETRY_MAX_MS    5000u
 #define HEAL_DEAD_COUNT 2
-/* Join attempts one second apart, before seeds are retried like dead members. */
+/* Number of join attempts at one-second intervals. Later, seeds are retried as rarely as dead
+ * members. */
 #define SEED_EAGER_TRIES 10u
-/* This many dead members are never forgotten, so that a partition longer than `dead_memory_ms`
- * heals without seeds. */
+/* Number of dead members that are remembered beyond `dead_memory_ms`, so that a long partition can
+ * heal without seeds. */
 #define DEAD_KEPT_COUNT  32u
 #define REAP_EVERY_HEALS 12u
 
@@ -33,8 +34,8 @@ void contact_open(struct member_table *table, uint32_t slot, uint64_t voucher)
     inquiry_due(table, inquiry, table->now_ms + spread_ms);
 }
 
-/* Returns true for the former identity of a reinstalled node. Restarted peers load it from disk,
- * and waiting for it would count its stale pods as running. */
+/* Returns true if the member is the old identity of a reinstalled node. Peers may reload it from
+ * disk after a restart, and must not count its pods as running. */
 static bool is_superseded(struct member_table *table, uint32_t slot)
 {
     uint32_t other = roster_find_same_name(&table->roster, slot);
@@ -53,8 +54,8 @@ static void contact_failed(struct member_table *table, struct inquiry *inquiry,
     inquiry->own_failed = true;
     entry->renewed = false;
     if (entry->status == MEMBER_DEAD && entry->evictable) {
-        /* Report it again, because the member may have restarted and died again while this node was
-         * away. */
+        /* Report the member as evictable again. It may have restarted and died again while this
+         * node was unreachable. */
         (void)output_add(output, MEMBER_EVICTABLE, entry_node(entry));
         inquiry_close(table, inquiry->slot);
         return;
@@ -118,8 +119,8 @@ void contact_step(struct member_table *table, struct inquiry *inquiry, struct me
 
 /* ---- Seeds */
 
-/* Contacts the seeds, over streams because a joining node needs the full list, and as node 0
- * because a seed's ID may have changed. */
+/* Contacts the seeds. Uses streams, because a joining node needs the full member list. Passes node
+ * ID 0, because a seed's ID may have changed. */
 static void try_seeds(struct member_table *table, struct member_output *output)
 {
     struct address own = record_address(roster_at(&table->roster, table->roster.self)->record);
@@ -140,7 +141,8 @@ void seeds_run(struct member_table *table, struct member_output *output)
 {
     if (roster_live_count(&table->roster) > 1) {
         table->seed_tries_count = 0;
-        table->seed_due_ms = PROTOCOL_MS_NEVER; /* `heal_run` keeps trying the missing seeds. */
+        /* From now on, `heal_run` retries the seeds that are still missing. */
+        table->seed_due_ms = PROTOCOL_MS_NEVER;
         return;
     }
     table->seed_tries_count++;

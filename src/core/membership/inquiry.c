@@ -63,8 +63,8 @@ bool inquiry_accuse(struct inquiry *inquiry, uint64_t accuser, bool refused)
         i++;
     bool is_new = i == inquiry->accusers_count;
     if (i == MEMBER_ACCUSERS_MAX) {
-        /* The list is full, but three refusals are needed, so replace an accuser without a refusal
-         * (proto/gossip.md 4.6). */
+        /* The list is full. Make room by replacing an accuser whose pings were not refused, because
+         * three refusals must be counted (proto/gossip.md 4.6). */
         i = 0;
         while (i < MEMBER_ACCUSERS_MAX && (inquiry->refused_mask >> i & 1) != 0)
             i++;

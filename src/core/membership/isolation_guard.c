@@ -71,7 +71,7 @@ void guard_run(struct member_table *table, struct member_output *output)
     }
 }
 
-/* Delays eviction while the remaining suspects could still add up to a mass loss. */
+/* Also blocks eviction while enough members are suspect that their deaths would be a mass loss. */
 protocol_ms_t guard_blocks_until(const struct member_table *table)
 {
     const struct guard *guard = &table->guard;

@@ -12,13 +12,14 @@
 /* With up to this many peers, the longest-silent peer is probed. This detects failures soonest in a
  * small cluster. */
 #define FEW_COUNT 8u
-/* How many members to try when the target already has an open inquiry. */
+/* Maximum probe targets to try in search of one that is not already being checked. */
 #define TURNS_MAX 16u
 /* With up to this many peers, `probe_silent_members` scans all of them for silence. */
 #define SCAN_ALL_MAX    128u
 #define SKIP_EVERY_MANY 4u
 #define SKIP_EVERY_FEW  8u
-/* A flap is forgotten after this time, and at most `FLAPS_MAX` count (proto/gossip.md 4.7). */
+/* A flap is a refuted suspicion. One is forgotten per FLAP_MEMORY_MS, and at most `FLAPS_MAX` count
+ * (proto/gossip.md 4.7). */
 #define FLAP_MEMORY_MS ((protocol_ms_t)30000)
 #define FLAPS_MAX      3u
 
@@ -52,7 +53,8 @@ static uint32_t indirect_ms(const struct inquiry *inquiry)
     return min_ms(3 * inquiry->timeout_ms, inquiry->period_ms / 2);
 }
 
-/* Returns when a probe fails: two timeouts after asking the relays, at 80 to 100% of the period. */
+/* Returns the time after which a probe fails: two ping timeouts after the indirect pings, limited
+ * to 80 to 100% of the period. */
 static uint32_t verdict_ms(const struct inquiry *inquiry)
 {
     uint32_t relayed_ms = indirect_ms(inquiry) + 2 * inquiry->timeout_ms;
@@ -60,8 +62,8 @@ static uint32_t verdict_ms(const struct inquiry *inquiry)
     return min_ms(relayed_ms > least_ms ? relayed_ms : least_ms, inquiry->period_ms);
 }
 
-/* Returns the member's probe priority. A member that sends often is still probed occasionally, to
- * keep its RTT current. */
+/* Returns the time since the member's last packet, or a third of the time since its last ack if
+ * that is longer. A member that sends often is thus still probed, which keeps its RTT current. */
 static uint64_t silence_ms(const struct member_table *table, const struct entry *entry)
 {
     struct peer peer = entry_peer_known(entry);
@@ -70,8 +72,8 @@ static uint64_t silence_ms(const struct member_table *table, const struct entry 
     return unheard_ms > unacked_ms ? unheard_ms : unacked_ms;
 }
 
-/* Returns the longest-silent member, with up to 100% jitter so that members that joined together
- * probe in different orders. */
+/* Returns the member that has been silent longest. Up to 100% jitter is added, so that members that
+ * joined together probe in different orders. */
 static uint32_t longest_silent(struct member_table *table)
 {
     uint32_t best = SLOT_NONE;
@@ -91,9 +93,9 @@ static uint32_t longest_silent(struct member_table *table)
     return best;
 }
 
-/* Numbers rounds by the wall clock, on which members roughly agree. Being off by a round only
- * duplicates a probe. If the clock stops or is set back, rounds are counted locally so that every
- * member is still probed. */
+/* Advances the probe round number. It follows the wall clock, so that members roughly agree; being
+ * one round off only duplicates a probe. If the clock stops or is set back, the number is
+ * incremented locally. */
 static void next_round(struct member_table *table)
 {
     uint64_t by_wall = table->now_wall_ms / table->timing.period_ms;
@@ -103,7 +105,8 @@ static void next_round(struct member_table *table)
     table->round = runs && (next < by_wall || next > by_wall + 1) ? by_wall : next;
 }
 
-/* Returns the first target from `round` on that has no open inquiry. */
+/* Returns the probe target of `round`, or of a later round if that member is already being
+ * checked. */
 static uint32_t by_turn(const struct member_table *table, uint64_t round)
 {
     for (uint64_t i = 0; i < TURNS_MAX; i++) {
@@ -136,8 +139,8 @@ static uint32_t next_target(struct member_table *table)
     return choose(table);
 }
 
-/* Checks for further failures, such as of a rack or this node's link. Finding them early lets the
- * isolation guard act before the first eviction (proto/gossip.md 7.2), and lets a sole survivor
+/* After one failure, pings silent members to detect a wider outage, such as of a rack. This lets
+ * the isolation guard act before the first eviction (proto/gossip.md 7.2), and lets a sole survivor
  * detect all deaths in seconds. */
 void probe_silent_members(struct member_table *table, struct member_output *output)
 {
@@ -153,8 +156,8 @@ void probe_silent_members(struct member_table *table, struct member_output *outp
     }
 }
 
-/* Returns true if skipping a round keeps the member's silence below about one pass over the
- * ring. */
+/* Returns true if the member was heard from recently enough to skip a probe round. Its silence must
+ * stay below the time it takes to probe all members. */
 static bool is_heard(struct member_table *table, uint32_t slot)
 {
     uint64_t others_count = table->roster.live.count;
@@ -163,8 +166,8 @@ static bool is_heard(struct member_table *table, uint32_t slot)
     return silence_ms(table, roster_at(&table->roster, slot)) + table->timing.period_ms < usual_ms;
 }
 
-/* Returns true for one round in four (eight in a small cluster) while no member is overdue. Members
- * that agree on the time skip the same round. */
+/* Returns true if the next probe round may be skipped: every fourth round (eighth in a small
+ * cluster), unless a member is overdue. Members with synchronized clocks skip the same round. */
 static bool may_skip_next_round(struct member_table *table)
 {
     const struct slots *live = &table->roster.live;
@@ -183,8 +186,8 @@ static bool may_skip_next_round(struct member_table *table)
     return true;
 }
 
-/* Runs the next round early if it is due within a period, because this node is awake anyway.
- * Wakeups are the main cost of probing on an idle node. */
+/* Starts the next probe round early if it is due within a period. This node is already awake, and
+ * wakeups are the main cost of probing on an idle node. */
 void probe_woken(struct member_table *table)
 {
     if (table->round_end_ms <= table->now_ms + clock_period_ms(table))
@@ -212,7 +215,7 @@ void probe_round(struct member_table *table, struct member_output *output)
     probe_step(table, inquiry, output);
 }
 
-/* Lowers local health for each relay that did not even send a nack (Lifeguard 4.1). */
+/* Raises the local health multiplier for each relay that sent no nack (Lifeguard 4.1). */
 static void update_local_health(struct member_table *table, const struct inquiry *inquiry)
 {
     if (inquiry->relays_count == 0)
@@ -236,7 +239,7 @@ static void verdict(struct member_table *table, struct inquiry *inquiry,
         table->retry_node = entry_node(entry);
         protocol_ms_t next_ms = inquiry->started_ms + inquiry->period_ms;
         if (next_ms <= table->now_ms)
-            next_ms = table->now_ms + 1; /* This millisecond's round may already have run. */
+            next_ms = table->now_ms + 1; /* A round may already have run in this millisecond. */
         table->round_end_ms = clock_earlier(table->round_end_ms, next_ms);
         table->round_due_ms = clock_earlier(table->round_due_ms, table->round_end_ms);
         inquiry_close(table, inquiry->slot);

@@ -10,14 +10,14 @@ protocol_ms_t clock_earlier(protocol_ms_t a, protocol_ms_t b)
     return a < b ? a : b;
 }
 
-/* Returns the lateness that is normal for a busy event loop: an eighth of a period. */
+/* Returns the timer delay that is normal for a busy event loop: an eighth of a probe period. */
 static uint32_t slack_ms(const struct member_table *table)
 {
     return table->timing.period_ms / 8;
 }
 
-/* Returns how long before the overdue timer the clock resumes, to allow time for reading the
- * socket. */
+/* After a stall, the protocol clock resumes this long before the overdue timer, so that waiting
+ * packets are read first. */
 static uint32_t grace_ms(const struct member_table *table)
 {
     return table->timing.period_ms / 5;

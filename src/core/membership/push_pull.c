@@ -95,9 +95,9 @@ void exchange_met(struct member_table *table, uint64_t node, struct member_outpu
     send_push_pull(table, node, &address, true, output);
 }
 
-/* Starts an exchange if views differ for a whole period, since updates in flight cause brief
- * differences. The interval between exchanges doubles while they do not help, and its limit grows
- * with the cluster size. */
+/* Starts a push-pull exchange if the membership views have differed for a whole period. Shorter
+ * differences are just updates in flight. While exchanges do not help, their interval doubles, up
+ * to a limit that grows with the cluster. */
 void exchange_compare(struct member_table *table, uint32_t slot, uint64_t view,
                       struct member_output *output)
 {

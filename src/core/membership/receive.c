@@ -6,9 +6,9 @@
 
 /* ---- Liveness evidence */
 
-/* Notifies a member that is marked dead but still sending, so that it can refute (proto/gossip.md
- * 4.7). This is rate limited to prevent a reply loop between two members that consider each other
- * dead (as seen in foca). */
+/* Tells a member that is marked dead but still sending that it is considered dead, so that it can
+ * refute this (proto/gossip.md 4.7). Rate-limited, because two members that consider each other
+ * dead would reply in a loop (as seen in foca). */
 static void echo_death(struct member_table *table, uint32_t slot, struct member_output *output)
 {
     struct peer *peer = entry_peer(roster_at(&table->roster, slot));
@@ -42,7 +42,7 @@ static void note_alive(struct member_table *table, uint32_t slot, bool responded
             entry->peer->responded_boot_ms = table->now_boot_ms;
         }
         if (inquiry != NULL && inquiry->kind == INQUIRY_PROBE && !responded)
-            inquiry->heard = true; /* Prevents a suspicion, but keeps waiting for the RTT sample. */
+            inquiry->heard = true; /* Not suspect, but keep waiting for the ack's RTT. */
         else
             inquiry_close(table, slot);
         return;
@@ -69,7 +69,8 @@ void member_heard(struct member_table *table, struct instant now, uint64_t node,
         return;
     uint32_t slot = roster_find(&table->roster, node);
     if (slot == SLOT_NONE) {
-        /* The record usually follows in the same packet or push_pull. Otherwise, request it. */
+        /* The sender is unknown. Request its record, unless it follows in the same packet or
+         * push_pull, as it usually does. */
         if (via == MEMBER_VIA_DATAGRAM)
             unknown_node_note(table, node, node, address, NULL, table->timing.timeout_min_ms / 5);
         return;
@@ -80,7 +81,7 @@ void member_heard(struct member_table *table, struct instant now, uint64_t node,
         probe_woken(table);
 }
 
-/* ---- ping, ack, nack */
+/* ---- Ping, ack, nack */
 
 /* Requests the member's record if a peer knows a newer generation or incarnation. */
 static void compare_record(struct member_table *table, uint32_t slot, uint64_t generation,
@@ -117,7 +118,7 @@ static enum member_verdict receive_ping(struct member_table *table, uint64_t fro
     uint32_t slot = roster_find(&table->roster, from_node);
     struct wire_ack ack = {.seq = ping->seq};
     ack.view_matches = ping->view != 0 && ping->view == table->roster.view_hash;
-    if (!ack.view_matches) { /* With matching views, the sender already knows these fields. */
+    if (!ack.view_matches) { /* If the views match, the sender already knows these fields. */
         ack.generation = own->generation;
         ack.incarnation = own->incarnation;
         ack.view = table->roster.view_hash;
@@ -133,8 +134,8 @@ static enum member_verdict receive_ping(struct member_table *table, uint64_t fro
         send_put_self(table, buf);
     if (slot != SLOT_NONE && ping->generation != 0 &&
         ping->generation < roster_at(&table->roster, slot)->record->value.generation)
-        /* Send the newer record to a duplicate process (proto/gossip.md 4.9) or to a node whose
-         * generation went backward (3.4). */
+        /* The sender has an older generation than its known record, so send it that record. It is a
+         * duplicate process (proto/gossip.md 4.9), or its generation went backward (3.4). */
         wire_put_member(buf, &roster_at(&table->roster, slot)->record->value);
     if (slot != SLOT_NONE)
         (void)accuse_put(table, slot, buf);
@@ -306,7 +307,8 @@ enum member_verdict member_receive(struct member_table *table, struct instant no
         return self_duplicate(table, from_address, message, output);
     if (table->left && message->type != WIRE_MESSAGE_MEMBER_QUERY)
         return MEMBER_NOT_FOR_US;
-    /* A stream comes from an ephemeral port, so datagram responses use the record's address. */
+    /* Send datagram responses to the address in the member's record, because a stream comes from an
+     * ephemeral port. */
     struct address address = *from_address;
     uint32_t slot = roster_find(&table->roster, from_node);
     if (via == MEMBER_VIA_STREAM && slot != SLOT_NONE)
@@ -336,7 +338,7 @@ void member_unreachable(struct member_table *table, struct instant now,
         else if (!refused && entry_inquiry(entry) != NULL &&
                  entry_inquiry(entry)->kind == INQUIRY_PROBE && entry_inquiry(entry)->step < 3)
             inquiry_due(table, entry_inquiry(entry),
-                        table->now_ms); /* Skip to the next step instead of waiting. */
+                        table->now_ms); /* Run the next probe stage now. */
     }
 }
 

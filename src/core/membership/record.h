@@ -10,10 +10,11 @@
 
 struct record {
     struct wire_member value;
-    struct bytes encoded; /* Map form. */
+    struct bytes encoded; /* `value`, encoded as a map. */
 };
 
-/* Returns a copy of `value`, or an identical shared record. Asserts that it is valid. */
+/* Returns a copy of `value`, or an identical record from `shared`. Asserts that `value` is
+ * valid. */
 const struct record *record_new(struct intern *shared, const struct wire_member *value);
 void record_free(struct intern *shared, const struct record *record); /* Accepts a NULL record. */
 struct address record_address(const struct record *record);
@@ -21,14 +22,14 @@ struct address record_address(const struct record *record);
 /* Signs the record's map form without the signature field (proto/gossip.md 3.5). */
 const struct record *record_new_signed(struct intern *shared, const struct wire_member *value,
                                        const struct signer *signer);
-/* Returns true if the subject signed the record, or if there is no signer. */
+/* Returns true if the node that the record describes signed it, or if there is no signer. */
 bool record_is_authentic(const struct wire_member *value, const struct signer *signer);
 
 /* Compares by (generation, incarnation), like `strcmp`. */
 int record_compare_age(const struct wire_member *a, const struct wire_member *b);
 /* Returns true if the records differ only in generation, incarnation, status and signature. */
 bool record_same_content(const struct wire_member *a, const struct wire_member *b);
-/* Returns true if the record is alive or left, and has a name and a usable address. */
+/* Returns true if the record has the status "alive" or "left", a name, and a usable address. */
 bool record_is_valid(const struct wire_member *value);
 
 struct wire_address address_to_wire(const struct address *address);

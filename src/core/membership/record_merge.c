@@ -4,8 +4,8 @@
 
 #include <string.h>
 
-/* Largest cluster in which records from a push_pull are rebroadcast. In larger clusters, the view
- * hash reveals missed records. */
+/* Records received in a push_pull are rebroadcast only up to this cluster size. In larger clusters,
+ * the view hash reveals missed records. */
 #define SPREAD_PUSHED_MAX 256u
 
 /* Forgets the oldest evictable member if the table is full. Returns false if there is none. */
@@ -73,8 +73,8 @@ void member_import_record(struct member_table *table, struct instant now,
     roster_set_status(&table->roster, slot, MEMBER_ALIVE);
 }
 
-/* With `is_new`, restarts a contact in progress, because a partition may have healed since its
- * pings were sent. */
+/* Contacts the member now. `is_new` restarts a contact in progress, because a partition may have
+ * healed since its pings were sent. */
 void contact_now(struct member_table *table, uint32_t slot, uint64_t voucher, bool is_new)
 {
     struct entry *entry = roster_at(&table->roster, slot);
@@ -166,13 +166,14 @@ static enum member_verdict take_equal(struct member_table *table, uint32_t slot,
 {
     struct entry *entry = roster_at(&table->roster, slot);
     const struct wire_member *known = &entry->record->value;
-    if (value->status != known->status) { /* Left overrides alive (SWIM 4.2). */
+    if (value->status != known->status) { /* At equal age, "left" overrides "alive" (SWIM 4.2). */
         if (value->status == WIRE_MEMBER_STATUS_LEFT)
             return take_newer(table, slot, value, direct, from_node, true, output);
         return MEMBER_STALE;
     }
     if (!wire_member_equal(value, known)) {
-        /* One incarnation must have only one record. Break the tie the same way on all members. */
+        /* Two different records have the same incarnation. Choose by their bytes, so that all
+         * members agree. */
         struct buf *buf = send_begin(table);
         wire_member_encode(value, buf);
         struct bytes old = entry->record->encoded;
@@ -191,8 +192,9 @@ static enum member_verdict take_equal(struct member_table *table, uint32_t slot,
     return MEMBER_DUPLICATE;
 }
 
-/* Handles an older record. If the subject sent it, the subject restarted with its clock or disk set
- * back. It receives the newer record and moves to a higher generation (self.c). */
+/* Handles an outdated record. If it came from the node that it describes, that node restarted with
+ * its clock or disk set back. Replies with the newer record, so that the node raises its generation
+ * (self.c). */
 static enum member_verdict take_older(struct member_table *table, uint32_t slot, bool direct,
                                       const struct address *from_address, enum member_via via,
                                       struct member_output *output)

@@ -1,6 +1,5 @@
-/* Requests the records of nodes that are unknown, or older than an accusation cites
- * (proto/gossip.md 4.5). The accusation is kept until the record arrives, whereas memberlist drops
- * it. */
+/* Requests a node's record if the node is unknown, or if an accusation cites a newer record
+ * (proto/gossip.md 4.5). Unlike in memberlist, the accusation is kept until the record arrives. */
 #include "table.h"
 
 #define QUERY_AGAIN_MS 500u
@@ -15,7 +14,8 @@ static void update_due(struct member_table *table)
                 clock_earlier(table->unknown_node_due_ms, table->unknown_nodes[i].due_ms);
 }
 
-/* Returns the node's slot, a free slot, or the one with the most queries. */
+/* Returns the entry for `node`. If there is none, returns a free entry, or else the most queried
+ * one. */
 static struct unknown_node *find_slot(struct member_table *table, uint64_t node)
 {
     struct unknown_node *best = &table->unknown_nodes[0];
@@ -54,14 +54,14 @@ void unknown_node_note(struct member_table *table, uint64_t node, uint64_t query
     if (accuse != NULL && (!unknown_node->accused || is_newer(accuse, &unknown_node->accuse))) {
         unknown_node->accused = true;
         unknown_node->accuse = *accuse;
-        unknown_node->accuse.accusers = NULL; /* The list is in the message's arena. */
+        unknown_node->accuse.accusers = NULL; /* Do not keep pointers into the message's arena. */
         unknown_node->accuse.accusers_count = 0;
         unknown_node->accuse.unknown = (struct bytes){.data = NULL};
     }
 }
 
-/* Keeps an accusation pending if it cites a nonexistent record. Otherwise each response would
- * trigger a new query in a tight loop. */
+/* Ends the query for `known` and returns any accusation that waited for it. An accusation that
+ * cites a newer record stays pending; otherwise each response would trigger a new query. */
 bool unknown_node_met(struct member_table *table, const struct wire_member *known,
                       struct wire_accuse *ret_accuse)
 {
@@ -96,7 +96,7 @@ void unknown_node_run(struct member_table *table, struct member_output *output)
         }
         unknown_node->due_ms = table->now_ms + QUERY_AGAIN_MS;
         struct buf *buf = send_begin(table);
-        send_put_self(table, buf); /* The peer may not know this node either. */
+        send_put_self(table, buf); /* Introduce this node, which the peer may not know. */
         wire_put_member_query(buf, &(struct wire_member_query){.node = unknown_node->node});
         send_message(table, unknown_node->query_node, &unknown_node->query_address,
                      MEMBER_VIA_DATAGRAM, buf, false, output);

@@ -1,10 +1,12 @@
 /* Relays indirect probes for other members (SWIM 3.1; proto/gossip.md 4.3). If the target does not
- * respond in time, a nack lets the requester rule out its own connection (Lifeguard 4.1). */
+ * respond in time, the relay sends a nack, which shows the requester that its own connection works
+ * (Lifeguard 4.1). */
 #include <string.h>
 
 #include "table.h"
 
-#define KEPT_TIMEOUTS 3u /* Timeouts for which a relay entry is kept, to forward a late ack. */
+/* A relay entry lasts this many ping timeouts, so that a late ack is still forwarded. */
+#define KEPT_TIMEOUTS 3u
 
 void ack_statement(uint64_t subject, uint64_t challenge,
                    uint8_t ret_statement[static ACK_STATEMENT_BYTES])

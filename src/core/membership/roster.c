@@ -43,8 +43,8 @@ static int compare(enum sorting sorting, const struct wire_member *a, const stru
     return order != 0 ? order : compare_u64(a->node, b->node);
 }
 
-/* Maximum interpolation steps, which bounds the cost of adversarial IDs. IDs are hashes, so
- * interpolation needs 3 or 4 cache misses instead of 13 at 10,000 members. */
+/* Maximum interpolation steps before falling back to binary search, in case IDs were crafted. IDs
+ * are hashes, so with 10,000 members interpolation needs 3 or 4 cache misses instead of 13. */
 #define GUESSES_MAX 8
 
 static size_t lower_bound_id(const struct roster *roster, const struct slots *slots, uint64_t node)

@@ -17,19 +17,22 @@
 
 struct inquiry;
 
-/* State from direct contact with a member. It is allocated on first contact, which saves memory in
- * very large clusters, and lasts as long as the entry. */
+/* State from direct contact with a member. To save memory in large clusters, it is allocated only
+ * on first contact. It is freed with the entry. */
 struct peer {
     struct inquiry *inquiry;     /* The open inquiry, or NULL. */
     boot_ms_t heard_boot_ms;     /* When its last packet arrived; 0 if never. */
-    boot_ms_t responded_boot_ms; /* When it last acknowledged a ping; 0 if never. */
-    boot_ms_t contacted_ms;      /* Protocol time of the last contact or echo, for rate limiting. */
-    uint32_t srtt_us;            /* 0 before the first sample. */
+    boot_ms_t responded_boot_ms; /* When the member last acknowledged a ping; 0 if never. */
+    /* When this node last contacted the member or told it that it is marked dead, in protocol time.
+     * For rate limiting. */
+    boot_ms_t contacted_ms;
+    uint32_t srtt_us; /* Smoothed round-trip time; 0 before the first sample. */
     uint32_t rttvar_us;
-    uint32_t samples_us[2];       /* The last two samples, for the median. */
-    struct coordinate coordinate; /* As last reported; `error` is 0 if unknown. */
-    uint8_t unacked;              /* Consecutive failed probes. */
-    bool knows_us; /* Its last ack had the same view, so it knows this node's generation. */
+    uint32_t samples_us[2]; /* The last two RTT samples, for a median filter. */
+    /* The member's last reported coordinate; `error` is 0 if unknown. */
+    struct coordinate coordinate;
+    uint8_t unacked; /* Consecutive failed probes. */
+    bool knows_us; /* Its last ack had this node's view hash, so it knows this node's generation. */
 };
 
 /* One member. Kept at 32 bytes, because every node stores one per peer. */
@@ -37,15 +40,15 @@ struct entry {
     const struct record *record; /* NULL if the slot is free. */
     struct peer *peer;           /* NULL before direct contact. */
     boot_ms_t settled_ms;        /* Protocol time of the last status change. */
-    /* `settled_ms` in boot time, for display; 40 bits last 35 years. */
+    /* Boot time of the last status change, for display. 40 bits cover 35 years. */
     uint64_t since_boot_ms : 40;
     uint64_t status : 8; /* enum member_status */
     uint64_t flaps : 8;  /* Recent refutations (proto/gossip.md 4.7). */
     uint64_t evictable : 1;
     uint64_t needs_broadcast : 1; /* The record is new and has not been gossiped yet. */
-    uint64_t first_met : 1;       /* Has responded to this node in this run. */
-    uint64_t renewed : 1;         /* Is dead, but peers reported a newer record. */
-    uint64_t restarted : 1;       /* The newer record has a later generation. */
+    uint64_t first_met : 1;       /* Has responded since this process started. */
+    uint64_t renewed : 1;         /* Marked dead, but peers reported a newer record. */
+    uint64_t restarted : 1;       /* With `renewed`: the reported record has a later generation. */
 };
 _Static_assert(sizeof(struct entry) == 32, "an entry must take 32 bytes");
 
@@ -56,7 +59,7 @@ struct slots {
 };
 
 struct roster {
-    struct intern *shared; /* Holds the records; may be NULL. */
+    struct intern *shared; /* Intern table that stores the records; may be NULL. */
     struct entry *entries;
     size_t slots_count; /* Used and free slots. */
     size_t slots_capacity;
@@ -93,9 +96,9 @@ size_t roster_find_name(const struct roster *roster, struct bytes name, size_t *
  * the first few matches. */
 uint32_t roster_find_same_name(const struct roster *roster, uint32_t slot);
 size_t roster_live_count(const struct roster *roster); /* Counts this node too while it is alive. */
-/* Returns the probe target for `round`: the live member that many places ahead in the ID ring. For
- * a given round and view, each member is the target of exactly one other. Returns `SLOT_NONE` if
- * there are no live peers. */
+/* Returns the probe target for `round`: the live member `round` places ahead in the ID ring, or
+ * `SLOT_NONE` if there are no live peers. If all views agree, each member is probed by exactly one
+ * other. */
 uint32_t roster_target(const struct roster *roster, uint64_t round);
 /* Returns a random dead peer, or `SLOT_NONE` if there is none. */
 uint32_t roster_random_lost(const struct roster *roster, struct prng *prng);
@@ -109,10 +112,10 @@ static inline struct inquiry *entry_inquiry(const struct entry *entry)
 {
     return entry->peer != NULL ? entry->peer->inquiry : NULL;
 }
-/* Returns a copy of the peer state. Without direct contact, the member counts as heard when it
- * became alive. */
+/* Returns a copy of the peer state. If there was no direct contact, reports the member as last
+ * heard when it became alive. */
 struct peer entry_peer_known(const struct entry *entry);
-/* Returns the peer state, creating it if needed. */
+/* Returns the entry's `struct peer`, creating it if needed. */
 struct peer *entry_peer(struct entry *entry);
 void entry_forget_peer(struct entry *entry);
 /* Records that the status changed now. */

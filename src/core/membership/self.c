@@ -34,8 +34,8 @@ static void stop_exhausted(struct member_table *table, struct member_output *out
                  (unsigned long long)member_self(table));
 }
 
-/* Publishes `value` with an incarnation greater than `above`. Starts a new generation instead of
- * wrapping. */
+/* Publishes `value` with an incarnation greater than `above`. At INCARNATION_MAX, starts a new
+ * generation instead. */
 static void advance(struct member_table *table, struct wire_member value, uint32_t above,
                     struct member_output *output)
 {
@@ -67,7 +67,8 @@ static void send_self(struct member_table *table, uint64_t node, const struct ad
 
 /* ---- Accusations */
 
-/* Requests the record when an accusation cites a later generation of this node. */
+/* Asks the accuser for its copy of this node's record, because the accusation cites a later
+ * generation. */
 static enum member_verdict query_for_self(struct member_table *table, uint64_t from_node,
                                           const struct address *from_address)
 {
@@ -95,7 +96,7 @@ enum member_verdict self_accused(struct member_table *table, uint64_t from_node,
     }
     send_self(table, from_node, from_address, output);
     if (never_published)
-        return MEMBER_REJECTED; /* A peer must not be able to drive the incarnation up. */
+        return MEMBER_REJECTED; /* Do not let a peer force the incarnation up. */
     return current ? MEMBER_OK : MEMBER_STALE;
 }
 
@@ -133,8 +134,9 @@ static void stop_for_duplicate(struct member_table *table, const struct address 
                  (unsigned long long)member_self(table), address_format(address, text));
 }
 
-/* Pings the address in a later generation of this node's record. A response means a duplicate, and
- * this process must stop. Otherwise the record predates this node's move. */
+/* Handles a newer record of this node with a different address, by pinging that address. A response
+ * means that another process uses this identity, so this one must stop. Otherwise the record dates
+ * from before this node moved. */
 static void probe_duplicate(struct member_table *table, const struct wire_member *theirs,
                             struct member_output *output)
 {
@@ -177,7 +179,8 @@ enum member_verdict self_record(struct member_table *table, uint64_t from_node,
     }
     bool marked_left = age == 0 && value->status != own->status && !table->left;
     if (age > 0 || marked_left) {
-        /* Override an incarnation that this run never had, or an earlier leave. */
+        /* Supersede a record from an earlier run: it has a higher incarnation, or says that this
+         * node left. */
         advance(table, *own, value->incarnation, output);
         return MEMBER_OK;
     }

@@ -39,8 +39,8 @@ void send_to(struct member_table *table, uint32_t slot, enum member_via via, con
     send_message(table, entry_node(entry), &address, via, buf, may_piggyback, output);
 }
 
-/* Precedes a ping with this node's record, if the target may not know it, and with any accusation
- * of the target (buddy system, Lifeguard 4.3). */
+/* Appends the messages that precede a ping: this node's record, if the target may not know it, and
+ * any accusation against the target (buddy system, Lifeguard 4.3). */
 static void put_introduction(struct member_table *table, const struct inquiry *inquiry,
                              struct buf *buf)
 {
@@ -49,9 +49,9 @@ static void put_introduction(struct member_table *table, const struct inquiry *i
     (void)accuse_put(table, inquiry->slot, buf);
 }
 
-/* Error above which a coordinate is uncertain. Coordinates add 20 bytes to an ack, so every ping
- * requests one only while either side is uncertain. */
-#define UNSURE_ABOVE 16384u /* An error of 0.25. */
+/* A coordinate with a larger error is uncertain. While either side's coordinate is uncertain, every
+ * probe requests one. Otherwise few do, because it adds 20 bytes to the ack. */
+#define UNSURE_ABOVE 16384u /* 0.25 in fixed point. */
 #define LOCATE_EVERY 8u
 
 static bool wants_coordinate(const struct member_table *table, const struct inquiry *inquiry)
@@ -93,7 +93,8 @@ void send_ping(struct member_table *table, struct inquiry *inquiry, enum member_
     send_to(table, inquiry->slot, via, buf, true, output);
 }
 
-/* Uses the member that vouched for the target as the relay, or else three random members. */
+/* Requests an indirect ping from the member that reported the target alive, or else from three
+ * random members. */
 void send_ping_requests(struct member_table *table, struct inquiry *inquiry,
                         struct member_output *output)
 {

@@ -10,8 +10,8 @@
 
 /* On average, at most this many members keep pinging a suspect. */
 #define PINGERS_MAX 32u
-/* After a refused ping, the second ping follows in 1/20 of a period. The delay is short because
- * every hop of a death report waits for it, and an agent restart takes longer anyway. */
+/* After a refused ping, the next is sent after a probe period divided by this. The delay is short
+ * because it adds to each hop of a death report. No agent restarts that quickly. */
 #define REFUSED_AGAIN_PART 20u
 
 enum verify_step {
@@ -28,7 +28,7 @@ void verify_open(struct member_table *table, uint32_t slot, struct member_output
     ASSERT(entry->status == MEMBER_ALIVE);
     if (entry_inquiry(entry) != NULL && entry_inquiry(entry)->kind == INQUIRY_VERIFY)
         return;
-    inquiry_close(table, slot); /* Replace a probe in progress with two fresh pings. */
+    inquiry_close(table, slot); /* Cancel any probe; verification sends its own pings. */
     struct inquiry *inquiry = inquiry_open(table, slot, INQUIRY_VERIFY);
     inquiry->suspected_ms = table->now_ms;
     table->stats.verifications++;
@@ -73,8 +73,8 @@ void verify_step(struct member_table *table, struct inquiry *inquiry, struct mem
 
 /* ---- Suspicion */
 
-/* Gossips one accusation. Each accuser has its own variant, so confirmations do not replace each
- * other. The subject's next record (variant 0) replaces them all. */
+/* Gossips one accusation. Each accuser uses its own gossip variant, so that accusations do not
+ * replace each other. The suspect's next record (variant 0) replaces them all. */
 void suspect_spread(struct member_table *table, const struct inquiry *inquiry, uint32_t index,
                     struct member_output *output)
 {
@@ -95,14 +95,15 @@ void suspect_spread(struct member_table *table, const struct inquiry *inquiry, u
     output_payload(output, item, (struct bytes){.data = buf->data, .size_bytes = buf->size_bytes});
 }
 
-/* Returns false for confirmations beyond those needed for the shortest timeout (Lifeguard 4.2). */
+/* Returns true if accusation number `index` can still shorten the suspicion timeout (Lifeguard
+ * 4.2). */
 static bool is_worth_spreading(const struct inquiry *inquiry, uint32_t index)
 {
     return index <= inquiry->confirmations_wanted;
 }
 
-/* Returns when the subject stopped responding: at this node's first ping, or at the accuser's,
- * which was at least 4/5 of a period earlier. */
+/* Returns when the member stopped responding: the time of this node's first ping, or 4/5 of a
+ * period earlier if a peer accused it first. */
 static protocol_ms_t evidence_ms(const struct member_table *table, const struct inquiry *inquiry)
 {
     protocol_ms_t theirs_ms = table->timing.period_ms * 8 / 10;
@@ -137,8 +138,8 @@ void suspect_enter(struct member_table *table, struct inquiry *inquiry, enum mem
     suspect_update_deadline(table, inquiry, output);
 }
 
-/* Returns true if three observers, or all in a smaller cluster, each had two pings refused
- * (proto/gossip.md 4.6). */
+/* Returns true if enough members each had two pings refused by the suspect's host: three, or all
+ * observers if there are fewer (proto/gossip.md 4.6). */
 static bool is_refused_by_enough(const struct inquiry *inquiry)
 {
     uint32_t refused_by = 0;
@@ -164,8 +165,8 @@ void suspect_update_deadline(struct member_table *table, struct inquiry *inquiry
     inquiry_due(table, inquiry, clock_earlier(inquiry->due_ms, inquiry->deadline_ms));
 }
 
-/* Returns true if this node keeps pinging the suspect. After a refusal all members do, because the
- * host's next reply decides the outcome. */
+/* Returns true if this node should keep pinging the suspect. Once a ping has been refused, all
+ * members keep pinging, because the host's next reply settles the suspicion. */
 static bool keeps_pinging(struct member_table *table, const struct inquiry *inquiry)
 {
     size_t live_count = roster_live_count(&table->roster);
@@ -209,7 +210,8 @@ void dead_step(struct member_table *table, struct inquiry *inquiry, struct membe
 
 /* ---- Refused pings */
 
-/* The first refusal schedules a second ping soon. The second refusal makes the member suspect. */
+/* Handles a refused ping. After the first, pings again soon. After the second, marks the member
+ * suspect. */
 void refused_ping(struct member_table *table, uint32_t slot, struct member_output *output)
 {
     struct inquiry *inquiry = entry_inquiry(roster_at(&table->roster, slot));

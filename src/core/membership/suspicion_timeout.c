@@ -29,8 +29,8 @@ static uint32_t log2_q8(size_t n)
     return exponent * 256 + (uint32_t)((rest << 8) >> exponent);
 }
 
-/* Returns the minimum suspicion timeout. It grows by one gossip round per doubling of the cluster,
- * which a refutation needs (proto/gossip.md 4.5). */
+/* Returns the minimum suspicion timeout. Each doubling of the cluster adds one gossip round,
+ * because a refutation takes that much longer to spread (proto/gossip.md 4.5). */
 uint32_t window_min_ms(const struct member_timing *timing, size_t live_count)
 {
     if (live_count <= 8)
@@ -39,8 +39,8 @@ uint32_t window_min_ms(const struct member_timing *timing, size_t live_count)
            (uint32_t)((uint64_t)timing->suspicion_step_ms * (log2_q8(live_count) - 3 * 256) / 256);
 }
 
-/* Returns the confirmations needed for the shortest timeout. The subject and first accuser cannot
- * confirm, so a two-member cluster always uses the full timeout. */
+/* Returns how many confirmations reduce the suspicion timeout to its minimum. The suspect and its
+ * first accuser cannot confirm, so a two-member cluster always waits the full timeout. */
 uint32_t window_confirmations_wanted(size_t live_count)
 {
     if (live_count <= 2)

@@ -73,7 +73,8 @@ void member_restore(struct member_table *table, const struct wire_member *record
         return;
     uint32_t slot = roster_add(&table->roster, record_new(table->roster.shared, record));
     struct entry *entry = roster_at(&table->roster, slot);
-    /* This node's downtime does not count toward `dead_memory_ms`. */
+    /* Restart the member's timer, so that this node's downtime does not count toward
+     * `dead_memory_ms`. */
     entry_settle(entry, table->now_ms, table->now_boot_ms);
     if (record->status == WIRE_MEMBER_STATUS_LEFT) {
         roster_set_status(&table->roster, slot, MEMBER_LEFT);
@@ -81,7 +82,8 @@ void member_restore(struct member_table *table, const struct wire_member *record
     }
 }
 
-/* Rejoins in the same process, with a record that overrides the leave. */
+/* Rejoins the cluster without a restart. The new record supersedes the one that announced this
+ * node's departure. */
 static void return_from_leave(struct member_table *table)
 {
     struct wire_member own = *self_value(table);

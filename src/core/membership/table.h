@@ -12,18 +12,19 @@
 typedef uint64_t protocol_ms_t;
 #define PROTOCOL_MS_NEVER UINT64_MAX
 
-#define INCARNATION_MAX   4000000000u /* The wire limit (proto/gossip.toml). */
-#define CONFIRMATIONS_MAX 3           /* Lifeguard 4.2: K */
-#define INDIRECT_MAX      3           /* SWIM 4.1: k */
+#define INCARNATION_MAX 4000000000u /* The wire limit (proto/gossip.toml). */
+/* Maximum confirmations that shorten a suspicion (K in Lifeguard 4.2). */
+#define CONFIRMATIONS_MAX 3
+#define INDIRECT_MAX      3 /* Relays per indirect probe (k in SWIM 4.1). */
 #define RELAYS_MAX        64
 #define UNKNOWN_NODES_MAX 64
 #define GUARD_BUCKETS     30
 
-/* An inquiry is the check in progress on a member. Each entry has at most one. */
+/* An inquiry is a liveness check in progress. Each member has at most one. */
 enum inquiry_kind {
     INQUIRY_PROBE,   /* The regular probe of an alive member. */
     INQUIRY_CONTACT, /* Checks whether an unknown or dead member responds. */
-    INQUIRY_VERIFY,  /* Checks an alive member that peers have accused. */
+    INQUIRY_VERIFY,  /* Checks whether a member that peers have accused is still alive. */
     INQUIRY_SUSPECT, /* Waits for the suspicion timeout. */
     INQUIRY_DEAD,    /* Waits until a dead member is evictable. */
 };
@@ -37,9 +38,9 @@ struct inquiry {
     uint32_t step;
     uint32_t timeout_ms; /* The ping timeout when the inquiry started. */
     uint32_t period_ms;
-    uint32_t seq_first, seq_last; /* Range of the pings sent. */
-    uint32_t seq_refused;         /* The last refused ping. */
-    uint32_t relay_seq;           /* The seq of the ping requests. */
+    uint32_t seq_first, seq_last; /* Sequence numbers of the first and last ping sent. */
+    uint32_t seq_refused;         /* Sequence number of the last refused ping. */
+    uint32_t relay_seq;           /* Sequence number of the indirect ping requests. */
     uint64_t relay_challenge;
     uint32_t pings_count;
     uint32_t relays_count;
@@ -50,13 +51,13 @@ struct inquiry {
     protocol_ms_t ping_sent_ms;
     uint32_t ping_sent_sub_us;
     uint64_t ping_view;         /* The view hash in the last ping. */
-    protocol_ms_t evidence_ms;  /* When the first missed ping was sent. */
+    protocol_ms_t evidence_ms;  /* When the first unanswered ping was sent. */
     protocol_ms_t suspected_ms; /* Start of the suspicion timeout. */
     protocol_ms_t deadline_ms;  /* End of the suspicion timeout. */
     uint64_t voucher;           /* The peer that reported the member alive, or 0. */
     uint32_t window_min_ms;
     uint32_t confirmations_wanted;
-    uint32_t observers_count; /* Possible observers, including this node. */
+    uint32_t observers_count; /* Members that could confirm the suspicion, including this node. */
     uint64_t accusers[MEMBER_ACCUSERS_MAX];
     uint32_t accusers_count;
     uint32_t refused_mask; /* Bit i is set if the pings of `accusers[i]` were refused. */
@@ -69,7 +70,8 @@ RB_PROTOTYPE(member_inquiries, inquiry, by_due, inquiry_compare)
 
 /* A ping sent on behalf of another member. */
 struct relay {
-    protocol_ms_t due_ms; /* When to nack, and then to expire. `PROTOCOL_MS_NEVER` if free. */
+    /* When to send a nack; afterward, when the entry expires. `PROTOCOL_MS_NEVER` if unused. */
+    protocol_ms_t due_ms;
     uint64_t requester;
     struct address requester_address;
     uint64_t target;
@@ -85,15 +87,16 @@ struct relay {
 void ack_statement(uint64_t subject, uint64_t challenge,
                    uint8_t ret_statement[static ACK_STATEMENT_BYTES]);
 
-/* A node whose record has been requested, and the accusation that waits for it. */
+/* An unknown node whose record has been requested. An accusation against it is held until the
+ * record arrives. */
 struct unknown_node {
-    uint64_t node; /* 0 if free. */
+    uint64_t node; /* 0 if this entry is unused. */
     protocol_ms_t due_ms;
     uint64_t query_node; /* The peer to query. */
     struct address query_address;
     uint32_t query_count;
     bool accused;
-    struct wire_accuse accuse; /* Stored without its lists. */
+    struct wire_accuse accuse; /* A copy without the list of accusers. */
 };
 
 /* The member that this node watches through an idle connection. Zeroed if there is none. */
@@ -101,14 +104,17 @@ struct watch {
     uint64_t node;
     uint64_t generation;
     struct wire_address address;
-    bool lost; /* Reconnect at `again_ms` if the member is still next in the ring. */
+    /* The connection is lost. Reconnect at `again_ms` if the member is still next in the ID
+     * ring. */
+    bool lost;
     protocol_ms_t since_ms, again_ms, pause_ms;
 };
 
 struct guard {
-    uint32_t lost[GUARD_BUCKETS]; /* Deaths per time bucket; `bucket_number` is the newest. */
+    /* Member deaths per time interval. `bucket_number` identifies the newest interval. */
+    uint32_t lost[GUARD_BUCKETS];
     uint64_t bucket_number;
-    protocol_ms_t hold_until_ms; /* 0 unless healing is paused. */
+    protocol_ms_t hold_until_ms; /* Healing is paused until this time; 0 if it is not paused. */
 };
 
 struct member_table {
@@ -130,7 +136,8 @@ struct member_table {
     protocol_ms_t muted_until_ms; /* After a stall, this node accuses nobody until this time. */
     uint32_t health;              /* Local health multiplier (Lifeguard 4.1). */
 
-    protocol_ms_t round_due_ms, round_end_ms; /* When the next round runs, and its latest start. */
+    /* Earliest and latest start of the next probe round. */
+    protocol_ms_t round_due_ms, round_end_ms;
     uint64_t probes_count;
     uint64_t round;         /* Selects the probe target (`roster_target`). */
     uint64_t round_by_wall; /* The last round number from the wall clock. */
@@ -148,22 +155,23 @@ struct member_table {
     uint32_t seed_tries_count;
     protocol_ms_t heal_due_ms;
     uint32_t heal_count;
-    size_t contacts_count; /* Open contact inquiries, for pacing. */
+    size_t contacts_count; /* Number of contact attempts in progress, used to pace new ones. */
 
     /* When peers began to report a different view, or `PROTOCOL_MS_NEVER`. */
     protocol_ms_t differs_since_ms;
     protocol_ms_t exchange_due_ms; /* The earliest time for the next exchange. */
     uint32_t exchange_gap_ms;
-    uint64_t reply_to;  /* A push_pull sender whose record is awaited, or 0. */
+    /* The node whose push_pull is answered once its record arrives; 0 if none. */
+    uint64_t reply_to;
     uint64_t sync_with; /* The node to report in `MEMBER_SYNC_WITH` once it is alive; 0 if none. */
 
     protocol_ms_t leave_due_ms;
     uint32_t leave_rounds_count;
     protocol_ms_t
         duplicate_due_ms; /* Deadline for a suspected duplicate of this node to respond. */
-    bool displaced;       /* This process stopped because of a duplicate. */
+    bool displaced;       /* This process stopped because another one uses its node key. */
     uint64_t duplicate_generation;
-    bool duplicate_signed; /* A signed record of this node at another address was seen. */
+    bool duplicate_signed; /* A validly signed record showed this node at another address. */
 
     struct watch watch;
     struct guard guard;
@@ -176,9 +184,10 @@ struct member_table {
 /* Advances protocol time and detects stalls. Every public entry point calls this first. */
 void clock_enter(struct member_table *table, struct instant now);
 bool clock_is_muted(const struct member_table *table);
-/* Allows accusations again if the acknowledged ping was sent after the stall. */
+/* After a stall, lets this node accuse peers again once a ping sent since then is acknowledged. */
 void clock_unmute(struct member_table *table, protocol_ms_t ping_sent_ms);
-uint32_t clock_period_ms(const struct member_table *table); /* Scaled by local health. */
+/* Returns the probe period, scaled by the local health multiplier. */
+uint32_t clock_period_ms(const struct member_table *table);
 uint32_t clock_timeout_ms(const struct member_table *table, const struct entry *entry);
 void clock_health(struct member_table *table, int32_t change);
 protocol_ms_t clock_due(const struct member_table *table); /* The earliest of all timers. */
@@ -186,7 +195,8 @@ protocol_ms_t clock_earlier(protocol_ms_t a, protocol_ms_t b);
 
 /* ---- inquiry.c */
 struct inquiry *inquiry_open(struct member_table *table, uint32_t slot, enum inquiry_kind kind);
-void inquiry_close(struct member_table *table, uint32_t slot); /* Does nothing if none is open. */
+/* Ends the member's inquiry, if it has one. */
+void inquiry_close(struct member_table *table, uint32_t slot);
 void inquiry_due(struct member_table *table, struct inquiry *inquiry, protocol_ms_t due_ms);
 /* Changes the inquiry's kind and resets its step. Keeps the accusers and evidence. */
 void inquiry_become(struct member_table *table, struct inquiry *inquiry, enum inquiry_kind kind);
@@ -195,7 +205,8 @@ bool inquiry_accuse(struct inquiry *inquiry, uint64_t accuser, bool refused);
 void inquiry_run(struct member_table *table, struct inquiry *inquiry, struct member_output *output);
 
 /* ---- suspicion_timeout.c */
-/* Returns the suspicion timeout with `confirmations` of `wanted` (Lifeguard 4.2). */
+/* Returns the suspicion timeout, which falls from `max_ms` to `min_ms` as `confirmations`
+ * approaches `wanted` (Lifeguard 4.2). */
 uint32_t window_ms(uint32_t min_ms, uint32_t max_ms, uint32_t confirmations, uint32_t wanted);
 uint32_t window_min_ms(const struct member_timing *timing, size_t live_count);
 uint32_t window_confirmations_wanted(size_t live_count);
@@ -219,7 +230,7 @@ void change_forget(struct member_table *table, uint32_t slot, struct member_outp
 void probe_round(struct member_table *table, struct member_output *output);
 void probe_woken(struct member_table *table);
 void probe_step(struct member_table *table, struct inquiry *inquiry, struct member_output *output);
-/* Verifies some of the members that have been silent for a period. */
+/* Pings some of the members that have been silent for a probe period. */
 void probe_silent_members(struct member_table *table, struct member_output *output);
 uint32_t entry_flaps(const struct member_table *table, const struct entry *entry);
 
@@ -256,8 +267,8 @@ void contact_now(struct member_table *table, uint32_t slot, uint64_t voucher, bo
 void contact_step(struct member_table *table, struct inquiry *inquiry,
                   struct member_output *output);
 void heal_run(struct member_table *table, struct member_output *output);
-/* Returns the deadline for `heal_run`. With nothing to heal there is no deadline, and it runs along
- * with a probe. */
+/* Returns the deadline for `heal_run`. If there is nothing to heal there is no deadline, and
+ * `heal_run` runs with the next probe. */
 protocol_ms_t heal_deadline(const struct member_table *table);
 void seeds_run(struct member_table *table, struct member_output *output);
 
@@ -327,7 +338,7 @@ const struct wire_member *self_value(struct member_table *table);
 /* Returns the cleared scratch buffer, valid until the next call. */
 struct buf *send_begin(struct member_table *table);
 void send_put_self(struct member_table *table, struct buf *buf);
-/* Uses a stream if the message does not fit in a datagram. */
+/* Sends a message, over a stream if it does not fit in a datagram. */
 void send_message(struct member_table *table, uint64_t node, const struct address *address,
                   enum member_via via, const struct buf *buf, bool may_piggyback,
                   struct member_output *output);
@@ -337,7 +348,7 @@ void send_ping(struct member_table *table, struct inquiry *inquiry, enum member_
                struct member_output *output);
 void send_ping_requests(struct member_table *table, struct inquiry *inquiry,
                         struct member_output *output);
-/* Sends a member's record and any accusation of it. */
+/* Sends a member's record and any accusation against that member. */
 void send_record(struct member_table *table, uint32_t slot, uint64_t node,
                  const struct address *address, enum member_via via, struct member_output *output);
 void spread_record(struct member_table *table, uint32_t slot, struct member_output *output);

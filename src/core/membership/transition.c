@@ -19,7 +19,8 @@ static void persist(const struct entry *entry, struct member_output *output)
     output_payload(output, item, entry->record->encoded);
 }
 
-/* Returns true if the change is persisted. A refutation only raises the incarnation. */
+/* Returns true if the change must be persisted. A refutation need not be, because it only raises
+ * the incarnation. */
 static bool needs_persist(enum member_change change)
 {
     return change == MEMBER_CHANGE_JOINED || change == MEMBER_CHANGE_RESTARTED ||
@@ -44,8 +45,8 @@ static void report_same_name(struct member_table *table, uint32_t slot,
                  (int)name.size_bytes, (const char *)name.data);
 }
 
-/* Verifies the previous members at an address as soon as a new member responds from it
- * (proto/gossip.md 4.9). */
+/* When a new member responds from an address, checks whether other members with that address are
+ * still alive (proto/gossip.md 4.9). */
 static void verify_displaced(struct member_table *table, uint32_t slot,
                              struct member_output *output)
 {
@@ -138,7 +139,7 @@ void change_dead(struct member_table *table, uint32_t slot, enum member_change c
     emit_changed(table, entry, status_old, change, output);
     table->stats.deaths++;
     if (status_old == MEMBER_UNKNOWN && change == MEMBER_CHANGE_REPORTED)
-        return; /* The contact in progress serves as the verification. */
+        return; /* The contact already in progress will verify the report. */
     uint32_t hold_ms =
         inquiry->refused ? table->timing.refused_hold_ms : table->timing.evict_hold_ms;
     protocol_ms_t due_ms = inquiry->evidence_ms + hold_ms;

@@ -114,7 +114,8 @@ bool member_is_healing_paused(const struct member_table *table)
 
 /* ---- Random selection */
 
-/* Up to this many peers are shuffled. Larger clusters use rejection sampling. */
+/* With up to this many peers, random picks use a shuffle. Larger clusters use rejection
+ * sampling. */
 #define PICK_SHUFFLE_MAX 64u
 
 static bool is_pickable(const struct member_table *table, uint32_t slot, uint64_t exclude,

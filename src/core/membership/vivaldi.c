@@ -38,7 +38,8 @@ static int64_t length_of(const int64_t vector[COORDINATE_DIMENSIONS])
 {
     uint64_t sum = 0;
     for (int i = 0; i < COORDINATE_DIMENSIONS; i++)
-        sum += (uint64_t)(vector[i] * vector[i]); /* at most 3 x (3.2e8)^2 */
+        /* The sum is at most 3 * (3.2e8)^2, so it cannot overflow. */
+        sum += (uint64_t)(vector[i] * vector[i]);
     return square_root(sum);
 }
 
@@ -78,7 +79,8 @@ static void apply_force(struct coordinate *own, const struct coordinate *peer, i
     int64_t span = span_between(own, peer, direction);
     bool apart = span >= COORDINATE_UNITS_US;
     if (apart) {
-        /* The quotient is huge for nearby points, so clamp the change in height to the force. */
+        /* Limit the change in height to `force`, because dividing by a small `span` would make it
+         * huge. */
         int64_t rise = ((int64_t)own->height + peer->height) * force / span;
         rise = clamp(rise, -magnitude_of(force), magnitude_of(force));
         own->height = (int32_t)clamp(own->height + rise, COORDINATE_HEIGHT_MIN, COORDINATE_MAX);
@@ -92,7 +94,8 @@ static void apply_force(struct coordinate *own, const struct coordinate *peer, i
                                           -COORDINATE_MAX, COORDINATE_MAX);
 }
 
-/* Moves in proportion to this node's share of the combined error (Dabek et al. 3). */
+/* Moves `own` to better match the measured `rtt`. It moves further if its error is large relative
+ * to the peer's (Dabek et al. 3). */
 static void move(struct coordinate *own, const struct coordinate *peer, int64_t rtt,
                  struct prng *prng)
 {
@@ -145,7 +148,7 @@ uint32_t coordinate_distance_us(const struct coordinate *a, const struct coordin
 uint32_t coordinate_median_us(uint32_t a, uint32_t b, uint32_t c)
 {
     uint32_t low = a < b ? a : b, high = a < b ? b : a;
-    if (low == 0) /* With fewer than three samples, the smallest is the least noisy. */
+    if (low == 0) /* With fewer than three samples, use the smallest, which has the least noise. */
         return c != 0 && (high == 0 || c < high) ? c : high;
     return c < low ? low : c > high ? high : c;
 }

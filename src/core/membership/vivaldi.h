@@ -14,16 +14,17 @@
 
 #define COORDINATE_DIMENSIONS 3
 #define COORDINATE_UNITS_US   16
-/* Maximum length: 10 s, as on the wire. A longer round trip is a timeout. */
+/* Maximum coordinate value: 10 s, the wire limit. A longer round trip counts as a timeout. */
 #define COORDINATE_MAX        (10000000 * COORDINATE_UNITS_US)
 #define COORDINATE_HEIGHT_MIN (10 * COORDINATE_UNITS_US)
-#define COORDINATE_ERROR_MAX  98304u /* 1.5, meaning no confidence. */
-#define COORDINATE_ERROR_MIN  655u   /* 0.01. Lower errors reported by peers are raised to this. */
-#define COORDINATE_WINDOW     20     /* Samples used for the adjustment. */
+#define COORDINATE_ERROR_MAX  98304u /* Maximum error, 1.5: no confidence. */
+/* Minimum error, 0.01. Also applied to the errors that peers report. */
+#define COORDINATE_ERROR_MIN 655u
+#define COORDINATE_WINDOW    20 /* Number of samples that `adjustment` is computed from. */
 
 struct coordinate {
     int32_t position[COORDINATE_DIMENSIONS];
-    int32_t height;     /* Latency common to all paths: the access link. */
+    int32_t height;     /* Latency of the node's access link, added to every path. */
     int32_t adjustment; /* Residual correction; may be negative. */
     uint32_t error;
 };
@@ -45,7 +46,7 @@ uint32_t coordinate_distance_us(const struct coordinate *a, const struct coordin
 uint32_t coordinate_median_us(uint32_t a, uint32_t b, uint32_t c);
 
 struct wire_coordinate coordinate_to_wire(const struct coordinate *coordinate);
-/* Accepts any value within the wire limits. */
+/* Converts a coordinate. Any value within the wire limits is valid. */
 struct coordinate coordinate_from_wire(const struct wire_coordinate *wire);
 void coordinate_validate(const struct coordinate *coordinate);
 

@@ -34,8 +34,8 @@ void watch_run(struct member_table *table, struct member_output *output)
     output_add(output, MEMBER_WATCH, watch->node)->address = record_address(record);
 }
 
-/* Doubles the pause if the connection lasted no longer than the previous pause, as when a firewall
- * blocks it. */
+/* Returns the delay before reconnecting. It doubles if the connection lasted no longer than the
+ * previous delay, as when a firewall blocks it. */
 static protocol_ms_t next_pause_ms(const struct member_table *table)
 {
     const struct watch *watch = &table->watch;

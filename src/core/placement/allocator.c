@@ -59,7 +59,7 @@ void place_allocator_set_devices(struct place_allocator *allocator,
                        (const char *)capacity->devices[i].name.data);
         while (at < allocator->devices_count && strcmp(allocator->devices[at].name, name) != 0)
             at++;
-        if (at == PLACE_DEVICES_MAX) /* The table is full of device kinds that have disappeared. */
+        if (at == PLACE_DEVICES_MAX) /* No room: removed device kinds still occupy the table. */
             return;
         if (at == allocator->devices_count)
             (void)snprintf(allocator->devices[allocator->devices_count++].name, sizeof(name), "%s",
@@ -85,7 +85,7 @@ static struct place_entry *find(const struct place_allocator *allocator,
     struct place_entry key;
     struct place_entries *entries = NULL;
     const struct place_entries *const_entries = &allocator->entries;
-    memcpy(&entries, &const_entries, sizeof(entries)); /* RB_FIND only reads. */
+    memcpy(&entries, &const_entries, sizeof(entries)); /* Drops const; RB_FIND does not write. */
     memcpy(key.pod_uid, pod_uid, sizeof(key.pod_uid));
     return RB_FIND(place_entries, entries, &key);
 }
@@ -104,7 +104,7 @@ static bool ports_taken(const struct place_allocator *allocator,
 {
     struct place_entry *entry = NULL;
     struct place_allocator *mutable = NULL;
-    memcpy(&mutable, &allocator, sizeof(mutable)); /* RB_FOREACH only reads. */
+    memcpy(&mutable, &allocator, sizeof(mutable)); /* Drops const; RB_FOREACH does not write. */
     RB_FOREACH (entry, place_entries, &mutable->entries) {
         for (size_t i = 0; i < entry->host_ports_count; i++)
             for (size_t j = 0; j < workload->host_ports_count; j++)
@@ -237,7 +237,7 @@ bool place_allocator_is_clear(const struct place_allocator *allocator,
     const struct wire_resources *capacity = &allocator->capacity;
     struct place_entry *entry = NULL;
     struct place_allocator *mutable = NULL;
-    memcpy(&mutable, &allocator, sizeof(mutable)); /* RB_FOREACH only reads. */
+    memcpy(&mutable, &allocator, sizeof(mutable)); /* Drops const; RB_FOREACH does not write. */
     if (own == NULL || allocator->pods > capacity->pods ||
         allocator->cpu_milli > capacity->cpu_milli ||
         allocator->memory_bytes > capacity->memory_bytes ||
@@ -261,7 +261,7 @@ void place_allocator_validate(const struct place_allocator *allocator)
     uint32_t pods = 0;
     struct place_entry *entry = NULL;
     struct place_allocator *mutable = NULL;
-    memcpy(&mutable, &allocator, sizeof(mutable)); /* RB_FOREACH only reads. */
+    memcpy(&mutable, &allocator, sizeof(mutable)); /* Drops const; RB_FOREACH does not write. */
     RB_FOREACH (entry, place_entries, &mutable->entries) {
         cpu_milli += entry->cpu_milli;
         memory_bytes += entry->memory_bytes;

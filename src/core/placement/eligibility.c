@@ -76,7 +76,7 @@ bool place_matches_node(const struct model_workload *workload, const struct wire
     return selector_matches(&workload->node_selector, member) && affinity_matches(workload, member);
 }
 
-/* Unlike a required term, an empty preferred term matches every node (Kubernetes:
+/* An empty preferred term matches every node, unlike an empty required term (Kubernetes:
  * PreferredSchedulingTerm). */
 int64_t place_node_points(const struct model_workload *workload, const struct wire_member *member)
 {
@@ -102,7 +102,7 @@ static enum model_taint_effect effect_of(struct bytes effect)
         return MODEL_TAINT_PREFER_NO_SCHEDULE;
     if (bytes_equal_string(effect, "NoExecute"))
         return MODEL_TAINT_NO_EXECUTE;
-    return MODEL_TAINT_NO_SCHEDULE; /* An unknown effect keeps pods away. */
+    return MODEL_TAINT_NO_SCHEDULE; /* Unknown effects count as NoSchedule. */
 }
 
 static bool tolerates(const struct model_workload *workload, const char *key, const char *value,

@@ -23,7 +23,7 @@ static int compare_occupants(const void *left, const void *right)
     return memcmp(a->pod_uid, b->pod_uid, sizeof(a->pod_uid));
 }
 
-/* Adds the pod's amounts to `used` if it then still fits. */
+/* If `amounts` fit in the remaining capacity, adds them to `used` and returns true. */
 static bool take(const uint64_t *capacity, const uint64_t *amounts, size_t count, uint64_t *used)
 {
     for (size_t i = 0; i < count; i++)

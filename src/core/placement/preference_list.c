@@ -15,8 +15,8 @@ uint64_t place_neg_log2(uint64_t hash)
         return 1;
     uint64_t x = hash + 1;
     unsigned int exponent = 63u - (unsigned int)__builtin_clzll(x);
-    /* x = 2^exponent * m, 1 <= m < 2; each squaring of m yields one bit of log2(m). m is 1.63 fixed
-     * point. */
+    /* Write x as 2^exponent * m, with 1 <= m < 2. m has 1 integer bit and 63 fraction bits. Each
+     * squaring of m yields one bit of log2(m). */
     uint64_t m = x << (63u - exponent);
     uint64_t fraction = 0;
     for (int bit = 0; bit < 32; bit++) {

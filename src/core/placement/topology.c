@@ -10,7 +10,7 @@
 /* An open-addressing table from the hash of a label value to its domain number. */
 struct place_domain_index {
     size_t mask;
-    uint64_t *hashes;  /* One per domain. */
+    uint64_t *hashes;  /* The label hash of each domain. */
     uint32_t *numbers; /* The domain number plus 1; 0 marks a free bucket. */
 };
 

@@ -3,8 +3,8 @@
 #include "base/assert.h"
 #include "register_internal.h"
 
-/* Added to all known ballots in the reply to a proposer below the floor, so that the floor does not
- * overtake it again before it retries. */
+/* When a ballot is below the floor, the rejection suggests one this far above all known ballots.
+ * The floor then cannot overtake the proposer again before it retries. */
 #define FLOOR_HEADROOM 1024
 
 /* ---- Rejections */
@@ -32,7 +32,7 @@ static void reject(struct registers *registers, uint64_t to, uint64_t operation,
     buf_fini(&payload);
 }
 
-/* A node votes only in its current epoch, and only if it is in the roster (3.2). */
+/* Returns true if `epoch` is this node's current epoch and the node is in the roster (3.2). */
 static bool votes(const struct registers *registers, uint64_t epoch)
 {
     return registers->roster.epoch == epoch &&
@@ -44,7 +44,8 @@ static uint64_t later(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-/* Rejects ballots up to the floor, which replaces freed records' promises (6.2). */
+/* Rejects a ballot at or below the floor, and returns true if it did. The floor stands in for the
+ * promises of freed records (6.2). */
 static bool rejects_below_floor(struct registers *registers, uint64_t to, uint64_t operation,
                                 const struct wire_ballot *ballot)
 {
@@ -106,7 +107,7 @@ void acceptor_prepare(struct registers *registers, uint64_t from,
     }
     struct ballot ballot = ballot_of(requested);
     if (ballot.counter >> EPOCH_SHIFT != prepare->epoch)
-        return; /* The ballot violates 3.1. */
+        return; /* The ballot is from another epoch (3.1). */
     /* Reject an equal ballot too, because its proposer may reuse it after a crash. */
     if (record != NULL && ballot_compare(&ballot, &record->promised) <= 0) {
         reject(registers, from, prepare->operation, WIRE_REGISTER_REJECTION_PROMISED, requested,
@@ -124,7 +125,7 @@ void acceptor_prepare(struct registers *registers, uint64_t from,
     }
     raise_promise(registers, record, ballot);
     if (record->value_bytes == 0)
-        record->since_boot_ms = registers->now.boot_ms; /* Keeps the collector from freeing it. */
+        record->since_boot_ms = registers->now.boot_ms; /* Delays garbage collection. */
     record_persist(registers, record);
     promise(registers, from, prepare, record);
 }
@@ -189,8 +190,8 @@ void acceptor_accept(struct registers *registers, uint64_t from,
     confirm(registers, from, accept, record->sequence);
 }
 
-/* Frees a record, unless it has seen a newer ballot and so is in use or being collected again
- * (6.2). */
+/* Frees a record, unless it has seen a newer ballot. That means that the register is in use again,
+ * or that another collection has begun (6.2). */
 void acceptor_forget(struct registers *registers, const struct wire_register_forget *forget)
 {
     struct record *record = acceptor_find(registers, forget->key);

@@ -25,7 +25,7 @@ static enum change acquire(const struct operation *operation,
 {
     const struct wire_lease *old = seen != NULL && seen->has_lease ? &seen->lease : NULL;
     if (seen != NULL && old == NULL)
-        return CHANGE_CONFLICT; /* The value is not a lease. */
+        return CHANGE_CONFLICT; /* The register holds a plain value, not a lease. */
     bool free = old == NULL || old->released || age_ms >= lease_expired_ms(old->duration_ms);
     bool same = old != NULL && bytes_equal(old->holder, operation->holder);
     if (!free && !same)
@@ -39,7 +39,8 @@ static enum change acquire(const struct operation *operation,
                             .transitions = old == NULL ? 0 : old->transitions + (same ? 0U : 1U),
                             .acquired_wall_ms = wall_ms,
                             .renewed_wall_ms = wall_ms};
-    /* Keep the longer duration: if this response is lost, the holder still relies on it. */
+    /* Never shorten the lease. If this response is lost, the holder still relies on the old
+     * duration. */
     if (!free && old->duration_ms > lease->duration_ms)
         lease->duration_ms = old->duration_ms;
     return CHANGE_WRITE;
@@ -86,11 +87,12 @@ static enum change delete_value(const struct operation *operation,
                                 const struct wire_register_value *seen,
                                 struct wire_register_value *value)
 {
-    /* Check the operation too: undecided and decided values can share a sequence. */
+    /* Compare the operation ID too, because a committed and an uncommitted value can have the same
+     * sequence. */
     if (seen == NULL || (operation->verb == VERB_EXPIRE && seen->operation != operation->token))
         return CHANGE_CONFLICT;
-    /* A tombstone's sequence is at least every earlier sequence and token (proto/registers.md
-     * 6.3). */
+    /* Raise the tombstone's sequence number, so that no earlier sequence number or token exceeds it
+     * (proto/registers.md 6.3). */
     if (value->sequence < operation->ballot.counter)
         value->sequence = operation->ballot.counter;
     value->unknown = (struct bytes){.data = NULL};
@@ -141,7 +143,7 @@ static enum change change_value(const struct operation *operation,
         change = delete_value(operation, seen, &value);
         break;
     default:
-        return CHANGE_NOTHING; /* Reads and copies. */
+        return CHANGE_NOTHING; /* Read and copy operations change nothing. */
     }
     if (change != CHANGE_WRITE)
         return change;
@@ -161,8 +163,8 @@ enum change change_decide(const struct operation *operation, const struct wire_r
     bool deleted = seen != NULL && is_tombstone(seen);
     enum change change =
         change_value(operation, deleted ? NULL : seen, age_ms, writer, wall_ms, ret_value);
-    /* Replacing or freeing a tombstone needs a counter above its sequence (proto/registers.md
-     * 6.3). */
+    /* To replace or free a tombstone, the ballot counter must exceed the tombstone's sequence
+     * number (proto/registers.md 6.3). */
     if (deleted && (change == CHANGE_WRITE || operation->verb == VERB_COLLECT) &&
         operation->ballot.counter <= seen->sequence)
         return CHANGE_BALLOT;

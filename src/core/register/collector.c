@@ -8,20 +8,20 @@
  * low. */
 #define PASS_MS            2000
 #define PASS_MS_PER_RECORD 1
-/* Limits of one step, which takes about a millisecond and leaves most operation slots to clients
- * and pods. */
+/* Records are scanned in batches. A batch takes about a millisecond and leaves most operation slots
+ * to clients and pods. */
 #define STEP_MS             20
 #define STEP_RECORDS_MAX    128
 #define STEP_OPERATIONS_MAX 16
-/* Maximum collections in progress, including those that directly follow a client's deletion. */
+/* Maximum garbage collections in progress, including those that a client's deletion starts. */
 #define OPERATIONS_MAX 32
 #define TIMEOUT_MS     2000
-/* Minimum age for collection. A younger tombstone is probably being collected by its writer, and a
- * younger promise may still get its value. */
+/* Minimum age of a record before it is collected. A younger tombstone is probably being collected
+ * by its writer, and a younger promise may belong to a write in progress. */
 #define LEFT_OVER_MS REGISTER_TIMEOUT_MS_DEFAULT
 
-/* Returns true if registers may be freed. This needs all voters, and all agents upgraded, because
- * an old proposer would restart sequences at 1. */
+/* Returns true if registers may be freed. All voters must be alive. All agents must also be
+ * upgraded, because an old one would restart a freed key's sequence at 1. */
 static bool may_collect(struct registers *registers)
 {
     const struct register_roster *roster = &registers->roster;
@@ -112,11 +112,12 @@ static void visit(struct registers *registers, struct record *record)
     } else if (age_ms >= LEFT_OVER_MS && wire.has_value) {
         begin(registers, VERB_COLLECT, record->key, NULL);
     } else if (age_ms >= LEFT_OVER_MS) {
-        record_forget(registers, record); /* The floor replaces a valueless promise. */
+        /* The record holds only a promise, which the floor preserves. */
+        record_forget(registers, record);
     }
 }
 
-/* Returns false at the end of the pass. */
+/* Examines the next batch of records. Returns false after the last record. */
 static bool step(struct registers *registers)
 {
     struct collector *collector = &registers->collector;
@@ -148,7 +149,8 @@ void collector_timer(struct registers *registers)
     collector->due_boot_ms = now_ms + PASS_MS + PASS_MS_PER_RECORD * registers->records_count;
 }
 
-/* Only a pass in progress has a deadline. A new pass waits for another wakeup. */
+/* Returns a deadline only while a pass is in progress. A new pass starts when something else wakes
+ * this node. */
 boot_ms_t collector_deadline(const struct registers *registers)
 {
     const struct collector *collector = &registers->collector;

@@ -118,8 +118,8 @@ static void wait(struct registers *registers, struct operation *operation, uint6
     operation->due_boot_ms = registers->now.boot_ms + wait_ms;
 }
 
-/* Returns an unused ballot above all that this node has seen (3.1). If a malicious peer exhausts
- * the epoch's counters, the last one is reused and rejected. */
+/* Returns a ballot higher than any that this node has seen (3.1). If a malicious peer has used up
+ * the epoch's counters, returns the highest again, which acceptors reject. */
 static struct ballot next_ballot(struct registers *registers)
 {
     note_counter(registers, registers->roster.epoch << EPOCH_SHIFT);
@@ -144,8 +144,8 @@ void operation_begin(struct registers *registers, struct operation *operation)
                        &operation->quorum);
     if (lists) {
         operation->phase = PHASE_LISTING;
-        /* Use a new ID. Pages carry no cursor, so an earlier attempt's final page could otherwise
-         * end this one early. */
+        /* Use a new ID, so that a late final page from an earlier attempt cannot end this listing
+         * early. */
         operation->id = new_id(registers);
         listing_begin(operation);
     } else if (operation->verb == REGISTER_READ && !operation->read_failed) {
@@ -154,7 +154,8 @@ void operation_begin(struct registers *registers, struct operation *operation)
         operation->phase = PHASE_PREPARING;
         operation->ballot = next_ballot(registers);
     }
-    if (operation->verb == VERB_COLLECT) /* Needs all voters (6.2). The roster is not joint. */
+    /* Needs every voter (6.2); no roster change is in progress. */
+    if (operation->verb == VERB_COLLECT)
         operation->quorum.voters_needed = operation->quorum.targets_count;
     send_all(registers, operation);
 }
@@ -162,7 +163,7 @@ void operation_begin(struct registers *registers, struct operation *operation)
 static void try_again(struct registers *registers, struct operation *operation)
 {
     uint64_t most_ms = (uint64_t)BACKOFF_MS << (operation->attempts < 6 ? operation->attempts : 6);
-    if (operation->verb == VERB_COLLECT) { /* Yield to a client that is using the key again. */
+    if (operation->verb == VERB_COLLECT) { /* Give up: a client is using the key again. */
         operation_finish(registers, operation, REGISTER_UNAVAILABLE);
         return;
     }
@@ -196,11 +197,12 @@ static void write_value(struct registers *registers, struct operation *operation
     buf_fini(&encoded);
     operation->uncertain = true;
     operation->base_sequence = base_sequence;
-    operation->age_ms = 0; /* The age of the new value. */
+    operation->age_ms = 0;
     accept_value(registers, operation, REGISTER_DONE);
 }
 
-/* Reports the unchanged value, first committing it if it is not yet decided. */
+/* Finishes an operation that changes nothing. If no quorum has accepted the current value yet,
+ * commits it first. */
 static void report_value(struct registers *registers, struct operation *operation,
                          enum register_outcome outcome)
 {
@@ -222,10 +224,12 @@ static void decide(struct registers *registers, struct operation *operation)
     if (any && is_tombstone(&seen))
         note_counter(registers, seen.sequence);
     if (any && seen.writer == registers->config.node && seen.operation == operation->id) {
-        report_value(registers, operation, REGISTER_DONE); /* An earlier attempt succeeded. */
+        /* An earlier attempt of this operation succeeded. */
+        report_value(registers, operation, REGISTER_DONE);
         return;
     }
-    /* An earlier attempt may have been decided and then replaced, or deleted and freed (3.4). */
+    /* The outcome is unknown: an earlier attempt may have succeeded, and its value may since have
+     * been replaced or deleted (3.4). */
     if (operation->uncertain &&
         (operation->base_sequence != (any ? seen.sequence : 0) || (!any && operation->has_floor))) {
         operation_finish(registers, operation, REGISTER_UNKNOWN);
@@ -238,7 +242,7 @@ static void decide(struct registers *registers, struct operation *operation)
         return;
     case CHANGE_NOTHING:
         if (operation->verb == VERB_COLLECT && any)
-            /* Raises the floor to this ballot. */
+            /* Write the value again, so that freeing it raises the floor to this ballot. */
             accept_value(registers, operation, REGISTER_DONE);
         else
             report_value(registers, operation, REGISTER_DONE);
@@ -381,11 +385,11 @@ void proposer_rejected(struct registers *registers, uint64_t from,
     if (reject->reason == WIRE_REGISTER_REJECTION_EPOCH) {
         if (reject->epoch < operation->epoch)
             send_roster(registers, operation, from, bit);
-        return; /* If a newer roster follows, it restarts the operation. */
+        return; /* If the acceptor sends a newer roster, the operation restarts. */
     }
     if (reject->reason == WIRE_REGISTER_REJECTION_PROMISED && reject->has_promised &&
         is_ballot(operation, &reject->promised))
-        return; /* The request was duplicated. */
+        return; /* A duplicate of this operation's own request was rejected. */
     operation->rejected |= bit;
     operation->full = operation->full || reject->reason == WIRE_REGISTER_REJECTION_FULL;
     if (!register_quorum_is_lost(&operation->quorum, operation->rejected))
@@ -408,7 +412,7 @@ void proposer_timer(struct registers *registers)
 {
     for (size_t i = registers->operations_count; i-- > 0;) {
         if (i >= registers->operations_count)
-            continue; /* Finishing one operation may finish others. */
+            continue; /* Earlier iterations may have removed several operations. */
         struct operation *operation = registers->operations[i];
         if (registers->now.boot_ms >= operation->give_up_boot_ms)
             give_up(registers, operation);

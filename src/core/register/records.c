@@ -6,8 +6,8 @@
 #include "base/memory.h"
 #include "register_internal.h"
 
-/* The floor is stored as the promise of this key, so that earlier builds can still read the
- * table. */
+/* The floor is stored as the promised ballot of this pseudo-key, so that older versions can still
+ * read the table. */
 static const char floor_key[] = "roster#floor";
 #define FLOOR_KEY ((struct bytes){(const uint8_t *)floor_key, sizeof(floor_key) - 1})
 
@@ -128,7 +128,8 @@ static size_t prefix_bytes_of(struct bytes key)
     return 0;
 }
 
-/* Namespace shares do not apply during a roster change, which must copy every existing key. */
+/* Returns true if the key's namespace is within its share of registers. Always true during a roster
+ * change, which must copy every existing key. */
 bool records_within_share(struct registers *registers, struct bytes key)
 {
     size_t share_count = LIMIT_SHARE_FACTOR * free_count_of(registers, key), own_count = 0;
@@ -217,7 +218,8 @@ static void erase(struct registers *registers, struct record *record)
     drop(registers, record);
 }
 
-/* Writes reach the disk in order, so the floor is persisted before the record is deleted. */
+/* Persists the floor before deleting the record. This is crash-safe because writes reach the disk
+ * in order. */
 void record_forget(struct registers *registers, struct record *record)
 {
     if (record->promised.counter > registers->floor)
@@ -234,8 +236,8 @@ void records_erase(struct registers *registers, bool roster_keys)
             erase(registers, record);
 }
 
-/* Restores a record regardless of limits, because promises must be kept. Its age is unknown, so it
- * counts as new. */
+/* Loads a record from disk even if it exceeds the limits, because an acceptor must not forget its
+ * promises. The record's age restarts at 0. */
 bool records_restore(struct registers *registers, struct bytes payload)
 {
     struct wire_register_record wire;

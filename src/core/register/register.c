@@ -275,8 +275,9 @@ static void reject_request(struct registers *registers, uint64_t id, enum regist
     registers->output->reply(registers->output->context, &result);
 }
 
-/* Limits for Lease requests, which any tenant can send. They must not crowd out the renewals that
- * keep pods running, and each list can hold all registers in memory. */
+/* Limits for Lease API requests, which any tenant can send. They must leave room for the renewals
+ * that keep pods running. Lists have a lower limit, because each can hold all registers in
+ * memory. */
 #define LEASE_OPERATIONS_MAX (REGISTER_OPERATIONS_MAX * 3 / 4)
 #define LEASE_LISTS_MAX      16
 

@@ -19,11 +19,12 @@
  * rounds. */
 #define BACKOFF_MS     10
 #define BACKOFF_MS_MAX 640
-/* How often the driver checks the roster. A change requires the same plan twice in a row. */
+/* How often the roster is checked. It changes only if two checks in a row propose the same
+ * voters. */
 #define DRIVER_PERIOD_MS 1000
 #define DRIVER_CHECK_MS  5000  /* Check interval while no change is needed. */
-#define DRIVER_IDLE_MS   60000 /* Check interval on a non-voter. */
-/* Timeout of a roster change, after which the joint roster reverts to the old voters. */
+#define DRIVER_IDLE_MS   60000 /* Check interval on a node that is not a voter. */
+/* Timeout of a roster change, after which the old voters are restored. */
 #define JOINT_MS_MAX 60000
 #define COPIES_MAX   16
 /* Intervals for querying a random member's roster: fast while no roster is known, then slow. */
@@ -31,8 +32,8 @@
 #define QUERY_SLOW_MS 10000
 /* How long background checks may wait to share a wakeup with other work, such as probes. */
 #define TIMER_SLACK_MS 3000
-/* If no node has a roster after this time, because all were started as joiners, the first live node
- * creates one. */
+/* If no node has a roster after this time, the first live node creates one. This happens if all
+ * nodes were started with --join. */
 #define BOOTSTRAP_MS 30000
 /* An epoch's ballot counters start at epoch << `EPOCH_SHIFT` (proto/registers.md 3.1). */
 #define EPOCH_SHIFT 40
@@ -72,25 +73,27 @@ struct record {
     struct ballot promised, accepted;
     uint8_t *value; /* The encoded `wire_register_value`; owned. */
     size_t value_bytes;
-    boot_ms_t since_boot_ms; /* When this value was first accepted, or this process started. */
-    uint64_t sequence;       /* The persist sequence of its last write. */
+    /* When the value was first accepted; for a restored record, when this process started. */
+    boot_ms_t since_boot_ms;
+    uint64_t sequence; /* Disk sequence number of the record's last write. */
 };
 RB_HEAD(records, record);
 
 struct waiting {
-    uint64_t sequence; /* The write that must be on disk before sending. */
+    uint64_t sequence; /* Disk sequence number that must be durable before the message is sent. */
     uint64_t to;
     struct bytes payload; /* Owned. */
 };
 
 /* ---- proposer.c */
 enum internal_verb {
-    VERB_COPY = REGISTER_LIST + 1, /* Commits the newest value to a joint quorum. */
+    VERB_COPY = REGISTER_LIST + 1, /* Copies the newest value to the old and new voters. */
     VERB_DECIDE,                   /* Decides the next roster, given in `body`. */
-    VERB_KEYS,                     /* `REGISTER_LIST` for the driver, without roster keys. */
-    /* `REGISTER_DELETE` for the collector. `sequence` and `token` identify the value. */
+    VERB_KEYS,                     /* Lists all keys except the roster's, for a roster change. */
+    /* The collector's `REGISTER_DELETE`. Deletes only the value that matches `sequence` and
+     * `token`. */
     VERB_EXPIRE,
-    VERB_COLLECT, /* Commits a tombstone to every voter, and then frees it. */
+    VERB_COLLECT, /* Writes a tombstone to every voter, and then frees the register. */
 };
 
 enum phase {
@@ -117,8 +120,8 @@ struct operation {
     uint32_t attempts;
     enum phase phase;
     bool read_failed; /* The read without a ballot was inconclusive. */
-    bool has_floor;   /* An acceptor reported a floor, so it may have freed this key earlier. */
-    bool full;        /* An acceptor is at its limit. */
+    bool has_floor;   /* An acceptor has freed records before, possibly this key's. */
+    bool full;        /* An acceptor has reached its register limit. */
     bool uncertain;   /* The operation has proposed its own value, which may have been accepted. */
     uint64_t base_sequence; /* Sequence of the value that the operation tried to replace, or 0. */
 
@@ -128,9 +131,10 @@ struct operation {
     struct register_quorum quorum;
     uint32_t responded, rejected, roster_sent;
     uint32_t uniform;       /* The targets whose accepted ballot is `best`. */
-    uint32_t responses_max; /* The most responses in any attempt, for the error message. */
+    uint32_t responses_max; /* The highest response count of any attempt, for the error message. */
     struct ballot best;
-    uint8_t value[VALUE_BYTES_MAX]; /* The value of `best`, and then the value to propose. */
+    /* The value accepted at ballot `best`; later, the value to propose. */
+    uint8_t value[VALUE_BYTES_MAX];
     size_t value_bytes;
     uint64_t age_ms;
     enum register_outcome outcome; /* The outcome to report once the proposal is accepted. */
@@ -146,7 +150,7 @@ struct driver {
     enum driver_phase phase;
     uint64_t epoch; /* The epoch being worked on. */
     boot_ms_t joint_since_boot_ms;
-    uint64_t planned[ROSTER_VOTERS_MAX]; /* The previous check's plan. */
+    uint64_t planned[ROSTER_VOTERS_MAX]; /* The voters that the previous check proposed. */
     size_t planned_count;
     struct bytes *keys; /* Owned. */
     size_t keys_count, keys_capacity, keys_next;
@@ -157,7 +161,7 @@ struct driver {
 /* ---- collector.c */
 struct collector {
     boot_ms_t due_boot_ms;
-    struct bytes cursor;     /* The last key of the current pass; owned. Empty between passes. */
+    struct bytes cursor;     /* The last key examined in this pass; owned. Empty between passes. */
     size_t operations_count; /* Copies in progress. */
 };
 
@@ -165,7 +169,7 @@ struct registers {
     struct registers_config config;
     struct prng prng;
     struct instant now;
-    struct register_output *output; /* Set during a call. */
+    struct register_output *output; /* Valid only during a call into this module. */
     struct wire_arena arena;
     struct buf inbox; /* Messages to this node. */
     bool started;
@@ -179,7 +183,7 @@ struct registers {
 
     struct records records;
     size_t records_count, pool_counts[REGISTER_POOLS_COUNT];
-    uint64_t floor; /* A key without a record counts as promised up to this counter. */
+    uint64_t floor; /* For keys without a record, ballots up to this counter are rejected. */
     struct waiting *waiting;
     size_t waiting_count, waiting_capacity;
     uint64_t persisted_sequence;
@@ -219,17 +223,18 @@ struct record *acceptor_find(struct registers *registers, struct bytes key);
 struct record *acceptor_after(struct registers *registers, struct bytes key);
 struct record *acceptor_next(struct record *record);
 struct record *acceptor_add(struct registers *registers, struct bytes key);
-/* Return true if the key's pool has capacity, and if its namespace is within its share. */
+/* The first returns true if the key's pool has capacity. The second returns true if the key's
+ * namespace is within its share. */
 bool records_have_capacity(const struct registers *registers, struct bytes key);
 bool records_within_share(struct registers *registers, struct bytes key);
 /* The result points into the record and the arena. */
 struct wire_register_record record_to_wire(const struct record *record, struct wire_arena *arena);
 void record_set_value(struct record *record, const struct wire_register_value *value);
 void record_persist(struct registers *registers, struct record *record);
-/* Raises the floor to the record's promise, and deletes the record. */
+/* Deletes the record, after raising `floor` to its promised ballot. */
 void record_forget(struct registers *registers, struct record *record);
 void records_set_floor(struct registers *registers, uint64_t floor);
-/* Deletes either the keys that decide rosters, or all other keys. */
+/* Deletes all roster keys if `roster_keys` is set, and otherwise all other keys. */
 void records_erase(struct registers *registers, bool roster_keys);
 bool records_restore(struct registers *registers, struct bytes payload);
 void records_free(struct registers *registers);
@@ -249,7 +254,7 @@ enum change {
     CHANGE_WRITE,    /* Write `ret_value`. */
     CHANGE_NOTHING,  /* No change is needed. */
     CHANGE_CONFLICT, /* The precondition failed. */
-    CHANGE_BALLOT,   /* Retry with a larger ballot, so that the token increases. */
+    CHANGE_BALLOT,   /* Retry with a higher ballot, so that the lease token increases. */
 };
 /* Computes the change. `seen` is the current value, which may be a tombstone or NULL. */
 enum change change_decide(const struct operation *operation, const struct wire_register_value *seen,
@@ -276,7 +281,8 @@ void proposer_accepted(struct registers *registers, uint64_t from,
 void proposer_rejected(struct registers *registers, uint64_t from,
                        const struct wire_register_reject *reject);
 void proposer_timer(struct registers *registers);
-void proposer_restart(struct registers *registers); /* Call after a roster change. */
+/* Restarts the operations in progress after a roster change. */
+void proposer_restart(struct registers *registers);
 
 /* ---- result.c */
 void report(struct registers *registers, const struct operation *operation,

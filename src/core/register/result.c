@@ -145,8 +145,8 @@ void report(struct registers *registers, const struct operation *operation,
     bool grants = operation->verb == REGISTER_ACQUIRE || operation->verb == REGISTER_RENEW ||
                   (operation->verb == REGISTER_REPLACE && operation->holder.size_bytes > 0);
     if (grants && outcome == REGISTER_DONE)
-        /* Count from the start of the request, so that any waiter's timer starts later
-         * (proto/registers.md 5.2). */
+        /* Count the lease from the start of the request, so that it expires here before it does for
+         * any waiting node (proto/registers.md 5.2). */
         result.holds_until_boot_ms =
             operation->start_boot_ms + lease_held_ms(result.value.lease.duration_ms);
     put_text(registers, operation, &result, text);

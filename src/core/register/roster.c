@@ -206,7 +206,7 @@ static void sort(uint64_t *nodes, size_t count)
         }
 }
 
-/* Picks the voter to drop: an unstable one first, and then the largest hash. */
+/* Picks the voter to drop: an unstable one if possible. Ties go to the largest hash. */
 static size_t weakest(const struct register_roster *roster, const struct register_member *members,
                       size_t members_count, const uint64_t *voters, size_t voters_count)
 {

@@ -1,6 +1,6 @@
-/* Creates and changes the roster. Section numbers refer to proto/registers.md (see 4). The voters
- * of epoch e decide the next roster in the Paxos register "roster#e". The driver keeps no essential
- * state, so another voter can take over at any time. */
+/* Creates and changes the roster (proto/registers.md 4; section numbers below refer to that file).
+ * The voters of epoch e decide the next roster in the Paxos register "roster#e". The driver keeps
+ * no essential state, so another voter can take over at any time. */
 #include <stdio.h>
 #include <string.h>
 
@@ -49,8 +49,9 @@ static void persist_roster(struct registers *registers)
     buf_fini(&payload);
 }
 
-/* Returns true if registers may have been freed without this node, so that its records would revive
- * them (6.4). Erasing is safe, because the other voters have every decided value. */
+/* Returns true if this node may have missed the freeing of registers, which its records would then
+ * revive (proto/registers.md 6.4). Erasing the records is safe, because the other voters have every
+ * decided value. */
 static bool has_stale_records(const struct registers *registers,
                               const struct register_roster *roster)
 {
@@ -72,8 +73,8 @@ static void enter_roster(struct registers *registers, const struct register_rost
     registers->roster = *roster;
     registers->roster_notified = false;
     registers->stats.rosters++;
-    /* Nodes without a vote can query the roster after a restart, so they skip the write. They do
-     * persist the first roster, so that they never create a second one. */
+    /* Non-voters skip the disk write, because they can query the roster after a restart. They do
+     * persist their first roster, so that they never create a second one. */
     if (concerned || first)
         persist_roster(registers);
     else
@@ -89,8 +90,10 @@ static void enter_roster(struct registers *registers, const struct register_rost
 void roster_adopt(struct registers *registers, const struct register_roster *roster)
 {
     if (roster->origin != registers->roster.origin)
-        registers->counter_seen = 0; /* The other cluster's epoch may be lower. */
-    /* Erase before persisting the roster, so that a crash cannot leave stale records valid. */
+        /* The roster is from another cluster, whose epoch may be lower. */
+        registers->counter_seen = 0;
+    /* Erase stale records before persisting the roster, so that they cannot become valid after a
+     * crash. */
     if (has_stale_records(registers, roster)) {
         records_erase(registers, false);
         if (register_roster_has(roster, registers->config.node))
@@ -122,7 +125,7 @@ void roster_reset(struct registers *registers)
     roster.voters[0] = registers->config.node;
     roster.voters_count = 1;
     roster.next_count = 0;
-    /* The lost voters may have had higher ballots. */
+    /* Raise the ballot floor, because the lost voters may have used higher ballots. */
     records_set_floor(registers, roster.epoch << EPOCH_SHIFT);
     enter_roster(registers, &roster);
 }
@@ -137,7 +140,8 @@ void roster_take_query(struct registers *registers, uint64_t from,
                                      .epoch = query->origin == 0 ? 0 : query->epoch,
                                      .voters_count = query->voters_count};
     struct buf payload = BUF_INIT;
-    /* A first roster that is not yet on disk could be lost and created again differently. */
+    /* Send the roster only if it is newer and on disk. Otherwise a crash could lose it, and a
+     * different one could be created. */
     if (!register_roster_supersedes(&registers->roster, &theirs) || !roster_is_durable(registers))
         return;
     roster_put(&registers->roster, &payload);
@@ -195,7 +199,8 @@ static void propose(struct registers *registers, const struct register_roster *r
     operation_begin(registers, operation);
 }
 
-/* Ends a joint roster: with the new voters if all registers were copied, else with the old ones. */
+/* Ends a roster transition. Proposes the new voters if all registers were copied, or else the old
+ * voters. */
 static void propose_voters(struct registers *registers, bool copied)
 {
     struct register_roster roster = registers->roster;
@@ -264,7 +269,8 @@ static void take_keys(struct registers *registers, const struct operation *opera
         driver->keys[driver->keys_count++] = bytes_copy(records[i].key);
     }
     mem_free(records);
-    /* The new voters must respond at least once, or votes could go to nodes that are down (4.2). */
+    /* With no registers to copy, copy a probe key instead. The new voters must respond at least
+     * once, or votes could go to nodes that are down (4.2). */
     if (count == 0) {
         MEM_GROW(driver->keys, driver->keys_count, driver->keys_capacity);
         driver->keys[driver->keys_count++] = bytes_copy(
@@ -349,8 +355,9 @@ static void list_keys(struct registers *registers)
     operation_begin(registers, operation);
 }
 
-/* Returns true if this node drives roster changes (4.3): it is the first live voter, or a leaving
- * voter, which an older release may not recognize as leaving. Two concurrent drivers are safe. */
+/* Returns true if this node drives roster changes (proto/registers.md 4.3). The first live voter
+ * does. So does a leaving voter, because older releases may not notice that it is leaving. Two
+ * concurrent drivers are safe. */
 static bool drives(const struct registers *registers, const struct register_member *members,
                    size_t members_count)
 {
@@ -375,7 +382,8 @@ static bool has_live_majority(const uint64_t *voters, size_t voters_count,
     return live_count > voters_count / 2;
 }
 
-/* Abandons the change if most new voters are down, because nothing could be decided. */
+/* Continues a roster transition. Abandons it after a timeout, or if a majority of the new voters is
+ * down, because then nothing can be decided. */
 static void drive_joint(struct registers *registers, bool next_is_up)
 {
     struct driver *driver = &registers->driver;
@@ -387,8 +395,8 @@ static void drive_joint(struct registers *registers, bool next_is_up)
         list_keys(registers);
 }
 
-/* Plans the voters. Once a register has been freed, outdated agents are excluded because they keep
- * stale records (6.4). */
+/* Chooses the next set of voters. Once any register has been freed, it excludes outdated agents,
+ * because they would keep its stale records (proto/registers.md 6.4). */
 static size_t plan_voters(const struct registers *registers, const struct register_member *members,
                           size_t members_count, uint64_t ret_voters[static ROSTER_VOTERS_MAX])
 {
@@ -403,7 +411,8 @@ static size_t plan_voters(const struct registers *registers, const struct regist
     return count;
 }
 
-/* Returns true if a change is in progress, or will start if the next check agrees. */
+/* Advances a roster change. Returns true if one is in progress, or will start if the next check
+ * still finds it necessary. */
 static bool drive(struct registers *registers, const struct register_member *members,
                   size_t members_count)
 {

@@ -20,8 +20,8 @@ static uint64_t hash_of(const char *namespace_name, const char *name)
     return hash64(name, strlen(name), hash64(namespace_name, strlen(namespace_name), 0));
 }
 
-/* A wrapping search from offset `start` in the pool of `size` values that begins at `first`.
- * `wanted` marks which of the first `count` searched values are taken. */
+/* A search for a free value in the pool [first, first + size). It begins at offset `start` and
+ * wraps around. `wanted[i]` is true if the i-th of the `count` candidates is taken. */
 struct search {
     uint32_t first, size, start, count;
     bool *wanted;
@@ -34,7 +34,8 @@ static struct search begin(uint32_t first, uint32_t size, uint64_t hash, size_t 
     return (struct search){first, size, (uint32_t)(hash % size), count, MEM_NEW_ARRAY(bool, count)};
 }
 
-/* Marks a value that a Service holds, or requested but lost to an older Service. */
+/* Marks a value as unavailable: a Service holds it, or requested it but lost it to an older
+ * Service. */
 static void mark(struct search *search, uint32_t value)
 {
     if (value - search->first >= search->size)

@@ -1,7 +1,7 @@
 /* Resolves conflicts over cluster IPs and host ports. The node that accepts a write chooses these,
  * so two Services can get the same value during a partition. The older Service, by creation time
- * and UID, keeps it, and the newer gets a free value (docs/adr/0035). For ports 80 and 443,
- * Ingresses count as old as the oldest Ingress. The API's address is always taken. */
+ * and UID, keeps it, and the newer gets a free value (docs/adr/0035). Ingresses compete for ports
+ * 80 and 443 with the age of the oldest Ingress. The API's address is always taken. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -34,7 +34,7 @@ static int compare(const void *a, const void *b)
     if (x->entry->created_wall_ms != y->entry->created_wall_ms)
         return x->entry->created_wall_ms < y->entry->created_wall_ms ? -1 : 1;
     int order = memcmp(x->entry->value.uid, y->entry->value.uid, sizeof(x->entry->value.uid));
-    /* A Service may request the same port twice, as nodePort and as port. */
+    /* Last tie-breaker: a Service may request the same number as both nodePort and port. */
     return order != 0 ? order : x->port < y->port ? -1 : x->port > y->port;
 }
 
@@ -115,8 +115,8 @@ static void grant(const struct request *request, uint32_t value)
         *request->port = (uint16_t)value;
 }
 
-/* Returns true if the API or an older Service has the requested value. `requests` is sorted with
- * the oldest first for each value. */
+/* Returns true if the requested address or port belongs to the API's Service or an older Service.
+ * `requests` is sorted by value, then oldest first. */
 static bool is_taken(const struct request *requests, size_t index)
 {
     const struct request *request = &requests[index];

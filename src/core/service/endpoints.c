@@ -10,11 +10,12 @@
 #include "services_internal.h"
 #include "store/assignments.h"
 
-/* Costs in units of SERVICES_NAMESPACE_BUDGET. An endpoint also costs one unit per port. */
+/* Costs charged against SERVICES_NAMESPACE_BUDGET. An endpoint also costs one unit per port. */
 #define SERVICE_COST  16
 #define PORT_COST     16
 #define ENDPOINT_COST 8
-/* Bounds on the kernel's buckets for one address and port (node/network/service_rules.c). */
+/* Limits on the kernel's load balancing buckets for one address and port
+ * (node/network/service_rules.c). */
 #define BUCKETS_PER_ENDPOINT 32
 #define BUCKETS_MAX          1024
 
@@ -24,11 +25,12 @@ struct gathering {
     struct arena *arena;
     struct service_endpoint *endpoints;
     size_t count, capacity;
-    size_t cost; /* The work so far. Gathering stops when it exceeds the whole budget. */
+    size_t cost; /* The cost so far. Gathering stops when it exceeds SERVICES_NAMESPACE_BUDGET. */
     const struct pod_template
-        *pod_template; /* The last pod's template, for which `ports` is cached. */
+        *pod_template; /* The previous pod's template; `ports` is cached for it. */
     const uint16_t *ports;
-    bool any_endpoints, any_slice; /* Whether users wrote Endpoints, and EndpointSlices. */
+    /* Whether the Service has a user-written Endpoints object or EndpointSlice, respectively. */
+    bool any_endpoints, any_slice;
 };
 
 uint32_t services_ip_of(const struct wire_assignment *assignment)
@@ -42,7 +44,8 @@ uint32_t services_ip_of(const struct wire_assignment *assignment)
     return ip;
 }
 
-/* Adds `cost`. Returns false once the Service exceeds a whole namespace budget. */
+/* Adds to the Service's cost. Returns false once the total exceeds the budget of an entire
+ * namespace. */
 static bool charge(struct gathering *gathering, size_t cost)
 {
     gathering->cost += cost;
@@ -119,14 +122,14 @@ static bool visit(void *context, const struct wire_assignment *assignment)
     return true;
 }
 
-/* ---- manual endpoints */
+/* ---- Manual endpoints */
 
 static const char *keep_text(struct gathering *gathering, const char *text)
 {
     return text[0] == '\0' ? "" : text_of(gathering, bytes_of_string(text));
 }
 
-/* Ports are matched by name, as in Kubernetes. */
+/* Returns the group's port for each Service port. They are matched by name, as in Kubernetes. */
 static const uint16_t *manual_ports(struct gathering *gathering,
                                     const struct model_endpoint_group *group)
 {
@@ -189,10 +192,10 @@ static void drop_repeated(struct gathering *gathering)
     gathering->count = kept;
 }
 
-/* ---- all endpoints */
+/* ---- All endpoints */
 
-/* If no endpoint is ready, falls back to terminating pods, because the update for a new pod may
- * arrive after that for its predecessor. */
+/* If no endpoint is ready, uses terminating pods that still serve. This node may hear that a pod is
+ * terminating before it hears of the replacement. */
 static void keep_serving(struct gathering *gathering)
 {
     for (size_t i = 0; i < gathering->count; i++)
@@ -266,8 +269,8 @@ static size_t rules_cost(const struct model_service *spec, size_t endpoints_coun
 static void settle_budget(struct services *services, struct entry *entry,
                           struct gathering *gathering, size_t allowance)
 {
-    /* With no allowance, nothing was read. A demand of 1 triggers a read once budget is
-     * available. */
+    /* If `allowance` is 0, the endpoints were not computed. A demand of 1 gets them computed once
+     * budget is available. */
     entry->reading_cost = allowance > 0 ? SERVICE_COST + gathering->cost : 1;
     entry->demand =
         entry->reading_cost + (allowance > 0 ? rules_cost(&entry->spec, gathering->count) : 0);
@@ -287,7 +290,8 @@ void services_read_endpoints(struct services *services, const struct services_so
 {
     struct arena arena;
     struct gathering gathering = {.entry = entry, .arena = &arena};
-    arena_init(&arena, SIZE_MAX); /* Bounded by the budget. */
+    /* No arena limit is needed; the namespace budget bounds the size. */
+    arena_init(&arena, SIZE_MAX);
     if (allowance > 0)
         gather(services, source, &gathering);
     settle_budget(services, entry, &gathering, allowance);

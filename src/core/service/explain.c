@@ -7,7 +7,7 @@
 /* Maximum names compared for a suggestion. Each costs an edit distance computation. */
 #define OFFERS_MAX 256
 
-/* ---- the selector matches no pod */
+/* ---- The selector matches no pod */
 
 static bool in_namespace(const struct workload *workload, const struct service *service)
 {
@@ -27,8 +27,8 @@ static bool is_on_a_pod(const struct services *services, const struct service *s
     return false;
 }
 
-/* Collects suggestions for a selector pair: pod label values with the same key, and other label
- * keys. */
+/* Collects spelling suggestions for one selector label: the values that pods have for its key, and
+ * the pods' other keys. */
 static void offer(const struct services *services, const struct service *service,
                   const struct model_pair *pair, struct model_nearest *values,
                   struct model_nearest *keys)
@@ -72,7 +72,7 @@ static void explain_selector(const struct services *services, const struct servi
                    selector->items[i].value);
 }
 
-/* ---- the Service has no selector */
+/* ---- The Service has no selector */
 
 static bool has_target_port(const struct service *service)
 {
@@ -102,7 +102,7 @@ static bool explain_manual(const struct service *service, struct buf *text)
     return true;
 }
 
-/* ---- the pods lack a named port */
+/* ---- The pods lack a named port */
 
 static bool explain_port(const struct services *services, const struct service *service,
                          struct buf *text)

@@ -14,7 +14,7 @@ static int compare_ages(const struct ingress_record *a, const struct ingress_rec
     return strcmp(a->key, b->key);
 }
 
-/* ---- hosts */
+/* ---- Hosts */
 
 static int compare_owners(const void *left, const void *right)
 {
@@ -25,8 +25,8 @@ static int compare_owners(const void *left, const void *right)
     return order != 0 ? order : compare_ages(a->record, b->record);
 }
 
-/* Assigns hosts to namespaces. An Ingress over budget keeps its hosts, or another namespace could
- * take a host and lose it again once the Ingress fits. */
+/* Assigns hosts to namespaces. An Ingress that is over budget keeps its hosts. Otherwise another
+ * namespace could take one, only to lose it when the Ingress fits again. */
 static void settle_hosts(struct ingress_table *table)
 {
     size_t count = 0, capacity = 0;
@@ -71,7 +71,7 @@ const char *services_host_owner(const struct services *services, const char *hos
     return owner != NULL ? owner->record->namespace_name : NULL;
 }
 
-/* ---- budgets */
+/* ---- Budgets */
 
 static struct ingress_usage add(struct ingress_usage a, struct ingress_usage b)
 {
@@ -139,7 +139,7 @@ bool services_ingress_is_admitted(const struct services *services, const char *k
     return record != NULL && record->is_admitted;
 }
 
-/* ---- problems */
+/* ---- Problems */
 
 static void put_foreign(const char *host, const struct host_owner *owner, struct buf *text)
 {
@@ -230,7 +230,7 @@ uint64_t services_each_changed_ingress(const struct services *services, uint64_t
     return table->revision;
 }
 
-/* ---- writes */
+/* ---- Writes */
 
 static bool has_host(const struct ingress_record *stored, const char *host)
 {
@@ -240,7 +240,7 @@ static bool has_host(const struct ingress_record *stored, const char *host)
     return false;
 }
 
-/* Returns the owner that currently gets requests for `host`, ignoring rules without a host. */
+/* Returns the owner of `host` or of its wildcard, or NULL. Ignores rules without a host. */
 static const struct host_owner *find_receiver(const struct ingress_table *table, const char *host)
 {
     const struct host_owner *owner = find_owner(table, host);

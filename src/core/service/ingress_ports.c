@@ -1,4 +1,5 @@
-/* Reserves the Ingress host ports against Services that are newer than the oldest Ingress. */
+/* Reserves the Ingress host ports, so that Services newer than the oldest Ingress cannot use
+ * them. */
 #include <string.h>
 
 #include "services_internal.h"
@@ -43,7 +44,7 @@ const uint16_t *services_ingress_ports(const struct services *services)
     return services->ingress_ports;
 }
 
-/* ---- messages */
+/* ---- Messages */
 
 static void put_taken(const struct services *services, enum model_protocol protocol, uint16_t port,
                       struct buf *text)

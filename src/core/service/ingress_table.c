@@ -7,7 +7,7 @@
 #include "model/kind.h"
 #include "store/objects.h"
 
-/* Decoding this much JSON takes about as long as any other step of a refresh. */
+/* Decoding this many bytes of JSON counts as one step of the refresh budget. */
 #define STEP_BYTES 2048
 /* The cost of a route or TLS host in the proxy's table, excluding its strings. */
 #define ENTRY_BYTES 96
@@ -30,7 +30,7 @@ struct ingress_usage ingress_usage_of(const struct model_ingress *ingress, size_
                                   ingress->certificates_count, size_bytes};
 }
 
-/* ---- records */
+/* ---- Records */
 
 static const char *keep(struct ingress_record *record, const char *text)
 {
@@ -94,7 +94,7 @@ const struct ingress_record *ingress_table_find(const struct ingress_table *tabl
     return found != NULL ? *found : NULL;
 }
 
-/* ---- following the store */
+/* ---- Following the store */
 
 /* Walks the store and the old records side by side; both are in key order. */
 struct merge {
@@ -162,7 +162,8 @@ bool ingress_table_refresh(struct ingress_table *table, const struct store *stor
         struct ingress_record *record = table->records[i];
         if (!record->is_valid)
             continue;
-        /* Adjacent records usually have the same class, and each lookup parses it. */
+        /* Reuse the previous result if the class is the same, because each lookup parses the
+         * IngressClass. */
         bool same = last != NULL && strcmp(last->class_name, record->class_name) == 0;
         record->is_served = same ? last->is_served : is_served(store, record->class_name);
         last = record;

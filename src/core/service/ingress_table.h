@@ -39,14 +39,15 @@ struct ingress_table {
     size_t records_count;
     struct host_owner *owners;
     size_t owners_count;
-    struct ingress_usage largest; /* The largest demand of any namespace, admitted or not. */
+    /* The highest usage of any namespace, counting Ingresses that were not admitted. */
+    struct ingress_usage largest;
     uint64_t revision;
 };
 
 /* ---- ingress_table.c */
 void ingress_table_fini(struct ingress_table *table);
-/* Decodes changed Ingresses within a budget of `*steps`, which it decrements. A large object costs
- * several steps. Returns true when the table is complete and settled. */
+/* Decodes changed Ingresses and subtracts the work from the budget `*steps`. Returns true once all
+ * are decoded and `ingress_table_settle` has run. */
 bool ingress_table_refresh(struct ingress_table *table, const struct store *store, size_t *steps);
 const struct ingress_record *ingress_table_find(const struct ingress_table *table, const char *key);
 struct ingress_usage ingress_usage_of(const struct model_ingress *ingress, size_t size_bytes);

@@ -49,7 +49,7 @@ static void insert(struct model_pair *items, size_t *count, const char *key, str
     ++*count;
 }
 
-/* Returns the template's labels together with those that differ for each pod. */
+/* Returns one pod's labels: those of its template, plus its per-pod labels. */
 static struct model_pairs own_labels(struct arena *arena,
                                      const struct model_pod_template *pod_template,
                                      const struct wire_assignment *assignment)

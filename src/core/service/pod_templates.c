@@ -138,7 +138,7 @@ static void mark_selecting(struct services *services, const struct workload *wor
             }
 }
 
-/* ---- reloading a workload */
+/* ---- Reloading a workload */
 
 struct reading {
     struct services *services;
@@ -170,7 +170,8 @@ static void add_workload(struct reading *reading, const struct wire_assignment *
     reading->workload = workload;
 }
 
-/* Returns false if the pod's version is not available. Until it is, the pod is not an endpoint. */
+/* Reads the pod's template. Returns false if its workload version is not available; the pod is not
+ * an endpoint until then. */
 static bool read_template(const struct reading *reading, const struct wire_assignment *assignment,
                           struct pod_template *ret_template)
 {
@@ -247,7 +248,8 @@ void services_read_workload(struct services *services, const struct services_sou
     store_each_assignment_of(source->store, uid, visit, &reading);
     if (reading.workload == NULL)
         return;
-    mark_selecting(services, reading.workload); /* Includes templates that no pod runs anymore. */
+    /* Do this before dropping the templates that no pod runs anymore. */
+    mark_selecting(services, reading.workload);
     drop_unused(reading.workload);
     if (reading.workload->templates_count > 0)
         return;

@@ -71,7 +71,7 @@ const struct policy *services_policies_of(const struct services *services,
     bool found;
     size_t begin = place_of(
         services, model_key_prefix(&model_kind_networkpolicy, namespace_name, prefix), &found);
-    prefix[strlen(prefix) - 1]++; /* The first string after all keys with the prefix. */
+    prefix[strlen(prefix) - 1]++; /* Turn the prefix into the upper bound of its key range. */
     *ret_count = place_of(services, prefix, &found) - begin;
     return *ret_count > 0 ? &services->policies[begin] : NULL;
 }

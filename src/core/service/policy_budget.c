@@ -5,9 +5,9 @@
 #include "base/memory.h"
 #include "policy_compiler.h"
 
-/* Budgets per namespace and per node. A step takes up to 10 ns, so the node's step limit keeps the
- * event loop's work below 100 ms. At the other limits, a worker thread needs about a second,
- * because the kernel searches a list for each set. */
+/* Budgets per namespace and per node. A step takes up to 10 ns, so the node's step limit keeps
+ * compilation on the event loop below 100 ms. The other limits keep loading the rules into the
+ * kernel, on a worker thread, to about a second; the kernel searches a list for each set. */
 static const struct {
     size_t namespace_max, node_max;
     const char *problem;
@@ -34,7 +34,7 @@ struct tenant {
     struct policy_target *targets;
     size_t targets_count;
     struct policy_namespace *result;
-    bool pending; /* The namespace has not fit into a budget yet. */
+    bool pending; /* The namespace's policies have not been compiled within a budget yet. */
     uint32_t budget_percent;
 };
 
@@ -51,7 +51,7 @@ static void *keep_array(struct arena *arena, const void *items, size_t count, si
     return copy;
 }
 
-/* ---- one namespace */
+/* ---- One namespace */
 
 /* Isolates a namespace. Every cause of isolation goes through here. */
 static void isolate(struct arena *arena, struct policy_namespace *result,
@@ -80,7 +80,8 @@ static void take_rules(const struct policy_compiler *compiler, struct tenant *te
     }
 }
 
-/* Returns false, with the namespace isolated, if it does not fit into the compiler's budget. */
+/* Compiles a namespace's policies. If they exceed the budget, isolates the namespace and returns
+ * false. */
 static bool compile(struct policy_compiler *compiler, struct tenant *tenant)
 {
     struct policy_rule *rules = arena_alloc(
@@ -107,7 +108,7 @@ static bool compile(struct policy_compiler *compiler, struct tenant *tenant)
     return false;
 }
 
-/* ---- all namespaces */
+/* ---- All namespaces */
 
 static uint32_t percent_used(size_t used, size_t max, uint32_t at_least)
 {
@@ -115,7 +116,7 @@ static uint32_t percent_used(size_t used, size_t max, uint32_t at_least)
     return percent > at_least ? percent : at_least;
 }
 
-/* Offers each pending namespace an equal share of 1/`divisor` of what the node has `left`. */
+/* Compiles the pending namespaces. They get equal shares of `left` / `divisor`. */
 static void compile_round(struct policy_compiler *compiler, struct tenant *tenants, size_t count,
                           size_t left[static POLICY_RESOURCES], size_t divisor)
 {
@@ -135,7 +136,8 @@ static void compile_round(struct policy_compiler *compiler, struct tenant *tenan
         tenants[i].budget_percent = tenants[i].pending ? 100 : 0;
         for (int r = 0; r < POLICY_RESOURCES; r++) {
             size_t used = share[r] - compiler->budget[r];
-            if (!tenants[i].pending || r == POLICY_STEPS) /* Failed attempts use steps too. */
+            /* A failed compilation is charged only for its CPU steps. */
+            if (!tenants[i].pending || r == POLICY_STEPS)
                 left[r] -= used;
             tenants[i].budget_percent =
                 percent_used(used, limits[r].namespace_max, tenants[i].budget_percent);
@@ -234,8 +236,8 @@ struct policy_result services_compile_policies(const struct services *services,
     find_tenants(services, &compiler, node, tenants, &result);
     for (int r = 0; r < POLICY_RESOURCES; r++)
         left[r] = limits[r].node_max;
-    /* The first round gives each namespace a guaranteed share. Those that need more divide the
-     * rest. */
+    /* The first round gives each namespace a guaranteed share. The second divides the rest among
+     * the namespaces that need more. */
     compile_round(&compiler, tenants, result.namespaces_count, left, 2);
     compile_round(&compiler, tenants, result.namespaces_count, left, 1);
     result.budget_percent = budget_percent(tenants, result.namespaces_count, left);

@@ -6,7 +6,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 
-/* The cost of one label lookup, and of sorting one range. */
+/* Cost in steps of one label lookup, and of sorting per range. */
 #define LOOKUP_STEPS 4
 #define SORT_STEPS   16
 /* A set index that means the empty set. */
@@ -45,7 +45,7 @@ static uint16_t named_port(struct policy_compiler *compiler, const struct pod_gr
                : 0;
 }
 
-/* ---- sets */
+/* ---- Sets */
 
 static void push(struct policy_compiler *compiler, struct number_range range)
 {
@@ -115,7 +115,7 @@ static uint32_t one_port(struct policy_compiler *compiler, uint16_t port)
     return take_set(compiler);
 }
 
-/* ---- the peers of one rule */
+/* ---- The peers of one rule */
 
 struct rule_context {
     struct policy_compiler *compiler;
@@ -125,8 +125,8 @@ struct rule_context {
     size_t targets_count;
     size_t *groups; /* Indexes of the groups that the rule selects as peers. */
     size_t groups_count, groups_capacity;
-    /* Set indexes. Pods and ipBlocks use separate sets, because a set of single addresses can be a
-     * hash table. */
+    /* Indexes of the rule's pod set and ipBlock set. They are separate because a set of single
+     * addresses can be a hash table. */
     uint32_t pods, blocks;
 };
 
@@ -186,7 +186,7 @@ static void find_peers(struct rule_context *context)
     context->pods = take_set(compiler);
 }
 
-/* ---- the grants of one rule */
+/* ---- The grants of one rule */
 
 static void add_grant(struct policy_compiler *compiler, struct policy_target *target,
                       struct policy_grant grant)
@@ -239,8 +239,8 @@ static void grant_target_port(const struct rule_context *context,
     }
 }
 
-/* For egress, a port name refers to a port of the peers. Peers with the same number share a
- * grant. */
+/* Grants a named port for egress, where the name refers to the peers' ports. Peers that map it to
+ * the same number share a grant. */
 static void grant_peer_port(const struct rule_context *context,
                             const struct model_policy_port *port)
 {

@@ -5,10 +5,10 @@
 #include "pod_index.h"
 
 enum policy_resource {
-    POLICY_STEPS,    /* Work on the event loop. A step is about one string comparison. */
+    POLICY_STEPS,    /* CPU time, in steps of about one string comparison each. */
     POLICY_RULES,    /* Kernel rules, one per grant. */
-    POLICY_SETS,     /* Distinct sets of more than one range. */
-    POLICY_ELEMENTS, /* The ranges in those sets. */
+    POLICY_SETS,     /* Distinct address or port sets that have more than one range. */
+    POLICY_ELEMENTS, /* Total ranges in the POLICY_SETS sets. */
     POLICY_RESOURCES,
 };
 
@@ -17,7 +17,8 @@ struct policy_compiler {
     struct pod_index *index;
     struct arena *arena; /* Holds the results. */
     size_t budget[POLICY_RESOURCES];
-    enum policy_resource exhausted; /* POLICY_RESOURCES if no resource is exhausted. */
+    /* The resource that ran out, or POLICY_RESOURCES if none did. */
+    enum policy_resource exhausted;
     /* Shared by all namespaces. `shared` lists the sets of more than one range. */
     struct number_set *sets;
     size_t sets_count, sets_capacity;
@@ -30,7 +31,7 @@ struct policy_compiler {
     size_t scratch_count, scratch_capacity;
 };
 
-/* A group with pods on this node, and what it has been granted so far in one direction. */
+/* A pod group with pods on this node, and the traffic allowed for it so far in one direction. */
 struct policy_target {
     const struct pod_group *group;
     struct number_set pods;

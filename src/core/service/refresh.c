@@ -9,14 +9,14 @@
 #include "store/objects.h"
 #include "store/quarantine.h"
 
-/* ---- marking */
+/* ---- Marking */
 
 /* The kinds, other than workloads, that affect Services and NetworkPolicies. */
 static const enum model_kind kinds[] = {MODEL_KIND_SERVICE, MODEL_KIND_ENDPOINTS,
                                         MODEL_KIND_ENDPOINTSLICE, MODEL_KIND_NETWORKPOLICY};
 #define KINDS_COUNT (sizeof(kinds) / sizeof(kinds[0]))
 
-/* What the objects of a kind contribute. */
+/* The role that objects of a kind play in the Service table. */
 enum input {
     INPUT_NONE,
     INPUT_SERVICE,
@@ -79,8 +79,8 @@ void services_object_changed(struct services *services, const char *key)
     services->policies_stale |= input == INPUT_NAMESPACE_LABELS && services->policies_count > 0;
     if (services->all || !is_tracked(services, input))
         return;
-    /* The first Service or policy triggers a full scan, because pods are not tracked until then,
-     * nor manual endpoints until the first Service. */
+    /* Pods are not tracked while there is no Service or policy, and manual endpoints while there is
+     * no Service. The first such object therefore triggers a full scan. */
     if (is_idle(services) || (input == INPUT_SERVICE && services->entries_count == 0) ||
         services->keys_count >= SERVICES_DIRTY_MAX)
         mark_all(services);
@@ -145,7 +145,7 @@ bool services_stale(const struct services *services)
            services->policies_stale;
 }
 
-/* ---- processing */
+/* ---- Processing */
 
 static void add_key(struct services *services, const char *key)
 {
@@ -177,8 +177,8 @@ static bool add_node(void *context, uint64_t node, uint64_t generation)
     return true;
 }
 
-/* Queues every relevant object and every known Service. Workloads are scanned only if there is such
- * an object. */
+/* Queues all known Services, manual endpoints and policies, and those in the store. Queues the
+ * workloads too, unless no such object exists. */
 static void expand_all(struct services *services, const struct store *store)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
@@ -250,7 +250,8 @@ static void read_object(struct services *services, const struct store *store, co
                              object != NULL ? object->body : (struct bytes){.data = NULL});
         return;
     }
-    /* The API rejects this name, but an older version or a Job's controller may have stored it. */
+    /* Ignore a Service with the API Service's name. The API rejects that name, but an older release
+     * or a Job's controller may have stored it. */
     if (!model_service_is_api(parsed.namespace_name, parsed.name))
         read_service(services, &parsed, object);
 }
@@ -290,7 +291,8 @@ static void read_endpoints(struct services *services, const struct services_sour
     store_leave(source->store);
 }
 
-/* Charges one step, or several if it handled many bytes. Returns the remaining steps. */
+/* Charges the work just done: one step, plus one per SERVICES_STEP_BYTES. Returns the remaining
+ * steps. */
 static size_t count_step(struct services *services, size_t steps_max)
 {
     size_t steps = 1 + services->work_bytes / SERVICES_STEP_BYTES;

@@ -26,9 +26,11 @@ struct entry {
     struct model_service spec;
     char *namespace_name, *name; /* Owned. */
     wall_ms_t created_wall_ms;
-    uint64_t filter; /* Hash of the selector's first pair, which rules out most labels quickly. */
+    /* Hash of the selector's first label, for quickly ruling out pods that do not match. */
+    uint64_t filter;
     uint64_t body_hash;
-    /* The budget that the Service needs (at least 1), and the cost of computing it. */
+    /* `demand` is the budget that the Service needs (at least 1). `reading_cost` is the cost of
+     * computing its endpoints. */
     size_t demand, reading_cost;
     struct arena endpoints;
     uint16_t *ports;             /* Storage for `node_ports` and `balancer_ports`. */
@@ -41,7 +43,7 @@ struct pod_template {
     uint64_t template_hash;
     struct model_pod_template spec;
     uint64_t *filters; /* The hash of each label. */
-    bool used;         /* Scratch flag. */
+    bool used;
     /* The workload is deleted and its pods are terminating. No Service selects them, but policies
      * still apply. */
     bool is_deleted;
@@ -75,15 +77,16 @@ struct dirty_workload {
     uint8_t uid[16];
 };
 
-/* Invariants: `entries` is sorted by namespace and name, `manual` by namespace and key, and
- * `workloads`, `policies` and `dirty` by their keys, without duplicates. All entries, and the
- * recently removed ones, are in the list from `oldest` to `newest`, by revision. */
+/* Invariants: `entries` is sorted by namespace and name, and `manual` by namespace and key.
+ * `workloads`, `policies` and `dirty` are sorted by key, without duplicates. The list from `oldest`
+ * to `newest` has all current and recently removed entries, by revision. */
 struct services {
     struct entry **entries;
     size_t entries_count, entries_capacity;
     struct entry *oldest, *newest;
     size_t removed_count;
-    /* Removals up to `forgotten_revision` are no longer known. */
+    /* The latest revision, and the revision up to which removed Services are no longer
+     * remembered. */
     uint64_t revision, forgotten_revision;
     struct workload *workloads;
     size_t workloads_count, workloads_capacity;
@@ -93,7 +96,7 @@ struct services {
     size_t policies_count, policies_capacity;
     uint64_t policies_revision;
     size_t work_bytes; /* Bytes decoded or copied, and not yet counted as steps. */
-    /* Pending changes. */
+    /* Changes that the next refresh must process. */
     bool all;
     bool policies_stale; /* The compiled policies may have changed. */
     char **keys;
@@ -130,7 +133,7 @@ bool services_agents_use_port(const struct services *services, enum model_protoc
 /* ---- ingress_ports.c */
 /* Refreshes the Ingress table. Returns the remaining steps. */
 size_t services_read_ingresses(struct services *services, const struct store *store, size_t steps);
-/* Returns true if an Ingress that is older than the Service has this port. */
+/* Returns true if an Ingress that is older than the Service uses this port. */
 bool services_ingresses_use_port(const struct services *services, const struct entry *entry,
                                  enum model_protocol protocol, uint32_t port);
 

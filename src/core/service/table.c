@@ -56,7 +56,7 @@ void services_free(struct services *services)
     mem_free(services);
 }
 
-/* ---- lookup */
+/* ---- Lookup */
 
 size_t services_index_of(const struct services *services, const char *namespace_name,
                          const char *name, bool *ret_found)
@@ -123,7 +123,7 @@ const struct service *services_at_port(const struct services *services,
     return NULL;
 }
 
-/* ---- change tracking */
+/* ---- Change tracking */
 
 static void unlink_entry(struct services *services, struct entry *entry)
 {
@@ -174,7 +174,7 @@ bool services_each_changed(const struct services *services, uint64_t revision, s
     return true;
 }
 
-/* ---- updates */
+/* ---- Updates */
 
 void services_mark_entry(struct services *services, struct entry *entry)
 {
@@ -237,7 +237,7 @@ struct entry *services_put(struct services *services, struct model_service *spec
     size_t place = services_index_of(services, spec->namespace_name, spec->name, &found);
     struct entry *entry = found ? services->entries[place] : add(services, place, spec);
     model_service_fini(&entry->spec);
-    arena_clear(&entry->endpoints); /* The endpoints refer to the previous ports. */
+    arena_clear(&entry->endpoints); /* The endpoints were computed for the old ports. */
     mem_free(entry->ports);
     entry->spec = *spec;
     entry->created_wall_ms = created_wall_ms;

@@ -35,8 +35,8 @@ static bool is_in(uint32_t ip, struct model_subnet subnet)
 
 /* ---- NetworkPolicies */
 
-/* Returns true if the ipBlock matches. The client has no address, so for ingress only a block of
- * all addresses does. */
+/* Returns true if the ipBlock matches. The client has no address, so an ingress rule matches only
+ * if its block covers all addresses. */
 static bool block_matches(const struct connection *connection, const struct model_policy_peer *peer,
                           bool egress)
 {

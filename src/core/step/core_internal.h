@@ -21,24 +21,25 @@
 #include "store/sync.h"
 #include "writes/capacity.h"
 
-/* Anti-entropy timing: the normal period, shorter periods while state is known to differ, and the
- * timeout after which a node under constant writes counts as synchronized. */
+/* Anti-entropy timing. The STORM and FAST periods apply while state is known to differ. After
+ * SYNC_ASSUMED_MS, a node counts as synchronized even if constant writes keep the digests
+ * different. */
 #define SYNC_PERIOD_MS       2000
 #define SYNC_STORM_PERIOD_MS 1000
 #define SYNC_FAST_PERIOD_MS  200
 #define SYNC_GAP_ROUNDS      4
 #define SYNC_ASSUMED_MS      5000
-/* Members known from before a restart get this long to respond before their slots are
+/* After a restart, how long previously known members have to respond before their slots are
  * reassigned. */
 #define START_HOLD_MS 10000
-/* Delay before restarting local pods that are no longer running, so that peers can report who holds
- * their slots. */
+/* Delay before restarting local pods that are no longer running. It lets peers report whether
+ * another node has taken over their slots. */
 #define RESUME_WAIT_MS 2000
-/* Delay before announcing that the assignments are complete. The announcement makes older
- * assignments stale, so it must not overtake the new ones. */
+/* Delay before announcing that this node's assignments are complete. The announcement makes its
+ * older assignments stale, so it must not reach peers before the new assignments do. */
 #define ASSIGNMENTS_COMPLETE_DELAY_MS 2000
-/* Maximum sequence number of a record; only forged records reach it. A node exits if it receives
- * its own record above RECORD_SEQ_OWN_MAX, so half of the range always remains. */
+/* Maximum sequence number of a record; only forged records reach it. A node exits if it receives a
+ * record of its own above RECORD_SEQ_OWN_MAX, so that it never runs out of numbers. */
 #define RECORD_SEQ_MAX     (UINT64_C(1) << 62)
 #define RECORD_SEQ_OWN_MAX (UINT64_C(1) << 61)
 /* Maximum records of one stream message that are gossiped onward. */
@@ -50,8 +51,8 @@
 #define CLOCK_PEERS_WANTED 3
 /* Maximum difference between clocks that count as agreeing. */
 #define CLOCK_TOLERANCE_MS 500
-/* A disk that completes no write for this long counts as full or broken. A commit takes
- * milliseconds, or a second under load. Slots that wait for the disk go to other nodes. */
+/* A disk that completes no write for this long counts as full or broken, and slots that wait for it
+ * go to other nodes. A commit takes milliseconds, or a second under load. */
 #define DISK_LATE_MS 1000
 /* Maximum requests that wait for the disk. */
 #define REPLIES_MAX 4096
@@ -74,9 +75,9 @@ struct clock_sample {
     uint64_t node;
     boot_ms_t taken_boot_ms;
     bool is_set;            /* The peer's system clock is plausible. */
-    int64_t system_base_ms; /* The base of the peer's system clock. */
-    int64_t base_ms;        /* The base of the time that the peer uses. */
-    enum clock_trust trust; /* The peer's trust in that time. */
+    int64_t system_base_ms; /* The peer's system clock minus this node's boot time. */
+    int64_t base_ms;        /* The time that the peer uses, minus this node's boot time. */
+    enum clock_trust trust; /* How much the peer trusts the time that it uses. */
 };
 struct clock {
     struct clock_sample samples[CLOCK_SAMPLES_MAX];
@@ -88,12 +89,12 @@ struct clock {
     /* The system clock is implausible for the stored data, and peers are being queried. */
     bool unverified;
     bool accepts_future;
-    boot_ms_t doubt_boot_ms;    /* When the system clock was last set or refuted. */
+    boot_ms_t doubt_boot_ms;    /* When the system clock was last set, or contradicted by peers. */
     boot_ms_t override_boot_ms; /* When the override began. */
     boot_ms_t query_boot_ms;    /* When to send the next query along with a digest. */
     boot_ms_t poll_boot_ms;     /* When to poll peers next while the system clock is in doubt. */
     uint64_t poll_ms;
-    /* System clock minus the peers' time: now, and as last reported. */
+    /* System clock minus the peers' time: the current value and the last reported one. */
     int64_t ahead_ms, reported_ms;
 };
 
@@ -108,11 +109,13 @@ struct digest_seen {
     boot_ms_t equal_boot_ms, differs_boot_ms;
 };
 
-/* The cluster keys. Only `durable`, the last persisted copy of `ring`, is used. */
+/* The cluster keys. Changes to `ring` take effect only once they are on disk and copied to
+ * `durable`. */
 struct keys {
     bool present; /* False if this core runs without keys and nothing is sealed. */
     struct ring ring, durable;
-    uint64_t pending_sequence; /* The pending write of `ring`; 0 if it equals `durable`. */
+    /* Disk sequence number of the pending write of `ring`; 0 if there is none. */
+    uint64_t pending_sequence;
     /* When to contact members whose keys differ; BOOT_MS_NEVER if none does. */
     boot_ms_t check_boot_ms;
     boot_ms_t lost_boot_ms; /* Earliest time to contact unreachable members again. */
@@ -144,19 +147,19 @@ enum leave_step {
 };
 struct leave {
     enum leave_step step;
-    boot_ms_t until_boot_ms; /* The deadline for the current step. */
+    boot_ms_t until_boot_ms; /* Deadline of the current `step`. */
     uint64_t request;        /* The request to reply to; 0 if none. */
     uint32_t move_ms;        /* The time allowed for LEAVE_MOVING. */
     bool force;              /* Leave even if the vote cannot be handed over. */
     /* State of LEAVE_HANDOVER. */
     boot_ms_t check_boot_ms;
-    bool voted;     /* This node was in the roster at some point. */
+    bool voted;     /* This node has been a voter at some point. */
     bool querying;  /* `strong_confirm_roster` is in progress. */
-    bool confirmed; /* The roster works without this node. */
+    bool confirmed; /* The voters have confirmed a roster without this node. */
 };
 
-/* Maximum quarantine records in effect. Each record takes two crashes, and a few records block a
- * namespace. */
+/* Maximum quarantine records in effect. This is ample: each needs two crashes, and a few block a
+ * whole namespace. */
 #define QUARANTINES_MAX 1024
 
 /* See problems.c. */
@@ -177,16 +180,16 @@ struct bootstrap {
     bool pending;   /* The first synchronization is not complete. */
     /* Bit i is set once bucket i has matched that of a synchronized peer. */
     uint64_t equal_buckets;
-    uint64_t source; /* The peer that replied since the last round; 0 if none. */
+    uint64_t source; /* The peer that replied since the last anti-entropy round; 0 if none. */
 };
 
 /* See replication/archive.c. */
 struct archive {
     uint64_t source;        /* The node whose archive is being copied; 0 if none. */
     uint64_t hash_before;   /* The hash of this node's archive when the copy began. */
-    boot_ms_t next_boot_ms; /* Earliest time for the next copy. */
+    boot_ms_t next_boot_ms; /* Earliest time to copy a peer's archive again. */
     uint64_t pause_ms;
-    bool caught_up;        /* The archive has caught up with some peer since startup. */
+    bool caught_up;        /* The archive has matched a peer's at least once since startup. */
     size_t reported_count; /* The last reported number of set-aside objects. */
 };
 
@@ -201,7 +204,8 @@ struct core {
     bool control_paused; /* See `core_pause_control`. */
     struct registers *registers;
     struct services *services;
-    bool services_notified; /* A change of Services was announced and has not been read yet. */
+    /* Readers were notified of a Service change and have not read it yet. */
+    bool services_notified;
     struct register_member *voter_candidates; /* Scratch space for cluster/registers.c. */
     size_t voter_candidates_capacity;
     struct bindings bindings;
@@ -219,26 +223,28 @@ struct core {
     size_t replies_count, replies_capacity;
     struct ack *acks; /* Replies that wait for other nodes' disks. */
     size_t acks_count, acks_capacity;
-    struct deferred_write
-        *deferred_write; /* Writes that wait for a version that their clients already know. */
+    /* Writes that wait for a version that their client has seen but this node lacks. */
+    struct deferred_write *deferred_write;
     size_t deferred_count, deferred_capacity;
-    bool releasing;                     /* Deferred writes are being retried. */
-    struct confirmation *confirmations; /* Confirmations that other nodes wait for. */
+    bool releasing; /* Deferred writes are being retried. */
+    /* Write confirmations that this node owes to other nodes. */
+    struct confirmation *confirmations;
     size_t confirmations_count, confirmations_capacity;
     struct withdrawal *withdrawals; /* At most one per local pod. */
     size_t withdrawals_count, withdrawals_capacity;
     uint64_t uids_count;
 
-    uint32_t spread_left; /* Records of the current message that may still be gossiped onward. */
+    uint32_t spread_left; /* How many more records of the current message may be gossiped onward. */
     bool takes_write;     /* The current record was written by a client of this node. */
     bool suppress_gossip; /* The current record is not gossiped onward. */
-    uint64_t sync_source; /* The peer with which leaves were last compared (proto/state.md 6.8). */
+    /* The peer that is the source of the current bulk transfer (proto/state.md 6.8). */
+    uint64_t sync_source;
     boot_ms_t sync_source_until_boot_ms;
     /* A node that sent a record from a newer generation than membership knows; 0 if none. */
     uint64_t newer_generation;
 
     struct clock clock;
-    boot_ms_t clone_seen_boot_ms; /* Last clone sighting (cluster/clones.c), or 0. */
+    boot_ms_t clone_seen_boot_ms; /* When a clone last tried to start (cluster/clones.c), or 0. */
     struct core_clocks clocks;
 
     struct digest_seen *digests; /* One per member, sorted by node ID. */
@@ -253,7 +259,8 @@ struct core {
     /* Describes a route that overlaps the cluster's subnets; "" if none does. */
     char overlap[CORE_PRESSURE_BYTES_MAX + 1];
     bool started, adoption_done, synced, differs, alone_at_start, leaving, could_heal;
-    /* This node started without known members, must join, and has not synchronized yet. */
+    /* This node started without known members and has not yet synchronized with the cluster that it
+     * joins. */
     bool is_joining;
     bool watched;             /* See `core_watch_protocol`. */
     bool members_changed;     /* Membership changed, so the controllers must be notified. */
@@ -263,22 +270,23 @@ struct core {
     boot_ms_t start_boot_ms;
     boot_ms_t sync_boot_ms; /* When the next anti-entropy round is due. */
     bool digest_waits;      /* A digest is waiting to piggyback on a packet. */
-    /* Extra rounds after this process was paused, because peers may have missed the same
-     * updates. */
+    /* Extra anti-entropy rounds left after this process was paused. One is not enough, because
+     * peers may have missed the same updates. */
     uint32_t rounds_behind;
     uint64_t gaps_seen;               /* The last value of `member_gaps`. */
     boot_ms_t first_exchange_boot_ms; /* BOOT_MS_NEVER before the first exchange. */
-    boot_ms_t
-        assignments_complete_boot_ms; /* BOOT_MS_NEVER if not scheduled or already announced. */
+    /* When to announce that the assignments are complete; BOOT_MS_NEVER if not pending. */
+    boot_ms_t assignments_complete_boot_ms;
     bool assignments_complete;
 
     struct control_member *candidates; /* Cached placement candidates. */
     size_t candidates_count, candidates_capacity;
-    bool has_old_members; /* Some member predates start permits. Refreshed with `candidates`. */
+    /* Some member runs a release without start permits. Refreshed with `candidates`. */
+    bool has_old_members;
     /* Members that have neither left nor been banned. Refreshed with `candidates`. */
     size_t expected_count;
     boot_ms_t majority_check_boot_ms; /* When `strong_timer` next checks for a lost majority. */
-    bool repelled;                    /* Some candidate has a NoExecute taint. */
+    bool repelled;                    /* Some placement candidate has a NoExecute taint. */
     size_t unknown_count; /* Members known from before the restart that have not responded yet. */
 
     struct problems problems;
@@ -287,7 +295,8 @@ struct core {
     struct quarantines quarantines;
     /* Versions that crashed this node (culprits) and may have no quarantine record yet. */
     struct quarantines unrecorded;
-    /* Disk sequence number at which the culprit records already written are durable. */
+    /* The disk sequence number at which the quarantine records for this node's crashes are
+     * durable. */
     uint64_t culprits_sequence;
     boot_ms_t quarantine_due_boot_ms;
     struct bans bans;
@@ -306,7 +315,8 @@ void leaving_tick(struct core *core); /* Runs after each step once leaving has b
 void leaving_done(struct core *core); /* Called once the departure has been announced. */
 /* Receives the result of `strong_confirm_roster`. */
 void leaving_roster_confirmed(struct core *core, bool confirmed);
-bool leaving_is_announced(const struct wire_member *record); /* Returns false for NULL. */
+/* `record` may be NULL, which yields false. */
+bool leaving_is_announced(const struct wire_member *record);
 boot_ms_t leaving_deadline(const struct core *core);
 
 /* ---- records.c */
@@ -314,21 +324,20 @@ struct control_view control_view_of(struct core *core);
 struct control_output control_output_of(struct core *core);
 /* Propagates a store change to the disk, peers, readers and controllers. */
 void record_changed(struct core *core, const struct store_change *change);
-/* Applies a received record. Returns its key hash if receiving it again would change nothing, else
- * 0. */
+/* Applies a received record. Returns its key hash if further copies can be ignored, else 0. */
 uint64_t records_apply(struct core *core, const struct wire_message *message, struct buf *response);
 void records_publish_status(struct core *core);
 void records_announce_complete(struct core *core);
 /* Notifies the controllers and Services that the object has changed. */
 void records_mark_object(struct core *core, const char *key);
 void records_mark_node(struct core *core, uint64_t node);
-/* Applies finalizer semantics to a write. A deletion becomes a mark while finalizers remain, later
- * writes keep the mark, and the write that removes the last finalizer becomes the deletion. `body`
- * holds the data that `write` then points to. */
+/* Applies finalizer rules to a write. While finalizers remain, a deletion only marks the object,
+ * and later writes keep the mark. The write that removes the last finalizer deletes it. `write` may
+ * point into `body` afterward. */
 int deletion_apply_finalizers(const struct core *core, const struct store_object *current,
                               bool foreground, struct store_request *write, struct buf *body,
                               struct error *error);
-bool is_workload(const struct store_object *object); /* Returns false for NULL. */
+bool is_workload(const struct store_object *object); /* `record` may be NULL, which yields false. */
 /* Sends a payload as a datagram if it fits, else over a stream. Does nothing for this node or an
  * unknown one. */
 void send_to_node(struct core *core, uint64_t node, struct bytes payload);
@@ -346,8 +355,8 @@ void notify_change(struct core *core, const struct store_change *change);
 /* Implements `control_output.await_assignment`. */
 void notify_await_assignment(void *context, uint64_t node, const uint8_t pod_uid[static 16],
                              bool awaited);
-/* Reports that a node's assignments, up to a generation, are gone or have changed visibility.
- * O(assignments of the node). */
+/* Notifies readers that a node's assignments up to `generation_max` were removed (`gone`) or
+ * changed visibility. O(assignments of the node). */
 void notify_assignments_of(struct core *core, uint64_t node, uint64_t generation_max, bool gone);
 /* Encodes a node ID as a big-endian key, as the member table does. */
 struct bytes node_key(uint64_t node, uint8_t key[static 8]);
@@ -356,7 +365,8 @@ struct bytes node_key(uint64_t node, uint8_t key[static 8]);
 struct member_table *swim_new_table(const struct core_config *config, struct instant now);
 void swim_start(struct core *core);
 void swim_stats(const struct core *core, struct core_stats *stats);
-/* Returns when the hold on rescheduling ends; BOOT_MS_NEVER if there is no hold. */
+/* Returns when this node stops waiting for the members it knew before its restart; BOOT_MS_NEVER if
+ * it is not waiting. */
 boot_ms_t swim_hold_deadline(const struct core *core);
 /* Changes the address at which peers reach this node. */
 void swim_moved(struct core *core, const struct address *address);
@@ -371,8 +381,8 @@ struct address swim_address_of(const struct wire_address *address);
 bool swim_address(const struct core *core, uint64_t node, struct address *ret_address);
 /* Returns true once this node has stopped waiting for the members it knew before its restart. */
 bool swim_start_hold_over(const struct core *core);
-/* Returns true if `down` was replaced: a member that has been alive for `alive_ms` has its name and
- * address. The old identity will not return. O(members). */
+/* Returns true if another member has the name and address of `down` and has been alive for
+ * `alive_ms`. In that case `down` was replaced and will not return. O(members). */
 bool swim_has_successor(const struct core *core, const struct member_view *down, uint64_t alive_ms);
 bool swim_may_heal(const struct core *core);
 
@@ -440,14 +450,15 @@ bool quarantine_allows_controller(const struct core *core, const struct control_
 /* ---- replication/archive.c */
 void archive_take_digest(struct core *core, uint64_t node, const struct address *address,
                          const struct wire_digest *digest);
-/* Returns true if this node has copied an archive since its start, or needs none from the peer. */
+/* Returns true if this node has copied a peer's archive since startup, or does not need this
+ * peer's. */
 bool archive_is_caught_up(const struct core *core, const struct wire_digest *digest);
 /* Returns true while archive work is pending that may reveal local objects as deleted. */
 bool archive_is_busy(const struct core *core);
 /* Handles an archive_query, archive_page or deleted_serials message. */
 void archive_take(struct core *core, uint64_t node, const struct address *address,
                   const struct wire_message *message);
-/* Returns false if the request is not about objects that were set aside. */
+/* Handles a request about set-aside objects. Returns false for any other request. */
 bool archive_take_request(struct core *core, const struct core_request *request);
 void archive_settle(struct core *core);
 boot_ms_t archive_deadline(const struct core *core);
@@ -481,7 +492,8 @@ void request_take(struct core *core, const struct core_request *request);
 void replies_release(struct core *core);
 
 /* ---- writes/deferred.c: writes based on a version that has not arrived yet */
-/* Returns true if the request was deferred. `current` is the object under its key, or NULL. */
+/* Defers the request if it depends on a version that has not arrived, and then returns true.
+ * `current` is the stored object, or NULL. */
 bool deferred_take(struct core *core, const struct core_request *request,
                    const struct store_object *current);
 /* Requests the records under `key_hash` from a few peers, including `first` unless it is 0. */
@@ -508,10 +520,10 @@ void clones_tick(struct core *core);
 
 /* ---- cluster/clock_samples.c, cluster/clock_choice.c: the time that this node uses
  * (proto/state.md 2) */
-/* Chooses the time from the samples and the system clock. */
+/* Chooses the time to use, from the peers' clock samples and the system clock. */
 void clock_choose(struct core *core);
 void clocks_start(struct core *core);
-/* Queries peers and handles timeouts. Runs after the event of every step. */
+/* Queries peers and handles timeouts. Runs in every step, after its event is handled. */
 void clocks_tick(struct core *core);
 boot_ms_t clocks_deadline(const struct core *core);
 /* Appends a clock query to a packet for a random member, if one is due. */
@@ -522,7 +534,7 @@ bool clocks_query_due(const struct core *core);
 void clocks_respond(struct core *core, uint64_t node, const struct address *address,
                     const struct wire_clock_query *query);
 void clocks_take(struct core *core, uint64_t node, const struct wire_clock *clock);
-/* Checks a received record for a writer whose clock is ahead of this node's. */
+/* Checks whether a received record shows that its writer's clock is ahead of this node's. */
 void clocks_note(struct core *core, const struct store_change *change,
                  const struct wire_message *message);
 /* Detects changes of the system clock and corrects `core->now`. Runs before every step. */

@@ -1,5 +1,5 @@
-/* Quarantines object versions that crashed an agent (docs/adr/0051). Each has a record, an ordinary
- * replicated object, so peers and later runs of this agent learn of it without a new message
+/* Quarantines object versions that crashed an agent (docs/adr/0051). Each quarantine is recorded as
+ * an ordinary replicated object, so peers and later agent runs learn of it without a new message
  * type. */
 #include "store/quarantine.h"
 
@@ -15,7 +15,8 @@
 #include "model/object/owner.h"
 #include "model/object/quarantine.h"
 
-/* A record outlives its version by this long, because it counts toward blocking the namespace. */
+/* Minimum lifetime of a quarantine record. Even after its version is gone, it counts toward
+ * blocking the namespace. */
 #define RECORD_KEEP_MS   (24 * UINT64_C(3600000))
 #define TICK_INTERVAL_MS UINT64_C(3600000)
 
@@ -33,10 +34,10 @@ bool quarantine_is_record(const char *key)
     return string_has_prefix(key, CORE_QUARANTINE_PREFIX);
 }
 
-/* ---- the quarantine set */
+/* ---- The quarantine set */
 
-/* Adds a quarantine. Only objects of a known kind qualify: hiding a ban or a quarantine record
- * would lift it. */
+/* Adds a quarantine, but only for an object of a known kind. Bans and quarantine records are
+ * excluded, because hiding one would cancel it. */
 static struct core_quarantine *add(struct quarantines *all, const char *key,
                                    const struct wire_version *version)
 {
@@ -126,7 +127,7 @@ void quarantine_apply(struct core *core)
     mem_free(before.items);
 }
 
-/* ---- writing records */
+/* ---- Writing records */
 
 static bool write_record(struct core *core, const struct store_request *request)
 {
@@ -169,8 +170,8 @@ void core_restore_culprit(struct core *core, const struct trail_subject *culprit
     item->since_wall_ms = core->now.wall_ms;
 }
 
-/* Writes records for the versions that crashed this node. Waits until the node is synchronized,
- * because the crash may have followed the deletion of a record that its disk still holds. */
+/* Writes quarantine records for the versions that crashed this node. It runs only once the node is
+ * synchronized, because the disk may hold a record that was deleted before the crash. */
 static void record_culprits(struct core *core)
 {
     struct quarantines *own = &core->unrecorded;
@@ -182,7 +183,7 @@ static void record_culprits(struct core *core)
     core->culprits_sequence = core->persist_sequence;
 }
 
-/* ---- namespaces that crash agents repeatedly */
+/* ---- Namespaces that crash agents repeatedly */
 
 static bool is_in(const char *key, const char *namespace_name)
 {
@@ -212,12 +213,13 @@ bool quarantine_allows_controller(const struct core *core, const struct control_
         return true;
     if (store_quarantined_object(core->store, write->key) != NULL)
         return false;
-    /* Block new objects, or a CronJob would create another crashing object on every run. */
+    /* Reject new objects in a blocked namespace, or a CronJob would create another crashing object
+     * on every run. */
     return store_raw_object(core->store, write->key) != NULL ||
            !model_key_kind(write->key)->writable || !is_in_blocked_namespace(core, write->key);
 }
 
-/* ---- expiry */
+/* ---- Expiry */
 
 static bool has_expired(const struct core *core, const struct core_quarantine *item)
 {
@@ -244,7 +246,7 @@ void quarantine_tick(struct core *core)
     }
 }
 
-/* ---- reading */
+/* ---- Reading */
 
 void core_each_quarantine(const struct core *core, core_quarantine_visit visit, void *context)
 {
@@ -280,7 +282,7 @@ uint64_t core_hidden_count(const struct core *core)
     return store_hidden_count(core->store);
 }
 
-/* ---- the crash trail */
+/* ---- The crash trail */
 
 const struct trail *core_trail(const struct core *core)
 {

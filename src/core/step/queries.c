@@ -248,7 +248,7 @@ const char *core_route_request(struct core *core, const struct tenant_request *r
     return services_route_request(core_services(core), core->store, request, to);
 }
 
-/* ---- members */
+/* ---- Members */
 
 _Static_assert((int)CORE_MEMBER_UNKNOWN == (int)MEMBER_UNKNOWN &&
                    (int)CORE_MEMBER_ALIVE == (int)MEMBER_ALIVE &&
@@ -323,7 +323,7 @@ struct wire_coordinate core_coordinate(const struct core *core)
     return member_coordinate(core->members);
 }
 
-/* ---- statistics */
+/* ---- Statistics */
 
 static void copy_store_stats(const struct core *core, struct core_stats *stats)
 {

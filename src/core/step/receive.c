@@ -18,7 +18,7 @@ static bool take_swim(struct core *core, uint64_t node, const struct address *ad
 static void take_offer(struct core *core, const struct wire_offer *offer)
 {
     if (!core->adoption_done || core->bootstrap.pending || core->clock.unverified)
-        return; /* This node cannot decide yet; the peer tries the next candidate. */
+        return; /* Ignore the offer until this node is ready; the peer will try another node. */
     struct control_view view = control_view_of(core);
     struct control_output output = control_output_of(core);
     control_offered(core->control, &view, offer, &output);
@@ -109,8 +109,8 @@ static void send_hinted(struct core *core, uint64_t node, const struct address *
     buf_fini(&record);
 }
 
-/* Applies a node's record, or counts it as implausible. Returns its key hash if receiving it again
- * would change nothing, else 0. */
+/* Applies a node's record, unless its generation or seq is implausible. Returns the record's key
+ * hash if further copies can be ignored, else 0. */
 static uint64_t take_record(struct core *core, uint64_t subject, uint64_t generation, uint64_t seq,
                             const struct wire_message *message, struct buf *response)
 {
@@ -118,7 +118,7 @@ static uint64_t take_record(struct core *core, uint64_t subject, uint64_t genera
     bool newer_generation =
         member_find(core->members, subject, &view) && generation > view.record->generation;
     if (newer_generation)
-        core->newer_generation = subject; /* Its member record is requested in the next round. */
+        core->newer_generation = subject; /* Request the node's member record in the next round. */
     if (newer_generation || seq > RECORD_SEQ_MAX) {
         core->stats.records_implausible++;
         return 0;
@@ -274,15 +274,15 @@ void receive_payload(struct core *core, const struct event *event)
     member_heard(core->members, core->now, node, address,
                  stream ? MEMBER_VIA_STREAM : MEMBER_VIA_DATAGRAM, &core->member_output);
     if (stream && swim_address(core, node, &known))
-        address = &known; /* A stream comes from an ephemeral port. */
+        address = &known; /* Reply to the member's address, not to the stream's ephemeral port. */
     swim_flush(core);
     keys_note_peer_key(core, node, event->key_id);
     core->spread_left = stream ? SPREAD_STREAM_MAX : UINT32_MAX;
     while (payload.size_bytes > 0) {
         struct wire_message message;
         wire_arena_reset(&core->arena); /* Nothing decoded outlives its message. */
-        /* Streams carry records that a peer found to differ, so they bypass the duplicate
-         * filter. */
+        /* Records on a stream bypass the duplicate filter, because the peer has found that this
+         * node's copies differ. */
         uint64_t key_hash = 0;
         size_t consumed_bytes =
             stream ? 0 : gossip_heard_size(core->heard, core->now, payload, &key_hash);
@@ -296,11 +296,12 @@ void receive_payload(struct core *core, const struct event *event)
             core->stats.messages_rejected++;
             core->stats.rejected_by_verdict[verdict]++;
             if (verdict != WIRE_UNKNOWN_TYPE)
-                break; /* The start of the next message is unknown. */
+                break; /* Stop, because the next message cannot be located. */
         } else if (!heard &&
                    !take(core, node, address, &message,
                          (struct bytes){payload.data, consumed_bytes}, stream ? &response : NULL)) {
-            /* Drop the rest of a forger's payload, because each record costs a verification. */
+            /* After a forged record, drop the rest of the payload, because each record costs a
+             * signature check. */
             break;
         }
         payload.data += consumed_bytes;

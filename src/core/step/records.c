@@ -6,7 +6,7 @@
 #include "model/object/generation.h"
 #include "model/object/revision.h"
 
-/* ---- inputs and outputs of the controllers */
+/* ---- Inputs and outputs of the controllers */
 
 static bool has_clients(void *context, const struct wire_assignment *assignment)
 {
@@ -173,8 +173,8 @@ static void publish_status(void *context, const struct wire_resources *allocated
     record_changed(core, &change);
 }
 
-/* Sends offers together with the object, so that the node can act immediately. With `again`, uses a
- * stream, because a datagram may have been lost. */
+/* Sends offers together with the workload object, so that the node can act immediately. For a retry
+ * (`again`), uses a stream, because the datagram may have been lost. */
 static void send_offers(void *context, uint64_t node, const char *workload_key,
                         const struct wire_offer *offers, size_t offers_count, bool again)
 {
@@ -246,7 +246,7 @@ void records_publish_status(struct core *core)
     publish_status(core, &allocated);
 }
 
-/* ---- store changes */
+/* ---- Store changes */
 
 static void persist(struct core *core, const struct store_change *change)
 {
@@ -323,8 +323,8 @@ static void mark(struct core *core, const struct store_change *change)
     }
 }
 
-/* Returns true if a write lost to one with different content. Controllers on several nodes may
- * write identical objects at once. */
+/* Returns true if a write lost a conflict to a write with different content. Identical writes are
+ * common, because controllers on several nodes may write the same object. */
 static bool loses_content(const struct store_change *change)
 {
     struct bytes lost = {.data = NULL}, kept = {.data = NULL};
@@ -346,14 +346,15 @@ void record_changed(struct core *core, const struct store_change *change)
         effects_trace(core->effects,
                       "ConflictLost: the write of %s by node %016llx lost to a concurrent one",
                       change->key, (unsigned long long)change->loser->version.node);
-    /* Notify on a lost write too, because objects show their lost writes. */
+    /* Also notify when a write loses a conflict, because readers can see an object's lost
+     * writes. */
     if (change->visible || change->loser != NULL)
         notify_change(core, change);
     if (change->visible || change->spread)
         mark(core, change);
 }
 
-/* ---- records from peers */
+/* ---- Records from peers */
 
 static void mark_slot(struct core *core, const struct wire_message *message)
 {
@@ -380,8 +381,8 @@ void records_announce_complete(struct core *core)
     records_publish_status(core);
 }
 
-/* Once a restarted node has announced all its assignments, those of its earlier generations are
- * stale. */
+/* If the message says that a restarted node has announced all its assignments, reports the
+ * assignments of its earlier generations as gone. */
 static void mark_before(struct core *core, const struct wire_message *message)
 {
     const struct wire_node_status *status = &message->as.node_status;
@@ -393,8 +394,8 @@ static void mark_before(struct core *core, const struct wire_message *message)
     }
 }
 
-/* Republishes this node's state with a higher sequence number, after a peer showed a newer record
- * of this node. */
+/* Republishes this node's state with a higher sequence number, after a peer sent a newer record
+ * that claims to be from this node. */
 static void refute(struct core *core, const struct wire_message *message)
 {
     struct store_change change;

@@ -10,8 +10,8 @@
 #include "core_internal.h"
 #include "store/archive.h"
 
-/* Memory for the decoded lists of one received message; far more than the limits of
- * proto/gossip.toml allow. */
+/* Memory limit for decoding one received message. It is far above what a message within the limits
+ * of proto/gossip.toml needs. */
 #define ARENA_BYTES_MAX ((size_t)32 << 20)
 
 static struct store *new_store(const struct core_config *config)
@@ -107,7 +107,7 @@ void core_free(struct core *core)
     mem_free(core);
 }
 
-/* ---- restoring */
+/* ---- Restoring */
 
 static int restore_object(struct core *core, struct bytes payload, struct error *error)
 {
@@ -174,7 +174,7 @@ int core_restore(struct core *core, enum effect_table table, struct bytes key, s
     UNREACHABLE();
 }
 
-/* ---- pods at startup */
+/* ---- Pods at startup */
 
 static struct wire_assignment assignment_of_pod(const struct core_pod *pod)
 {
@@ -190,7 +190,7 @@ static struct wire_assignment assignment_of_pod(const struct core_pod *pod)
     if (memcmp(pod->ip, none, sizeof(none)) != 0)
         assignment.ip = (struct bytes){pod->ip, sizeof(pod->ip)};
     memcpy(&assignment.containers, &pod->containers,
-           sizeof(assignment.containers)); /* Encoders only read. */
+           sizeof(assignment.containers)); /* Casts away const; encoders only read. */
     return assignment;
 }
 
@@ -282,7 +282,7 @@ static void note_pressure(struct core *core, struct bytes reason)
     records_publish_status(core);
 }
 
-/* ---- the step */
+/* ---- The step */
 
 static bool mark_restored(void *context, const struct store_object *object)
 {
@@ -383,9 +383,9 @@ static void dispatch(struct core *core, const struct event *event)
     UNREACHABLE();
 }
 
-/* Returns true if the controllers may run. Until all running pods are adopted, the allocator would
- * admit pods that do not fit. A node that is still receiving the initial state would reconcile each
- * workload again for every part that arrives. */
+/* Returns true if the controllers may run. They wait until all running pods are adopted, or the
+ * allocator would admit pods that do not fit. They also wait for the initial state, to avoid
+ * reconciling each workload repeatedly as it arrives. */
 static bool may_decide(const struct core *core)
 {
     bool blank = core->bootstrap.pending || (core->is_joining && !core->synced);
@@ -394,7 +394,8 @@ static bool may_decide(const struct core *core)
 
 static void settle(struct core *core)
 {
-    rounds_due(core); /* First, so that the digest piggybacks on what membership sends now. */
+    /* Runs first, so that the digest can piggyback on the membership packets sent below. */
+    rounds_due(core);
     member_timer(core->members, core->now, &core->member_output);
     swim_flush(core);
     clocks_tick(core);

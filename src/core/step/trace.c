@@ -30,7 +30,7 @@ static bool count_update(enum wire_message_type type, struct updates *updates)
     }
 }
 
-/* Appends the fields of a dump such as "ping{seq=1}", without the message name. */
+/* Appends a message's fields without its name: "seq=1" for "ping{seq=1}". */
 static void put_fields(const struct wire_message *message, struct buf *text)
 {
     size_t name_bytes = strlen(wire_message_type_name(message->type));
@@ -120,7 +120,8 @@ void protocol_trace_event(struct core *core, const struct event *event)
 
 void protocol_trace_effects(struct core *core, size_t first)
 {
-    size_t end = core->effects->count; /* Tracing appends further effects. */
+    /* Read the count first, because tracing appends more effects. */
+    size_t end = core->effects->count;
     for (size_t i = first; i < end; i++) {
         const struct effect effect = core->effects->items[i];
         if (effect.kind == EFFECT_DATAGRAM || effect.kind == EFFECT_STREAM)

@@ -4,7 +4,7 @@
 
 /* Maximum offset that `hlc_resume` adds. Far below HLC_AHEAD_REPORT_MS. */
 #define RESUME_MS_MAX 128u
-/* Version time loses one millisecond in this many while it is ahead of the wall clock. */
+/* While version time is ahead of the wall clock, it runs slower by 1 ms per period. */
 #define SLEW_PERIOD_MS 16
 /* Version time follows the wall clock unless it is more than this far ahead. The HLC counter
  * absorbs smaller differences. */
@@ -59,8 +59,8 @@ uint64_t hlc_from_wall_ms(wall_ms_t wall_ms)
 uint64_t hlc_next(struct hlc *hlc, wall_ms_t wall_ms)
 {
     uint64_t wall = wall_ms <= HLC_WALL_MAX_MS ? hlc_from_wall_ms(wall_ms) : 0;
-    /* Counter overflow carries into the milliseconds, which preserves order. A rate of 65,536
-     * writes per millisecond cannot be sustained. */
+    /* Counter overflow carries into the milliseconds, which preserves order. The clock cannot run
+     * away, because no node sustains 65,536 writes per millisecond. */
     uint64_t next = wall > hlc->latest ? wall : hlc->latest + 1;
     ASSERT(next > hlc->latest && next < UINT64_C(1) << 63);
     hlc->latest = next;

@@ -37,7 +37,7 @@ struct serial {
 struct version {
     struct version *next; /* The next older version. */
     struct store_object view;
-    uint64_t parent_hlc, parent_node; /* 0 for a creation. */
+    uint64_t parent_hlc, parent_node; /* The parent version; 0 for a newly created object. */
     struct serial serial;             /* The epoch is 0 if the record has no serial. */
     uint32_t encoded_bytes;           /* Size of the encoded record. */
     bool deleted;
@@ -63,8 +63,8 @@ enum record_kind { RECORD_STATUS, RECORD_COMPLETE, RECORD_ASSIGNMENT, RECORD_DEC
 
 #define REFERENCE_NONE UINT8_MAX
 
-/* One T2 record in 64 bytes. Each byte costs 100 kB at 100,000 assignments, so the key hash is not
- * stored. */
+/* One T2 record, in 64 bytes. The key hash is not stored, because each extra byte costs 100 kB at
+ * 100,000 assignments. */
 struct record {
     uint64_t generation, seq;
     uint8_t pod_uid[16]; /* Assignments only. */
@@ -74,12 +74,13 @@ struct record {
     uint32_t ordinal;
     uint32_t timer; /* `SLAB_NONE` if there is none. */
     uint8_t kind;   /* enum record_kind */
-    /* Always set for a status. For an assignment, the pod succeeded or failed. */
+    /* For an assignment, true if the pod succeeded or failed. Always true for a status. */
     bool complete : 1;
     bool tombstone : 1; /* Released or expired: hidden and not in the digest. */
-    /* The assignment counts even if its node is stale (`store_await_assignment`). */
+    /* The assignment keeps its slot even if its node is stale (`store_await_assignment`). */
     bool awaited : 1;
-    /* Index of the workload's reference, or `REFERENCE_NONE` if `blob` is verbatim. */
+    /* Index of the workload's reference that `blob` is a delta against, or `REFERENCE_NONE` if
+     * `blob` is not compressed. */
     uint8_t reference;
 };
 
@@ -89,23 +90,25 @@ struct status {
     uint64_t node;
     uint64_t generation, seq;
     uint64_t key_hash; /* See `node_key_hash`. */
-    bool complete;     /* `assignments_complete` */
+    bool complete;     /* The status has `assignments_complete` set. */
 };
 
 /* Node state that few nodes need. Always present if the node has no status. */
 struct node_extra {
     uint64_t id, key_hash;
     uint64_t stale_generation; /* The generation in which the node died or left. */
-    /* Records up to this generation are rejected until the timer expires. */
+    /* The node's records up to this generation are rejected until `timer` expires. */
     uint64_t rejected_generation;
-    uint64_t newest_generation, newest_seq; /* The newest version among all its records. */
-    uint32_t complete; /* Record ID of the newest complete status, if a newer status exists. */
+    /* The newest version among all of the node's records. */
+    uint64_t newest_generation, newest_seq;
+    /* Record ID of the newest complete status, if that is not the node's current status. */
+    uint32_t complete;
     uint32_t records_count;
     uint32_t timer;
 };
 
-/* Per-node state, kept at 16 bytes because there is one per peer. Invariants: no assignment or
- * decline is older than `node_floor`, and a node without `more` has only a status. */
+/* Per-node state, limited to 16 bytes to save memory. Invariants: no assignment or decline is older
+ * than `node_floor`; if `more` is NULL, the status is the node's only record. */
 struct node {
     const struct status *status;
     struct node_extra *more;
@@ -127,11 +130,12 @@ struct workload {
 
 struct timer {
     boot_ms_t due_boot_ms;
-    uint32_t record; /* `SLAB_NONE` for a node's timer. */
+    /* The record that expires, or `SLAB_NONE` if the timer belongs to the node itself. */
+    uint32_t record;
     uint32_t node;
 };
 
-/* State that readers update through a const store. */
+/* State that reads modify, even though they take a const store. */
 struct reads {
     struct trail trail;
     uint64_t hidden_count;
@@ -153,12 +157,12 @@ struct deleted_serials {
     uint64_t hash; /* Sum of the range hashes. */
 };
 
-/* Objects that were removed because their serial is deleted. */
+/* Copies of the objects that were removed because the archive lists their serial as deleted. */
 struct set_aside {
     struct version **objects; /* Sorted by key. */
     size_t count, capacity, size_bytes;
     uint64_t sweep_key_hash; /* Where the sweep resumes. */
-    uint32_t sweeps_count;   /* Remaining passes over all entries. */
+    uint32_t sweeps_count;   /* Remaining sweeps over all entries. */
 };
 
 struct store {
@@ -169,13 +173,14 @@ struct store {
     uint64_t seq; /* The seq of this node's last T2 record. */
 
     struct slab entries;
-    struct index entries_by_key;     /* By key, live before deleted, newest first, UID. */
+    /* Sorted by key, then live before deleted, then newest first, then UID. */
+    struct index entries_by_key;
     struct index entries_by_uid;     /* Live entries by UID, key. */
     struct index entries_by_hash;    /* By key hash, key, UID. */
     struct index entries_by_version; /* By version, key, UID. */
     struct index tombstones;         /* Deleted entries by version, key, UID. */
-    uint32_t settled_count;          /* Old tombstones, which come first in `tombstones`. */
-    uint64_t settled_hash;           /* Sum of the old tombstones' hashes. */
+    uint32_t settled_count; /* Number of old tombstones. They come first in `tombstones`. */
+    uint64_t settled_hash;  /* Sum of the old tombstones' hashes. */
     struct serial next_serial;
     struct deleted_serials deleted;
     struct set_aside set_aside;
@@ -189,7 +194,8 @@ struct store {
     struct slab records, nodes, workloads, timers;
     struct blobs blobs;           /* Record blobs, unless `config.shared` is set. */
     struct index records_by_node; /* By node, kind, then slot (declines) or pod UID. */
-    struct index records_by_hash; /* All but declines, by key hash, node, kind, pod UID. */
+    /* All records except declines, sorted by key hash, node, kind and pod UID. */
+    struct index records_by_hash;
     /* Unreleased assignments by workload UID, ordinal, node, pod UID. */
     struct index assignments_by_slot;
     struct index declines_by_slot;
@@ -200,17 +206,18 @@ struct store {
         declines_count; /* `assignments_count` includes released ones. */
 
     size_t versions_bytes, records_bytes;
-    /* Sums of record hashes; a bucket is the sum of its leaves. */
+    /* Sums of record hashes. Each bucket is the sum of its leaves. */
     uint64_t buckets[STORE_BUCKETS_COUNT];
     uint64_t leaves[STORE_LEAVES_COUNT];
 
-    /* `updates_count` counts the peer records that changed the digest; `updates_at_last_response`
-     * is its value when a truncated exchange was last resumed. The next list of summaries starts at
-     * `summaries_bucket`. */
+    /* `updates_count` counts the peer records that changed the digest. `updates_at_last_response`
+     * is that count when a truncated exchange was last resumed. `summaries_bucket` is where the
+     * next list of summaries starts. */
     uint64_t updates_count, updates_at_last_response;
     uint32_t summaries_bucket;
     struct requested *requested; /* Recent requests caused by hints; allocated on demand. */
-    uint64_t *recent;            /* Recent digest items; allocated at the first hint. */
+    /* Digest items of recently stored records; allocated when the first hint arrives. */
+    uint64_t *recent;
     struct store_stats stats;
 
     /* Replaced data, freed only by the next change, because callers may write a record that they
@@ -251,7 +258,8 @@ static inline uint32_t digest_leaf(uint64_t key_hash)
 #define RECORD_IS_ENTRY   (UINT64_C(1) << 32)
 #define RECORD_IS_T2      (UINT64_C(2) << 32)
 #define RECORD_IS_SERIALS (UINT64_C(4) << 32) /* A range of deleted serials; only in responses. */
-/* Combined with a node index, identifies that node's status. The reader cache uses it too. */
+/* A flag that turns a node index into the ID of that node's status. The decode cache uses it
+ * too. */
 #define NUMBER_OF_STATUS (UINT32_C(1) << 31)
 #define RECORD_IS_STATUS (RECORD_IS_T2 | NUMBER_OF_STATUS)
 

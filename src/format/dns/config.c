@@ -46,7 +46,7 @@ static void parse_line(struct bytes line, struct dns_config *config)
         if (take_word(&line, word))
             add_server(config, word);
     } else if (strcmp(word, "search") == 0 || strcmp(word, "domain") == 0) {
-        config->searches_count = 0; /* The last such line wins. */
+        config->searches_count = 0; /* The last "search" or "domain" line wins. */
         while (config->searches_count < DNS_SEARCHES_MAX && take_word(&line, word))
             if (word[0] != '\0' && strcmp(word, ".") != 0)
                 config->searches_count +=

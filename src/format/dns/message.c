@@ -13,8 +13,8 @@
 #define FLAG_CHECKING_DISABLED   0x0010 /* RFC 4035 3.2.2: copied to the reply */
 #define OPCODE(flags)            ((flags) >> 11 & 15)
 
-/* Maximum compression pointers per name; no name has more labels. Without it, every record of a
- * packet could follow a chain of thousands. */
+/* Maximum compression pointers per name, equal to the maximum number of labels. Without this limit,
+ * every record in a packet could follow thousands of pointers. */
 #define POINTERS_MAX 127
 
 static uint16_t read_u16(const uint8_t *data)
@@ -90,7 +90,7 @@ static bool read_record(struct bytes packet, size_t *at, struct dns_record *ret_
     return *at <= packet.size_bytes;
 }
 
-/* ---- queries */
+/* ---- Queries */
 
 static bool read_question(struct bytes packet, struct dns_query *query)
 {
@@ -150,7 +150,7 @@ enum dns_code dns_query_read(struct bytes packet, struct dns_query *ret_query, b
     return DNS_CODE_OK;
 }
 
-/* ---- upstream answers */
+/* ---- Upstream answers */
 
 bool dns_reader_init(struct dns_reader *reader, struct bytes packet)
 {
@@ -187,7 +187,7 @@ bool dns_reader_name(const struct dns_reader *reader, size_t at, struct dns_name
     return read_name(reader->packet, at, true, ret_name) != 0;
 }
 
-/* ---- replies */
+/* ---- Replies */
 
 void dns_reply_begin(struct dns_reply *reply, const struct dns_query *query, struct buf *out,
                      size_t bytes_max)

@@ -6,7 +6,7 @@
 
 /* Maximum length of a chain of ExternalName aliases. */
 #define ALIASES_MAX 8
-/* A query may be for an external name if it has at least this many labels before the namespace. */
+/* A name needs at least this many labels before the namespace to be tried as an external name. */
 #define OUTSIDE_LABELS_MIN 2
 
 static const struct dns_name root = {.size_bytes = 1};
@@ -56,7 +56,7 @@ void dns_reply_error(const struct dns_query *query, enum dns_code code, struct b
     dns_reply_end(&reply, code, false);
 }
 
-/* ---- from the zone */
+/* ---- From the zone */
 
 static bool is_wanted(uint16_t wanted, uint16_t type)
 {
@@ -176,7 +176,8 @@ static bool find(const struct dns_zone *zone, const struct dns_domains *domains,
     return true;
 }
 
-/* Answers from the zone, which must contain `name`. `query` may be for an alias of `name`. */
+/* Answers `query` with the records of `name`, which must be in the zone. The queried name may be an
+ * alias of `name`. */
 static bool answer_locally(const struct dns_zone *zone, const struct dns_domains *domains,
                            const struct dns_query *query, const struct dns_name *name,
                            size_t bytes_max, struct buf *out, struct dns_plan *ret_plan)
@@ -214,11 +215,12 @@ static void answer_no_name(const struct dns_domains *domains, const struct dns_q
     dns_reply_end(&reply, DNS_CODE_NO_NAME, true);
 }
 
-/* ---- the search list */
+/* ---- The search list */
 
-/* Returns true if the query uses the first domain of a pod's search list:
- * "a.b.NAMESPACE.svc.cluster.local". Its first `ret_labels` labels are the name that the program
- * wants. A pod's own name, "db-0.db.NAMESPACE...", differs in that its parent exists. */
+/* Returns true if the query uses the first domain of a pod's search list, as in
+ * "a.b.NAMESPACE.svc.cluster.local". The first `ret_labels` labels are then the name that the
+ * program wants. A pod name such as "db-0.db.NAMESPACE..." does not count, because its parent is in
+ * the zone. */
 static bool is_first_try(const struct dns_zone *zone, const struct dns_domains *domains,
                          const struct dns_query *query, size_t *ret_labels)
 {
@@ -293,7 +295,8 @@ bool dns_resolve(const struct dns_zone *zone, const struct dns_domains *domains,
     struct pod_record pod;
     size_t labels;
     bool is_ours = dns_name_is_below(&query->name, &domains->cluster);
-    /* Ancestors of our names, such as "arpa", are also in the zone but have no records. */
+    /* Names outside the cluster domain count only if they have records, because the zone also holds
+     * empty ancestors such as "arpa". */
     if (find(zone, domains, &query->name, &pod, &records) && (is_ours || records.size_bytes > 0))
         return answer_locally(zone, domains, query, &query->name, bytes_max, out, ret_plan);
     if (!is_ours) {
@@ -309,7 +312,7 @@ bool dns_resolve(const struct dns_zone *zone, const struct dns_domains *domains,
     return true;
 }
 
-/* ---- upstream answers */
+/* ---- Upstream answers */
 
 /* Adds the addresses, and the aliases that lead to them. */
 static void add_answers(struct dns_reply *reply, struct dns_reader *reader)

@@ -98,7 +98,7 @@ static struct node *find_or_add(struct dns_zone *zone, const struct dns_name *na
     return node;
 }
 
-/* Removes the name, and then its ancestors, while they have no records or children. */
+/* Removes the name if it has no records or children, and repeats this for its parent. */
 static void drop_unneeded(struct dns_zone *zone, const struct dns_name *name)
 {
     struct dns_name current = *name;

@@ -16,7 +16,7 @@ struct expansion {
     const struct dockerfile_values *values;
     const char *at;
     unsigned int depth;
-    bool is_heredoc; /* Quotes are literal. */
+    bool is_heredoc; /* In a heredoc, quotes are literal. */
 };
 
 static int expand_until(struct expansion *expansion, char end, struct buf *out,
@@ -147,8 +147,8 @@ static int expand_single_quotes(struct expansion *expansion, struct buf *out, st
     return 0;
 }
 
-/* Handles an escape. The escape character is kept unless it precedes one in `special` (NULL means
- * any). */
+/* Handles an escape. The escape character is dropped if the next character is in `special`, or if
+ * `special` is NULL. */
 static void take_escaped(struct expansion *expansion, const char *special, struct buf *out)
 {
     char next = expansion->at[1];

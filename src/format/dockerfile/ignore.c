@@ -163,7 +163,7 @@ static void add_line(const char *line, size_t size_bytes, struct arena *arena,
     }
     bool exception = size_bytes > 0 && *line == '!';
     char *pattern = arena_alloc(arena, size_bytes + 1, 1);
-    pattern[0] = '!'; /* Overwritten unless this is an exception. */
+    pattern[0] = '!'; /* The pattern overwrites this unless it is an exception ("!pattern"). */
     /* A pattern that names the root, or a path outside it, matches nothing. */
     if (!dockerfile_clean_path(line + exception, size_bytes - exception, pattern + exception) ||
         pattern[exception] == '\0')

@@ -16,7 +16,7 @@ enum form {
     FORM_NAMES,   /* NAME[=VALUE]... */
 };
 
-#define FLAGS_MAX       5 /* Flags that one verb supports. */
+#define FLAGS_MAX       5 /* Maximum flags that one instruction supports. */
 #define FLAGS_GIVEN_MAX 16
 
 static const struct verb {
@@ -136,7 +136,8 @@ static int parse_flags(struct arena *arena, const struct verb *verb, const char 
     return 0;
 }
 
-/* Splits "a=b c=d" into a, b, c, d, and "a b c" into a, "b c". */
+/* Parses name-value pairs. "a=b c=d" yields two pairs; the legacy form "a b c" yields the name "a"
+ * with the value "b c". */
 static int parse_pairs(struct reader *reader, const char *rest, bool bare_names,
                        struct words *ret_words, struct error *error)
 {

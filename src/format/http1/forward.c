@@ -89,7 +89,7 @@ void http1_forward_request(const struct http1_head *head, const struct http1_cli
     buf_append_bytes(out, head->method);
     buf_append_byte(out, ' ');
     buf_append_bytes(out, target);
-    /* An HTTP/1.0 client cannot read chunks, so the pod must not send any. */
+    /* Keep HTTP/1.0, so that the pod sends no chunks, which such a client cannot read. */
     buf_append_text(out, head->is_1_0 ? " HTTP/1.0\r\n" : " HTTP/1.1\r\n");
     put_fields(head, true, out);
     buf_printf(out,
@@ -123,7 +123,8 @@ void http1_forward_response(const struct http1_head *head, bool closes, struct b
         put_upgrade(head, out);
     else if (closes)
         buf_append_text(out, "Connection: close\r\n");
-    /* Responses to HEAD and 304 responses have no body, but still declare its length. */
+    /* Keep these fields even without a body: a 304, or a response to HEAD, still declares the
+     * length. */
     if (head->body == HTTP1_BODY_CHUNKED)
         buf_append_text(out, "Transfer-Encoding: chunked\r\n");
     else if (find_field(head, "content-length") != NULL)
@@ -162,7 +163,7 @@ void http1_write_response(unsigned status, const char *text, bool closes, bool w
                           struct buf *out)
 {
     const char *reason = http1_reason(status);
-    /* The status takes 3 bytes, plus a space and two newlines. */
+    /* The body also has three status digits, a space and two newlines. */
     size_t size_bytes = strlen(reason) + strlen(text) + 6;
     buf_printf(out,
                "HTTP/1.1 %u %s\r\nContent-Type: text/plain; charset=utf-8\r\n"

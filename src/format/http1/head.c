@@ -116,7 +116,7 @@ static enum http1_verdict find_end(struct bytes input, bool lenient, size_t *ret
     }
 }
 
-/* ---- fields */
+/* ---- Fields */
 
 /* Framing information collected while the fields are parsed. */
 struct lengths {
@@ -185,13 +185,13 @@ static bool read_fields(struct http1_head *head, struct bytes lines, struct leng
         struct http1_field *field = is_full ? &left_out : &head->fields[head->fields_count++];
         field->name = (struct bytes){line.data, name_bytes};
         field->value = trim((struct bytes){colon + 1, line.size_bytes - name_bytes - 1});
-        /* A folded line starts with a space, which is invalid in a name. */
+        /* This also rejects folded lines, because their leading space is invalid in a name. */
         if (!is_token(field->name) || !is_value(field->value) || !note_field(head, field, lengths))
             return false;
     }
 }
 
-/* ---- requests */
+/* ---- Requests */
 
 /* Returns the byte at `*at`, decoding a percent-encoded dot or slash. In that case, advances `*at`
  * to its last digit. */
@@ -342,7 +342,7 @@ enum http1_verdict http1_read_request_as_server(struct bytes input, struct http1
     return read_request(input, false, ret_head, ret_status);
 }
 
-/* ---- responses */
+/* ---- Responses */
 
 static bool read_status_line(struct http1_head *head, struct bytes line)
 {

@@ -15,7 +15,8 @@
 #define INTRODUCTION_HASH_BYTES (SEAL_DATAGRAM_INTRODUCTION_BYTES - SEAL_PUBLIC_KEY_BYTES)
 #define AAD_BYTES_MAX                                                                              \
     (SEAL_DATAGRAM_HEADER_BYTES + SEAL_DATAGRAM_INTRODUCTION_BYTES + SEAL_CLUSTER_ID_BYTES + 8)
-/* How many recent datagrams an ICMP error may refer to: several seconds on the busiest node. */
+/* How many recent datagrams an ICMP error may refer to. The busiest node sends this many in several
+ * seconds. */
 #define RECENT_COUNTERS 65536
 
 static const char signature_domain[] = "shoal datagram 2";
@@ -291,7 +292,8 @@ enum seal_verdict seal_datagram_open(const struct seal_cluster *cluster,
         return verdict;
     if (opened.to_anyone)
         seal_pairs_learn(pairs, header + SEAL_DATAGRAM_HEADER_BYTES);
-    /* A sender that names no destination may have lost this node's public key. */
+    /* If the datagram names no destination, the sender may have lost this node's public key, so
+     * introduce this node again. */
     seal_pairs_introduced(pairs, opened.sender_id, !opened.to_anyone);
     opened.payload = (struct bytes){ret_plain, plain_bytes};
     *ret_opened = opened;

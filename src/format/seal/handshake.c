@@ -11,10 +11,10 @@
 
 #define FLAG_CLIENT     0x01
 #define FLAGS_KNOWN     FLAG_CLIENT
-#define HELLO_EXPIRES   36 /* Byte offset in the message. */
+#define HELLO_EXPIRES   36 /* Offset of the expiry time in a hello. */
 #define HELLO_MAC       44 /* Offset of the MAC, which covers all earlier bytes. */
 #define MAC_BYTES       16
-#define RESPONSE_SEALED 33 /* Byte offset in the message. */
+#define RESPONSE_SEALED 33 /* Offset of the expiry time in a hello. */
 #define SEALED_BYTES    112
 #define PLAIN_BYTES     (SEAL_PUBLIC_KEY_BYTES + SEAL_SIGNATURE_BYTES)
 
@@ -157,8 +157,8 @@ static void extend_transcript(struct seal_handshake *handshake, const uint8_t *s
     hash(NULL, "shoal transcript 1", seen, 2, handshake->transcript, 32);
 }
 
-/* Derives the key and header of one direction. In libsodium, the push and pull states depend only
- * on these, so no header is sent and no randomness is needed. */
+/* Derives the key and header for one direction of the stream. libsodium's state depends only on
+ * these two, so no header is sent and no randomness is needed. */
 static void init_direction(const struct seal_handshake *handshake, const char *label,
                            crypto_secretstream_xchacha20poly1305_state *ret_state)
 {
@@ -186,9 +186,9 @@ static enum seal_verdict finish(struct seal_handshake *handshake, bool initiator
 static const char role_responder[] = "shoal answer 1";
 static const char role_initiator[] = "shoal proof 1";
 
-/* Finds the handshake key for a hello: the cluster key that it names or, if it has an expiry, that
- * key's token secret. Only the primary key's tokens are valid, so a rotation revokes older
- * tokens. */
+/* Finds the handshake key for a hello. This is the cluster key that the hello names or, if the
+ * hello has an expiry, that key's token secret. Only the primary key's tokens are valid, so a
+ * rotation revokes older tokens. */
 static enum seal_verdict find_key(struct seal_handshake *handshake, const uint8_t *hello)
 {
     uint64_t expires_wall_s = get_u64(hello + HELLO_EXPIRES);
@@ -308,7 +308,7 @@ enum seal_verdict seal_handshake_feed(struct seal_handshake *handshake, struct b
     handshake->in_bytes = (uint8_t)(handshake->in_bytes + used_bytes);
     *ret_used_bytes = used_bytes;
 
-    /* Reject another protocol at its first byte. */
+    /* Reject other protocols as soon as the first byte arrives. */
     enum seal_verdict verdict = SEAL_MORE;
     if (handshake->state != SEAL_HANDSHAKE_WAIT_PROOF && handshake->in[0] != SEAL_HANDSHAKE_VERSION)
         verdict = SEAL_BAD_VERSION;

@@ -22,7 +22,8 @@ TAILQ_HEAD(pair_list, pair);
 struct seal_pairs {
     struct seal_identity own;
     uint8_t own_scalar[crypto_scalarmult_SCALARBYTES];
-    /* Pairwise secret with this node itself, for packets from another host that has its key. */
+    /* The secret that this node shares with itself. It opens packets from another host that has
+     * this node's key. */
     uint8_t own_secret[SEAL_PAIR_SECRET_BYTES];
     struct pair_tree pairs;
     struct pair_list oldest_first; /* The same entries in LRU order. */

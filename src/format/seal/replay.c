@@ -12,7 +12,7 @@
 /* The window has one extra word, because the newest word may be partly used. */
 #define WORDS_COUNT (SEAL_REPLAY_WINDOW_BITS / WORD_BITS + 1)
 
-/* Invariant: the bits of counters above `newest` in its word are clear. */
+/* Invariant: in the word of `seen` that holds `newest`, all bits of higher counters are clear. */
 struct sender {
     RB_ENTRY(sender) by_id;
     TAILQ_ENTRY(sender) by_age;

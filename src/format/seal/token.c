@@ -9,17 +9,18 @@
 #include "seal/cluster.h"
 
 #define CHECKSUM_BYTES 4
-/* Sizes: version 1, cluster ID 16, key ID 1, expiry 8, secret 32, checksum 4. */
+/* Field sizes in bytes: version (1), cluster ID (16), key ID (1), expiry (8), secret (32), checksum
+ * (4). */
 #define TOKEN_VERSION 2
 #define TOKEN_BYTES   62
-/* Sizes: version 1, cluster ID 16, key ID 1, key 32, checksum 4. */
+/* Field sizes in bytes: version (1), cluster ID (16), key ID (1), key (32), checksum (4). */
 #define KEY_FILE_VERSION 1
 #define KEY_FILE_BYTES   54
 
 /* Describes the token or key file format. */
 struct format {
-    const char *what;   /* The name in error messages. */
-    const char *prefix; /* Precedes the version digit and the dot. */
+    const char *what;   /* The format's name in error messages. */
+    const char *prefix; /* Start of the text form, before the version digit and the dot. */
     uint8_t version;
     size_t size_bytes; /* Binary size. */
     size_t text_bytes; /* Size in base64url, without padding. */

@@ -55,7 +55,8 @@ static const char dictionary_rest[] =
     "ion/xhtml+xml,text/plain,text/javascript,publicprivatemax-age=gzip,deflate,sdchcharset=utf"
     "-8charset=iso-8859-1,utf-,*,enq=0.";
 
-/* Builds the dictionary: each word with a length prefix, followed by the rest verbatim. */
+/* Builds the zlib dictionary: each of `dictionary_words` with a length prefix, and then
+ * `dictionary_rest`. */
 static void build_dictionary(struct buf *dictionary)
 {
     for (const char *word = dictionary_words; *word != '\0'; word += *word == '|') {
@@ -99,7 +100,7 @@ static size_t decompress(struct spdy *spdy, struct bytes compressed)
     return SPDY_BLOCK_BYTES_MAX - stream->avail_out;
 }
 
-/* Reads a length-prefixed string, and moves it over its prefix to make space for a NUL. Returns
+/* Reads a length-prefixed string and NUL-terminates it in place, overwriting the prefix. Returns
  * NULL if it is truncated. */
 static const char *read_string(uint8_t *block, size_t size_bytes, size_t *at)
 {

@@ -14,7 +14,7 @@
 
 #include "os/file.h"
 
-/* Opens a path that consists only of real directories, without links. */
+/* Opens `path` below `dir_fd`. Fails if any component is a symbolic link. */
 static int open_below(int dir_fd, const char *path, uint64_t flags)
 {
     const struct open_how how = {.flags = flags | O_CLOEXEC,
@@ -74,8 +74,8 @@ int place_file(const struct place *place, const char *path)
     if (dir_fd < 0)
         return -1;
     int fd = openat(dir_fd, name, flags, 0600);
-    /* An existing file keeps its inode, because it may be a mount point. Anything else is
-     * replaced. */
+    /* Reuse an existing regular file, because it may be a mount point. Replace any other kind of
+     * entry. */
     if (fd >= 0 && (fstat(fd, &stat) < 0 || !S_ISREG(stat.st_mode) || ftruncate(fd, 0) < 0)) {
         close(fd);
         fd = -1;
@@ -116,7 +116,7 @@ void place_finish_directory(const struct place *place, const char *path,
     fd_close(fd);
 }
 
-/* ---- the target */
+/* ---- The target */
 
 static int create_parents(const char *path, struct error *error)
 {
@@ -129,7 +129,7 @@ static int create_parents(const char *path, struct error *error)
     return 0;
 }
 
-/* Decides whether the archive is unpacked inside the target, under its own name. */
+/* Sets `*ret_below` if the archive's root becomes a new entry inside the target directory. */
 static int goes_below(const struct tarball_target *target, bool is_tree, bool *ret_below,
                       struct error *error)
 {

@@ -32,7 +32,7 @@ void tar_set_type(uint8_t block[static TAR_BLOCK_BYTES], enum tar_type type);
 
 /* Returns false if the block is not a header. A block of zeros yields type 0. */
 bool tar_read_header(const uint8_t block[static TAR_BLOCK_BYTES], struct tar_entry *ret_entry);
-/* Applies records to the entry that they precede. Returns false if they are malformed. */
+/* Applies pax records to the entry that follows them. Returns false if they are malformed. */
 bool tar_read_records(const char *records, size_t size_bytes, struct tar_entry *entry);
 
 #endif

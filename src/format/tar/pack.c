@@ -13,7 +13,8 @@
 #include "tar/tarball.h"
 
 #define COPY_BYTES ((size_t)64 << 10)
-/* Latest modification time written: eleven octal digits, the only form that Shoal 0.1.0 reads. */
+/* Maximum modification time. It fits in eleven octal digits, the only form that Shoal 0.1.0
+ * reads. */
 #define MTIME_S_MAX 077777777777
 
 struct packer {
@@ -23,7 +24,7 @@ struct packer {
     unsigned missed_count;
     DIR *open[TARBALL_DEPTH_MAX]; /* From the root to the current directory. */
     size_t depth;
-    char path[TAR_PATH_BYTES_MAX]; /* The current entry. */
+    char path[TAR_PATH_BYTES_MAX]; /* Path of the current entry. */
     char bytes[COPY_BYTES];
 };
 

@@ -13,7 +13,7 @@
 
 /* A directory that may get more entries. Its mode and time are set last. */
 struct unfinished {
-    size_t length; /* Length of its path, which is a prefix of `inside`. */
+    size_t length; /* Length of the directory's path, which is a prefix of `unpacker.inside`. */
     struct place_metadata metadata;
 };
 
@@ -48,7 +48,7 @@ static void skip_with_error(struct unpacker *unpacker, const char *why)
     note(unpacker, why);
 }
 
-/* ---- the stream */
+/* ---- The stream */
 
 static int fail_truncated(struct unpacker *unpacker)
 {
@@ -91,7 +91,7 @@ static int copy(struct unpacker *unpacker, int fd)
     return skip_padding(unpacker, unpacker->entry.size_bytes);
 }
 
-/* ---- creating entries */
+/* ---- Creating entries */
 
 static struct place_metadata metadata_of(const struct unpacker *unpacker)
 {
@@ -99,7 +99,8 @@ static struct place_metadata metadata_of(const struct unpacker *unpacker)
     return (struct place_metadata){.mode = entry->mode, .mtime_s = entry->mtime_s};
 }
 
-/* Sets the metadata of the directories that do not contain `path`, or of all if it is NULL. */
+/* Applies the metadata of the unfinished directories that are not ancestors of `path`, or of all of
+ * them if `path` is NULL. */
 static void leave_directories(struct unpacker *unpacker, const char *path)
 {
     while (unpacker->depth > 0) {
@@ -152,8 +153,8 @@ static int unpack_file(struct unpacker *unpacker, const char *path)
     return result;
 }
 
-/* Returns true if a link at `path` stays in the tree, whatever other links it crosses. ".." may
- * appear only at the start of its target, and must not go above the root. */
+/* Returns true if a link at `path` cannot lead out of the tree, even through other links. Its
+ * target may have ".." only at the start, and must not go above the root. */
 static bool stays_inside(const char *path, const char *to)
 {
     size_t depth = 0;
@@ -183,7 +184,7 @@ static int unpack_link(struct unpacker *unpacker, const char *path)
     return place_link(&unpacker->place, path, to) < 0 ? handle_failure(unpacker) : 0;
 }
 
-/* ---- entries */
+/* ---- Entries */
 
 /* Returns the entry's path relative to the root, or NULL if it is outside. */
 static const char *below_root(const struct unpacker *unpacker)

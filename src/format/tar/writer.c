@@ -127,8 +127,8 @@ static void describe(struct archive_entry *entry, const struct tar_member *membe
     archive_entry_set_size(entry, (la_int64_t)member->size_bytes);
 }
 
-/* Formats a directory as a FIFO and then corrects its type. Otherwise libarchive would append '/'
- * to the name, which a shim still running Shoal 0.1.0 rejects in `shoal cp`. */
+/* Writes a directory's header as a FIFO and then corrects the type, so that libarchive does not
+ * append '/' to the name. A Shoal 0.1.0 shim rejects such names in `shoal cp`. */
 int tar_writer_begin(struct tar_writer *writer, const struct tar_member *member,
                      struct error *error)
 {

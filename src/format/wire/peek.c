@@ -67,17 +67,17 @@ static void pass_one(struct wire_peek *peek, uint64_t *items_left)
         *items_left += head & 0x0f;
     else if (head <= 0xbf)
         pass(peek, head & 0x1f);
-    else if (head <= 0xc3) /* nil, false, true */
+    else if (head <= 0xc3) /* The one-byte values nil, false and true. */
         return;
     else if (head <= 0xc6) /* bytes */
         pass(peek, take_number(peek, 1U << (head - 0xc4)));
-    else if (head <= 0xc9) /* ext */
+    else if (head <= 0xc9) /* ext 8, 16, 32 */
         pass(peek, 1 + take_number(peek, 1U << (head - 0xc7)));
-    else if (head <= 0xcb) /* float */
+    else if (head <= 0xcb) /* float 32, float 64 */
         pass(peek, head == 0xca ? 4 : 8);
     else if (head <= 0xd3) /* uint, int */
         pass(peek, 1U << (head & 3));
-    else if (head <= 0xd8) /* fixext */
+    else if (head <= 0xd8) /* fixext 1 to 16 */
         pass(peek, 1 + (1U << (head - 0xd4)));
     else if (head <= 0xdb) /* str */
         pass(peek, take_number(peek, 1U << (head - 0xd9)));

@@ -39,7 +39,8 @@ static uint64_t take_number(struct wire_reader *reader, unsigned size_bytes)
     return value;
 }
 
-/* Reads a value of 1 << `width` bytes, which is in its shortest form if it is at least `least`. */
+/* Reads a header value of 1 << `width` bytes. A value below `least` is marked as not in its
+ * shortest form. */
 static bool head_of(struct wire_reader *reader, struct wire_head *head, enum wire_head_kind kind,
                     unsigned width, uint64_t least)
 {
@@ -110,7 +111,7 @@ static bool read_head(struct wire_reader *reader, struct wire_head *head)
             return false;
         head->value++;
         return true;
-    case 0xca: /* float */
+    case 0xca: /* float 32, float 64 */
     case 0xcb:
         head->value = byte == 0xca ? 4 : 8;
         return true;
@@ -276,8 +277,8 @@ void wire_read_map_end(struct wire_reader *reader, const struct wire_map *map, u
         fail(reader, WIRE_MISSING_FIELD);
 }
 
-/* Appends `pair` to `*unknown` by copying both into the arena; they are not adjacent in the
- * input. */
+/* Appends `pair` to `*unknown`. They are not adjacent in the input, so both are copied into the
+ * arena. */
 static void join(struct wire_reader *reader, struct bytes *unknown, struct bytes pair)
 {
     uint8_t *data = wire_arena_alloc(reader->arena, 1, unknown->size_bytes + pair.size_bytes);

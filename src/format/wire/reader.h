@@ -42,7 +42,8 @@ void wire_read_unknown(struct wire_reader *reader, const struct wire_map *map,
 bool wire_read_bool(struct wire_reader *reader);
 uint64_t wire_read_unsigned(struct wire_reader *reader, uint64_t min, uint64_t max);
 int64_t wire_read_signed(struct wire_reader *reader, int64_t min, int64_t max);
-/* `known` selects the valid values. NULL accepts all up to `INT32_MAX`. */
+/* Reads an enum value, which `known` must accept. If `known` is NULL, any value up to `INT32_MAX`
+ * is valid. */
 uint32_t wire_read_enum(struct wire_reader *reader, bool (*known)(uint64_t value));
 struct bytes wire_read_text(struct wire_reader *reader, size_t min_bytes, size_t max_bytes);
 struct bytes wire_read_bytes(struct wire_reader *reader, size_t min_bytes, size_t max_bytes);

@@ -205,7 +205,7 @@ struct dns_zone *dns_server_zone(struct dns_server *dns_server)
 void dns_server_stop(struct dns_server *dns_server)
 {
     if (dns_server->udp_fd >= 0)
-        (void)uv_poll_stop(&dns_server->poll); /* Replies are still sent on the socket. */
+        (void)uv_poll_stop(&dns_server->poll); /* Keep the socket open for pending replies. */
     if (dns_server->tcp != NULL)
         dns_tcp_stop(dns_server->tcp);
 }

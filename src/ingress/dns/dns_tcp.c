@@ -17,7 +17,7 @@
 /* Limits on unread replies: four of maximum size per client, and 8 MiB in total. */
 #define UNREAD_BYTES_MAX       ((size_t)256 << 10)
 #define TOTAL_UNREAD_BYTES_MAX ((size_t)8 << 20)
-/* Kernel send buffer per client; the default can grow to megabytes. */
+/* Kernel send buffer per client. Without a limit, it can grow to megabytes. */
 #define KERNEL_BYTES (32 << 10)
 
 struct dns_tcp_client {
@@ -25,7 +25,7 @@ struct dns_tcp_client {
     struct dns_tcp *tcp;
     uv_tcp_t stream;
     uint64_t heard_ms;
-    size_t references; /* One for the connection and one per pending query. */
+    size_t references; /* Reference count: one for the connection, plus one per pending query. */
     bool closed;
     size_t unread_bytes, input_bytes;
     uint8_t input[2 + QUERY_BYTES_MAX];
@@ -222,7 +222,7 @@ struct dns_tcp *dns_tcp_new(uv_loop_t *loop, int fd, dns_query_fn *on_query, voi
     ASSERT(uv_tcp_init(loop, &tcp->listener) == 0 && uv_timer_init(loop, &tcp->sweep) == 0);
     tcp->listener.data = tcp->sweep.data = tcp;
     ASSERT(uv_tcp_open(&tcp->listener, fd) == 0);
-    int kernel_bytes = KERNEL_BYTES; /* Accepted connections inherit it. */
+    int kernel_bytes = KERNEL_BYTES; /* Accepted connections inherit this send buffer size. */
     (void)uv_send_buffer_size((uv_handle_t *)&tcp->listener, &kernel_bytes);
     ASSERT(uv_listen((uv_stream_t *)&tcp->listener, BACKLOG, on_connection) == 0);
     return tcp;

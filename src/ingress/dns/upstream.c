@@ -91,7 +91,7 @@ static void on_socket_state(void *context, ares_socket_t fd, int readable, int w
         watch->upstream = upstream;
         watch->fd = fd;
         if (uv_poll_init(upstream->loop, &watch->poll, fd) < 0) {
-            mem_free(watch); /* The query then times out. */
+            mem_free(watch); /* Without a watch, the query will time out. */
             return;
         }
         watch->poll.data = watch;
@@ -159,7 +159,7 @@ static void on_answer(void *context, int status, int timeouts, unsigned char *an
 {
     struct question *question = context;
     struct question copy = *question;
-    (void)status; /* NXDOMAIN also comes with an answer. */
+    (void)status; /* Errors such as NXDOMAIN also come with an answer, so only `answer` matters. */
     (void)timeouts;
     mem_free(question);
     copy.upstream->questions_count--;

@@ -33,11 +33,13 @@ struct dispatch {
     int control_fd;
     struct anon_pool pool;
     size_t connections_count;
-    struct request_queue authenticated, pooled; /* Requests waiting for a channel. */
-    size_t pending_count;                       /* Channel requests without a reply. */
-    size_t unverified_count;                    /* Requests from `pooled` that are at the agent. */
+    /* Requests waiting for a channel, from authenticated and unauthenticated connections. */
+    struct request_queue authenticated, pooled;
+    size_t pending_count;    /* Requests for a channel that the agent has not replied to. */
+    size_t unverified_count; /* Unauthenticated requests that the agent is handling. */
     bool pooled_is_next;
-    struct target target; /* Used only for its limits; the agent enforces its own. */
+    /* Supplies the size and time limits of API requests. The agent enforces its own. */
+    struct target target;
 };
 
 struct dispatch *dispatch_new(struct http *http, int control_fd)
@@ -47,7 +49,8 @@ struct dispatch *dispatch_new(struct http *http, int control_fd)
     dispatch->http = http;
     dispatch->control_fd = control_fd;
     dispatch->target.body_bytes_max = UINT64_MAX;
-    dispatch->target.timeout_ms = UINT64_MAX / 2; /* A watch may be silent for days. */
+    /* No idle timeout, because a watch may be silent for days. */
+    dispatch->target.timeout_ms = UINT64_MAX / 2;
     anon_pool_init(&dispatch->pool, half < POOL_WEIGHT_MAX ? half : POOL_WEIGHT_MAX, http->seed);
     TAILQ_INIT(&dispatch->authenticated.clients);
     TAILQ_INIT(&dispatch->pooled.clients);
@@ -55,7 +58,7 @@ struct dispatch *dispatch_new(struct http *http, int control_fd)
     return dispatch;
 }
 
-/* ---- connections */
+/* ---- Connections */
 
 static struct connection *connection_of(const struct stream *stream)
 {
@@ -106,7 +109,7 @@ size_t dispatch_connections_count(const struct dispatch *dispatch)
     return dispatch->connections_count;
 }
 
-/* ---- requests */
+/* ---- Requests */
 
 static void request_channels(struct dispatch *dispatch)
 {
@@ -144,7 +147,7 @@ void dispatch_begin(struct downstream *client)
 {
     struct dispatch *dispatch = client->http->dispatch;
     bool pooled = connection_of(client->stream)->member.weight > 0;
-    client->sent.size_bytes -= 2; /* Remove the empty line. */
+    client->sent.size_bytes -= 2; /* Reopen the head by removing its final empty line. */
     buf_append_text(&client->sent, "Expect: 100-continue\r\n\r\n");
     client->state = CLIENT_CONNECT;
     client->deadline_ms = UINT64_MAX;
@@ -159,7 +162,8 @@ void dispatch_begin(struct downstream *client)
     request_channels(dispatch);
 }
 
-/* Alternates between the queues, so that busy authenticated clients do not starve new ones. */
+/* Picks the next request, alternating between the queues, so that authenticated clients do not
+ * starve new connections. */
 static struct downstream *next_request(struct dispatch *dispatch)
 {
     struct downstream *authenticated = TAILQ_FIRST(&dispatch->authenticated.clients);

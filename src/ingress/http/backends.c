@@ -15,7 +15,7 @@
 #define OPEN_MAX 1024
 /* How long an idle connection is pooled. Typical servers time out after 2 to 75 s. */
 #define IDLE_MS_MAX    10000
-#define IDLE_COUNT_MAX 64 /* Per pod. */
+#define IDLE_COUNT_MAX 64 /* Maximum idle connections per pod. */
 #define PENALTY_MS     5000
 
 struct idle {
@@ -46,7 +46,7 @@ struct backend {
     size_t pods_count;
     struct pod **listed; /* All pods, including draining ones. */
     size_t listed_count;
-    size_t held_count; /* References from routes. */
+    size_t held_count; /* Number of routes that refer to this backend. */
     size_t next;       /* Round-robin position for ties. */
     char *key;
 };
@@ -72,7 +72,7 @@ struct backends {
     uv_loop_t *loop;
     struct pods pods;
     struct backend_tree all;
-    size_t first; /* Initial `next` of new backends. */
+    size_t first; /* The round-robin position at which new backends start. */
 };
 
 struct backends *backends_new(uv_loop_t *loop, uint64_t seed)
@@ -85,7 +85,7 @@ struct backends *backends_new(uv_loop_t *loop, uint64_t seed)
     return backends;
 }
 
-/* ---- idle connections */
+/* ---- Idle connections */
 
 static struct stream *forget_idle(struct idle *idle)
 {
@@ -159,7 +159,7 @@ void backends_sweep(struct backends *backends)
     }
 }
 
-/* ---- pods */
+/* ---- Pods */
 
 static struct pod *find_or_add_pod(struct backends *backends, uint32_t ip, uint16_t port)
 {
@@ -199,7 +199,7 @@ void pod_connect_failed(struct backends *backends, struct pod *pod)
     close_idle(pod);
 }
 
-/* ---- backends */
+/* ---- Backends */
 
 static struct backend *find_or_add_backend(struct backends *backends, const char *name,
                                            size_t name_bytes)

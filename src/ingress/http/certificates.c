@@ -21,7 +21,7 @@ struct certificate {
     RB_ENTRY(certificate) node;
     uint64_t order;
     char *owner;
-    uint8_t *hosts; /* NUL-terminated strings from the feed. */
+    uint8_t *hosts; /* Host names, each NUL-terminated. */
     size_t hosts_bytes;
     SSL_CTX *context; /* NULL if the certificate is missing or unusable. */
     char key[];
@@ -29,7 +29,8 @@ struct certificate {
 
 static int compare_keys(const struct certificate *a, const struct certificate *b)
 {
-    size_t a_bytes = strlen(a->key), b_bytes = strlen(b->key); /* "web 2" sorts before "web 10". */
+    /* Sort shorter keys first, so that "web 2" precedes "web 10". */
+    size_t a_bytes = strlen(a->key), b_bytes = strlen(b->key);
     return a_bytes != b_bytes ? (a_bytes < b_bytes ? -1 : 1) : strcmp(a->key, b->key);
 }
 
@@ -45,14 +46,14 @@ struct certificates {
     struct certificate_tree all;
     struct name *names; /* Sorted by host, owner and rank. */
     size_t names_count;
-    const struct certificate *oldest; /* Used for hosts without an owner. */
+    const struct certificate *oldest; /* The default certificate for hosts without an owner. */
     bool stale;
     SSL_CTX *context; /* The initial context of sessions; it has no certificate. */
     certificates_owner_fn *owner_of;
     void *owner_context;
 };
 
-/* ---- lookup */
+/* ---- Lookup */
 
 /* Orders usable certificates first, then by order and key, so that all nodes agree. */
 static int compare_ranks(const struct certificate *a, const struct certificate *b)
@@ -140,7 +141,7 @@ static int on_name(SSL *ssl, int *alert, void *context)
     return SSL_TLSEXT_ERR_ALERT_FATAL;
 }
 
-/* ---- contexts */
+/* ---- Contexts */
 
 /* Selects the ALPN protocol (RFC 7301). HTTP/2 is also detected by its preface. */
 static int on_protocols(SSL *ssl, const unsigned char **ret_chosen, unsigned char *ret_bytes,
@@ -212,7 +213,7 @@ static SSL_CTX *load(const char *chain, const char *key_text)
     return context;
 }
 
-/* ---- the table */
+/* ---- The table */
 
 static void drop(struct certificates *certificates, struct certificate *certificate)
 {

@@ -17,8 +17,8 @@ struct certificates *certificates_new(certificates_owner_fn *owner_of, void *con
 void certificates_set(struct certificates *certificates, struct bytes key, struct bytes value);
 /* Rebuilds the index after changes. O(n log n) in the number of hosts. */
 void certificates_reindex(struct certificates *certificates);
-/* Returns true if the owner lists the host for TLS, even if its certificate is missing. With
- * `hostless`, an entry for all hosts also matches. O(log n). */
+/* Returns true if the owner lists the host for TLS, even if the certificate is missing. With
+ * `hostless`, a certificate that names no hosts also matches. O(log n). */
 bool certificates_cover(const struct certificates *certificates, const char *owner,
                         struct bytes host, bool hostless);
 /* Returns a server session for stream_accept. */

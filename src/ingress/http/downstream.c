@@ -47,8 +47,7 @@ void downstream_free(struct downstream *client)
 
 static void finish(struct downstream *client)
 {
-    stream_resume(
-        client->stream); /* An HTTP/2 client may still be sending a body, which is dropped. */
+    stream_resume(client->stream); /* Discard any body that an HTTP/2 client is still sending. */
     stream_finish(client->stream);
     client->stream = NULL;
     downstream_free(client);
@@ -57,7 +56,8 @@ static void finish(struct downstream *client)
 void downstream_respond(struct downstream *client, unsigned status, const char *text)
 {
     struct buf response = BUF_INIT;
-    /* Close the connection if the rest of the body would be parsed as the next request. */
+    /* Close the connection if part of the body is unread, because it would be parsed as the next
+     * request. */
     client->closes = client->closes || !client->request_body.done || client->http->stopping;
     client->status = status;
     if (client->http->dispatch != NULL && status == 502)
@@ -69,7 +69,7 @@ void downstream_respond(struct downstream *client, unsigned status, const char *
     downstream_next(client);
 }
 
-/* ---- the head */
+/* ---- The head */
 
 static void reject(struct downstream *client, unsigned status)
 {
@@ -223,7 +223,7 @@ void downstream_take_request(struct downstream *client)
     if (client->input.size_bytes == 0)
         return;
     if (stream_is_full(client->stream))
-        return; /* The client must read its responses first; `on_drained` continues. */
+        return; /* Wait until the client reads its responses; `on_drained` then resumes. */
     if (begins_h2(client)) {
         if (client->input.size_bytes >= H2_PREFACE_BYTES)
             h2_open(client);
@@ -242,7 +242,7 @@ void downstream_take_request(struct downstream *client)
     const struct route *route = routes_find(http->routes, http->found_count, head.host, target);
     note_request(client, &head, route, target);
     buf_fini(&normal);
-    struct buf input = client->input; /* `head` points into this buffer. */
+    struct buf input = client->input; /* Keep the old buffer, because `head` points into it. */
     buf_init(&client->input, CLIENT_INPUT_BYTES_MAX);
     if (input.size_bytes > head.size_bytes)
         buf_append(&client->input, input.data + head.size_bytes,
@@ -279,7 +279,7 @@ void downstream_next(struct downstream *client)
         downstream_ready(client);
 }
 
-/* ---- the connection */
+/* ---- The connection */
 
 /* Buffers the data. Returns false if the buffer overflowed and the client was freed. */
 static bool buffer_input(struct downstream *client, struct bytes data)

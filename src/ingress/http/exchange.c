@@ -11,19 +11,20 @@
  * up. */
 #define CONNECT_MS 2000
 #define TRIES_MAX  5
-/* Maximum idle time of a connection reused for a request that cannot be retried. The pod may be
- * about to close an older connection. */
+/* For a request that cannot be retried, reuse a connection only if it has been idle for at most
+ * this long. The pod may be about to close an older one. */
 #define UNSAFE_IDLE_MS_MAX 1000
-/* Idle timeout for a pod that has left the table. Needed because a dead node does not close its
- * connections. */
+/* Idle timeout once a pod has been removed from the routing table. It is needed because a dead node
+ * does not close its connections. */
 #define ENDED_IDLE_MS 1000
-/* A body of known size gets BODY_MS, plus a second for every BODY_BYTES_PER_SECOND_MIN received.
- * These are the defaults of Apache's mod_reqtimeout. Bodies of unknown size are exempt. */
+/* Time limit for a request body of known size: BODY_MS, plus a second for every
+ * BODY_BYTES_PER_SECOND_MIN received. These are the defaults of Apache's mod_reqtimeout. */
 #define BODY_MS                   20000
 #define BODY_BYTES_PER_SECOND_MIN 500
 /* Maximum size of a request that is kept for a retry. */
 #define SENT_BYTES_MAX ((size_t)64 << 10)
-/* Read size for an HTTP/2 client's responses: one frame, because many are in flight. */
+/* Bytes read from the pod at a time for an HTTP/2 client. It is only one frame, because such
+ * clients have many responses in flight. */
 #define H2_READ_BYTES ((size_t)16 << 10)
 
 static uint64_t now_ms(const struct downstream *client)
@@ -92,7 +93,7 @@ void exchange_end(struct downstream *client, bool finished)
     client->backend = NULL;
 }
 
-/* ---- to the pod */
+/* ---- To the pod */
 
 static struct stream_events events_of(struct downstream *client);
 
@@ -251,7 +252,7 @@ void exchange_drained(struct downstream *client)
     stream_resume(client->upstream);
 }
 
-/* ---- from the pod */
+/* ---- From the pod */
 
 static void forward(struct downstream *client, struct bytes data)
 {
@@ -266,7 +267,8 @@ static void pass_body(struct downstream *client, struct bytes data)
     size_t size_bytes;
     renew_deadline(client);
     if (!http1_framing_take(&client->response_body, data, &size_bytes)) {
-        downstream_free(client); /* Close, so that the client sees the response as incomplete. */
+        /* Close the connection, so that the client can tell that the response is incomplete. */
+        downstream_free(client);
         return;
     }
     forward(client, (struct bytes){data.data, size_bytes});
@@ -283,7 +285,8 @@ static void pass_body(struct downstream *client, struct bytes data)
 static void begin_tunnel(struct downstream *client)
 {
     client->state = CLIENT_TUNNEL;
-    client->deadline_ms = UINT64_MAX; /* TCP keepalive detects dead peers. */
+    /* A tunnel has no timeout; TCP keepalive detects dead peers. */
+    client->deadline_ms = UINT64_MAX;
     stream_resume(client->stream);
     if (client->input.size_bytes > 0)
         send_input(client);
@@ -378,7 +381,7 @@ static void on_received(void *user, struct bytes data)
     }
 }
 
-/* ---- failures */
+/* ---- Failures */
 
 static void try_another(struct downstream *client, bool connect_failed)
 {
@@ -438,7 +441,8 @@ void exchange_check_pod(struct downstream *client)
         now_ms(client) < heard_ms + ENDED_IDLE_MS)
         return;
     if (client->responded)
-        downstream_free(client); /* Close, so that the client sees the response as incomplete. */
+        /* Close the connection, so that the client can tell that the response is incomplete. */
+        downstream_free(client);
     else
         on_ended(client);
 }

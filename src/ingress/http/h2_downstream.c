@@ -25,8 +25,8 @@
 #define IDLE_MS 75000
 /* A finished response that the client does not read is dropped after this time. */
 #define UNREAD_MS 30000
-/* Burst and rate limits on client resets, against rapid reset attacks (CVE-2023-44487). They also
- * apply to resets that the client provokes (CVE-2025-8671). */
+/* Burst and rate limits on stream resets by a client, against rapid reset attacks (CVE-2023-44487).
+ * They also apply to resets that the client provokes from the server (CVE-2025-8671). */
 #define RESETS_BURST      1000
 #define RESETS_PER_SECOND 33
 /* Maximum CONTINUATION frames per head (CVE-2024-28182). */
@@ -75,7 +75,7 @@ static uint64_t now_ms(const struct h2 *h2)
 
 static void on_later(uv_timer_t *timer);
 
-/* ---- request lifecycle */
+/* ---- Request lifecycle */
 
 static void request_free(struct request *request)
 {
@@ -141,7 +141,7 @@ static void flush(struct h2 *h2)
     h2->sending = false;
 }
 
-/* ---- the virtual stream that downstream.c uses */
+/* ---- The virtual stream that downstream.c uses */
 
 static void release(struct request *request)
 {
@@ -225,7 +225,7 @@ static bool take_head(struct request *request)
     do {
         if (http1_read_response((struct bytes){response->data, response->size_bytes}, method,
                                 &head) != HTTP1_COMPLETE)
-            return false; /* The proxy's own output always parses. */
+            return false; /* Incomplete; the proxy's own output is never malformed. */
         if (head.status >= 200)
             submit(request, &head);
         else if (head.status == 100)
@@ -312,7 +312,7 @@ static const struct stream_part part = {.write = on_write,
                                         .finish = on_finish,
                                         .close = on_close};
 
-/* ---- from the client */
+/* ---- From the client */
 
 /* Delivers body data, chunked unless the client sent Content-Length. */
 static void deliver(struct request *request, struct bytes data)
@@ -352,7 +352,8 @@ static void on_later(uv_timer_t *timer)
 {
     struct h2 *h2 = timer->data;
     struct request *request, *next;
-    h2->receiving = true; /* A request may finish here, but none is freed. */
+    /* Requests may finish in the first loop, but are freed only in the second. */
+    h2->receiving = true;
     LIST_FOREACH (request, &h2->requests, entry)
         if (!request->paused && !request->gone)
             deliver_waiting(request);
@@ -418,7 +419,8 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
     stream_note_traffic(sizeof(*request) + STREAM_BYTES);
     request->h2 = h2;
     request->id = frame->hd.stream_id;
-    request->progress_ms = now_ms(h2); /* The rest of the head may arrive in later packets. */
+    /* Start the timeout now, because the rest of the head may arrive later. */
+    request->progress_ms = now_ms(h2);
     LIST_INSERT_HEAD(&h2->requests, request, entry);
     (void)nghttp2_session_set_stream_user_data(session, request->id, request);
     return 0;
@@ -433,7 +435,8 @@ static void take_field(struct request *request, struct bytes name, struct bytes 
     } else if (http1_equals_nocase(name, ":authority") ||
                (http1_equals_nocase(name, "host") && request->host.size_bytes == 0)) {
         buf_append_bytes(&request->host, value);
-    } else if (http1_equals_nocase(name, "cookie")) { /* RFC 9113 8.2.3 */
+        /* Join split cookie fields (RFC 9113 8.2.3). */
+    } else if (http1_equals_nocase(name, "cookie")) {
         buf_append_text(&request->cookies, request->cookies.size_bytes > 0 ? "; " : "");
         buf_append_bytes(&request->cookies, value);
     } else if (name.data[0] != ':' && !http1_equals_nocase(name, "host")) {
@@ -492,7 +495,8 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
     struct request *request = nghttp2_session_get_stream_user_data(session, id);
     (void)flags;
     (void)user;
-    (void)nghttp2_session_consume_connection(session, size_bytes); /* Do not block other streams. */
+    /* Reopen the connection's window now, so that a slow stream does not block the others. */
+    (void)nghttp2_session_consume_connection(session, size_bytes);
     if (request == NULL)
         return 0;
     buf_append(&request->waiting, data, size_bytes);
@@ -516,10 +520,10 @@ static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t code, 
         h2->provoked_count++;
         (void)uv_timer_start(&h2->later, on_later, 0, 0);
     }
-    return 0; /* Otherwise downstream.c releases the stream shortly. */
+    return 0; /* After a normal close, downstream.c releases the stream shortly. */
 }
 
-/* ---- the connection */
+/* ---- The connection */
 
 /* Flushes output. Returns false if the connection has ended. */
 static bool flush_or_close(struct h2 *h2)

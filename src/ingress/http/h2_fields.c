@@ -22,7 +22,8 @@ static bool is_connection_specific(struct bytes name)
 
 static void add_lower(struct h2_fields *fields, struct bytes name, struct bytes value)
 {
-    uint8_t *letters = (uint8_t *)(uintptr_t)name.data; /* The buffer is ours and writable. */
+    /* The name is in a writable buffer, so the cast is safe. */
+    uint8_t *letters = (uint8_t *)(uintptr_t)name.data;
     for (size_t i = 0; i < name.size_bytes; i++)
         letters[i] |= letters[i] >= 'A' && letters[i] <= 'Z' ? 0x20 : 0;
     h2_add_field(fields, name, value);

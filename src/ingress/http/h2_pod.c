@@ -13,8 +13,8 @@
 
 /* Request body bytes that are buffered before the client is paused. */
 #define OUT_BYTES_MAX ((size_t)16 << 10)
-/* Maximum memory held by canceled calls whose frames the pod does not read. Above it, the
- * connection is closed. */
+/* Maximum memory that canceled calls may hold while the pod is not reading. Exceeding it closes the
+ * connection. */
 #define CANCELED_BYTES_MAX ((size_t)1 << 20)
 
 struct call {
@@ -27,16 +27,17 @@ struct call {
 
     /* To the pod: */
     struct buf head;
-    size_t head_bytes; /* Size of the copy that nghttp2 may hold. */
+    size_t head_bytes; /* Size of the copy of `head` that nghttp2 may hold. */
     struct http1_framing body;
     bool ended, was_full;
     struct buf out;
 
     /* From the pod: */
     struct buf fields; /* The headers or trailers being received. */
-    char status[4];    /* "" for trailers. */
+    char status[4];    /* The response's status code; "" for trailers. */
     bool has_length, chunked, paused;
-    struct buf waiting; /* Pending output for exchange.c, built from `unconsumed_bytes` of data. */
+    /* Output waiting for exchange.c. It stands for `unconsumed_bytes` of HTTP/2 data. */
+    struct buf waiting;
     size_t unconsumed_bytes;
 };
 LIST_HEAD(call_list, call);
@@ -71,7 +72,7 @@ static void flush(struct h2_pod *pod)
     pod->busy = false;
 }
 
-/* ---- lifecycle of calls and connections */
+/* ---- Lifecycle of calls and connections */
 
 static void call_free(struct call *call)
 {
@@ -121,7 +122,7 @@ void h2_pod_free(struct h2_pod *pod)
     close_if_unused(pod);
 }
 
-/* ---- the virtual stream that exchange.c uses */
+/* ---- The virtual stream that exchange.c uses */
 
 static ssize_t read_out(nghttp2_session *session, int32_t id, uint8_t *data, size_t size_bytes,
                         uint32_t *ret_flags, nghttp2_data_source *source, void *user)
@@ -230,7 +231,7 @@ static void on_close(void *user)
     else /* The call is freed when nghttp2 closes the stream. */
         (void)nghttp2_submit_rst_stream(pod->session, NGHTTP2_FLAG_NONE, call->id, NGHTTP2_CANCEL);
     flush(pod);
-    schedule(pod); /* This may have been the last call. */
+    schedule(pod); /* The connection may have no calls left. */
 }
 
 static size_t buffered_bytes(const void *user)
@@ -257,7 +258,7 @@ static const struct stream_part part = {.write = on_write,
                                         .close = on_close,
                                         .buffered_bytes = buffered_bytes};
 
-/* ---- from the pod */
+/* ---- From the pod */
 
 /* Delivers pending output to exchange.c, which may free the call. */
 static void deliver(struct call *call)
@@ -274,8 +275,8 @@ static void deliver(struct call *call)
     buf_fini(&waiting);
 }
 
-/* Notifies one call per run. The scan is safe: other open calls are freed only by nghttp2, which
- * does not run while `busy` is set. */
+/* Delivers a pending event to one call each time. Iterating is safe: only nghttp2 frees other open
+ * calls, and it does not run while `busy` is set. */
 static void on_later(uv_timer_t *timer)
 {
     struct h2_pod *pod = timer->data;
@@ -285,7 +286,8 @@ static void on_later(uv_timer_t *timer)
         if (call->stream != NULL && pod->connected && !call->connect_notified) {
             call->connect_notified = true;
             stream_part_connected(call->stream);
-            schedule(pod); /* Handle any consequences in the next loop iteration. */
+            /* The callback may have changed `calls`, so continue in the next loop iteration. */
+            schedule(pod);
             return;
         }
         if (call->stream != NULL && !call->paused && call->waiting.size_bytes > 0) {
@@ -334,7 +336,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
         return 0;
     if (call->fields.size_bytes + name_bytes + value_bytes > HTTP1_HEAD_BYTES_MAX)
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
-    if (name[0] == ':') { /* ":status", which has three digits. */
+    if (name[0] == ':') { /* The only pseudo-header of a response is ":status". */
         (void)snprintf(call->status, sizeof(call->status), "%.*s", (int)value_bytes, value);
         return 0;
     }
@@ -397,7 +399,8 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
     struct call *call = call_of(session, id);
     (void)flags;
     (void)user;
-    (void)nghttp2_session_consume_connection(session, size_bytes); /* Do not block other streams. */
+    /* Reopen the connection's window now, so that a slow stream does not block the others. */
+    (void)nghttp2_session_consume_connection(session, size_bytes);
     if (call == NULL || size_bytes == 0)
         return 0;
     if (call->chunked)
@@ -422,7 +425,7 @@ static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t code, 
     return 0;
 }
 
-/* ---- the connection */
+/* ---- The connection */
 
 static void on_connected(void *user)
 {
@@ -442,7 +445,7 @@ static void on_ended(void *user)
     pod->stream = NULL;
     LIST_FOREACH_SAFE(call, &pod->calls, entry, next)
     {
-        call->gone = true; /* `on_later` notifies the stream. */
+        call->gone = true; /* `on_later` will tell the stream that the call has ended. */
         if (call->stream == NULL)
             call_free(call);
     }

@@ -8,14 +8,15 @@
 
 #define BACKLOG  4096
 #define SWEEP_MS 1000
-/* Connections accepted per loop iteration, which takes a few milliseconds. */
+/* Maximum connections accepted per loop iteration. Accepting this many takes a few milliseconds. */
 #define ACCEPT_BATCH_MAX 64
-/* Descriptors not available to clients, each of which may need two. */
+/* Descriptors reserved for the proxy itself. Each client may need two of the rest. */
 #define FILES_KEPT 256
-/* Maximum clients; it bounds the time of a sweep. Memory has its own budget (load_shedding.c). */
+/* Maximum clients, which bounds the time to scan them all. Memory has its own budget
+ * (load_shedding.c). */
 #define CLIENTS_MAX 32768
 
-/* ---- clients with pipelined requests */
+/* ---- Clients with pipelined requests */
 
 static void on_ready(uv_idle_t *idle)
 {
@@ -45,7 +46,7 @@ void downstream_unready(struct downstream *client)
     client->is_ready = false;
 }
 
-/* ---- timeouts */
+/* ---- Timeouts */
 
 static void on_sweep(uv_timer_t *timer)
 {
@@ -58,7 +59,7 @@ static void on_sweep(uv_timer_t *timer)
     shed_connections(http);
 }
 
-/* ---- listeners */
+/* ---- Listeners */
 
 /* All listeners of the API proxy use TLS. */
 static void accept_client(struct listener *listener)
@@ -74,8 +75,8 @@ static void accept_deferred(uv_idle_t *idle)
     accept_client(idle->data);
 }
 
-/* Accepts a connection. libuv accepts until the backlog is empty, which never happens in a flood,
- * so one connection per batch is deferred to make it stop. */
+/* Accepts a connection. In a flood, libuv would keep accepting forever, so the last connection of
+ * each batch is deferred to end its loop. */
 static void on_connection(uv_stream_t *tcp, int status)
 {
     struct listener *listener = (struct listener *)(void *)tcp;

@@ -8,8 +8,9 @@
 
 struct http;
 
-/* A descriptor of -1 disables that listener. Clients wait until `http_start`. `files_max` is the
- * process's descriptor limit, which bounds the number of clients. */
+/* Creates the proxy. A descriptor of -1 disables that listener. No client is served until
+ * `http_start`. `files_max` is the process's descriptor limit, which bounds the number of
+ * clients. */
 struct http *http_new(uv_loop_t *loop, int plain_fd, int secure_fd, size_t files_max,
                       uint64_t seed);
 void http_start(struct http *http);
@@ -18,7 +19,7 @@ bool http_set_backend(void *http, struct bytes key, struct bytes value);
 bool http_set_routes(void *http, struct bytes key, struct bytes value);
 bool http_set_certificate(void *http, struct bytes key, struct bytes value);
 bool http_set_trusted_proxies(void *http, struct bytes key, struct bytes value);
-/* Puts the changes into effect for subsequent requests. */
+/* Puts the table changes into effect for subsequent requests. */
 void http_commit(struct http *http);
 
 /* Appends the request counters of routes (INGRESS_COUNTS): all of them, or those that changed since

@@ -20,7 +20,8 @@
 #include "ingress/feed.h"
 #include "routing/routes.h"
 
-/* Fits a request head plus one read. A pipelining client is paused at half of this. */
+/* Input buffer limit: a request head plus one read. A pipelining client is paused at half of
+ * this. */
 #define CLIENT_INPUT_BYTES_MAX (HTTP1_HEAD_BYTES_MAX + ((size_t)128 << 10))
 
 /* A route's options and request counters. It lives as long as any of its requests. */
@@ -35,7 +36,7 @@ struct target {
     uint64_t body_bytes_max;
     uint64_t timeout_ms; /* Idle timeout for the pod or client during a request. */
     uint64_t codes[INGRESS_CODES_COUNT], buckets[INGRESS_BUCKETS_COUNT + 1], duration_ms;
-    bool reported; /* The agent has the current counters. */
+    bool reported; /* The current counters have been sent to the agent. */
     char key[];    /* "INGRESS HOST PATH BACKEND" */
 };
 RB_HEAD(targets, target);
@@ -46,7 +47,9 @@ struct downstream {
     LIST_ENTRY(downstream) entry;
     struct http *http;
     struct stream *stream;
-    struct stream *connection; /* `stream` or its HTTP/2 connection; NULL for a mirrored request. */
+    /* The TCP connection: `stream` itself, or its HTTP/2 connection. NULL for a mirrored
+     * request. */
+    struct stream *connection;
     enum client_state state;
     TAILQ_ENTRY(downstream) in_ready;
     bool is_ready;
@@ -61,7 +64,8 @@ struct downstream {
     /* The current request: */
     struct target *target;  /* The matched route's target. Its options also apply to the canary. */
     struct target *version; /* Serves and counts the request: `target` or its canary. */
-    struct target *shadow;  /* Gets a copy of the request after the response, or NULL. */
+    /* The mirror target, which gets a copy of the request after the response; or NULL. */
+    struct target *shadow;
     struct backend *backend;
     struct pod *pod;
     struct stream *upstream; /* The connection to the pod. */
@@ -84,7 +88,7 @@ struct downstream {
     TAILQ_ENTRY(downstream) in_queue;
     struct request_queue *queue; /* The queue in which the request waits for a channel, or NULL. */
     bool unverified;             /* The body is held until the agent accepts the credentials. */
-    bool holds_slot;             /* Counts toward the unverified requests at the agent. */
+    bool holds_slot; /* The request counts toward the agent's limit of unauthenticated requests. */
 };
 LIST_HEAD(clients, downstream);
 TAILQ_HEAD(client_queue, downstream);
@@ -93,7 +97,7 @@ LIST_HEAD(h2_list, h2);
 
 struct listener {
     uv_tcp_t tcp;       /* Must be first; callbacks get a pointer to it. */
-    uv_idle_t deferred; /* Active while a connection waits for the next loop iteration. */
+    uv_idle_t deferred; /* Active while accepting is postponed to the next loop iteration. */
     unsigned accepted_count;
 };
 
@@ -105,11 +109,12 @@ struct http {
     uv_idle_t next;            /* Active while `ready` is not empty. */
     struct client_queue ready; /* Clients with a pipelined request waiting. */
     struct client_queue idle;  /* Longest idle first. */
-    struct dispatch *dispatch; /* NULL in the ingress proxy. */
+    struct dispatch *dispatch; /* The API proxy's state; NULL in the ingress proxy. */
     struct backends *backends;
     struct certificates *certificates;
     struct clients clients;
-    struct h2_list h2s; /* HTTP/2 connections. Each of their requests is also a client. */
+    /* HTTP/2 connections. Each request on them has its own entry in `clients`. */
+    struct h2_list h2s;
     size_t clients_count, clients_max, mirrors_count, mirrors_bytes;
     size_t shed_count; /* Connections closed since the last log line. */
     uint64_t next_log_ms;
@@ -117,10 +122,11 @@ struct http {
     uint64_t seed, ids_count; /* For generating request IDs. */
     struct route_sets *sets;
     struct targets targets;
-    struct route *routes; /* Sorted. Canaries follow the first `found_count` routes. */
+    /* The first `found_count` are the sorted ordinary routes; the rest are canaries. */
+    struct route *routes;
     size_t routes_count, found_count;
     bool routes_stale;
-    struct buf dropped;   /* INGRESS_COUNTS frames for removed targets. */
+    struct buf dropped;   /* The final INGRESS_COUNTS frames of removed targets. */
     struct cidr *trusted; /* Proxies whose X-Forwarded-Proto is trusted. */
     size_t trusted_count;
 };
@@ -163,8 +169,8 @@ void downstream_free(struct downstream *client);
 void mirror_request(const struct downstream *client, struct target *version);
 
 /* exchange.c */
-/* Sends the request to `version`, the client's target or its canary, replacing any earlier
- * choice. */
+/* Selects `version`, the route's target or its canary, as the request's destination. Replaces any
+ * earlier choice. */
 void exchange_choose(struct downstream *client, struct target *version);
 /* Starts the request. Its head is in `sent`, and the start of its body is in `input`. */
 void exchange_begin(struct downstream *client);
@@ -175,7 +181,7 @@ void exchange_send(struct downstream *client, struct bytes data);
 void exchange_drained(struct downstream *client);
 /* Returns true if the client sends a body of known size so slowly that it only ties up the pod. */
 bool exchange_is_too_slow(const struct downstream *client);
-/* Abandons a pod that has left the table and is silent. */
+/* Gives up on a pod that was removed from the routing table and has stopped sending. */
 void exchange_check_pod(struct downstream *client);
 /* Handles an expired deadline. */
 void exchange_check_time(struct downstream *client);

@@ -1,8 +1,6 @@
-/* Keeps the memory that the proxy holds for clients within a budget (routing/budget.h).
- *
- * Buffers are measured periodically instead of being tracked, so no code path can forget to release
- * its count. Memory grows only with traffic, so a measurement follows each fixed amount of
- * traffic. */
+/* Keeps the memory that the proxy holds for clients within a budget (routing/budget.h). Buffers are
+ * measured periodically instead of being counted at each allocation, so the count cannot drift.
+ * Memory grows only with traffic, so it is measured after every fixed amount of traffic. */
 #include <stdio.h>
 
 #include "base/memory.h"
@@ -10,15 +8,15 @@
 #include "http_internal.h"
 
 static const struct budget budget = {
-    /* An HTTP/2 client can fill the windows of 128 uploads at once, which takes 8 MiB. */
+    /* Leaves room for 128 HTTP/2 uploads with full flow control windows, which take 8 MiB. */
     .connection_bytes_max = (size_t)12 << 20,
-    /* Enough state for about 20,000 TLS connections. Both totals are well below the memory
-     * limit. */
+    /* The state budget allows about 20,000 TLS connections. Both budgets are well below the
+     * process's memory limit. */
     .total_bytes_max = {[BUDGET_BUFFERS] = (size_t)48 << 20, [BUDGET_STATE] = (size_t)384 << 20},
 };
 
-/* The traffic between two measurements. It rises with the number of clients, which keeps the cost
- * per byte constant. */
+/* Bytes of traffic between two memory measurements. The amount grows with the number of clients, so
+ * that measuring has a constant cost per byte. */
 #define TRAFFIC_BYTES            ((size_t)2 << 20)
 #define TRAFFIC_BYTES_PER_CLIENT 256
 #define LOG_MS                   60000

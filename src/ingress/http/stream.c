@@ -21,9 +21,10 @@
 #define FULL_BYTES ((size_t)4 << 10)
 /* Limits what the kernel holds beyond the bytes in flight (TCP_NOTSENT_LOWAT). */
 #define KERNEL_UNSENT_BYTES (256 << 10)
-/* Upper bound for the state of an established TLS session. Any excess counts as buffers. */
+/* Maximum memory of a TLS session that counts toward BUDGET_STATE. The rest counts toward
+ * BUDGET_BUFFERS. */
 #define TLS_STATE_BYTES ((size_t)20 << 10)
-/* A memory BIO never shrinks, so one that has carried more than this is replaced. */
+/* A memory BIO never shrinks, so it is replaced after it has held more than this many bytes. */
 #define BIO_KEPT_BYTES 2048
 /* How long a finished stream waits for the peer to close. */
 #define LINGER_MS 3000
@@ -43,7 +44,8 @@ struct stream {
     uv_shutdown_t shutdown;
     int handles_count; /* Open handles. The stream is freed when the last closes. */
     struct stream_events events;
-    const struct stream_part *part; /* NULL for a real connection. Otherwise `tcp` is unused. */
+    /* Set for a virtual stream, whose `tcp` is unused; NULL for a real connection. */
+    const struct stream_part *part;
     void *part_user;
     struct stream_owner *owner; /* May be NULL. */
     SSL *ssl;                   /* May be NULL. */
@@ -111,7 +113,7 @@ void stream_close(struct stream *stream)
         uv_close((uv_handle_t *)&stream->tcp, on_closed);
 }
 
-/* ---- output */
+/* ---- Output */
 
 static void on_written(uv_write_t *request, int status)
 {
@@ -123,7 +125,7 @@ static void on_written(uv_write_t *request, int status)
     mem_free(write);
     if (stream->closed)
         return;
-    (void)status; /* The read callback detects the error. */
+    (void)status; /* A write error also shows up in the read callback. */
     if (stream->was_full && !stream_is_full(stream)) {
         stream->was_full = false;
         if (stream->events.drained != NULL)
@@ -148,7 +150,7 @@ static void send_raw(struct stream *stream, const uint8_t *data, size_t size_byt
     memcpy(write->data, data + sent_bytes, size_bytes);
     buffer = uv_buf_init((char *)write->data, (unsigned)size_bytes);
     if (uv_write(&write->request, (uv_stream_t *)&stream->tcp, &buffer, 1, on_written) < 0) {
-        mem_free(write); /* The read callback detects the error. */
+        mem_free(write); /* A write error also shows up in the read callback. */
         return;
     }
     sending_count += stream->unsent_bytes == 0;
@@ -165,7 +167,8 @@ static BIO *bio_new(void)
     return bio;
 }
 
-/* Charges the stream for the growth of OpenSSL's heap since it was `before_bytes`. */
+/* Adds the growth of OpenSSL's heap to the stream's usage. `before_bytes` is the heap's earlier
+ * size. */
 static void charge_tls(struct stream *stream, int64_t before_bytes)
 {
     int64_t grown_bytes = tls_memory_bytes() - before_bytes;
@@ -221,7 +224,7 @@ static void on_linger(uv_timer_t *timer)
     stream_close(timer->data);
 }
 
-/* ---- input */
+/* ---- Input */
 
 static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_buffer)
 {
@@ -349,7 +352,7 @@ void stream_set_events(struct stream *stream, const struct stream_events *events
     stream->events = *events;
 }
 
-/* ---- opening */
+/* ---- Opening */
 
 static struct stream *stream_new(uv_loop_t *loop, SSL *ssl, const struct stream_events *events)
 {
@@ -470,7 +473,7 @@ struct stream_owner *stream_owner(const struct stream *stream)
     return stream->owner;
 }
 
-/* ---- virtual streams */
+/* ---- Virtual streams */
 
 struct stream *stream_new_part(uv_loop_t *loop, const struct stream_part *part, void *user)
 {
@@ -505,7 +508,7 @@ void stream_part_ended(struct stream *stream)
         notify_end(stream);
 }
 
-/* ---- memory */
+/* ---- Memory */
 
 static size_t tls_state_bytes(const struct stream *stream)
 {
@@ -588,8 +591,8 @@ void stream_abort(struct stream *stream)
     if (uv_fileno((uv_handle_t *)&stream->tcp, &fd) == 0)
         (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
     notify_end(stream);
-    /* Free the session now. The stream is freed only after this loop iteration, which may read much
-     * more. */
+    /* Free the TLS session now to save memory. The stream itself stays allocated until the end of
+     * this loop iteration. */
     if (stream->closed) {
         SSL_free(stream->ssl);
         stream->ssl = NULL;

@@ -71,7 +71,8 @@ struct stream *stream_open(uv_loop_t *loop, int fd, const struct stream_events *
 /* Sets how long sent data may stay unacknowledged or unread (TCP_USER_TIMEOUT). */
 void stream_set_timeout(struct stream *stream, int timeout_ms);
 
-/* State that belongs to a connection for as long as it is open, whoever receives its events. */
+/* Per-connection state that stays attached to a stream even when its event callbacks are
+ * replaced. */
 struct stream_owner {
     /* Called by `stream_close`, except for virtual streams. */
     void (*closed)(struct stream_owner *owner);
@@ -82,7 +83,7 @@ void stream_set_owner(struct stream *stream, struct stream_owner *owner);
 /* Returns NULL if none was set. */
 struct stream_owner *stream_owner(const struct stream *stream);
 
-/* ---- memory (load_shedding.c) */
+/* ---- Memory (load_shedding.c) */
 
 /* Returns the size of the stream's buffers. */
 size_t stream_buffered_bytes(const struct stream *stream);
@@ -96,9 +97,9 @@ void stream_note_progress(struct stream *stream);
 void stream_after_traffic(size_t size_bytes, void (*due)(void *context), void *context);
 /* Counts bytes that no stream carried, such as decompressed headers, as traffic. */
 void stream_note_traffic(size_t size_bytes);
-/* Returns the memory usage of each open accepted stream, in an array that the caller frees. Until
- * the array is reordered, `stream_usage` returns a stream's element so that callers can add to
- * it. */
+/* Returns the memory usage of each open accepted stream, in an array that the caller frees.
+ * `stream_usage` returns one stream's element, to which callers may add; it is valid until the
+ * array is reordered. */
 struct budget_usage *stream_measure_begin(size_t *ret_count);
 struct budget_usage *stream_usage(const struct stream *stream);
 /* Terminates an accepted stream as if it had failed. Unlike the other functions, it calls

@@ -37,7 +37,7 @@ void targets_init(struct http *http)
     RB_INIT(&http->targets);
 }
 
-/* ---- counts */
+/* ---- Counts */
 
 void target_count(struct target *target, unsigned status, uint64_t duration_ms)
 {
@@ -76,7 +76,7 @@ void http_counts(struct http *http, bool all, struct buf *frames)
     }
 }
 
-/* ---- the table */
+/* ---- The table */
 
 static struct target *find_or_add(struct http *http, const char *set, const struct route *route,
                                   const char *backend)

@@ -19,10 +19,11 @@
 #define SWEEP_MS 1000
 /* The process exits after this long without a connection, so that it costs an idle node nothing. */
 #define IDLE_MS 30000
-/* Open file limit: about 4,000 connections and streams, far more than the agent accepts. */
+/* Open file limit. It allows about 4,000 connections and streams, far more than the agent
+ * accepts. */
 #define FILES_MAX 8192
 
-/* No account has this user ID, and it differs from the ingress proxy's because this process sees
+/* The user ID belongs to no account. It differs from the ingress proxy's, because this process sees
  * tokens. The memory limit is a last resort. */
 static const struct sandbox sandbox = {
     .uid = 64208, .memory_bytes_max = (size_t)1 << 30, .accepts_only = true};
@@ -48,7 +49,8 @@ static void set_certificate(struct api_proxy *proxy, struct bytes texts)
 {
     struct buf value = BUF_INIT;
     ingress_put_u64(&value, 0);
-    ingress_put_string(&value, ""); /* No owner, so it is the default for every name. */
+    /* An empty owner makes this the default certificate for every name. */
+    ingress_put_string(&value, "");
     buf_append(&value, texts.data, texts.size_bytes);
     certificates_set(proxy->http->certificates, (struct bytes){(const uint8_t *)"api", 3},
                      (struct bytes){value.data, value.size_bytes});
@@ -105,7 +107,8 @@ static void on_sweep(uv_timer_t *timer)
         (void)malloc_trim(0);
     proxy->connections_count = connections_count;
     proxy->requests_count = proxy->http->requests_count;
-    /* A client that connects now waits in the backlog, and the agent starts a new process. */
+    /* Exit when idle. A client that connects meanwhile waits in the backlog until the agent starts
+     * a new process. */
     if (uv_now(&proxy->loop) - proxy->used_ms >= IDLE_MS) {
         http_stop(proxy->http);
         uv_stop(&proxy->loop);

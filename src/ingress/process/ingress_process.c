@@ -47,7 +47,7 @@ static int socket_at(int fd)
     return fstat(fd, &status) == 0 && S_ISSOCK(status.st_mode) ? fd : -1;
 }
 
-/* ---- the table */
+/* ---- The table */
 
 static bool set_domain(void *context, struct bytes key, struct bytes value)
 {
@@ -96,7 +96,7 @@ static void on_full_table(void *context)
     struct ingress *ingress = context;
     dns_server_start(ingress->dns_server);
     http_start(ingress->http);
-    report_counts(ingress, true); /* The table may be from a new agent. */
+    report_counts(ingress, true); /* Report all counters, because the agent may have restarted. */
 }
 
 static void on_report(uv_timer_t *timer)
@@ -128,7 +128,7 @@ static void on_sigterm(uv_signal_t *signal, int number)
     ASSERT(uv_timer_start(&ingress->drain, on_drain, 0, DRAIN_CHECK_MS) == 0);
 }
 
-/* ---- startup */
+/* ---- Startup */
 
 static void open_ingress(struct ingress *ingress, size_t files_max)
 {

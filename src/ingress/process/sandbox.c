@@ -168,8 +168,8 @@ static const int calls[] = {
     SCMP_SYS(writev),
 };
 
-/* Allows outbound sockets, including the send calls, which can also connect (TCP Fast Open).
- * Returns 0 or a negative errno value. */
+/* Allows outbound sockets. This includes the send calls, because they can also connect (TCP Fast
+ * Open). Returns 0 or a negative errno value. */
 static int allow_outbound(scmp_filter_ctx context)
 {
     static const int outbound[] = {SCMP_SYS(bind), SCMP_SYS(connect), SCMP_SYS(sendmmsg),

@@ -44,7 +44,8 @@ struct table {
     struct buf input;
     struct entries entries;
     uint32_t round;
-    bool is_complete; /* A full table has arrived and is not yet reported. */
+    /* A full table has arrived, and the `full_table` handler has not been called yet. */
+    bool is_complete;
     char *read_bytes;
 };
 
@@ -209,7 +210,8 @@ void table_stop(struct table *table)
 {
     int fd;
     /* Send EOF, so that the agent connects to the next process. Leak a duplicate descriptor, so
-     * that the socket hangs up only when this process exits; a leaving node waits for that. */
+     * that the socket fully closes only when this process exits. A node that leaves the cluster
+     * waits for that close. */
     if (table->agent != NULL && uv_fileno((uv_handle_t *)table->agent, &fd) == 0 && dup(fd) >= 0)
         (void)shutdown(fd, SHUT_WR);
     disconnect(table);

@@ -6,7 +6,8 @@
 #include "base/assert.h"
 #include "base/hash.h"
 
-/* One host can usually choose any address in its /64 (RFC 4291 2.5.1). */
+/* IPv6 clients are counted by /64, because one host can usually use any address in it (RFC 4291
+ * 2.5.1). */
 #define IPV6_PREFIX_BYTES 8
 /* A connection above this weight is closed first. Normal clients send only a few requests before
  * their first response. */
@@ -57,7 +58,8 @@ void anon_pool_remove(struct anon_pool *pool, struct anon_pool_member *member)
     member->weight = 0;
 }
 
-/* Of two members from addresses of equal weight, the one with the higher rank is closed first. */
+/* Ranks a member for closing, highest first. The rank only breaks ties between addresses of equal
+ * weight. */
 static unsigned rank_of(const struct anon_pool_member *member, bool is_old)
 {
     if (member->was_served || member->weight > MODEST_WEIGHT_MAX)
@@ -65,7 +67,7 @@ static unsigned rank_of(const struct anon_pool_member *member, bool is_old)
     return is_old && !member->sent_hello;
 }
 
-/* Chooses among the oldest `count` members. */
+/* Chooses the member to close among the oldest `count`. */
 static struct anon_pool_member *choose(const struct anon_pool *pool, size_t count,
                                        const struct anon_pool_member *spared)
 {

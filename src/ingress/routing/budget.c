@@ -4,7 +4,8 @@
 
 /* Memory usage is summed per address hash. A collision only makes both addresses look heavier. */
 #define BUCKETS_COUNT 1024
-/* Added to the stall time, so that size decides among connections that are all making progress. */
+/* Added to each connection's stall time, so that connections that are not stalled are ranked by
+ * size. */
 #define GRACE_MS 100
 
 static int compare(const void *left, const void *right)

@@ -109,8 +109,8 @@ void routes_clean_host(struct bytes host, char text[static ROUTE_HOST_BYTES_MAX]
     text[size_bytes] = '\0';
 }
 
-/* Returns the route for the more specific host, `first`, unless it is NULL, or it is a default
- * route and `second` is not. */
+/* Returns `first`, the route for the more specific host. Returns `second` instead if `first` is
+ * NULL, or if only `first` is a default route. */
 static const struct route *better(const struct route *first, const struct route *second)
 {
     return first == NULL || (is_default(first) && second != NULL && !is_default(second)) ? second
@@ -128,7 +128,8 @@ static struct bytes path_of(struct bytes target)
 /* Levels of host matching: the exact name, its wildcard, and any host. */
 #define LEVELS_COUNT 3
 
-/* Finds the first route of each level, or `count` if it has none. Returns the owner, or NULL. */
+/* Finds the index of the first route at each host level, or `count` if the level has none. Returns
+ * the host's owner, or NULL. */
 static const char *find_levels(const struct route *routes, size_t count, struct bytes host,
                                size_t ret_first[static LEVELS_COUNT])
 {
@@ -179,7 +180,7 @@ bool routes_is_acme_challenge(struct bytes target)
     return at == path.size_bytes;
 }
 
-/* ---- path normalization */
+/* ---- Path normalization */
 
 /* Returns the byte that is percent-encoded at `at`, or -1. */
 static int escaped_at(struct bytes path, size_t at)
@@ -212,7 +213,8 @@ static void put_segment(struct bytes segment, bool is_last, struct buf *out)
         buf_append_byte(out, '/');
     for (size_t i = 0; i < segment.size_bytes; i++) {
         uint8_t decoded = decodes ? unreserved_at(segment, i) : 0;
-        /* After a stray "%", decoded digits would form an escape that the client did not write. */
+        /* Stop decoding after a stray "%", because decoded digits would turn it into a new
+         * escape. */
         decodes = decodes && (segment.data[i] != '%' || escaped_at(segment, i) >= 0);
         buf_append_byte(out, decoded != 0 ? decoded : segment.data[i]);
         i += decoded != 0 ? 2 : 0;

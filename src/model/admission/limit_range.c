@@ -26,7 +26,7 @@ static json_t *part(json_t *object, const char *key)
     return json_is_object(value) ? value : NULL;
 }
 
-/* ---- defaults */
+/* ---- Defaults */
 
 static void note(struct buf *notes, const char *resource, const char *what, const json_t *container)
 {
@@ -35,8 +35,8 @@ static void note(struct buf *notes, const char *resource, const char *what, cons
                name != NULL ? name : "");
 }
 
-/* Adds the missing `defaults` to `list`. Skips resources in `given`, the user's limits, because a
- * limit also sets the request. */
+/* Adds the missing `defaults` to `list`. Skips resources for which the user set a limit (`given`),
+ * because their request defaults to that limit. */
 static void fill(json_t *container, json_t *defaults, const char *list, const json_t *given,
                  struct buf *notes)
 {
@@ -89,7 +89,7 @@ void model_limitrange_complete(const json_t *range, const struct model_kind_info
     buf_fini(&notes);
 }
 
-/* ---- existing pods */
+/* ---- Existing pods */
 
 static void keep_container(const json_t *before, json_t *container)
 {
@@ -128,7 +128,7 @@ void model_limitrange_keep(json_t *before, const struct model_kind_info *info, j
         annotate(new, text);
 }
 
-/* ---- enforcement */
+/* ---- Enforcement */
 
 struct range_check {
     struct model_checker *checker;

@@ -10,7 +10,7 @@
 #include "pod_security.h"
 #include "validation/checker.h"
 
-/* ---- the rules, with the order and names that Kubernetes uses */
+/* ---- The rules, with the order and names that Kubernetes uses */
 
 enum rule {
     RULE_HOST_NETWORK,
@@ -87,7 +87,7 @@ static const struct {
          "set its type to RuntimeDefault or Localhost for the container or the pod", NULL},
 };
 
-/* ---- reporting */
+/* ---- Reporting */
 
 struct walk {
     /* NULL if only `privileges` is needed. */
@@ -125,7 +125,7 @@ static void forbid_true(struct walk *walk, enum rule rule, const json_t *object,
         violate(walk, rule, MODEL_PATH_KEY(path, key));
 }
 
-/* ---- pod and container securityContext */
+/* ---- Pod and container securityContext */
 
 static void check_se_linux(struct walk *walk, const json_t *security, const struct model_path *path)
 {
@@ -158,7 +158,7 @@ static void check_security(struct walk *walk, const json_t *security, const stru
                 MODEL_PATH_KEY(path, "windowsOptions"));
 }
 
-/* ---- containers */
+/* ---- Containers */
 
 static void check_added(struct walk *walk, enum rule rule, const json_t *capabilities,
                         const char *const *allowed, const struct model_path *path)
@@ -214,7 +214,8 @@ static void check_hosts(struct walk *walk, const json_t *handlers, const char *h
     }
 }
 
-/* Checks the settings that the restricted level requires on the container or the pod. */
+/* Checks the settings that the "restricted" level requires. Each may be set on the container or on
+ * the pod. */
 static void check_required(struct walk *walk, const json_t *pod_security, const json_t *security,
                            const struct model_path *path)
 {
@@ -261,7 +262,7 @@ static void check_container(struct walk *walk, const json_t *pod_security, const
     check_user(walk, security, at);
 }
 
-/* ---- pods */
+/* ---- Pods */
 
 static void check_volumes(struct walk *walk, const json_t *spec, const struct model_path *path)
 {
@@ -370,11 +371,11 @@ size_t model_pod_security_check(struct bytes canonical, const struct model_pod_s
     return walk.count;
 }
 
-/* ---- privileges */
+/* ---- Privileges */
 
 model_privileges_t model_pod_privileges(const json_t *pod)
 {
-    /* Privileges that imply others. */
+    /* Requesting the first privilege of a pair implies the second. */
     static const struct {
         enum rule requested, implied;
     } implications[] = {{RULE_HOST_NETWORK, RULE_HOST_PORT},

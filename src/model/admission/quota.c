@@ -12,7 +12,7 @@
 
 #define CLASS_INFIX ".storageclass.storage.k8s.io/"
 
-/* ---- resource names */
+/* ---- Resource names */
 
 /* Splits "requests.cpu": sets `*ret_list` to "requests" and returns "cpu". A bare "cpu" is a
  * request. Returns NULL if `resource` is not a container resource. */
@@ -49,7 +49,7 @@ bool model_quota_counts(const char *resource)
     return container_resource(resource, &list) != NULL;
 }
 
-/* ---- scopes */
+/* ---- Scopes */
 
 /* Returns true if no container sets a CPU or memory request or limit. */
 static bool is_best_effort(const json_t *pod_spec)
@@ -107,7 +107,7 @@ static bool in_scope(const json_t *quota, const json_t *pod_spec)
     return true;
 }
 
-/* ---- usage */
+/* ---- Usage */
 
 uint32_t model_quota_pods(const struct model_kind_info *info, const json_t *object,
                           uint32_t nodes_count)

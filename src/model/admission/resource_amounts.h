@@ -14,9 +14,9 @@
  * the limit. Returns false if the amount is unset. */
 bool model_container_amount(const json_t *container, const char *list, const char *resource,
                             uint64_t *ret_milli);
-/* Returns a pod's effective amount, like PodRequests in Kubernetes: the larger of the sum over its
- * containers and any init container. `ret_unset` receives the name of a container that does not set
- * the amount, or NULL. */
+/* Returns a pod's effective amount, like PodRequests in Kubernetes: the sum over its containers, or
+ * the largest init container's amount if that is greater. `ret_unset` receives the name of a
+ * container that does not set the amount, or NULL. */
 uint64_t model_pod_amount(const json_t *pod_spec, const char *list, const char *resource,
                           const char **ret_unset);
 

@@ -9,7 +9,7 @@
 #define REQUIRED  "requiredDuringSchedulingIgnoredDuringExecution"
 #define PREFERRED "preferredDuringSchedulingIgnoredDuringExecution"
 
-/* ---- node affinity */
+/* ---- Node affinity */
 
 static void decode_requirement(struct model_decoder *decoder, const json_t *json,
                                struct model_node_requirement *requirement)
@@ -74,7 +74,7 @@ static void decode_node_preferences(struct model_decoder *decoder, const json_t 
     workload->node_preferences_count = count;
 }
 
-/* ---- pod affinity */
+/* ---- Pod affinity */
 
 /* Returns true for the template hash labels that Kubernetes adds to pods. Shoal's pods may lack
  * them. */

@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-/* Arena chunk size. It holds a typical decoded Deployment, and thousands of chunks stay cheap. */
+/* Arena chunk size: enough for a typical decoded Deployment, and small enough to have thousands. */
 #define CHUNK_BYTES 256
 
 struct model_arena_chunk {

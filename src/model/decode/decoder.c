@@ -135,7 +135,7 @@ struct model_pairs model_decode_pairs(struct model_decoder *decoder, const json_
         pairs[i].key = model_arena_text(&decoder->arena, name, strlen(name));
         pairs[i++].value = model_decode_text(decoder, map, name);
     }
-    /* Keys are unique, so the order is total. */
+    /* Keys are unique, so the result is deterministic. */
     qsort(pairs, count, sizeof(pairs[0]), compare_pairs);
     return (struct model_pairs){.items = pairs, .count = count};
 }

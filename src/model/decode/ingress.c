@@ -69,7 +69,7 @@ bool model_ingress_percent(const char *text, uint32_t *ret_percent)
            *ret_percent <= 100;
 }
 
-/* ---- decoding */
+/* ---- Decoding */
 
 static const char *annotation(const struct model_pairs *annotations, const char *name)
 {

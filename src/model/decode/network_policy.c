@@ -46,7 +46,7 @@ bool model_subnet_is_ipv6(const char *text)
     return parse(text, &address, &bits) && !address_is_ipv4(&address) && bits <= 128;
 }
 
-/* ---- decoding */
+/* ---- Decoding */
 
 /* Returns false for an IPv6 block, which matches no pod. */
 static bool decode_block(struct model_decoder *decoder, const json_t *block,

@@ -112,7 +112,7 @@ void model_service_fini(struct model_service *service)
     *service = (struct model_service){.memory = NULL};
 }
 
-/* ---- pods */
+/* ---- Pods */
 
 static size_t ports_total(const json_t *containers)
 {

@@ -124,7 +124,7 @@ struct model_value model_decode_value(struct model_decoder *decoder, const json_
 static const struct {
     const char *name;
     const char *plural; /* "" for the downward API. */
-    const char *object; /* The volume field that names the object. */
+    const char *object; /* The field of the volume that holds the ConfigMap or Secret name. */
 } sources[] = {
     {"configMap", "configmaps", "name"},
     {"secret", "secrets", "secretName"},

@@ -279,8 +279,8 @@ bool model_claim_of_slot(const struct model_workload *workload, const struct mod
            model_key_set(ret_key, MODEL_KIND_PERSISTENTVOLUMECLAIM, workload->namespace_name, name);
 }
 
-/* Returns true if the pod has a volume with local data. Volumes from objects, images or NFS are
- * recreated for the next pod. */
+/* Returns true if the pod has a volume with local data. Volumes from objects, images or NFS do not
+ * count, because another node can provide them too. */
 static bool has_data(const json_t *pod_spec)
 {
     static const char *const reproducible[] = {"configMap", "secret", "downwardAPI",
@@ -327,8 +327,8 @@ static void decode_pod(struct model_decoder *decoder, const json_t *template,
         decoder, spec, "restartPolicy", model_restart_names, MODEL_RESTART_ALWAYS);
 }
 
-/* Hashes a pod's spec. For a template, also hashes labels and annotations; those of a Pod may
- * change without a restart. */
+/* Hashes a pod's spec. Labels and annotations are included only for a template, because a Pod's own
+ * may change without a restart. */
 static uint64_t template_hash(bool is_pod, const json_t *template)
 {
     static const char *const meta_keys[] = {"labels", "annotations"};

@@ -10,7 +10,7 @@
 #include "model/units/cron.h"
 #include "model/units/timestamp.h"
 
-/* ---- fields */
+/* ---- Fields */
 
 static const struct model_schema_field reference[] = {
     {.name = "kind", .type = MODEL_TYPE_STRING},
@@ -25,7 +25,7 @@ static const struct model_schema_field reference[] = {
 const struct model_schema_object model_schema_object_reference = {"ObjectReference", reference,
                                                                   MODEL_COUNT(reference), NULL};
 
-/* ---- columns */
+/* ---- Columns */
 
 void model_column_fill(const struct model_column *column, const json_t *object,
                        wall_ms_t now_wall_ms, struct model_cell *cell)
@@ -108,10 +108,10 @@ void model_cell_selector(const json_t *object, wall_ms_t now_wall_ms, struct mod
     model_cell_pairs(field_selector(object), cell);
 }
 
-/* ---- checks */
+/* ---- Checks */
 
-/* Appends the first label that the selector requires but `labels` lacks. Appends nothing if only an
- * expression fails. */
+/* Appends the first label that the selector requires but `labels` lacks. Appends nothing if the
+ * mismatch is only in matchExpressions. */
 static void describe_mismatch(const struct model_selector *selector,
                               const struct model_pairs *labels, struct buf *text)
 {
@@ -156,9 +156,8 @@ void model_check_unchanged(struct model_checker *checker, const json_t *before, 
                            MODEL_REASON_INVALID, "field is immutable; %s", why);
 }
 
-/* Returns why `address` cannot be an endpoint, or NULL. Host-local addresses are rejected as in
- * Kubernetes (ValidateEndpointIP), and cluster IPs because they would need to be translated
- * twice. */
+/* Returns why `address` cannot be an endpoint, or NULL if it can. Rejects host-local addresses, as
+ * Kubernetes does (ValidateEndpointIP). Also rejects cluster IPs, which would need NAT twice. */
 static const char *problem_of(const struct address *address)
 {
     const uint8_t *ip = address->ip + 12;
@@ -180,7 +179,7 @@ void model_check_endpoint_address(struct model_checker *checker, const json_t *a
     struct address parsed;
     struct error ignored = ERROR_INIT;
     if (text == NULL || address_parse(text, 0, &parsed, &ignored) < 0 || parsed.port != 0)
-        return; /* Schema validation reported the invalid IP. */
+        return; /* Schema validation has already reported the invalid IP. */
     const char *problem = problem_of(&parsed);
     if (problem != NULL)
         model_check_report(checker, path, MODEL_REASON_INVALID, "'%.*s' %s", MODEL_SHOWN_CHARS_MAX,
@@ -212,7 +211,7 @@ void model_check_data_size(struct model_checker *checker, size_t size_bytes,
                            "Too long: may not be more than %zu bytes", MODEL_DATA_BYTES_MAX);
 }
 
-/* ---- updates */
+/* ---- Updates */
 
 void model_check_immutable(struct model_checker *checker, const json_t *before, const json_t *after,
                            const char *const *fields, size_t count, const char *kind)

@@ -40,7 +40,7 @@ void model_check_unchanged(struct model_checker *checker, const json_t *before, 
 void model_check_data_size(struct model_checker *checker, size_t size_bytes,
                            const struct model_path *path);
 
-/* Reports each of `fields` that changed if `before` is marked immutable. */
+/* If `before` is marked immutable, reports an error for each of `fields` that changed. */
 void model_check_immutable(struct model_checker *checker, const json_t *before, const json_t *after,
                            const char *const *fields, size_t count, const char *kind);
 
@@ -56,7 +56,7 @@ extern const char *const model_concurrency_policies[];
 
 /* Fill functions for columns. */
 void model_cell_age(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
-/* Shows the time from status.startTime to status.completionTime or now. */
+/* Shows the time from status.startTime to status.completionTime, or to now if that is unset. */
 void model_cell_duration(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
 void model_cell_containers(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
 void model_cell_images(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);

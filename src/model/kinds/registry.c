@@ -42,8 +42,8 @@ static bool equal_ignoring_case(const char *a, size_t a_count, const char *b)
     return true;
 }
 
-/* Returns true if `rest`, the text after the first dot of a typed kind, names the kind's group or
- * version: "apps", "v1.apps", or for the core group "v1" or "". */
+/* Returns true if `rest` matches the kind's group or version. `rest` is the part after the first
+ * dot of a name that a user typed: "apps" or "v1.apps", or "v1" or "" for the core group. */
 static bool qualifier_fits(const struct model_kind_info *info, const char *rest)
 {
     if (equal_ignoring_case(rest, strlen(rest), info->group))
@@ -117,7 +117,7 @@ bool model_is_namespace_name(const char *text)
     return model_format_fits(MODEL_FORMAT_LABEL_NAME, text);
 }
 
-/* The check is lenient, because generated names, such as those of pods, may not be valid
+/* Checks only the characters, because generated names, such as pod names, may not be valid
  * subdomains. */
 bool model_may_be_name(const struct model_kind_info *info, const char *text)
 {

@@ -1,5 +1,6 @@
-/* Based on the Kubernetes "Deprecated API Migration Guide" and the conversions in pkg/apis. Where
- * only defaults differed, the current defaults apply. */
+/* Converts objects from removed API versions, following the Kubernetes "Deprecated API Migration
+ * Guide" and pkg/apis. If an old version differed only in its defaults, the current defaults
+ * apply. */
 #include "removed_versions.h"
 
 #include <string.h>
@@ -16,13 +17,14 @@ static void rename_member(json_t *object, const char *before, const char *after)
     (void)json_object_del(object, before);
 }
 
-/* ---- apps: the selector defaulted to the template's labels */
+/* ---- Apps: the selector defaulted to the template's labels */
 
 static void update_selector(json_t *object)
 {
     json_t *spec = json_object_get(object, "spec");
     json_t *labels = field_at(spec, "template.metadata.labels");
-    (void)json_object_del(spec, "templateGeneration"); /* A server-managed counter. */
+    /* Drop templateGeneration, a counter that the server managed. */
+    (void)json_object_del(spec, "templateGeneration");
     if (json_is_object(spec) && json_object_get(spec, "selector") == NULL && labels != NULL)
         model_json_put(
             spec, "selector",
@@ -90,11 +92,12 @@ static void update_metrics(json_t *object)
     }
 }
 
-/* ---- removed versions */
+/* ---- Removed versions */
 
 static const struct {
     const char *kind, *api_version;
-    void (*update)(json_t *object); /* NULL if the fields are unchanged. */
+    /* Converts the fields, or NULL if they are the same in the current version. */
+    void (*update)(json_t *object);
 } versions[] = {
     {"Deployment", "extensions/v1beta1", update_selector},
     {"Deployment", "apps/v1beta1", update_selector},

@@ -26,7 +26,7 @@ static const struct model_unsupported kinds[] = {
 #define ADVICE_INGRESS  "use an Ingress for hosts, paths and certificates; every node serves it"
 #define ADVICE_SNAPSHOT "use `shoal volume snapshot CLAIM` to copy a claim's data to a new claim"
 
-/* Alternatives to unsupported kinds. This includes kinds that discovery does not list, because
+/* Alternatives to suggest for unsupported kinds. Includes kinds that API discovery omits, because
  * Kubernetes removed them or only administrators write them. */
 static const struct {
     const char *kind, *instead;

@@ -11,7 +11,7 @@
 #include "model/object/owner.h"
 #include "model/units/timestamp.h"
 
-#define WEIGHT_DIGITS_MAX 6 /* The same as for canary-weight. */
+#define WEIGHT_DIGITS_MAX 6 /* Maximum digits in a weight, as for the canary-weight annotation. */
 
 /* Parses a step such as "25:30m" or "100", skipping spaces. Returns the rest of the input, or NULL
  * on error. */
@@ -50,8 +50,8 @@ int model_canary_steps_parse(const char *text, uint32_t weight_total,
         at = parse_step(at, &step);
         if (at == NULL || *at != (step.pause_ms > 0 ? ',' : '\0'))
             return error_set(error, ERROR_INVALID,
-                             "must be a list of weights, each but the last with a pause, such as "
-                             "\"5:10m, 25:30m, 100\"");
+                             "must be a list of WEIGHT:PAUSE steps, with no pause in the last, "
+                             "such as \"5:10m, 25:30m, 100\"");
         if (step.weight > weight_total ||
             (steps.count > 0 && step.weight <= steps.items[steps.count - 1].weight))
             return error_set(error, ERROR_INVALID,

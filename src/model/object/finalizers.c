@@ -31,7 +31,7 @@ struct model_deletion model_deletion_of_metadata(const json_t *metadata)
 
 struct model_deletion model_deletion_of(struct bytes body)
 {
-    /* Skip parsing if there are no finalizers: a terminating object always has some. */
+    /* An object without finalizers cannot be terminating, so skip parsing it. */
     if (!model_json_contains(body, "\"finalizers\":[", 7))
         return (struct model_deletion){.marked = false};
     json_t *object = model_body_parse(body);

@@ -6,7 +6,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 
-/* Returns true if the two objects have the same bytes outside of metadata. */
+/* Returns true if the two objects have identical bytes, apart from their metadata. */
 static bool same_around_metadata(struct bytes a, struct bytes b)
 {
     const struct bytes in_a = slice_member(a, "metadata"), in_b = slice_member(b, "metadata");

@@ -84,7 +84,7 @@ static bool read_owner(struct bytes reference, const char *namespace_name,
     if (!slice_text(slice_member(reference, "uid"), uid, sizeof(uid)) ||
         !model_uid_parse(uid, ret_owner->uid))
         return false;
-    /* A value that is too long stays empty and matches no object. */
+    /* A field that is too long for its buffer is left empty, so the reference matches no object. */
     (void)slice_text(slice_member(reference, "apiVersion"), api_version, sizeof(api_version));
     (void)slice_text(slice_member(reference, "kind"), kind, sizeof(kind));
     (void)slice_text(slice_member(reference, "name"), name, sizeof(name));

@@ -12,7 +12,7 @@
 /* A pod's name is also its hostname, which has at most 63 characters (RFC 1123). */
 #define HOST_NAME_CHARS_MAX 63
 
-/* ---- names */
+/* ---- Names */
 
 const char *model_revision_hash(const struct model_kind_info *workload, uint64_t template_hash,
                                 char text[static MODEL_REVISION_HASH_BYTES])
@@ -64,7 +64,7 @@ bool model_revision_key(const struct model_key *workload, uint64_t template_hash
     return valid;
 }
 
-/* ---- reading revisions */
+/* ---- Reading revisions */
 
 bool model_is_revision(const char *key, struct bytes canonical)
 {

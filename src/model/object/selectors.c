@@ -7,7 +7,7 @@
 #include "model/encoding/json_field.h"
 #include "validation/formats.h"
 
-/* ---- parsing */
+/* ---- Parsing */
 
 static const char *skip(const char *text)
 {
@@ -96,7 +96,7 @@ static int take_terms(const char *text, struct model_query_term *terms, size_t *
     return 0;
 }
 
-/* ---- validation */
+/* ---- Validation */
 
 static int check_labels(const struct model_query *query, struct error *error)
 {
@@ -165,9 +165,10 @@ void model_query_fini(struct model_query *query)
     *query = (struct model_query){.labels_count = 0};
 }
 
-/* ---- matching */
+/* ---- Matching */
 
-/* Returns true if `value` satisfies the term. NULL means missing, and differs from every value. */
+/* Returns true if `value` satisfies the term. NULL stands for a missing label, which equals no
+ * value. */
 static bool holds(const struct model_query_term *term, const char *value)
 {
     bool among = term->exists && value != NULL;

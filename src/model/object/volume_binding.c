@@ -115,7 +115,8 @@ bool model_binding_is_current(const struct model_binding *stored, const struct m
         return false;
     if (stored->revision != known->revision)
         return stored->revision > known->revision;
-    /* Earlier versions of Shoal moved volumes without counting revisions. */
+    /* Compare the nodes, because earlier versions of Shoal moved volumes without incrementing the
+     * revision. */
     return stored->node == known->node || stored->node == known->moving_to;
 }
 
@@ -126,8 +127,8 @@ bool model_binding_confirms_move(const struct model_binding *binding, uint64_t n
         return false;
     if (binding->moved_from == node)
         return binding->revision > revision && binding->moved_digest == digest;
-    /* The data has moved again. Completing the first move took one revision, and the next move took
-     * two. */
+    /* The data has moved again, so expect three more revisions: one that completed the first move,
+     * and two for the next move. */
     return binding->revision >= (uint64_t)revision + 3;
 }
 

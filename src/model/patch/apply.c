@@ -24,8 +24,9 @@ static void merge_strings(json_t *list, const json_t *config)
     list_index_fini(&index);
 }
 
-/* Merges list items by key. Items in `config` take its order within their existing positions, and
- * new items are appended. Duplicates are kept for validation to report. */
+/* Merges list items by key. Items that `config` lists are put in its order, using the positions
+ * that they already occupy. New items are appended. Duplicates are kept, so that validation reports
+ * them. */
 static void merge_items(json_t *list, const json_t *config, const struct model_schema_field *field)
 {
     const struct model_schema_field single = {.type = MODEL_TYPE_OBJECT, .object = field->object};
@@ -59,7 +60,8 @@ static void merge_value(json_t *object, const char *key, json_t *value,
     json_t *current = json_object_get(object, key);
     enum fieldset_kind kind = fieldset_kind_of(field, value);
     if (json_is_object(value) && json_object_size(value) == 0 && json_is_object(current))
-        kind = fieldset_kind_of(field, current); /* "{}" leaves existing members unchanged. */
+        /* Merging "{}" leaves the existing members unchanged. */
+        kind = fieldset_kind_of(field, current);
     bool fits = kind == FIELDSET_FIELDS ? json_is_object(current) : json_is_array(current);
     if (kind == FIELDSET_WHOLE) {
         model_json_put(object, key, model_json_require(json_deep_copy(value)));

@@ -7,7 +7,7 @@
 #include "encoding/json/json.h"
 
 #define SELF "."
-/* Maximum JSON values in a "k:" path step: a map with at most two keys. */
+/* Maximum JSON values in a "k:" path element, which is a map with at most two keys. */
 #define STEP_VALUES_MAX 3
 
 enum fieldset_kind fieldset_kind_of(const struct model_schema_field *field, const json_t *value)
@@ -38,7 +38,7 @@ static struct model_schema_field root_of(const struct model_schema_object *schem
     return (struct model_schema_field){.type = MODEL_TYPE_OBJECT, .object = schema};
 }
 
-/* ---- list item keys */
+/* ---- List item keys */
 
 /* Returns the item's keys as a new reference, such as {"containerPort": 80, "protocol": "TCP"}. */
 static json_t *keys_of(const struct model_schema_field *field, const json_t *item)
@@ -73,7 +73,7 @@ static void put_name(struct buf *name, const char *prefix, const json_t *keys)
     mem_free(text);
 }
 
-/* ---- computing sets from documents */
+/* ---- Computing sets from documents */
 
 static json_t *changed_value(const json_t *before, json_t *after,
                              const struct model_schema_field *field);
@@ -166,7 +166,7 @@ static json_t *changed_value(const json_t *before, json_t *after,
     }
     if (json_object_size(set) > 0)
         return set;
-    json_decref(set); /* Fields were only removed. */
+    json_decref(set); /* Nothing was added or changed; fields were only removed. */
     return NULL;
 }
 
@@ -178,7 +178,7 @@ json_t *fieldset_changed(const json_t *before, json_t *after,
     return set != NULL ? set : model_json_require(json_object());
 }
 
-/* ---- sets from clients */
+/* ---- Sets from clients */
 
 static bool is_step(const char *name)
 {
@@ -206,7 +206,7 @@ bool fieldset_is_valid(json_t *set)
     return true;
 }
 
-/* ---- set operations */
+/* ---- Set operations */
 
 void fieldset_add(json_t *set, json_t *other)
 {
@@ -234,7 +234,8 @@ void fieldset_subtract(json_t *set, json_t *other)
             continue;
         if (json_object_size(theirs) > 0)
             fieldset_subtract(ours, theirs);
-        /* `other` owns the item, and `set` owns parts of it. */
+        /* `other` holds the item as a whole. Remove only the item's own entry, and keep its fields
+         * in `set`. */
         else
             (void)json_object_del(ours, SELF);
         if (json_object_size(ours) == 0)
@@ -296,7 +297,7 @@ void fieldset_spare_items(json_t *set, json_t *others)
     }
 }
 
-/* ---- removing fields from a document */
+/* ---- Removing fields from a document */
 
 static void remove_fields(json_t *value, json_t *set, const struct model_schema_field *field);
 
@@ -306,7 +307,8 @@ static bool is_empty(const json_t *value)
            (json_is_array(value) && json_array_size(value) == 0);
 }
 
-/* Applies the "k:" and "v:" steps of `set` to a list. */
+/* Removes from `list` the items, or parts of items, that the "k:" and "v:" entries of `set`
+ * select. */
 static void remove_items(json_t *list, json_t *set, const struct model_schema_field *field)
 {
     const struct model_schema_field single = root_of(field != NULL ? field->object : NULL);
@@ -325,7 +327,8 @@ static void remove_items(json_t *list, json_t *set, const struct model_schema_fi
         size_t at = list_index_find(&index, keys);
         if (at != SIZE_MAX && (!has_keys || json_object_get(child, SELF) != NULL)) {
             list_index_add(&removed, keys, at);
-            /* A client can spell the same key in several ways. */
+            /* Visit each item only once, because a client can write the same key in several
+             * ways. */
         } else if (at != SIZE_MAX && !visited[at]) {
             visited[at] = true;
             remove_fields(json_array_get(list, at), child, &single);
@@ -362,7 +365,7 @@ void fieldset_remove(json_t *document, json_t *set, const struct model_schema_ob
     remove_fields(document, set, &root);
 }
 
-/* ---- formatting */
+/* ---- Formatting */
 
 /* Appends one path element. For example, `k:{"name":"web"}` becomes `[name="web"]`. */
 static void append_step(struct buf *path, const char *name)

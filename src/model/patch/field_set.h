@@ -26,8 +26,8 @@ void fieldset_subtract(json_t *set, json_t *other);
 /* Returns the intersection as a new reference. */
 json_t *fieldset_common(json_t *a, json_t *b);
 
-/* Keeps list items that `others` partly own from being deleted, by removing their "." entries and
- * merge keys from `set`. */
+/* Protects the list items in which `others` owns a field: removes their "." entries and merge keys
+ * from `set`, so that they are not deleted. */
 void fieldset_spare_items(json_t *set, json_t *others);
 
 /* Deletes the fields in `set` from the document, along with any maps and lists that become

@@ -7,10 +7,10 @@
 #include "model/patch/patch.h"
 #include "model/schema/limits.h"
 
-/* Maximum values that one patch may add, copy or move. Each is visited to check the nesting
- * depth. */
+/* Maximum JSON values that one patch may add, copy or move. Limited because each value is visited
+ * to check the nesting depth. */
 #define VALUES_MAX (2 * MODEL_REQUEST_VALUES_MAX)
-/* Shifting this many list items costs about as much as visiting one value. */
+/* For the work limit, shifting this many list items counts as one value. */
 #define SHIFTS_PER_VALUE 256
 
 struct patching {
@@ -95,7 +95,8 @@ static json_t *find(struct patching *patching, const char *pointer)
     return found;
 }
 
-/* Counts the values, and fails if they would be nested too deeply at `pointer`. */
+/* Adds the JSON values in `value` to the patch's count. Fails if there are too many, or if they
+ * would be nested too deeply at `pointer`. */
 static int measure(struct patching *patching, const char *pointer, const json_t *value)
 {
     size_t depth = 0;
@@ -210,11 +211,13 @@ static int apply(struct patching *patching, const json_t *operation)
     const char *from = json_string_value(json_object_get(operation, "from"));
     json_t *value = json_object_get(operation, "value");
     if (op == NULL || path == NULL)
-        return error_set(patching->error, ERROR_INVALID, "\"op\" and \"path\" are required");
+        return error_set(patching->error, ERROR_INVALID,
+                         "a patch operation requires the fields \"op\" and \"path\"");
     bool adds = strcmp(op, "add") == 0, replaces = strcmp(op, "replace") == 0;
     bool tests = strcmp(op, "test") == 0;
     if ((adds || replaces || tests) && value == NULL)
-        return error_set(patching->error, ERROR_INVALID, "\"%s\" requires \"value\"", op);
+        return error_set(patching->error, ERROR_INVALID,
+                         "operation \"%s\" requires the field \"value\"", op);
     if (adds || replaces)
         return put(patching, path, model_json_require(json_deep_copy(value)), replaces);
     if (tests)
@@ -227,7 +230,8 @@ static int apply(struct patching *patching, const json_t *operation)
             patching->error, ERROR_INVALID,
             "unknown operation \"%.40s\": must be add, remove, replace, move, copy or test", op);
     if (from == NULL)
-        return error_set(patching->error, ERROR_INVALID, "\"%s\" requires \"from\"", op);
+        return error_set(patching->error, ERROR_INVALID,
+                         "operation \"%s\" requires the field \"from\"", op);
     if (is_mutable)
         return move(patching, from, path);
     json_t *copy = copy_from(patching, from);
@@ -245,7 +249,7 @@ int model_patch_json(json_t **document, const json_t *patch, struct error *error
                          MODEL_PATCH_OPERATIONS_MAX);
     for (size_t i = 0; i < json_array_size(patch); i++)
         if (apply(&patching, json_array_get(patch, i)) < 0)
-            return error_prefix(error, "operation %zu", i);
+            return error_prefix(error, "patch operation %zu", i);
     if (!json_is_object(*document))
         return error_set(error, ERROR_INVALID, "the patched document is not a JSON object");
     return 0;

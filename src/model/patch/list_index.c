@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "encoding/json/json.h"
 
-/* A lookup costs about as much as hashing this many bytes. */
+/* Cost of one lookup, expressed as a number of bytes hashed. */
 #define ITEM_WORK_BYTES 64
 
 /* Appends a merge key value. Strings are length-prefixed, so that different keys cannot collide. */

@@ -16,8 +16,8 @@ struct list_index {
 };
 
 enum list_keys {
-    LIST_KEYS_FIRST, /* merge_key, as in a strategic merge patch */
-    LIST_KEYS_ALL,   /* merge_key and merge_also, as in server-side apply */
+    LIST_KEYS_FIRST, /* Compare only merge_key, as a strategic merge patch does. */
+    LIST_KEYS_ALL,   /* Compare merge_key and merge_also, as server-side apply does. */
 };
 
 /* Indexes `list`, which may be any value or NULL. Without `field`, or if it has no merge key, items
@@ -28,7 +28,7 @@ void list_index_fini(struct list_index *index);
 
 /* Returns the position of the first item with the same keys as `item`, or SIZE_MAX. */
 size_t list_index_find(struct list_index *index, const json_t *item);
-/* Adds an item to the index, unless it has an item with the same keys. */
+/* Adds an item to the index, unless an item with the same keys is already there. */
 void list_index_add(struct list_index *index, const json_t *item, size_t position);
 /* Returns true if both items have the same keys. */
 bool list_index_same(struct list_index *index, const json_t *a, const json_t *b);

@@ -10,16 +10,18 @@
 #include "model/patch/patch.h"
 #include "model/schema/limits.h"
 
-#define APPLY               "Apply"
-#define UPDATE              "Update"
-#define BEFORE_FIRST_APPLY  "before-first-apply"
-#define ANCIENT_CHANGES     "ancient-changes"
-#define UPDATE_MANAGERS_MAX 10   /* As in Kubernetes. Older Update entries are merged. */
-#define GIVEN_ENTRIES_MAX   1000 /* Longer managedFields from a client are ignored. */
-#define MANAGER_KUBECTL     "kubectl"
-#define LAST_APPLIED        "kubectl.kubernetes.io/last-applied-configuration"
+#define APPLY              "Apply"
+#define UPDATE             "Update"
+#define BEFORE_FIRST_APPLY "before-first-apply"
+#define ANCIENT_CHANGES    "ancient-changes"
+/* Maximum Update entries, as in Kubernetes. Older ones are merged. */
+#define UPDATE_MANAGERS_MAX 10
+/* managedFields from a client are ignored if they have more entries than this. */
+#define GIVEN_ENTRIES_MAX 1000
+#define MANAGER_KUBECTL   "kubectl"
+#define LAST_APPLIED      "kubectl.kubernetes.io/last-applied-configuration"
 
-/* ---- documents */
+/* ---- Documents */
 
 /* Returns a copy without the unmanaged fields: the type, the name and server-managed fields. */
 static json_t *strip_unmanaged(json_t *document)
@@ -72,7 +74,7 @@ static json_t *removed_fields(json_t *before, json_t *after, const struct model_
     return gone;
 }
 
-/* ---- entries */
+/* ---- Entries */
 
 static bool is_entry(const json_t *entry, const char *manager, const char *operation,
                      const char *subresource)
@@ -96,7 +98,7 @@ static bool is_shoal(const struct model_writer *writer)
     return strcmp(writer->manager, MODEL_MANAGER_SHOAL) == 0;
 }
 
-/* Returns true if the entry records what `writer` applied. */
+/* Returns true if the managedFields entry belongs to the applies of `writer`. */
 static bool is_own(const json_t *entry, const struct model_writer *writer)
 {
     return is_entry(entry, writer->manager, APPLY, writer->subresource) ||
@@ -130,7 +132,7 @@ static void entry_add(json_t *entries, const char *operation, const struct model
     model_json_push(entries, entry);
 }
 
-/* Returns a new set of the fields that `writer` applied, or if `own` is false, of the fields that
+/* Returns a new set of fields: those that `writer` applied if `own` is true, otherwise those that
  * other managers own. */
 static json_t *owned(const json_t *entries, const struct model_writer *writer, bool own)
 {
@@ -187,7 +189,7 @@ static json_t *drop_empty_or_null(json_t *entries)
     return NULL;
 }
 
-/* ---- apply */
+/* ---- Apply */
 
 /* Updates the annotation that client-side `kubectl apply` uses as its base. */
 static void renew_last_applied(json_t *merged, json_t *config, const struct model_writer *writer)
@@ -265,8 +267,8 @@ static void report_conflict(void *context, const char *path)
                     field_text(conflicts->entry, "apiVersion"), path);
 }
 
-/* Removes the fields in `taken` from other managers, and reports those not in `allowed` as
- * conflicts. */
+/* Removes the fields in `taken` from the other managers' entries. If `allowed` is not NULL, each
+ * removed field that is not in it is reported as a conflict. */
 static void take_fields(json_t *entries, const struct model_writer *writer, json_t *taken,
                         json_t *allowed, struct conflicts *conflicts)
 {
@@ -332,9 +334,9 @@ json_t *model_apply_managed(json_t *live, json_t *config, json_t *after,
     return drop_empty_or_null(entries);
 }
 
-/* ---- other writes */
+/* ---- Other writes */
 
-/* Merges the oldest Update entries into one. */
+/* Limits the number of Update entries by merging the oldest ones into a single entry. */
 static void limit_entries(json_t *entries, const struct model_kind_info *kind)
 {
     const struct model_writer ancient = {.manager = ANCIENT_CHANGES, .subresource = "", .time = ""};

@@ -16,8 +16,9 @@
 #define DELETE_PREFIX "$deleteFromPrimitiveList/"
 #define ORDER_PREFIX  "$setElementOrder/"
 
-/* Maximum work (list_index.work_bytes) per patch. Without it, a patch could name one container many
- * times and merge its long lists each time. Replacing 3,000 variables uses half of the limit. */
+/* Maximum work (list_index.work_bytes) per patch. Without a limit, a patch could name one container
+ * many times and merge its long lists each time. Replacing 3,000 environment variables uses half of
+ * the limit. */
 #define WORK_BYTES_MAX ((size_t)4 << 20)
 
 struct merging {
@@ -29,7 +30,8 @@ struct merging {
 static int merge_object(struct merging *merging, json_t *object, json_t *patch,
                         const struct model_schema_object *schema);
 
-/* Frees the index and charges its work to the patch. */
+/* Frees the index and adds its cost to the patch's total. Fails if the total exceeds
+ * WORK_BYTES_MAX. */
 static int charge(struct merging *merging, struct list_index *index)
 {
     merging->work_bytes += index->work_bytes;
@@ -40,7 +42,7 @@ static int charge(struct merging *merging, struct list_index *index)
     return 0;
 }
 
-/* ---- lists */
+/* ---- Lists */
 
 static bool has_directive(const json_t *item, const char *directive)
 {
@@ -59,8 +61,8 @@ static int merge_item(struct merging *merging, json_t *list, struct list_index *
     return merge_object(merging, json_array_get(list, at), item, field->object);
 }
 
-/* Applies the patch's deletions, which come first as in Kubernetes. {$patch: replace} clears the
- * list. */
+/* Applies the patch's deletions. As in Kubernetes, they precede its other changes. {$patch:
+ * replace} clears the list. */
 static int delete_named(struct merging *merging, json_t *list, const json_t *patch,
                         const struct model_schema_field *field)
 {
@@ -87,7 +89,7 @@ static int merge_list(struct merging *merging, json_t *list, json_t *patch,
                       const struct model_schema_field *field)
 {
     struct list_index index;
-    /* A patch may delete every item and add as many. */
+    /* Allow twice the limit, because a patch may delete every item and add as many new ones. */
     if (json_array_size(patch) > 2 * (size_t)model_schema_items_max(field) + 1)
         return error_set(merging->error, ERROR_LIMIT, "%s may have at most %u items, not %zu",
                          field->name, model_schema_items_max(field), json_array_size(patch));
@@ -108,8 +110,8 @@ static int merge_list(struct merging *merging, json_t *list, json_t *patch,
     return charge(merging, &index) | result;
 }
 
-/* An item's sort key. `position` is its index or, if it moved, the index of the item that it
- * follows. */
+/* Sort key of a list item. `position` is the item's index or, for a moved item, the index of the
+ * item that it follows. */
 struct rank {
     size_t position, moved_count;
     json_t *item;
@@ -123,7 +125,8 @@ static int compare_ranks(const void *a, const void *b)
     return (x->moved_count > y->moved_count) - (x->moved_count < y->moved_count);
 }
 
-/* Sorts the items listed in `order`. Other items stay after the item that they followed. */
+/* Reorders the items that `order` lists. Every other item stays right after its current
+ * predecessor. */
 static int sort_list(struct merging *merging, json_t *list, const json_t *order,
                      const struct model_schema_field *field)
 {
@@ -135,7 +138,8 @@ static int sort_list(struct merging *merging, json_t *list, const json_t *order,
         ranks[i] = (struct rank){.position = i, .item = json_incref(json_array_get(list, i))};
     for (size_t i = 0; i < json_array_size(order); i++) {
         size_t at = list_index_find(&index, json_array_get(order, i));
-        if (at < next) /* The item is too early: move it after its predecessor in `order`. */
+        /* The item precedes its predecessor in `order`, so move it after that item. */
+        if (at < next)
             ranks[at] = (struct rank){next - 1, i + 1, ranks[at].item};
         else if (at != SIZE_MAX)
             next = at + 1;
@@ -147,7 +151,7 @@ static int sort_list(struct merging *merging, json_t *list, const json_t *order,
     return charge(merging, &index);
 }
 
-/* ---- map directives */
+/* ---- Map directives */
 
 static void retain_keys(json_t *object, const json_t *keys)
 {
@@ -194,7 +198,7 @@ static int apply_orders(struct merging *merging, json_t *object, json_t *patch,
     return 0;
 }
 
-/* ---- maps */
+/* ---- Maps */
 
 static int merge_value(struct merging *merging, json_t *object, const char *key, json_t *value,
                        const struct model_schema_field *field)

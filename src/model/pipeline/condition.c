@@ -6,7 +6,7 @@
 #include "base/ascii.h"
 #include "schema/tables.h"
 
-/* ---- numbers, without floating point so that all nodes agree */
+/* ---- Numbers, without floating point so that all nodes agree */
 
 /* A number with the value 0.DIGITS * 10^exponent. */
 struct decimal {
@@ -88,9 +88,10 @@ static int compare(const struct decimal *a, const struct decimal *b)
     return sign != sign_of(b) ? sign - sign_of(b) : sign * compare_magnitudes(a, b);
 }
 
-/* ---- conditions */
+/* ---- Conditions */
 
-static const char *const signs[] = {"==", "!=", ">=", "<=", ">", "<"}; /* Longest first. */
+/* Longer operators come first, so that ">=" matches before ">". */
+static const char *const signs[] = {"==", "!=", ">=", "<=", ">", "<"};
 
 static const char *sign_at(const char *text)
 {

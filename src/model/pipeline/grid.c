@@ -37,7 +37,7 @@ const char *model_grid_value(const json_t *grid, size_t at, uint32_t index)
                : json_string_value(json_array_get(values, index % values_count(grid, at)));
 }
 
-/* ---- parameter substitution */
+/* ---- Parameter substitution */
 
 struct combination {
     const json_t *grid;
@@ -64,8 +64,8 @@ static const char *value_of(void *context, const struct reference *reference)
     return NULL;
 }
 
-/* Substitutes the values of combination `index`, or with `longest`, each parameter's longest
- * value. */
+/* Substitutes the parameter values of grid combination `index`. If `longest` is set, uses each
+ * parameter's longest value instead. */
 static bool substitute(json_t *template, bool longest, uint32_t index)
 {
     const json_t *annotations = field_at(template, "metadata.annotations");
@@ -83,7 +83,8 @@ static bool substitute(json_t *template, bool longest, uint32_t index)
 
 void model_grid_individualize(json_t *template, uint32_t index)
 {
-    (void)substitute(template, false, index); /* Validation has already called `model_grid_fits`. */
+    /* Cannot fail: validation has checked `model_grid_fits`. */
+    (void)substitute(template, false, index);
 }
 
 bool model_grid_fits(const json_t *template)
@@ -96,7 +97,7 @@ bool model_grid_fits(const json_t *template)
     return fits;
 }
 
-/* ---- results */
+/* ---- Results */
 
 json_t *model_grid_results(const json_t *grid, const json_t *messages)
 {
@@ -126,7 +127,7 @@ json_t *model_grid_best(const json_t *best, const json_t *results, struct error 
     for (size_t i = 0; i < json_array_size(results); i++) {
         json_t *result = json_array_get(results, i);
         const char *value = model_json_text(result, name);
-        /* The first candidate is compared with itself, which fails if it is not a number. */
+        /* Compare the first candidate with itself, to reject it if it is not a number. */
         const char *other = found != NULL ? model_json_text(found, name) : value;
         const char *sign = found == NULL ? ">=" : most != NULL ? ">" : "<";
         struct error ignored = ERROR_INIT;
@@ -136,8 +137,9 @@ json_t *model_grid_best(const json_t *best, const json_t *results, struct error 
             found = result;
     }
     if (found == NULL)
-        (void)error_set(error, ERROR_INVALID,
-                        "no run wrote a numeric output '%.100s=...' to $" MODEL_OUTPUTS_VARIABLE,
-                        name);
+        (void)error_set(
+            error, ERROR_INVALID,
+            "no grid combination wrote a numeric output '%.100s=...' to $" MODEL_OUTPUTS_VARIABLE,
+            name);
     return found;
 }

@@ -16,7 +16,7 @@
  * bytes) and 1,000 metrics. */
 #define BATCH_MAX 100
 
-/* ---- scheduling */
+/* ---- Scheduling */
 
 wall_ms_t model_mlflow_due(const json_t *run, const json_t *status)
 {
@@ -83,7 +83,7 @@ void model_mlflow_note(json_t *status, const char *run_id, const char *problem,
                   field_text(sent, "message"));
 }
 
-/* ---- request bodies */
+/* ---- Request bodies */
 
 const char *model_mlflow_experiment(const json_t *run)
 {

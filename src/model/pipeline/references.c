@@ -70,7 +70,8 @@ static bool expand_one(const char *text, const char *end, bool in_pod, reference
 bool reference_expand(const char *text, bool in_pod, reference_lookup *lookup, void *context,
                       struct buf *expanded)
 {
-    const char *last_end = strrchr(text, ')'); /* Avoids a quadratic search for each "$(". */
+    /* Found once, to avoid searching for ")" after every "$(". */
+    const char *last_end = strrchr(text, ')');
     bool complete = true;
     while (*text != '\0' && !expanded->overflowed) {
         size_t plain = strcspn(text, "$");
@@ -94,7 +95,7 @@ bool reference_occurs_in(const char *text)
     return strstr(text, "$(" PARAMETER) != NULL || strstr(text, "$(" STEP) != NULL;
 }
 
-/* ---- fields that may contain references */
+/* ---- Fields that may contain references */
 
 static void visit_strings(json_t *list, const struct model_path *path, reference_visit *visit,
                           void *context)

@@ -10,23 +10,24 @@
 
 /* A parsed reference. */
 struct reference {
-    char *step; /* NULL for a parameter. */
+    char *step; /* Step name, or NULL if the reference is to a parameter. */
     char *name;
 };
 
-/* A lookup returns this to leave a reference unexpanded, because its value differs per pod. */
+/* A lookup callback returns this to leave a reference unexpanded, for values that differ per
+ * pod. */
 extern const char reference_unexpanded[];
 /* Returns the value, or NULL if there is none. */
 typedef const char *reference_lookup(void *context, const struct reference *reference);
 
-/* Appends `text` with its references expanded. With `in_pod`, each '$' in a value is doubled and
- * "$$" is kept, because Kubernetes expands the result again. Returns false if `expanded` overflows,
- * or if a reference is undefined or malformed, in which case it is copied unchanged. */
+/* Appends `text` with its references expanded. If `in_pod` is set, Kubernetes will expand the
+ * result again, so each '$' in a value is doubled and "$$" is kept. An undefined or malformed
+ * reference is copied unchanged. Returns false in that case, or if `expanded` overflows. */
 bool reference_expand(const char *text, bool in_pod, reference_lookup *lookup, void *context,
                       struct buf *expanded);
 
-/* Called for each string of a pod template that may contain references. The visitor may modify
- * `text`. `reference_each_text` takes the template's `path`. */
+/* Called for each string of a pod template that may contain references, and may modify `text`. In
+ * `reference_each_text`, `path` is the path of the template. */
 typedef void reference_visit(void *context, json_t *text, const struct model_path *path);
 void reference_each_text(const json_t *template, const struct model_path *path,
                          reference_visit *visit, void *context);

@@ -17,7 +17,7 @@
 /* The default terminationMessagePath. */
 #define MESSAGE_PATH "/dev/termination-log"
 
-/* ---- building a run from its Pipeline */
+/* ---- Building a run from its Pipeline */
 
 static int reject_unknown(const json_t *pipeline, const char *name, struct error *error)
 {
@@ -37,7 +37,7 @@ static int fill_parameters(const json_t *pipeline, json_t *spec, struct error *e
     const json_t *known = field_at(pipeline, "spec.parameters");
     json_t *given = json_object_get(spec, "parameters");
     if (json_array_size(given) > MODEL_PARAMETERS_MAX)
-        return 0; /* Validation rejects the list later. */
+        return 0; /* Validation reports the excess parameters later. */
     json_t *all = json_array();
     int result = 0;
     for (size_t i = 0; i < json_array_size(given) && result == 0; i++) {
@@ -77,12 +77,13 @@ int model_pipeline_fill(const json_t *pipeline, json_t *run, struct error *error
     return 0;
 }
 
-/* ---- outputs */
+/* ---- Outputs */
 
 json_t *model_pipeline_outputs(const char *text)
 {
     json_t *outputs = model_json_require(json_object());
-    /* Allow 4 bytes of slack, because truncation may also drop a partial UTF-8 character. */
+    /* Treat output within 4 bytes of the limit as truncated, because truncation may also drop a
+     * partial UTF-8 character. */
     bool is_truncated = strlen(text) + 4 > MODEL_OUTPUTS_BYTES_MAX;
     while (*text != '\0') {
         size_t size = strcspn(text, "\n"), name_size = strcspn(text, "=\n");
@@ -90,7 +91,8 @@ json_t *model_pipeline_outputs(const char *text)
         if (name_size > 0 && name_size < size && whole) {
             char *name = mem_strndup(text, name_size);
             json_t *value = json_stringn(text + name_size + 1, size - name_size - 1);
-            /* The node writes the digest first, and the step cannot override it. */
+            /* Keep the first "files" output, which is the digest that the node writes, so that the
+             * step cannot override it. */
             bool is_duplicate = strcmp(name, MODEL_FILES_OUTPUT) == 0 &&
                                 json_object_get(outputs, MODEL_FILES_OUTPUT) != NULL;
             if (is_duplicate)
@@ -104,7 +106,7 @@ json_t *model_pipeline_outputs(const char *text)
     return outputs;
 }
 
-/* ---- values */
+/* ---- Values */
 
 struct values {
     const json_t *run, *outputs;
@@ -169,7 +171,7 @@ int model_pipeline_should_run(const json_t *run, const json_t *step, const json_
     return result;
 }
 
-/* ---- the Job of a step */
+/* ---- The Job of a step */
 
 /* Adds an environment variable unless the container already sets it. */
 static void add_variable(json_t *container, const char *name, const char *value)
@@ -193,7 +195,7 @@ static json_t *template_of(const char *run, const json_t *step)
     for (size_t i = 0; i < json_array_size(containers); i++) {
         json_t *container = json_array_get(containers, i);
         const char *path = model_json_text(container, "terminationMessagePath");
-        /* The termination message becomes the step's outputs. */
+        /* The step writes its outputs to the termination message file. */
         add_variable(container, MODEL_OUTPUTS_VARIABLE, path != NULL ? path : MESSAGE_PATH);
     }
     if (metadata == NULL) {
@@ -219,7 +221,7 @@ static void annotate(json_t *template, const char *key, const json_t *value)
     mem_free(text);
 }
 
-/* ---- files */
+/* ---- Files */
 
 void model_files_image(const char *namespace_name, const char *digest,
                        char ret_name[static MODEL_FILES_IMAGE_BYTES_MAX])
@@ -279,7 +281,7 @@ static void put_files(const struct values *values, const json_t *step, json_t *t
     json_decref(from);
 }
 
-/* Turns the Job into an Indexed Job with one index per combination. */
+/* Turns the Job into an Indexed Job with one index per combination of grid parameters. */
 static void put_grid(const json_t *step, const json_t *grid, json_t *spec)
 {
     json_int_t size = model_grid_size(grid);

@@ -11,12 +11,12 @@
 #include "encoding/json/json.h"
 #include "model/kind.h"
 
-/* Each object has two maps from key to bytes: values usable as variables, and values for files
- * only. */
+/* Each object in `configs` has two maps. STRINGS holds values that may be environment variables,
+ * and BINARIES holds values that only files may use. */
 #define STRINGS  "texts"
 #define BINARIES "binaries"
 
-/* ---- referenced objects */
+/* ---- Referenced objects */
 
 static void note(json_t *names, const char *name)
 {
@@ -62,7 +62,7 @@ bool model_config_object(const struct model_pod *pod, const char *name, struct m
            model_key_set(ret_key, kind_of(name)->kind, pod->namespace_name, strchr(name, '/') + 1);
 }
 
-/* ---- contents */
+/* ---- Contents */
 
 static void put_decoded(json_t *map, const json_t *encoded)
 {
@@ -132,7 +132,7 @@ bool model_config_key(const json_t *configs, const char *name, const char *key, 
     return true;
 }
 
-/* ---- checking references */
+/* ---- Checking references */
 
 /* Checks that the object exists and has `key`, unless `key` is NULL. */
 static int require_key(const json_t *configs, const char *name, const char *key, bool binary,
@@ -161,7 +161,7 @@ static int check_variable(const json_t *configs, const struct model_value *value
     if (!value->optional && require_key(configs, value->object, value->text, false, error) < 0)
         return -1;
     if (model_config_key(configs, value->object, value->text, false, &bytes) &&
-        /* Longer values fail in `model_process_build`. */
+        /* Skip oversized values, which `model_process_build` rejects. */
         bytes.size_bytes < POD_ARGUMENT_BYTES_MAX &&
         memchr(bytes.data, 0, bytes.size_bytes) != NULL)
         return error_set(error, ERROR_INVALID,
@@ -211,7 +211,7 @@ int model_config_check(const struct model_pod *pod, const json_t *configs, struc
     return 0;
 }
 
-/* ---- files */
+/* ---- Files */
 
 struct files {
     int (*take)(void *context, const struct model_file *file, struct error *error);

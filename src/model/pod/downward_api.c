@@ -10,7 +10,7 @@ static const char *or_empty(const char *text)
     return text != NULL ? text : "";
 }
 
-/* ---- labels and annotations as key="value" lines, quoted like Go's %q */
+/* ---- Labels and annotations as key="value" lines, quoted like Go's %q */
 
 static void append_quoted(struct buf *text, const char *value)
 {
@@ -38,7 +38,7 @@ static void append_pairs(struct buf *text, const struct model_pairs *pairs)
     }
 }
 
-/* ---- resources */
+/* ---- Resources */
 
 static const struct model_container *find_container(const struct model_pod *pod, const char *name)
 {
@@ -74,13 +74,13 @@ static void append_amount(struct buf *text, const struct model_value *value,
                           const struct model_pod_facts *facts)
 {
     if (container == NULL)
-        return; /* Validation rejects unknown containers. */
+        return; /* Not reached: validation rejects unknown containers. */
     uint64_t amount = amount_of(value->amount, &container->resources, facts);
     uint64_t rest = amount % value->divisor != 0 ? 1 : 0;
     buf_printf(text, "%" PRIu64, amount / value->divisor + rest);
 }
 
-/* ---- one value */
+/* ---- One value */
 
 static const char *fact(const struct model_value *value, const struct model_pod *pod,
                         const struct model_pod_facts *facts)

@@ -7,7 +7,8 @@
 void model_expand(const char *text, model_expand_lookup *lookup, void *context,
                   struct buf *expanded)
 {
-    const char *last_end = strrchr(text, ')'); /* Avoids a quadratic search for each "$(". */
+    /* Found once, to avoid searching for ")" after every "$(". */
+    const char *last_end = strrchr(text, ')');
     while (*text != '\0' && !expanded->overflowed) {
         size_t plain = strcspn(text, "$");
         buf_append(expanded, text, plain);

@@ -42,9 +42,9 @@ struct builder {
     struct error *error;
 };
 
-/* ---- sizes */
+/* ---- Sizes */
 
-/* Counts a string as execve(2) does, including its NUL and its pointer. */
+/* Adds a string's size to the total, including its NUL and its pointer, as execve(2) counts it. */
 static int charge(struct builder *builder, const char *field, size_t index, size_t text_bytes)
 {
     *builder->fault = (struct model_process_fault){.field = field, .index = index};
@@ -62,7 +62,7 @@ static int charge(struct builder *builder, const char *field, size_t index, size
                      POD_PROCESS_BYTES_MAX);
 }
 
-/* ---- the environment */
+/* ---- The environment */
 
 static const char *lookup(const char *name, void *context)
 {
@@ -199,7 +199,7 @@ static int build_env(struct builder *builder, const struct model_container *cont
     return 0;
 }
 
-/* ---- the arguments */
+/* ---- The arguments */
 
 static int append(struct builder *builder, const char *field, const struct model_strings *strings,
                   const char **argv, size_t *count)
@@ -266,7 +266,7 @@ static int build_actions(struct builder *builder, const struct model_container *
     return 0;
 }
 
-/* ---- the mounts */
+/* ---- The mounts */
 
 struct sub_path {
     struct builder *builder;

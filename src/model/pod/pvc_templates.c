@@ -50,7 +50,7 @@ static size_t find(const json_t *volumes, const char *name)
 
 static void add(json_t *volumes, const char *name, const char *claim)
 {
-    /* This fails if a peer sent a value that is not a list, which decoding rejects later. */
+    /* Ignore a failure: it means that `volumes` is not a list, which decoding rejects later. */
     (void)json_array_append_new(
         volumes, model_json_require(json_pack("{s:s, s:{s:s}}", "name", name,
                                               "persistentVolumeClaim", "claimName", claim)));

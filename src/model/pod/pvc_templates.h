@@ -6,7 +6,8 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-#define MODEL_CLAIM_TEMPLATES_MAX 32 /* More than any real pod needs. */
+/* Maximum volumeClaimTemplates; more than any real pod needs. */
+#define MODEL_CLAIM_TEMPLATES_MAX 32
 
 /* Returns the templates of a canonical object of any kind. The result is NULL or empty if there are
  * none. */

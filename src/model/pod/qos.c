@@ -42,8 +42,8 @@ int32_t model_oom_score_adj(const struct model_pod *pod, const struct model_cont
         return SCORE_GUARANTEED;
     if (qos == MODEL_QOS_BEST_EFFORT)
         return SCORE_BEST_EFFORT;
-    /* Burstable: a larger memory request lowers the score, between those of Guaranteed and
-     * BestEffort. */
+    /* Burstable pods score between Guaranteed and BestEffort. A larger memory request gives a lower
+     * score. */
     const int32_t least = SCORE_BEST_EFFORT + SCORE_GUARANTEED;
     const uint64_t thousandth_bytes = memory_bytes / 1000 + 1;
     uint64_t share = container->resources.memory_request_bytes / thousandth_bytes;

@@ -43,15 +43,15 @@ static void count_restarts(struct pod_state *state, const json_t *status, wall_m
     }
 }
 
-/* Counts a sidecar among the main containers. Returns true if it no longer blocks
- * initialization. */
+/* Counts a sidecar as one of the main containers. Returns true if the sidecar no longer blocks the
+ * pod's initialization. */
 static bool take_sidecar(struct pod_state *state, const json_t *container, const json_t *status)
 {
     if (field_text(container, "restartPolicy")[0] == '\0')
         return false;
     state->containers_count++;
     if (field_at(status, "state.running") == NULL)
-        return state->done; /* A sidecar stops after the main containers exit. */
+        return state->done; /* It is normal for a sidecar not to run once the pod has finished. */
     state->ready_count += field_true(status, "ready");
     return true;
 }

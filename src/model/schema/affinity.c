@@ -7,7 +7,9 @@
 #include "tables.h"
 #include "validation/checker.h"
 
-#define RULES_MAX 32 /* Kept low: each rule scans all nodes for every placement. */
+/* Maximum rules per list. The limit is low, because each rule scans all nodes for every
+ * placement. */
+#define RULES_MAX 32
 
 /* --- node affinity --- */
 
@@ -105,7 +107,8 @@ static const struct model_schema_object schema_node_affinity = {"NodeAffinity", 
 
 /* --- pod affinity --- */
 
-/* Rejects the label key list `keys` if there is no labelSelector for it to refine. */
+/* Rejects the field named `keys` (matchLabelKeys or mismatchLabelKeys) if labelSelector is
+ * missing. */
 static void check_keys(struct model_checker *checker, const json_t *object, const char *keys,
                        const struct model_path *path)
 {
@@ -126,7 +129,8 @@ static void check_term(struct model_checker *checker, json_t *object, const stru
         .name = (field_name), .type = MODEL_TYPE_STRING, .shape = MODEL_SHAPE_LIST,                \
         .format = MODEL_FORMAT_QUALIFIED, .items_max = RULES_MAX                                   \
     }
-/* A selector field. {} is kept because it matches everything, while no selector matches nothing. */
+/* Defines a label selector field. An empty selector ({}) is kept, because it matches everything,
+ * whereas a missing one matches nothing. */
 #define FIELD_SELECTOR(field_name)                                                                 \
     {                                                                                              \
         .name = (field_name), .type = MODEL_TYPE_OBJECT, .object = &model_schema_label_selector,   \

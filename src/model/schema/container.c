@@ -2,7 +2,8 @@
 #include "base/pod_rules.h"
 #include "tables.h"
 
-/* Maximum env entries per container. Leaves room for other lists within MODEL_NAMED_ITEMS_MAX. */
+/* Maximum `env` entries per container. Lower than MODEL_NAMED_ITEMS_MAX, so that other lists still
+ * fit. */
 #define VARIABLES_MAX 3000
 #define ID_MAX        2147483647 /* The Kubernetes limit for user and group IDs. */
 
@@ -79,7 +80,8 @@ static const struct model_schema_field resources[] = {
 static const struct model_schema_object schema_resources = {
     "ResourceRequirements", resources, MODEL_COUNT(resources), model_check_resources};
 
-/* None acts as HostToContainer: containers always see new host mounts below a hostPath volume. */
+/* "None" is treated as "HostToContainer": containers always see new host mounts below a hostPath
+ * volume. */
 static const char *const mount_propagations[] = {"None", "HostToContainer", "Bidirectional", NULL};
 
 static const struct model_schema_field volume_mount[] = {
@@ -221,7 +223,8 @@ static const struct model_schema_field container[] = {
      .items_max = 64},
     {.name = "terminationMessagePolicy",
      .type = MODEL_TYPE_STRING,
-     /* With either policy, the last log line is used if a failed container wrote no message. */
+     /* Both policies behave alike: if a failed container wrote no termination message, its last log
+      * line is used. */
      .values = message_policies},
     {.name = "volumeDevices",
      .shape = MODEL_SHAPE_LIST,

@@ -3,12 +3,13 @@
 #include "encoding/json/json.h"
 #include "model/schema/schema.h"
 
-/* ---- fields */
+/* ---- Fields */
 
 /* Default limits for list or map entries and for string length. A field can override them. */
 #define ITEMS_MAX 1000
 #define BYTES_MAX 4096
-/* Maximum entries in a map of resource quantities. Quota and LimitRange checks visit each entry. */
+/* Maximum entries in a map of resource quantities. Limited because quota and LimitRange checks
+ * visit each entry. */
 #define QUANTITIES_MAX 32
 
 uint32_t model_schema_items_max(const struct model_schema_field *field)
@@ -23,7 +24,7 @@ uint32_t model_schema_bytes_max(const struct model_schema_field *field)
     return field->bytes_max > 0 ? field->bytes_max : BYTES_MAX;
 }
 
-/* ---- documents */
+/* ---- Documents */
 
 static int fail_depth(struct error *error)
 {

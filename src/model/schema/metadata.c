@@ -32,7 +32,7 @@ static const struct model_schema_field object_meta[] = {
     {.name = "name", .type = MODEL_TYPE_STRING, .required = true},
     {.name = "generateName",
      .type = MODEL_TYPE_STRING,
-     .support = MODEL_SERVER}, /* The API has already generated the name. */
+     .support = MODEL_SERVER}, /* Ignored here: the API has already used it to generate the name. */
     {.name = "namespace", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_LABEL_NAME},
     {.name = "selfLink", .support = MODEL_SERVER},
     {.name = "uid", .type = MODEL_TYPE_STRING, .support = MODEL_SERVER},

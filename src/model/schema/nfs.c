@@ -33,7 +33,7 @@ static const struct model_schema_field nfs[] = {
 const struct model_schema_object model_schema_nfs = {"NFSVolumeSource", nfs, MODEL_COUNT(nfs),
                                                      check_nfs};
 
-/* ---- the nfs(5) options that the kernel handles without mount.nfs */
+/* ---- The nfs(5) options that the kernel handles without mount.nfs */
 
 enum option_value { VALUE_NONE, VALUE_NUMBER, VALUE_VERSION };
 

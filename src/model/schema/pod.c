@@ -54,7 +54,8 @@ static const struct model_schema_field sysctl[] = {
 static const struct model_schema_object schema_sysctl = {"Sysctl", sysctl, MODEL_COUNT(sysctl),
                                                          model_check_sysctl};
 
-/* Both fsGroupChangePolicy values act alike, because volumes get their group on creation. */
+/* Both fsGroupChangePolicy values behave the same, because a volume's group is set when the volume
+ * is created. */
 static const char *const group_policies[] = {"Always", "OnRootMismatch", NULL};
 
 static const struct model_schema_field pod_security[] = {
@@ -173,7 +174,7 @@ static const struct model_schema_field pod_spec[] = {
      .format = MODEL_FORMAT_LABEL_VALUE,
      .atomic = true},
     {.name = "serviceAccountName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
-    {.name = "serviceAccount", /* Deprecated alias. */
+    {.name = "serviceAccount", /* Deprecated alias of serviceAccountName. */
      .type = MODEL_TYPE_STRING,
      .format = MODEL_FORMAT_SUBDOMAIN},
     {.name = "nodeName", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},

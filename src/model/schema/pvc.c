@@ -77,7 +77,7 @@ const char *const model_volume_modes[] = {"Filesystem", "Block", NULL};
 const char *const model_access_modes[] = {"ReadWriteOnce", "ReadOnlyMany", "ReadWriteMany",
                                           "ReadWriteOncePod", NULL};
 
-/* ---- data sources */
+/* ---- Data sources */
 
 #define REASON_SNAPSHOTS                                                                           \
     "must be PersistentVolumeClaim: snapshots are ordinary claims, created with "                  \
@@ -126,13 +126,14 @@ static void check_sources(struct model_checker *checker, const json_t *object,
         !json_equal(json_object_get(one, "name"), json_object_get(other, "name")))
         model_check_report(checker, MODEL_PATH_KEY(path, "dataSourceRef"), MODEL_REASON_INVALID,
                            "must name the same claim as dataSource; set only one of them");
-    /* Allow a generated "pvc-" name (`model_binding_volume_name`), which clients send back. */
+    /* Allow a volumeName that Shoal generated ("pvc-...", see `model_binding_volume_name`), because
+     * clients send it back in updates. */
     if ((one != NULL || other != NULL) && volume != NULL && strncmp(volume, "pvc-", 4) != 0)
         model_check_report(checker, MODEL_PATH_KEY(path, "volumeName"), MODEL_REASON_INVALID,
                            "cannot be set together with dataSource: a clone gets a new volume");
 }
 
-/* ---- the PVC spec */
+/* ---- The PVC spec */
 
 static void check_spec(struct model_checker *checker, json_t *object, const struct model_path *path)
 {

@@ -9,7 +9,8 @@ extern const struct model_schema_object model_schema_template_meta;
 extern const struct model_schema_object model_schema_claim_template_meta;
 extern const struct model_schema_object model_schema_label_selector;
 extern const struct model_schema_object model_schema_pod_spec;
-extern const struct model_schema_object model_schema_local_reference; /* {name: ...} */
+/* LocalObjectReference, which has only a name. */
+extern const struct model_schema_object model_schema_local_reference;
 extern const struct model_schema_object model_schema_container;
 extern const struct model_schema_object model_schema_volume;
 extern const struct model_schema_object model_schema_probe;
@@ -23,7 +24,7 @@ extern const struct model_schema_object model_schema_node_selector;
 extern const struct model_schema_object model_schema_host_path;
 extern const char *const model_pull_policies[]; /* NULL-terminated. */
 
-/* value_sources.c */
+/* Defined in value_sources.c. */
 extern const struct model_schema_object model_schema_field_ref;
 extern const struct model_schema_object model_schema_amount_ref;
 extern const struct model_schema_object model_schema_config_key_ref;
@@ -35,13 +36,13 @@ extern const struct model_schema_object model_schema_secret_volume;
 extern const struct model_schema_object model_schema_downward_volume;
 extern const struct model_schema_object model_schema_projected_volume;
 
-/* nfs.c */
+/* Defined in nfs.c. */
 extern const struct model_schema_object model_schema_nfs;
 /* Validates mountOptions, a list of strings. */
 void model_check_nfs_options(struct model_checker *checker, const json_t *list,
                              const struct model_path *path);
 
-/* pvc.c */
+/* Defined in pvc.c. */
 extern const struct model_schema_object model_schema_claim_spec;
 extern const char *const model_access_modes[], *const model_volume_modes[]; /* NULL-terminated. */
 /* Applies defaults to a PVC or PVC template, which has metadata and spec. */
@@ -53,7 +54,7 @@ void model_check_volume_modes(struct model_checker *checker, const json_t *objec
 void model_check_storage(struct model_checker *checker, const json_t *map,
                          const struct model_path *path);
 
-/* validation/pod.c */
+/* Defined in validation/pod.c. */
 void model_check_pod(struct model_checker *checker, json_t *object, const struct model_path *path);
 void model_check_pod_spec(struct model_checker *checker, json_t *object,
                           const struct model_path *path);
@@ -64,7 +65,7 @@ void model_check_volume(struct model_checker *checker, json_t *object,
 void model_check_empty_dir(struct model_checker *checker, json_t *object,
                            const struct model_path *path);
 
-/* validation/value_sources.c */
+/* Defined in validation/value_sources.c. */
 void model_check_env_from(struct model_checker *checker, json_t *object,
                           const struct model_path *path);
 void model_check_env_source(struct model_checker *checker, json_t *object,
@@ -80,11 +81,11 @@ void model_check_projection(struct model_checker *checker, json_t *object,
 void model_check_amount_owners(struct model_checker *checker, const json_t *spec,
                                const json_t *containers, const struct model_path *path);
 
-/* validation/user_namespace.c */
+/* Defined in validation/user_namespace.c. */
 void model_check_user_namespace(struct model_checker *checker, const json_t *spec,
                                 const struct model_path *path);
 
-/* validation/container.c */
+/* Defined in validation/container.c. */
 void model_check_container(struct model_checker *checker, json_t *object,
                            const struct model_path *path);
 void model_check_env(struct model_checker *checker, json_t *object, const struct model_path *path);
@@ -110,7 +111,7 @@ void model_check_seccomp(struct model_checker *checker, json_t *object,
 void model_check_annotations(struct model_checker *checker, const json_t *metadata,
                              const struct model_path *path);
 
-/* validation/metadata.c */
+/* Defined in validation/metadata.c. */
 void model_check_object_meta(struct model_checker *checker, json_t *object,
                              const struct model_path *path);
 void model_check_meta(struct model_checker *checker, json_t *object, const struct model_path *path);

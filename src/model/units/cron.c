@@ -11,12 +11,12 @@
 /* Daylight saving changes happen on a quarter hour. */
 #define QUARTER_MINUTES 15
 
-/* ---- parsing */
+/* ---- Parsing */
 
 struct field {
     const char *title;
     uint32_t min, max;
-    const char *const *names; /* Names of the values from `min` up, or NULL. */
+    const char *const *names; /* Names of the values, starting with `min`, or NULL. */
 };
 
 static const char *const month_names[] = {"jan", "feb", "mar", "apr", "may", "jun", "jul",
@@ -171,7 +171,7 @@ int model_schedule_set_zone(struct model_schedule *schedule, const char *name, s
     return 0;
 }
 
-/* ---- searching */
+/* ---- Searching */
 
 static bool is_day(const struct model_schedule *schedule, const struct timestamp_date *date)
 {
@@ -181,8 +181,9 @@ static bool is_day(const struct model_schedule *schedule, const struct timestamp
            (schedule->either_day ? day || weekday : day && weekday);
 }
 
-/* Returns how many minutes the search can skip from a nonmatching `date`, forward or `back`. Long
- * skips may cross a daylight saving change, so they stop well before the month or day boundary. */
+/* Returns how many minutes the search can skip from a `date` that does not match. `back` selects
+ * the direction. A long skip stops well short of the month or day boundary, in case it crosses a
+ * daylight saving change. */
 static uint64_t step_from(const struct model_schedule *schedule, const struct timestamp_date *date,
                           bool back)
 {

@@ -11,7 +11,7 @@
 #include "base/ascii.h"
 
 #define TEXT_CHARS_MAX     64
-#define FRACTION_DIGITS    18 /* 10^18 * 2^60 still fits in 128 bits. */
+#define FRACTION_DIGITS    18 /* Maximum fractional digits, so that 10^18 * 2^60 fits in 128 bits. */
 #define EXPONENT_MAGNITUDE 100
 
 __extension__ typedef unsigned __int128 wide;
@@ -21,7 +21,8 @@ struct number {
     bool milli_suffix; /* The suffix is n, u or m. */
     char digits[TEXT_CHARS_MAX + 1];
     int digits_count;
-    int point; /* Digits before the point; may be negative or exceed `digits_count`. */
+    /* Position of the decimal point in `digits`; may be negative or exceed `digits_count`. */
+    int point;
     unsigned binary_shift;
 };
 
@@ -105,8 +106,8 @@ static bool is_zero(const struct number *number)
     return true;
 }
 
-/* Computes the number times 2^`binary_shift`, rounded up. `ret_exact` is false if it was rounded.
- * Returns false if it exceeds int64. */
+/* Computes the number times 2^`binary_shift`, rounded up, and sets `ret_exact` if no rounding was
+ * needed. Returns false if the result exceeds int64. */
 static bool to_integer(const struct number *number, uint64_t *ret_value, bool *ret_exact)
 {
     wide whole = 0, fraction = 0, unit = 1;

@@ -5,17 +5,17 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* A daylight saving transition: the `week`th `weekday` of `month`. Week 5 is the last; 0 is
- * Sunday. */
+/* A daylight saving transition, on the `week`th `weekday` of `month`. Week 5 means the last week,
+ * and weekday 0 is Sunday. */
 struct zone_change {
-    uint8_t month, week, weekday; /* Month 0 means never. */
+    uint8_t month, week, weekday; /* Month 0 means that the zone has no daylight saving time. */
     int16_t minute;               /* Minutes after midnight, in the local time before the change. */
 };
 
 struct zone {
     int16_t standard_minutes, dst_minutes; /* Offsets from UTC. */
     struct zone_change dst_begins, dst_ends;
-    const char *names; /* Each name has a space before and after it. */
+    const char *names; /* The zones with these rules, each surrounded by spaces. */
 };
 
 extern const struct zone zones[];

@@ -9,7 +9,8 @@
 #define HOUR_S    (60 * MINUTE_S)
 #define DAY_S     (24 * HOUR_S)
 #define YEAR_S    (365 * DAY_S)
-/* Maximum duration that can be parsed: above any real timeout, but too small to overflow. */
+/* Maximum duration that can be parsed. Longer than any real timeout, yet short enough to avoid
+ * overflow. */
 #define DURATION_MS_MAX (100 * YEAR_S * SECOND_MS)
 
 /* Returns the days since 1970-01-01 for a Gregorian date from 1970 on (H. Hinnant,
@@ -96,8 +97,8 @@ bool timestamp_parse(const char *text, wall_ms_t *ret_wall_ms)
 
 const char *duration_format(uint64_t duration_ms, char text[static TIMESTAMP_TEXT_BYTES_MAX])
 {
-    /* Each row applies below `until_s`. The smaller unit is omitted if it is 0 (HumanDuration in
-     * apimachinery). */
+    /* The first row whose `until_s` exceeds the duration selects the units. The smaller unit is
+     * omitted if it is 0 (HumanDuration in apimachinery). */
     static const struct {
         uint64_t until_s;
         uint64_t unit_s;

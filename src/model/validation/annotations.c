@@ -1,6 +1,6 @@
-/* Validates the annotations and labels under shoal.dev/. They change Shoal's behavior, so they are
- * checked like fields in every ObjectMeta, including those of templates. Readers must still
- * tolerate any value, because an older version may have stored the object. */
+/* Validates the annotations and labels under shoal.dev/ in every ObjectMeta, including templates,
+ * because they change Shoal's behavior. Code that reads them must still tolerate any value, because
+ * an older version may have stored the object. */
 #include <string.h>
 #include <strings.h>
 
@@ -24,10 +24,11 @@
 /* Enough for any 64-bit number. */
 #define NUMBER_DIGITS_MAX 20
 
-/* The largest canary-weight-total. Ingress validation checks the steps against the actual total. */
+/* Maximum canary-weight-total. Ingress validation later checks the steps against the Ingress's own
+ * total. */
 #define CANARY_WEIGHT_MAX 999999
 
-/* ---- values */
+/* ---- Values */
 
 static bool is_number(const char *text)
 {
@@ -120,13 +121,14 @@ static bool is_grid(const char *text)
     return valid;
 }
 
-/* ---- the table */
+/* ---- The table */
 
 struct known {
     const char *name;
-    const char *choices[2];          /* If set, the only valid values. */
-    bool (*fits)(const char *value); /* Used if there are no choices. NULL accepts any string. */
-    const char *expected;            /* Follows "must be" in the error message. */
+    const char *choices[2]; /* If set, the only valid values. */
+    /* Validates the value if `choices` is empty. NULL accepts any string. */
+    bool (*fits)(const char *value);
+    const char *expected; /* The text after "must be" in the error message. */
     bool is_label;
 };
 
@@ -134,7 +136,7 @@ struct known {
 #define NUMBER .fits = is_number, .expected = "an integer"
 
 static const struct known table[] = {
-    /* Set by users. */
+    /* The following annotations are set by users. */
     {MODEL_ANNOTATION_PLACEMENT, .choices = {"spread", "pack"}},
     {MODEL_ANNOTATION_REBALANCE, .choices = {"always", "never"}},
     {MODEL_ANNOTATION_UNDO, FLAG},
@@ -146,7 +148,8 @@ static const struct known table[] = {
     {MODEL_ANNOTATION_CANARY_STEPS, .fits = is_canary_steps,
      .expected = "at most 20 increasing weights, each but the last with a pause, such as \"5:10m, "
                  "25:30m, 100\""},
-    /* Set by Shoal. Clients send them back, and anyone who can write an object can set them. */
+    /* Shoal sets the following annotations, but they are still validated because any client that
+     * can write the object can change them. */
     {MODEL_ANNOTATION_FILES, .fits = is_files,
      .expected = "JSON such as {\"to\": \"train\", \"from\": {\"prepare\": \"sha256:DIGEST\"}}; "
                  "pipelines set it from the `files` of a step"},
@@ -165,7 +168,7 @@ static const struct known table[] = {
     {PREFIX "slot", NUMBER},
     {PREFIX "adopted", FLAG},
     {MODEL_ANNOTATION_ADOPTING, FLAG},
-    /* Labels. Their syntax has already been validated. */
+    /* The following entries are labels, whose syntax has already been validated. */
     {MODEL_LABEL_RUN, .is_label = true},
     {MODEL_LABEL_STEP, .fits = is_step_name, .expected = "the name of a step", .is_label = true},
     {MODEL_LABEL_SNAPSHOT_OF, .is_label = true},
@@ -183,7 +186,8 @@ static void check_value(struct model_checker *checker, const struct known *known
         model_check_report(checker, path, MODEL_REASON_INVALID, "must be %s", known->expected);
 }
 
-/* Warns about an unknown name. It is not an error, because a newer node may have set it. */
+/* Warns about an unknown shoal.dev/ key. It is not an error, because a newer Shoal version may have
+ * set it. */
 static void warn_unknown(struct model_checker *checker, const char *name, bool is_label,
                          const struct model_path *path)
 {

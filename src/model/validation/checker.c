@@ -8,7 +8,8 @@
 #include "model/schema/limits.h"
 #include "model/validation/suggest.h"
 
-/* Validation stops after this many errors. Few of them are shown, and suggestions are expensive. */
+/* Validation stops after this many errors, because only a few are shown and suggestions are
+ * expensive. */
 #define ERRORS_MAX 200
 
 struct model_check_frame {
@@ -58,7 +59,8 @@ static bool is_abandoned(const struct model_checker *checker)
     return checker->errors_count >= ERRORS_MAX || checker->values_count > MODEL_OBJECT_VALUES_MAX;
 }
 
-/* Counts values against the limit for one object. Returns false if the walk must stop. */
+/* Adds `count` to the object's number of JSON values. Returns false if a limit is exceeded and
+ * validation must stop. */
 static bool count_values(struct model_checker *checker, size_t count, const struct model_path *path)
 {
     if (is_abandoned(checker))
@@ -96,7 +98,8 @@ static bool check_size(struct model_checker *checker, const struct model_schema_
 
 /* --- unknown fields --- */
 
-/* How deep to search for a misplaced field. A Deployment's containers are three levels down. */
+/* Maximum depth of the search for a misplaced field. A Deployment's containers, for example, are at
+ * depth 3. */
 #define SEARCH_DEPTH_MAX 4
 
 /* An unknown field, which may be misplaced. */
@@ -105,8 +108,8 @@ struct misplaced_field {
     const json_t *value;
 };
 
-/* Returns true if the value has the field's shape. For example, a volume's `image` is an object,
- * but a container's is a string. */
+/* Returns true if the value and the field are both scalars, or both nested. This tells a
+ * container's `image` (a string) from a volume's (an object). */
 static bool has_same_shape(const struct misplaced_field *misplaced_field,
                            const struct model_schema_field *field)
 {
@@ -115,8 +118,8 @@ static bool has_same_shape(const struct misplaced_field *misplaced_field,
            (json_is_object(misplaced_field->value) || json_is_array(misplaced_field->value));
 }
 
-/* Searches exactly `depth` levels below `schema` for the field, so that the caller finds the
- * nearest match first. */
+/* Searches for the field exactly `depth` levels below `schema`. The caller increases `depth` to
+ * find the nearest match. */
 static bool find_below(const struct model_schema_object *schema, const struct model_path *path,
                        const struct misplaced_field *misplaced_field, int depth,
                        struct buf *location)
@@ -140,8 +143,8 @@ static bool find_below(const struct model_schema_object *schema, const struct mo
     return false;
 }
 
-/* Finds where a misplaced field belongs: below the current object, or in or below an enclosing
- * one. */
+/* Finds where a misplaced field belongs. Searches the current object's children, then each
+ * enclosing object and its children. */
 static bool find_location(const struct model_check_frame *frame,
                           const struct misplaced_field *misplaced_field, struct buf *location)
 {
@@ -240,7 +243,7 @@ static bool equals_harmless(const struct model_schema_field *field, json_t *json
 static json_t *copy_opaque(struct model_checker *checker, const struct model_schema_field *field,
                            const json_t *json, const struct model_path *path)
 {
-    struct error ignored = ERROR_INIT; /* `count_values` reports the error. */
+    struct error ignored = ERROR_INIT; /* Ignore the error here; `count_values` reports it. */
     size_t count = 0;
     (void)model_measure(json, 0, MODEL_OBJECT_VALUES_MAX, &count, &ignored);
     if (!check_size(checker, field, json, path) || !count_values(checker, count, path))
@@ -248,8 +251,9 @@ static json_t *copy_opaque(struct model_checker *checker, const struct model_sch
     return json_deep_copy(json);
 }
 
-/* Accepts a rejected field only if its value matches Shoal's behavior. Keeps an ignored field
- * unchanged, because clients may read it back and a later version may support it. */
+/* Handles an unsupported field. A MODEL_REJECTED field is an error unless its value matches Shoal's
+ * behavior. A MODEL_IGNORED field is kept unchanged, because clients may read it back and a later
+ * version may support it. */
 static json_t *check_unsupported(struct model_checker *checker,
                                  const struct model_schema_field *field, json_t *json,
                                  const struct model_path *path)
@@ -384,8 +388,8 @@ static void check_known(struct model_checker *checker, json_t *json, json_t *obj
     }
 }
 
-/* Returns true if the user set the field to a value that may have been rejected. Applying the
- * default in that case could cause a second error. */
+/* Returns true if the user set the field and the object has errors, so the value may have been
+ * rejected. Applying the default could then cause a second error. */
 static bool is_set_but_invalid(const struct model_checker *checker, const json_t *json,
                                const struct model_schema_field *field)
 {

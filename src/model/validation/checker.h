@@ -19,16 +19,17 @@ struct model_checker {
     size_t document_index;
     struct model_issues *issues;
     size_t issues_first; /* Index of this document's first issue. */
-    /* Errors and warnings stored for this document; limited separately so that warnings cannot hide
-     * errors. */
+    /* Numbers of errors and warnings stored for this document. They have separate limits, so that
+     * warnings cannot crowd out errors. */
     size_t errors_kept, warnings_kept;
-    size_t errors_count;  /* In this document. */
+    size_t errors_count;  /* Errors found in this document. */
     size_t values_count;  /* Limited by MODEL_OBJECT_VALUES_MAX. */
     size_t named_count;   /* Limited by MODEL_NAMED_ITEMS_MAX. */
     size_t process_bytes; /* Limited by POD_PROCESSES_BYTES_MAX. */
     enum model_kind kind;
     enum model_unknown unknown;
-    const struct model_check_frame *frame; /* The object being validated, for hints. */
+    /* The object being validated; used to suggest where a misplaced field belongs. */
+    const struct model_check_frame *frame;
 };
 
 /* Starts validating a document. `documents` and `document` may be NULL. */
@@ -45,11 +46,11 @@ void model_check_report(struct model_checker *checker, const struct model_path *
 void model_check_warn(struct model_checker *checker, const struct model_path *path,
                       const char *format, ...) __attribute__((format(printf, 3, 4)));
 
-/* Returns true if an issue with this reason would still be stored, so a suggestion is worth
- * computing. */
+/* Returns true if an issue with this reason would still be stored. If not, the caller can skip
+ * computing a suggestion. */
 bool model_check_is_shown(const struct model_checker *checker, enum model_reason reason);
-/* Validates an object that a controller will create from the current object. The containers of both
- * count against one size limit. `ret_issues` is always set. */
+/* Validates an object that a controller will create from the current object. Both objects'
+ * containers count toward the same size limit. Always sets `ret_issues`. */
 void model_check_derived(struct model_checker *checker, json_t *json,
                          struct model_issues *ret_issues);
 /* Returns true if the current object has no errors so far. Use it to avoid reporting an invalid

@@ -96,8 +96,8 @@ void model_check_grpc(struct model_checker *checker, json_t *object, const struc
                            POD_GRPC_SERVICE_BYTES_MAX);
 }
 
-/* Checks that exactly one of the NULL-terminated `handlers` is set. `listed` names them for the
- * message. */
+/* Checks that exactly one of the NULL-terminated `handlers` is set. `listed` is the list of
+ * handlers to show in the error. */
 static void check_handler(struct model_checker *checker, const json_t *object,
                           const char *const *handlers, const char *listed,
                           const struct model_path *path)
@@ -187,8 +187,8 @@ void model_check_security(struct model_checker *checker, json_t *object,
 
 /* --- the container --- */
 
-/* Returns the index of the first item with `key`, which may be `index` itself. `seen` maps keys to
- * indexes. */
+/* Returns the index of the first item that has `key`. If `key` is not yet in `seen`, records it and
+ * returns `index`. */
 static size_t first_with(json_t *seen, const char *key, size_t index)
 {
     const json_t *earlier = json_object_get(seen, key);
@@ -235,8 +235,8 @@ static bool is_privileged(const json_t *container)
         json_object_get(json_object_get(container, "securityContext"), "privileged"));
 }
 
-/* Returns true if a mount at `path` would hide /dev/null. Device nodes on volumes work only in
- * privileged containers. */
+/* Returns true if a mount at `path` would make /dev/null unusable. Privileged containers are
+ * exempt, because they can use device nodes on volumes. */
 static bool hides_devices(const json_t *container, const char *path)
 {
     return !is_privileged(container) &&
@@ -305,8 +305,7 @@ static void check_mounts(struct model_checker *checker, json_t *container,
     json_decref(seen);
 }
 
-/* Warns about duplicate variables. As in Kubernetes, the last one wins. A set keeps the check
- * linear. */
+/* Warns about duplicate environment variables. As in Kubernetes, the last one wins. */
 static void check_env_names(struct model_checker *checker, const json_t *container,
                             const struct model_path *path)
 {

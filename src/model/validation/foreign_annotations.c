@@ -5,7 +5,7 @@
 #include "base/ascii.h"
 #include "model/decode/ingress.h"
 
-#define KEY_BYTES_MAX 320 /* A qualified name: 253 + 1 + 63. */
+#define KEY_BYTES_MAX 320 /* Fits a qualified name: a 253-byte prefix, "/" and a 63-byte name. */
 
 /* Annotation domains of other controllers. A domain also matches its subdomains; the first match
  * wins. */
@@ -44,7 +44,8 @@ static const struct {
     {"networking.gke.io", "Google Cloud"},
 };
 
-/* Substrings of keys, without punctuation, that indicate a possible access restriction. */
+/* An annotation may restrict access if its key, with punctuation removed, contains one of these
+ * words. */
 static const char *const protective_words[] = {
     "auth",
     "jwt",
@@ -86,7 +87,8 @@ static const char *const protective_words[] = {
     "trafficpolicy",
 };
 
-/* Substrings of keys that suggest a controller that is not in the table. */
+/* A key with one of these words probably belongs to a controller that `controllers` does not
+ * list. */
 static const char *const controller_words[] = {"ingress", "gateway", "proxy", "router"};
 
 static const char *product_of(const char *key)
@@ -112,7 +114,8 @@ static bool has_word(const char *text, const char *const *words, size_t count)
             plain[used++] = (char)(*text | 0x20);
     plain[used] = '\0';
     char *author = strstr(plain, "author");
-    if (author != NULL && author[6] != 'i') /* Skip "author", but not "authorization". */
+    /* Keep "author" from matching "auth", but let "authorization" match. */
+    if (author != NULL && author[6] != 'i')
         author[0] = '-';
     for (size_t i = 0; i < count; i++)
         if (strstr(plain, words[i]) != NULL)

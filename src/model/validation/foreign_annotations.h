@@ -7,8 +7,8 @@
 
 /* Returns true if a known controller uses the annotation to authenticate or restrict clients. */
 bool model_foreign_annotation_protects(const char *key, const char *value);
-/* Warns about annotations that may restrict access. With `all`, also warns about other ingress
- * controller annotations. */
+/* Warns about annotations that may restrict access. If `all` is set, warns about every annotation
+ * meant for another ingress controller. */
 void model_check_foreign_annotations(struct model_checker *checker, const json_t *object, bool all,
                                      const struct model_path *path);
 

@@ -213,7 +213,8 @@ const char *model_capability_suggest(const char *typed)
 
 enum model_resource_kind model_resource_kind(const char *name)
 {
-    static const char *const prefixes[] = {"requests.", "limits."}; /* Used in quotas. */
+    /* Resource names in quotas may have these prefixes. */
+    static const char *const prefixes[] = {"requests.", "limits."};
     const char *slash = strrchr(name, '/');
     name = slash != NULL ? slash + 1 : name;
     for (size_t i = 0; i < 2; i++)

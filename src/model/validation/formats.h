@@ -12,8 +12,8 @@ const char *model_format_expected(enum model_format format);
 
 /* Returns why `text` is not a valid image reference, or NULL if it is valid. */
 const char *model_image_problem(const char *text);
-/* Returns true if the pull policy defaults to Always: the image has no digest, and no tag or the
- * tag "latest". */
+/* Returns true if the image has no digest and its tag is missing or "latest". The pull policy then
+ * defaults to Always. */
 bool model_image_has_mutable_tag(const char *image);
 
 /* Returns the path without empty or "." components or a trailing slash. Free it with `mem_free`. */

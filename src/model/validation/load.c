@@ -192,7 +192,8 @@ static void finish(struct model_checker *checker, const struct model_kind_info *
     *ret_object = object_out;
 }
 
-/* Rejects generateName without a name: only the API's create generates names. */
+/* Rejects an object with generateName but no name. Names are generated only for API create
+ * requests. */
 static void check_generated_name(struct model_checker *checker, json_t *json)
 {
     const json_t *meta = json_object_get(json, "metadata");

@@ -63,7 +63,8 @@ void model_check_volume(struct model_checker *checker, json_t *object,
         first = sources[i];
     }
     if (first == NULL)
-        model_json_put(object, "emptyDir", json_object()); /* The Kubernetes default. */
+        /* A volume without a source is an emptyDir, as in Kubernetes. */
+        model_json_put(object, "emptyDir", json_object());
 }
 
 /* Allows only the "safe" sysctls of Kubernetes, which are namespaced and cannot affect other
@@ -130,8 +131,8 @@ static void check_mount_names(struct model_checker *checker, const json_t *conta
     }
 }
 
-/* Maximum PVCs per pod, about twice what cloud providers attach to a node. Placement compares each
- * unbound PVC with every PersistentVolume. */
+/* Maximum PVCs per pod, about twice what cloud providers attach to a node. Limited because
+ * placement compares each unbound PVC with every PersistentVolume. */
 #define CLAIMS_MAX 64
 
 static void check_claims(struct model_checker *checker, const json_t *spec,
@@ -147,8 +148,8 @@ static void check_claims(struct model_checker *checker, const json_t *spec,
                            count);
 }
 
-/* Limits the JSON values in pod affinity and spread rules, which are matched against every
- * workload. A typical rule has about ten. */
+/* Maximum JSON values in a pod's affinity and spread rules, which are costly because they are
+ * matched against every workload. A typical rule has about ten values. */
 #define RULE_VALUES_MAX 1024
 
 static void check_rules(struct model_checker *checker, const json_t *spec,
@@ -170,7 +171,8 @@ static void check_rules(struct model_checker *checker, const json_t *spec,
 
 /* --- host ports --- */
 
-/* Maximum host ports per pod. A node compares each port with those of its other pods. */
+/* Maximum host ports per pod. Limited because a node compares each port with every host port of its
+ * other pods. */
 #define HOST_PORTS_MAX POD_PORTS_MAX
 
 static void check_host_port(struct model_checker *checker, const json_t *port, bool host_network,
@@ -221,7 +223,7 @@ static void check_host_ports(struct model_checker *checker, const json_t *spec,
                             MODEL_PATH_INDEX(at, j));
     }
     size_t count = json_object_size(taken);
-    if (host_network) { /* Every container port is a host port. */
+    if (host_network) { /* With hostNetwork, every container port is a host port. */
         count = 0;
         for (size_t i = 0; i < json_array_size(containers); i++)
             count += json_array_size(json_object_get(json_array_get(containers, i), "ports"));
@@ -285,8 +287,8 @@ static void check_main_container(struct model_checker *checker, const json_t *co
             "is allowed only in init containers; main containers use the pod's restartPolicy");
 }
 
-/* Validates dnsConfig. It cannot extend the host's resolver settings, which are read on the
- * node. */
+/* Validates dnsConfig. It cannot be combined with a DNS policy that uses the host's resolver
+ * settings. */
 static void check_dns(struct model_checker *checker, const json_t *object,
                       const struct model_path *path)
 {
@@ -314,7 +316,8 @@ static void default_service_account(json_t *object)
         model_json_put(object, "serviceAccountName", json_incref(deprecated));
 }
 
-/* Rejects settings that would affect the host because the pod shares one of its namespaces. */
+/* If the pod shares a Linux namespace with the host, rejects the settings that would then affect
+ * the host. */
 static void check_namespaces(struct model_checker *checker, const json_t *spec,
                              const struct model_path *path)
 {
@@ -406,8 +409,8 @@ static void open_host_ports(json_t *container)
     }
 }
 
-/* Applies the defaults that Kubernetes sets only on Pods. In a template, they would become stale
- * when a user changes the limits that they were copied from. */
+/* Applies the defaults that Kubernetes sets only on Pods, such as copying limits to requests. In a
+ * template, the copies would become stale when a user changes the limits. */
 void model_check_pod(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
     (void)checker, (void)path;

@@ -1,5 +1,5 @@
-/* Checks that a pod's arguments and environment fit the limits of execve(2). It runs the same code
- * as the node, with the longest possible runtime values. */
+/* Checks that a pod's arguments and environment fit the limits of execve(2). Builds them with the
+ * node's own code, assuming the maximum length for values that are known only at run time. */
 #include <stdint.h>
 #include <string.h>
 
@@ -21,7 +21,8 @@ static void report(struct model_checker *checker, const struct model_path *conta
                        reason, "%s", error->message);
 }
 
-/* Adds the size of the containers' processes to the checker's total, up to the first error. */
+/* Adds the size of each container's arguments and environment to the checker's total. Stops at the
+ * first error. */
 static void check_list(struct model_checker *checker, const struct model_pod *pod,
                        const struct model_container *containers, size_t count,
                        const struct model_pod_facts *facts, const struct model_path *path)
@@ -35,7 +36,8 @@ static void check_list(struct model_checker *checker, const struct model_pod *po
         arena_init(&arena, MODEL_PROCESS_ARENA_BYTES);
         int built = model_process_build(pod, &containers[i], &no_image, facts, &arena, &process,
                                         &fault, &error);
-        /* An empty program name is only a warning: like any missing program, it fails at start. */
+        /* An empty program name causes only a warning. The container fails when it starts, as with
+         * any missing program. */
         if (built == 0 && process.argv_count > 0 && process.argv[0][0] == '\0' &&
             containers[i].command.count > 0)
             model_check_warn(

@@ -25,8 +25,8 @@ const char *model_number_text(const json_t *json, char text[static 40])
     return text;
 }
 
-/* Returns a number or boolean as the user wrote it, or else in JSON form, so that a hint never
- * turns 1.10 into 1.1. */
+/* Returns a number or boolean as the user wrote it, so that a message never shows 1.10 as 1.1.
+ * Falls back to the JSON form. */
 static const char *written(const struct model_checker *checker, const json_t *json,
                            const struct model_path *path, char text[static 40])
 {
@@ -125,7 +125,8 @@ static json_t *check_text(struct model_checker *checker, const struct model_sche
         report_not_text(checker, json, path);
         return NULL;
     }
-    /* An empty string means unset, which the caller handles, except in lists and maps. */
+    /* Skip the checks for an empty string, which means "unset", unless it is an item of a list or
+     * map. */
     bool counts = text[0] != '\0' || field->shape != MODEL_SHAPE_SINGLE;
     if (counts && field->values != NULL && !listed(field->values, text)) {
         report_choice(checker, field->values, text, path);

@@ -29,7 +29,8 @@ static void check_pod_ids(struct model_checker *checker, const json_t *security,
                 MODEL_REASON_INVALID, "must be less than %d when hostUsers is false", USERS_COUNT);
 }
 
-/* The kernel does not propagate mounts out of a user namespace (mount_namespaces(7)). */
+/* Rejects Bidirectional mounts, because the kernel does not propagate mounts out of a user
+ * namespace (mount_namespaces(7)). */
 static void check_propagation(struct model_checker *checker, const json_t *container,
                               const struct model_path *path)
 {

@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "model/units/timestamp.h"
 
-#define PORTS_MAX 4096 /* Ports in one EXPOSE range. */
+#define PORTS_MAX 4096 /* Maximum ports in one EXPOSE range. */
 
 static json_t *array_of(const struct dockerfile_instruction *instruction)
 {
@@ -101,7 +101,8 @@ static int apply_entrypoint(struct applier *applier,
     (void)error;
     (void)json_object_set_new(config_of(applier->scope.config), "Entrypoint",
                               apply_command_of(applier, instruction));
-    if (!applier->has_command) /* Drop the base image's CMD, which was meant for its entrypoint. */
+    /* Drop the base image's CMD, which was meant for the old entrypoint. */
+    if (!applier->has_command)
         (void)json_object_del(config_of(applier->scope.config), "Cmd");
     return 0;
 }

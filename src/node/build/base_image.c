@@ -34,7 +34,7 @@ json_t *base_read_document(struct image_store *store, const char *digest, struct
     if (json_is_object(document))
         return document;
     json_decref(document);
-    (void)error_set(error, ERROR_CORRUPT, "%s is corrupt", digest);
+    (void)error_set(error, ERROR_CORRUPT, "blob %s is corrupt", digest);
     return NULL;
 }
 

@@ -29,8 +29,8 @@ int prefix_location(const struct build *build, const struct dockerfile_instructi
 
 /* ---- Work directory */
 
-/* Empties the work directory, except for the lock, the cache mounts and the containers of a killed
- * build. The runner stops those containers. */
+/* Empties the work directory, except for the lock, the cache mounts and containers left by a killed
+ * build, which the runner stops. */
 static int remove_leftovers(const struct build *build, struct error *error)
 {
     int copy = openat(build->work_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -87,7 +87,7 @@ static int hide_mounts(struct error *error)
         return errno == EPERM ? error_set(error, ERROR_DENIED, "building an image requires root")
                               : error_set_errno(error, errno, "cannot create a mount namespace");
     if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0)
-        return error_set_errno(error, errno, "cannot set mount propagation");
+        return error_set_errno(error, errno, "cannot set mount propagation for the build");
     return 0;
 }
 
@@ -199,8 +199,8 @@ static int cache_other_stages(struct build *build, size_t *ret_count, struct err
     return 0;
 }
 
-/* Sends the archive to the agent. Deletes the layer directories first, or the agent's disk sync
- * would write them out too. */
+/* Sends the archive to the agent. Deletes the layer directories first, so that the agent's disk
+ * sync does not have to flush them. */
 static int send_archive(struct build *build, struct error *error)
 {
     return remove_leftovers(build, error) < 0 || image_archive_finish(&build->archive, error) < 0
@@ -217,7 +217,7 @@ static int build_all(struct build *build, struct error *error)
     for (size_t i = 0; result == 0 && i <= build->target; i++)
         if (build->stages[i].is_needed)
             result = stage_run(build, &build->stages[i], error);
-    runner_free(build->runner); /* Restores the default signal handling. */
+    runner_free(build->runner); /* Freeing the runner restores the default signal handling. */
     build->runner = NULL;
     if (result < 0) {
         if (cache_other_stages(build, &kept_count, &ignored) == 0 && kept_count > 0)

@@ -17,7 +17,7 @@
 #include "image/pack.h"
 #include "image/store.h"
 
-#define DIRECTORIES_DEPTH_MAX 256 /* The maximum depth of a layer. */
+#define DIRECTORIES_DEPTH_MAX 256 /* Maximum directory depth in a layer. */
 
 /* ---- source.c: a directory that COPY reads from. Paths cannot escape it. */
 
@@ -28,10 +28,11 @@ struct source {
 };
 
 struct source_entry {
-    const char *path; /* Relative to the walk's start; "" if that is a file. */
-    int fd;           /* An O_PATH descriptor; does not follow symbolic links. */
+    /* Relative to the directory being walked; "" when the walk is of a single file. */
+    const char *path;
+    int fd; /* O_PATH descriptor of the entry. For a symbolic link, it refers to the link itself. */
     struct stat status;
-    bool leaving; /* The second visit of a directory, after its contents. */
+    bool leaving; /* True on a directory's second visit, which follows its contents. */
     unsigned int depth;
 };
 
@@ -70,16 +71,16 @@ enum step_kind {
 struct step {
     const struct dockerfile_instruction *instruction;
     enum step_kind kind;
-    json_t *argv;                 /* RUN */
+    json_t *argv;                 /* RUN: the command and its arguments. */
     json_t *env;                  /* RUN: "NAME=VALUE" strings; the last duplicate wins. */
-    json_t *mounts;               /* RUN: one object of strings per --mount. */
+    json_t *mounts;               /* RUN: one JSON object of options per --mount. */
     char *directory;              /* The working directory. */
-    char *user;                   /* RUN */
+    char *user;                   /* RUN: the command and its arguments. */
     bool no_network;              /* RUN --network=none */
     struct image_strings sources; /* COPY: source patterns. */
     char *target;                 /* COPY: absolute destination. */
     long from;                    /* COPY: a stage index, FROM_CONTEXT or FROM_IMAGE. */
-    const struct base *base;      /* COPY: set for FROM_IMAGE. */
+    const struct base *base;      /* COPY: the source image if `from` is FROM_IMAGE. */
     char *owner;                  /* COPY --chown; may be NULL. */
     long mode;                    /* COPY --chmod; -1 if absent. */
     char **heredocs;              /* COPY: the expanded heredocs. */
@@ -93,7 +94,7 @@ struct tree {
     json_t *diff_ids;
     json_t *history;
     char *created;                      /* RFC 3339 time of the last layer, or "". */
-    char chain[IMAGE_DIGEST_BYTES_MAX]; /* A digest of all layers in order. */
+    char chain[IMAGE_DIGEST_BYTES_MAX]; /* A digest that identifies the sequence of layers. */
     size_t created_count;               /* Layers that the agent does not have yet. */
 };
 
@@ -101,12 +102,12 @@ struct stage {
     const struct dockerfile_stage *from;
     bool is_needed;
     long parent;             /* A stage index, or FROM_IMAGE. */
-    const struct base *base; /* NULL for scratch. */
+    const struct base *base; /* NULL for FROM scratch. */
     json_t *config;          /* The image configuration at the end of the stage. */
     struct step *steps;
     size_t steps_count;
     struct tree tree;
-    bool is_kept; /* An image in the archive contains this stage's layers. */
+    bool is_kept; /* The stage's layers are already part of an image in the archive. */
 };
 
 /* ---- cache.c */
@@ -115,7 +116,7 @@ struct cached {
     char key[IMAGE_DIGEST_BYTES_MAX];
     char diff_id[IMAGE_DIGEST_BYTES_MAX];
     json_t *layer;   /* Manifest descriptor. */
-    json_t *history; /* History entry. */
+    json_t *history; /* The layer's entry in the image history. */
 };
 
 struct cache {
@@ -142,10 +143,10 @@ struct build {
     char *images_dir;
     char *work_dir;
     int work_fd, lock_fd;
-    unsigned int directories_count; /* Layer directories created in `work_dir`. */
+    unsigned int directories_count; /* Number of layer directories created in `work_dir`. */
     struct cache cache;
     struct image_archive archive;
-    struct runner *runner; /* Created for the first RUN. */
+    struct runner *runner; /* Created when the first RUN step executes. */
     size_t steps_count, steps_done;
     bool line_open;      /* The last output did not end with a newline. */
     size_t output_begun; /* Bytes that the current step has printed. */
@@ -161,7 +162,8 @@ json_t *base_read_document(struct image_store *store, const char *digest, struct
 /* image_config.c: accessors for the `config` object of an image configuration. Returned strings are
  * borrowed. */
 json_t *config_of_scratch(void);
-json_t *config_of(json_t *document); /* Creates the object if it is missing. */
+/* Returns the document's `config` object, creating it if missing. */
+json_t *config_of(json_t *document);
 const char *config_text(json_t *document, const char *key); /* Returns "" if absent. */
 void config_set_text(json_t *document, const char *key, const char *text);
 /* Sets a member of a nested object, such as ExposedPorts. */
@@ -179,8 +181,8 @@ struct scope {
 int scope_expand(const struct scope *scope, const char *word, char **ret_text, struct error *error);
 int scope_expand_heredoc(const struct scope *scope, const char *text, char **ret_text,
                          struct error *error);
-/* Declares an ARG. Its value comes from --build-arg, else `preset`, else the global ARGs in
- * `outside`. */
+/* Declares an ARG. Its value is the first that is set of: --build-arg, `preset`, and the global ARG
+ * in `outside`. */
 int scope_declare(const struct scope *scope, const char *name, const char *preset,
                   const json_t *outside, struct error *error);
 /* Returns the predefined platform ARGs, such as TARGETARCH. */
@@ -196,19 +198,19 @@ bool scope_is_proxy(const char *name);
 struct applier {
     struct scope scope;
     size_t stage;
-    const json_t *outside; /* ARGs before the first FROM. */
+    const json_t *outside; /* The ARGs declared before the first FROM. */
     bool has_command;      /* This stage has a CMD. */
 };
 int apply(struct applier *applier, const struct dockerfile_instruction *instruction,
           struct step *step, struct error *error);
 
-/* run_mounts.c */
+/* Defined in run_mounts.c. */
 int mounts_parse(struct applier *applier, const struct dockerfile_instruction *instruction,
                  json_t **ret_mounts, struct error *error);
 /* Deletes cache mounts that have not been used for a week. */
 void mounts_expire(const struct build *build);
 
-/* plan.c */
+/* Defined in plan.c. */
 int plan_build(struct build *build, struct error *error);
 void stage_free_plan(struct stage *stage);
 
@@ -224,7 +226,7 @@ int copy_step(struct build *build, const struct step *step, const struct image_s
 int copy_create_directory(int root_fd, const char *path, int *ret_fd, bool *ret_created,
                           struct error *error);
 
-/* run.c */
+/* Defined in run.c. */
 int runner_new(struct build *build, struct runner **ret_runner, struct error *error);
 void runner_free(struct runner *runner);
 /* Runs a step on top of the given layers and moves its changes to `upper`. */
@@ -233,17 +235,17 @@ int runner_run(struct runner *runner, const struct step *step,
 /* Returns true after SIGINT, SIGTERM or SIGHUP, which a runner catches. */
 bool runner_is_interrupted(struct runner *runner);
 
-/* cache.c */
+/* Defined in cache.c. */
 int cache_open(struct cache *cache, const char *images_dir, struct error *error);
 void cache_close(struct cache *cache);
 const struct cached *cache_find(const struct cache *cache, const char *key);
 /* Formats the history comment that records a layer's cache key. */
 void cache_comment(const char *key, char comment[static IMAGE_DIGEST_BYTES_MAX + 16]);
 
-/* stage.c */
+/* Defined in stage.c. */
 int stage_run(struct build *build, struct stage *stage, struct error *error);
 
-/* layers.c */
+/* Defined in layers.c. */
 void stage_begin(const struct build *build, struct stage *stage);
 /* Returns the image configuration with the stage's current layers. */
 json_t *stage_document(const struct stage *stage);
@@ -255,7 +257,7 @@ void tree_add_layer(struct tree *tree, const char *directory, json_t *layer, con
 void tree_add_empty_step(struct tree *tree, const struct step *step);
 void tree_fini(struct tree *tree);
 
-/* cache_key.c */
+/* Defined in cache_key.c. */
 int step_key(const struct stage *stage, const struct step *step, const struct source *source,
              char key[static IMAGE_DIGEST_BYTES_MAX], struct error *error);
 

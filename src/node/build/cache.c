@@ -1,5 +1,5 @@
-/* The build cache. Each built layer records its cache key in the image history, so the node's
- * images are the cache, and deleting them clears it. */
+/* The build cache, which consists of the node's images: each built layer records its cache key in
+ * the image history. Deleting the images clears the cache. */
 #include <string.h>
 
 #include "base/ascii.h"
@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "build_internal.h"
 
-#define COMMENT "shoal.step " /* Followed by the key. */
+#define COMMENT "shoal.step " /* Prefix of the history comment that holds a layer's cache key. */
 
 void cache_comment(const char *key, char comment[static IMAGE_DIGEST_BYTES_MAX + 16])
 {
@@ -56,7 +56,8 @@ int cache_open(struct cache *cache, const char *images_dir, struct error *error)
         return -1;
     image_store_list(store, &list);
     for (size_t i = 0; i < list.count; i++) {
-        struct error ignored = ERROR_INIT; /* Ignore errors; the agent reports corrupt images. */
+        /* Ignore errors here, because the agent reports corrupt images. */
+        struct error ignored = ERROR_INIT;
         json_t *config = base_read_document(store, list.items[i].id, &ignored);
         json_t *manifest = base_read_document(store, list.items[i].manifest_digest, &ignored);
         if (config != NULL && manifest != NULL)

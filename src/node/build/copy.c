@@ -23,7 +23,8 @@ struct copier {
     long mode;        /* -1 keeps the source's mode. */
     int directory_fd; /* The most recent destination directory, or -1. */
     char directory[PATH_MAX];
-    bool created[DIRECTORIES_DEPTH_MAX]; /* Whether the directory at each depth is new. */
+    /* For each depth, true if the copy created that directory. */
+    bool created[DIRECTORIES_DEPTH_MAX];
 };
 
 int copy_create_directory(int root_fd, const char *path, int *ret_fd, bool *ret_created,
@@ -114,8 +115,8 @@ static int copy_contents(int from_fd, int to_fd, struct error *error)
     while ((size_bytes = read(from_fd, piece, sizeof(piece))) > 0)
         for (ssize_t done = 0, part = 0; done < size_bytes; done += part)
             if ((part = write(to_fd, piece + done, (size_t)(size_bytes - done))) < 0)
-                return error_set_errno(error, errno, "write");
-    return size_bytes < 0 ? error_set_errno(error, errno, "read") : 0;
+                return error_set_errno(error, errno, "cannot write the file");
+    return size_bytes < 0 ? error_set_errno(error, errno, "cannot read the file") : 0;
 }
 
 static int create(const struct copier *copier, const char *name, struct error *error)
@@ -126,7 +127,7 @@ static int create(const struct copier *copier, const char *name, struct error *e
                    : error_set_errno(error, errno, "cannot replace the existing file");
     int fd = openat(copier->directory_fd, name,
                     O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
-    return fd >= 0 ? fd : error_set_errno(error, errno, "create");
+    return fd >= 0 ? fd : error_set_errno(error, errno, "cannot create the file");
 }
 
 static int copy_file(const struct copier *copier, const struct source_entry *entry,
@@ -138,8 +139,8 @@ static int copy_file(const struct copier *copier, const struct source_entry *ent
     if (to_fd < 0)
         return -1;
     int from_fd = open(fd_path(entry->fd, path), O_RDONLY | O_CLOEXEC | O_NOCTTY);
-    int result =
-        from_fd < 0 ? error_set_errno(error, errno, "open") : copy_contents(from_fd, to_fd, error);
+    int result = from_fd < 0 ? error_set_errno(error, errno, "cannot open the file")
+                             : copy_contents(from_fd, to_fd, error);
     if (result == 0)
         result = set_meta(copier, entry, to_fd, error);
     if (result == 0 && futimens(to_fd, times) < 0)
@@ -180,7 +181,7 @@ static int copy_directory(struct copier *copier, const struct source_entry *entr
     if (copy_create_directory(copier->root_fd, path, &path_fd, &created, error) < 0)
         return -1;
     int fd = open(fd_path(path_fd, text), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int result = fd < 0 ? error_set_errno(error, errno, "open") : 0;
+    int result = fd < 0 ? error_set_errno(error, errno, "cannot open the file") : 0;
     if (result == 0 && created)
         result = set_meta(copier, entry, fd, error);
     if (result == 0 && entry->leaving && futimens(fd, times) < 0)
@@ -250,7 +251,7 @@ static int resolve_owner(struct copying *copying, const struct image_strings *di
     return 0;
 }
 
-/* Creates the destination directory, owned as --chown specifies. */
+/* Creates the destination directory with the owner from --chown. */
 static int create_target(struct copying *copying, struct error *error)
 {
     struct copier *copier = &copying->copier;
@@ -314,8 +315,8 @@ static int merge_archive(struct copying *copying, int archive_fd, struct error *
     return result;
 }
 
-/* Unpacks an archive for ADD. An empty destination, such as the root of a scratch image, is filled
- * directly. */
+/* Unpacks an archive for ADD. If the destination is empty, such as the root of a scratch image,
+ * unpacks directly into it. */
 static int add_archive(struct copying *copying, int archive_fd, struct error *error)
 {
     char path[FD_PATH_BYTES_MAX];
@@ -351,8 +352,9 @@ static int copy_path(struct copying *copying, const char *path, struct error *er
     struct stat status;
     const char *slash = strrchr(path, '/');
     int path_fd = root_open(copying->source->fd, path, false);
-    int result =
-        path_fd < 0 || fstat(path_fd, &status) < 0 ? error_set_errno(error, errno, "open") : 0;
+    int result = path_fd < 0 || fstat(path_fd, &status) < 0
+                     ? error_set_errno(error, errno, "cannot open the file")
+                     : 0;
     if (result == 0 && copying->step->instruction->verb == DOCKERFILE_ADD &&
         S_ISREG(status.st_mode))
         result = try_archive(copying, path_fd, error);
@@ -386,8 +388,8 @@ static int write_heredoc(struct copying *copying, size_t index, struct error *er
     return result;
 }
 
-/* Sets `is_directory` if the destination ends in '/', is an existing directory, or has several
- * sources. */
+/* Sets `is_directory` if the destination ends in '/' or is an existing directory, or if there are
+ * several sources. */
 static void inspect_target(struct copying *copying, size_t count)
 {
     struct stat status;

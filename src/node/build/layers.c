@@ -31,7 +31,7 @@ static void extend_chain(struct tree *tree, const char *diff_id)
     digest_of(text, (size_t)length, tree->chain);
 }
 
-/* Returns a history with one entry per layer. Synthesizes it if the base image's history is
+/* Returns the image history, with one entry per layer. Generates one if the base image's history is
  * incomplete. */
 static json_t *history_of(const json_t *config, size_t layers_count)
 {

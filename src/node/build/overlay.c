@@ -42,7 +42,8 @@ int mount_tree(const struct build *build, const struct image_strings *directorie
     for (size_t i = directories->count; result == 0 && i > 0; i--)
         result = add(&options, i == directories->count ? "lowerdir=" : ":",
                      directories->items[i - 1], error);
-    /* Add an empty lowerdir: overlayfs needs at least two without an upperdir, or one with it. */
+    /* Add an empty lowerdir. overlayfs needs at least one lowerdir, or two if there is no
+     * upperdir. */
     if (result == 0)
         result = add(&options, directories->count == 0 ? "lowerdir=" : ":", empty, error);
     if (result == 0 && upper != NULL)
@@ -50,8 +51,9 @@ int mount_tree(const struct build *build, const struct image_strings *directorie
                      ? -1
                      : add(&options, ",workdir=", work, error);
     else if (result == 0 && directories->count == 0)
-        result = error_set(error, ERROR_NOT_FOUND, "the stage is empty");
-    /* Disable features that store data in xattrs, because a packed layer would lose that data. */
+        result = error_set(error, ERROR_NOT_FOUND, "the build stage has no layers");
+    /* Disable the overlayfs features that store data in extended attributes, because packing the
+     * layer would lose that data. */
     buf_append_text(&options.text, ",redirect_dir=off,metacopy=off");
     if (result == 0 &&
         mount("overlay", target, "overlay", MS_NODEV | MS_NOSUID, buf_text(&options.text)) < 0)

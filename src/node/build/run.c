@@ -31,7 +31,9 @@ struct runner {
     struct runtime *runtime;
     unsigned int number; /* Counts the containers started. */
     char id[RUNTIME_POD_ID_CHARS + 1];
-    const char *upper; /* Read by the runtime's worker thread while the container runs. */
+    /* Destination of the step's changes. The runtime's worker thread reads this field while the
+     * container runs. */
+    const char *upper;
     int keep_errnum;
     bool adopted, exited, gone, quit, interrupted;
     struct runtime_termination last;
@@ -73,7 +75,7 @@ static void on_status(void *user, const struct runtime_status *status)
         fail_step(runner, status->message);
 }
 
-/* Stops a pod left by a killed build. */
+/* Stops a pod that an interrupted build left behind. */
 static void on_adopted(void *user, const struct runtime_status *status, bool lost)
 {
     struct runner *runner = user;
@@ -113,7 +115,7 @@ static void keep_layer(void *user, const char *pod_id, const char *directory)
 
 static void on_more(void *user)
 {
-    (void)user; /* Waking the event loop is enough. */
+    (void)user; /* Nothing to do: the callback only needs to wake the event loop. */
 }
 
 /* ---- Setup and teardown */
@@ -319,7 +321,7 @@ static int step_result(const struct runner *runner, struct error *error)
         return error_set(error, ERROR_LIMIT, "the command ran out of memory");
     if (strcmp(last->reason, "StartError") == 0 || last->reason[0] == '\0')
         return error_set(error, ERROR_INVALID, "%s", last->message);
-    /* Check for a full disk, because the step's own error output would have been lost. */
+    /* Report a full disk here, because the step could not have written its own error message. */
     if (disk_is_full(runner->build))
         return error_set(error, ERROR_NO_SPACE, "exit status %d; the disk of %s is full",
                          last->exit_code, runner->build->work_dir);

@@ -30,7 +30,7 @@ static const struct option known[] = {
     {"uid", "uid"},
     {"gid", "gid"},
     {"mode", "mode"},
-    /* Accepted but ignored: builds on a node run one at a time, which satisfies every mode. */
+    /* "sharing" is accepted but ignored, because a node runs only one build at a time. */
     {"sharing", "sharing"},
 };
 

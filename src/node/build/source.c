@@ -60,8 +60,8 @@ static bool is_directory(const struct source *source, const char *path)
     return found;
 }
 
-/* Adds the current path unless it is ignored. An ignored directory may still contain files that a
- * "!" pattern includes. */
+/* Adds the current path unless it is ignored. An ignored directory is still added if there are "!"
+ * patterns, because they may include files in it. */
 static void take(struct finder *finder)
 {
     const struct source *source = finder->source;
@@ -122,7 +122,8 @@ int source_find(const struct source *source, const char *pattern, struct image_s
         depth += *c == '/';
     if (strlen(pattern) >= sizeof(cleaned) || depth >= DIRECTORIES_DEPTH_MAX)
         return error_set(error, ERROR_LIMIT, "a source path is too long");
-    (void)dockerfile_clean_path(pattern, strlen(pattern), cleaned); /* ".." stops at the root. */
+    /* ".." cannot go above the root. */
+    (void)dockerfile_clean_path(pattern, strlen(pattern), cleaned);
     return find_below(&finder, cleaned, error);
 }
 
@@ -133,7 +134,8 @@ struct walk {
     source_visit *visit;
     void *context;
     char path[PATH_MAX]; /* Relative to the source. */
-    size_t start_bytes;  /* Length of the starting prefix of `path`, including the '/'. */
+    /* Length of the part of `path` where the walk started, including its '/'. */
+    size_t start_bytes;
     unsigned int depth;
 };
 
@@ -210,10 +212,10 @@ static int hash_contents(struct digest *digest, int path_fd, struct error *error
     ssize_t size_bytes = 0;
     int fd = open(fd_path(path_fd, path), O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
     if (fd < 0)
-        return error_set_errno(error, errno, "open");
+        return error_set_errno(error, errno, "cannot open the file");
     while ((size_bytes = read(fd, piece, sizeof(piece))) > 0)
         digest_add(digest, piece, (size_t)size_bytes);
-    int result = size_bytes < 0 ? error_set_errno(error, errno, "read") : 0;
+    int result = size_bytes < 0 ? error_set_errno(error, errno, "cannot read the file") : 0;
     fd_close(fd);
     return result;
 }

@@ -158,8 +158,8 @@ static int run(struct build *build, const struct stage *stage, const struct step
     return result;
 }
 
-/* Fails if a layer directory is gone. The agent may delete a base image that only this build
- * uses. */
+/* Fails if a layer directory no longer exists. This happens if the agent deletes a base image
+ * during the build. */
 static int check_directories(const struct tree *tree, struct error *error)
 {
     for (size_t i = 0; i < tree->directories.count; i++)

@@ -1,6 +1,6 @@
 /* Reads Container Device Interface specs. Each JSON or YAML file lists the devices of one kind and
- * their "containerEdits". Vendor hooks are not run. Instead, every shared library is mounted under
- * all its names, which is what NVIDIA's hooks do. */
+ * their "containerEdits". Vendor hooks are not run. To get the effect of NVIDIA's hooks, every
+ * shared library is mounted under all its names. */
 #include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
@@ -75,7 +75,8 @@ static int add_mount(struct device_table *table, struct device_edits *edits, con
     const char *source = field_text(json, "hostPath"), *target = field_text(json, "containerPath");
     char path[DEVICE_PATH_BYTES_MAX], found[PATH_MAX];
     if (!podrules_is_path(source) || !podrules_is_mount_path(target))
-        return error_set(error, ERROR_INVALID, "cannot mount \"%s\" on \"%s\"", source, target);
+        return error_set(error, ERROR_INVALID, "cannot mount \"%s\" on \"%s\": invalid path",
+                         source, target);
     const char *library = strstr(strrchr(source, '/'), ".so");
     if (library != NULL) {
         char *dir = mem_strndup(source, (size_t)(strrchr(source, '/') - source));
@@ -131,8 +132,8 @@ static int add_edits(struct device_table *table, struct device_edits *edits, con
     return result;
 }
 
-/* Returns true if the device is "all" or another name for a known device. Specs list a GPU by both
- * index and UUID. */
+/* Returns true if the device is named "all", or is a second name for a known device. CDI specs list
+ * each GPU by both index and UUID. */
 static bool is_alias(const struct device_kind *kind, const struct device *device)
 {
     const struct device_edits *own = &device->edits;
@@ -167,7 +168,8 @@ static int add_devices(struct device_table *table, const char *root, const json_
     json_t *item = NULL;
     if (strchr(name, '/') == NULL || strlen(name) > DEVICE_KIND_CHARS_MAX)
         return error_set(error, ERROR_INVALID, "invalid kind \"%s\": expected VENDOR/CLASS", name);
-    /* Prefer direct discovery, because the spec may be older than the driver. */
+    /* Ignore the spec if the kind was discovered from the driver, because the spec may be
+     * outdated. */
     const struct device_kind *known = device_table_get(table, name);
     if (known != NULL && !known->is_from_cdi)
         return 0;
@@ -220,7 +222,7 @@ static int is_spec(const struct dirent *entry)
 
 void device_find_cdi(struct device_table *table, const char *root)
 {
-    /* Generated specs take precedence over static ones (SPEC.md). */
+    /* Generated specs in /run/cdi take precedence over static ones in /etc/cdi (SPEC.md). */
     static const char *const dirs[] = {"/run/cdi", "/etc/cdi"};
     char path[DEVICE_PATH_BYTES_MAX];
     for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++) {

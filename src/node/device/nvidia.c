@@ -13,13 +13,14 @@
 #include "base/memory.h"
 #include "internal.h"
 
-#define KIND               "nvidia.com/gpu"
-#define MAJOR_DEFAULT      195 /* Documentation/admin-guide/devices.txt */
-#define MINOR_CONTROL      255
-#define MINOR_MODESET      254
-#define VERSION_CHARS_MAX  31
-#define NO_MAJOR           UINT32_MAX
-#define DEVICE_PERMISSIONS 0666 /* Same as the driver: any user in the container has access. */
+#define KIND              "nvidia.com/gpu"
+#define MAJOR_DEFAULT     195 /* From the kernel's Documentation/admin-guide/devices.txt. */
+#define MINOR_CONTROL     255
+#define MINOR_MODESET     254
+#define VERSION_CHARS_MAX 31
+#define NO_MAJOR          UINT32_MAX
+/* Any user in the container may use the device, as with the driver's own device files. */
+#define DEVICE_PERMISSIONS 0666
 
 struct gpu {
     char uuid[64];
@@ -49,7 +50,8 @@ static bool read_gpu(const char *root, const char *bus, struct gpu *ret_gpu)
         has_minor = sscanf(line, "Device Minor: %" SCNu32, &ret_gpu->minor) == 1 || has_minor;
     }
     (void)fclose(file);
-    /* The driver prints question marks until the GPU is first used. */
+    /* Until a GPU is first used, the driver shows its UUID as question marks. Use the bus ID
+     * instead. */
     if (strncmp(ret_gpu->uuid, "GPU-", 4) != 0 || strchr(ret_gpu->uuid, '?') != NULL)
         (void)snprintf(ret_gpu->uuid, sizeof(ret_gpu->uuid), "%s", bus);
     return has_minor;
@@ -147,7 +149,7 @@ static const char *find_libraries(const char *root, const char *version, bool *r
         "/run/opengl-driver/lib",            /* NixOS */
         "/home/kubernetes/bin/nvidia/lib64", /* Container-Optimized OS */
         "/var/lib/nvidia/lib64",             /* Container-Optimized OS */
-        "/usr/local/nvidia/lib64",           /* Flatcar and others with a driver container */
+        "/usr/local/nvidia/lib64", /* Flatcar and other systems that use a driver container. */
         ("/run/nvidia/driver" ARCHITECTURE_LIBRARIES),
     };
     const char *found = NULL;
@@ -166,7 +168,7 @@ static const char *find_libraries(const char *root, const char *version, bool *r
 static void add_libraries(struct device_table *table, struct device_kind *kind, const char *root)
 {
     static const char *const stems[] = {
-        "libcuda",                  /* compute */
+        "libcuda",                  /* Compute libraries. */
         "libcudadebugger",          /* */
         "libnvidia-ptxjitcompiler", /* */
         "libnvidia-nvvm",           /* */
@@ -174,11 +176,11 @@ static void add_libraries(struct device_table *table, struct device_kind *kind, 
         "libnvidia-gpucomp",        /* */
         "libnvidia-opencl",         /* */
         "libnvidia-allocator",      /* */
-        "libnvidia-ml",             /* utility */
+        "libnvidia-ml",             /* Utility libraries. */
         "libnvidia-cfg",            /* */
-        "libnvidia-pkcs11",         /* confidential computing */
+        "libnvidia-pkcs11",         /* For confidential computing. */
         "libnvidia-pkcs11-openssl3",
-        "libnvcuvid", /* video */
+        "libnvcuvid", /* Video libraries. */
         "libnvidia-encode",
         "libnvidia-opticalflow",
     };
@@ -200,7 +202,7 @@ static void add_libraries(struct device_table *table, struct device_kind *kind, 
         (void)device_edits_library(table, &kind->common, root, dir, stems[i]);
 }
 
-/* Adds the utilities, and the service sockets that the libraries use. */
+/* Adds the driver's utility programs, and the service sockets that its libraries use. */
 static void add_files(struct device_table *table, struct device_kind *kind, const char *root)
 {
     static const char *const paths[] = {

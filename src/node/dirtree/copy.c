@@ -15,7 +15,7 @@
 #include "walk.h"
 
 #define PIECE_BYTES ((size_t)1 << 20)
-/* Free space is checked after this much has been written. */
+/* Bytes written between two checks of the free space. */
 #define CHECK_BYTES ((uint64_t)64 << 20)
 /* Limits of the kernel (limits.h: XATTR_LIST_MAX, XATTR_SIZE_MAX). */
 #define NAMES_BYTES_MAX ((size_t)64 << 10)
@@ -60,7 +60,7 @@ static bool copy_meta(struct copy *copy, int from_fd, int to_fd, const struct st
            copy_attributes(copy, from_fd, to_fd) && (futimens(to_fd, times) == 0 || fail(copy));
 }
 
-/* ---- file contents */
+/* ---- File contents */
 
 static bool has_space(struct copy *copy, size_t more_bytes)
 {
@@ -117,7 +117,7 @@ static bool copy_contents(struct copy *copy, int from_fd, int to_fd, off_t size_
     for (off_t at = 0, end = 0; at < size_bytes; at = end) {
         at = lseek(from_fd, at, SEEK_DATA);
         if (at < 0 && errno == ENXIO)
-            break; /* The rest is a hole. */
+            break; /* The rest of the file is a hole. */
         end = at < 0 ? -1 : lseek(from_fd, at, SEEK_HOLE);
         if (end < 0)
             return fail(copy);
@@ -128,7 +128,7 @@ static bool copy_contents(struct copy *copy, int from_fd, int to_fd, off_t size_
     return ftruncate(to_fd, size_bytes) == 0 || fail(copy);
 }
 
-/* ---- directory entries */
+/* ---- Directory entries */
 
 static bool copy_file(struct copy *copy, int dir_fd, const char *name)
 {
@@ -155,7 +155,7 @@ static bool copy_node(struct copy *copy, int dir_fd, const char *name, const str
     bool is_link = S_ISLNK(status->st_mode);
     ssize_t length = is_link ? readlinkat(dir_fd, name, copy->piece, PIECE_BYTES - 1) : 0;
     if (length < 0)
-        /* The link was replaced meanwhile. */
+        /* Skip a link that was removed or replaced during the copy. */
         return errno == ENOENT || errno == EINVAL || fail(copy);
     copy->piece[length] = '\0';
     int result = is_link ? symlinkat(copy->piece, copy->to_fd, name)
@@ -194,8 +194,8 @@ static bool visit(void *context, int dir_fd, const char *name, const struct stat
     if (S_ISREG(status->st_mode) ? !copy_file(copy, dir_fd, name)
                                  : !copy_node(copy, dir_fd, name, status))
         return false;
-    /* Remember the file for its other hard links. If this fails (too many links), the next link
-     * gets its own copy. */
+    /* Link the file into `links_fd`, so that its other hard links can find it. If this fails (too
+     * many links), the next link gets its own copy. */
     if (linked)
         (void)!linkat(copy->to_fd, name, copy->options->links_fd, link, 0);
     return true;

@@ -15,7 +15,7 @@
 #define RESOLVE_FLAGS                                                                              \
     (RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_MAGICLINKS | RESOLVE_NO_XDEV)
 
-/* Opens one name in `dir_fd` for reading, without following links or crossing mounts. */
+/* Opens the entry `name` of `dir_fd` for reading, without following links or crossing mounts. */
 static inline int open_beneath(int dir_fd, const char *name, int flags)
 {
     struct open_how how = {

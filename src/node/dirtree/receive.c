@@ -1,5 +1,6 @@
-/* Creates a tree from records. Every name is created exclusively, and only directories that were
- * just created are entered, so no stream can reach outside the tree. */
+/* Creates a directory tree from a stream of records. A stream cannot write outside the tree,
+ * because the receiver never reuses an existing name and enters only directories that it
+ * created. */
 #include <endian.h>
 #include <inttypes.h>
 #include <string.h>
@@ -12,16 +13,16 @@
 #include "os/file.h"
 #include "record.h"
 
-/* Free space is checked after about this much has been written. */
+/* Bytes written between two checks of the free space. */
 #define CHECK_BYTES ((uint64_t)4 << 20)
-#define INODE_BYTES 4096 /* Space charged for each entry. */
+#define INODE_BYTES 4096 /* Disk space assumed for each entry. */
 
 struct receiver {
     const struct dirtree_receive_options *options;
     struct error *error;
-    struct bytes piece; /* The unread part of the last piece. */
+    struct bytes piece; /* Bytes from the last read that are not yet consumed. */
     int dir_fd;
-    size_t depth; /* 1 at the root; 0 when the root is finished. */
+    size_t depth; /* Directory depth: 1 at the root, and 0 once the root is complete. */
     int file_fd;  /* The file being written, or -1. */
     bool is_link; /* The current entry is a symbolic link. */
     uint64_t unchecked_bytes;
@@ -40,7 +41,7 @@ static int fail(struct receiver *receiver, const char *action)
     return record_fail(receiver->error, errno, action, receiver->name);
 }
 
-/* ---- reading */
+/* ---- Reading */
 
 static int get(struct receiver *receiver, void *data, size_t size_bytes)
 {
@@ -50,7 +51,7 @@ static int get(struct receiver *receiver, void *data, size_t size_bytes)
         if (piece->size_bytes == 0 && options->read(options->context, piece, receiver->error) < 0)
             return -1;
         if (piece->size_bytes == 0)
-            return error_set(receiver->error, ERROR_CORRUPT, "the data is incomplete");
+            return error_set(receiver->error, ERROR_CORRUPT, "the received data is incomplete");
         size_t count = size_bytes - at < piece->size_bytes ? size_bytes - at : piece->size_bytes;
         memcpy((char *)data + at, piece->data, count);
         *piece = (struct bytes){piece->data + count, piece->size_bytes - count};
@@ -89,7 +90,7 @@ static int check_space(struct receiver *receiver, uint64_t more_bytes)
                      "the data would leave less than %u%% of the disk free", percent);
 }
 
-/* ---- records */
+/* ---- Records */
 
 static bool is_in_directory(const struct receiver *receiver)
 {

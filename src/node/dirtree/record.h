@@ -1,5 +1,5 @@
-/* The records of a tree's stream (proto/placement.md 11.1). Each type's comment lists its numbers,
- * then its payload. */
+/* Record types of the stream that transfers a directory tree (proto/placement.md 11.1). Each
+ * comment lists the record's numeric fields, then its payload. */
 #ifndef SHOAL_DIRTREE_RECORD_H
 #define SHOAL_DIRTREE_RECORD_H
 
@@ -10,14 +10,14 @@
 #include "base/error.h"
 
 enum record_type {
-    RECORD_ENTRY = 1, /* Mode, device; name, NUL, symbolic link target. */
-    RECORD_LINK,      /* Inode; name. */
-    RECORD_DATA,      /* Offset; contents. */
+    RECORD_ENTRY = 1, /* Mode, device. Payload: name, NUL, symbolic link target. */
+    RECORD_LINK,      /* Inode number. Payload: name. */
+    RECORD_DATA,      /* Offset. Payload: file contents. */
     RECORD_OWNER,     /* User, group, mode, size. */
-    RECORD_ATTRIBUTE, /* Name, NUL, value. */
-    RECORD_FINISH,    /* Access and modification time (each s, ns), inode or 0. */
-    RECORD_END,       /* Digest. */
-    RECORD_ERROR,     /* Message. */
+    RECORD_ATTRIBUTE, /* Payload: name, NUL, value. */
+    RECORD_FINISH,    /* Access time (s, ns), modification time (s, ns), inode or 0. */
+    RECORD_END,       /* The digest of the tree. */
+    RECORD_ERROR,     /* An error message. */
     RECORD_TYPES_END
 };
 
@@ -33,7 +33,8 @@ struct record {
     uint64_t numbers[RECORD_NUMBERS_MAX];
 };
 
-/* Builds a /proc path, because no extended attribute call takes a directory descriptor. */
+/* Builds a /proc path to `name` in `dir_fd`, because the extended attribute calls do not accept a
+ * directory descriptor. */
 static inline const char *record_path(int dir_fd, const char *name,
                                       char ret_path[static RECORD_PATH_BYTES])
 {

@@ -20,17 +20,18 @@
 #include "os/clock.h"
 #include "os/file.h"
 
-/* chattr(1) flags that block removal. Immutable and append-only prevent unlinking, and project
+/* chattr(1) flags that block removal. Immutable and append-only prevent unlinking. Project
  * inheritance prevents renaming into the directory (EXDEV). */
 #define BLOCKING_FLAGS (FS_IMMUTABLE_FL | FS_APPEND_FL | FS_PROJINHERIT_FL)
-/* Size of a name that is a decimal number. */
+/* Buffer size for a numeric file name. */
 #define NUMBER_BYTES 24
 
 struct removal {
     int top_fd;
-    uint64_t end_ms;      /* Monotonic deadline, or 0. */
-    uint64_t first_moved; /* Numeric name of the first directory moved to the top. */
-    uint64_t next_moved;  /* The next name to use. */
+    uint64_t end_ms; /* Monotonic deadline, or 0. */
+    /* Numeric name of the first subdirectory that was moved into the top directory. */
+    uint64_t first_moved;
+    uint64_t next_moved; /* Numeric name for the next moved directory. */
     uint64_t removed_count;
     int errnum; /* The last removal error. */
 };
@@ -171,13 +172,14 @@ static int remove_with_moved(struct removal *removal, int top_fd, const char *na
 
 int dirtree_remove_contents(int dir_fd, uint32_t time_ms_max)
 {
-    /* Start numbering at the current time, to avoid names left by an earlier call. */
+    /* Start the numeric names at the current time, so that they do not collide with names left by
+     * an earlier call. */
     uint64_t now_ns = clock_ns(CLOCK_MONOTONIC);
     struct removal removal = {.top_fd = dir_fd, .first_moved = now_ns, .next_moved = now_ns};
     if (time_ms_max > 0)
         removal.end_ms = now_ns / 1000000 + time_ms_max;
     clear_flags(dir_fd);
-    /* Repeat while there is progress. A removal that failed because the disk was full may work
+    /* Repeat until a pass removes nothing. A removal that failed because the disk was full may work
      * later, and readdir() may miss entries of a changing directory. */
     do {
         removal.removed_count = 0;
@@ -188,7 +190,7 @@ int dirtree_remove_contents(int dir_fd, uint32_t time_ms_max)
             return result;
     } while (removal.removed_count > 0);
     if (removal.errnum != 0 && is_time_up(&removal))
-        return 1; /* The failure may be due to the deadline. */
+        return 1; /* Time ran out, which may have caused the failure, so let the caller continue. */
     errno = removal.errnum;
     return removal.errnum == 0 ? 0 : -1;
 }

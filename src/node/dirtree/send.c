@@ -14,11 +14,11 @@
 /* Contents are hashed in aligned blocks of this size. Blocks of zeros are skipped, because file
  * systems place holes differently. */
 #define BLOCK_BYTES     4096
-#define ATTRIBUTE_BYTES ((size_t)64 << 10) /* XATTR_LIST_MAX and XATTR_SIZE_MAX */
+#define ATTRIBUTE_BYTES ((size_t)64 << 10) /* The kernel's XATTR_LIST_MAX and XATTR_SIZE_MAX. */
 
 /* A hard-linked file that has been sent. */
 struct linked {
-    uint64_t inode; /* 0 for a free slot. */
+    uint64_t inode; /* 0 if this hash table slot is empty. */
     uint64_t hash;
 };
 
@@ -31,20 +31,21 @@ struct sender {
     uint64_t *paths; /* Path hashes of the directories from the root to the current one. */
     size_t depth, paths_capacity;
     size_t unentered_count; /* Directories that were visited but not entered. */
-    struct linked *linked;  /* Open addressing; the capacity is 0 or a power of two. */
+    /* Hash table with open addressing. Its capacity is 0 or a power of two. */
+    struct linked *linked;
     size_t linked_count, linked_capacity;
     char names[ATTRIBUTE_BYTES];
     char bytes[RECORD_BYTES_MAX];
 };
 
-/* ---- records */
+/* ---- Records */
 
 static int flush(struct sender *sender)
 {
     for (size_t at = 0; at < sender->out.size_bytes;) {
         ssize_t count = write(sender->out_fd, sender->out.data + at, sender->out.size_bytes - at);
         if (count < 0 && errno != EINTR)
-            return error_set_errno(sender->error, errno, "cannot send the data");
+            return error_set_errno(sender->error, errno, "cannot send the directory's contents");
         at += count > 0 ? (size_t)count : 0;
     }
     buf_clear(&sender->out);
@@ -68,7 +69,7 @@ static int put(struct sender *sender, struct record record, const void *data)
     return sender->out.size_bytes >= RECORD_BYTES_MAX ? flush(sender) : 0;
 }
 
-/* ---- hard links */
+/* ---- Hard links */
 
 /* Returns the inode's slot, or the free slot where it belongs. */
 static struct linked *find_linked(const struct sender *sender, uint64_t inode)
@@ -97,7 +98,7 @@ static int reserve_linked(struct sender *sender)
     return 0;
 }
 
-/* ---- one inode; each function adds what it reads to `hash` */
+/* ---- One inode; each function adds what it reads to `hash` */
 
 static uint64_t hash_blocks(const char *bytes, size_t size_bytes, off_t offset)
 {
@@ -124,7 +125,7 @@ static int send_extents(struct sender *sender, int fd, off_t size_bytes, uint64_
         size_t wanted = end - at < (off_t)RECORD_BYTES_MAX ? (size_t)(end - at) : RECORD_BYTES_MAX;
         wanted += (BLOCK_BYTES - wanted % BLOCK_BYTES) % BLOCK_BYTES;
         wanted = size_bytes - at < (off_t)wanted ? (size_t)(size_bytes - at) : wanted;
-        errno = EBUSY; /* A short read means that the file has changed. */
+        errno = EBUSY; /* Reported for a short read, which means that the file has changed. */
         if (pread(fd, sender->bytes, wanted, at) != (ssize_t)wanted ||
             put(sender, (struct record){RECORD_DATA, wanted, {(uint64_t)at}}, sender->bytes) < 0)
             return -1;
@@ -225,7 +226,7 @@ static int send_entry(struct sender *sender, int dir_fd, const char *name,
     return send_metadata(sender, dir_fd, name, status, hash);
 }
 
-/* ---- the walk */
+/* ---- The walk */
 
 static uint64_t path_hash(const struct sender *sender, const char *name)
 {
@@ -241,8 +242,8 @@ static bool visit(void *context, int dir_fd, const char *name, const struct stat
         return false;
     struct linked *linked = is_linked(status) ? find_linked(sender, status->st_ino) : NULL;
     if (linked != NULL && linked->inode != 0) {
-        /* Add the file's hash again, so that a hard link and a copy give different digests, in any
-         * order. */
+        /* Add the file's hash a second time, so that a hard link changes the digest differently
+         * than a copy, whichever name is visited first. */
         sender->digest += hash64_pair(path_hash(sender, name), linked->hash) + linked->hash;
         return put(sender, (struct record){RECORD_LINK, strlen(name), {status->st_ino}}, name) == 0;
     }

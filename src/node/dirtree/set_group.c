@@ -26,7 +26,7 @@ static bool visit_entry(void *context, int dir_fd, const char *name, const struc
     struct group_change *group_change = context;
     if (!S_ISREG(status->st_mode) && !S_ISDIR(status->st_mode))
         return true;    /* Skip devices and FIFOs; opening them could have side effects. */
-    struct stat opened; /* The name may refer to another file by now. */
+    struct stat opened; /* Use a fresh status, because the name may refer to another file by now. */
     int fd = open_file_or_directory(dir_fd, name, &opened);
     if (fd < 0) {
         if (errno != ENOENT && errno != EXDEV && group_change->errnum == 0)

@@ -17,7 +17,9 @@ static bool reset(void *context, int dir_fd, const char *name, const struct stat
 
 int dirtree_reset_times(int dir_fd, const char *name)
 {
-    int errnum = ELOOP; /* A walk that fails without an errno hit the depth limit. */
+    /* Reported if the walk fails without setting an error, which means that it hit the depth
+     * limit. */
+    int errnum = ELOOP;
     const struct tree_visitor visitor = {.visit = reset, .context = &errnum};
     int fd = open_beneath(dir_fd, name, O_DIRECTORY);
     if (fd < 0)

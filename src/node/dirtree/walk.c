@@ -1,5 +1,5 @@
-/* Walks with one open directory. When descending, it saves the directory's identity and read
- * position. When ascending, it opens ".." and resumes there. */
+/* Walks a tree with only one directory open. Before it enters a subdirectory, it saves the parent's
+ * identity and read position. To return, it opens ".." and resumes at that position. */
 #include "walk.h"
 
 #include <dirent.h>
@@ -11,9 +11,10 @@
 #include "open.h"
 #include "os/clock.h"
 
-/* Maximum depth. A tree this deep takes 256 MiB on most file systems, at one block per level. */
+/* Maximum directory depth. Real trees stay below it: at one block per level, the directories alone
+ * would take 256 MiB. */
 #define LEVELS_MAX 65536
-/* Entries between two reads of the clock. */
+/* Entries to visit between two checks of the deadline. */
 #define ENTRIES_PER_CHECK 64
 
 struct level {

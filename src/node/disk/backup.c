@@ -21,8 +21,8 @@ static int copy_to(MDB_env *env, const char *part, struct error *error)
     return status == 0 ? 0 : lmdb_error(part, status, "writing the backup", error);
 }
 
-/* Edits a draft copy, then copies the draft. LMDB copies only live data, so no deleted data remains
- * in the result. */
+/* Edits a temporary copy, then copies that again. LMDB copies only live data, so no deleted data
+ * remains in the result. */
 static int copy_edited(struct disk *disk, const char *part, const struct disk_edit *edit,
                        struct error *error)
 {
@@ -77,7 +77,7 @@ static int open_read_only(struct disk *disk)
     for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]) && status == 0; i++)
         status = mdb_dbi_open(txn, disk_table_name(tables[i]), 0, &disk->tables[tables[i]]);
     if (status == 0)
-        return mdb_txn_commit(txn); /* Committing keeps the table handles open. */
+        return mdb_txn_commit(txn); /* Commit, because an abort would close the table handles. */
     mdb_txn_abort(txn);
     return status;
 }

@@ -16,7 +16,7 @@ struct header {
 struct disk_batch {
     struct buf changes;
     size_t count;
-    const char *rejection; /* Why the first dropped change was rejected, or NULL. */
+    const char *rejection; /* The error for the first change that exceeded a limit, or NULL. */
 };
 
 struct disk_batch *disk_batch_new(void)
@@ -147,7 +147,7 @@ static int compare_keys(const struct change *a, const struct change *b)
     return memcmp(a->key.data, b->key.data, a->key.size_bytes);
 }
 
-/* Sorts by key, then by position in the batch, which the key's address gives. */
+/* Sorts by key. Equal keys are sorted by memory address, which is their order in the batch. */
 static int compare_changes(const void *left, const void *right)
 {
     const struct change *a = left, *b = right;

@@ -26,7 +26,8 @@ static bool is_full(const struct disk *disk, const struct disk_batch *batch)
     struct statvfs info;
     if (statvfs(disk->path, &info) != 0)
         return false;
-    /* Each change may touch a few pages. This generous estimate only affects the error message. */
+    /* Assume one extra page per change. A rough estimate suffices, because it only selects the
+     * error message. */
     uint64_t needed_bytes =
         disk_batch_bytes(batch) + disk_batch_count(batch) * 4096 + ((uint64_t)1 << 20);
     return (uint64_t)info.f_bavail * info.f_frsize < needed_bytes;

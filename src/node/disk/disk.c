@@ -34,7 +34,8 @@ int lmdb_error(const char *state_path, int status, const char *doing, struct err
     case MDB_PAGE_NOTFOUND:
         return record_corrupt(state_path, "pages are missing or torn", error);
     case MDB_MAP_FULL:
-        return error_set(error, ERROR_NO_SPACE, "%s has reached its configured limit", state_path);
+        return error_set(error, ERROR_NO_SPACE, "%s has reached its configured size limit",
+                         state_path);
     case MDB_PANIC:
         return error_set(error, ERROR_IO,
                          "%s: an earlier write failed; restart the agent to verify the file",
@@ -57,8 +58,8 @@ int open_env(const char *path, uint64_t file_bytes_max, MDB_env **ret_env, struc
         status = mdb_env_set_mapsize(env, file_bytes_max);
     if (status == 0)
         status = mdb_env_set_maxdbs(env, DISK_TABLES_COUNT + 1);
-    /* MDB_NOTLS ties a reader slot to its transaction instead of its thread. MDB_NOMEMINIT is
-     * omitted to keep heap data off the disk. */
+    /* MDB_NOTLS ties a reader slot to its transaction instead of its thread. Do not add
+     * MDB_NOMEMINIT, which could write heap contents to disk. */
     if (status == 0)
         status = mdb_env_open(env, path, MDB_NOSUBDIR | MDB_NOTLS, 0600);
     if (status != 0) {
@@ -98,8 +99,8 @@ int open_tables(MDB_env *env, const char *path, bool create,
     return status == 0 ? 0 : lmdb_error(path, status, "opening", error);
 }
 
-/* Migrates format 1 to 2 by adding the `registers` table. The format number must change, or an
- * older Shoal would open the file, vote, and forget its earlier promises. */
+/* Migrates format 1 to 2 by adding the `registers` table. The new format number keeps an older
+ * Shoal from opening the file, which would vote without knowing this node's earlier promises. */
 static int add_registers(MDB_txn *txn, MDB_dbi root)
 {
     MDB_dbi table = 0;
@@ -189,7 +190,7 @@ static int open_state(struct disk *disk, const char *directory, struct error *er
     (void)snprintf(disk->path, sizeof(disk->path), "%s/%s", directory, STATE_FILE);
     if (access(disk->path, F_OK) != 0) {
         if (errno != ENOENT)
-            return error_set_errno(error, errno, "cannot use %s", disk->path);
+            return error_set_errno(error, errno, "cannot access %s", disk->path);
         if (create_state(directory, disk->path, error) != 0)
             return -1;
     } else if (state_verify(disk->path, error) != 0) {

@@ -20,9 +20,9 @@ struct disk {
     MDB_dbi tables[DISK_TABLES_COUNT];
     int lock_fd;
     uint64_t file_bytes_max;
-    uint64_t reserve_bytes;    /* Space kept allocated beyond the used size; 0 until known. */
-    uint64_t allocated_bytes;  /* Length of the file's allocated prefix. */
-    atomic_bool is_low;        /* Set by the committing thread. */
+    uint64_t reserve_bytes;    /* Bytes to keep preallocated beyond the used size; 0 until known. */
+    uint64_t allocated_bytes;  /* Disk space is allocated up to this file offset. */
+    atomic_bool is_low;        /* Disk space is low. Set by the committing thread. */
     char path[PATH_BYTES_MAX]; /* Path of STATE_FILE. */
 };
 
@@ -37,7 +37,7 @@ static inline MDB_val lmdb_key(const void *data, size_t size_bytes)
 /* lock.c: locks the directory for this process. Returns the descriptor, or -1. */
 int directory_lock(const char *directory, struct error *error);
 
-/* reserve.c: replenishes the reserve if the disk has free space. */
+/* reserve.c: preallocates more reserved space in the state file, if the disk has any free. */
 void reserve_keep(struct disk *disk);
 
 /* restore.c: applies `edit` to the state file `draft`, which must not be in use. */
@@ -60,7 +60,7 @@ void format_write(uint8_t ret_record[static FORMAT_BYTES]);
 int format_check(const char *state_path, MDB_val record, uint32_t *ret_format, struct error *error);
 int record_corrupt(const char *state_path, const char *what, struct error *error);
 
-/* batch.c */
+/* Defined in batch.c. */
 struct change {
     enum disk_table table;
     bool is_delete;
@@ -72,7 +72,7 @@ bool batch_next(const struct disk_batch *batch, size_t *offset, struct change *r
 /* Returns why the batch cannot be committed, or NULL. */
 const char *batch_error(const struct disk_batch *batch);
 
-/* disk.c, for restore.c */
+/* Defined in disk.c and also used by restore.c. */
 int prepare_directory(const char *directory, struct error *error);
 int sync_directory(const char *directory, struct error *error);
 int open_env(const char *path, uint64_t file_bytes_max, MDB_env **ret_env, struct error *error);

@@ -1,5 +1,5 @@
-/* Locks a data directory for one process. flock also detects a second open within the same process,
- * and is released however the process exits. */
+/* Locks a data directory with flock(2). The lock also prevents a second open in the same process,
+ * and is released even if the process crashes. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -35,8 +35,9 @@ static bool has_exited(long pid)
     return known && (state == 'Z' || state == 'X');
 }
 
-/* Takes the lock, and returns 0 or an errno. Waits for a killed owner, which keeps the lock while
- * one of its threads is blocked on the disk, or until a child that it just forked calls exec. */
+/* Takes the lock, and returns 0 or an errno. If the owner was killed, waits for the lock to be
+ * released. That can take time if one of its threads is blocked on the disk, or if a child that it
+ * forked has not yet called exec. */
 static int lock(int fd)
 {
     const struct timespec pause = {.tv_nsec = EXIT_WAIT_STEP_MS * 1000000L};

@@ -7,8 +7,8 @@
 
 #include "disk_internal.h"
 
-/* Maximum size of the reserve. It lasts for months of deletions, which need only a few hundred
- * bytes each because old pages are reused. */
+/* Maximum disk space to reserve. This is enough for months of deletions, which need only a few
+ * hundred bytes each because old pages are reused. */
 #define RESERVE_BYTES_MAX ((uint64_t)8 << 20)
 /* The reserve takes at most 1/RESERVE_SHARE of the disk. */
 #define RESERVE_SHARE 16
@@ -22,8 +22,8 @@ static uint64_t reserve_bytes(const struct disk *disk)
     return share_bytes < RESERVE_BYTES_MAX ? share_bytes : RESERVE_BYTES_MAX;
 }
 
-/* Preallocates `file_bytes`. Returns false if the disk is full. Lack of fallocate support counts as
- * success, so that it is not retried on every commit. */
+/* Preallocates `file_bytes`. Returns false if the disk is full. Succeeds if fallocate is
+ * unsupported, so that it is not retried on every commit. */
 static bool allocate(struct disk *disk, int fd, uint64_t file_bytes)
 {
     if (fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)file_bytes) != 0 && errno == ENOSPC)
@@ -43,11 +43,11 @@ void reserve_keep(struct disk *disk)
     uint64_t used_bytes = ((uint64_t)info.me_last_pgno + 1) * stat.ms_psize;
     if (disk->reserve_bytes == 0)
         disk->reserve_bytes = reserve_bytes(disk);
-    /* Usually enough is allocated, because most commits reuse old pages. */
+    /* Usually enough space is already allocated, because most commits reuse old pages. */
     if (disk->allocated_bytes >= used_bytes + disk->reserve_bytes / 2)
         return;
-    /* Accept half of the reserve, so that an agent can start on a full disk with the space that the
-     * last run reserved. */
+    /* Fall back to half of the reserve, so that an agent can restart on a full disk using the space
+     * reserved earlier. */
     bool full = !allocate(disk, fd, used_bytes + disk->reserve_bytes) &&
                 !allocate(disk, fd, used_bytes + disk->reserve_bytes / 2);
     atomic_store(&disk->is_low, full);

@@ -78,7 +78,7 @@ int state_edit(const char *draft, const struct disk_edit *edit, struct error *er
     return result;
 }
 
-/* Installs the draft as the state, and keeps the old state under another name. */
+/* Replaces the state file with the restored copy, and keeps the old file under another name. */
 static int install_draft(const struct paths *paths, bool existed, struct error *error)
 {
     if (!existed && rename(paths->draft, paths->state) != 0)
@@ -112,7 +112,7 @@ static int restore_locked(const char *directory, const struct disk_restore *rest
                          "as %s",
                          directory, paths.before);
     int result = copy_file(restore->file, paths.draft, error);
-    /* Edit the draft before installing it, so that the unedited state is never live. */
+    /* Edit the temporary copy before installing it, so that the unedited state is never in use. */
     if (result == 0)
         result = state_edit(paths.draft, &restore->edit, error);
     if (result == 0)

@@ -104,7 +104,7 @@ static int walk_tables(const struct walk *walk)
     for (int table = 0; table < DISK_TABLES_COUNT; table++) {
         status = mdb_dbi_open(walk->txn, disk_table_name((enum disk_table)table), 0, &dbi);
         if (status == MDB_NOTFOUND && table == DISK_REGISTERS && format < 2)
-            continue; /* `migrate` creates it. */
+            continue; /* Format 1 has no such table; `migrate` creates it. */
         if (status != 0)
             return record_corrupt(walk->path, "a table is missing", walk->error);
         if (walk_table(walk, dbi, (enum disk_table)table) != 0)
@@ -126,7 +126,7 @@ static int walk_file(const char *state_path, struct error *error)
     struct walk walk = {.path = state_path, .error = error};
     struct stat info;
     if (stat(state_path, &info) != 0)
-        return error_set_errno(error, errno, "cannot read %s", state_path);
+        return error_set_errno(error, errno, "cannot read blob %s", state_path);
     /* LMDB treats an empty file as new, but here it means that the contents were lost. */
     if (info.st_size == 0)
         return record_corrupt(state_path, "it is empty", error);

@@ -115,7 +115,8 @@ int http_read(struct http_exchange *exchange, struct bytes *ret_piece, struct er
     if (fill(exchange, error) < 0)
         return -1;
     *ret_piece = (struct bytes){exchange->piece.data, exchange->piece.size_bytes};
-    exchange->piece.size_bytes = 0; /* The bytes stay valid until the next read. */
+    /* Mark the buffer as empty. The returned bytes stay valid until the next read. */
+    exchange->piece.size_bytes = 0;
     return 0;
 }
 

@@ -37,7 +37,7 @@ int wait_for_fd(const struct wait_limits *wait_limits, int fd, short events, str
         if (ready > 0)
             return 0;
         if (ready < 0 && errno != EINTR)
-            return error_set_errno(error, errno, "poll");
+            return error_set_errno(error, errno, "cannot poll the socket");
         if (now_ms() >= end_ms)
             return error_set(error, ERROR_TIMEOUT, "no data was received for %u s",
                              wait_limits->idle_timeout_ms / 1000);
@@ -76,7 +76,7 @@ static int dial(struct conn *conn, const struct address *address, uint16_t port,
         wait_limits.idle_timeout_ms = CONNECT_MS_MAX;
     conn->fd = socket(storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (conn->fd < 0)
-        return error_set_errno(error, errno, "socket");
+        return error_set_errno(error, errno, "cannot create a socket");
     int result = 0;
     if (connect(conn->fd, (struct sockaddr *)&storage, size_bytes) < 0) {
         errnum = errno;
@@ -184,7 +184,8 @@ static int start_tls(const struct http_request *request, struct conn *conn, stru
     conn->ssl = SSL_new(request->tls->context);
     ASSERT(conn->ssl != NULL && SSL_set_fd(conn->ssl, conn->fd) == 1);
     if (set_name(conn, request->url->host) != 1)
-        return error_set(error, ERROR_INVALID, "cannot verify the host name \"%s\"",
+        return error_set(error, ERROR_INVALID,
+                         "cannot set up TLS verification for the host name \"%s\"",
                          request->url->host);
     int result = 0;
     while ((result = SSL_connect(conn->ssl)) != 1)

@@ -1,5 +1,5 @@
-/* Shared by lookup.c (name resolution), tls.c (trust), connection.c (TCP and TLS connections) and
- * client.c (requests). */
+/* Internal declarations of the HTTP client: name resolution (lookup.c), TLS trust (tls.c),
+ * connections (connection.c) and requests (client.c). */
 #ifndef SHOAL_HTTP_CONNECTION_H
 #define SHOAL_HTTP_CONNECTION_H
 

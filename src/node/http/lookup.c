@@ -65,7 +65,8 @@ static void poll_once(ares_channel channel)
             polled[count++] = (struct pollfd){.fd = sockets[i], .events = (short)events};
     }
     (void)poll(polled, count, HTTP_CANCEL_MS);
-    ares_process_fd(channel, ARES_SOCKET_BAD, ARES_SOCKET_BAD); /* Handles retries and timeouts. */
+    /* Lets c-ares handle retries and timeouts. */
+    ares_process_fd(channel, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
     for (nfds_t i = 0; i < count; i++)
         if (polled[i].revents != 0)
             ares_process_fd(channel,
@@ -101,7 +102,7 @@ int lookup(const char *host, const struct wait_limits *wait_limits,
     struct answer answer = {.addresses = addresses};
     struct error ignored = ERROR_INIT;
     ares_channel channel;
-    char lookups[] = "fb"; /* /etc/hosts, then DNS. */
+    char lookups[] = "fb"; /* c-ares lookup order: /etc/hosts ("f"), then DNS ("b"). */
     struct ares_options options = {.timeout = LOOKUP_TRY_MS, .tries = 3, .lookups = lookups};
     if (address_parse(host, 0, &addresses[0], &ignored) == 0) {
         *ret_count = 1;
@@ -113,7 +114,7 @@ int lookup(const char *host, const struct wait_limits *wait_limits,
         return error_set(error, ERROR_UNAVAILABLE, "cannot resolve \"%s\": %s", host,
                          ares_strerror(status));
     int result = run_query(channel, host, wait_limits, &answer, error);
-    ares_destroy(channel); /* Calls `on_answer` if the query is still pending. */
+    ares_destroy(channel); /* This calls `on_answer` if the query is still pending. */
     if (result == 0)
         *ret_count = answer.count;
     return result;

@@ -26,7 +26,7 @@ static int parse_port(const char *text, const char *whole, struct http_url *url,
 {
     char *end = NULL;
     if (text[0] == '\0')
-        return 0; /* "host:" means the default port (RFC 3986 3.2.3). */
+        return 0; /* An empty port, as in "host:", means the default port (RFC 3986 3.2.3). */
     unsigned long port = strtoul(text, &end, 10);
     if (!isdigit((unsigned char)text[0]) || *end != '\0' || port == 0 || port > UINT16_MAX)
         return invalid(whole, "has an invalid port", error);

@@ -16,13 +16,15 @@
 #define SLOTS_COUNT  4
 
 /* A thread that hashes while the caller decompresses and writes. Without SHA instructions, hashing
- * is the slowest part of a load. The slots form a ring: the thread owns [taken, given), and the
- * caller fills slot `given`. Invariant: given - taken <= SLOTS_COUNT. */
+ * is the slowest part of a load. The slots form a ring: the thread owns slots `taken` to `given` -
+ * 1, and the caller fills slot `given`. Invariant: given - taken <= SLOTS_COUNT. */
 struct hasher {
     pthread_t thread;
     pthread_mutex_t mutex;
     pthread_cond_t changed;
-    EVP_MD_CTX *context; /* Borrowed from the digest; the caller may use it when given == taken. */
+    /* Borrowed from the digest. The caller may use it only while the thread is idle (given ==
+     * taken). */
+    EVP_MD_CTX *context;
     uint8_t *slots;
     size_t sizes[SLOTS_COUNT];
     unsigned int given, taken;

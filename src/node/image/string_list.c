@@ -51,7 +51,7 @@ bool image_strings_drop(struct image_strings *strings, const char *text)
         mem_free(strings->items[i]);
         memmove(&strings->items[i], &strings->items[i + 1],
                 (strings->count - i) *
-                    sizeof(*strings->items)); /* Includes the terminating NULL. */
+                    sizeof(*strings->items)); /* Moves the terminating NULL too. */
         strings->count--;
         return true;
     }

@@ -70,7 +70,8 @@ static int create_pair(struct podnet *podnet, int netns_fd, const struct podnet_
     }
     int code = rtnl_link_add(podnet->socket, link, NLM_F_CREATE | NLM_F_EXCL);
     if (code == -NLE_EXIST) {
-        /* Delete the old veth. The pod's previous network namespace is still being destroyed. */
+        /* A veth with this name remains from the pod's previous network namespace, which is still
+         * being destroyed. Delete it. */
         struct rtnl_link *old = rtnl_link_alloc();
         ASSERT(old != NULL);
         rtnl_link_set_name(old, pod->link);
@@ -137,7 +138,7 @@ static uint32_t choose(struct podnet *podnet, const struct address *wanted, stru
     offset = podnet_ip_of(wanted) - podnet->network;
     if (address_is_ipv4(wanted) && pool_reserve(&podnet->pool, offset))
         return offset;
-    error_set(error, ERROR_EXISTS, "the address is in use or outside the pod subnet");
+    error_set(error, ERROR_EXISTS, "the requested pod IP is in use or outside the pod subnet");
     return 0;
 }
 
@@ -193,7 +194,7 @@ int podnet_attach(struct podnet *podnet, int netns_fd, const struct podnet_pod *
     uint32_t offset = choose(podnet, wanted, error);
     int result = offset != 0 ? attach(podnet, netns_fd, pod, podnet->network + offset, error) : -1;
     if (result < 0 && offset != 0 && podnet_create_gateway(podnet, error) == 0 &&
-        /* Retry in case the gateway was deleted and the event has not been read yet. */
+        /* Retry, because the gateway may have been deleted before its netlink event was read. */
         pool_reserve(&podnet->pool, offset))
         result = attach(podnet, netns_fd, pod, podnet->network + offset, error);
     if (result == 0)
@@ -205,7 +206,7 @@ int podnet_attach(struct podnet *podnet, int netns_fd, const struct podnet_pod *
 void podnet_adopt(struct podnet *podnet, const struct podnet_pod *pod,
                   const struct address *address)
 {
-    /* Ignore errors; the table is written after all pods are adopted. */
+    /* Ignore errors: the nftables table is rewritten after all pods are adopted. */
     struct error ignored = ERROR_INIT;
     pthread_mutex_lock(&podnet->lock);
     uint32_t ip = podnet_ip_of(address);

@@ -1,5 +1,5 @@
-/* Deletes stale UDP conntrack entries. The first packet of a flow determines its NAT, so a client
- * that keeps sending would otherwise never reach the port's new pod. */
+/* Deletes stale UDP conntrack entries. A flow keeps the NAT of its first packet, so a client that
+ * keeps sending would never reach a new pod on that port. */
 #include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -16,8 +16,8 @@
 #include "base/assert.h"
 #include "podnet_internal.h"
 
-/* CTA_FILTER_ORIG_FLAGS bits that limit a dump (the kernel's net/netfilter/nf_internals.h, since
- * Linux 5.8). */
+/* CTA_FILTER_ORIG_FLAGS bits that filter a conntrack dump (the kernel's
+ * net/netfilter/nf_internals.h, since Linux 5.8). */
 #define FILTER_PROTOCOL         (1u << 3)
 #define FILTER_DESTINATION_PORT (1u << 5)
 
@@ -145,7 +145,7 @@ static void forget(struct podnet *podnet, uint16_t port, const struct frontend *
 {
     if (podnet->flows_socket == NULL || request_flows(podnet->flows_socket, port) < 0)
         return;
-    /* The kernel queues the next part of a dump during each read, so there is no need to wait. */
+    /* No need to poll: each read makes the kernel queue the next part of the dump. */
     while (read_flows(podnet, frontend)) {
     }
 }

@@ -5,8 +5,8 @@
 /* Pods count as blocked if this many packets tried to leave and none did. */
 #define TRIED_MIN 3
 
-/* Updates `blocked` from the counters. This can only be reported, because no table can override
- * another table's drop. */
+/* Updates `blocked` from the counters. Shoal can report a blocking firewall but not fix it, because
+ * no nftables table can override another table's drop. */
 static void check_blocked(struct podnet *podnet)
 {
     struct error ignored;

@@ -1,6 +1,5 @@
-/* Creates the gateway, the node address that pods route through and that node services listen on.
- * It lives on a bridge without ports, because kernels that run containers always have bridges but
- * may lack dummy devices. */
+/* Creates the gateway: the node's address that pods route through and that node services listen on.
+ * The address is put on a bridge without ports, because some kernels lack dummy devices. */
 #include <string.h>
 
 #include <netlink/route/addr.h>
@@ -75,8 +74,8 @@ int podnet_create_gateway(struct podnet *podnet, struct error *error)
         podnet_add_address(podnet->socket, podnet->gateway_index, podnet_gateway_ip(podnet),
                            error) < 0)
         return -1;
-    /* Give the host a route to Service IPs, with a source address that pods can reply to. The
-     * nftables rules reject Services without backends. */
+    /* Route Service IPs from the host with the gateway IP as the source, so that pods can reply.
+     * The nftables rules reject connections to Services without backends. */
     const struct podnet_route virtuals = {.network = podnet->virtual_network,
                                           .prefix_bits = podnet->virtual_bits,
                                           .index = podnet->gateway_index,

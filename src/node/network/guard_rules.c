@@ -54,8 +54,8 @@ static void end_rule(struct nft *nft, int verdict, const char *target)
 
 static void put_prerouting(const struct podnet *podnet, struct nft *nft)
 {
-    /* Drop pod traffic to loopback, which route_localnet allows for pods with ports published on
-     * 127.0.0.1. */
+    /* Drop pod traffic to loopback addresses. The kernel would allow it, because route_localnet is
+     * on for pods with ports published on 127.0.0.1. */
     nft_rule_begin(nft, "guard");
     nft_match_input(nft, PODNET_LINK_PREFIX);
     nft_match_address(nft, NFT_DESTINATION, LOOPBACK_NETWORK, LOOPBACK_PREFIX_BITS, true);
@@ -94,7 +94,7 @@ static void accept_established(struct nft *nft, const char *chain)
     end_rule(nft, NF_ACCEPT, NULL);
 }
 
-/* Jumps to `target` for tenant-controlled traffic: packets from a pod or to a Service backend. */
+/* Jumps to `target` for traffic that users control: packets from a pod or to a Service backend. */
 static void jump_for_tenants(struct nft *nft, const char *chain, const char *target)
 {
     nft_rule_begin(nft, chain);

@@ -11,7 +11,7 @@
 
 /* A host port's key and value for either map. Each part is padded to a register. */
 struct port_element {
-    uint32_t ip; /* Not part of the key in the "ports" map. */
+    uint32_t ip; /* Used only in the "address_ports" map, not in "ports". */
     uint8_t protocol[4];
     uint16_t port[2];
     struct {
@@ -101,8 +101,8 @@ void podnet_put_ports(const struct podnet *podnet, struct nft *nft)
         put_hairpin(nft, podnet->attached[i].ip, true);
 }
 
-/* Host processes take priority for ports. Otherwise a pod could take over SSH or the agent's own
- * port. */
+/* Fails if a host process uses the port. Otherwise a pod could take over the SSH port or the
+ * agent's own. */
 int podnet_check_port(const struct podnet_port *port, struct error *error)
 {
     const int on = 1;
@@ -121,7 +121,7 @@ int podnet_check_port(const struct podnet_port *port, struct error *error)
     int fd = socket(AF_INET, (tcp ? SOCK_STREAM : SOCK_DGRAM) | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return error_set_errno(error, errno, "cannot check port %u", port->host.port);
-    if (tcp) /* Ignore connections in TIME_WAIT. */
+    if (tcp) /* Connections in TIME_WAIT must not make the port look busy. */
         (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
     int errnum = bind(fd, (const struct sockaddr *)&at, sizeof(at)) == 0 ? 0 : errno;
     close(fd);
@@ -129,7 +129,8 @@ int podnet_check_port(const struct podnet_port *port, struct error *error)
         return error_set(error, ERROR_UNAVAILABLE, "hostPort %u is in use by a process on the node",
                          port->host.port);
     if (errnum == EADDRNOTAVAIL)
-        return error_set(error, ERROR_UNAVAILABLE, "the hostIP is not an address of this node");
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "the hostPort's hostIP is not an address of this node");
     return errnum == 0 ? 0
                        : error_set_errno(error, errnum, "cannot use hostPort %u", port->host.port);
 }
@@ -200,7 +201,7 @@ int podnet_publish(struct podnet *podnet, const struct podnet_pod *pod, uint32_t
 void podnet_unpublish(struct podnet *podnet, uint32_t ip)
 {
     struct nft nft;
-    struct error ignored = ERROR_INIT; /* podnet_repair() fixes any failure. */
+    struct error ignored = ERROR_INIT; /* Ignore errors; podnet_repair() retries later. */
     uint16_t *udp_ports = MEM_NEW_ARRAY(uint16_t, podnet->published_count + 1);
     size_t udp_ports_count = 0;
     nft_init(&nft, podnet->name);

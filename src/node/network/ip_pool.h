@@ -11,7 +11,7 @@
 
 struct pool {
     uint64_t *taken; /* One bit per offset. */
-    uint32_t size;   /* Addresses in the subnet; a power of two, at least 4. */
+    uint32_t size;   /* Number of addresses in the subnet; a power of two, at least 4. */
     uint32_t taken_count;
     uint32_t last;
 };

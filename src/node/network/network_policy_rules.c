@@ -44,7 +44,8 @@ struct table_writer {
     struct podnet *podnet;
     const struct podnet_policies *policies;
     struct nft nft;
-    bool *written; /* Which sets are in the table: KEY_KINDS flags per policy set. */
+    /* Marks the sets that are already in the table. Each policy set has KEY_KINDS flags. */
+    bool *written;
     size_t rules_count;
 };
 
@@ -79,8 +80,9 @@ static void put_key(struct nft *nft, const char *set, enum key_kind kind, uint32
                         .key = &key, .key_bytes = keys[kind].size_bytes, .range_end = range_end});
 }
 
-/* Adds ranges to an interval set. The kernel marks a range's end with the first key after it, so
- * adjacent ranges are merged, and a range that includes the largest key has no end marker. */
+/* Adds ranges to an interval set. The kernel marks the end of a range with the next key after it.
+ * Adjacent ranges must therefore be merged, and a range that includes the largest key has no end
+ * marker. */
 static void put_intervals(struct nft *nft, const char *name, enum key_kind kind,
                           const struct number_set *set)
 {
@@ -124,8 +126,8 @@ static const struct number_set *use_set(struct table_writer *table_writer, uint3
     return set;
 }
 
-/* Returns true if `ip` is in this node's pod subnet. This excludes host-network pods, to which
- * policies do not apply. */
+/* Returns true if `ip` is in this node's pod subnet. Host-network pods are not, so policies do not
+ * apply to them. */
 static bool is_own(const struct podnet *podnet, uint32_t ip)
 {
     return (ip ^ podnet->network) >> (32 - podnet->prefix_bits) == 0;
@@ -158,8 +160,8 @@ static bool is_isolated(const struct podnet_tenant *tenant)
     return tenant->isolated || tenant->rejected;
 }
 
-/* Adds the "unknown" set of blocked pods. Do not rename it: a restarted agent adds to it in the
- * previous agent's table. */
+/* Adds the set of blocked pods. Keep its name "unknown": after a restart, the agent adds pods to
+ * this set in the previous agent's table. */
 static void put_unknown(struct table_writer *table_writer)
 {
     const struct podnet_policies *policies = table_writer->policies;
@@ -303,8 +305,8 @@ static int commit(struct podnet *podnet, struct nft *nft, struct error *error)
     return result < 0 ? error_prefix(error, "NetworkPolicies") : 0;
 }
 
-/* Writes the table. A `trial` creates and deletes a scratch table in one transaction, to test
- * whether the kernel accepts the policies. */
+/* Writes the table. If `trial` is set, only tests whether the kernel accepts the policies, by
+ * creating and deleting a scratch table in one transaction. */
 static int write_table(struct podnet *podnet, const struct podnet_policies *policies, bool trial,
                        struct error *error)
 {
@@ -331,7 +333,8 @@ static int write_table(struct podnet *podnet, const struct podnet_policies *poli
     return commit(podnet, &table_writer.nft, error);
 }
 
-/* Isolates the tenants whose rules the kernel rejects, or all tenants if that is not enough. */
+/* Writes the table, but blocks all traffic of each tenant whose rules the kernel rejects. If that
+ * fails too, blocks all tenants. */
 static int write_without_rejected(struct podnet *podnet, const struct podnet_policies *policies,
                                   struct error *error)
 {

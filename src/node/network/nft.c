@@ -171,8 +171,8 @@ void nft_set(struct nft *nft, const struct nft_set *set)
     nft_end(nft);
 }
 
-/* Opens an element message, or reuses the open one, because a message header is larger than an
- * element. */
+/* Starts a message for set elements. Reuses the open message if possible, because a message header
+ * is larger than an element. */
 static void open_elements(struct nft *nft, int type, int flags, const char *set)
 {
     if (nft->elements != NULL && nft->elements_type == type &&
@@ -249,7 +249,8 @@ static int kernel_error(int errnum, struct error *error)
     case EAFNOSUPPORT:
         error->code = ERROR_UNSUPPORTED;
         break;
-    case ENOENT: /* Also returned if the module for an expression or chain type is missing. */
+    /* The kernel also returns ENOENT if the module for an expression or chain type is missing. */
+    case ENOENT:
         error->code = ERROR_NOT_FOUND;
         break;
     case EEXIST:
@@ -269,7 +270,8 @@ static int read_replies(int fd, uint32_t sequence_first, struct error *error)
     for (;;) {
         ssize_t size_bytes = recv(fd, response, sizeof(response), MSG_DONTWAIT);
         if (size_bytes < 0 && errno == ENOBUFS)
-            continue; /* The queue overflowed, but the first replies remain. */
+            /* The socket buffer overflowed, but the earliest replies can still be read. */
+            continue;
         if (size_bytes <= 0)
             break;
         int rest_bytes = (int)size_bytes;

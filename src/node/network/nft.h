@@ -42,7 +42,7 @@ struct nl_sock;
 #define NFT_TYPE_ADDRESS       7u  /* ipv4_addr */
 #define NFT_TYPE_PROTOCOL      12u /* inet_proto */
 #define NFT_TYPE_PORT          13u /* inet_service */
-#define NFT_TYPE_MARK          19u /* mark, used for plain numbers */
+#define NFT_TYPE_MARK          19u /* nft's "mark" type, used here for plain numbers. */
 #define NFT_TYPE_2(a, b)       ((a) << 6 | (b))
 #define NFT_TYPE_3(a, b, c)    ((a) << 12 | (b) << 6 | (c))
 #define NFT_TYPE_4(a, b, c, d) ((a) << 18 | (b) << 12 | (c) << 6 | (d))
@@ -77,7 +77,7 @@ void nft_table_delete(struct nft *nft);
 
 struct nft_chain {
     const char *name;
-    const char *type; /* "filter" or "nat". NULL for a regular chain without a hook. */
+    const char *type; /* "filter" or "nat", or NULL for a regular chain without a hook. */
     uint32_t hook;    /* Such as NF_INET_FORWARD. */
     int32_t priority;
 };
@@ -99,7 +99,7 @@ struct nft_element {
     size_t key_bytes;
     const void *data; /* Maps only. */
     size_t data_bytes;
-    bool range_end; /* The key is the first value after a range. */
+    bool range_end; /* The key is the exclusive end of a range. */
 };
 void nft_element_add(struct nft *nft, const char *set, const struct nft_element *element);
 /* Deletes an element. The commit fails with ERROR_NOT_FOUND if it does not exist. */
@@ -123,7 +123,8 @@ enum nft_end { NFT_SOURCE, NFT_DESTINATION };
 
 /* Load a packet field into `reg`, one of the 4-byte registers 0 to 15. */
 void nft_load_address(struct nft *nft, enum nft_end end, uint32_t reg);
-void nft_load_port(struct nft *nft, enum nft_end end, uint32_t reg); /* TCP, UDP or SCTP. */
+/* Works for TCP, UDP and SCTP. */
+void nft_load_port(struct nft *nft, enum nft_end end, uint32_t reg);
 void nft_load_protocol(struct nft *nft, uint32_t reg);
 /* Load the connection's destination before NAT. */
 void nft_load_original_address(struct nft *nft, uint32_t reg);
@@ -153,7 +154,8 @@ void nft_match_local_destination(struct nft *nft);
 /* Match any of `bits` in the conntrack state (NF_CT_STATE_BIT) or status (IPS_*). */
 void nft_match_state(struct nft *nft, uint32_t bits);
 void nft_match_status(struct nft *nft, uint32_t bits);
-/* Matches if the key that starts at `reg` is, or is not, in the set. */
+/* Matches if the key that starts at `reg` is in the set. If `inside` is false, the match is
+ * inverted. */
 void nft_match_set(struct nft *nft, const char *set, uint32_t reg, bool inside);
 /* Looks up the key at `reg` in a map and loads its value at `data_reg`. */
 void nft_lookup(struct nft *nft, const char *map, uint32_t reg, uint32_t data_reg);

@@ -12,7 +12,7 @@
 #include "nft_internal.h"
 
 #define REG_COUNT 16u
-/* Scratch register for self-contained matches. */
+/* Scratch register for matches that load and compare a value themselves. */
 #define REG_SCRATCH 15u
 
 static uint32_t register_number(uint32_t reg)
@@ -140,7 +140,7 @@ void nft_load_source_hash(struct nft *nft, uint32_t count, uint32_t offset, uint
     nft_put_u32(nft->message, NFTA_HASH_LEN, 4);
     nft_put_u32(nft->message, NFTA_HASH_DREG, register_number(reg));
     nft_put_u32(nft->message, NFTA_HASH_MODULUS, count);
-    /* A fixed seed picks the same backend on every node. */
+    /* With a fixed seed, every node hashes a client to the same backend. */
     nft_put_u32(nft->message, NFTA_HASH_SEED, 0);
     nft_put_u32(nft->message, NFTA_HASH_OFFSET, offset);
     end(nft, expression);
@@ -224,7 +224,7 @@ void nft_match_input(struct nft *nft, const char *name_prefix)
 
 void nft_match_output(struct nft *nft, const char *name)
 {
-    char padded[16] = ""; /* An exact match compares all 16 bytes. */
+    char padded[16] = ""; /* Pad with zeros, because an exact match compares all 16 bytes. */
     struct expression expression;
     ASSERT(strlen(name) < sizeof(padded));
     memcpy(padded, name, strlen(name));
@@ -330,7 +330,7 @@ void nft_masquerade(struct nft *nft, uint32_t first_port_reg, uint32_t last_port
 
 void nft_reject(struct nft *nft, bool tcp)
 {
-    const uint8_t port_unreachable = 3; /* RFC 792 */
+    const uint8_t port_unreachable = 3; /* ICMP code from RFC 792. */
     struct expression expression = begin(nft, "reject");
     nft_put_u32(nft->message, NFTA_REJECT_TYPE, tcp ? NFT_REJECT_TCP_RST : NFT_REJECT_ICMP_UNREACH);
     if (!tcp)

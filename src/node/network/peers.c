@@ -1,5 +1,6 @@
-/* Tracks the other nodes and routes to their pod subnets. A node on the same link is the next hop
- * itself. Others are reached through WireGuard (wireguard.c) or, failing that, VXLAN (vxlan.c). */
+/* Tracks the other nodes and the routes to their pod subnets. A node on the same link is reached
+ * directly. Others are reached through WireGuard (wireguard.c) or, failing that, VXLAN
+ * (vxlan.c). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -89,7 +90,8 @@ static int open_path(struct podnet *podnet, const struct podnet_peer *peer, enum
     case PODNET_PATH_NONE:
         break;
     }
-    return error_set(error, ERROR_INTERNAL, "no route to the pods of a node");
+    return error_set(error, ERROR_INTERNAL,
+                     "no network path was selected for the peer's pod subnet");
 }
 
 static int connect_peer(struct podnet *podnet, struct podnet_peer *peer, struct error *error)

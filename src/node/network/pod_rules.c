@@ -78,7 +78,7 @@ static const struct nft_chain chains[] = {
      .type = "nat",
      .hook = NF_INET_POST_ROUTING,
      .priority = NF_IP_PRI_NAT_SRC},
-    /* Runs before other filters, to count the packets that they drop. */
+    /* Runs before other filter chains, so that it counts packets even if they are dropped later. */
     {.name = "forward",
      .type = "filter",
      .hook = NF_INET_FORWARD,
@@ -98,7 +98,8 @@ static void put_published(struct nft *nft)
     nft_rule_end(nft);
 
     nft_rule_begin(nft, "published");
-    /* Match only local IPs, so that a pod cannot capture another host's traffic. */
+    /* Match only this host's IPs, so that a pod cannot use a host port to capture another host's
+     * traffic. */
     nft_match_local_destination(nft);
     nft_load_address(nft, NFT_DESTINATION, 0);
     nft_load_protocol(nft, 1);
@@ -115,7 +116,7 @@ static void put_published(struct nft *nft)
     nft_rule_end(nft);
 }
 
-/* Uses the longest port range that contains no reserved port. */
+/* Masquerades with source ports from the longest range that contains no reserved port. */
 void podnet_masquerade(const struct podnet *podnet, struct nft *nft)
 {
     const uint32_t reserved_ports[] = {1023, podnet->agents_port, PODNET_TUNNEL_PORT,
@@ -139,7 +140,7 @@ void podnet_masquerade(const struct podnet *podnet, struct nft *nft)
     nft_masquerade(nft, 0, 1);
 }
 
-/* Adds the rules that keep a Service from giving a client the gateway IP as its source, because
+/* Adds the rules that keep Service traffic from being masqueraded to the gateway IP, because
  * NetworkPolicies trust that IP. */
 static void put_source_preservation(const struct podnet *podnet, struct nft *nft)
 {
@@ -263,8 +264,8 @@ static void put_range(struct nft *nft, const char *set, uint64_t begin, uint64_t
                         .key = &range_end, .key_bytes = sizeof(range_end), .range_end = true});
 }
 
-/* A run of adjacent subnets. They must be merged, because one set key cannot both end and start a
- * range. */
+/* Adjacent subnets, merged into one range. Merging is required, because one set key cannot both end
+ * a range and start the next. */
 struct range {
     uint64_t begin, end;
 };
@@ -330,7 +331,7 @@ int podnet_commit(struct podnet *podnet, struct nft *nft, struct error *error)
                      ? error_set(error, ERROR_UNSUPPORTED, "the kernel does not support nf_tables")
                      : nft_commit(nft, podnet->rules_socket, error);
     nft_fini(nft);
-    return result < 0 ? error_prefix(error, "table %s", podnet->name) : 0;
+    return result < 0 ? error_prefix(error, "nftables table %s", podnet->name) : 0;
 }
 
 static void begin_table(struct nft *nft, const char *name)
@@ -351,14 +352,14 @@ static void put_elements(const struct podnet *podnet, struct nft *nft)
     podnet_put_ports(podnet, nft);
 }
 
-/* Installs a temporary table that performs source NAT during an update. While the kernel commits
- * changes to an interval set, lookups briefly fail (until the kernel patch "netfilter: nf_tables:
- * call set ops .commit when building new ruleset blob"). A connection that starts then would skip
- * NAT and never get a reply. */
+/* Installs a temporary table that performs source NAT during an update. Without it, a new
+ * connection could skip NAT and never get a reply, because lookups in an interval set briefly fail
+ * while the kernel commits changes to the set. (Fixed by the kernel patch "netfilter: nf_tables:
+ * call set ops .commit when building new ruleset blob".) */
 static void add_backup_table(struct podnet *podnet, char name[static BACKUP_NAME_BYTES])
 {
     struct nft nft;
-    struct error ignored = ERROR_INIT; /* On failure, the update proceeds without a backup. */
+    struct error ignored = ERROR_INIT; /* On failure, the update proceeds without this table. */
     (void)snprintf(name, BACKUP_NAME_BYTES, "%s-cover", podnet->name);
     begin_table(&nft, name);
     for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++)
@@ -394,7 +395,8 @@ int podnet_write_rules(struct podnet *podnet, struct error *error)
     put_elements(podnet, &nft);
     int result = podnet_commit(podnet, &nft, error);
     remove_backup_table(podnet, name);
-    /* The batch defines everything that the rules use, so "not found" means a missing module. */
+    /* The batch defines everything that its rules use, so "not found" means that a kernel module is
+     * missing. */
     if (result < 0 && error->code == ERROR_NOT_FOUND)
         error->code = ERROR_UNSUPPORTED;
     return result;
@@ -412,10 +414,11 @@ int podnet_remove_rules(struct podnet *podnet, struct error *error)
     return podnet_commit(podnet, &nft, error);
 }
 
-/* Rewrites the whole table if the update fails, as when another program has removed part of it. */
+/* Commits the changes. If that fails, for example because another program removed part of the
+ * table, rewrites the whole table. */
 int podnet_commit_elements(struct podnet *podnet, struct nft *nft, struct error *error)
 {
-    if (!podnet->synced) { /* podnet_sync() writes the elements later. */
+    if (!podnet->synced) { /* Skip the update; podnet_sync() writes all elements later. */
         nft_fini(nft);
         return 0;
     }
@@ -426,7 +429,7 @@ int podnet_write_peers(struct podnet *podnet, struct error *error)
 {
     char name[BACKUP_NAME_BYTES];
     struct nft nft;
-    if (!podnet->synced) /* podnet_sync() writes the elements later. */
+    if (!podnet->synced) /* Skip the update; podnet_sync() writes all elements later. */
         return 0;
     add_backup_table(podnet, name);
     nft_init(&nft, podnet->name);

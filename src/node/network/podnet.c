@@ -26,7 +26,8 @@ static int check(const struct podnet_config *config, const char *name, struct er
         return error_set(error, ERROR_INVALID, "\"%s\" is not a valid bridge name", name);
     if (!address_is_ipv4(&config->subnet) || config->prefix_bits < PODNET_PREFIX_BITS_MIN ||
         config->prefix_bits > PODNET_PREFIX_BITS_MAX)
-        return error_set(error, ERROR_INVALID, "the pod subnet must be IPv4, /%d to /%d",
+        return error_set(error, ERROR_INVALID,
+                         "the pod subnet must be IPv4 with a prefix length from /%d to /%d",
                          PODNET_PREFIX_BITS_MIN, PODNET_PREFIX_BITS_MAX);
     return 0;
 }
@@ -97,8 +98,8 @@ int podnet_destroy(struct podnet *podnet, struct error *error)
     return result;
 }
 
-/* Does not need to know the subnet: the kernel removes the routes along with the gateway IP, which
- * is their source address. */
+/* Works without knowing the subnet. Removing the gateway IP also removes the routes, because it is
+ * their source address. */
 int podnet_purge(const char *name, struct error *error)
 {
     struct podnet *podnet = MEM_NEW(struct podnet);
@@ -136,7 +137,8 @@ int podnet_move(struct podnet *podnet, const struct address *subnet, uint8_t pre
         pool_init(&podnet->pool, UINT32_C(1) << (32 - prefix_bits));
         for (size_t i = 0; i < podnet->peers_count; i++)
             podnet->peers[i].dirty = true;
-        podnet->frontends_dirty = true; /* The Services table contains the gateway IP. */
+        /* The Services table must be rewritten, because it contains the gateway IP. */
+        podnet->frontends_dirty = true;
         result = podnet_create_gateway(podnet, error);
         /* Recreate the device, which has the old gateway IP. */
         if (podnet->wireguard_index != 0 && result == 0)

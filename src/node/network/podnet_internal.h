@@ -13,12 +13,11 @@
 #include "ip_pool.h"
 #include "network/podnet.h"
 
-#define PODNET_ROUTE_TABLE 254 /* The main table. */
+#define PODNET_ROUTE_TABLE 254 /* The kernel's main routing table. */
 /* The rtm_protocol that marks our routes. It is not assigned in rt_protos. */
 #define PODNET_ROUTE_ORIGIN 83
-/* The metric of our routes. The kernel replaces only a route with the same metric and prefers the
- * lowest. This value is higher than what other programs use, so the host's own routes keep
- * priority. */
+/* The metric of Shoal's routes. It is higher than what other programs use, so the host's own routes
+ * are preferred and never replaced: the kernel replaces only a route with the same metric. */
 #define PODNET_ROUTE_METRIC 830000
 /* Name prefix of the host end of a pod's veth, which nftables rules match. It is followed by 13 hex
  * digits of the pod ID's hash. */
@@ -33,7 +32,7 @@ struct podnet_attached {
 };
 
 struct podnet_peer {
-    uint32_t node; /* Host byte order, like `network`. */
+    uint32_t node; /* Node IP. This and `network` are in host byte order. */
     uint16_t gossip_port;
     uint32_t network;
     uint8_t prefix_bits; /* 0 if the node has no subnet or another node has the same one. */
@@ -49,7 +48,8 @@ struct podnet_published {
     uint32_t ip; /* The pod IP, in host byte order. */
 };
 
-/* An installed frontend. Connections are spread evenly over its buckets. */
+/* A frontend that is installed in the kernel. Connections are spread evenly over `buckets`, each of
+ * which holds a backend. */
 struct frontend {
     uint8_t owner[16];
     uint32_t ip;
@@ -61,9 +61,9 @@ struct frontend {
 };
 #define FRONTENDS_NAME_BYTES (IFNAMSIZ + 16)
 
-/* `gateway_index` is the gateway device's index in the namespace of `socket`. An address is taken
- * in `pool` if and only if its pod is in `attached`. Every entry of `published` belongs to an
- * attached pod. */
+/* `gateway_index` is the gateway device's index in the network namespace of `socket`. An address is
+ * allocated in `pool` if and only if its pod is in `attached`. Every entry of `published` belongs
+ * to an attached pod. */
 struct podnet {
     pthread_mutex_t lock;
     struct nl_sock *socket;       /* rtnetlink, in the host's namespace. */
@@ -83,8 +83,10 @@ struct podnet {
     size_t frontends_count, frontends_capacity;
     bool frontends_synced; /* The Services table matches `frontends`. */
     bool frontends_dirty;
-    bool has_policies;  /* A policy table exists, possibly from a previous agent. */
-    bool policies_lost; /* The policy table was modified externally or lists outdated nodes. */
+    bool has_policies; /* A policy table exists, possibly from a previous agent. */
+    /* The NetworkPolicy table must be rewritten: another program changed it, or its node list is
+     * outdated. */
+    bool policies_lost;
     struct pool pool;
     struct podnet_attached *attached;
     size_t attached_count, attached_capacity;
@@ -96,15 +98,16 @@ struct podnet {
     int wireguard_index; /* 0 if the kernel lacks WireGuard. */
     uint8_t private_key[PODNET_KEY_BYTES], public_key[PODNET_KEY_BYTES];
     bool encrypts;
-    bool synced; /* The table matches `published`. */
-    /* Packets that pods sent, and that left the host, at the last check. */
+    bool synced; /* The nftables table matches `published`. */
+    /* Counter values at the last check: packets that pods sent, and packets that left the host. */
     uint64_t tried_count, left_count;
     bool blocked; /* Pods sent packets since the last check, but none left the host. */
     bool gateway_dirty, rules_dirty;
     char overlap[PODNET_OVERLAP_BYTES_MAX]; /* The conflicting host route; "" if none. */
     bool overlap_dirty;
-    bool unsupported;                            /* The kernel lacks nf_tables. */
-    bool forwarding_was_off, redirects_were_off; /* Host settings before the first agent started. */
+    bool unsupported; /* The kernel lacks nf_tables. */
+    /* The host's settings before any agent changed them. */
+    bool forwarding_was_off, redirects_were_off;
 };
 
 /* Sets `error` from a libnl code. Returns -1. */
@@ -135,16 +138,16 @@ int podnet_remove_link(struct nl_sock *socket, const char *name, struct error *e
 int podnet_link_up(struct nl_sock *socket, const char *name, int *ret_index, struct error *error);
 void podnet_await_carrier(struct nl_sock *socket, const char *name);
 int podnet_add_address(struct nl_sock *socket, int index, uint32_t ip, struct error *error);
-/* Adds a permanent neighbor entry, because the number of dynamic entries is limited host-wide. */
+/* Adds a neighbor entry. It is permanent, because the host limits the number of dynamic entries. */
 int podnet_add_neighbor(struct nl_sock *socket, int index, uint32_t ip, struct error *error);
 struct podnet_route {
     uint32_t network;
     uint8_t prefix_bits;
-    int index;       /* 0 creates an "unreachable" route. */
-    uint32_t via;    /* 0 for a directly connected destination. */
+    int index;       /* Interface index. 0 creates an "unreachable" route. */
+    uint32_t via;    /* Next hop, or 0 for a directly connected destination. */
     bool on_link;    /* Treat `via` as on-link, regardless of the interface's addresses. */
-    uint32_t source; /* 0 lets the kernel choose. */
-    uint8_t origin;  /* 0 for the kernel's default protocol and metric. */
+    uint32_t source; /* Source address, or 0 to let the kernel choose. */
+    uint8_t origin;  /* Route protocol, or 0 for the kernel's default protocol and metric. */
 };
 int podnet_add_route(struct nl_sock *socket, const struct podnet_route *route, struct error *error);
 
@@ -197,7 +200,8 @@ void podnet_put_masqueraded(struct nft *nft, const struct frontend *frontend, bo
 /* ---- network_policy_rules.c */
 bool podnet_is_policy_table(const struct podnet *podnet, const char *table);
 int podnet_remove_policies(struct podnet *podnet, struct error *error);
-/* Blocks a new pod until its policies are known. Does nothing if there are no policies. */
+/* Blocks a new pod's traffic until its NetworkPolicies are known. Does nothing if there are no
+ * policies. */
 void podnet_isolate_pod(struct podnet *podnet, uint32_t ip);
 
 /* ---- reconcile.c */
@@ -208,7 +212,8 @@ int podnet_sync_all(struct podnet *podnet, struct error *error);
 int podnet_repair(struct podnet *podnet, struct error *error);
 
 /* ---- stale_routes.c */
-/* Removes routes added by this or a previous agent: all of them, or only stale ones. */
+/* Removes routes that this or a previous agent added. Unless `all` is set, removes only stale
+ * routes. */
 int podnet_forget_routes(struct podnet *podnet, bool all, struct error *error);
 
 /* ---- route_overlaps.c */
@@ -246,8 +251,8 @@ int podnet_write_peers(struct podnet *podnet, struct error *error);
 /* Rewrites the whole table atomically. */
 int podnet_write_rules(struct podnet *podnet, struct error *error);
 int podnet_remove_rules(struct podnet *podnet, struct error *error);
-/* podnet_commit() and podnet_commit_elements() commit and free `nft`. If its element changes fail,
- * podnet_commit_elements() rewrites the table. */
+/* podnet_commit() and podnet_commit_elements() commit and free `nft`. If the commit fails,
+ * podnet_commit_elements() rewrites the whole table. */
 struct nft;
 int podnet_commit(struct podnet *podnet, struct nft *nft, struct error *error);
 /* Adds a masquerade expression. Its port range excludes the cluster's own ports, because the
@@ -265,9 +270,11 @@ void podnet_put_gossip_peers(const struct podnet *podnet, struct nft *nft);
 /* Check host ports. Fail with ERROR_UNAVAILABLE if a host process listens on a port. */
 int podnet_check_port(const struct podnet_port *port, struct error *error);
 int podnet_check_ports(const struct podnet_pod *pod, struct error *error);
-/* Returns true if a node-wide frontend on `port` would shadow a host process. */
+/* Returns true if a host process uses `port`, so that a frontend on all of the node's addresses
+ * would take its traffic. */
 bool podnet_is_port_held(const struct podnet *podnet, uint8_t protocol, uint16_t port);
-/* Publishes a pod's host ports, taking over any that another pod still has. */
+/* Publishes a pod's host ports. A port that is still published for another pod moves to this
+ * one. */
 int podnet_publish(struct podnet *podnet, const struct podnet_pod *pod, uint32_t ip,
                    struct error *error);
 void podnet_unpublish(struct podnet *podnet, uint32_t ip);

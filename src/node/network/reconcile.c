@@ -1,5 +1,5 @@
 /* Watches for external changes to the pod network and repairs them. Two netlink sockets receive
- * link, address, route and nf_tables events. An event only marks something dirty, because it may be
+ * link, address, route and nf_tables events. An event only schedules a check, because it may be
  * outdated or caused by this module. */
 #include <errno.h>
 #include <string.h>
@@ -41,14 +41,14 @@ static int subscribe(struct nl_sock **ret_socket, int protocol, const int *group
     return 0;
 }
 
-/* Filters out events for this module's own changes. Each set element causes an event, which would
- * overflow the socket and hide external changes. */
+/* Filters out the events caused by this module's own changes. There is one per set element, so they
+ * would overflow the socket and hide external changes. */
 static int filter_own_events(const struct podnet *podnet, struct error *error)
 {
     uint32_t own = nl_socket_get_local_port(podnet->rules_socket);
     struct sock_filter code[] = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct nlmsghdr, nlmsg_pid)),
-        /* BPF loads in network byte order. */
+        /* BPF loads words in network byte order. */
         BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ntohl(own), 0, 1),
         BPF_STMT(BPF_RET | BPF_K, 0),
         BPF_STMT(BPF_RET | BPF_K, UINT32_MAX),
@@ -75,7 +75,7 @@ int podnet_open_watch(struct podnet *podnet, struct error *error)
     static const int rules[] = {NFNLGRP_NFTABLES};
     podnet->watch_fd = epoll_create1(EPOLL_CLOEXEC);
     if (podnet->watch_fd < 0)
-        return error_set_errno(error, errno, "epoll");
+        return error_set_errno(error, errno, "cannot set up epoll");
     if (subscribe(&podnet->network_events, NETLINK_ROUTE, network,
                   sizeof(network) / sizeof(network[0]), error) < 0 ||
         add_to_set(podnet, podnet->network_events, error) < 0)
@@ -131,7 +131,7 @@ static void read_link(struct podnet *podnet, struct nlmsghdr *header)
             podnet->attached[i].dirty = true;
 }
 
-/* Marks a pod's interface for repair, as when writing conf.all.disable_ipv6=0 has enabled IPv6 on
+/* Marks a pod's interface for repair, for example after conf.all.disable_ipv6=0 has enabled IPv6 on
  * it again. */
 static void mark_pod_dirty(struct podnet *podnet, unsigned index)
 {
@@ -149,7 +149,7 @@ static void read_address(struct podnet *podnet, struct nlmsghdr *header,
     if (header->nlmsg_type == RTM_NEWADDR && address->ifa_family == AF_INET6)
         mark_pod_dirty(podnet, address->ifa_index);
     if (podnet->wireguard_index != 0 && (int)address->ifa_index == podnet->wireguard_index)
-        return; /* Ignore the WireGuard device, which only has the gateway IP. */
+        return; /* Ignore the WireGuard device, whose only address is the gateway IP. */
     if ((int)address->ifa_index != podnet->gateway_index)
         ret_changes->host_changed |= address->ifa_scope < RT_SCOPE_LINK;
     else if (header->nlmsg_type == RTM_DELADDR && address->ifa_family == AF_INET)
@@ -241,7 +241,8 @@ static void read_all(struct podnet *podnet, struct nl_sock *socket,
     _Alignas(struct nlmsghdr) uint8_t buffer[MESSAGE_BYTES_MAX];
     while (socket != NULL) {
         ssize_t size_bytes = recv(nl_socket_get_fd(socket), buffer, sizeof(buffer), MSG_DONTWAIT);
-        if (size_bytes < 0 && errno == ENOBUFS) { /* Events were lost. */
+        /* The socket buffer overflowed, so events were lost. */
+        if (size_bytes < 0 && errno == ENOBUFS) {
             mark_all_dirty(podnet);
             podnet->rules_dirty = podnet->frontends_dirty = ret_changes->host_changed = true;
             podnet->policies_lost |= podnet->has_policies;
@@ -300,8 +301,8 @@ int podnet_reconcile(struct podnet *podnet, struct podnet_changes *ret_changes, 
         for (size_t i = 0; i < podnet->peers_count; i++)
             podnet->peers[i].dirty = true;
     int result = podnet_repair(podnet, error);
-    /* Always recheck a known overlap, because the kernel sends no event for routes that vanish with
-     * their link. */
+    /* While the subnet overlaps a host route, check every time: the kernel sends no event when a
+     * route is removed along with its interface. */
     if (result == 0 && (podnet->overlap_dirty || podnet->overlap[0] != '\0'))
         ret_changes->overlap_changed = podnet_find_overlaps(podnet);
     memcpy(ret_changes->overlap, podnet->overlap, sizeof(ret_changes->overlap));

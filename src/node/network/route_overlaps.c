@@ -67,7 +67,8 @@ static bool decode(struct nl_object *object, struct host_route *ret_route)
     return true;
 }
 
-/* Returns true unless an agent added the route. The `local` table holds the agents' gateway IPs. */
+/* Returns true for a route that no agent added. Routes in the `local` table count as added by an
+ * agent, because that table holds the gateway IPs. */
 static bool is_foreign(struct nl_object *object)
 {
     struct rtnl_route *route = (struct rtnl_route *)object;

@@ -23,7 +23,7 @@ static void spread(const struct podnet_frontend *wanted, const struct podnet_bac
     uint32_t n = (uint32_t)(wanted->backends_count < count ? wanted->backends_count : count);
     uint32_t *held = MEM_NEW_ARRAY(uint32_t, n + 1);
     bool *filled = MEM_NEW_ARRAY(bool, count + 1);
-    uint32_t larger = count % n; /* This many backends get one extra bucket. */
+    uint32_t larger = count % n; /* Number of backends with an extra bucket. */
     for (uint32_t i = 0; i < count && before != NULL; i++)
         for (uint32_t j = 0; j < n; j++) {
             if (!is_same_backend(&before[i], &wanted->backends[j]))
@@ -147,7 +147,7 @@ static bool shadows_host_port(const struct podnet *podnet, const struct podnet_f
            podnet_is_port_held(podnet, wanted->protocol, wanted->port);
 }
 
-/* An owner's old and new frontends. Owns both arrays and the buckets in `old`. */
+/* The old and new frontends of one owner. The struct owns both arrays and the buckets in `old`. */
 struct change {
     struct frontend *old, *new;
     size_t old_count, new_count;

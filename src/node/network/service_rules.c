@@ -39,9 +39,9 @@
 #define HOST_KEY   0u
 #define INSIDE_KEY 1u
 
-/* Bucket counts by number of backends, chosen so that no backend gets over 25% more than another.
- * Bucket numbers start at their count, so the rule for one count never matches the buckets of
- * another. */
+/* The number of buckets for a given number of backends, chosen so that no backend gets over 25%
+ * more than another. With N buckets, numbering starts at N, so the rule for one bucket count never
+ * matches the buckets of another. */
 static const struct {
     uint32_t backends_max, buckets;
 } spreads[] = {{1, 1}, {4, 16}, {32, 128}, {UINT32_MAX, 1024}};

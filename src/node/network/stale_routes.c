@@ -14,7 +14,8 @@ static bool is_wanted(const struct podnet *podnet, struct rtnl_route *route)
     struct rtnl_nexthop *hop = rtnl_route_nexthop_n(route, 0);
     uint32_t network = 0;
     if (rtnl_route_get_priority(route) != PODNET_ROUTE_METRIC)
-        /* Remove a route with an older version's metric; it would hide its replacement. */
+        /* An older version of Shoal added this route with another metric. Remove it, or it would
+         * hide the new route. */
         return false;
     if (hop == NULL || (rtnl_route_nh_get_gateway(hop) == NULL &&
                         rtnl_route_nh_get_ifindex(hop) != podnet->wireguard_index))
@@ -29,7 +30,7 @@ static bool is_wanted(const struct podnet *podnet, struct rtnl_route *route)
     return false;
 }
 
-/* Identifies our routes by their source address, since other agents on this host have different
+/* A route is ours if its source address is our gateway IP. Other agents on this host have different
  * gateway IPs. */
 int podnet_forget_routes(struct podnet *podnet, bool all, struct error *error)
 {

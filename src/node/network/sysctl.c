@@ -28,8 +28,8 @@ int podnet_sysctl(const char *family, const char *interface, const char *name, c
 
 #define FORWARDING "/proc/sys/net/ipv4/ip_forward"
 #define REDIRECTS  "/proc/sys/net/ipv4/conf/all/accept_redirects"
-/* The gateway's interface alias records the original settings, for the agent that later restores
- * them. */
+/* The original sysctl values are noted in the alias of the gateway interface, so that a later agent
+ * can restore them. */
 #define NOTE_FORWARDING "ip_forward was 0"
 #define NOTE_REDIRECTS  ", accept_redirects was 0"
 
@@ -74,8 +74,8 @@ int podnet_enable_forwarding(struct podnet *podnet, struct error *error)
     return podnet_note_forwarding(podnet, error) < 0 ? -1 : write_setting(FORWARDING, "1", error);
 }
 
-/* Returns true if Docker, libvirt, a VPN or another agent may now depend on forwarding. Each of
- * them has a device of one of these types. */
+/* Returns true if Docker, libvirt, a VPN or another agent may depend on IP forwarding. They are
+ * detected by the types of their network devices. */
 static bool is_needed_by_others(const struct podnet *podnet)
 {
     static const char *const types[] = {"bridge", "tun", "wireguard", "macvlan", "ipvlan"};
@@ -127,7 +127,7 @@ int podnet_restrict_link(const char *link, struct error *error)
             0)
             continue;
         if (strcmp(settings[i].family, "ipv6") != 0 || error->errnum != ENOENT)
-            return -1; /* Ignore a kernel without IPv6. */
+            return -1; /* Only a missing IPv6 setting is tolerated. */
     }
     return 0;
 }

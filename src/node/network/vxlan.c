@@ -48,7 +48,7 @@ static int create_device(struct podnet *podnet, const char *name, int index, str
 
 void podnet_name_tunnel(const struct podnet *podnet, char name[static IFNAMSIZ])
 {
-    /* Avoid the pod interface prefix, which rules match. */
+    /* Do not start with the prefix of pod interfaces, which the nftables rules match. */
     (void)snprintf(name, IFNAMSIZ, "vx%.13s", podnet->name);
 }
 
@@ -63,7 +63,7 @@ static int add_forwarding(struct podnet *podnet, const struct podnet_peer *peer,
     struct nl_addr *hardware = nl_addr_build(AF_LLC, mac, sizeof(mac));
     ASSERT(entry != NULL && hardware != NULL);
     rtnl_neigh_set_ifindex(entry, podnet->tunnel_index);
-    rtnl_neigh_set_dst(entry, node); /* Must precede setting the family to AF_BRIDGE. */
+    rtnl_neigh_set_dst(entry, node); /* Call this before rtnl_neigh_set_family(). */
     rtnl_neigh_set_lladdr(entry, hardware);
     rtnl_neigh_set_family(entry, AF_BRIDGE);
     rtnl_neigh_set_flags(entry, NTF_SELF);

@@ -63,7 +63,7 @@ static int change(const struct podnet *podnet,
         return -1;
     struct nl_msg *message = begin(podnet, family, WG_CMD_SET_DEVICE, NLM_F_ACK);
     fill(message, context);
-    int code = nl_send_sync(socket, message); /* Frees the message. */
+    int code = nl_send_sync(socket, message); /* nl_send_sync() frees the message. */
     nl_socket_free(socket);
     return code < 0 ? podnet_nl_error(error, code, "WireGuard") : 0;
 }

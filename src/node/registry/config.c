@@ -52,7 +52,8 @@ static bool has_type(const json_t *value, json_type type)
     return type == JSON_TRUE ? json_is_boolean(value) : json_typeof(value) == type;
 }
 
-/* Validates `object`, whose rule path is `pattern`. The depth of the rules bounds the recursion. */
+/* Validates the keys of `object` against the `rules` under the path `pattern`. Recurses no deeper
+ * than the rules are nested. */
 static int check(const json_t *object, const char *pattern, struct error *error)
 {
     const char *key = NULL;
@@ -90,9 +91,10 @@ static int read_yaml(const char *path, json_t **ret_root, struct error *error)
         result = model_documents_parse(text.data, text.size_bytes, &limits, &documents, error);
         if (result == 0 && documents.count > 0) {
             const json_t *root = documents.items[0].json;
-            result = json_is_object(root) ? check(root, "", error)
-                                          : error_set(error, ERROR_INVALID,
-                                                      "expected a map with mirrors and configs");
+            result = json_is_object(root)
+                         ? check(root, "", error)
+                         : error_set(error, ERROR_INVALID,
+                                     "expected a map with the keys \"mirrors\" and \"configs\"");
             if (result == 0)
                 *ret_root = json_deep_copy(root);
             model_documents_fini(&documents);
@@ -191,7 +193,8 @@ int config_endpoints(const struct config *config, const char *host,
     size_t mirrors_count = count;
     (void)snprintf(own, sizeof(own), "%s://%s", listed && is_localhost(host) ? "http" : "https",
                    host);
-    /* If a mirror has the same address, such as over plain HTTP, do not add the HTTPS endpoint. */
+    /* Do not add the registry's own HTTPS endpoint if a mirror already has its address, for example
+     * over plain HTTP. */
     struct http_url url;
     if (http_url_parse(registry_is_hub(host) ? HUB_ADDRESS : own, &url, error) < 0)
         return -1;

@@ -115,7 +115,7 @@ static struct credentials credentials_of(const json_t *entry)
 {
     struct credentials credentials = {.user = NULL};
     const json_t *auth = json_object_get(entry, "auth");
-    if (json_is_object(auth)) /* registries.yaml */
+    if (json_is_object(auth)) /* registries.yaml nests the fields under "auth". */
         entry = auth;
     const char *pair = json_string_value(json_object_get(entry, "auth"));
     if (pair != NULL)
@@ -123,7 +123,8 @@ static struct credentials credentials_of(const json_t *entry)
     copy_string(entry, "username", &credentials.user);
     copy_string(entry, "password", &credentials.password);
     copy_string(entry, "identity_token", &credentials.identity_token);
-    copy_string(entry, "identitytoken", &credentials.identity_token); /* config.json */
+    /* The spelling in config.json. */
+    copy_string(entry, "identitytoken", &credentials.identity_token);
     return credentials;
 }
 
@@ -141,7 +142,8 @@ void credentials_add(struct credentials_list *list, const json_t *hosts, const c
             continue;
         struct credentials credentials = credentials_of(entry);
         if (credentials.user == NULL && credentials.identity_token == NULL) {
-            credentials_fini(&credentials); /* For example, an entry with only certificates. */
+            /* The entry has no login, only certificates for example. */
+            credentials_fini(&credentials);
             continue;
         }
         size_t at = list->count++;

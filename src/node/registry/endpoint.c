@@ -9,10 +9,11 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-#define REDIRECTS_MAX 5 /* Common chains need two: registry -> region -> object store. */
-/* Maximum authorizations per request. The second covers a token that has just expired. */
+#define REDIRECTS_MAX 5 /* Two are common: registry -> regional host -> object store. */
+/* Maximum authorization attempts per request. A second one is needed if the token has just
+ * expired. */
 #define AUTHORIZATIONS_MAX 2
-/* Maximum Retry-After delay. With a longer one, the pull fails until the pod's next attempt. */
+/* Longest Retry-After delay to wait for. If the registry asks for more, the pull fails. */
 #define RETRY_AFTER_S_MAX 30
 #define BUSY_TRIES_MAX    3
 #define REASON_BYTES_MAX  ((size_t)64 << 10)
@@ -58,7 +59,7 @@ static void read_reason(struct http_exchange *exchange, char reason[static 256])
     const json_t *first = json_array_get(json_object_get(root, "errors"), 0);
     const char *text = json_string_value(json_object_get(first, "message"));
     if (text == NULL)
-        /* Used by Docker Hub's token service. */
+        /* Docker Hub's token service puts its message here. */
         text = json_string_value(json_object_get(root, "details"));
     for (; text != NULL && text[size_bytes] != '\0' && size_bytes < 200; size_bytes++)
         reason[size_bytes] =
@@ -164,8 +165,8 @@ static int request_over_redirects(struct endpoint *endpoint, const struct http_u
 
 /* ---- Authorization */
 
-/* Returns a copy of the shared authorization. The lock is held during renewal, so threads share one
- * token. */
+/* Returns a copy of the Authorization header that all threads share. Waits for a renewal in
+ * progress. */
 static char *current_authorization(struct endpoint *endpoint, unsigned int *ret_number)
 {
     pthread_mutex_lock(&endpoint->lock);
@@ -175,8 +176,8 @@ static char *current_authorization(struct endpoint *endpoint, unsigned int *ret_
     return copy;
 }
 
-/* Renews the authorization unless another thread already has. `number` is the
- * `authorizations_count` of the rejected authorization. */
+/* Renews the authorization unless another thread already has. `number` is the value that
+ * `authorizations_count` had when the rejected request was sent. */
 static int renew_authorization(struct endpoint *endpoint, const struct http_exchange *rejection,
                                unsigned int number, struct error *error)
 {
@@ -203,7 +204,7 @@ static bool wait_for_server(const struct endpoint *endpoint, const struct http_e
 {
     const struct timespec piece = {.tv_nsec = HTTP_CANCEL_MS * 1000000L};
     const char *text = http_header(exchange, "Retry-After", 0);
-    /* An HTTP date parses as 0 and is ignored. */
+    /* Only a delay in seconds is supported. An HTTP date parses as 0 and is ignored. */
     unsigned long pause_s = text != NULL ? strtoul(text, NULL, 10) : 0;
     int status = http_status(exchange);
     if ((status != 429 && status != 503) || pause_s == 0 || pause_s > RETRY_AFTER_S_MAX)

@@ -9,10 +9,10 @@
 #include "http/client.h"
 
 struct endpoint {
-    struct http_url url; /* The target is the API prefix, such as "/v2". */
+    struct http_url url; /* Its path is the API prefix, such as "/v2". */
     char authority[HTTP_AUTHORITY_BYTES_MAX];
-    bool listed; /* Listed in registries.yaml, which allows loopback and link-local addresses. */
-    char *repository; /* "library/nginx" */
+    bool listed;      /* Listed in registries.yaml, so its address may be loopback or link-local. */
+    char *repository; /* Such as "library/nginx". */
     struct http_tls *tls;
     struct credentials credentials;
     const atomic_bool *cancelled;

@@ -27,7 +27,7 @@ struct registry {
 
 /* ---- Trying each endpoint */
 
-/* Appends an earlier endpoint's error to this one's: "...; mirror m: ...". */
+/* Appends the message of `earlier`, a previous endpoint's error, to `error`. */
 static void add_reason(struct error *error, const struct error *earlier)
 {
     struct error both = *error;
@@ -163,7 +163,7 @@ static int blob(void *context, const struct image_reference *reference, const ch
     (void)reference; /* Unused: each endpoint already has the repository. */
     size_t first = atomic_load(&registry->preferred);
     int result = try_each(registry, get_blob, &request.begun, &request, error);
-    if (result < 0 && request.begun) /* Try another endpoint next time. */
+    if (result < 0 && request.begun) /* The download broke off; prefer the next endpoint. */
         atomic_store(&registry->preferred, (first + 1) % registry->endpoints_count);
     return result;
 }
@@ -212,7 +212,8 @@ int registry_new(const struct registry_options *options, const char *reference,
         return -1;
     char *slash = strchr(parsed.name, '/');
     if (slash == NULL)
-        return error_set(error, ERROR_INVALID, "a digest alone does not identify a registry");
+        return error_set(error, ERROR_INVALID,
+                         "cannot pull an image by digest alone; specify its name too");
     *slash = '\0';
     struct registry *registry = MEM_NEW(struct registry);
     registry->source =

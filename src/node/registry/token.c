@@ -91,8 +91,8 @@ static int fetch(const struct endpoint *endpoint, const struct http_request *req
     return result;
 }
 
-/* Gets a bearer token from the service that the registry names. The password is sent there, but
- * never in cleartext if the registry itself uses TLS. */
+/* Gets a bearer token from the token service named in the challenge, which receives the password.
+ * If the registry uses TLS, the password is never sent without it. */
 static int bearer(const struct endpoint *endpoint, enum address_scope scope,
                   const struct challenge *challenge, char **ret_authorization, struct error *error)
 {

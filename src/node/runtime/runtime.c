@@ -21,8 +21,9 @@
 #include "shim_client/connect.h"
 
 #define LOG_FILE_BYTES_DEFAULT (UINT64_C(10) << 20)
-#define LOG_FILE_BYTES_MIN     (UINT64_C(32) << 10) /* Must fit a record, which can be up to 17 KiB. \
-                                                     */
+#define LOG_FILE_BYTES_MIN                                                                         \
+    (UINT64_C(32) << 10) /* Must fit a record, which can be up to 17 KiB.                          \
+                          */
 #define LOG_FILES_DEFAULT       5
 #define DISK_CHECK_DEFAULT      5000
 #define BACKOFF_INITIAL_DEFAULT 10000
@@ -61,8 +62,8 @@ static void on_client_closed(void *user)
     runtime->open_handles--;
 }
 
-/* Warns that the shim is from another build. Its isolation bugs, if any, also affect new
- * containers. */
+/* Warns that the shim is from another build. New containers still get that build's isolation bugs,
+ * if any. */
 static void report_other_build(struct runtime *runtime)
 {
     struct error error = ERROR_INIT;
@@ -139,7 +140,7 @@ static void run_compile_default(struct worker_job *worker_job)
     uint64_t caps_mask = 0;
     if (caps_resolve(&plain, &caps_mask, &error) == 0)
         (void)seccomp_cache_get(job->seccomp, &plain, caps_mask, &bpf, &bpf_bytes, &error);
-    /* Return the megabyte of heap that compiling freed to the OS. */
+    /* Compiling leaves a megabyte of free heap; return it to the OS. */
     (void)malloc_trim(0);
 }
 
@@ -170,7 +171,8 @@ static void on_warm_up_timer(void *user)
         runtime_warm_up(runtime);
 }
 
-/* Warns that only mount options restrict device access (child/dev.c). */
+/* Warns that cgroups cannot restrict device access, so only the mount options of /dev do
+ * (child/dev.c). */
 static void warn_open_devices(struct runtime *runtime)
 {
     struct error error = runtime->groups.no_device_filter;
@@ -235,7 +237,7 @@ void runtime_use_groups(struct runtime *runtime)
     struct orphan_job *job = MEM_NEW(struct orphan_job);
     *job =
         (struct orphan_job){.job = {.run = find_orphans, .done = orphans_done}, .runtime = runtime};
-    /* The search reads the pod tree, so block the event loop while it runs. */
+    /* find_orphans() reads `runtime->pods`, so block the event loop while it runs. */
     worker_run_now(&runtime->worker, &job->job);
     job->job.run = destroy_orphans;
     worker_post(&runtime->worker, &job->job);
@@ -552,6 +554,7 @@ void runtime_shutdown(struct runtime *runtime, uint32_t grace_ms, void (*on_done
     runtime->quit_grace_ms = grace_ms;
     runtime->on_quit = on_done;
     runtime->on_quit_user = user;
-    /* Defer until after adoption, when every pod is in a stage that can be stopped. */
+    /* Stop the pods from a timer, so that adoption finishes first and every pod is in a stage that
+     * can be stopped. */
     deadline_set(&runtime->deadlines, &runtime->quit_timer, 0);
 }

@@ -29,14 +29,15 @@
 #include "runtime/runtime.h"
 #include "shim_client/client.h"
 
-#define RUNTIME_START_MS_MAX      120000 /* From START_CONTAINER to execve(); allows for slow disks. */
+/* Timeout from START_CONTAINER to execve(); allows for slow disks. */
+#define RUNTIME_START_MS_MAX      120000
 #define RUNTIME_CLEAR_RETRY_MS    5
 #define RUNTIME_CLEAR_RETRY_MAX   1000
 #define RUNTIME_SANDBOX_RETRY_MS  1000
 #define RUNTIME_SANDBOX_RETRY_MAX 60000
 #define RUNTIME_SHIM_IDLE_MS      60000
-/* Delay before an agent without pods prepares for its first one. The delay lets agents that start
- * together discover each other first. */
+/* Delay before an idle agent prepares the runtime for pods. It lets agents that start together
+ * discover each other first. */
 #define RUNTIME_WARM_UP_MS     5000
 #define RUNTIME_PATH_BYTES_MAX 4096
 
@@ -56,7 +57,7 @@ enum container_stage {
 
 enum stop_stage { STOP_NOT, STOP_HOOK, STOP_TERM, STOP_KILL };
 
-/* A container's exit status, held until the finish job has inspected its cgroup. */
+/* A container's exit status, kept while a worker job checks its cgroup for OOM kills. */
 struct container_exit {
     int wait_status;
     wall_ms_t wall_ms;
@@ -79,17 +80,18 @@ struct probe_state {
 
 struct managed_container {
     struct managed_pod *pod;
-    size_t index; /* Index in the spec and the record. */
+    size_t index; /* The container's index in the pod's spec and record. */
     enum container_stage stage;
     uint32_t epoch; /* Incremented to invalidate operations in flight. */
     pid_t pid;
     wall_ms_t started_wall_ms;
     struct deadline timer; /* Launch timeout, grace period or backoff, depending on the stage. */
     struct container_exit end;
-    char reason[RUNTIME_REASON_BYTES_MAX]; /* Waiting reason; "" to derive it from the stage. */
+    /* Why the container is waiting; "" to derive that from `stage`. */
+    char reason[RUNTIME_REASON_BYTES_MAX];
     char message[RUNTIME_MESSAGE_BYTES_MAX];
     enum stop_stage stop;
-    uint64_t stop_deadline_ms; /* Event loop time. */
+    uint64_t stop_deadline_ms; /* In event loop time. */
     struct action_run *hook;   /* The postStart or preStop hook in flight. */
     struct probe_state probes[PROBE_KINDS];
     bool startup_passed;
@@ -113,7 +115,7 @@ struct managed_pod {
     TAILQ_ENTRY(managed_pod) in_dirty;
     bool is_dirty;
     struct runtime *runtime;
-    struct arena arena; /* Backs `spec`. */
+    struct arena arena; /* Holds the memory of `spec`. */
     struct runtime_pod spec;
     struct buf tag;
     struct pod_record record;
@@ -124,13 +126,13 @@ struct managed_pod {
     bool adopting;         /* Found at startup and not yet reported. */
     bool pause_started;
     bool network_done;
-    /* The IP to release once the network namespace is destroyed. Only the worker thread accesses it
-     * after the pod's first job. */
+    /* The IP to release once the network namespace is destroyed. After the pod's first worker job,
+     * only the worker thread may access it. */
     struct address worker_address;
     pid_t pause_pid;
     struct deadline timer;
     uint32_t retry_ms;
-    uint64_t stop_began_ms; /* Event loop time; 0 if the stop predates this agent. */
+    uint64_t stop_began_ms; /* Event loop time; 0 if an earlier agent began stopping the pod. */
     struct deadline active_deadline;
     boot_ms_t until_boot_ms; /* Set by runtime_limit_pod(); 0 if none. */
     char reason[RUNTIME_REASON_BYTES_MAX];
@@ -159,7 +161,8 @@ struct eviction {
     uint64_t pods_begun_count;    /* The runtime's `pods_begun_count` at `measured_at_ms`. */
     uint64_t measured_at_ms;      /* Event loop time of the last size measurement; 0 if never. */
     uint64_t measured_used_bytes; /* Disk usage at `measured_at_ms`. */
-    uint64_t spare_bytes;         /* Bytes left below the nearest limit at `measured_at_ms`. */
+    /* Least space that any pod had left below its limit at `measured_at_ms`. */
+    uint64_t spare_bytes;
 };
 
 struct runtime {
@@ -170,7 +173,7 @@ struct runtime {
     char data_dir[RUNTIME_PATH_BYTES_MAX / 4];
     char run_dir[RUNTIME_PATH_BYTES_MAX / 4];
     char node_name[RUNTIME_NAME_CHARS_MAX + 1];
-    char *shim_exe; /* NULL for this executable. */
+    char *shim_exe; /* NULL to use this executable. */
     void (*keep_layer)(void *user, const char *pod_id, const char *directory);
     void *keep_layer_user;
     void (*keep_volumes)(void *user, const char *pod_id, const char *directory);
@@ -188,7 +191,7 @@ struct runtime {
     struct deadline link_retry;
     struct pod_tree pods;
     unsigned pods_count;
-    uint64_t pods_begun_count; /* Sandbox starts since the agent started. */
+    uint64_t pods_begun_count; /* Number of pod sandboxes that this agent has started. */
     /* Storage for the most recent status snapshot. */
     struct runtime_container_status statuses[RUNTIME_CONTAINERS_MAX];
     struct pod_dirty dirty;
@@ -216,7 +219,7 @@ struct runtime {
     uint32_t quit_grace_ms;
     void (*on_quit)(void *user);
     void *on_quit_user;
-    struct buf first_list; /* The shim's pod list, held until the first loop iteration. */
+    struct buf first_list; /* The shim's initial pod list, kept until the event loop starts. */
     struct deadline adopt_timer;
     struct deadline quit_timer;
     struct deadline warm_up_timer;
@@ -236,8 +239,8 @@ void managed_pod_check(struct managed_pod *pod); /* Call after any container sta
 void managed_pod_clear(struct managed_pod *pod);
 /* Handles the death of the pause process or the shim, which kills all containers. */
 void managed_pod_lost(struct managed_pod *pod, const char *why);
-/* Shim events: START_POD was accepted or rejected, the sandbox is running, the pause process exited
- * unexpectedly, and the pod has stopped. */
+/* Handlers for shim events, in order: START_POD was accepted or rejected; the sandbox is running;
+ * the pause process exited unexpectedly; the pod has stopped. */
 void managed_pod_on_accepted(struct managed_pod *pod, pid_t pause_pid, const struct error *error);
 void managed_pod_on_started(struct managed_pod *pod);
 void managed_pod_on_exited(struct managed_pod *pod, const char *why);
@@ -280,8 +283,8 @@ void container_stop_expired(struct managed_container *container);
 void container_stop_again(struct managed_container *container);
 void container_stop_forget(struct managed_container *container);
 
-/* Worker jobs (lifecycle/prepare.c, lifecycle/cleanup.c), each followed by the function that
- * receives its result. */
+/* Worker jobs (lifecycle/prepare.c, lifecycle/cleanup.c). Each job_*() is declared just before the
+ * function that receives its result. */
 void job_prepare_pod(struct managed_pod *pod);
 void managed_pod_prepared(struct managed_pod *pod, uint32_t epoch, const struct error *error);
 void job_attach(struct managed_pod *pod);
@@ -300,7 +303,7 @@ void container_reload_message(struct managed_container *container);
 void job_clear_pod(struct managed_pod *pod, bool discard);
 void managed_pod_cleared(struct managed_pod *pod, bool busy, bool discarded,
                          const struct error *error);
-/* Writes the record, then sends FORGET for `ended` to the shim unless it is NULL. */
+/* Saves the pod's record. Then, if `ended` is not NULL, tells the shim to forget that container. */
 void job_save_record(struct managed_pod *pod, struct managed_container *ended);
 void job_save_pod(struct managed_pod *pod);
 struct seccomp_cache *seccomp_cache_new(void);
@@ -366,7 +369,8 @@ void runtime_problem(struct runtime *runtime, const char *pod_id, const struct e
 void runtime_check_quit(struct runtime *runtime);
 /* Removes leftover cgroups once the hierarchies are open. Idempotent. */
 void runtime_use_groups(struct runtime *runtime);
-/* Starts connecting to the shim, if necessary, ahead of a new pod's jobs. */
+/* Connects to the shim and compiles the default seccomp filter in advance, so that the next pod
+ * starts faster. */
 void runtime_warm_up(struct runtime *runtime);
 /* Takes ownership of a shim connection that has completed the handshake. */
 struct link;

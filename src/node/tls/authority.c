@@ -43,8 +43,8 @@ static BIGNUM *derive_scalar(const uint8_t seed[static TLS_SEED_BYTES], const BI
     ASSERT(scalar != NULL);
     memcpy(input, label, sizeof(label));
     memcpy(input + sizeof(label), seed, TLS_SEED_BYTES);
-    for (uint8_t attempt = 0;; attempt++) { /* A retry is needed for one hash in 2^32. */
-        input[sizeof(label) - 1] = attempt; /* Replaces the label's NUL. */
+    for (uint8_t attempt = 0;; attempt++) { /* Only one hash in 2^32 is out of range. */
+        input[sizeof(label) - 1] = attempt; /* Overwrites the label's NUL terminator. */
         ASSERT(EVP_Digest(input, sizeof(input), hash, &hash_bytes, EVP_sha256(), NULL) == 1);
         ASSERT(BN_bin2bn(hash, (int)hash_bytes, scalar) != NULL);
         if (!BN_is_zero(scalar) && BN_cmp(scalar, order) < 0)
@@ -119,7 +119,8 @@ static X509 *begin_certificate(EVP_PKEY *key, const char *subject, uint64_t from
 
 static void set_serial(X509 *certificate, uint8_t serial[static SERIAL_BYTES])
 {
-    serial[0] = (serial[0] & 0x7f) | 0x40; /* Make it positive and of fixed length. */
+    /* Make the serial number positive and of fixed length. */
+    serial[0] = (serial[0] & 0x7f) | 0x40;
     BIGNUM *number = BN_bin2bn(serial, SERIAL_BYTES, NULL);
     ASSERT(number != NULL &&
            BN_to_ASN1_INTEGER(number, X509_get_serialNumber(certificate)) != NULL);

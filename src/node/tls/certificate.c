@@ -25,8 +25,9 @@ static const char *key_type(const EVP_PKEY *public_key)
     return NULL;
 }
 
-/* Decodes a private key unless it is too large for `bits`. An encoded RSA key is 4.5 times the size
- * of its modulus, and the extra 512 bytes allow for explicit curve parameters. */
+/* Decodes a private key, unless its encoding is too long for a key of `bits` bits. An encoded RSA
+ * key is 4.5 times the size of its modulus. The extra 512 bytes allow for explicit curve
+ * parameters. */
 static EVP_PKEY *decode_key(const char *text, const char *type, int bits)
 {
     BIO *bio = BIO_new_mem_buf(text, -1);

@@ -31,7 +31,7 @@ struct tls_session *tls_session_new_client(void)
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
     ASSERT(context != NULL);
     struct tls_session *session = session_new(context);
-    SSL_CTX_free(context); /* The session holds a reference. */
+    SSL_CTX_free(context); /* The session keeps its own reference to the context. */
     SSL_set_verify(session->ssl, SSL_VERIFY_NONE, NULL);
     SSL_set_connect_state(session->ssl);
     return session;
@@ -53,7 +53,8 @@ void tls_session_put(struct tls_session *session, struct bytes sealed)
                (int)sealed.size_bytes);
 }
 
-/* Maps a failed SSL call to a state, and clears the thread's error queue. */
+/* Converts the result of a failed SSL call to a `tls_state`, and clears the thread's error
+ * queue. */
 static enum tls_state state_after(const struct tls_session *session, int result)
 {
     int error = SSL_get_error(session->ssl, result);

@@ -13,9 +13,10 @@
 #include "net_internal.h"
 #include "sockaddr.h"
 
-/* Accepts per event loop iteration, about 1 ms of work. libuv itself has no limit. */
+/* Maximum connections accepted per event loop iteration, about 1 ms of work. libuv itself has no
+ * limit. */
 #define ACCEPTS_MAX 64
-/* How long the kernel waits for the first bytes. */
+/* TCP_DEFER_ACCEPT: how long the kernel waits for a new connection's first bytes. */
 #define DEFER_ACCEPT_S 1
 
 /* Returns true for the same IPv4 address or the same IPv6 /64, which is one customer's network (RFC
@@ -31,8 +32,8 @@ static bool awaits_hello(const struct connection *connection)
            connection->handshake->state == SEAL_HANDSHAKE_WAIT_HELLO;
 }
 
-/* Closes a connection that has not sent its hello, if a limit is reached: the oldest one from the
- * same source, or else the oldest overall. O(connections). */
+/* If a handshake limit is reached, closes a connection that has not sent its hello. Picks the
+ * oldest from the same source, or else the oldest overall. O(connections). */
 static void evict_handshake(struct net *net, const struct address *from)
 {
     struct connection *connection = NULL;

@@ -38,8 +38,8 @@ enum connection_state {
     CONNECTION_CLOSED, /* Freed once its handles have closed. */
 };
 
-/* Invariant: `handshake` is set exactly in CONNECTION_HANDSHAKE. Unless paused, `in` holds less
- * than one frame. */
+/* Invariant: `handshake` is set if and only if the state is CONNECTION_HANDSHAKE. Unless reading is
+ * paused, `in` holds less than one frame. */
 struct connection {
     TAILQ_ENTRY(connection) entry;
     struct net *net;
@@ -52,11 +52,12 @@ struct connection {
     uint64_t expected_id; /* Outgoing only; 0 accepts any node. */
     uint8_t key_id;       /* Outgoing only; 0 selects the primary key. */
     struct address address;
-    struct seal_peer peer; /* Valid when open. If outgoing, `purpose` is always valid. */
+    /* Valid once open. On outgoing connections, `peer.purpose` is set from the start. */
+    struct seal_peer peer;
     struct seal_handshake *handshake;
     struct seal_stream stream;
     struct buf in;
-    size_t queued_bytes; /* Sealed, but not yet accepted by the kernel. */
+    size_t queued_bytes; /* Encrypted bytes that the kernel has not accepted yet. */
     uint64_t last_active_ms;
     uv_tcp_t tcp;
     uv_timer_t timer;
@@ -73,10 +74,11 @@ struct connection *connection_connect(struct net *net, uint64_t to_id,
                                       const struct address *address, enum seal_purpose purpose,
                                       uint8_t key_id, void *user_data);
 
-/* Seals `data` into chunks, tags the final one with `last`, and queues them. The connection must be
- * open. */
+/* Encrypts `data` and queues it in chunks. The final chunk has the type `last`. The connection must
+ * be open. */
 void connection_write(struct connection *connection, struct bytes data, enum seal_chunk last);
-/* Closes cleanly and returns true if both directions have finished and all data is written. */
+/* If both directions have finished and all data is written, closes the connection and returns
+ * true. */
 bool connection_finish(struct connection *connection);
 /* Closes the connection immediately. `error` may be NULL. */
 void connection_end(struct connection *connection, const struct error *error, bool silent);
@@ -88,8 +90,8 @@ void connection_reject(struct connection *connection, enum seal_verdict verdict)
 void connection_pause(struct connection *connection);
 /* Resumes reading on a later event loop iteration. */
 void connection_resume(struct connection *connection);
-/* Keeps reading and discarding input until both directions have finished. Data buffered during a
- * pause is processed when more arrives. */
+/* Reads and discards input until both directions have finished. Input that was buffered during a
+ * pause is handled when more input arrives. */
 void connection_discard(struct connection *connection);
 /* Schedules one call of `on_timer`. Do not combine this with pause and resume, which use the same
  * timer. */

@@ -18,7 +18,8 @@ struct write {
     size_t size_bytes;
     uint8_t data[];
 };
-struct write *connection_write_new(size_t size_bytes); /* The data is uninitialized. */
+/* Allocates a write request with uninitialized data. */
+struct write *connection_write_new(size_t size_bytes);
 /* Takes ownership of `write`. */
 void connection_submit(struct connection *connection, struct write *write);
 

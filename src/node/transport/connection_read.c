@@ -8,8 +8,9 @@
 #include "connection_internal.h"
 #include "net_internal.h"
 
-/* Sets TCP_USER_TIMEOUT (tcp(7)) on a gossip connection, whose peer stalls only if it is dead. Not
- * for tunnels: their readers may pause for an hour, and a zero window also triggers the timeout. */
+/* Sets TCP_USER_TIMEOUT (tcp(7)) on a gossip connection, where only a dead peer stops reading.
+ * Tunnels must not use it, because their readers may pause for an hour, which would trigger the
+ * timeout. */
 static void set_user_timeout(struct connection *connection)
 {
     int fd = -1;
@@ -42,8 +43,8 @@ static void opened(struct connection *connection)
         net->stats.streams_opened++;
     } else {
         connection_tune_socket(connection);
-        /* CLI clients may only open HTTP tunnels, and a node with only a token may not open a
-         * watch. */
+        /* A CLI client may open only HTTP tunnels. A node that authenticated with a join token may
+         * not open a watch connection. */
         if ((connection->peer.purpose != SEAL_PURPOSE_HTTP && connection->peer.is_client) ||
             (connection->peer.purpose == SEAL_PURPOSE_WATCH && connection->peer.by_token)) {
             connection_reject(connection, SEAL_BAD_FLAGS);
@@ -91,7 +92,7 @@ static size_t take_frame(struct connection *connection, struct bytes in)
         return 0;
     if (verdict == SEAL_OK &&
         (connection->fin_received || (chunk == SEAL_CHUNK_FIN && plain_bytes > 0)))
-        verdict = SEAL_BAD_FLAGS; /* FIN must be empty and last. */
+        verdict = SEAL_BAD_FLAGS; /* A FIN chunk must be empty and come last. */
     if (verdict != SEAL_OK) {
         connection_reject(connection, verdict);
         return 0;

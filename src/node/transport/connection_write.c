@@ -21,7 +21,8 @@ static void on_write_done(uv_write_t *request, int status)
 
 struct write *connection_write_new(size_t size_bytes)
 {
-    struct write *write = mem_realloc(NULL, 1, sizeof(*write) + size_bytes); /* Not zeroed. */
+    /* The memory is not zeroed. */
+    struct write *write = mem_realloc(NULL, 1, sizeof(*write) + size_bytes);
     write->size_bytes = size_bytes;
     write->request.data = write;
     return write;

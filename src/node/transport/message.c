@@ -208,7 +208,8 @@ static bool serves(const struct connection *connection, uint64_t to_id,
     return connection->expected_id == to_id;
 }
 
-/* Finds an open connection with any key, or else one that is being opened with `key_id`. */
+/* Finds a connection to the peer. Prefers an open one, whatever its key, to one that is still
+ * opening with `key_id`. */
 static struct connection *find(struct net *net, uint64_t to_id, const struct address *address,
                                uint8_t key_id)
 {

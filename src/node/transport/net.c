@@ -10,9 +10,10 @@
 #include "seal/random.h"
 #include "sockaddr.h"
 
-/* Attempts to bind port 0, since the port that UDP gets may be in use for TCP. */
+/* Maximum attempts to pick a free port. A port that is free for UDP may be in use for TCP. */
 #define PORT_ATTEMPTS_MAX 16
-/* Large enough for a cluster-wide restart during a flood. net.core.somaxconn may lower it. */
+/* Large enough for all nodes to reconnect at once during a connection flood. net.core.somaxconn may
+ * cap it. */
 #define LISTEN_BACKLOG 1024
 
 static uint32_t or_default(uint32_t value, uint32_t fallback)

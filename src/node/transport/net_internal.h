@@ -36,7 +36,7 @@ struct net {
     /* Timer that resets `accepts_count`. Because this handle always exists, net_close() always
      * completes from the event loop. */
     uv_timer_t turn;
-    size_t accepts_count; /* Accepts in this loop iteration. */
+    size_t accepts_count; /* Connections accepted in this loop iteration. */
     size_t handles_count;
     struct connection_list connections;
     size_t connections_count;

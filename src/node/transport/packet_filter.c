@@ -12,7 +12,7 @@
 /* Offsets in the IPv4 header (RFC 791 3.1), which starts at SKF_NET_OFF. */
 #define VERSION_OFFSET ((uint32_t)SKF_NET_OFF)
 #define SOURCE_OFFSET  ((uint32_t)SKF_NET_OFF + 12)
-#define PASS           UINT32_MAX /* Accept the whole packet. */
+#define PASS           UINT32_MAX /* Filter result that accepts the whole packet. */
 
 int net_block_subnet(struct net *net, const struct address *subnet, uint8_t prefix_bits,
                      struct error *error)

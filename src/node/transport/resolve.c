@@ -12,7 +12,7 @@
 #include "sockaddr.h"
 
 #define TICK_MS        100
-#define HOST_BYTES_MAX 254 /* RFC 1035 2.3.4, plus the NUL. */
+#define HOST_BYTES_MAX 254 /* Maximum host name length (RFC 1035 2.3.4), plus the NUL. */
 
 /* A c-ares socket that the event loop polls. */
 struct watch {
@@ -136,7 +136,7 @@ static void on_socket_state(void *context, ares_socket_t fd, int readable, int w
         watch->resolve = resolve;
         watch->fd = fd;
         if (uv_poll_init(resolve->loop, &watch->poll, fd) < 0) {
-            mem_free(watch); /* The lookup will time out. */
+            mem_free(watch); /* Without polling, the lookup times out. */
             return;
         }
         watch->poll.data = watch;
@@ -190,7 +190,7 @@ static void start_query(struct net_resolve *resolve)
                                    .sock_state_cb_data = resolve,
                                    .timeout = NET_RESOLVE_TIMEOUT_MS / 5,
                                    .tries = 3};
-    char lookups[] = "fb"; /* /etc/hosts, then DNS. */
+    char lookups[] = "fb"; /* Try /etc/hosts ("f"), then DNS ("b"). */
     options.lookups = lookups;
     int status = ares_library_init(ARES_LIB_INIT_ALL);
     if (status == ARES_SUCCESS)
@@ -268,7 +268,7 @@ struct net_resolve *net_resolve(uv_loop_t *loop, const char *text, uint16_t port
 void net_resolve_cancel(struct net_resolve *resolve)
 {
     if (resolve->callback == NULL)
-        return; /* Called from inside the callback. */
+        return; /* The lookup's own callback is canceling it. */
     resolve->callback = NULL;
     end(resolve);
 }

@@ -11,7 +11,7 @@
 
 #include "os/file.h"
 
-/* Larger than any token with surrounding whitespace. */
+/* Fits any token plus surrounding whitespace. */
 #define FILE_BYTES_MAX 1024
 
 static int check_mode(int fd, const char *path, struct error *error)

@@ -202,7 +202,7 @@ void net_tunnel_close(struct net_tunnel *tunnel)
     tunnel->detached = true;
     tunnel->shut_down = true;
     if (tunnel->connection->state == CONNECTION_CLOSED)
-        return; /* Called from inside `on_closed`. */
+        return; /* `on_closed` is running, so the tunnel is already closing. */
     if (is_open(tunnel)) {
         send_fin(tunnel);
         connection_discard(tunnel->connection);

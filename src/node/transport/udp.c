@@ -111,8 +111,8 @@ static const struct sock_extended_err *find_extended_error(struct msghdr *header
     return NULL;
 }
 
-/* Processes one entry of the error queue, which quotes the start and destination of our datagram.
- * Returns false if the queue is empty. */
+/* Processes one entry of the socket's error queue. An entry holds the destination and first bytes
+ * of the failed datagram. Returns false if the queue is empty. */
 static bool take_error(struct udp *udp)
 {
     struct net *net = udp->net;
@@ -157,8 +157,8 @@ static void on_poll(uv_poll_t *poll, int status, int events)
     struct udp *udp = poll->data;
     (void)events;
     if (status < 0) {
-        /* This is how libuv reports POLLERR. The error queue has entries, and libuv has stopped
-         * polling. */
+        /* A negative status means POLLERR: the socket's error queue has entries, and libuv has
+         * stopped polling. */
         for (int i = 0; i < BATCH_COUNT * BATCHES_MAX && take_error(udp); i++)
             continue;
         listen_for_datagrams(udp);
@@ -208,7 +208,7 @@ static void set_options(int fd, int family)
     int on = 1;
     int off = 0;
     int buffer_bytes = SOCKET_BUFFER_BYTES;
-    /* Without CAP_NET_ADMIN, the system's limit applies. */
+    /* Without CAP_NET_ADMIN, fall back to SO_RCVBUF, which net.core.rmem_max limits. */
     if (setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &buffer_bytes, sizeof(buffer_bytes)) != 0)
         (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &buffer_bytes, sizeof(buffer_bytes));
     if (setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &buffer_bytes, sizeof(buffer_bytes)) != 0)

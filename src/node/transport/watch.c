@@ -1,4 +1,5 @@
-/* An idle connection to a peer, whose only purpose is to signal a failure by closing. */
+/* Watch connections. A node keeps an idle connection open to a peer, and takes its closing as a
+ * sign that the peer has failed. */
 #include "net_internal.h"
 
 /* Keepalive interval. It is long, because datagrams detect failures and keepalives only clean up
@@ -53,7 +54,7 @@ const struct connection_handler watch_handler = {
     .on_open = on_open,
     .on_chunk = on_chunk,
     .on_written = on_written,
-    .on_end = on_end, /* No timer is ever set. */
+    .on_end = on_end, /* `on_timer` is not needed. */
 };
 
 static void leave(struct net *net)

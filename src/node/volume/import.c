@@ -31,7 +31,8 @@ static int receive(const struct volume_arrival *arrival, const char *path, int t
         return -1;
     int result = dirtree_receive(&receiving, ret_digest, error);
     if (result == 0 && dirtree_remove_contents(receiving.links_fd, 0) < 0)
-        result = error_set_errno(error, errno, "cannot remove temporary links");
+        result = error_set_errno(error, errno,
+                                 "cannot remove the temporary links used to receive the volume");
     (void)close(receiving.links_fd);
     return result;
 }
@@ -43,7 +44,7 @@ static int verify(const struct volume_arrival *arrival, int fd, uint64_t sent_di
     if (syncfs(fd) < 0)
         return error_set_errno(error, errno, "cannot sync the received data to disk");
     if (dirtree_digest(fd, arrival->cancelled, &digest, error) < 0)
-        return error_prefix(error, "cannot verify the copy");
+        return error_prefix(error, "cannot verify the received copy of the volume");
     if (digest == sent_digest)
         return 0;
     return error_set(error, ERROR_CORRUPT,
@@ -78,7 +79,7 @@ uint64_t volume_available_bytes(const char *data_dir)
     buf_fini(&path);
     if (!known)
         return 0;
-    if (disk.f_blocks == 0) /* A tmpfs without a size limit. */
+    if (disk.f_blocks == 0) /* Zero blocks means a tmpfs without a size limit. */
         return INT64_MAX;
     uint64_t reserved_count = disk.f_blocks / 100 * VOLUME_FREE_PERCENT_MIN;
     return disk.f_bavail > reserved_count ? (disk.f_bavail - reserved_count) * disk.f_frsize : 0;

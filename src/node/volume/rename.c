@@ -19,7 +19,8 @@ bool volume_has_data(int dir_fd, const char *name)
     return fstatat(dir_fd, path, &status, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
-/* Never overwrites a volume, because the kernel does not rename a directory over a nonempty one. */
+/* Tries each number in turn. No volume is overwritten, because renameat(2) fails if the target
+ * directory is not empty. */
 int volume_rename_aside(int from_fd, const char *from, int volumes_fd, const char *name)
 {
     for (unsigned i = 1; i <= OLD_COPIES_MAX; i++) {
@@ -50,7 +51,7 @@ static int replace(int volumes_fd, const char *from, const char *to)
 {
     if (volume_has_data(volumes_fd, to) &&
         renameat2(volumes_fd, from, volumes_fd, to, RENAME_EXCHANGE) == 0) {
-        /* If this fails, the displaced data keeps the name `from`. */
+        /* The old data of `to` is now called `from`. Rename it; on failure it keeps that name. */
         (void)volume_rename_aside(volumes_fd, from, volumes_fd, to);
         return 0;
     }

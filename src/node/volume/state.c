@@ -4,8 +4,8 @@
 
 bool volume_is_deleted(const struct volume_manifest *manifest, const struct volume_facts *facts)
 {
-    /* Trust the Delete policy only if we saw the PersistentVolume's last version. Otherwise we may
-     * have missed a change to Retain. */
+    /* Trust the Delete policy only if this node saw the PersistentVolume's final version. A missed
+     * version could have changed the policy to Retain. */
     bool policy_is_delete = !manifest->retain && manifest->policy_version != 0 &&
                             manifest->policy_version == facts->pv.deleted_version;
     return facts->pvc.deleted && !facts->pvc.exists && facts->pv.version == 0 && policy_is_delete &&
@@ -14,16 +14,16 @@ bool volume_is_deleted(const struct volume_manifest *manifest, const struct volu
 
 bool volume_is_moved(const struct volume_manifest *manifest, const struct volume_facts *facts)
 {
-    /* A PVC that is bound to a former node ID of this disk has its data here. */
+    /* A binding to one of this node's former IDs does not count as elsewhere. */
     bool is_elsewhere = facts->binding.node != 0 && facts->binding.node != facts->self &&
                         !volume_manifest_has_node(manifest, facts->binding.node);
     return facts->pvc.exists && facts->binding.names_volume && facts->binding.confirms_receipt &&
            is_elsewhere && !manifest->stale && !facts->in_use;
 }
 
-/* Records the reclaim policy. Retain is undone only by editing the PersistentVolume version that
- * set it, not by a PersistentVolume that was recreated, restored, or belongs to a PVC that adopted
- * the volume. */
+/* Records the reclaim policy in the manifest. Retain changes back to Delete only if a user edits
+ * the PersistentVolume. A PersistentVolume that was recreated or restored, or whose PVC adopted the
+ * volume, does not change it. */
 static void note_policy(struct volume_manifest *manifest, const struct volume_facts *facts)
 {
     if (facts->pv.version == 0)
@@ -46,8 +46,8 @@ static struct volume_verdict orphaned(const char *reason)
     return (struct volume_verdict){.state = VOLUME_ORPHANED, .reason = reason};
 }
 
-/* Returns why this node must not take over the volume from its bound node, or NULL if the bound
- * node is a former ID of this disk. */
+/* Returns the reason why this node must not take over the volume from its bound node. Returns NULL
+ * if it may, because that node is a former ID of this one. */
 static const char *find_obstacle(const struct volume_manifest *manifest,
                                  const struct volume_facts *facts)
 {

@@ -68,8 +68,8 @@ static int write_proof(int trash_fd, const char *entry, const char *text)
     return result;
 }
 
-/* Removes the creation record, because a PVC with the same name and UID may be created later and
- * must start empty. */
+/* Forgets that the volume was ever created, so that a later PVC with the same name and UID can
+ * start with an empty volume. */
 static void forget_created(const char *data_dir, const char *name)
 {
     struct error missing = ERROR_INIT;
@@ -80,8 +80,8 @@ static void forget_created(const char *data_dir, const char *name)
     (void)close(fd);
 }
 
-/* The proof is written last. After a crash before that, `volume_rescue_trash` restores the
- * volume. */
+/* Moves the volume to the trash first, and writes the proof last. If the agent crashes in between,
+ * `volume_rescue_trash` restores the volume. */
 int volume_delete(const char *data_dir, struct volume_proof *proof, uint64_t now_seconds,
                   struct error *error)
 {
@@ -128,7 +128,8 @@ static int age_entry(int trash_fd, const char *entry, uint64_t elapsed_seconds)
     (void)snprintf(aged, sizeof(aged), "%" PRIu64 "-%s", age_seconds, kind);
     if (age_seconds < VOLUME_TRASH_SECONDS)
         return write_proof(trash_fd, entry, aged);
-    /* Remove the proof last, so that partial data is never restored as a volume. */
+    /* Remove the data before the proof. An entry without a proof would be restored, even if it was
+     * partly deleted. */
     (void)snprintf(data, sizeof(data), "%s/" DATA, entry);
     return dirtree_remove(trash_fd, data) < 0 ? -1 : dirtree_remove(trash_fd, entry);
 }

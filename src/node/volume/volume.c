@@ -14,7 +14,8 @@
 #include "os/file.h"
 #include "volume_internal.h"
 
-/* A file that marks the creation records as incomplete. No volume can have this name. */
+/* Name of the file that marks the volume creation records as incomplete. It is not a valid volume
+ * name. */
 #define INCOMPLETE ".incomplete"
 
 static int open_directory(int dir_fd, const char *name, bool create)
@@ -44,7 +45,8 @@ bool volume_is_name(const char *name)
 static int write_about(int volume_fd, struct bytes about)
 {
     int fd = openat(volume_fd, ABOUT ".new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    errno = fd >= 0 ? ENOSPC : errno; /* A short write does not set errno. */
+    /* Report a short write, which does not set errno, as ENOSPC. */
+    errno = fd >= 0 ? ENOSPC : errno;
     bool written = fd >= 0 &&
                    write(fd, about.data, about.size_bytes) == (ssize_t)about.size_bytes &&
                    fsync(fd) == 0;
@@ -235,7 +237,7 @@ int volume_receive(const char *data_dir, const char *name, struct buf *path, str
     return result;
 }
 
-/* Syncs all received data before it renames it into place. */
+/* Syncs the received data to disk, then renames it into place. */
 static int accept(int volumes_fd, const char *name, struct bytes about)
 {
     char from[VOLUME_NAME_BYTES_MAX + 32];
@@ -271,7 +273,8 @@ void volume_forget_received(const char *data_dir)
     struct error missing = ERROR_INIT;
     int fd = volume_open_below(data_dir, VOLUMES, false, &missing);
     if (fd >= 0)
-        (void)dirtree_remove(fd, INCOMING); /* Leftovers are removed the next time. */
+        /* Ignore errors; the next call removes any leftovers. */
+        (void)dirtree_remove(fd, INCOMING);
     fd_close(fd);
 }
 

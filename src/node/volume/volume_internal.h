@@ -23,7 +23,7 @@ const char *volume_parse_discarded(const char *entry, uint64_t *ret_since_second
 /* ---- rename.c. On failure, these return -1 with errno set. */
 /* Renames `from` in `from_fd` to the first free name of the form "NAME-old-NUMBER". */
 int volume_rename_aside(int from_fd, const char *from, int volumes_fd, const char *name);
-/* Makes `name` available by renaming any data under it, which becomes an orphaned volume. */
+/* Frees up `name` by renaming the volume that has it, if any. That volume becomes orphaned. */
 int volume_vacate(int volumes_fd, const char *name);
 bool volume_has_data(int dir_fd, const char *name);
 

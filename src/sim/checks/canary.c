@@ -1,5 +1,5 @@
-/* Invariant 24: a canary reaches its last step, but not before its pauses have elapsed. A partition
- * or restart does not stop it, but a pod that fails its probe does. */
+/* Invariant 24: a canary rollout reaches its last step, but not before its pauses have elapsed. It
+ * continues through partitions and restarts, and stops if a pod fails its readiness probe. */
 #include <string.h>
 
 #include "base/hash.h"
@@ -9,16 +9,16 @@
 #define KEY         "ingresses.networking.k8s.io/default/canary"
 #define STEPS       "10:3s, 30:3s, 60"
 #define LAST_WEIGHT 60
-/* Minimum duration of the canary: both pauses, minus a possible clock jump. Not checked with clock
- * drift, which can exceed the pauses. */
+/* Minimum duration of the canary: its two pauses, minus a possible clock jump. It is not checked if
+ * clocks drift, because the drift can exceed the pauses. */
 #define PAUSES_MS_MIN 4000
-/* Timeout; much longer than healing and all canary steps together. */
+/* Timeout for the canary. It is much longer than healing a partition plus all canary steps. */
 #define WAIT_MS_MAX 60000
-/* The cluster is stable after STABLE_MS without new pods. The check waits for that this many
- * times. */
+/* The cluster counts as stable after STABLE_MS without a new pod. The check waits at most
+ * STABLE_TRIES_MAX such periods. */
 #define STABLE_MS        3000
 #define STABLE_TRIES_MAX 20
-/* The check takes 30 s of virtual time, so it runs for only one seed in this many. */
+/* The check takes 30 s of virtual time, so it runs for one in SEEDS_CHECKED seeds. */
 #define SEEDS_CHECKED 4
 
 struct seen {
@@ -92,7 +92,7 @@ static void probe_all(struct sim *sim, const uint8_t workload_uid[static 16], bo
 
 static void check_failure(struct sim *sim, const uint8_t workload_uid[static 16])
 {
-    /* All pods must be seen Ready first, including those that move to a returning node. */
+    /* First wait until all pods are Ready, including pods that move to a node that has returned. */
     uint64_t started_count = UINT64_MAX;
     for (int i = 0; i < STABLE_TRIES_MAX && started_count != sim->result->pods_started; i++) {
         if (!sim_await_quiet(sim, "after the steps of a canary"))

@@ -11,7 +11,7 @@ struct holders {
     struct sim *sim;
     const struct core_object *object;
     struct model_workload spec;
-    uint32_t *counts; /* Indexed by ordinal. */
+    uint32_t *counts; /* Pod counts, indexed by ordinal. */
     uint64_t *nodes;
     bool all_ready, all_current, extra;
     uint32_t extra_ordinal;
@@ -94,7 +94,7 @@ static size_t pods_of(struct sim_node *node)
 }
 
 struct assignment_count {
-    bool voters_lost; /* The voter majority may be lost, so volumes may never bind. */
+    bool voters_lost; /* The voters may lack a majority, so PVCs may never be bound. */
     size_t count, unsettled;
     char example[128]; /* Describes one unsettled pod. */
 };
@@ -117,7 +117,7 @@ static bool count_assignment(void *context, const struct wire_assignment *assign
     return true;
 }
 
-/* A search for a pod's assignment, or an assignment's pod. */
+/* State of a search that matches pods with assignments. */
 struct counterpart {
     struct sim *sim;
     const uint8_t *pod_uid; /* The pod whose assignment is wanted. */
@@ -170,8 +170,8 @@ struct undecided {
     uint64_t node;
 };
 
-/* Finds a member that is neither alive nor evictable. Its assignments still count, even if it is
- * gone for good, like the old identity of a node that lost its disk. */
+/* Finds a member that is not known to be alive but is not yet evictable. Its assignments still
+ * count, even if it will never return, such as the old ID of a node that lost its disk. */
 static bool find_undecided(void *context, const struct core_member *member)
 {
     struct undecided *undecided = context;
@@ -191,7 +191,7 @@ struct core *sim_any_core(const struct sim *sim, uint32_t but)
         core = sim->nodes[i].core;
         core_each_member(core, find_undecided, &undecided);
         if (undecided.node == 0)
-            break; /* Prefer this node to a new one that does not know which members are dead. */
+            break; /* This node knows which members are dead, unlike a new node. */
     }
     return core;
 }

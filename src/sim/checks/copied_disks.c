@@ -1,24 +1,26 @@
-/* Invariant 37: an agent does not start on a copy of a disk while the original runs. The copy's
- * identity check runs at its own address against the real cores. It must allow a normal restart,
- * and a copy whose original is dead. It must reject an original whose copy has run since. */
+/* Invariant 37: an agent does not start from a copied disk while the original node runs. The copy
+ * runs its identity check from its own address, against the simulated cluster. The check must allow
+ * a normal restart, and a copy whose original is dead. It must reject the original once the copy
+ * has been used. */
 #include <string.h>
 
 #include "base/hash.h"
 #include "shoal/identity.h"
 #include "sim_internal.h"
 
-/* The check runs for one seed in this many. */
+/* The check runs for one in SEEDS_CHECKED seeds. */
 #define SEEDS_CHECKED 2
-/* The check's temporary node ID. Real simulated IDs are odd. */
+/* Temporary node ID for the identity check. It is unique, because simulated nodes have odd IDs. */
 #define TEMPORARY_NODE 2
 #define CHECK_MS_MAX   15000
 
 struct sim_copy {
     struct identity_check *check;
     const struct sim_node *original;
-    /* The disk last ran at the copy's address, before the original's last start. */
+    /* The disk is outdated: it last ran at the copy's address, and the other node has started
+     * since. */
     bool is_outdated;
-    bool is_partitioned; /* Cannot reach the original, but reaches its peers. */
+    bool is_partitioned; /* The copy can reach all nodes except the original. */
 };
 
 bool copies_receive(struct sim *sim, uint32_t from, const struct effect *effect)
@@ -75,7 +77,8 @@ static void restore_member(struct sim *sim, struct bytes payload)
     wire_arena_fini(&arena);
 }
 
-/* Runs the identity check of the original's disk at the address of node `at`. */
+/* Runs the identity check on a copy of a disk, from the address of node `at`, and checks that the
+ * verdict is `expected`. */
 static void expect(struct sim *sim, struct sim_copy copy, uint32_t at,
                    enum identity_verdict expected, const char *who)
 {
@@ -115,7 +118,7 @@ void check_copies(struct sim *sim)
     bool has_peers = sim->options.nodes > 1;
     if (prng_below(&prng, SEEDS_CHECKED) != 0 || !sim_await_quiet(sim, "before a disk is copied"))
         return;
-    sim->loss_ppm = 0; /* Loss could make the original look suspect. */
+    sim->loss_ppm = 0; /* Packet loss could make the original node look dead. */
     expect(sim, copy, elsewhere, IDENTITY_IN_USE, "a copy");
     if (has_peers)
         expect(sim, (struct sim_copy){.original = node, .is_partitioned = true}, elsewhere,

@@ -1,6 +1,6 @@
-/* Invariant 25: a pod leaves the endpoints on every node before it is told to stop, even while
- * agents restart. A node whose agent is down or not yet synced still forwards by the last table
- * written to the kernel, so that table is checked. */
+/* Invariant 25: every node removes a pod from its endpoints before the pod is told to stop, even
+ * while agents restart. The check uses the table that each node last wrote to the kernel, because
+ * that table forwards traffic while the agent is down or not yet synced. */
 #include <string.h>
 
 #include "base/hash.h"
@@ -8,14 +8,15 @@
 #include "service/service.h"
 #include "sim_internal.h"
 
-/* The check takes 10 s of virtual time, so it runs for only one seed in this many. */
+/* The check takes 10 s of virtual time, so it runs for one in SEEDS_CHECKED seeds. */
 #define SEEDS_CHECKED 4
 #define CHANGES       4
 #define REPLICAS_MAX  8
-/* Maximum agent downtime. After 2 s, peers consider it dead and stop waiting (proto/gossip.md
- * 7.1). */
+/* Maximum agent downtime. After 2 s, peers would consider the node dead and stop waiting for it
+ * (proto/gossip.md 7.1). */
 #define DOWN_MS_MAX 1500
-/* Largest cluster checked. Larger ones do not query all members (proto/placement.md 5.2). */
+/* Largest cluster to check. In larger ones, a node does not query all members (proto/placement.md
+ * 5.2). */
 #define NODES_MAX_CHECKED 64
 
 /* The pods to which one node forwards new connections. */
@@ -26,7 +27,7 @@ struct table {
 
 struct sim_drain {
     char service_name[16];
-    struct table *tables; /* One per node. */
+    struct table *tables; /* One table per node. */
 };
 
 /* Refreshes the node's table, unless its agent is down or not synced. */

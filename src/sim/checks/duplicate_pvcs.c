@@ -7,7 +7,7 @@
 #include "base/hash.h"
 #include "sim_internal.h"
 
-/* The check takes 30 s of virtual time, so it runs for only one seed in this many. */
+/* The check takes 30 s of virtual time, so it runs for one in SEEDS_CHECKED seeds. */
 #define SEEDS_CHECKED 2
 /* Time to bind a PVC and start its pods. */
 #define BIND_MS 6000
@@ -23,7 +23,8 @@ static void apply_on_side(struct sim *sim, uint32_t side, bool everywhere)
     }
 }
 
-/* Isolates one or two nodes individually, so that each creates its own PVC. */
+/* Isolates one or two nodes, each on its own, so that every side of the partition creates its own
+ * PVC. */
 static void apply_in_partition(struct sim *sim, struct prng *prng)
 {
     uint32_t first = (uint32_t)prng_below(prng, sim->options.nodes);
@@ -45,7 +46,8 @@ static bool is_current(const struct sim_node *node, const struct sim_volume *vol
            memcmp(pvc.uid, volume->pvc_uid, sizeof(pvc.uid)) == 0;
 }
 
-/* Checks invariant 40. The volumes from index `first` on belong to PVCs that were never deleted. */
+/* Checks invariant 40. Entries of `sim->volumes` from index `first` on belong to PVCs that were
+ * never deleted. */
 static void check(struct sim *sim, size_t first)
 {
     const struct sim_node *node = users_pick(sim);
@@ -74,7 +76,7 @@ void check_duplicates(struct sim *sim)
     struct prng prng;
     prng_seed(&prng, hash64_pair(sim->options.seed, 40));
     struct sim_node *node = users_pick(sim);
-    /* Lost disks may have destroyed the voter majority. */
+    /* Skip the check if disks were lost, because the voters may lack a majority. */
     if (prng_below(&prng, SEEDS_CHECKED) != 0 || sim->options.nodes < 2 || node == NULL ||
         durability_lost_disks(sim) || !sim_await_quiet(sim, "before PVCs are deleted"))
         return;

@@ -1,6 +1,6 @@
-/* Invariant 5: acknowledged writes survive the failures that their acknowledgment level covers.
- * With the lost-disk fault, a minority of disks is erased, and users request majority or all.
- * Otherwise every level must be durable. */
+/* Invariant 5: an acknowledged write survives the failures that its acknowledgment level covers.
+ * When the lost-disk fault erases a minority of disks, users request only the levels "majority" and
+ * "all". Without that fault, writes at every level must survive. */
 #include <string.h>
 
 #include "base/assert.h"

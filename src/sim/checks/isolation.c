@@ -1,7 +1,7 @@
-/* Invariant 14: losing all peers stops no pod. One node is isolated, or all others lose power, for
- * longer than the suspicion timeout and the isolation guard. It may start more pods as a successor.
- * StatefulSet pods are exempt, because other nodes may start pods with their names
- * (workloads/statefulset.c). */
+/* Invariant 14: a node that loses all peers stops none of its pods, though it may start more as a
+ * successor. The check isolates one node, or powers off all others, for longer than the suspicion
+ * timeout and the isolation guard. StatefulSet pods are exempt, because other nodes may start pods
+ * with the same names (workloads/statefulset.c). */
 #include <string.h>
 
 #include "base/hash.h"

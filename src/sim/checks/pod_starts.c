@@ -1,5 +1,5 @@
-/* Invariants checked at every pod start: admitted <= allocatable (1), and generations never
- * decrease (8). */
+/* Checks two invariants at every pod start. Invariant 1: admitted requests fit the node's
+ * allocatable resources. Invariant 8: generations never decrease. */
 #include <string.h>
 
 #include "base/memory.h"
@@ -44,8 +44,9 @@ void check_pod_interrupted(struct sim_node *node, const struct sim_pod *pod)
         memcpy(slot->interrupted_uid, pod->uid, sizeof(slot->interrupted_uid));
 }
 
-/* Checks invariant 8 per node, across crashes and power losses. A node starts only what is on its
- * own disk, so other disks do not matter. */
+/* Checks that a slot's generation never decreases on this node (invariant 8), even across crashes
+ * and power losses. Nodes are checked separately, because each starts only what is on its own
+ * disk. */
 static void check_generation(struct sim *sim, struct sim_node *node,
                              const struct wire_assignment *assignment)
 {

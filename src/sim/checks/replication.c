@@ -1,5 +1,5 @@
-/* Invariants of replicated state: equal versions give equal state (4), acknowledged writes persist
- * (5, durability.c), and deleted objects stay deleted (7). */
+/* Invariants of replicated state. Invariant 4: equal versions give equal state. Invariant 5:
+ * acknowledged writes persist (durability.c). Invariant 7: deleted objects stay deleted. */
 #include <string.h>
 
 #include "base/memory.h"
@@ -35,8 +35,8 @@ void check_forget(struct sim_node *node)
     }
 }
 
-/* Checks that a deleted UID never returns (invariant 7). Call it when a key changes on this node. A
- * UID whose deletion no user requested may return: it was only hidden by the newer deletion of
+/* Checks that a deleted UID never reappears (invariant 7). Call it when a key changes on this node.
+ * Only UIDs that a user deleted count. Others may be hidden temporarily by a newer deletion of
  * another UID. */
 void check_object(struct sim *sim, struct sim_node *node, const char *key)
 {

@@ -40,7 +40,8 @@ static uint64_t node_of_slot(const struct placements *placements, const struct p
     return 0;
 }
 
-/* Sets `reason` unless exactly the slots of the node `dead` (0 for no node) have moved. */
+/* Checks that the slots of node `dead` (0 for none) have moved and that no others have. Otherwise
+ * sets `reason`. */
 static void compare_placements(struct sim *sim, const struct placements *before, uint64_t dead,
                                char *reason)
 {

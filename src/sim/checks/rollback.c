@@ -1,5 +1,5 @@
-/* Checks that a broken template is rolled back automatically on request, even if a node dies
- * meanwhile. */
+/* Checks that a workload with automatic rollback enabled reverts a broken template, even if a node
+ * dies meanwhile. */
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,9 +13,9 @@
 #include "sim_internal.h"
 
 #define DEADLINE_SECONDS 10
-/* Time for the previous template to be recorded as complete. */
+/* Time to wait until the previous template's rollout is recorded as complete. */
 #define RECORDED_MS 15000
-/* The check takes a minute of virtual time, so it runs for only one seed in this many. */
+/* The check takes a minute of virtual time, so it runs for one in SEEDS_CHECKED seeds. */
 #define SEEDS_CHECKED 4
 
 static bool template_of(struct sim *sim, uint32_t number, uint64_t *ret_hash,

@@ -1,11 +1,9 @@
 /* Invariant 9: during a rollout without a partition, Ready >= desired - maxUnavailable and total <=
- * desired + maxSurge. The pods that actually run are counted at every pod transition. If the
- * workload is also scaled, only slots that exist before and after count. Up to two broken templates
- * precede the working one.
- *
- * Updates may be late or lost, but the check stops once a member is considered dead, because
- * successors then start their own pods. A successor also fills a slot if the new assignment is lost
- * or arrives 100 ms late, so the surge is checked only when updates arrive promptly. */
+ * desired + maxSurge. Running pods are counted whenever one changes state. If the workload is also
+ * scaled, only the slots common to both sizes count. Up to two broken templates precede the working
+ * one. The check stops once a member is considered dead, because its successors then start their
+ * own pods. A successor also fills a slot whose new assignment is lost or 100 ms late, so maxSurge
+ * is checked only when gossip is prompt. */
 #include <string.h>
 
 #include "base/bytes.h"

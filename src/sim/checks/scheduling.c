@@ -1,11 +1,11 @@
-/* Invariants that hold on every node at all times: hard constraints (12) and reasons for pending
- * slots (17). */
+/* Invariants that every node must always satisfy. Invariant 12: hard placement constraints hold.
+ * Invariant 17: pending slots have a reason. */
 #include <string.h>
 
 #include "model/decode/workload.h"
 #include "sim_internal.h"
 
-/* Every third workload selects nodes with a fast disk, which are the even ones. */
+/* Every third workload requires a fast disk. Even-numbered nodes have one. */
 bool sim_wants_fast(uint32_t workload)
 {
     return workload % 3 == 2;

@@ -1,6 +1,6 @@
 /* Invariant 20: after the faults, all nodes agree on the addresses, ports and endpoints of
- * Services, and no two Services share an address. The simulated Services all request the same
- * address. */
+ * Services, and no two Services share an address. To provoke conflicts, all simulated Services
+ * request the same address. */
 #include <string.h>
 
 #include "base/hash.h"
@@ -61,7 +61,7 @@ static void mix(struct summary *summary, const void *data, size_t size_bytes)
 static bool visit(void *context, const struct service *service)
 {
     struct summary *summary = context;
-    /* A gang's Service is headless. */
+    /* Skip headless Services, such as a gang's. */
     if (service->cluster_ip != 0 &&
         (services_at(summary->services, service->cluster_ip) != service ||
          services_at_port(summary->services, MODEL_PROTOCOL_TCP, service->node_ports[0]) !=

@@ -1,6 +1,6 @@
-/* Invariant 19: a workload's replicas are spread after placement and after healing, so that no node
- * has two more than a node with free capacity. The check uses a new workload, because assignments
- * are sticky and older ones may be uneven. */
+/* Invariant 19: a workload's replicas are spread evenly after placement and after healing. No node
+ * has two more replicas than a node with free capacity. The check creates a new workload, because
+ * assignments are sticky and older workloads may be uneven. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "sim_internal.h"
 
-/* The requests of a pod from workloads/deployments.c. */
+/* Resource requests of the pods created by workloads/deployments.c. */
 #define POD_CPU_MILLI    100
 #define POD_MEMORY_BYTES (UINT64_C(128) << 20)
 
@@ -52,7 +52,7 @@ void check_spread(struct sim *sim, uint32_t number, const char *when)
                   most, sim->workloads[number].key, least_at, least);
 }
 
-/* Waits for stalled disks, because their nodes accept no pods. */
+/* Waits until no disk is stalled, because a node with a stalled disk accepts no pods. */
 static void await_disks(struct sim *sim)
 {
     for (uint32_t i = 0; i < sim->options.nodes; i++)

@@ -1,7 +1,6 @@
-/* Invariant 47: a pod on an unreachable node stays visible and not ready for exactly as long as its
- * toleration allows, or until it is deleted. A run-once Pod waits for 300 s and then fails. Its
- * outcome survives the loss of its node and a restart of all others. No other faults are
- * injected. */
+/* Invariant 47: a pod on an unreachable node is shown as not ready until its toleration expires or
+ * it is deleted. A run-once Pod waits 300 s for its node and then fails. That result survives the
+ * loss of the node and a restart of all other nodes. No other faults are injected. */
 #include <stdio.h>
 #include <string.h>
 
@@ -43,8 +42,8 @@ static struct pod_count count_pods_of(const struct sim_node *node, const char *k
     return pod_count;
 }
 
-/* Runs for `ms`, correcting wall clocks as NTP would, because a node that drifts ahead rejects
- * writes. */
+/* Advances the simulation by `ms` and corrects wall clocks as NTP would. Otherwise, a node whose
+ * clock drifts ahead would reject writes. */
 static void pass(struct sim *sim, uint64_t ms)
 {
     uint64_t end_ms = sim->now_ms + ms;
@@ -63,7 +62,7 @@ static void expect(struct sim *sim, bool holds, const char *what)
         sim_break(sim, "invariant 47: %s", what);
 }
 
-/* A workload's only pod, its node, and another node. */
+/* The node that runs a workload's only pod (`holder`), and one other node. */
 struct subject {
     const char *key;
     struct pod_count before;
@@ -95,7 +94,7 @@ static void reconnect(struct sim *sim)
     pass(sim, 2 * SLACK_MS);
 }
 
-/* Returns true if `subject->other` shows the same pod as before, and no second pod. */
+/* Returns true if the other node still sees only the original pod, with readiness `ready`. */
 static bool is_shown(const struct subject *subject, bool ready)
 {
     const struct pod_count now = count_pods_of(subject->other, subject->key);
@@ -156,7 +155,7 @@ static void check_running_pod(struct sim *sim)
     (void)snprintf(key, sizeof(key), "pods/default/o%u", number);
     pass(sim, SLACK_MS);
     const struct subject subject = subject_of(sim, key);
-    /* An isolated node must not fail the Pods of other nodes. */
+    /* An isolated node must not mark the Pods of other nodes as failed. */
     const struct subject bystander = {.holder = subject.other};
     if (sim->options.nodes > 2) {
         isolate(sim, &bystander, ONCE_MS + SLACK_MS);

@@ -1,8 +1,8 @@
 /* Invariant 36: a wrong clock has no lasting effect. Clocks are set wrong by years on one node, an
- * isolated node, or all nodes. Every acknowledged write must reach all nodes. A node whose peers
- * can correct it must be reported and must not use its clock for versions. Once clocks are correct,
- * so are creation times, the later of two concurrent writes wins, and the CronJob runs
- * (workloads/jobs.c). */
+ * isolated node, or all nodes. Every acknowledged write must reach all nodes. If peers can correct
+ * a node's time, the node must be reported and must not use its own clock for versions. After the
+ * clocks are fixed, creation times must be correct, the later of two concurrent writes must win,
+ * and the CronJob must run (workloads/jobs.c). */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,11 +10,12 @@
 #include "base/hash.h"
 #include "sim_internal.h"
 
-/* The check runs for one seed in this many. */
+/* The check runs for one in SEEDS_CHECKED seeds. */
 #define SEEDS_CHECKED 2
 #define DAY_MS        (INT64_C(24) * 3600 * 1000)
 #define YEAR_MS       (365 * DAY_MS)
-/* How long a clock stays wrong: longer than a node waits before it uses an unconfirmed clock. */
+/* How long a clock stays wrong. This is long enough for a node to start using a clock that no peer
+ * confirms. */
 #define WRONG_MS 20000
 /* The tolerance for comparing times, since simulated clocks drift. */
 #define NEAR_MS 60000
@@ -102,8 +103,8 @@ static void one_is_wrong(struct sim *sim, struct sim_node *node, struct prng *pr
     expect_reported(sim, node, true);
 }
 
-/* Sets an isolated node's clock months ahead. It trusts the jump and writes versions in the
- * future. */
+/* Isolates a node and sets its clock months ahead, so that it writes versions with future
+ * timestamps. */
 static void one_is_wrong_alone(struct sim *sim, struct sim_node *node)
 {
     sim->side[node->index] = 1;
@@ -130,8 +131,8 @@ static void all_are_wrong(struct sim *sim, struct sim_node *node, struct prng *p
  * often. */
 static void write_concurrently(struct sim *sim, struct sim_node *first, struct sim_node *last)
 {
-    /* Write once to resynchronize: a node that received a future version late lags by that
-     * delay. */
+    /* Write once to resynchronize the version clocks. A node that received a future version late is
+     * behind by the delivery delay. */
     put(sim, first, "before", "{}");
     pass(sim, 5000);
     sim->side[first->index] = first != last;

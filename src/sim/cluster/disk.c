@@ -1,4 +1,4 @@
-/* The simulated disk. A batch is one event, which is applied atomically or lost when the agent
+/* The simulated disk. Each batch of writes is applied atomically, or lost entirely if the agent
  * crashes. */
 #include <string.h>
 
@@ -19,7 +19,7 @@ static int compare_records(const struct sim_record *a, const struct sim_record *
 
 TREE_GENERATE(sim_records, sim_record, link, compare_records)
 
-/* Interns a record, because all disks hold the same records. */
+/* Returns a shared copy of `bytes`. This saves memory, because all disks hold the same records. */
 static const void *hold(struct sim *sim, struct bytes bytes)
 {
     bool is_new = false;
@@ -145,7 +145,7 @@ void node_lose_disk(struct sim *sim, struct sim_node *node)
     struct sim_record *record = NULL;
     while ((record = RB_ROOT(&node->disk)) != NULL)
         drop_record(sim, node, record);
-    check_free(node); /* The check history is lost too. */
+    check_free(node); /* Also drop what the invariant checks remember about the node. */
 }
 
 void sim_disk_each(struct sim *sim, struct sim_node *node, enum effect_table table,

@@ -7,8 +7,8 @@
 #include "base/hash.h"
 #include "sim_internal.h"
 
-/* Fakes a signature with a hash, because a real one costs 60 us. The malicious node signs only as
- * itself. */
+/* Fakes a signature with a hash, because a real one costs 60 us. This is enough, because the
+ * simulated attacker never signs as another node. */
 static uint64_t signature_of(uint64_t node, struct bytes statement)
 {
     return hash64_pair(hash64(statement.data, statement.size_bytes, 78), node);

@@ -8,9 +8,9 @@
 
 #define LATENCY_MIN_MS 0
 #define LATENCY_MAX_MS 3
-/* A newer node appends its unknown message only to payloads up to this size. */
+/* Nodes that simulate a newer version append an unknown message to payloads up to this size. */
 #define UPDATES_BELOW_BYTES 1100
-/* How long a connection attempt to an unreachable node takes. */
+/* Time until an attempt to connect to an unreachable node fails. */
 #define CONNECT_TIMEOUT_MS 3000
 
 struct address sim_address(uint32_t node)
@@ -87,7 +87,7 @@ void sim_send_datagram(struct sim *sim, uint32_t from, const struct effect *effe
     bool twice = prng_chance_ppm(&sim->prng, sim->mix.duplicate_ppm);
     if (lost || !sim_reaches(sim, from, to))
         return;
-    if (sim->nodes[to].core == NULL) { /* The host reports the closed port. */
+    if (sim->nodes[to].core == NULL) { /* No agent runs, so the host reports a closed port. */
         if (sim_reaches(sim, to, from)) {
             struct sim_event rejected = event_to(sim, SIM_REJECTED, to, from, latency_ms(sim));
             sim_schedule(sim, &rejected);
@@ -140,8 +140,8 @@ void sim_watch(struct sim *sim, struct sim_node *node, const struct effect *effe
         lose_watch(sim, node->index, to, effect->node, both ? latency_ms(sim) : CONNECT_TIMEOUT_MS);
 }
 
-/* Notifies the node's watchers. Unreachable ones are skipped, since watches are only an
- * optimization. */
+/* Tells the nodes that watch `node` that their watch connection has closed. Skips unreachable ones,
+ * since watches are only an optimization. */
 void sim_close_watches(struct sim *sim, const struct sim_node *node)
 {
     for (uint32_t i = 0; i < sim->options.nodes; i++) {

@@ -85,7 +85,7 @@ static void apply_effect(struct sim *sim, struct sim_node *node, const struct ef
     case EFFECT_SERVICES:
         (void)core_services(node->core);
         return;
-    case EFFECT_TRACK: /* There is no simulated server to track. */
+    case EFFECT_TRACK: /* No MLflow server is simulated. */
     case EFFECT_KEYS:  /* The simulated network is not encrypted. */
         return;
     case EFFECT_TRACE:
@@ -137,8 +137,9 @@ void node_step(struct sim *sim, struct sim_node *node, const struct event *event
     sim_disk_commit(sim, node, &batch, sequence);
     buf_fini(&batch);
     plan_wake(sim, node);
-    /* Validate often enough to catch a violation near its cause, but rarely enough to stay fast. */
-    if (sim->options.cron_runs == 0 && /* workloads/cron_soak.c validates at each sample. */
+    /* Validate the core periodically. Doing so on every event would be too slow. */
+    /* With `cron_runs`, workloads/cron_soak.c validates instead. */
+    if (sim->options.cron_runs == 0 &&
         sim->result->steps % (sim->options.nodes <= SIM_SMALL_NODES ? 997 : 99991) == 0)
         core_validate(node->core);
 }
@@ -184,7 +185,7 @@ void node_kill_agent(struct sim *sim, struct sim_node *node)
         sim_close_watches(sim, node);
     memset(node->is_shown, 0, sizeof(node->is_shown));
     for (size_t i = 0; i < node->parked_count; i++) {
-        /* Pods keep running without the agent. */
+        /* Still deliver pod events, because pods outlive the agent. */
         if (is_about_pod(node->parked[i].kind))
             sim_pods_deliver(sim, node, &node->parked[i]);
         sim_release(node->parked[i].payload);

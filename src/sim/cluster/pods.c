@@ -220,7 +220,8 @@ void sim_pods_expire(struct sim *sim, struct sim_node *node, const struct sim_ev
     }
     pod->late = true;
     pod->ready = false;
-    schedule_pod(sim, node, pod->uid, SIM_POD_READY, 1); /* Reports it as not ready. */
+    /* Tell the agent that the pod is not ready. */
+    schedule_pod(sim, node, pod->uid, SIM_POD_READY, 1);
 }
 
 void sim_pods_adopt(struct sim *sim, struct sim_node *node)

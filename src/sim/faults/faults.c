@@ -94,8 +94,8 @@ static void restart_many(struct sim *sim)
             fault_crash(sim, &sim->nodes[i], draw(sim, 1, 3000));
 }
 
-/* Steps a wall clock. Forward jumps are small, since writes far ahead are rejected (proto/state.md
- * 3). */
+/* Makes a node's wall clock jump. Forward jumps are small, because writes dated far ahead are
+ * rejected (proto/state.md 3). */
 static void jump_clock(struct sim *sim, struct sim_node *node)
 {
     bool back = draw(sim, 0, 1) == 0;
@@ -166,7 +166,7 @@ static void inject(struct sim *sim, enum sim_fault kind, struct sim_node *node)
     case SIM_FAULT_DRIFT:
     case SIM_FAULT_MASS_START:
     case SIM_FAULT_VERSIONS:
-        return; /* These are always active. */
+        return; /* These faults last the whole run; nothing to inject. */
     }
     UNREACHABLE();
 }

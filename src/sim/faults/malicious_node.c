@@ -5,8 +5,8 @@
 
 #include "sim_internal.h"
 
-/* Upper bound on an honest member's incarnation, which each accusation or update raises by only
- * 1. */
+/* Upper bound on an honest member's incarnation number, which grows by only 1 per accusation or
+ * update. */
 #define INCARNATION_HONEST_MAX 1000000u
 #define LIE_MS_MAX             150
 
@@ -22,7 +22,8 @@ static struct sim_node *random_node(struct sim *sim)
     return &sim->nodes[prng_below(&sim->liar_prng, sim->options.nodes)];
 }
 
-/* Forges a newer record of the subject, with the attacker's signature or the old record's. */
+/* Forges a newer member record for `subject`. It has the attacker's signature, or reuses the old
+ * signature. */
 static void forge_record(struct sim *sim, const struct core_member *subject, struct buf *lie)
 {
     const struct sim_node *liar = &sim->nodes[sim->options.nodes - 1];
@@ -70,8 +71,8 @@ static void accuse(struct sim *sim, const struct core_member *subject, struct bu
         wire_put_accuse(lie, &accusation);
 }
 
-/* Forges a complete status of a nonexistent generation, which would invalidate all of the subject's
- * assignments. */
+/* Forges a node status that claims a newer generation and no assignments. If accepted, it would
+ * invalidate all of the subject's assignments. */
 static void forge_status(const struct core_member *subject, struct buf *lie)
 {
     const struct wire_node_status status = {.node = subject->node,
@@ -105,7 +106,7 @@ void liar_lie(struct sim *sim)
     struct core_member member;
     struct buf lie = BUF_INIT;
     liar_next(sim);
-    /* Skip the attacker as a subject: it may forge anything about itself. */
+    /* The attacker is never the subject, because it can validly sign any record about itself. */
     uint32_t liar = sim->options.nodes - 1;
     if (victim->core == NULL || name == victim || victim->index == liar || subject->index == liar)
         return;

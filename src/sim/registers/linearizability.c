@@ -8,8 +8,8 @@
 
 #define STATES_MAX ((size_t)1 << 20)
 
-/* Flags in a state's sequence, which make it only a lower bound. ABSENT: there is no value.
- * UNNUMBERED: the value's sequence has not been observed yet. */
+/* Flag bits in `state.sequence`. With either flag, the other bits are only a lower bound. ABSENT:
+ * the register has no value. UNNUMBERED: no operation has observed the value's sequence yet. */
 #define ABSENT     (UINT64_C(1) << 63)
 #define UNNUMBERED (UINT64_C(1) << 62)
 
@@ -21,8 +21,8 @@ struct state {
 struct search {
     const struct linear_operation *operations;
     size_t count;
-    uint64_t wanted; /* The completed operations, all of which must happen. */
-    bool jumps;      /* See `LINEAR_JUMP_MIN`. */
+    uint64_t wanted; /* Bit mask of the completed operations, which must all be linearized. */
+    bool jumps;      /* Sequences may skip values; see `LINEAR_JUMP_MIN`. */
     struct state *seen;
     size_t seen_count, seen_capacity;
 };
@@ -44,7 +44,7 @@ static struct state *new_table(size_t capacity)
 {
     struct state *table = MEM_NEW_ARRAY(struct state, capacity);
     for (size_t i = 0; i < capacity; i++)
-        /* Marks an empty slot. The search stops before it reaches this state. */
+        /* UINT64_MAX marks an empty slot. No stored state has all bits set. */
         table[i].done = UINT64_MAX;
     return table;
 }
@@ -75,8 +75,8 @@ static bool is_maybe(const struct linear_operation *operation)
     return operation->kind == LINEAR_MAYBE || operation->kind == LINEAR_MAYBE_DELETE;
 }
 
-/* Returns true if the value can have `sequence` (0 for no value), and if so stores it in
- * `state`. */
+/* Returns true if a read in `state` could observe `sequence` (0 means no value). Records the
+ * observed sequence in `state`. */
 static bool shows(struct state *state, uint64_t sequence)
 {
     if ((state->sequence & ABSENT) != 0)
@@ -110,7 +110,8 @@ static bool apply(const struct linear_operation *operation, struct state *state,
     return present;
 }
 
-/* Returns the earliest pending return. The next operation must have been called before it. */
+/* Returns the earliest return time of the operations not in `done`. The next operation to apply
+ * must have been called by then. */
 static uint64_t first_return(const struct search *search, uint64_t done)
 {
     uint64_t first_us = LINEAR_NO_RESPONSE;
@@ -120,8 +121,9 @@ static uint64_t first_return(const struct search *search, uint64_t done)
     return first_us;
 }
 
-/* Returns true if an earlier, equivalent write with an unknown outcome is still pending. Only the
- * earliest needs to be tried; each further one would double the states. */
+/* Returns true if an equivalent, earlier write with an unknown outcome has not been applied yet.
+ * The search tries only the earliest such write, because each additional one would double the
+ * number of states. */
 static bool has_earlier_equivalent(const struct search *search, uint64_t done, size_t index)
 {
     const struct linear_operation *operation = &search->operations[index];
@@ -143,7 +145,8 @@ struct stack {
     size_t count, capacity;
 };
 
-/* Pushes the possible next operations, either those with unknown outcomes or the completed ones. */
+/* Pushes each state that one more operation can reach. Tries the operations with unknown outcomes
+ * if `maybes` is set, and otherwise the completed ones. */
 static void push_next(struct search *search, struct stack *stack, const struct state *state,
                       bool maybes)
 {
@@ -183,7 +186,7 @@ static enum linear_verdict run(struct search *search)
     return verdict;
 }
 
-/* Checks that sequences and tags correspond one to one, which needs no search. */
+/* Checks that two operations have the same sequence exactly if they have the same tag. */
 static bool numbers_agree(const struct linear_operation *operations, size_t count)
 {
     for (size_t i = 0; i < count; i++)

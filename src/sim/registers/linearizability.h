@@ -1,7 +1,7 @@
 /* A linearizability checker for the history of one register: Wing and Gong 1993 with Lowe's
- * memoization (2017), as in Porcupine. The register starts empty (sequence 0), and its values have
- * consecutive sequences and unique tags. After a register may have been freed (proto/registers.md
- * 6.3), its first value may have any sequence above all earlier ones. */
+ * memoization (2017), as in Porcupine. The register starts empty (sequence 0). Its values have
+ * consecutive sequence numbers and unique tags. If the register may have been freed
+ * (proto/registers.md 6.3), the next value may have any higher sequence number. */
 #ifndef SHOAL_SIM_REGISTERS_LINEARIZABILITY_H
 #define SHOAL_SIM_REGISTERS_LINEARIZABILITY_H
 
@@ -10,14 +10,14 @@
 #include <stdint.h>
 
 #define LINEAR_OPERATIONS_MAX 64
-/* The smallest ballot counter. Unless a history has a deletion or a sequence this large, its
- * sequences must count up from 1. */
+/* The smallest ballot counter. Sequence numbers may skip values only in a history that has a
+ * deletion or a sequence this large. Otherwise they must count up from 1. */
 #define LINEAR_JUMP_MIN    (UINT64_C(1) << 40)
 #define LINEAR_NO_RESPONSE UINT64_MAX
 
 enum linear_kind {
-    LINEAR_READ,  /* Observed (`sequence`, `tag`) through a read or a conflict. */
-    LINEAR_WRITE, /* Wrote (`sequence`, `tag`) over `sequence` - 1. */
+    LINEAR_READ,  /* A read or a failed write observed (`sequence`, `tag`). */
+    LINEAR_WRITE, /* Replaced version `sequence` - 1 with (`sequence`, `tag`). */
     /* A write with an unknown outcome. It happened at most once, at any time after its call. */
     LINEAR_MAYBE,
     LINEAR_DELETE,       /* Removed the value. */
@@ -28,7 +28,9 @@ struct linear_operation {
     enum linear_kind kind;
     uint64_t call_us, return_us; /* `LINEAR_NO_RESPONSE` if the outcome is unknown. */
     uint64_t sequence, tag;      /* Unused for `LINEAR_MAYBE`. */
-    bool checks; /* A `LINEAR_MAYBE` or deletion requires the sequence `expected`. */
+    /* Compare-and-set: a `LINEAR_MAYBE` or a deletion applies only if the sequence is
+     * `expected`. */
+    bool checks;
     uint64_t expected;
 };
 
@@ -38,9 +40,9 @@ enum linear_verdict {
     LINEAR_TOO_LARGE, /* Undecided, because the search exceeded its limit. */
 };
 
-/* Checks at most `LINEAR_OPERATIONS_MAX` operations. The cost is exponential in the number of
- * overlapping completed operations, up to 2^20 states, and linear in those with unknown
- * outcomes. */
+/* Checks a history of at most `LINEAR_OPERATIONS_MAX` operations. The cost is exponential in the
+ * number of overlapping completed operations, and linear in the number with unknown outcomes. The
+ * search gives up after 2^20 states. */
 enum linear_verdict linear_check(const struct linear_operation *operations, size_t count);
 
 #endif

@@ -9,13 +9,13 @@
 #include "base/memory.h"
 #include "trial_internal.h"
 
-/* Time after the last fault for a 5 s lease to expire, operations to time out, and backoffs to
+/* Time to wait after the last fault, so that 5 s leases expire, operations time out and backoffs
  * end. */
 #define SETTLE_US UINT64_C(15000000)
-/* Timeout of one final read, which may coincide with a roster change. */
+/* Timeout of one final read. It allows for a concurrent roster change. */
 #define READ_TIMEOUT_US UINT64_C(6000000)
-/* Time allowed to free deleted registers. A collection fails whenever a voter is wrongly seen as
- * dead. */
+/* Time allowed to free deleted registers. It is long, because garbage collection fails whenever a
+ * voter is wrongly seen as dead. */
 #define FREE_US UINT64_C(600000000)
 
 void trial_break(struct trial *trial, const char *format, ...)
@@ -209,7 +209,8 @@ static void stop_faults(struct trial *trial)
     }
 }
 
-/* Returns true for a tombstone or a bare promise, which must eventually be freed. */
+/* Returns true for a record that must eventually be freed: a tombstone, or a Paxos promise without
+ * a value. */
 static bool is_left_over(struct trial *trial, const struct trial_write *write)
 {
     struct wire_register_record record;

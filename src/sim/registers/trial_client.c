@@ -31,7 +31,7 @@ static bool holds_lease_now(const struct trial *trial, const struct trial_client
            voter_clock_ms(trial, &trial->nodes[client->node]) < client->holds_until_ms;
 }
 
-/* Checks invariant 2. A client starts holding a lease only here, so any overlap starts here too. */
+/* Records a lease grant and checks that no other client holds the lease (invariant 2). */
 static void note_grant(struct trial *trial, struct trial_client *client,
                        const struct register_result *result)
 {
@@ -94,7 +94,7 @@ static void choose_lease(struct trial *trial, struct trial_client *client,
         request->sequence = client->lease_sequence;
     }
     if (request->verb == REGISTER_RELEASE || request->verb == REGISTER_DELETE)
-        client->holds_lease = false; /* Stop relying on the lease first. */
+        client->holds_lease = false; /* Stop using the lease before releasing it. */
     else if (request->verb != REGISTER_READ && prng_below(&trial->prng, 4) == 0)
         request->verb = REGISTER_REPLACE;
 }
@@ -133,7 +133,7 @@ void client_act(struct trial *trial, struct trial_client *client)
         return;
     }
     client->key = (uint32_t)prng_below(&trial->prng, TRIAL_KEYS);
-    /* Reserve space for each client's final read. */
+    /* Leave room in the key's history for each client's final read. */
     if (trial->history_count[client->key] >= LINEAR_OPERATIONS_MAX - TRIAL_CLIENTS_MAX)
         return;
     if (trial->now_us < trial->key_from_us[client->key]) {
@@ -172,7 +172,8 @@ bool client_is_obsolete(struct trial *trial, const struct register_idle *idle)
 
 /* ---- Responses */
 
-/* Removes an operation that had no effect and observed nothing from the history. */
+/* Removes the client's operation from the history, because it had no effect and observed
+ * nothing. */
 static void forget(struct trial *trial, const struct trial_client *client)
 {
     struct linear_operation *operation = &trial->history[client->key][client->history];
@@ -241,7 +242,8 @@ static void count(struct trial *trial, enum register_outcome outcome)
     trial->result->unavailable += outcome == REGISTER_UNAVAILABLE;
 }
 
-/* Schedules the client's next action, sometimes exactly when the lease that it awaits expires. */
+/* Schedules the client's next action. After a failed acquire, sometimes picks the exact moment at
+ * which the lease expires. */
 static void act_after(struct trial *trial, const struct trial_client *client,
                       const struct register_result *result)
 {
@@ -286,7 +288,7 @@ void client_reply(struct trial *trial, const struct register_result *result)
 void client_lost(struct trial *trial, struct trial_client *client, bool power)
 {
     if (power)
-        client->holds_lease = false; /* The client dies with its node. */
+        client->holds_lease = false; /* A client loses power with its node. */
     if (client->request == 0)
         return;
     client->request = 0;

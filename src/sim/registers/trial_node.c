@@ -102,7 +102,8 @@ static uint64_t take_persist(void *context, struct bytes key, struct bytes paylo
     return node->persist_sequence;
 }
 
-/* Syncs all writes of one step, after the previous sync has finished. */
+/* Schedules a disk sync for the writes since `sequence_before`. It starts after the previous
+ * sync. */
 static void begin_sync(struct trial *trial, struct trial_node *node, uint64_t sequence_before)
 {
     if (node->persist_sequence == sequence_before)
@@ -155,11 +156,12 @@ static void send(void *context, uint64_t node, struct bytes payload)
                                                    .payload = copy_bytes(payload)});
 }
 
-/* Sends a new roster to only a few peers. The others learn of it through queries or rejections. */
+/* Sends a new voter roster to a few random peers. The others learn of it when they query, or when a
+ * request is rejected. */
 static void roster_changed(void *context, const struct register_roster *roster, bool foreign)
 {
     struct trial *trial = context;
-    (void)foreign; /* Trials have only one origin. */
+    (void)foreign; /* In a trial, every roster comes from the same cluster. */
     struct wire_roster wire = register_roster_to_wire(roster);
     struct buf payload = BUF_INIT;
     wire_put_roster(&payload, &wire);
@@ -172,7 +174,7 @@ static void roster_changed(void *context, const struct register_roster *roster, 
     buf_fini(&payload);
 }
 
-/* Returns a view of the members that is occasionally wrong. */
+/* Lists the members. Their liveness is sometimes deliberately wrong. */
 static const struct register_member *list_members(void *context, size_t *ret_count)
 {
     struct trial *trial = context;

@@ -16,7 +16,7 @@
 #define WEEK_MS        (UINT64_C(7) * 24 * 3600 * 1000)
 #define CONVERGE_MS    120000
 #define WRITE_TRIES    300
-#define TOMBSTONES_MAX 8 /* Applies separately to young and old tombstones. */
+#define TOMBSTONES_MAX 8 /* Limit for young tombstones, and separately for old ones. */
 
 struct tracked {
     char key[KEY_BYTES];
@@ -29,7 +29,7 @@ struct sim_absences {
     struct tracked *objects;
     size_t count, capacity;
     uint32_t away;      /* This round's absent node, or `SIM_NO_NODE`. */
-    uint32_t seed;      /* The node through which starting agents join. */
+    uint32_t seed;      /* The seed node, through which starting agents join. */
     bool were_replaced; /* Nodes were replaced in this round. */
 };
 
@@ -38,7 +38,7 @@ static uint64_t draw(struct sim *sim, uint64_t count)
     return prng_below(&sim->fault_prng, count);
 }
 
-/* Returns a node other than the one that is away, and other than `but`. */
+/* Returns a random node that is neither the absent node nor `but`. */
 static struct sim_node *draw_present(struct sim *sim, uint32_t but)
 {
     for (;;) {
@@ -179,7 +179,8 @@ static void power_on(struct sim *sim, struct sim_node *node)
     node_boot(sim, node);
 }
 
-/* Makes the node absent. Half of the time, it takes along a write that no other node has. */
+/* Powers off the node. Half of the time, the node first makes a write that no other node
+ * receives. */
 static void go_away(struct sim *sim, struct sim_node *node)
 {
     if (draw(sim, 2) == 0) {

@@ -18,7 +18,7 @@ struct reader {
     struct script *script;
     struct script_statement *statement;
     char *words[WORDS_MAX];
-    size_t words_count, at; /* `at` is the next word. */
+    size_t words_count, at; /* `at` indexes the next word to parse. */
     uint32_t line;
     uint32_t open[DEPTH_MAX]; /* Unclosed `repeat` statements. */
     size_t open_count;

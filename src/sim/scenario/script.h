@@ -11,34 +11,34 @@
 #define SCRIPT_RANGES_MAX     8
 
 enum script_verb {
-    SCRIPT_START,     /* sets[0] */
-    SCRIPT_INTRODUCE, /* sets[0] */
+    SCRIPT_START,     /* Uses `sets[0]`. */
+    SCRIPT_INTRODUCE, /* Uses `sets[0]`. */
     SCRIPT_KILL,
     SCRIPT_POWER_OFF,
     SCRIPT_RESTART,
-    SCRIPT_STALL,     /* sets[0], ms */
-    SCRIPT_PARTITION, /* sets */
+    SCRIPT_STALL,     /* Uses `sets[0]` and `ms`. */
+    SCRIPT_PARTITION, /* Uses `sets`. */
     SCRIPT_ONE_WAY,
-    SCRIPT_BRIDGE, /* sets[0] | sets[1] via sets[2] */
+    SCRIPT_BRIDGE, /* Partitions sets[0] from sets[1]; sets[2] reaches both. */
     SCRIPT_HEAL,
-    SCRIPT_LOSS,     /* number: ppm */
-    SCRIPT_ABSENCES, /* count: rounds */
+    SCRIPT_LOSS,     /* `number` is the loss in ppm. */
+    SCRIPT_ABSENCES, /* `count` is the number of rounds. */
     SCRIPT_NO_SEEDS,
-    SCRIPT_RUN,     /* ms */
-    SCRIPT_AWAIT,   /* condition, sets[0], ms, median_ms */
-    SCRIPT_UPDATES, /* count, every ms, number: bytes */
-    SCRIPT_APPLY,   /* count: replicas */
+    SCRIPT_RUN,     /* Uses `ms`. */
+    SCRIPT_AWAIT,   /* Uses `condition`, `sets[0]`, `ms` and `median_ms`. */
+    SCRIPT_UPDATES, /* Writes `count` updates of `number` bytes, one every `ms`. */
+    SCRIPT_APPLY,   /* `count` is the number of replicas. */
     SCRIPT_RESET,
-    SCRIPT_EXPECT, /* metric, comparison, value */
-    SCRIPT_REPEAT, /* count; jump: the matching end */
-    SCRIPT_END,    /* jump: the matching repeat */
+    SCRIPT_EXPECT, /* Uses `metric`, `comparison` and `value`. */
+    SCRIPT_REPEAT, /* Uses `count`; `jump` is the matching `end`. */
+    SCRIPT_END,    /* `jump` is the matching `repeat`. */
 };
 
 enum script_condition {
-    SCRIPT_AGREED,       /* Every running node sees exactly the running nodes alive. */
-    SCRIPT_FIRST_DEAD,   /* Some node considers the whole set dead. */
-    SCRIPT_ALL_DEAD,     /* All other nodes consider the set dead. */
-    SCRIPT_RESTART_SEEN, /* All other nodes know the set's current generations. */
+    SCRIPT_AGREED,       /* Every running node sees exactly the running nodes as alive. */
+    SCRIPT_FIRST_DEAD,   /* At least one node considers all of the set's nodes dead. */
+    SCRIPT_ALL_DEAD,     /* All other nodes consider the set's nodes dead. */
+    SCRIPT_RESTART_SEEN, /* All other nodes know that the set's nodes have restarted. */
     SCRIPT_DELIVERED,    /* Every running node has every update. */
     SCRIPT_SETTLED,      /* All nodes agree, with one Ready pod per slot. */
 };
@@ -48,8 +48,8 @@ struct script_set {
         uint32_t first, last;
     } ranges[SCRIPT_RANGES_MAX];
     uint32_t ranges_count;
-    uint32_t random_count; /* The number of random nodes, or 0 to use the ranges. */
-    bool all, same;        /* `same` repeats the last random set. */
+    uint32_t random_count; /* Pick this many random nodes; 0 to use `ranges`. */
+    bool all, same;        /* `same` reuses the last random selection. */
 };
 
 struct script_statement {

@@ -17,11 +17,11 @@ struct player {
     struct sim *sim;
     struct script *script;
     struct script_statement *statement;
-    bool *chosen;   /* Membership in the current set, by node. */
-    uint32_t *list; /* The current set as a list. */
+    bool *chosen;   /* For each node, whether it is in the current set. */
+    uint32_t *list; /* Indexes of the nodes in the current set. */
     uint32_t list_count;
-    bool *drawn;       /* The last random set. */
-    uint64_t acted_ms; /* Time of the last action, from which waits are measured. */
+    bool *drawn;                          /* For each node, whether the last random set had it. */
+    uint64_t acted_ms;                    /* Time of the last action; `await` measures from here. */
     uint64_t left[SCRIPT_STATEMENTS_MAX]; /* Remaining iterations of each `repeat`. */
 };
 

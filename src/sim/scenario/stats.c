@@ -127,7 +127,7 @@ void stats_object(struct sim *sim, const struct sim_node *node, const char *key)
         return;
     unsigned long number = strtoul(key + strlen(UPDATE_PREFIX), NULL, 10);
     if (number < stats->updates[0].number)
-        return; /* It belongs to an earlier window. */
+        return; /* The write predates this measurement window. */
     struct stats_update *update = &stats->updates[number - stats->updates[0].number];
     uint8_t bit = (uint8_t)(1U << node->index % 8);
     if ((update->seen[node->index / 8] & bit) != 0)

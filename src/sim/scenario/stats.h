@@ -8,14 +8,15 @@
 #define STATS_UPDATES_MAX 4096
 #define STATS_SAMPLE_MS   100
 
-/* One write, to a unique key so that none supersedes another. */
+/* One tracked write. Each has its own key, so that no write supersedes another. */
 struct stats_update {
     uint64_t at_ms;
-    uint32_t number, seen_count; /* `seen_count` nodes have received the write. */
+    uint32_t number, seen_count; /* `seen_count` is the number of nodes that received the write. */
     uint8_t *seen;               /* One bit per node; owned. */
 };
 
-/* The minimum and maximum number of members that any running node sees alive. */
+/* A sample of membership views: the lowest and highest number of live members that a running node
+ * sees. */
 struct stats_sample {
     uint64_t at_ms;
     uint32_t running_count, alive_min, alive_max;
@@ -24,10 +25,10 @@ struct stats_sample {
 struct stats {
     uint64_t begin_ms, begin_datagrams, begin_datagram_bytes, begin_streams, begin_stream_bytes;
     uint64_t deaths;          /* Times that any member declared another dead. */
-    uint64_t false_positives; /* Deaths of nodes that had no fault. */
-    /* False positives declared by nodes that had no fault either. */
+    uint64_t false_positives; /* Times that a node without a fault was declared dead. */
+    /* False positives in which the declaring node also had no fault. */
     uint64_t false_positives_minus;
-    uint64_t false_evictions; /* Nodes without a fault that became evictable. */
+    uint64_t false_evictions; /* Times that a node without a fault became evictable. */
     uint64_t pods_started, pods_stopped;
     struct stats_update *updates;
     size_t updates_count, updates_capacity;

@@ -1,7 +1,7 @@
 /* Deployments with pod affinity and topology spread rules, which users create, change and delete
- * during faults. Invariant 21: after convergence, no two pods of `apart` share a zone, no pod of
- * `together` is alone in its zone, and zones differ by at most one pod of `even`. A node's zone is
- * its index modulo 3. */
+ * during faults. Invariant 21 holds after convergence. Deployment `apart` has at most one pod per
+ * zone. Deployment `together` has no pod alone in a zone. The per-zone pod counts of Deployment
+ * `even` differ by at most one. A node's zone is its index modulo 3. */
 #include <stdio.h>
 #include <string.h>
 
@@ -97,7 +97,7 @@ struct placed {
     struct model_workload spec;
     uint32_t counts[SLOTS_MAX]; /* Assignments per slot. */
     uint32_t zones[ZONES_COUNT];
-    bool stale; /* A pod is not Ready, outdated or unwanted. */
+    bool stale; /* Some pod is outdated, unwanted or not Ready. */
 };
 
 static bool note_pod(void *context, const struct wire_assignment *assignment)

@@ -9,10 +9,11 @@
 #define SAMPLES_COUNT 8
 /* Allowed heap growth, for buffers and tables that vary with the work in progress. */
 #define HEAP_SLACK_BYTES (UINT64_C(384) << 10)
-/* Allowed growth in records, for one run's objects, versions and assignment. */
+/* Allowed growth in the record count. It covers the objects, versions and assignment of one CronJob
+ * run. */
 #define RECORDS_SLACK 16
-/* Runs after which the tombstone count must be flat. A node reaches its limit after half as
- * many. */
+/* Number of CronJob runs after which the tombstone count must stop growing. Nodes reach their
+ * tombstone limit halfway there. */
 #define TOMBSTONES_FLAT_RUNS 80000
 
 /* Totals over all nodes. */

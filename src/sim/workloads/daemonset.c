@@ -51,7 +51,7 @@ void daemons_write(struct sim *sim, struct sim_node *node)
 
 struct daemons {
     struct sim *sim;
-    const struct core_object *object; /* NULL if there is none. */
+    const struct core_object *object; /* The DaemonSet, or NULL. */
     struct model_workload spec;
     uint32_t counts[SIM_NODES_MAX];
     bool stale; /* A pod is not Ready, or has another UID or template. */

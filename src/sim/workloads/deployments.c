@@ -7,8 +7,8 @@
 #include "scenario/stats.h"
 #include "sim_internal.h"
 
-/* Maximum replicas per Deployment. They fit in half of N - 1 nodes, so placement is always
- * feasible. */
+/* Maximum replicas per Deployment. They need at most half the capacity of N - 1 nodes, so they can
+ * always be placed. */
 #define REPLICAS_MAX 24
 
 void users_init(struct sim *sim)

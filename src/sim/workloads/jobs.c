@@ -14,7 +14,7 @@
 #define MINUTE_MS      60000
 /* A Job may be this late if the first nodes of its preference list died or cannot write. */
 #define LATE_MS 20000
-/* Limits the failures per index, because each one increases the backoff. */
+/* Maximum failures per Job index. It is low, because each failure lengthens the backoff. */
 #define FAILURES_MAX 2
 
 bool jobs_has(const struct wire_assignment *assignment)
@@ -150,7 +150,8 @@ static bool is_complete(struct core *core, const uint8_t uid[static 16])
 }
 
 struct newest_job {
-    uint64_t minute, minute_max; /* Jobs after `minute_max` were created by a wrong clock. */
+    /* Jobs after `minute_max` come from a wrong clock and are ignored. */
+    uint64_t minute, minute_max;
 };
 
 static bool note_minute(void *context, const struct core_object *object)
@@ -162,7 +163,8 @@ static bool note_minute(void *context, const struct core_object *object)
     return true;
 }
 
-/* Returns true if the CronJob is on schedule by the slowest clock, which other nodes may follow. */
+/* Returns true if the CronJob is on schedule. Uses the slowest wall clock, because other nodes may
+ * follow it. */
 static bool cronjob_settled(struct sim *sim, char *reason)
 {
     wall_ms_t wall_ms = UINT64_MAX;

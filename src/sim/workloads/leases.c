@@ -12,15 +12,15 @@
 #include "sim_internal.h"
 
 #define CLIENTS_MAX 6
-#define KEYS_COUNT  3 /* One plain register, followed by leases. */
+#define KEYS_COUNT  3 /* Key 0 is a plain register; the rest are leases. */
 #define THINK_MS    600
-/* Timeout of the final read. It may coincide with a roster change, and an operation can wait 5
- * s. */
+/* Timeout of the final read. It allows for a roster change, which can delay an operation by 5 s. */
 #define READ_TIMEOUT_MS 8000
 
 struct lease_client {
     uint32_t node;
-    /* The request in progress, or 0, and the agent incarnation that got it. */
+    /* The ID of the request in progress (0 if none), and the incarnation of the agent that received
+     * it. */
     uint64_t request, incarnation;
     uint32_t key;
     size_t history;
@@ -70,7 +70,7 @@ void leases_fini(struct sim *sim)
 void leases_power_off(struct sim *sim, const struct sim_node *node)
 {
     for (uint32_t i = 0; i < sim->leases->clients_count; i++)
-        if (sim->leases->clients[i].node == node->index) /* The client dies with its node. */
+        if (sim->leases->clients[i].node == node->index) /* A client loses power with its node. */
             memset(sim->leases->clients[i].holds_lease, 0,
                    sizeof(sim->leases->clients[i].holds_lease));
 }
@@ -119,11 +119,12 @@ static void choose(struct sim *sim, struct lease_client *client, uint32_t key)
         client->strong.verb = CORE_LEASE_ACQUIRE;
     } else {
         client->strong.verb = choice < 8 ? CORE_LEASE_RENEW : CORE_LEASE_RELEASE;
-        client->holds_lease[key] = choice < 8; /* Stop relying on the lease before releasing it. */
+        /* A client that releases stops using the lease at once. */
+        client->holds_lease[key] = choice < 8;
     }
 }
 
-/* Abandons a request to a dead agent. A read is removed from the history. */
+/* Abandons a request whose agent has died. An abandoned read is made a no-op in the history. */
 static void give_up(struct sim *sim, struct lease_client *client)
 {
     if (client->strong.verb == CORE_REGISTER_READ)
@@ -193,7 +194,8 @@ static void note(struct sim *sim, struct lease_client *client, enum error_code c
     if (code == ERROR_TIMEOUT)
         return;
     if (code != ERROR_NONE && code != ERROR_CONFLICT) {
-        client->strong.verb = CORE_REGISTER_READ; /* The request had no effect. */
+        /* The request had no effect, so discard it like a read. */
+        client->strong.verb = CORE_REGISTER_READ;
         give_up(sim, client);
         return;
     }
@@ -251,7 +253,8 @@ void leases_check(struct sim *sim)
             continue;
         client->strong = (struct core_register_request){.verb = CORE_REGISTER_READ};
         submit(sim, client, i % KEYS_COUNT);
-        /* Lost disks may have destroyed the voter majority, which only an operator can reset. */
+        /* The read must succeed unless disks were lost. Then the voters may lack a majority until
+         * an operator resets them. */
         uint64_t until_ms = sim->now_ms + READ_TIMEOUT_MS;
         while (sim->now_ms < until_ms && leases->done == done_before &&
                sim_run_until(sim, sim->now_ms + READ_TIMEOUT_MS / 20))

@@ -1,5 +1,5 @@
-/* Pipeline runs with two sequential steps. Their Jobs share the names and invariants of jobs.c, and
- * every run must finish after the faults. */
+/* PipelineRuns with two sequential steps. Their Jobs are named and checked like those in jobs.c.
+ * Every PipelineRun must finish once the faults end. */
 #include <stdio.h>
 #include <string.h>
 

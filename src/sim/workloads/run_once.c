@@ -1,6 +1,6 @@
-/* Work that must not run twice, created during faults. Invariant 45: a Pod with restartPolicy Never
- * starts at most once, and terminates. Invariant 46: with concurrencyPolicy Forbid, neither two
- * runs nor two pods of one slot overlap. */
+/* Workloads that must not run twice, created during faults. Invariant 45: a Pod with restartPolicy
+ * Never starts at most once, and terminates. Invariant 46: with concurrencyPolicy Forbid, a
+ * CronJob's runs never overlap, and neither do two pods of one slot. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,8 +16,8 @@
 #define PODS_MAX    256
 /* Pod numbers reserved for checks/tolerations.c. */
 #define PODS_SPARE 8
-/* Time allowed to settle: 300 s for a lost node, up to 80 s for a run, and a minute until the next
- * run. */
+/* Time allowed to converge: 300 s to give up on a lost node, up to 80 s for a CronJob run, and a
+ * minute until the next one. */
 #define SETTLE_MS 480000
 
 struct sim_once {
@@ -165,7 +165,7 @@ static bool is_settled(struct sim *sim, uint64_t since_ms, char *reason)
                 return false;
             }
     (void)snprintf(reason, SIM_REASON_BYTES, "invariant 46: the CronJob no longer runs");
-    /* Lost disks may have destroyed the voter majority. */
+    /* Accept a stalled CronJob if disks were lost, because the voters may lack a majority. */
     return sim->once->run_started_ms > since_ms || durability_lost_disks(sim) ||
            !core_object(sim->nodes[0].core, CRONJOB_KEY, &object);
 }

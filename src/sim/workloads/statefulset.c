@@ -48,8 +48,8 @@ void statefulset_write(struct sim *sim, struct sim_node *node)
     }
 }
 
-/* Lost disks may have destroyed the voter majority, so that no pod of the set can start. The user
- * then deletes the set, once all nodes know its newest version. */
+/* Deletes the StatefulSet if disks were lost, because without a voter majority its pods cannot
+ * start. First waits for all nodes to learn its newest version. */
 void statefulset_faults_end(struct sim *sim)
 {
     struct sim_node *node =
@@ -74,7 +74,7 @@ void statefulset_pod_started(struct sim *sim, const struct sim_node *node,
 }
 
 struct members {
-    const struct core_object *object; /* NULL if there is none. */
+    const struct core_object *object; /* The StatefulSet, or NULL. */
     struct model_workload spec;
     uint32_t counts[MEMBERS_MAX];
     /* Describes a pod that is outdated, not Ready or unwanted; "" if there is none. */

@@ -14,7 +14,7 @@
 #define KEY        "deployments.apps/default/v"
 #define PODS_COUNT 2
 #define SET_KEY    "statefulsets.apps/default/w"
-#define SET_PVC    "persistentvolumeclaims/default/v-w-" /* Followed by the ordinal. */
+#define SET_PVC    "persistentvolumeclaims/default/v-w-" /* Key prefix; the pod ordinal follows. */
 #define SET_MAX    3
 
 static bool is_of(const struct wire_assignment *assignment, const char *key)
@@ -167,7 +167,7 @@ struct tally {
     const char *pvc_key;
     uint64_t node; /* The node that has the data. */
     uint32_t there, elsewhere, idle;
-    /* How many of `elsewhere` run on the node of an earlier PVC with this name. */
+    /* Number of the pods in `elsewhere` whose node held an earlier PVC with this name. */
     uint32_t earlier;
 };
 
@@ -193,8 +193,8 @@ static bool note_pod(void *context, const struct wire_assignment *assignment)
     return true;
 }
 
-/* Returns true if the PVC's pods run where its data is. With `replaced`, they may keep using the
- * data of a deleted PVC of the same name. */
+/* Returns true if the PVC's pods run on the node that has its data. If `replaced` is set, also
+ * accepts pods that still use a deleted PVC of the same name. */
 static bool is_settled(struct sim *sim, uint32_t observer, const char *key, uint32_t pods_count,
                        bool replaced, char *reason)
 {
@@ -207,19 +207,19 @@ static bool is_settled(struct sim *sim, uint32_t observer, const char *key, uint
     bool bound = exists && model_binding_key(key, assignment.uid, binding_key) &&
                  core_object(core, binding_key, &object) &&
                  model_binding_read(object.body, &binding);
-    bool node_alive = false; /* A node that lost its disk has a new ID. */
+    bool node_alive = false; /* False if the bound node lost its disk, and with it its ID. */
     tally.node = binding.node;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         node_alive =
             node_alive || (sim->nodes[i].core != NULL && sim->nodes[i].node_id == binding.node);
     core_each_assignment(core, note_pod, &tally);
-    /* Lost disks may have destroyed the voter majority. */
+    /* Accept an unbound PVC if disks were lost, because the voters may lack a majority. */
     if (!bound && durability_lost_disks(sim))
         return true;
     if (bound && tally.idle == 0 && tally.there == (node_alive ? pods_count : 0))
         return true;
-    /* Pods of an earlier PVC may keep running if the write that would replace them lost a
-     * conflict. */
+    /* Accept pods that still run for an earlier PVC of this name: the write that would have
+     * replaced them may have lost a conflict. */
     if (exists && (replaced || tally.elsewhere == tally.earlier) && tally.idle == 0 &&
         tally.there + tally.elsewhere == pods_count)
         return true;
@@ -259,7 +259,7 @@ bool volumes_settled(struct sim *sim, char *reason)
         struct core_object object;
         if (core == NULL)
             continue;
-        /* Pods keep running with the data of a deleted PVC. */
+        /* Skip the check if the PVC was deleted, because its pods keep running. */
         bool wanted = core_object(core, KEY, &object) && core_object(core, PVC_KEY, &object);
         if (wanted && !is_settled(sim, i, PVC_KEY, PODS_COUNT, false, reason))
             return false;

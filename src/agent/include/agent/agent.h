@@ -25,26 +25,29 @@ struct agent_label {
     const char *value;
 };
 
-/* NULL or 0 selects the default shown in brackets. */
+/* NULL or 0 selects an option's default. */
 struct agent_options {
-    const char *name;     /* [host name] */
-    const char *data_dir; /* [AGENT_DATA_DIR_DEFAULT] */
-    const char *run_dir;  /* [AGENT_RUN_DIR_DEFAULT] */
-    const char *listen;   /* IP[:PORT] [all addresses, port 7600] */
-    /* IP[:PORT] [the address that reaches the first seed, or else the host's first address] */
+    const char *name;     /* Default: the host name. */
+    const char *data_dir; /* Default: AGENT_DATA_DIR_DEFAULT. */
+    const char *run_dir;  /* Default: AGENT_RUN_DIR_DEFAULT. */
+    const char *listen;   /* IP[:PORT] to listen on. Default: all addresses, port 7600. */
+    /* IP[:PORT] that peers connect to. Default: the local address that reaches the first seed, or
+     * else the host's first address. */
     const char *advertise;
-    const char *token_file;         /* Join token; required the first time a joining node starts. */
-    const char *cgroup_parent;      /* ["shoal"] */
-    const char *pod_cidr;           /* [a /24 of 10.128.0.0/9 chosen by node id] */
-    const char *registries_file;    /* Mirrors, passwords and CAs [AGENT_REGISTRIES_FILE_DEFAULT] */
+    const char *token_file;    /* Join token; required the first time a joining node starts. */
+    const char *cgroup_parent; /* Default: "shoal". */
+    const char *pod_cidr;      /* Default: a /24 of 10.128.0.0/9, chosen by node ID. */
+    /* File of registry mirrors, passwords and CAs. Default: AGENT_REGISTRIES_FILE_DEFAULT. */
+    const char *registries_file;
     uint16_t api_port;              /* Kubernetes API port; 0 disables it. */
     uint16_t http_port, https_port; /* Ingress ports; 0 disables a port. */
-    struct cidr trusted_proxies[AGENT_TRUSTED_PROXIES_MAX]; /* Allowed to set X-Forwarded-Proto. */
+    /* Proxies that may set X-Forwarded-Proto. */
+    struct cidr trusted_proxies[AGENT_TRUSTED_PROXIES_MAX];
     size_t trusted_proxies_count;
     const char *zone;
-    const char *capacity;             /* "cpu=4,memory=8Gi,pods=110" [detected] */
-    bool encrypts;                    /* Pod traffic between nodes must use WireGuard. */
-    const char *forbid;               /* "privileged,hostPath" [nothing] */
+    const char *capacity; /* For example "cpu=4,memory=8Gi,pods=110". Detected by default. */
+    bool encrypts;        /* Pod traffic between nodes must use WireGuard. */
+    const char *forbid; /* Forbidden pod features, such as "privileged,hostPath". Default: none. */
     const char *join[AGENT_JOIN_MAX]; /* host[:port] */
     size_t join_count;
     struct agent_label labels[AGENT_LABELS_MAX];

@@ -12,13 +12,15 @@
 
 /* Describes how `api_host_volumes.assign` attaches an orphaned or released volume to a PVC. */
 struct api_volume_assignment {
-    char volume[MODEL_NAME_CHARS_MAX + 1]; /* Current name. */
+    char volume[MODEL_NAME_CHARS_MAX + 1]; /* The volume's current name. */
     char name[MODEL_NAME_CHARS_MAX + 1];   /* New name, which is the name of the PVC's volume. */
     char pvc[MODEL_KEY_TEXT_BYTES_MAX];
     uint8_t pvc_uid[16];
-    bool is_bound_here; /* The PVC is bound to this node, so the rename applies at once. */
-    bool replace;       /* Allows orphaning the data that the PVC has on this node. */
-    bool discard;       /* Clears an earlier reclaim policy of Retain. */
+    /* The PVC is bound to this node, so renaming the volume takes effect immediately. */
+    bool is_bound_here;
+    /* Allows replacing the PVC's current volume on this node, which then becomes orphaned. */
+    bool replace;
+    bool discard; /* Clears the volume's earlier Retain reclaim policy. */
 };
 
 /* Binds the PVC to this node if it is still bound to `from`, a former node ID of this disk. Calls

@@ -45,7 +45,8 @@ struct model_kind_info;
 /* The input for a Kubernetes Event about an object. All strings are copied, and "" means unset. */
 struct api_object_event {
     const struct model_kind_info *kind;
-    const char *namespace_name, *name, *uid; /* As they appear in the API. */
+    /* The object's namespace, name and UID as the API shows them. */
+    const char *namespace_name, *name, *uid;
     /* The owner of a pod, or NULL if it has none. */
     const struct model_kind_info *owner_kind;
     const char *owner_name;
@@ -66,10 +67,10 @@ void api_changed(struct api *api, const struct effect *effect);
 void api_services_changed(struct api *api);
 /* Adds an Event to this node's recent Events. A repeated Event only increments its count. */
 void api_object_event(struct api *api, const struct api_object_event *event);
-/* Reports this node's recent request and failure counts for a path of the Ingress
- * ("namespace/name"), and stops a canary that exceeds its error limit. Fewer than
- * API_CANARY_REQUESTS requests count as that many, so that one error cannot stop a canary. Returns
- * true if the canary is now stopped. */
+/* Takes this node's recent request and failure counts for one path of the Ingress
+ * ("namespace/name"), and stops the canary if it exceeds its error limit. The request count is
+ * rounded up to API_CANARY_REQUESTS, so that one error cannot stop a canary. Returns true if the
+ * canary is now stopped. */
 #define API_CANARY_REQUESTS 100
 bool api_canary_failed(struct api *api, const char *ingress, uint64_t requests_count,
                        uint64_t failed_count);

@@ -28,7 +28,8 @@ struct api_host {
     const char *data_dir;
 
     struct instant (*now)(void *context);
-    /* Returns the number of the current event loop iteration. Long work spans many iterations. */
+    /* Returns the number of the current event loop iteration, so that long work can be spread over
+     * iterations. */
     uint64_t (*iteration)(void *context);
     /* Signals that `api_deadline` has moved earlier. */
     void (*wake)(void *context);

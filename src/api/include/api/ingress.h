@@ -1,4 +1,4 @@
-/* Selects the Ingresses to serve, and reads their canary progress and TLS certificates. */
+/* Selects which Ingresses to serve, and reads their canary progress and TLS certificates. */
 #ifndef SHOAL_API_INGRESS_H
 #define SHOAL_API_INGRESS_H
 
@@ -21,7 +21,7 @@ size_t ingress_apply_canary_step(const struct core *core, const uint8_t uid[stat
  * struct, and release it with `ingress_certificate_fini`. */
 struct ingress_certificate {
     struct buf chain, key; /* PEM; empty after an error. */
-    size_t read_bytes;     /* Total of the Secrets read so far; enforces a size limit. */
+    size_t read_bytes;     /* Total size of the Secrets read so far, which is limited. */
 };
 /* Reads the TLS Secret `name` into `certificate`. Fails with ERROR_NOT_FOUND if it does not exist,
  * or ERROR_LIMIT if it is too large. */
@@ -30,8 +30,8 @@ int ingress_certificate_read(const struct api_host *host, const char *namespace_
                              struct error *error);
 void ingress_certificate_fini(struct ingress_certificate *certificate);
 
-/* Records an Event for each ownership or budget problem of the Ingress (service/ingress.h), if this
- * node wrote its current version. */
+/* If this node wrote the Ingress's current version, records an Event for each host ownership
+ * conflict or exceeded limit (service/ingress.h). */
 void ingress_record_problems(struct api *api, const char *key);
 
 #endif

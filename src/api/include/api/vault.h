@@ -13,12 +13,14 @@
 #include "api/host.h"
 #include "model/kind.h"
 
-/* Appends the canonical object with its values sealed. `key` is the object's key. The output is
- * deterministic. Fails with ERROR_UNAVAILABLE if the cluster has no data key yet. */
+/* Appends the object in canonical form with its values sealed. `key` is the object's store key, not
+ * an encryption key. The output is deterministic. Fails with ERROR_UNAVAILABLE if the cluster has
+ * no data key yet. */
 int vault_seal(const struct api_host *host, const char *key, struct bytes canonical,
                struct buf *sealed, struct error *error);
-/* Returns true if all sealed values in a stored body use the key with this fingerprint. For speed
- * it reads only their prefixes, so it may mistake other strings that start with "!" for values. */
+/* Returns true if all sealed values in a stored body use the key with this fingerprint. For speed,
+ * it does not parse the body, so it may mistake other strings that start with "!" for sealed
+ * values. */
 bool vault_is_sealed_with(struct bytes stored, uint64_t fingerprint);
 /* Decrypts the values in place. Values that cannot be decrypted stay sealed, and `error` names the
  * first of them: ERROR_UNAVAILABLE if this node lacks the key, otherwise ERROR_CORRUPT. */

@@ -11,7 +11,7 @@ enum address_scope {
     ADDRESS_SCOPE_LOOPBACK = 1,   /* This node. */
     ADDRESS_SCOPE_LINK_LOCAL = 2, /* The local link and cloud metadata services. */
 };
-/* The scopes allowed for addresses that a tenant or an administrator chose. */
+/* The scopes allowed for an address, depending on whether a tenant or an administrator chose it. */
 #define ADDRESS_SCOPES_TENANT 0U
 #define ADDRESS_SCOPES_ALL    3U
 

@@ -1,6 +1,6 @@
-/* A bump allocator for data that lives for one step or one request. Pointers stay valid until
- * `arena_clear`. Exceeding `limit_bytes` fails an assertion, so callers must bound their input
- * first. */
+/* A bump allocator for data that lives for one `core_step` or one request. Pointers stay valid
+ * until `arena_clear`. Exceeding `limit_bytes` fails an assertion, so callers must bound their
+ * input first. */
 #ifndef SHOAL_BASE_ARENA_H
 #define SHOAL_BASE_ARENA_H
 

@@ -19,7 +19,8 @@ struct buf {
     bool overflowed;
 };
 
-/* Default size limit of a buffer. It exceeds the largest item that Shoal holds in one piece. */
+/* Default size limit of a buffer. It is larger than anything that Shoal needs to keep in one
+ * buffer. */
 #define BUF_LIMIT_BYTES_DEFAULT ((size_t)64 << 20)
 
 /* A borrowed byte range. */

@@ -6,7 +6,7 @@
 
 #include "base/buf.h"
 
-/* Returns the bytes of `string` without its NUL, borrowed. */
+/* Returns the bytes of `string`, excluding the NUL, without copying them. */
 static inline struct bytes bytes_of_string(const char *string)
 {
     return (struct bytes){(const uint8_t *)string, strlen(string)};

@@ -22,8 +22,8 @@ enum error_code {
     ERROR_CORRUPT,  /* Stored or received data failed verification. */
     ERROR_DENIED,   /* Permission denied, or wrong key. */
     ERROR_TIMEOUT,
-    ERROR_UNAVAILABLE, /* Retry later or on another node. */
-    ERROR_UNSUPPORTED, /* Valid, but not supported. */
+    ERROR_UNAVAILABLE, /* Temporarily unavailable; retry later or on another node. */
+    ERROR_UNSUPPORTED, /* The request is valid but not supported. */
     ERROR_INTERNAL,
 };
 

@@ -17,9 +17,9 @@ struct intern *intern_new(void);
 /* Asserts that all blocks were released. Accepts NULL. */
 void intern_free(struct intern *intern);
 
-/* Returns a reference to the block of `block_bytes` for `key`, which is copied. If `*ret_is_new` is
- * set, the block is zeroed, and the caller must fill it before using the table again. It must not
- * change afterward. The same key with a different size yields a different block. O(key size). */
+/* Returns a reference to the block of `block_bytes` for `key`. The key is copied. If `*ret_is_new`
+ * is set, the block is zeroed; fill it before using the table again, and never change it afterward.
+ * The same key with a different size yields a different block. O(key size). */
 void *intern_hold(struct intern *intern, struct bytes key, size_t block_bytes, bool *ret_is_new);
 /* Adds a reference and returns the block. */
 const void *intern_hold_again(const void *block);

@@ -4,8 +4,9 @@
 
 #include <jansson.h>
 
-/* Returns the string that `json` holds (borrowed), or "" if it is NULL or of another type. Use
- * json_string_value() only to tell these cases apart; scripts/check-calls enforces that. */
+/* Returns the string in `json` (borrowed), or "" if `json` is NULL or not a string. Use
+ * json_string_value() only if "" must be distinguished from a missing string; scripts/check-calls
+ * enforces this. */
 static inline const char *json_text(const json_t *json)
 {
     const char *text = json_string_value(json);

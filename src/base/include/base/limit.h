@@ -1,5 +1,5 @@
-/* The limits that a cluster can reach over time (docs/reference/limits.md). The module that
- * enforces a limit also measures it. This table defines the gauge and warning for each. */
+/* Limits that a growing cluster can reach (docs/reference/limits.md), with a gauge and a warning
+ * for each. The module that enforces a limit also measures its usage. */
 #ifndef SHOAL_BASE_LIMIT_H
 #define SHOAL_BASE_LIMIT_H
 
@@ -8,8 +8,9 @@
 #include "base/buf.h"
 
 #define LIMIT_WARNING_PERCENT 80
-/* A namespace may use up to this multiple of the unused part of a shared limit. The first namespace
- * can take 80%, the next 80% of the rest, and so on (Choudhury and Hahne's dynamic thresholds). */
+/* A namespace may use up to this many times what is still free of a shared limit. So the first
+ * namespace can take 80%, the next 80% of the rest, and so on (Choudhury and Hahne's dynamic
+ * thresholds). */
 #define LIMIT_SHARE_FACTOR 4
 
 /* LIMIT_NAMESPACE_* are measured for the namespace that is closest to the limit. */
@@ -44,8 +45,8 @@ enum limit {
 };
 
 struct limit_info {
-    const char *name;   /* The label on its gauges. */
-    const char *reason; /* The reason in the node's problem and condition. */
+    const char *name;   /* The limit's name, used as the label on its gauges. */
+    const char *reason; /* The reason used for the node's problem and its Node condition. */
     const char *what;   /* What is counted, in the plural. */
     const char *advice;
 };
@@ -60,8 +61,8 @@ struct limits {
     struct limit_usage of[LIMITS_COUNT];
 };
 
-/* Returns a namespace's usage of a shared limit `max`. It uses `own`; all namespaces together use
- * `all`. */
+/* Returns a namespace's usage of the shared limit `max`. `own` is the amount that the namespace
+ * uses, and `all` is the total of all namespaces. */
 struct limit_usage limit_share(uint64_t own, uint64_t all, uint64_t max);
 /* Returns the percentage used, rounded down, or 0 if the limit is not measured. */
 uint64_t limit_percent(struct limit_usage usage);

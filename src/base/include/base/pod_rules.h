@@ -10,18 +10,18 @@
 #define POD_CONTAINERS_MAX 32
 /* Maximum volumes and mounts. Each mount holds a file descriptor while its container starts. */
 #define POD_VOLUMES_MAX            512
-#define POD_MOUNTS_MAX             512  /* Per container. */
-#define POD_PORTS_MAX              1000 /* Per container. */
-#define POD_GROUPS_MAX             256  /* Supplementary groups; sizes three stack arrays. */
-#define POD_CAPS_MAX               64   /* Applies separately to added and dropped capabilities. */
-#define POD_HEADERS_MAX            64   /* Per HTTP probe. */
+#define POD_MOUNTS_MAX             512  /* Maximum mounts per container. */
+#define POD_PORTS_MAX              1000 /* Maximum mounts per container. */
+#define POD_GROUPS_MAX             256 /* Supplementary groups. Three stack arrays have this size. */
+#define POD_CAPS_MAX               64 /* Maximum entries in `capabilities.add`, and in `capabilities.drop`. */
+#define POD_HEADERS_MAX            64   /* Maximum headers per HTTP probe. */
 #define POD_GRPC_SERVICE_BYTES_MAX 1024 /* The service name in a gRPC probe. */
-#define POD_SYSCTLS_MAX            16   /* Exceeds the number of safe sysctls. */
+#define POD_SYSCTLS_MAX            16   /* More than the number of safe sysctls that exist. */
 /* Maximum image pull secrets. Their names must fit in one request between nodes. */
 #define POD_PULL_SECRETS_MAX 16
 /* Maximum environment variables per container, not counting those of the image. */
 #define POD_ENV_MAX       10000
-#define POD_ARGUMENTS_MAX 30000 /* Applies separately to command and args. */
+#define POD_ARGUMENTS_MAX 30000 /* Maximum entries in `command`, and in `args`. */
 /* Maximum entries in an image's entrypoint, command or environment. */
 #define POD_IMAGE_STRINGS_MAX 4096
 

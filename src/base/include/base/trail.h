@@ -10,13 +10,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Holds any object key with its NUL. */
+/* Large enough for any object key and its NUL. */
 #define TRAIL_KEY_BYTES 384
-/* Maximum nesting of recorded objects: enough for a controller that scans objects, writes one and
- * reads its owners. Deeper levels are only counted. */
+/* Maximum nesting depth of recorded objects. It is enough for a controller that scans objects,
+ * writes one and reads its owners. Deeper levels are counted but not recorded. */
 #define TRAIL_DEPTH_MAX 6
 
-/* Used as the `node` of a subject that is a client's write request. A write that crashes the node
+/* The `node` value that marks a subject as a client's write request. A write that crashes the agent
  * is never stored, so it has no version. */
 #define TRAIL_REQUEST 0
 
@@ -38,8 +38,8 @@ struct trail {
 void trail_enter(struct trail *trail, const char *key, uint64_t hlc, uint64_t node);
 void trail_leave(struct trail *trail);
 
-/* Return the most recently entered object, the first one, and the request in progress, or NULL if
- * there is none. Async-signal-safe. */
+/* Return the innermost object being processed, the outermost object, and the client request,
+ * respectively; NULL if there is none. Async-signal-safe. */
 const struct trail_subject *trail_innermost(const struct trail *trail);
 const struct trail_subject *trail_outermost(const struct trail *trail);
 const struct trail_subject *trail_request(const struct trail *trail);

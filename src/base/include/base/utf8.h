@@ -4,9 +4,10 @@
 
 #include "base/buf.h"
 
-/* Returns the length of the longest prefix of `text` that is valid. O(n). */
+/* Returns the length of the longest prefix of `text` that is valid UTF-8. O(n). */
 size_t utf8_valid_bytes(struct bytes text);
-/* Returns the longest valid prefix of `text` that has at most `size_bytes_max` bytes (borrowed). */
+/* Returns the longest prefix of `text` that is valid UTF-8 and at most `size_bytes_max` bytes long.
+ * The result points into `text`. */
 struct bytes utf8_prefix(const char *text, size_t size_bytes_max);
 /* Replaces every byte that is not part of a valid sequence with '?'. O(n). */
 void utf8_repair(char *text);

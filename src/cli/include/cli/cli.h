@@ -16,9 +16,8 @@
 /* Inputs of `shoal image build`: its arguments, the local agent's data directory, and callbacks to
  * the agent. */
 struct cli_build {
-    const char *directory, *file, *name,
-        *target;                  /* NULL if not given; `directory` is always set. */
-    const char *const *arguments; /* "NAME=VALUE" */
+    const char *directory, *file, *name, *target; /* All but `directory` may be NULL. */
+    const char *const *arguments;                 /* "NAME=VALUE" */
     size_t arguments_count;
     bool no_cache, quiet;
     const char *data_dir;

@@ -17,12 +17,13 @@ struct cli;
 struct cli_arguments;
 
 struct cli_option {
-    const char *name; /* Without dashes, such as "follow". NULL terminates a list. */
+    /* Option name without dashes, such as "follow". NULL ends a list of options. */
+    const char *name;
     /* The value's placeholder in help. Uppercase ("FILE") accepts anything; lowercase lists the
      * valid choices ("json|yaml|jsonpath="). NULL for a flag, which also accepts
      * --name=true|false. */
     const char *value;
-    const char *help; /* Capitalized, with no final period. */
+    const char *help; /* Help text: capitalized, with no final period. */
     char letter;      /* Short option, or '\0' for none. */
     bool repeatable;  /* The option may be repeated. */
 };
@@ -40,7 +41,7 @@ enum cli_operands {
 struct cli_command {
     const char *name;        /* Such as "get" or "gossip status". */
     const char *alias;       /* An alias that help does not list, or NULL. */
-    const char *synopsis;    /* Operands, such as "KIND [NAME...]"; "" for none. */
+    const char *synopsis;    /* Operands shown in help, such as "KIND [NAME...]"; "" for none. */
     const char *summary;     /* One line, with no final period. */
     const char *description; /* Paragraphs, with no final newline. */
     const char *examples;    /* Lines of "COMMAND # what it does", or NULL. */

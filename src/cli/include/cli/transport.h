@@ -12,7 +12,7 @@
 /* The agent's address as the user gave it. */
 struct cli_server {
     const char *address;    /* "unix:PATH" or "HOST[:PORT]" */
-    const char *token_file; /* NULL if not given. Required for HOST. */
+    const char *token_file; /* NULL if not given. Required for a remote agent. */
 };
 
 /* Called from the event loop, never from inside a `cli_transport` function. Every callback except

@@ -12,7 +12,7 @@ static uint32_t limited(uint64_t count, uint32_t least, uint32_t most)
     return count < least ? least : count > most ? most : (uint32_t)count;
 }
 
-/* ---- proposals */
+/* ---- Proposals */
 
 static bool is_near(uint64_t used, uint64_t wanted, const struct scaling_spec *spec)
 {
@@ -44,7 +44,7 @@ uint32_t scaling_propose(const struct scaling_load *load, uint32_t current,
     return limited(needed, 0, UINT32_MAX);
 }
 
-/* ---- stabilization */
+/* ---- Stabilization */
 
 static void note_proposal(struct scaling_history *history, boot_ms_t now_boot_ms, uint32_t replicas)
 {
@@ -70,7 +70,7 @@ static uint32_t stabilize(const struct scaling_history *history, const struct sc
     return current < least ? least : current > most ? most : current;
 }
 
-/* ---- rate limits */
+/* ---- Rate limits */
 
 /* Returns the pods added (if `up`) or removed (as a negative number) in the last
  * `period_seconds`. */
@@ -109,7 +109,8 @@ static uint32_t pace(const struct scaling_history *history, const struct scaling
         return current;
     for (size_t i = 0; i < rules->policies_count; i++) {
         uint64_t reached = reach(history, &rules->policies[i], now_boot_ms, current, up);
-        /* The largest change is the highest count going up and the lowest going down. */
+        /* By default, choose the highest count when scaling up and the lowest when scaling down.
+         * `least` reverses this. */
         bool further = up != rules->least ? reached > limit : reached < limit;
         if (i == 0 || further)
             limit = reached;
@@ -124,7 +125,7 @@ static uint32_t pace(const struct scaling_history *history, const struct scaling
 uint32_t scaling_decide(struct scaling_history *history, const struct scaling_spec *spec,
                         boot_ms_t now_boot_ms, uint32_t current, uint32_t proposal)
 {
-    /* A new coordinator has no history, so start it with the current replica count. */
+    /* A new coordinator has no history, so seed the history with the current replica count. */
     if (history->proposals_count == 0)
         note_proposal(history, now_boot_ms, current);
     uint32_t wanted = stabilize(history, spec, now_boot_ms, current, proposal);

@@ -29,7 +29,7 @@ struct scaling_rules {
     uint32_t window_seconds;
     uint32_t tolerance_milli; /* Tolerated deviation from the target, in thousandths. */
     bool disabled;
-    bool least; /* Select the policy that allows the smallest change rather than the largest. */
+    bool least; /* Use the policy that allows the smallest change instead of the largest. */
     struct scaling_policy policies[SCALING_POLICIES_MAX];
     size_t policies_count; /* 0 means no rate limit. */
 };
@@ -41,11 +41,11 @@ struct scaling_spec {
 
 /* A workload's usage of one resource, in its smallest unit. */
 struct scaling_load {
-    uint64_t used;           /* Total over the measured pods. */
+    uint64_t used;           /* Total usage of the measured pods. */
     uint32_t measured_count; /* Ready pods with metrics. */
     uint32_t missing_count;  /* Ready pods without metrics. */
     uint32_t unready_count;  /* Pods that are not Ready, whose usage does not count. */
-    uint64_t target;         /* Per pod; greater than 0. */
+    uint64_t target;         /* Target usage per pod; greater than 0. */
     uint64_t assumed;        /* Usage assumed for a pod without metrics when scaling down. */
 };
 
@@ -53,12 +53,12 @@ struct scaling_history {
     struct {
         boot_ms_t boot_ms;
         uint32_t replicas;
-    } proposals[SCALING_PROPOSALS_MAX]; /* A ring buffer. */
+    } proposals[SCALING_PROPOSALS_MAX]; /* Ring buffer of recent replica counts. */
     size_t proposals_count, proposals_next;
     struct {
         boot_ms_t boot_ms;
         int64_t by;                 /* The change in replicas. */
-    } changes[SCALING_CHANGES_MAX]; /* A ring buffer. */
+    } changes[SCALING_CHANGES_MAX]; /* Ring buffer of recent replica counts. */
     size_t changes_count, changes_next;
 };
 

@@ -13,8 +13,8 @@
 #include "objects/object_controller.h"
 #include "usage_cache.h"
 
-/* Minimum interval for rewriting a decision only to update the metrics that users see. Every write
- * goes to all nodes. */
+/* Minimum interval between writes of an unchanged scaling decision, which only refresh the
+ * displayed metrics. Every write goes to all nodes. */
 #define SHOW_AGAIN_MS 60000
 
 static const json_t *member(const json_t *json, const char *first, const char *second)
@@ -47,7 +47,7 @@ referred(const struct store *store, const struct store_object *autoscaler, const
     return reference_key(autoscaler, reference, key) ? store_object(store, key) : NULL;
 }
 
-/* ---- reporting usage and request rates */
+/* ---- Reporting usage and request rates */
 
 struct reporter {
     const struct reconcile_context *ctx;
@@ -138,7 +138,7 @@ void control_usage_received(struct control *control, uint64_t node, const struct
     autoscalers_record(&control->autoscalers, node, usage, now_boot_ms);
 }
 
-/* ---- the autoscaler's spec */
+/* ---- The autoscaler's spec */
 
 /* Kubernetes' defaults: scale up immediately by 4 pods or 100%, and down after five minutes. */
 static const struct scaling_rules rules_up = {
@@ -198,7 +198,7 @@ static struct scaling_spec spec_of(const json_t *json)
     return scaling;
 }
 
-/* ---- deciding */
+/* ---- Deciding */
 
 struct decision {
     uint32_t replicas;
@@ -287,7 +287,7 @@ static void decide(const struct object_view *view, const struct object_writer *w
     json_decref(decision.metrics);
 }
 
-/* A target that was scaled to 0 is not autoscaled. */
+/* Reconciles an autoscaler. Does nothing while its target is scaled to 0. */
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
 {
     struct error error = ERROR_INIT;

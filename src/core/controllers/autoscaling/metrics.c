@@ -14,7 +14,7 @@ static uint64_t percent_of(const json_t *target)
     return (uint64_t)json_integer_value(json_object_get(target, "averageUtilization"));
 }
 
-/* ---- pod usage */
+/* ---- Pod usage */
 
 struct counting {
     const struct object_view *view;
@@ -100,7 +100,7 @@ void metric_of_pods(const struct metric_context *ctx, const json_t *metric,
         ret_value->unknown = "no pod metrics are available yet";
 }
 
-/* ---- requests */
+/* ---- Requests */
 
 static json_t *shown_requests(const json_t *object, bool average, bool heard, uint64_t milli)
 {
@@ -114,8 +114,8 @@ static json_t *shown_requests(const json_t *object, bool average, bool heard, ui
                      json_object_get(object, "describedObject"), "current", current);
 }
 
-/* As in Kubernetes, a `value` target applies to the total request rate, so each pod is treated as
- * receiving all requests. */
+/* A `value` target applies to the total request rate, as in Kubernetes. Each pod is therefore
+ * treated as receiving all requests. */
 void metric_of_requests(const struct metric_context *ctx, const json_t *metric,
                         const struct store_object *counted, struct metric_value *ret_value)
 {

@@ -17,9 +17,10 @@ struct metric_context {
 };
 
 struct metric_value {
-    struct scaling_load load; /* `load.target` is 0 if the load is unknown. */
-    const char *unknown;      /* Why the metric is unknown; NULL if it is known. */
-    json_t *shown;            /* An entry for status.currentMetrics; owned by the caller. */
+    /* The metric as input for the scaling algorithm. `load.target` is 0 if unknown. */
+    struct scaling_load load;
+    const char *unknown; /* Why the metric is unknown; NULL if it is known. */
+    json_t *shown;       /* An entry for status.currentMetrics; owned by the caller. */
 };
 
 /* Evaluates a "Resource" metric: the CPU or memory usage of the pods. */

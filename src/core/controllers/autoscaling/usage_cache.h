@@ -12,7 +12,7 @@
 #define USAGES_MAX 65536
 /* Maximum number of stored (object, node) request rates. */
 #define RATES_MAX 65536
-/* Lifetime of a usage report. Tolerates the loss of two out of three datagrams. */
+/* Lifetime of a usage report. It spans three reports, so two may be lost. */
 #define USAGE_TTL_MS (3 * SCALING_STEP_MS)
 
 struct usage_entry;

@@ -14,14 +14,14 @@
 
 #define MINUTE_DIGITS_MAX 10
 #define MINUTE_MS         60000
-/* Limits the look-ahead, so that a clock change is noticed. */
+/* Maximum time between checks of a schedule, so that a clock change is noticed. */
 #define AHEAD_MINUTES 10
 /* Poll interval for active runs, whose deletion raises no event. */
 #define ACTIVE_POLL_MS 10000
-/* How often a due run checks whether a majority is reachable again. */
+/* Poll interval while a due Job is waiting for a majority of the voters. */
 #define MAJORITY_POLL_MS 1000
 
-/* ---- runs */
+/* ---- Runs */
 
 /* An object that was created for a scheduled time. */
 struct scheduled_run {
@@ -41,7 +41,7 @@ struct scheduled {
     uint64_t last_minute; /* The last scheduled minute that had a run; 0 if none. */
     wall_ms_t succeeded_wall_ms;
     wall_ms_t now_wall_ms;
-    bool was_ahead; /* A wrong clock recorded a run in the future. */
+    bool was_ahead; /* A run is dated in the future, because a clock was wrong. */
 };
 
 /* Parses the minute from a name such as "nightly-29459520". Returns false for other names, such as
@@ -58,7 +58,7 @@ static bool read_minute(const char *name, const char *owner, uint64_t *ret_minut
     return digits > 0 && name[digits] == '\0';
 }
 
-/* Returns `minute`, or 0 if it is in the future and would stall the schedule. */
+/* Returns `minute`, or 0 if it is in the future, since a future run would stall the schedule. */
 static uint64_t history_minute(struct scheduled *scheduled, uint64_t minute)
 {
     bool is_future = hlc_is_future(minute * MINUTE_MS, scheduled->now_wall_ms);
@@ -124,7 +124,7 @@ static bool is_active(const struct scheduled *scheduled)
     return false;
 }
 
-/* ---- the progress object */
+/* ---- The progress object */
 
 static wall_ms_t time_in(const json_t *status, const char *key)
 {
@@ -182,7 +182,7 @@ static void write_progress(const struct scheduled *scheduled, const struct objec
                  false);
 }
 
-/* ---- starting runs */
+/* ---- Starting runs */
 
 static void create_run(const struct scheduled *scheduled, const struct object_writer *writer,
                        const json_t *object, uint64_t minute)
@@ -205,7 +205,7 @@ static uint64_t due_minute(const struct object_view *view, const struct schedule
 {
     const json_t *deadline = json_object_get(spec, "startingDeadlineSeconds");
     uint64_t after = view->object->created_wall_ms / MINUTE_MS;
-    /* It is unknown what ran before the clock went wrong, so missed runs are skipped. */
+    /* A clock was wrong, so past runs are unknown. Skip any missed runs. */
     if (hlc_is_future(view->object->created_wall_ms, view->now.wall_ms) || scheduled->was_ahead)
         after = view->now.wall_ms / MINUTE_MS - 1;
     if (scheduled->last_minute > after)
@@ -232,7 +232,7 @@ static void start(struct scheduled *scheduled, const struct object_writer *write
         if (replaces && scheduled->runs[i].end.state == SCHEDULE_ACTIVE)
             object_delete(writer, scheduled->runs[i].key);
     create_run(scheduled, writer, object, minute);
-    find_runs(scheduled, writer); /* If the write failed, this time is still due. */
+    find_runs(scheduled, writer); /* Reread, so that a failed write leaves the run due. */
 }
 
 /* Deletes the runs in `state`, except the newest `kept`. */
@@ -245,7 +245,7 @@ static void delete_old(const struct scheduled *scheduled, const struct object_wr
             object_delete(writer, scheduled->runs[i].key);
 }
 
-/* ---- reconciliation */
+/* ---- Reconciliation */
 
 static boot_ms_t next_check(const struct scheduled *scheduled,
                             const struct model_schedule *schedule, struct instant now)
@@ -277,13 +277,14 @@ boot_ms_t schedule_reconcile(const struct schedule_kind *kind, const struct obje
     json_t *json = model_body_parse(view->object->body);
     const json_t *spec = json_object_get(json, "spec");
     boot_ms_t next_boot_ms = BOOT_MS_NEVER;
-    if (json_object_get(spec, "schedule") == NULL) { /* The object runs only on demand. */
+    /* Without a schedule, runs start only on demand. */
+    if (json_object_get(spec, "schedule") == NULL) {
         json_decref(json);
         return BOOT_MS_NEVER;
     }
     if (!model_key_parse(view->object->key, &scheduled.key) ||
         read_schedule(spec, &schedule, &error) < 0) {
-        object_report(writer, error.message); /* A newer version of Shoal may know the time zone. */
+        object_report(writer, error.message); /* For example, an unknown time zone. */
     } else {
         memcpy(scheduled.uid, view->object->uid, sizeof(scheduled.uid));
         read_progress(&scheduled);

@@ -9,7 +9,7 @@
 
 enum schedule_state { SCHEDULE_ACTIVE, SCHEDULE_SUCCEEDED, SCHEDULE_FAILED };
 
-/* The result of a run. */
+/* The result of a scheduled Job or PipelineRun. */
 struct schedule_end {
     enum schedule_state state;
     wall_ms_t ended_wall_ms;
@@ -17,7 +17,7 @@ struct schedule_end {
 
 struct schedule_kind {
     enum model_kind run_kind;
-    bool is_leased; /* With concurrencyPolicy Forbid, no run is created without a majority. */
+    bool is_leased; /* With concurrencyPolicy Forbid, runs need a majority of the voters. */
     /* Names of the `spec` fields that limit the run history. */
     const char *succeeded_limit, *failed_limit;
     /* Returns a new reference to the run of `object` for a scheduled time, or NULL with `error`

@@ -39,7 +39,7 @@ static void resize(struct control_run *run, uint32_t slots_count)
     run->slots_count = slots_count;
 }
 
-/* ---- from the progress object */
+/* ---- From the progress object */
 
 struct merging {
     struct control_run *run;
@@ -102,14 +102,14 @@ static void merge_object(struct merging *merging, const struct control_workload 
     json_decref(json);
 }
 
-/* ---- from assignments */
+/* ---- From assignments */
 
 bool assignment_is_evicted(const struct wire_assignment *assignment)
 {
     return bytes_equal_string(assignment->reason, "Evicted");
 }
 
-/* Returns true if the pod's node lost power and reported the pod after restarting. */
+/* Returns true if the pod was lost when its node restarted, for example after a power failure. */
 static bool was_lost(const struct wire_assignment *assignment)
 {
     for (size_t i = 0; i < assignment->containers_count; i++)
@@ -150,7 +150,8 @@ static enum model_failure_action failure_action(const struct model_job *spec,
     return MODEL_FAILURE_COUNT;
 }
 
-/* A disrupted pod does not count as failed unless a rule says so (docs/adr/0049). */
+/* Returns the podFailurePolicy action for a disrupted pod. By default the disruption is ignored
+ * (docs/adr/0049). */
 static enum model_failure_action disruption_action(const struct model_job *spec)
 {
     for (size_t i = 0; i < spec->rules_count; i++)
@@ -173,7 +174,8 @@ static void note_failure(const struct merging *merging,
                          enum model_failure_action action)
 {
     struct slot_outcome *slot = &merging->run->slots[assignment->ordinal];
-    ASSERT(assignment->created_wall_ms > slot->failed_wall_ms); /* Each pod counts once. */
+    /* A failure must not be counted twice. */
+    ASSERT(assignment->created_wall_ms > slot->failed_wall_ms);
     slot->failed_wall_ms = assignment->created_wall_ms;
     slot->failed_boot_ms = merging->now_boot_ms;
     slot->failures += action != MODEL_FAILURE_IGNORE;

@@ -8,9 +8,9 @@
 #include "model/object/owner.h"
 #include "model/pipeline/pipeline.h"
 
-/* ---- files */
+/* ---- Files */
 
-/* Returns the object that references the image holding the step's files, or NULL. */
+/* Returns the object for the image that holds the pipeline step's output files, or NULL. */
 static const struct store_object *files_of(const struct store *store, const struct model_key *run,
                                            const json_t *step)
 {
@@ -39,14 +39,14 @@ void reuse_own_files(const struct store *store, const struct object_writer *writ
     }
 }
 
-/* ---- steps */
+/* ---- Steps */
 
 struct search {
     const struct store *store;
     const struct model_key *run;
     const char *digest;
     wall_ms_t created_wall_ms; /* Creation time of the run that `found` belongs to. */
-    json_t *found;             /* A step's state. */
+    json_t *found;             /* State of the best matching step so far. */
 };
 
 static bool suits(const struct search *search, const json_t *step)

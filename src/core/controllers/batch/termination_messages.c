@@ -11,7 +11,7 @@
 struct ending {
     enum wire_assignment_state state;
     wall_ms_t created_wall_ms;
-    uint64_t node; /* 0 if no pod was found. */
+    uint64_t node; /* The node of the last pod; 0 if no pod was found. */
     uint8_t pod_uid[16];
 };
 
@@ -27,8 +27,8 @@ static bool note_newest(void *context, const struct store_assignment_brief *assi
     return true;
 }
 
-/* Appends the containers' termination messages, or why the first one failed: "Error (exit code 3):
- * no such file". */
+/* On success, appends the containers' termination messages. On failure, appends the first failed
+ * container's reason, as in "Error (exit code 3): no such file". */
 static void describe(const struct wire_assignment *assignment, bool succeeded, struct buf *message)
 {
     for (size_t i = 0; i < assignment->containers_count; i++) {
@@ -47,10 +47,11 @@ static void describe(const struct wire_assignment *assignment, bool succeeded, s
             return;
     }
     if (!succeeded)
-        buf_append_bytes(message, assignment->message); /* For example, the pod was evicted. */
+        /* No container failed, for example after an eviction. */
+        buf_append_bytes(message, assignment->message);
 }
 
-/* ---- messages per index */
+/* ---- Messages per index */
 
 struct results {
     const struct store *store;
@@ -93,7 +94,7 @@ void termination_write_all(const struct store *store, const struct model_key *jo
     json_decref(before);
 }
 
-/* ---- the last pod */
+/* ---- The last pod */
 
 void termination_write_last(const struct store *store, const uint8_t workload_uid[static 16],
                             bool succeeded, json_t *document)

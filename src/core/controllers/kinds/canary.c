@@ -20,17 +20,18 @@
 #include "model/object/owner.h"
 #include "objects/object_controller.h"
 
-/* Poll interval for pods, because assignment changes do not trigger an Ingress. Matches the
- * shortest probe period. */
+/* Interval for polling the canary's pods, because pod changes do not trigger this controller.
+ * Equals the shortest probe period. */
 #define POLL_MS 1000
-/* Maximum pods in a progress object, which all nodes store. Enough to detect a bad version. */
+/* Maximum pods listed in a progress object. It is small because every node stores the object, yet
+ * enough to detect a bad version. */
 #define WATCHED_PODS_MAX 64
 
 struct survey {
     const json_t *watched_before; /* Pods listed in the progress object; NULL if there are none. */
-    json_t *watched;              /* The listed pods that still exist, plus newly Ready ones. */
-    uint64_t template_hash;       /* The template of the workload being visited. */
-    uint64_t version;             /* A hash of all templates. */
+    json_t *watched; /* The pods of `watched_before` that still exist, plus newly Ready pods. */
+    uint64_t template_hash; /* Template hash of the workload being visited. */
+    uint64_t version;       /* A hash of all templates. */
     size_t pods_count, ready_count, new_count;
     char failure[MODEL_NAME_CHARS_MAX + 64]; /* Empty if no pod failed. */
 };
@@ -42,7 +43,7 @@ static json_t *parse(const struct store_object *object)
     return model_body_parse(object->body);
 }
 
-/* ---- pods */
+/* ---- Pods */
 
 static json_int_t restarts_of(const struct wire_assignment *assignment)
 {
@@ -52,8 +53,8 @@ static json_int_t restarts_of(const struct wire_assignment *assignment)
     return count;
 }
 
-/* Returns how the pod has failed since it was seen Ready, or NULL. The progress object may arrive
- * before the assignment it refers to, so only a newer assignment counts. */
+/* Describes the failure of a pod that was Ready, or returns NULL. Ignores assignments that are not
+ * newer than `seen`, because they can arrive late. */
 static const char *failure_of(const struct wire_assignment *assignment, const json_t *seen)
 {
     if (assignment->seq <= (uint64_t)field_number(seen, "sequence", 0))
@@ -139,7 +140,7 @@ static void survey_ingress(const struct object_view *view, const struct model_in
     ASSERT(survey->ready_count <= survey->pods_count);
 }
 
-/* ---- steps */
+/* ---- Steps */
 
 struct canary {
     const struct object_view *view;
@@ -150,8 +151,8 @@ struct canary {
     struct survey survey;
 };
 
-/* Returns the cluster's time. A node with a slow clock must not backdate a step, which would
- * shorten its pause. */
+/* Returns the later of this node's clock and the store's HLC time. A slow clock would otherwise
+ * date a step too early and shorten its pause. */
 static wall_ms_t cluster_wall_ms(const struct object_view *view)
 {
     wall_ms_t seen_wall_ms = hlc_wall_ms(store_hlc(view->store));
@@ -205,11 +206,11 @@ static void advance(const struct canary *canary)
     size_t step = model_canary_step_at(steps, weight);
     bool is_due =
         step + 1 < steps->count && now_wall_ms >= since_wall_ms + steps->items[step].pause_ms;
-    /* The steps were edited, or a wrong clock set this step's start time. */
+    /* Restart the step if the steps were edited or its start time is in the future. */
     if (steps->items[step].weight != weight || hlc_is_future(since_wall_ms, now_wall_ms))
         write_progress(canary, step, now_wall_ms);
     else if (weight == canary->ingress.canary.weight_total)
-        return; /* The canary gets all requests, and the old version may have no pods left. */
+        return; /* Fully rolled out. Do not stop it: the old version may have no pods. */
     else if (canary->survey.failure[0] != '\0')
         stop(canary);
     else if (is_due && all_ready(&canary->survey))

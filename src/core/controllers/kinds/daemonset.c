@@ -4,7 +4,7 @@
 static uint32_t slots(const struct model_workload *spec)
 {
     (void)spec;
-    return 1; /* Per node. */
+    return 1; /* One slot on each node. */
 }
 
 /* Returns how many nodes may lack an available pod. Rounds up, as Kubernetes does for
@@ -21,8 +21,8 @@ static uint64_t unavailable_max(const struct workload_view *workload)
  * immediately. */
 static boot_ms_t decide(const struct workload_view *workload, struct slot_action *actions)
 {
-    /* With a nonzero surge, that many nodes may run an old and a new pod, and every node must keep
-     * a pod. */
+    /* If maxSurge is nonzero, that many nodes may run an old and a new pod at once, and
+     * maxUnavailable is 0. */
     const uint64_t surge =
         model_int_or_percent_resolve(workload->spec->strategy.surge, workload->slots_count, true);
     const uint64_t unavailable = surge > 0 ? 0 : unavailable_max(workload);
@@ -41,7 +41,7 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
         actions[i].prune = slot_has_failed(slot);
         actions[i].start_first = slot->serves && before < surge;
         actions[i].stop_first = !slot->serves || missing < unavailable;
-        missing += slot->serves; /* Earlier slots stop first. */
+        missing += slot->serves; /* Later slots count this pod as already stopped. */
     }
     return BOOT_MS_NEVER;
 }

@@ -14,13 +14,13 @@
 #include "model/object/owner.h"
 #include "objects/object_controller.h"
 
-/* Kubernetes' delay after a failure, which doubles each time. */
+/* Initial retry delay after a pod fails, as in Kubernetes. It doubles with each failure. */
 #define RETRY_MS     10000
 #define RETRY_MS_MAX 360000
 
-/* Time for a just-written Job result to be readable here, after which the TTL applies. */
+/* Delay for a Job's result to become readable after it is written. The TTL is checked afterward. */
 #define RECORDED_MS 1000
-/* Minimum age at which a pod counts as surplus. By then this node knows which other pods have
+/* A surplus pod is stopped only after this age, by which time this node knows which other pods have
  * finished. */
 #define SURPLUS_MS 3000
 
@@ -105,7 +105,7 @@ static struct run run_of(const struct workload_view *workload)
     return run;
 }
 
-/* ---- desired actions */
+/* ---- Desired actions */
 
 static boot_ms_t earlier(boot_ms_t a, boot_ms_t b)
 {
@@ -160,15 +160,16 @@ static bool is_finished(const struct workload_view *workload)
     return run_of(workload).result != NULL;
 }
 
-/* ---- gang scheduling */
+/* ---- Gang scheduling */
 
-/* The pods of a gang start when all are assigned or finished. Until then each holds its resources,
- * and releases them if the others do not fit; otherwise two partly placed gangs would deadlock. All
- * nodes derive these phases from the Job's start time. */
+/* The pods of a gang start only when all of them are assigned or finished. Waiting pods reserve
+ * their resources, but release them after a timeout, so that two partly placed gangs cannot
+ * deadlock. The times below count from the start of each attempt, which all nodes derive from the
+ * Job's start time. */
 #define GANG_GATHER_MS          10000 /* Slots are assigned until this time. */
 #define GANG_START_MS_MAX       13000 /* Pods may start until this time. */
 #define GANG_HOLD_MS            15000 /* Assignments are released at this time. */
-#define GANG_PAUSE_MS           10000 /* Minimum pause; jitter of up to the same length is added. */
+#define GANG_PAUSE_MS           10000 /* Minimum pause between attempts; jitter can double it. */
 #define GANG_CYCLE_MS(pause_ms) (GANG_HOLD_MS + (pause_ms))
 
 struct gang {
@@ -249,7 +250,7 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
     return next_boot_ms;
 }
 
-/* ---- status */
+/* ---- Status */
 
 static bool has_succeeded(const struct workload_view *workload, const struct slot_assignments *slot)
 {
@@ -320,7 +321,7 @@ const struct controller controller_job = {
     .status = status,
 };
 
-/* ---- the progress object */
+/* ---- The progress object */
 
 static json_t *failures_of(const struct workload_view *workload)
 {
@@ -361,8 +362,8 @@ static json_t *document_of(const struct workload_view *workload, const struct ru
     return document;
 }
 
-/* Builds the headless Service through which a gang's pods find the first pod, even before they are
- * Ready. */
+/* Builds the headless Service through which the pods of a gang-scheduled Job reach its first pod.
+ * It includes pods that are not Ready. */
 static json_t *service_of(const struct model_workload *spec)
 {
     return json_pack("{s:s, s:s, s:{s:s, s:s}, s:{s:s, s:b, s:{s:s}}}", "apiVersion", "v1", "kind",

@@ -26,8 +26,8 @@
 #define FAILED    "Failed"
 #define SKIPPED   "Skipped"
 
-/* Maximum interval between reconciliations of a run. One more follows after it finishes, because a
- * node with stale data may have written the last status and died. */
+/* Maximum interval between reconciliations of a PipelineRun. A finished run is reconciled once
+ * more, in case a node with stale data wrote its last status and then died. */
 #define POLL_MS 10000
 
 struct run {
@@ -67,7 +67,7 @@ end_step(json_t *state, const char *phase, const char *format, ...)
     va_end(arguments);
 }
 
-/* ---- a step's Job */
+/* ---- A step's Job */
 
 static bool find_job(const struct run *run, const json_t *step, struct model_key *ret_key,
                      const struct store_object **ret_object)
@@ -105,7 +105,7 @@ static int write_job(const struct run *run, const json_t *step, json_t *job, str
         job = model_pipeline_job(run->object, step, run->outputs, error);
     if (job == NULL)
         return -1;
-    /* A substituted value is invalid. */
+    /* A substituted value may have made the Job invalid. */
     if (model_canonicalize(job, &body, &size_bytes, error) < 0) {
         json_decref(job);
         return -1;
@@ -115,7 +115,7 @@ static int write_job(const struct run *run, const json_t *step, json_t *job, str
     return 0;
 }
 
-/* ---- steps */
+/* ---- Steps */
 
 static bool is_due(const struct run *run, const json_t *step, json_t *state)
 {
@@ -185,13 +185,14 @@ static void begin_step(const struct run *run, const json_t *step, json_t *state)
         end_step(state, SKIPPED, "condition is false: %s", field_text(step, "when"));
     } else if (holder == HOLDER_OTHER) {
         end_step(state, FAILED, "a Job named %s already exists", key.name);
-    } else if (holder != HOLDER_FORMER_RUN) { /* An earlier run's Jobs are garbage collected. */
+        /* Otherwise wait for the earlier run's Job to be deleted. */
+    } else if (holder != HOLDER_FORMER_RUN) {
         run_step(run, step, key.name, state);
     }
 }
 
-/* Returns the step's outputs. For a grid, these are the best combination's, and `state` keeps all
- * results. */
+/* Returns the step's outputs. For a parameter grid, returns those of the best combination and
+ * stores all results in `state`. */
 static json_t *outputs_of(const json_t *step, json_t *state, const json_t *progress)
 {
     const json_t *grid = json_object_get(step, "grid"), *best = json_object_get(step, "best");
@@ -233,7 +234,7 @@ static void follow_step(const struct run *run, const json_t *step, json_t *state
     const struct store_object *job = NULL;
     if (!find_job(run, step, &key, &job))
         return;
-    if (job == NULL) { /* The Job was not written or was deleted; start the step again. */
+    if (job == NULL) { /* The step's Job is missing, so start the step again. */
         if (write_job(run, step, NULL, &error) < 0)
             end_step(state, FAILED, "%s", error.message);
         return;
@@ -257,7 +258,7 @@ static bool advance(const struct run *run, const json_t *step)
     return has_ended(state);
 }
 
-/* ---- the progress object */
+/* ---- The progress object */
 
 static void read_states(struct run *run, const json_t *status)
 {
@@ -311,7 +312,7 @@ static json_t *status_of(const struct run *run)
     return status;
 }
 
-/* ---- the controller */
+/* ---- The controller */
 
 /* Takes ownership of `status`. */
 static void write_status(const struct run *run, json_t *status)

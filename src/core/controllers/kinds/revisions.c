@@ -19,7 +19,7 @@
 #define REVISIONS_KEPT_MAX 50
 /* Maximum revisions handled per reconciliation, including those that pods still run. */
 #define REVISIONS_MAX 100
-/* Retry interval while pods still run a revision beyond the limit. */
+/* Interval for retrying the deletion of surplus revisions that pods still run. */
 #define TRIM_AGAIN_MS 30000
 
 struct revision {
@@ -67,12 +67,12 @@ static void note_revision(void *context, const char *key)
     revisions->items[at] = revision;
 }
 
-/* ---- the images of a revision */
+/* ---- The images of a revision */
 
 struct images_search {
     uint64_t template_hash;
     wall_ms_t created_wall_ms;
-    struct buf text; /* From the oldest pod that reports all its images. */
+    struct buf text; /* The image list of the oldest pod that reports all its images. */
 };
 
 static bool note_images(void *context, const struct wire_assignment *assignment)
@@ -108,7 +108,8 @@ static json_t *annotation_of(const struct revisions *revisions, const char *hash
     return found;
 }
 
-/* Returns the image IDs as first observed, so that a rollback restores the same images. */
+/* Returns the image IDs that the revision's pods first ran, so that a rollback restores the same
+ * images. */
 static json_t *images_of(const struct revisions *revisions, const struct model_workload *spec,
                          const char *hash)
 {
@@ -122,7 +123,7 @@ static json_t *images_of(const struct revisions *revisions, const struct model_w
     return images;
 }
 
-/* ---- the revision object */
+/* ---- The revision object */
 
 struct subject {
     const struct model_kind_info *kind;
@@ -144,7 +145,7 @@ static json_t *with_hash(const struct subject *subject, const json_t *labels)
 static json_t *annotations_of(const struct subject *subject, json_t *images, json_t *rollout)
 {
     static const char *const own[] = {MODEL_ANNOTATION_APPLIED, MODEL_ANNOTATION_UNDONE,
-                                      /* A client may copy these back to the workload. */
+                                      /* These two can reach the workload through a rollback. */
                                       MODEL_ANNOTATION_IMAGES, MODEL_ANNOTATION_ROLLOUT};
     json_t *annotations = json_deep_copy(field_at(subject->workload, "metadata.annotations"));
     if (annotations == NULL)
@@ -190,7 +191,7 @@ static void fill_controller_revision(const struct subject *subject, json_t *docu
     (void)json_object_set_new(document, "revision", json_integer(subject->number));
 }
 
-/* Takes ownership of `images` and `rollout`. */
+/* Builds a revision object. Takes ownership of `images` and `rollout`. */
 static json_t *document_of(const struct subject *subject, const char *name, json_t *images,
                            json_t *rollout)
 {
@@ -208,7 +209,7 @@ static json_t *document_of(const struct subject *subject, const char *name, json
     return document;
 }
 
-/* ---- the controller */
+/* ---- The controller */
 
 static bool concerns(const struct object_view *view)
 {
@@ -262,7 +263,7 @@ static void record(const struct object_view *view, const struct object_writer *w
                               .number = is_newest ? newest : newest + 1};
     struct buf name = BUF_INIT;
     model_revision_name(subject.kind, spec->name, spec->template_hash, &name);
-    /* A restored revision loses its earlier rollout result. */
+    /* After a rollback, the revision's old rollout result no longer applies. */
     json_t *rollout = is_newest ? annotation_of(revisions, hash, MODEL_ANNOTATION_ROLLOUT) : NULL;
     json_t *images = images_of(revisions, spec, hash);
     object_write(writer, document_of(&subject, buf_text(&name), images, rollout), false);
@@ -298,7 +299,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
 const struct object_controller object_controller_revisions = {.concerns = concerns,
                                                               .reconcile = reconcile};
 
-/* ---- status */
+/* ---- Status */
 
 struct revision_use {
     const struct model_kind_info *workload;

@@ -51,8 +51,8 @@ revision_now(const struct store *store, const struct store_object *workload, uin
     return object != NULL && revision_is_of(workload->uid, object) ? object : NULL;
 }
 
-/* Returns when the Deployment was written or a pod of its template last became Ready, whichever is
- * later. */
+/* Returns the later of two times: when the Deployment was written, and when a pod of its current
+ * template last became Ready. */
 static wall_ms_t progressed_wall_ms(const struct object_view *view)
 {
     const struct workload_view *workload = view->workload;
@@ -68,7 +68,7 @@ static wall_ms_t progressed_wall_ms(const struct object_view *view)
     return last_wall_ms;
 }
 
-/* ---- automatic rollback */
+/* ---- Automatic rollback */
 
 struct search {
     const struct store *store;
@@ -95,8 +95,8 @@ static void find_complete(void *context, const char *key)
     json_decref(revision);
 }
 
-/* Returns the Deployment with its newest complete template, annotated with that template's hash.
- * Returns NULL if no rollback is requested or possible. */
+/* Returns the Deployment with the template of its last complete rollout, annotated with that
+ * template's hash. Returns NULL if no rollback is requested or possible. */
 static json_t *undo(const struct object_view *view, const struct object_writer *writer, long failed)
 {
     struct search search = {.store = view->store, .owner_uid = view->object->uid};
@@ -121,9 +121,10 @@ static json_t *undo(const struct object_view *view, const struct object_writer *
     return deployment;
 }
 
-/* ---- the controller */
+/* ---- The controller */
 
-/* Returns the result to record now. Sets `ret_next_boot_ms` to when it may change. */
+/* Returns the rollout's result, or `before` if that is unchanged. Sets `ret_next_boot_ms` to a
+ * pending progress deadline. */
 static const char *result_of(const struct object_view *view, const char *before,
                              boot_ms_t *ret_next_boot_ms)
 {
@@ -147,7 +148,7 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
         return BOOT_MS_NEVER;
     const struct store_object *object =
         revision_now(view->store, view->object, view->workload->spec->template_hash);
-    if (object == NULL) /* The revision could not be written; the engine retries. */
+    if (object == NULL) /* The revision could not be written; that write is retried. */
         return BOOT_MS_NEVER;
     char before[sizeof(COMPLETE)];
     (void)slice_text(slice_annotation(object->body, MODEL_ANNOTATION_ROLLOUT), before,
@@ -168,14 +169,14 @@ static boot_ms_t reconcile(const struct object_view *view, const struct object_w
 const struct object_controller object_controller_rollout = {.kind = &model_kind_deployment,
                                                             .reconcile = reconcile};
 
-/* ---- status */
+/* ---- Status */
 
 void rollout_status(const struct control_view *view, const struct control_workload *workload,
                     json_t *status)
 {
     json_t *progressing = field_find(json_object_get(status, "conditions"), "type", "Progressing");
     if (progressing == NULL)
-        return; /* This kind has no rollouts that can fail. */
+        return; /* This kind has no Progressing condition. */
     const struct store_object *object = store_object_by_uid(view->store, workload->uid);
     const struct store_object *now =
         object != NULL ? revision_now(view->store, object, workload->template_hash) : NULL;

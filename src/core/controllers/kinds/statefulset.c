@@ -25,9 +25,9 @@ static bool wants(const struct model_workload *spec, uint32_t ordinal)
     return ordinal >= spec->first_ordinal && ordinal < slots(spec);
 }
 
-/* ---- order */
+/* ---- Order */
 
-/* Decides which slots may be filled. Returns true if all replicas serve. */
+/* Decides which slots may be filled. Returns true if all replicas are serving. */
 static bool fill(const struct workload_view *workload, struct slot_action *actions)
 {
     bool all_serve = true;
@@ -57,13 +57,14 @@ static void scale_down(const struct workload_view *workload, bool all_serve,
     }
 }
 
-/* ---- rollout */
+/* ---- Rollout */
 
 struct rollout {
     uint32_t unavailable_max;
     uint32_t missing;  /* Replicas without a serving pod. */
     uint32_t starting; /* Replicas whose current-template pod is not serving yet. */
-    /* Replaceable replicas seen so far: `stopping` serve, `renewed` do not. */
+    /* Replaceable replicas seen so far. `stopping` counts those that are serving, and `renewed` the
+     * others. */
     uint32_t stopping;
     uint32_t renewed;
 };
@@ -114,7 +115,7 @@ static boot_ms_t decide(const struct workload_view *workload, struct slot_action
     return BOOT_MS_NEVER;
 }
 
-/* ---- status */
+/* ---- Status */
 
 static void name_pod(const struct model_workload *spec, uint32_t ordinal,
                      const uint8_t uid[static 16], struct buf *name)
@@ -123,7 +124,8 @@ static void name_pod(const struct model_workload *spec, uint32_t ordinal,
     buf_printf(name, "%s-%u", spec->name, ordinal);
 }
 
-/* Returns the template of the replicas that are not updated yet, or the current one if all are. */
+/* Returns the old template that some replicas still run, or the current template if all are
+ * updated. */
 static uint64_t former_template(const struct workload_view *workload)
 {
     for (uint32_t i = 0; i < workload->slots_count; i++) {

@@ -15,9 +15,9 @@
 #define UNKNOWN_OWNER_MS 60000
 #define REPORT_AGAIN_MS  3600000
 
-/* Returns true if the object's namespace was deleted. Clocks differ, so an object created in the
- * same millisecond belongs to the new namespace. An object created after the deletion may have
- * arrived before its new namespace, so it is deleted only if no data depends on it. */
+/* Returns true if the object's namespace was deleted. An object created in the millisecond of the
+ * deletion is kept. A later object may belong to a recreated namespace that has not arrived yet, so
+ * it is deleted only if no data depends on it. */
 static bool has_lost_namespace(const struct object_view *view)
 {
     struct model_key key, namespace;
@@ -29,7 +29,8 @@ static bool has_lost_namespace(const struct object_view *view)
     uint64_t deleted_hlc = store_last_deletion(view->store, text);
     if (deleted_hlc == 0)
         return false;
-    /* Check the version and the creation time, which can differ (proto/state.md 2). */
+    /* Compare both the object's version and its creation time with the deletion (proto/state.md
+     * 2). */
     bool is_older = view->object->version.hlc < deleted_hlc;
     if (store_object(view->store, text) != NULL)
         return is_older && view->object->created_wall_ms < hlc_wall_ms(deleted_hlc);
@@ -38,8 +39,8 @@ static bool has_lost_namespace(const struct object_view *view)
             (is_older || !hlc_is_future(hlc_wall_ms(deleted_hlc), view->now.wall_ms)));
 }
 
-/* Returns true if the owner at `index` was deleted. An owner created twice is listed twice: the
- * winner follows the loser, which never gets a tombstone. */
+/* Returns true if the owner at `index` was deleted. If two nodes created that owner concurrently,
+ * both UIDs are listed. Only the later entry, which won, gets a tombstone. */
 static bool is_owner_deleted(const struct store *store, const struct model_owner *owners,
                              size_t count, size_t index)
 {
@@ -50,8 +51,8 @@ static bool is_owner_deleted(const struct store *store, const struct model_owner
     return false;
 }
 
-/* Returns true for the binding of a duplicate PVC whose name was deleted. The binding is collected;
- * its volume is kept. */
+/* Returns true if the object is the binding of a duplicate PVC, and a PVC of that name has since
+ * been deleted. Such a binding is garbage collected, but its volume is kept. */
 static bool binds_deleted_pvc(const struct object_view *view, const struct model_owner *pvc)
 {
     struct model_binding binding;
@@ -79,13 +80,13 @@ static enum owners owners_of(const struct object_view *view)
     return deleted_count == count ? OWNERS_DELETED : OWNERS_UNKNOWN;
 }
 
-/* ---- foreground deletion: the object is deleted after all its dependents */
+/* ---- Foreground deletion: the object is deleted after all its dependents */
 
 #define DEPENDENTS_MAX 64 /* Maximum deletions per reconciliation. */
 #define RECHECK_MS     500
 
 struct dependents {
-    const char *owner; /* Skipped, because an object may own itself. */
+    const char *owner; /* The owner's key. It is skipped, in case the object owns itself. */
     char keys[DEPENDENTS_MAX][MODEL_KEY_TEXT_BYTES_MAX];
     size_t count;
 };
@@ -119,7 +120,7 @@ static boot_ms_t end_dependents(const struct object_view *view, const struct obj
     return done ? BOOT_MS_NEVER : view->now.boot_ms + RECHECK_MS;
 }
 
-/* ---- the controller */
+/* ---- The controller */
 
 static bool concerns(const struct object_view *view)
 {

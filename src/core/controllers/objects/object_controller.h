@@ -20,7 +20,8 @@ struct autoscalers;
 struct object_view {
     const struct store_object *object; /* The current version. */
     const struct store *store;
-    const struct control *control; /* Gives access to other workloads; NULL in `concerns`. */
+    /* For reading other workloads; NULL during the `concerns` callback. */
+    const struct control *control;
     struct instant now;
     bool lacks_majority;             /* As in `control_view`. */
     struct autoscalers *autoscalers; /* This node's autoscaler data (autoscaling/usage_cache.h). */
@@ -28,11 +29,11 @@ struct object_view {
     const struct workload_view *workload;
 };
 
-/* The handle through which a controller writes. Owned by the engine. */
+/* The handle through which a controller writes. Owned by the work queue. */
 struct object_writer;
-/* Writes a dependent of this object. Takes ownership of `document`, which has no owner reference
- * yet. An unchanged object is not written. With `never_again`, a deleted object is not
- * recreated. */
+/* Writes an object that the reconciled object owns, adding the owner reference. Takes ownership of
+ * `document`. Skips the write if nothing changed, or if `never_again` is set and the object was
+ * deleted. */
 void object_write(const struct object_writer *writer, json_t *document, bool never_again);
 /* Writes an object without an owner, unless one with its name exists. The UID derives from the name
  * alone, unless another object has that UID. */

@@ -36,7 +36,7 @@ static void add(struct object_tasks *tasks, const char *owner, const char *child
     owned->owner = owned->text;
     owned->child = owned->text + owner_bytes;
     if (RB_INSERT(owned_by_owner, &tasks->by_owner, owned) != NULL)
-        mem_free(owned); /* Two references with the same name but different UIDs. */
+        mem_free(owned); /* Already indexed: two owner references share a name. */
     else
         RB_INSERT(owned_by_child, &tasks->by_child, owned);
 }

@@ -1,8 +1,7 @@
-/* Starts a rolling restart of a workload that opts in, when a ConfigMap or Secret that its pods use
- * changes. It compares versions only, so it never needs the contents of a sealed Secret.
- *
- * Only the node that accepted the change acts. A client often updates the workload on that node at
- * the same time, and another node could overwrite the update before receiving it. */
+/* Restarts the pods of a workload that opts in, when a ConfigMap or Secret that they use changes.
+ * Only versions are compared, so Secrets need not be decrypted. Only the node that received the
+ * change acts. A client often updates the workload through the same node at the same time, and
+ * another node could overwrite that update before learning of it. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -13,10 +12,11 @@
 #include "object_controller.h"
 
 #define RESTART_ANNOTATION "shoal.dev/restart-on-change"
-/* The template's annotation with the version of the change that caused the last restart. */
+/* Template annotation that holds the version of the ConfigMap or Secret change that caused the last
+ * restart. */
 #define CHANGED_ANNOTATION "shoal.dev/configs-changed"
-/* A write to the workload within this time of a change may have raced with the restart. Later
- * writes, such as a rollback or opting in, are deliberate and cancel the restart. */
+/* If a workload is updated within this time of a config change, its pods still restart. A later
+ * update, such as a rollback, counts as deliberate and cancels the restart. */
 #define RACE_MS 5000
 
 static bool concerns(const struct object_view *view)

@@ -17,11 +17,12 @@
 
 /* Maximum objects per call, so that deleting a large namespace does not stall the agent. */
 #define OBJECTS_PER_RUN 32
-/* Delay per rank in an object's preference list. A later node acts only if the earlier nodes are
- * dead. */
+/* How much longer each successive node in an object's preference list waits. It therefore acts only
+ * if the nodes before it are dead. */
 #define RANK_MS  1000
 #define RANK_MAX 10
-/* Retry delay after a failed write, because this node's clock is ahead or the store is full. */
+/* Retry delay after a failed write, such as when this node's clock is ahead or the store is
+ * full. */
 #define RETRY_MS 5000
 /* ConfigMaps and Secrets that change within this time cause a single restart. */
 #define RELOAD_DELAY_MS 200
@@ -41,8 +42,8 @@ struct object_task {
     RB_ENTRY(object_task) by_due;
     const char *key;
     boot_ms_t due_boot_ms;
-    bool waited;  /* The delay for this node's rank has passed. */
-    bool at_once; /* This node does not wait for its turn. */
+    bool waited;  /* This node has waited its turn in the preference list. */
+    bool at_once; /* Run without waiting for earlier nodes in the preference list. */
     char text[];
 };
 
@@ -114,7 +115,7 @@ boot_ms_t tasks_deadline(const struct object_tasks *tasks)
     return task == NULL ? BOOT_MS_NEVER : task->due_boot_ms;
 }
 
-/* ---- change tracking */
+/* ---- Change tracking */
 
 struct marking {
     struct control *control;
@@ -226,7 +227,7 @@ void control_object_written(struct control *control, const struct store *store, 
     char prefix[MODEL_KEY_TEXT_BYTES_MAX], target[MODEL_KEY_TEXT_BYTES_MAX];
     size_t prefix_bytes = strlen(model_key_prefix(&model_kind_namespace, "", prefix));
     const struct model_kind_info *kind = model_key_kind(key);
-    if (object == NULL) { /* A deleted object may have to be recreated. */
+    if (object == NULL) { /* Queue the owners, which may have to recreate the deleted object. */
         owned_each_owner(&control->tasks, key, mark_related, &marking);
         claim_templates_each_set(key, mark_related, &marking);
     }
@@ -254,10 +255,10 @@ void control_object_written(struct control *control, const struct store *store, 
         mark_contents(&marking, key + prefix_bytes);
 }
 
-/* ---- choosing the coordinator */
+/* ---- Choosing the coordinator */
 
-/* Dependents share their owner's preference list. A pipeline, its runs and their Jobs thus have one
- * coordinator, and one step follows another without network traffic. */
+/* Maximum owner levels followed to choose an object's coordinator. Dependents share their owner's
+ * coordinator, so a pipeline's steps follow each other without network traffic. */
 #define OWNERS_DEPTH_MAX 4
 
 static uint64_t preference_list_seed(const struct store *store, const struct store_object *object)
@@ -294,7 +295,7 @@ uint64_t object_coordinator(const struct control_view *view, const struct store_
     return first;
 }
 
-/* ---- writing */
+/* ---- Writing */
 
 struct object_writer {
     const struct reconcile_context *ctx;
@@ -302,10 +303,11 @@ struct object_writer {
     uint8_t uid[16];
     size_t run_bytes_before; /* `control.run_bytes` when the controller was called. */
     bool *failed;            /* Set when a write fails, so that the controller runs again. */
-    uint64_t hidden_count;   /* `store_hidden_count` before the controller read anything. */
+    uint64_t hidden_count;   /* The value of `store_hidden_count` when the controller was called. */
 };
 
-/* Returns true if a read skipped a quarantined object, so writes must be dropped. */
+/* Returns true if the controller's reads skipped a quarantined object. Its writes must then be
+ * dropped. */
 static bool has_missed_objects(const struct object_writer *writer)
 {
     return store_hidden_count(writer->ctx->view->store) != writer->hidden_count;
@@ -381,8 +383,8 @@ static char *canonicalize(const struct object_writer *writer, json_t *document,
                             field_text(metadata, "name")))
         object_report(writer, "cannot create a dependent: its name is too long");
     else if (info->schema == NULL || info == model_kind_info(writer->key.kind)->revisions)
-        body =
-            model_dump_generated(document, ret_size_bytes); /* Built from canonical data already. */
+        /* Its contents are already canonical. */
+        body = model_dump_generated(document, ret_size_bytes);
     else if (model_canonicalize(document, &body, ret_size_bytes, &error) < 0)
         object_report(writer, error.message);
     if (body != NULL) {
@@ -410,15 +412,15 @@ void object_write_once(const struct object_writer *writer, json_t *document)
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     size_t size_bytes = 0;
     char *body = canonicalize(writer, document, key, &size_bytes);
-    /* The UID derives from the name alone. If a node that does not know the object yet recreates
-     * it, it is the same object and keeps its data. */
+    /* Derive the UID from the name alone. A node that has not seen the object yet then creates the
+     * same object, which keeps its data. */
     struct object_writer nobody = *writer;
     const struct store *store = writer->ctx->view->store;
     uint8_t uid[16];
     memset(nobody.uid, 0, sizeof(nobody.uid));
     if (body != NULL && store_object(store, key) == NULL) {
-        /* Use the writer's UID on a collision: a tenant can craft a colliding key, but cannot
-         * choose that UID. */
+        /* If the name-derived UID is taken, derive one from the writer's UID too. A tenant can
+         * craft a colliding name, but cannot choose that UID. */
         generate_uid(&nobody, key, store_last_deletion(store, key), uid);
         put(store_object_by_uid(store, uid) == NULL ? &nobody : writer, key,
             (struct bytes){(const uint8_t *)body, size_bytes}, false);
@@ -568,7 +570,7 @@ void control_disown(struct control *control, const struct control_view *view, co
     mem_free(children.keys);
 }
 
-/* ---- running controllers */
+/* ---- Running controllers */
 
 /* Returns a view to be freed with `workload_view_fini`, or NULL for per-node workloads and other
  * objects. */
@@ -649,7 +651,7 @@ void tasks_run(const struct reconcile_context *ctx)
         } else if (rank > 0) {
             plan(tasks, task, now_boot_ms + (boot_ms_t)rank * RANK_MS, true);
         } else if (!ctx->view->may_heal) {
-            /* This node's state may still be incomplete. */
+            /* Retry later: this node may not be fully synchronized yet. */
             plan(tasks, task, now_boot_ms + RANK_MS, true);
         } else {
             char key[MODEL_KEY_TEXT_BYTES_MAX];

@@ -37,7 +37,7 @@ void control_persisted(struct control *control, uint64_t sequence, boot_ms_t now
 
 void control_capacity_freed(struct control *control, boot_ms_t now_boot_ms)
 {
-    control->capacity_freed = true; /* This node's declines no longer apply. */
+    control->capacity_freed = true; /* Reconsider the slots that this node declined. */
     workloads_schedule_unsettled(control, now_boot_ms);
 }
 

@@ -4,8 +4,8 @@
 #include "base/assert.h"
 #include "control_internal.h"
 
-/* How long a pod keeps serving after the last confirmation. This lets that node's kernel and proxy
- * catch up and in-flight connections arrive, even under load. */
+/* How long a pod keeps serving after the last node confirms its removal from the endpoints. This
+ * lets that node's kernel and proxy catch up and in-flight connections arrive, even under load. */
 #define DRAIN_MS 1000
 
 static void stop(const struct reconcile_context *ctx, struct control_pod *pod,
@@ -19,8 +19,8 @@ static void stop(const struct reconcile_context *ctx, struct control_pod *pod,
     buf_fini(&reason);
 }
 
-/* Returns true if the pod may be receiving requests. An adopted pod may still be in tables written
- * before this agent started. */
+/* Returns true if the pod may be receiving requests. An adopted pod may still be in routing tables
+ * from before the agent restarted. */
 static bool has_clients(const struct control_view *view, const struct control_pod *pod,
                         const struct wire_assignment *assignment)
 {
@@ -28,8 +28,8 @@ static bool has_clients(const struct control_view *view, const struct control_po
     return served && view->has_clients != NULL && view->has_clients(view->context, assignment);
 }
 
-/* Returns how long to wait for nodes that do not confirm. A short grace period limits the wait, and
- * so does a lease that may expire before the pod stops. */
+/* Returns how long to wait for all nodes to confirm that the pod has left their endpoints. The
+ * pod's grace period and its lease's remaining time limit the wait. */
 static uint64_t drain_ms_max(const struct reconcile_context *ctx, const struct control_pod *pod)
 {
     uint64_t limit_ms = pod->grace_ms < CONTROL_DRAIN_MS_MAX ? pod->grace_ms : CONTROL_DRAIN_MS_MAX;

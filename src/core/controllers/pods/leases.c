@@ -26,19 +26,19 @@
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 
-/* Lease duration: a successor may start this long after a node dies. Shorter leases survive only
- * shorter partitions. */
+/* Lease duration, and thus the delay before a dead node's pod can be replaced. A shorter lease
+ * would stop pods during shorter partitions. */
 #define LEASE_MS 15000
 #define RENEW_MS 3000
-/* Lease time left when the pod is asked to stop, and when it is killed. */
+/* The pod is asked to stop STOP_MS before its lease expires, and is killed KILL_MS before. */
 #define STOP_MS 6000
 #define KILL_MS 1000
-/* Retry delay for a lease that another pod holds. It is either released within milliseconds, as an
- * old pod exits, or expires within seconds. */
+/* Retry delay while another pod holds the lease. An exiting pod releases it within milliseconds;
+ * otherwise it expires within seconds. */
 #define AGAIN_MS     50
 #define AGAIN_MS_MAX 1000
 
-/* ---- lease requests */
+/* ---- Lease requests */
 
 /* Returns "cronjobs/default/backup" for a Job that runs under a lease, else NULL. */
 static char *cron_lease_of(struct bytes body)
@@ -124,9 +124,8 @@ void leases_free(struct control *control)
         lease_free(control, TAILQ_FIRST(&control->leases));
 }
 
-/* Sends a lease request. The holder ID starts with the node, so that others can report where the
- * pod runs. It includes the pod UID, so that two pods of one name cannot run on the same node
- * either. */
+/* Sends a lease request. The holder ID is "NODE/POD-UID". The node ID lets others report where the
+ * pod runs. The UID keeps two pods of one name on the same node from sharing the lease. */
 static void send_request(const struct reconcile_context *ctx, struct control_lease *lease,
                          enum control_lease_verb verb)
 {
@@ -170,8 +169,8 @@ void control_on_lease_response(struct control *control,
     (void)snprintf(lease->holder, sizeof(lease->holder), "%.*s", (int)response->holder.size_bytes,
                    (const char *)response->holder.data);
     if (response->outcome == CONTROL_LEASE_GRANTED) {
-        /* The previous holder may have completed this work. Allow time for that update to
-         * arrive. */
+        /* The lease's previous holder may have completed the Job. Delay the start until that news
+         * can arrive. */
         if (lease->again_ms != 0 && lease->pod != NULL && lease->pod->workload->cron_lease != NULL)
             lease->start_boot_ms = now_boot_ms + RENEW_MS;
         lease->token = response->token;
@@ -207,9 +206,10 @@ void leases_release_orphaned(const struct reconcile_context *ctx)
     ctx->control->has_orphaned_leases = false;
     while (lease != NULL) {
         struct control_lease *next = TAILQ_NEXT(lease, link);
-        /* With a request outstanding, wait for its response. */
+        /* A lease with a pending request is handled after the response. */
         if (lease->pod == NULL && lease->ticket == 0) {
-            if (lease->token != 0 && !lease->shared) /* Other pods may rely on a shared lease. */
+            /* Do not release a shared lease, which other pods may use. */
+            if (lease->token != 0 && !lease->shared)
                 send_request(ctx, lease, CONTROL_LEASE_RELEASE);
             lease_free(ctx->control, lease);
         }
@@ -217,7 +217,7 @@ void leases_release_orphaned(const struct reconcile_context *ctx)
     }
 }
 
-/* ---- pods */
+/* ---- Pods */
 
 static boot_ms_t until_of(const struct control_pod *pod)
 {
@@ -246,8 +246,8 @@ uint64_t lease_spare_ms(const struct reconcile_context *ctx, const struct contro
     return until_of(pod) > needed_boot_ms ? until_of(pod) - needed_boot_ms : 0;
 }
 
-/* Returns true if the pod was started with a lease. Its version may have needed a lease even if new
- * pods, pinned by their volumes, do not. */
+/* Returns true if the pod was started with a lease. Checks the pod's own version too, because the
+ * current version may need no lease. */
 static bool was_leased(const struct reconcile_context *ctx, const struct control_pod *pod,
                        const struct wire_assignment *assignment)
 {
@@ -273,7 +273,7 @@ void lease_adopt(const struct reconcile_context *ctx, struct control_pod *pod,
         pod->run_lease->until_boot_ms = pod->lease->until_boot_ms;
 }
 
-/* Appends why the pod has not started. Appends nothing while the first response may still come
+/* Appends why the pod is still waiting for its lease. Appends nothing if a response may arrive
  * soon. */
 static void put_reason(const struct control_lease *lease, const struct wire_assignment *assignment,
                        struct buf *text)
@@ -340,7 +340,7 @@ static void request_if_due(const struct reconcile_context *ctx, struct control_l
 {
     struct control_workload *workload = lease->pod->workload;
     boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
-    /* Reacquire a shared lease, because each pod that acquires it changes the token. */
+    /* A shared lease is reacquired instead of renewed, because other pods change its token. */
     bool renews = lease->outcome == CONTROL_LEASE_GRANTED && !lease->shared;
     bool is_due = lease->ticket == 0 && lease->next_request_boot_ms <= now_boot_ms;
     if (is_due && !started && workload->cron_lease != NULL && ctx->view->lacks_majority) {
@@ -363,14 +363,15 @@ static void reconcile_pod(const struct reconcile_context *ctx, struct control_po
     if (assignment == NULL)
         return;
     bool started = pod->intent_until_boot_ms == BOOT_MS_NEVER;
-    if (started) /* The pod may predate its workload's need for leases. */
+    if (started) /* The pod may have started before its workload required leases. */
         lease_adopt(ctx, pod, assignment);
     if (pod->lease == NULL)
         leases_new(ctx, pod, assignment);
     struct control_lease *lease = pod->lease;
     if (pod->run_lease != NULL)
         request_if_due(ctx, pod->run_lease, started);
-    /* Acquire the run's lease first, so that two runs cannot deadlock. */
+    /* Acquire the lease that the Job's pods share before the pod's own, so that two Jobs cannot
+     * deadlock. */
     if (started || pod->run_lease == NULL || pod->run_lease->outcome == CONTROL_LEASE_GRANTED)
         request_if_due(ctx, lease, started);
     if (!started) {
@@ -381,7 +382,7 @@ static void reconcile_pod(const struct reconcile_context *ctx, struct control_po
         effects_pod_until(ctx->output->effects, pod->uid, until_of(pod) - KILL_MS);
     lease->sent_until_boot_ms = until_of(pod);
     if (pod->stopping)
-        return; /* The lease is still renewed until the pod has exited. */
+        return; /* Keep renewing the lease until the pod has exited. */
     if (lease_allows(ctx, pod))
         workload_schedule(ctx->control, pod->workload, until_of(pod) - STOP_MS);
     else

@@ -67,7 +67,7 @@ bool workload_has_pods(const struct control_workload *workload)
     return !RB_EMPTY(&workload->pods);
 }
 
-/* ---- creating pods */
+/* ---- Creating pods */
 
 /* Generates a unique UID from the node ID, the node's generation, a counter and random bits. */
 static void generate_uid(struct control *control, uint8_t ret_uid[static 16])
@@ -231,9 +231,9 @@ bool pod_assign_current(const struct reconcile_context *ctx, struct control_work
            pod_assign(ctx, workload, &version, ordinal, options);
 }
 
-/* ---- pod lifecycle */
+/* ---- Pod lifecycle */
 
-/* The cost of publishing and starting one pod; see RUN_BYTES_MAX. */
+/* The work budget that publishing and starting one pod uses; see RUN_BYTES_MAX. */
 #define START_BYTES 8192
 
 void pod_start(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -243,7 +243,7 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
         store_assignment(ctx->view->store, ctx->control->config.node, pod->uid);
     struct version version;
     if (now == NULL || store_object_by_uid(ctx->view->store, workload->uid) == NULL)
-        return; /* Reconciled again when the object arrives. */
+        return; /* Retried when the workload object arrives. */
     if (!version_of(ctx->view, workload, now->object_generation, now->template_hash, &version)) {
         pod_stop(ctx, pod, "the pod's template is no longer in the history", true);
         return;
@@ -252,7 +252,8 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
         version_fini(&version);
         return;
     }
-    /* The PVCs are bound now. A volume on this node makes a lease unnecessary. */
+    /* The PVCs are now bound, so check again whether a lease is needed. It is not if a volume pins
+     * the pod to this node. */
     workload->leased =
         workload->leased ||
         (workload->controller->leased && !volumes_pin_pod(ctx->view, version.spec, pod->ordinal));
@@ -385,7 +386,8 @@ static void record_images(const struct reconcile_context *ctx, const struct cont
         control_object_written(ctx->control, ctx->view->store, object->key, false, ctx->view->now);
 }
 
-/* Returns true if the failed pod was evicted, which is the only way a long-running pod fails. */
+/* Returns true if the failed pod was evicted. Always true for long-running pods, which cannot fail
+ * in any other way. */
 static bool was_evicted(const struct control_pod *pod, const struct wire_assignment *status)
 {
     return !pod->workload->controller->runs_to_completion || assignment_is_evicted(status);

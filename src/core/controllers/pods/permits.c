@@ -9,7 +9,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 
-/* Leaves space in an object name for a UID and a slot number. */
+/* Maximum length of the name prefix, leaving room for a UID and a slot number. */
 #define NAME_CHARS_MAX 200
 #define NO_SLOT        UINT32_MAX
 
@@ -58,7 +58,7 @@ void verdict_write(const struct reconcile_context *ctx, const struct control_wor
     write_record(ctx, workload, ordinal, fields);
 }
 
-/* ---- permits */
+/* ---- Permits */
 
 static json_t *node_json(uint64_t node)
 {
@@ -74,7 +74,7 @@ static uint64_t node_in(const json_t *json, const char *name)
     return node;
 }
 
-/* The versions of a permit, newest first. */
+/* The stored versions of a run-once permit, newest first. */
 struct versions {
     struct permit_version {
         json_t *json;
@@ -92,8 +92,8 @@ static bool note_version(void *context, const struct store_object *object)
     return true;
 }
 
-/* Returns true if the version's writer superseded it after a restart. A write can reach peers and
- * still be lost in its writer's crash. */
+/* Returns true if the node that wrote `version` wrote another one after restarting. A write can
+ * reach peers even though its writer lost it in a crash. */
 static bool is_superseded(const struct versions *versions, const struct permit_version *version)
 {
     for (size_t i = 0; i < versions->count; i++)
@@ -104,8 +104,8 @@ static bool is_superseded(const struct versions *versions, const struct permit_v
     return false;
 }
 
-/* Chooses the highest step, not the newest version. A restarted node may repeat a handover that the
- * next holder has long since acted on, and that write is then the newest. */
+/* Chooses the version with the highest `step`. The newest version can be wrong, because a restarted
+ * node may repeat an old handover. */
 static struct permit choose_version(const struct versions *versions)
 {
     struct permit permit = {.is_recorded = false};

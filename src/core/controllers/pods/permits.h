@@ -14,9 +14,9 @@ struct reconcile_context;
 struct control_workload;
 
 struct permit {
-    bool is_recorded; /* If false, the holder is the node that created the Pod. */
-    bool is_stale;    /* A delayed write of an earlier step has overwritten this step. */
-    bool is_deleted;  /* The Pod's own tombstone is in transit. */
+    bool is_recorded; /* A permit object exists. If not, the Pod's creator holds the permit. */
+    bool is_stale;    /* A delayed older write has overwritten the newest permit. */
+    bool is_deleted;  /* The Pod was deleted, but its tombstone has not arrived. */
     uint64_t step;    /* Increases with each write. */
     uint64_t holder;
     uint64_t next; /* The node to which the holder has promised the permit; 0 if none. */
@@ -27,12 +27,13 @@ struct permit {
 
 /* Free the result with permit_fini. O(log objects). */
 struct permit permit_read(const struct store *store, const struct control_workload *workload);
-/* Writes the next step. Returns false, and leaves `step` as it was, if the store rejects it. */
+/* Increments `permit->step` and writes the permit. Returns false, with `step` unchanged, if the
+ * store rejects the write. */
 bool permit_write(const struct reconcile_context *ctx, const struct control_workload *workload,
                   struct permit *permit);
 void permit_fini(struct permit *permit);
 
-/* Returns a new reference to the slot's verdict, or NULL if it has none. */
+/* Returns a new reference to the record that the slot's unreachable pod was abandoned, or NULL. */
 json_t *verdict_read(const struct store *store, const struct control_workload *workload,
                      uint32_t ordinal);
 /* Takes ownership of `fields`. The write may be rejected; check with verdict_read. */

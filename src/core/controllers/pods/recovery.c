@@ -84,7 +84,7 @@ static struct control_pod *reserve_recovered(const struct reconcile_context *ctx
     return pod;
 }
 
-/* Resumes a stop. The previous agent was draining the pod and had not yet told the runtime. */
+/* Finishes stopping a pod that was still draining when the agent restarted. */
 static void stop_again(const struct reconcile_context *ctx, struct control_pod *pod,
                        const struct wire_assignment *last)
 {
@@ -132,7 +132,7 @@ static void note_history(struct control_workload *workload,
                                                .template_hash = assignment->template_hash});
 }
 
-/* Returns true if the slot has already run a newer version, and so must not revert to this one. */
+/* Returns true if the slot has already run a newer version than `assignment`. */
 static bool is_superseded(const struct control_workload *workload,
                           const struct wire_assignment *assignment)
 {
@@ -141,7 +141,7 @@ static bool is_superseded(const struct control_workload *workload,
            assignment->object_generation < slot_history(workload, ordinal).generation;
 }
 
-/* Stops older pods of the slot that were resumed before `newer` was seen. */
+/* Stops the slot's pods that are older than `newer` and were resumed first. */
 static void stop_superseded(const struct reconcile_context *ctx,
                             const struct control_workload *workload,
                             const struct wire_assignment *newer)
@@ -182,7 +182,8 @@ void control_resume(struct control *control, const struct control_view *view,
         resumed.ip = (struct bytes){.data = NULL};
         resumed.containers_count = 0;
     }
-    /* The pod may crash this node, or no longer fits. Release the slot to other nodes. */
+    /* Release the slot to other nodes, because the pod no longer fits or is suspected of crashing
+     * this node. */
     if (pod == NULL) {
         note_history(workload, assignment);
         history_persist(&ctx, workload, assignment);
@@ -203,7 +204,8 @@ void control_restore_history(struct control *control, const struct control_view 
 {
     const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
     uint64_t hidden_count = store_hidden_count(view->store);
-    /* An object reaches the disk before its assignments, so a missing object was deleted. */
+    /* Objects are persisted before their assignments, so a missing workload must have been
+     * deleted. */
     if (history->slot.ordinal >= SLOTS_MAX ||
         (store_object_by_uid(view->store, history->slot.workload_uid) == NULL &&
          store_hidden_count(view->store) == hidden_count)) {

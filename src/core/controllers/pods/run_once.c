@@ -7,15 +7,15 @@
 
 /* Retry delay after a rejected write, and polling interval for changes that raise no event. */
 #define RETRY_MS 1000
-/* How soon the holder checks whether its promise is on the disk. */
+/* Poll interval while waiting for a permit handover to reach the disk. */
 #define DISK_POLL_MS 5
-/* The last writes of a node that left arrive within this time. */
+/* How long to wait for the final writes of a node that has left. */
 #define LEFT_MS 5000
-/* Maximum absence for which a verdict is written. After a day, a partitioned node forgets all
- * others and no longer knows that it is in the minority. */
+/* A Pod is not failed once its node has been absent longer than this. After a day, a partitioned
+ * node forgets its peers, and could mistake itself for the majority. */
 #define ABSENCE_MS_MAX (UINT64_C(12) * 3600 * 1000)
 
-/* ---- the local pod */
+/* ---- The local pod */
 
 void once_note_status(struct control_pod *pod, const struct wire_assignment *status)
 {
@@ -75,7 +75,8 @@ static void explain_wait(const struct reconcile_context *ctx, const struct contr
     buf_fini(&text);
 }
 
-/* Records the start. The pod then waits until its assignment, which is written next, is durable. */
+/* Marks the permit as used by `pod`. The pod starts once its assignment, which is written next, is
+ * durable. */
 static void use_permit(const struct reconcile_context *ctx, struct control_pod *pod,
                        struct permit *permit)
 {
@@ -97,7 +98,8 @@ bool once_may_start(const struct reconcile_context *ctx, struct control_workload
         return true;
     struct permit permit = permit_read(ctx->view->store, workload);
     bool is_ours = permit.holder == ctx->control->config.node;
-    /* The Pod may come from an older agent, which never hands a permit over. */
+    /* An older agent may have created the Pod. Such agents never hand over a permit, so none is
+     * required. */
     bool needs_none = !permit.is_recorded && !is_ours && ctx->view->has_old_members;
     if (is_ours && permit.is_recorded && permit.next == 0 && !permit.is_used)
         use_permit(ctx, pod, &permit);
@@ -108,7 +110,7 @@ bool once_may_start(const struct reconcile_context *ctx, struct control_workload
     return needs_none;
 }
 
-/* ---- the holder of the permit */
+/* ---- The holder of the permit */
 
 struct contenders {
     uint64_t self;
@@ -153,14 +155,13 @@ static uint64_t choose_next(const struct reconcile_context *ctx,
     return 0;
 }
 
-/* Completes a handover once the promise is durable. The next holder may act before the handover is
- * on this node's disk, so the promise keeps this node from giving the permit to another node after
- * a crash. */
+/* Hands the permit to the promised node, once the promise is on disk. That node may act at once, so
+ * after a crash this node must remember not to give the permit to another. */
 static void complete_handover(const struct reconcile_context *ctx,
                               struct control_workload *workload, struct permit *permit)
 {
     struct once_state *once = &workload->once;
-    /* `disk_requested` now includes the promise. */
+    /* After the reconciliation that made the promise, `disk_requested` includes its write. */
     bool is_counted = ctx->view->now.boot_ms > once->promised_boot_ms;
     if (is_counted && once->promise_sequence == 0)
         once->promise_sequence = ctx->view->disk_requested;
@@ -189,7 +190,7 @@ static json_t *final_status(const struct reconcile_context *ctx, const struct pe
     return pod->finished || is_stopped ? once_status_of_assignment(ctx->view, assignment) : NULL;
 }
 
-/* Returns true if `permit` has changed. */
+/* Updates `permit` to match the state of the pods. Returns true if it changed. */
 static bool advance(const struct reconcile_context *ctx, struct control_workload *workload,
                     const struct contenders *contenders, struct permit *permit)
 {
@@ -214,7 +215,7 @@ static void reconcile_as_holder(const struct reconcile_context *ctx,
                                 struct control_workload *workload,
                                 const struct contenders *contenders, struct permit *permit)
 {
-    /* A node that lost its state must first get its own records back from peers. */
+    /* A node that lost its disk must first recover the permit from its peers. */
     bool is_informed = permit->is_recorded || ctx->view->may_heal ||
                        workload->submitted_until_boot_ms > ctx->view->now.boot_ms;
     if (permit->next != 0) {
@@ -239,10 +240,10 @@ static void adopt(const struct reconcile_context *ctx, struct control_workload *
         requeue_after(ctx, workload, RETRY_MS);
 }
 
-/* ---- the other nodes */
+/* ---- The other nodes */
 
-/* Returns the final status of a pod whose node is gone. The pod may have finished without its node
- * recording that. */
+/* Returns the final status of a pod whose node is gone: the result in its assignment if it had
+ * finished, otherwise a failure. */
 static json_t *status_of_lost(const struct control_view *view, const struct pod_info *started,
                               uint64_t holder, bool is_removed)
 {
@@ -257,13 +258,13 @@ static json_t *status_of_lost(const struct control_view *view, const struct pod_
                                          : "the node did not return in time");
 }
 
-/* Fails the Pod if the permit's holder is gone. Only the coordinator writes the verdict, and only
- * if it is not in a minority. */
+/* Fails the Pod if the node that holds its permit is gone. Only the coordinator records this, and
+ * only if it can reach at least half of the nodes. */
 static void watch_holder(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct pod_info *started, const struct permit *permit)
 {
     const struct control_view *view = ctx->view;
-    /* An older agent starts a pod without the permit. */
+    /* Older agents start pods without a permit; treat such a pod's node as the holder. */
     uint64_t holder = started->present && !permit->is_used ? started->node : permit->holder;
     if (!permit->is_recorded && view->has_old_members)
         return;
@@ -300,7 +301,7 @@ bool once_awaits(const struct control_view *view, const struct control_workload 
     return awaits;
 }
 
-/* ---- every node */
+/* ---- Every node */
 
 /* Stops the local pods, except the one that used the permit (`kept_uid`, or NULL). */
 static void stop_others(const struct reconcile_context *ctx,
@@ -316,7 +317,7 @@ static void stop_others(const struct reconcile_context *ctx,
     }
 }
 
-/* Returns true if the pod with the permit may start or continue. */
+/* Returns true if the local pod that uses the permit is running or may start. */
 static bool is_live(const struct reconcile_context *ctx, const struct permit *permit)
 {
     const struct control_pod *pod = pod_find(ctx->control, permit->pod_uid);
@@ -343,7 +344,7 @@ bool once_reconcile(const struct reconcile_context *ctx, struct control_workload
         watch_holder(ctx, workload, started, &permit);
     permit_fini(&permit);
 
-    permit = permit_read(store, workload); /* A write may have been rejected. */
+    permit = permit_read(store, workload); /* Reread: the store may have rejected a write. */
     workload->once.has_ended = is_given_up || permit.status != NULL;
     workload->once.holds_unused =
         !is_given_up && !permit.is_used && permit.holder == contenders.self;
@@ -364,7 +365,7 @@ void once_restrict_action(const struct reconcile_context *ctx, const struct slot
         return;
     action->fill = SLOT_FILL_WAIT;
     action->start_first = false;
-    /* An edit replaces only a pod that is stuck before its start, for example with a wrong
+    /* Editing the Pod replaces it only if it has never started, for example because of a wrong
      * image. */
     action->stop_first =
         action->stop_first && pod != NULL && (slot->own.moves || !may_have_run(pod));

@@ -23,20 +23,20 @@ struct once_state {
     bool holds_unused; /* This node holds the permit, and no pod uses it. */
     bool is_returned;  /* The local pod that used the permit is gone and never ran a container. */
     boot_ms_t promised_boot_ms;
-    /* The disk sequence number at which the promise is durable; 0 if unknown. */
+    /* Disk sequence number of the write that promises the permit to another node; 0 if unknown. */
     uint64_t promise_sequence;
 };
 
 struct once_pod {
-    bool is_permitted; /* This agent recorded the pod's start. */
+    bool is_permitted; /* This agent marked the permit as used by the pod. */
     bool has_waited;   /* The runtime reported that the pod cannot start yet. */
     bool has_run;      /* One of the pod's containers has started. */
 };
 
-/* Hands the permit over, records the pod's end, and gives up on an unreachable holder. Returns true
- * if no new pod may take the slot. */
+/* Reconciles a run-once Pod: hands over its permit, records how it finished, or fails it if the
+ * permit's holder stays unreachable. Returns true if no new pod may start. */
 bool once_reconcile(const struct reconcile_context *ctx, struct control_workload *workload);
-/* Removes from the slot's desired action anything that would start the Pod again. */
+/* Clears the parts of `action` that would start a run-once Pod a second time. */
 void once_restrict_action(const struct reconcile_context *ctx, const struct slot_assignments *slot,
                           bool is_closed, struct slot_action *action);
 /* Returns true if the pod may start now. Otherwise schedules the workload for a retry. */
@@ -47,21 +47,23 @@ bool once_awaits(const struct control_view *view, const struct control_workload 
                  uint64_t node);
 void once_note_status(struct control_pod *pod, const struct wire_assignment *status);
 void once_note_gone(const struct control_pod *pod);
-/* Returns how many unused permits this node holds. O(workloads). */
+/* Returns the number of run-once permits that this node holds and no pod uses. O(workloads). */
 size_t once_permits_held(const struct control *control);
 
 /* ---- run_once_status.c */
 
 /* Marks the assignment of a pod that did not survive this node's restart as failed. */
 void once_fail_lost(struct wire_assignment *assignment);
-/* Returns true if the holder of the permit has been forgotten. The Pod then counts as failed. */
+/* Returns true if the node that holds the permit is no longer in the member list. The Pod then
+ * counts as failed. */
 bool once_is_abandoned(const struct control_view *view, const struct permit *permit);
-/* Both return a new final Pod status, with the additional member "nodeName". */
+/* These return a new final Pod status with an extra "nodeName" field. */
 json_t *once_status_of_assignment(const struct control_view *view,
                                   const struct wire_assignment *assignment);
 json_t *once_status_failed(const struct control_view *view, uint64_t node, const char *reason,
                            const char *message);
-/* Fills in `status` if the permit or verdict has more information than an assignment would. */
+/* Fills in a run-once Pod's `status` from its permit or verdict, if those say more than its
+ * assignment. */
 void once_status(const struct control_view *view, const struct control_workload *workload,
                  json_t *status);
 

@@ -86,7 +86,8 @@ bool once_is_abandoned(const struct control_view *view, const struct permit *per
            unreachable_find_node(view, permit->holder).presence == CONTROL_NODE_FORGOTTEN;
 }
 
-/* Returns the status of a Pod whose permit holder is absent and that has no recorded status. */
+/* Returns a status for a run-once Pod that has none recorded, when the node that holds its permit
+ * is absent. */
 static json_t *status_of_absent(const struct control_view *view,
                                 const struct control_workload *workload,
                                 const struct permit *permit)

@@ -12,7 +12,7 @@
 /* Kubernetes' default tolerationSeconds for both taints. */
 #define ONCE_TOLERATION_S 300
 
-/* ---- toleration time */
+/* ---- Toleration time */
 
 /* Returns the first toleration that matches the taint, as in Kubernetes, or NULL. */
 static const struct model_toleration *find_toleration(const struct model_workload *spec,
@@ -84,7 +84,7 @@ void unreachable_describe(const struct control_view *view, const struct control_
     buf_append_text(text, "; to stop waiting, delete the pod or use shoal node ban");
 }
 
-/* ---- pods that were deleted while their node was unreachable */
+/* ---- Pods that were deleted while their node was unreachable */
 
 bool unreachable_was_deleted(const struct store *store, const struct control_workload *workload,
                              uint32_t ordinal, const uint8_t pod_uid[static 16])
@@ -129,7 +129,7 @@ static void stop_deleted(const struct reconcile_context *ctx,
     }
 }
 
-/* ---- awaited assignments */
+/* ---- Awaited assignments */
 
 struct unreachable_pod {
     struct pod_info pod_info;
@@ -162,7 +162,7 @@ static bool note_started(void *context, const struct store_assignment_brief *ass
     return !*found;
 }
 
-/* Returns false if the pod would be stopped even if its node were reachable. */
+/* Returns true if the pod would keep running if its node were reachable. */
 static bool is_wanted(const struct reconcile_context *ctx, const struct control_workload *workload,
                       const struct unreachable_pod *unreachable_pod)
 {
@@ -176,7 +176,7 @@ static bool is_wanted(const struct reconcile_context *ctx, const struct control_
         unreachable_was_deleted(ctx->view->store, workload, unreachable_pod->ordinal,
                                 unreachable_pod->pod_info.pod_uid))
         return false;
-    if (spec == NULL) /* The spec is not decoded; the next reconciliation decides. */
+    if (spec == NULL) /* Assume that the pod is wanted until the spec is decoded. */
         return true;
     bool is_rolled = unreachable_pod->pod_info.template_hash != workload->template_hash &&
                      !controller->has_stable_names && !spec->strategy.recreate && !spec->paused;

@@ -11,7 +11,7 @@
 /* Delay before notifying dependent workloads, to batch changes to several pods. */
 #define NOTIFY_DELAY_MS 5
 
-/* ---- which workloads a rule selects */
+/* ---- Which workloads a rule selects */
 
 /* Returns "default" for the key "deployments.apps/default/web". Cluster-scoped kinds have no
  * pods. */
@@ -57,7 +57,7 @@ static bool selects_namespace(const struct counter *counter, struct bytes name)
             : NULL;
     if (object != NULL)
         return model_selector_matches_object(&counter->rule->namespace_selector, object->body);
-    /* Every namespace has this label. */
+    /* Without a Namespace object, match only the label that every namespace has. */
     const struct model_pair own = {"kubernetes.io/metadata.name", text};
     return model_selector_matches(&counter->rule->namespace_selector,
                                   &(struct model_pairs){.items = &own, .count = 1});
@@ -92,7 +92,7 @@ static bool is_hard(const struct model_pod_rule *rule, enum model_pod_rule_kind 
     return rule->required && rule->kind == kind;
 }
 
-/* ---- assignments */
+/* ---- Assignments */
 
 struct visit {
     const struct control_workload *workload; /* The workload being placed. */
@@ -103,7 +103,8 @@ struct visit {
     bool stopped;
 };
 
-/* Terminating pods count only for anti-affinity. */
+/* Visits the assignment if the rule counts its pod. Terminating pods count only for
+ * anti-affinity. */
 static bool visit_assignment(void *context, const struct store_assignment_brief *assignment)
 {
     struct visit *visit = context;
@@ -126,7 +127,7 @@ void affinity_each_assignment(const struct control *control, const struct contro
                               void *context)
 {
     struct visit each = {.workload = workload, .rule = rule, .visit = visit, .context = context};
-    /* Another workload's anti-affinity: count that workload's pods. */
+    /* The rule belongs to another workload, so count that workload's pods. */
     if (rule->owner != workload) {
         store_each_assignment_brief_of(view->store, rule->owner->uid, visit_assignment, &each);
         return;
@@ -160,8 +161,8 @@ struct omission {
     size_t rule;
 };
 
-/* Excludes an assignment from the counts. An assignment newer than the rules' evaluation may never
- * have been counted. */
+/* Removes an assignment from the counts. It may not be in them, if it was created after the rules
+ * were evaluated. */
 static bool leave_out(void *context, const struct store_assignment_brief *assignment)
 {
     const struct omission *omission = context;
@@ -204,7 +205,7 @@ void affinity_restore(struct affinity *affinity)
     }
 }
 
-/* ---- the rules that affect a workload */
+/* ---- The rules that affect a workload */
 
 /* Returns true if the node's domain takes part in a spread constraint (nodeAffinityPolicy,
  * nodeTaintsPolicy). */
@@ -352,7 +353,7 @@ bool affinity_forbids(const struct control *control, const struct control_view *
     return forbid;
 }
 
-/* ---- notifying dependent workloads */
+/* ---- Notifying dependent workloads */
 
 void affinity_notify_dependents(const struct reconcile_context *ctx,
                                 const struct control_workload *workload)
@@ -370,7 +371,7 @@ void affinity_notify_dependents(const struct reconcile_context *ctx,
             workload_schedule(control, other, at_boot_ms);
 }
 
-/* ---- data kept from a spec */
+/* ---- Data kept from a spec */
 
 /* Copies the pairs and their strings into one allocation. */
 static struct model_pairs copy_pairs(const struct model_pairs *pairs)

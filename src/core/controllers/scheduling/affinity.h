@@ -17,10 +17,11 @@ struct affinity_rule {
     const struct model_pod_rule *rule;
     const struct control_workload *owner; /* The workload that defines the rule. */
     bool counts_itself;                   /* The rule also selects the pods being placed. */
-    struct place_topology topology;       /* Indexed like the members of the view. */
+    struct place_topology topology;       /* Its nodes are indexed like `view->members`. */
 };
 
-/* A zeroed struct means not yet computed, or no rules. */
+/* The inter-pod rules that affect a workload. Zeroed if there are none or they are not computed
+ * yet. */
 struct affinity {
     struct affinity_rule *rules;
     size_t count, capacity;
@@ -47,17 +48,16 @@ int64_t affinity_points(const struct affinity *affinity, size_t member);
 /* Counts another running or planned pod of the workload on `member`. */
 void affinity_add(struct affinity *affinity, size_t member);
 
-/* Temporarily excludes a slot's current pods from the counts, because affinity and spread apply to
- * the state after their replacement. podAntiAffinity still counts them. Undo with
- * `affinity_restore`. */
+/* Removes a slot's current pods from the affinity and spread counts, because they are about to be
+ * replaced. They still count for podAntiAffinity. Undo with `affinity_restore`. */
 void affinity_exclude_slot(const struct control_view *view, const struct control_workload *workload,
                            uint32_t ordinal, struct affinity *affinity);
 void affinity_restore(struct affinity *affinity);
 /* Returns true if any required rule affects the workload's pods. O(rules of all workloads). */
 bool affinity_applies(const struct control *control, const struct control_view *view,
                       const struct control_workload *workload);
-/* Returns true if anti-affinity forbids a pod of the workload on this node. Other rules are left to
- * the offering node, which knows what it has just placed. */
+/* Returns true if anti-affinity forbids a pod of the workload on this node. The node that offers
+ * the slot checks the other rules, because it knows its own recent placements. */
 bool affinity_forbids(const struct control *control, const struct control_view *view,
                       const struct control_workload *workload,
                       char ret_reason[static PLACE_REASON_BYTES]);
@@ -74,8 +74,8 @@ void affinity_each_assignment(const struct control *control, const struct contro
 void affinity_notify_dependents(const struct reconcile_context *ctx,
                                 const struct control_workload *workload);
 
-/* Records the pod labels of a decoded spec and whether it has required rules. Pass NULL before
- * freeing the spec. */
+/* Caches the spec's pod labels and whether it has required affinity rules. Call this with a NULL
+ * `spec` before freeing the spec. */
 void affinity_note_spec(struct control *control, struct control_workload *workload,
                         const struct model_workload *spec);
 void affinity_free_labels(struct control_workload *workload);

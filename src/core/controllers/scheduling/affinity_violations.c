@@ -28,7 +28,7 @@ enum violation {
 
 uint32_t node_labels_hash(const struct wire_member *member)
 {
-    uint64_t sum = 0; /* A sum is independent of label order. */
+    uint64_t sum = 0; /* Summing makes the hash independent of label order. */
     for (size_t i = 0; i < member->labels_count; i++)
         sum += hash64_pair(
             hash64(member->labels[i].name.data, member->labels[i].name.size_bytes, 1),
@@ -37,7 +37,7 @@ uint32_t node_labels_hash(const struct wire_member *member)
     return site > 0 ? site : 1;
 }
 
-/* ---- detecting violations */
+/* ---- Detecting violations */
 
 struct check {
     const struct reconcile_context *ctx;
@@ -48,8 +48,8 @@ struct check {
     bool found;
 };
 
-/* Returns true if `a` has seniority. A started pod precedes one that has not started. All nodes
- * reach the same result, because a started assignment never reverts. */
+/* Returns true if `a` counts as older than `b`. A started pod precedes one that has not started.
+ * All nodes agree on this order, because a pod never returns to not started. */
 static bool is_older(const struct pod_info *a, const struct pod_info *b)
 {
     bool a_started = a->state != WIRE_ASSIGNMENT_STATE_INTENT;
@@ -69,7 +69,8 @@ static bool is_of_slot(const struct check *check, const struct wire_assignment *
                            memcmp(own->slot.workload_uid, assignment->slot.workload_uid, 16) == 0);
 }
 
-/* Returns true if the node's labels are unchanged and the pod is not about to be replaced. */
+/* Returns true if the pod runs its current template and its node's labels have not changed since it
+ * was placed. */
 static bool is_settled_there(const struct check *check, const struct wire_assignment *assignment,
                              const struct control_member *member)
 {
@@ -111,8 +112,8 @@ static bool has_older(struct check *check)
     return check->found;
 }
 
-/* Returns true for the workload's youngest pod in the domain. Only that pod moves, so moves happen
- * one at a time. */
+/* Returns true if the local pod is the workload's youngest in its topology domain. Only that pod
+ * moves, so that pods move one at a time. */
 static bool is_youngest(const struct check *check, const struct workload_view *view)
 {
     const struct place_topology *topology = &check->rule->topology;
@@ -179,7 +180,7 @@ static enum violation check_pod(const struct reconcile_context *ctx,
     return worst;
 }
 
-/* ---- moving pods */
+/* ---- Moving pods */
 
 void pod_mark_moves(const struct reconcile_context *ctx, const struct control_pod *pod, bool moves,
                     uint64_t node)
@@ -193,8 +194,8 @@ void pod_mark_moves(const struct reconcile_context *ctx, const struct control_po
     pod_publish(ctx, &assignment, &node, node != 0);
 }
 
-/* Cancels a move. Also updates `own`, or the rest of this reconciliation would still offer the slot
- * to other nodes (workload/replace_pods.c). */
+/* Cancels a pod's move. Also updates `own`, so that the rest of this reconciliation does not offer
+ * the slot to other nodes (workload/replace_pods.c). */
 static void keep_pod(const struct reconcile_context *ctx, const struct control_workload *workload,
                      const struct control_pod *pod, struct pod_info *own)
 {
@@ -266,8 +267,8 @@ static bool is_stable(const struct workload_view *view)
     return true;
 }
 
-/* Cancels the moves of pods that no node accepted for rebalancing, and of old-template pods, which
- * the rollout replaces in place. */
+/* Cancels two kinds of moves: rebalancing moves that timed out, and moves of outdated pods, which
+ * the rollout replaces anyway. */
 static void settle_moves(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct workload_view *view)
 {

@@ -7,8 +7,8 @@
 #include "control_internal.h"
 #include "scheduling.h"
 
-/* Scores for bin-packing workloads: a pod goes where its siblings are, then to the fullest node.
- * One replica outweighs any load, and one preference point outweighs any number of replicas. */
+/* Score weights for bin packing. Node preferences rank first, then the number of the workload's
+ * replicas on the node, then the node's load. Higher is better for each. */
 #define PACK_REPLICA    (INT64_C(1) << 21)
 #define PACK_PREFERENCE (INT64_C(1) << 38)
 
@@ -59,7 +59,7 @@ static void add_members(const struct control_view *view, const struct model_work
             (struct place_candidate){.node = view->members[i].node,
                                      .weight = cpu_milli ? cpu_milli : 1,
                                      .points = place_node_points(spec, record)};
-        if (spec->packs) /* Order by preference, then by highest load. */
+        if (spec->packs) /* Order by node preference, then put the most loaded node first. */
             candidates->nodes[candidates->count - 1].points =
                 candidates->nodes[candidates->count - 1].points * PACK_PREFERENCE +
                 (int64_t)member_load_ppm(&view->members[i], &spec->requests, 0);
@@ -72,7 +72,8 @@ struct replicas {
     uint32_t ordinal;
 };
 
-/* Counts a replica. Two pods of one slot on one node are visited consecutively and count once. */
+/* Counts a replica. An old and a new pod of the same slot on the same node count once; they are
+ * visited consecutively. */
 static bool count_replica(void *context, const struct store_assignment_brief *assignment)
 {
     struct replicas *replicas = context;
@@ -103,7 +104,8 @@ void candidates_find(const struct reconcile_context *ctx, const struct control_w
     affinity_find(ctx->control, ctx->view, workload, spec, &candidates->affinity);
 }
 
-/* Binary search. The preferred nodes and the others are each sorted by node ID. */
+/* Binary search in `nodes[low..high)`, which must be sorted by node ID. Returns SIZE_MAX if `node`
+ * is absent. */
 static size_t find_node(const struct candidates *candidates, size_t low, size_t high, uint64_t node)
 {
     size_t end = high;
@@ -136,7 +138,7 @@ bool candidates_allow_self(const struct reconcile_context *ctx,
     const struct control *control = ctx->control;
     bool allow = true;
     if (TAILQ_EMPTY(&control->with_rules))
-        return true; /* Avoids computing the candidates. */
+        return true; /* No workload has required rules. */
     candidates_find(ctx, workload, workload->spec, candidates);
     affinity_exclude_slot(ctx->view, workload, ordinal, &candidates->affinity);
     for (size_t i = 0; i < candidates->count; i++)

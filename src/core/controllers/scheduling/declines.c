@@ -1,6 +1,6 @@
-/* Tracks this node's recent declines. When capacity is freed, the node retracts those that would
- * now fit, so that a node that wants to move a pod need not wait for them to expire. Declines of
- * vacant slots are not retracted, because this node fills those itself (proto/placement.md 2). */
+/* Tracks this node's recent declines. When capacity is freed, it retracts the declines of pods that
+ * would now fit, so that other nodes can move them here without waiting. Declines of vacant slots
+ * stay, because this node fills such slots itself (proto/placement.md 2). */
 #include <string.h>
 
 #include "base/bytes.h"

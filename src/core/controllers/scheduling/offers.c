@@ -1,6 +1,6 @@
-/* Initial placement. The node that accepted the write offers each never-assigned slot to the least
- * loaded of its top four candidates that have as few replicas as the first. Its own outstanding
- * offers count as load. After a decline or timeout, it continues down the preference list. */
+/* Initial placement. The node that received the workload offers each new slot to the least loaded
+ * of the top four candidates, skipping those with more replicas than the first. Outstanding offers
+ * count as load. After a decline or timeout, it continues down the preference list. */
 #include <string.h>
 
 #include "base/bytes.h"
@@ -9,7 +9,7 @@
 #include "scheduling.h"
 
 struct plan {
-    uint64_t *tentative; /* Per member of the view: planned pods of this workload. */
+    uint64_t *tentative; /* Number of this workload's pods planned for each member. */
     uint64_t *chosen;    /* Per slot: the node to send an offer to, or 0. */
     struct candidates *candidates;
 };
@@ -26,7 +26,8 @@ static bool equally_spread(const struct place_candidate *a, const struct place_c
            a->zone_replicas == b->zone_replicas;
 }
 
-/* A node to skip: `always`, or only if another node has no more replicas. */
+/* A node to avoid. Unless `always` is set, it is skipped only if an alternative has equally few
+ * replicas. */
 struct avoided {
     uint64_t node; /* 0 if none. */
     bool always;
@@ -195,7 +196,7 @@ void offers_send(const struct reconcile_context *ctx, struct control_workload *w
         if (!counted)
             count_outstanding(ctx, workload, assignments, &plan);
         counted = true;
-        /* One offer may get lost, but a node that ignores two is skipped. */
+        /* Skip a node that has ignored two offers. A single offer may just have been lost. */
         const struct control_offer offer = offer_of(workload, i);
         bool fits = false;
         uint64_t node = choose(ctx, workload, i, &plan,

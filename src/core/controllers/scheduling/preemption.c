@@ -15,16 +15,16 @@
 
 /* Delay before preempting, so that nodes with free capacity get the first chance. */
 #define PREEMPT_DELAY_MS 1000
-/* Interval between searches for the node that would lose the least. That node acts immediately. */
+/* Interval between searches for the node where preemption costs the least. */
 #define RETRY_MS 2000
 /* Only this many nodes of the preference list are compared, at about 30 microseconds each. */
 #define NODES_MAX 64
 /* Polling interval while the victims terminate. */
 #define POLL_MS 100
-/* If a victim outlasts its grace period by this long, another node is tried. */
+/* If a preempted pod is still running this long after its grace period, another node is tried. */
 #define OVERTIME_MS 30000
 
-/* ---- priorities */
+/* ---- Priorities */
 
 struct default_search {
     struct model_priority priority;
@@ -84,7 +84,7 @@ void priorities_changed(struct control *control, boot_ms_t boot_ms)
     }
 }
 
-/* ---- choosing victims */
+/* ---- Choosing victims */
 
 /* The pod's requests. The order of `amounts` is CPU, memory, ephemeral storage, pods, devices. */
 struct demand {
@@ -169,9 +169,9 @@ static bool choose_victims(const struct reconcile_context *ctx,
                                 ret_occupants->items, ret_occupants->count, ret_price);
 }
 
-/* ---- choosing the node */
+/* ---- Choosing the node */
 
-/* Returns true unless the node declined for a reason other than capacity. */
+/* Returns true if the node has not declined the slot, or declined it only for lack of capacity. */
 static bool lacks_only_capacity(const struct reconcile_context *ctx,
                                 const struct control_workload *workload, uint32_t ordinal,
                                 uint64_t node, bool *ret_declined)
@@ -186,8 +186,8 @@ static bool lacks_only_capacity(const struct reconcile_context *ctx,
             memcmp(reason.data, PLACE_SHORTAGE_PREFIX, prefix_bytes) == 0);
 }
 
-/* Returns the node that would lose the least; 0 if preemption cannot help or some node fits the pod
- * without it. */
+/* Returns the node where preemption costs the least. Returns 0 if preemption cannot help or is not
+ * needed. */
 static uint64_t cheapest_node(const struct reconcile_context *ctx,
                               const struct control_workload *workload,
                               struct candidates *candidates, uint32_t ordinal)
@@ -204,7 +204,8 @@ static uint64_t cheapest_node(const struct reconcile_context *ctx,
         struct occupants occupants;
         struct place_cost price;
         bool declined = false;
-        bool is_alone = workload->controller->per_node; /* Each node fills its own slot. */
+        /* Per-node workloads preempt only locally. */
+        bool is_alone = workload->controller->per_node;
         if ((is_alone && member->node != ctx->control->config.node) ||
             !affinity_allows(&candidates->affinity, (size_t)(member - ctx->view->members)) ||
             !lacks_only_capacity(ctx, workload, ordinal, member->node, &declined))
@@ -263,7 +264,7 @@ void preempt_for(const struct reconcile_context *ctx, struct control_workload *w
         candidates_add_replica(candidates, control->config.node);
 }
 
-/* ---- preempting local pods */
+/* ---- Preempting local pods */
 
 static void stop_victims(const struct reconcile_context *ctx,
                          const struct control_workload *workload, struct control_pod *pod)

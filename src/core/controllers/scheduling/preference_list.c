@@ -34,7 +34,7 @@ struct decliners {
     boot_ms_t first_until_boot_ms;
 };
 
-/* Returns true for a decline of this node that predates the last time it freed resources. */
+/* Returns true if this node issued the decline before it last freed resources. */
 static bool is_outdated(const struct control *control, const struct wire_decline *decline,
                         boot_ms_t until_boot_ms)
 {
@@ -85,10 +85,11 @@ bool slot_declined(const struct reconcile_context *ctx, const struct control_wor
     return declined;
 }
 
-/* The cost of applying one affinity rule to one slot; see RUN_BYTES_MAX. */
+/* The work budget that applying one affinity rule to one slot uses; see RUN_BYTES_MAX. */
 #define RULE_BYTES 16
 
-/* With `whole`, includes nodes that declined or that inter-pod rules exclude. */
+/* Builds the slot's preference list. `whole` keeps the nodes that declined or that inter-pod rules
+ * exclude. */
 static struct preferences build_preference_list(const struct reconcile_context *ctx,
                                                 const struct control_workload *workload,
                                                 const struct model_workload *spec,

@@ -16,15 +16,15 @@
 
 /* Delay after a membership change, so that a restarted node can resume its own pods first. */
 #define BEGIN_MS 3000
-/* Interval between pod handovers by one node. */
+/* Interval between the pod moves that one node starts. */
 #define STEP_MS 300
-/* How long a node counts as new. Later imbalances even out with the next rollouts. */
+/* How long a new node receives rebalanced pods. Later rollouts even out any remaining imbalance. */
 #define SPAN_MS 30000
-/* Pods examined per step. Each costs at most one pass over all nodes. */
+/* Maximum pods examined per rebalancing attempt. Each costs at most one pass over all nodes. */
 #define PODS_PER_STEP_MAX 16
 /* Timeout of an offer. A node that does not accept in time is assumed to have enough pods. */
 #define RESPONSE_MS 1000
-/* Time for the new pod to become Ready, after which the move is canceled. */
+/* A move is canceled if the new pod is not Ready within this time. */
 #define READY_MS 60000
 
 void balance_members_changed(struct control *control, boot_ms_t now_boot_ms)
@@ -34,7 +34,7 @@ void balance_members_changed(struct control *control, boot_ms_t now_boot_ms)
         control->balance.due_boot_ms = now_boot_ms + BEGIN_MS;
 }
 
-/* ---- new nodes */
+/* ---- New nodes */
 
 static int compare_states(const void *left, const void *right)
 {
@@ -60,8 +60,8 @@ static void note_newcomer(const struct reconcile_context *ctx, uint64_t node)
         (struct newcomer){.node = node, .until_boot_ms = ctx->view->now.boot_ms + SPAN_MS};
 }
 
-/* Finds the nodes that count as new: those that joined since startup, were uncordoned, or
- * disappeared or restarted and so may lack their pods. Members are sorted by ID. */
+/* Finds the nodes that may need pods: those that joined since startup, were uncordoned, returned or
+ * restarted. Members are sorted by ID. */
 static void note_members(const struct reconcile_context *ctx)
 {
     struct balance *balance = &ctx->control->balance;
@@ -101,7 +101,7 @@ static bool any_is_new(const struct reconcile_context *ctx)
     return false;
 }
 
-/* ---- load, in parts per million of capacity */
+/* ---- Load, in parts per million of capacity */
 
 enum dimension { CPU, MEMORY, PODS, DIMENSIONS_COUNT };
 
@@ -117,14 +117,15 @@ static uint64_t share_ppm(uint64_t used, uint64_t capacity)
     return capacity == 0 ? 1000000 : (uint64_t)((unsigned __int128)used * 1000000 / capacity);
 }
 
-/* Loads in the resource that is scarcest in the cluster. */
+/* Utilization of the cluster's scarcest resource. */
 struct loads {
     enum dimension dimension;
     uint64_t mean_ppm, own_ppm, least_ppm;
     const struct control_member *self, *least; /* `least` is the least loaded new node, or NULL. */
 };
 
-/* Returns a member's allocated resources. For this node, the allocator is more current. */
+/* Returns a member's allocated resources. For this node, reads the allocator, which is more
+ * current. */
 static struct wire_resources used_by(const struct reconcile_context *ctx,
                                      const struct control_member *member)
 {
@@ -183,7 +184,7 @@ static uint64_t pod_ppm(const struct loads *loads, const struct model_requests *
                      amount_of(&member->record->capacity, loads->dimension));
 }
 
-/* ---- offering pods */
+/* ---- Offering pods */
 
 static bool may_move(const struct control_workload *workload)
 {
@@ -287,7 +288,7 @@ void balance_run(const struct reconcile_context *ctx)
     }
 }
 
-/* ---- accepting pods */
+/* ---- Accepting pods */
 
 bool balance_accepts(const struct reconcile_context *ctx, const struct control_workload *workload)
 {
@@ -296,7 +297,7 @@ bool balance_accepts(const struct reconcile_context *ctx, const struct control_w
            loads.own_ppm + pod_ppm(&loads, &workload->spec->requests, loads.self) <= loads.mean_ppm;
 }
 
-/* ---- timeouts */
+/* ---- Timeouts */
 
 bool balance_timed_out(const struct reconcile_context *ctx, struct control_workload *workload,
                        struct control_pod *pod, bool is_followed)

@@ -23,19 +23,19 @@ void declines_retract(const struct reconcile_context *ctx);
 struct candidates {
     bool found;
     struct place_candidate *nodes;
-    uint32_t *members; /* Per node: its index in the view. */
+    uint32_t *members; /* For each candidate, its index in `view->members`. */
     uint8_t *zones;    /* Per node: its index in the zone arrays below. */
     size_t count;
-    size_t preferred_count; /* The remaining nodes have a PreferNoSchedule taint. */
+    size_t preferred_count; /* Number of nodes without an untolerated PreferNoSchedule taint. */
     uint64_t zone_hashes[ZONES_MAX];
     uint32_t zone_replicas[ZONES_MAX + 1];
     size_t zones_count;
     bool packs; /* The workload uses bin packing. */
     struct affinity affinity;
 };
-/* `member_load_ppm` returns the load of a node's fullest resource in parts per million, with
- * `extra` more pods. Above LOAD_FULL_PPM, the pods do not fit according to the node's last
- * report. */
+/* `member_load_ppm` returns the utilization of a node's most used resource, in parts per million,
+ * after adding `extra` pods. A result above LOAD_FULL_PPM means that they do not fit, as of the
+ * node's last report. */
 #define LOAD_FULL_PPM 1000000
 uint64_t member_load_ppm(const struct control_member *member, const struct model_requests *requests,
                          uint64_t extra);
@@ -64,8 +64,8 @@ struct preferences {
 struct preferences slot_preference_list(const struct reconcile_context *ctx,
                                         const struct control_workload *workload,
                                         struct candidates *candidates, uint32_t ordinal);
-/* Also includes the nodes that declined or that inter-pod rules exclude. `candidates` must be
- * computed. */
+/* Returns the slot's preference list, including nodes that declined or that inter-pod rules
+ * exclude. `candidates` must already be computed. */
 struct preferences slot_full_preference_list(const struct reconcile_context *ctx,
                                              const struct control_workload *workload,
                                              const struct model_workload *spec,
@@ -79,7 +79,8 @@ const struct control_member *member_of(const struct control_view *view, uint64_t
 /* ---- affinity_violations.c */
 /* Returns a nonzero hash of the node's labels. */
 uint32_t node_labels_hash(const struct wire_member *member);
-/* Sets `moves` in the pod's assignment. `node`, unless 0, is notified first. */
+/* Records in the pod's assignment whether it is moving to another node. Notifies `node` first,
+ * unless it is 0. */
 void pod_mark_moves(const struct reconcile_context *ctx, const struct control_pod *pod, bool moves,
                     uint64_t node);
 /* Moves or stops the workload's local pods that violate inter-pod rules. */
@@ -88,12 +89,12 @@ void pods_check_affinity(const struct reconcile_context *ctx, struct control_wor
 
 /* ---- rebalance.c */
 void balance_members_changed(struct control *control, boot_ms_t now_boot_ms);
-/* Offers a pod to a new node if a step is due and this node is overloaded. */
+/* If this node's load is above the mean, offers one pod to a newly joined node. Rate-limited. */
 void balance_run(const struct reconcile_context *ctx);
 /* Returns true if this node can accept a rebalanced pod without exceeding the mean load. */
 bool balance_accepts(const struct reconcile_context *ctx, const struct control_workload *workload);
-/* Returns true if a move has timed out: no node accepted the slot or, with `is_followed`, the new
- * pod did not become Ready. */
+/* Returns true if moving the pod has timed out, because no node accepted the slot or the
+ * replacement did not become Ready. `is_followed` means that a replacement exists. */
 bool balance_timed_out(const struct reconcile_context *ctx, struct control_workload *workload,
                        struct control_pod *pod, bool is_followed);
 
@@ -103,11 +104,12 @@ void priority_take(struct control *control, const struct store *store,
                    struct control_workload *workload);
 /* Makes all workloads reload their priority. O(workloads). */
 void priorities_changed(struct control *control, boot_ms_t boot_ms);
-/* Assigns a slot that has been vacant since `since_boot_ms` to this node, if it needs preemption
- * and this node would lose the least. */
+/* Assigns a vacant slot to this node if the pod fits nowhere without preemption and preemption is
+ * cheapest here. `since_boot_ms` is when the slot became vacant. */
 void preempt_for(const struct reconcile_context *ctx, struct control_workload *workload,
                  struct candidates *candidates, uint32_t ordinal, boot_ms_t since_boot_ms);
-/* Returns true if the pod no longer waits for victims. Otherwise stops the victims, once. */
+/* Returns true if the pod is no longer waiting for preempted pods to exit. The first call stops
+ * those pods. */
 bool preempt_victims(const struct reconcile_context *ctx, struct control_workload *workload,
                      struct control_pod *pod);
 
@@ -118,7 +120,7 @@ void decline_with_message(const struct reconcile_context *ctx, struct control_wo
 /* Records whether the runtime has rejected the pod. */
 void rejection_note(const struct reconcile_context *ctx, struct control_pod *pod,
                     const struct wire_assignment *status, bool rejected);
-/* Gives the slot to another node if the local pod has failed to start for long enough. */
+/* Moves the slot to another node if the local pod keeps failing to start. */
 void rejection_move(const struct reconcile_context *ctx, struct control_workload *workload,
                     struct candidates *candidates, const struct slot_assignments *slot);
 
@@ -126,8 +128,8 @@ void rejection_move(const struct reconcile_context *ctx, struct control_workload
 void offers_send(const struct reconcile_context *ctx, struct control_workload *workload,
                  struct candidates *candidates, const struct slot_assignments *assignments,
                  const struct slot_action *actions);
-/* Offers a slot whose new pod does not fit next to the old one to other nodes, one at a time. If
- * all decline, retries when the declines expire. */
+/* Offers the slot to other nodes, one at a time, because its new pod does not fit next to the old
+ * one. If all nodes decline, retries when the declines expire. */
 void offer_elsewhere(const struct reconcile_context *ctx, struct control_workload *workload,
                      struct candidates *candidates, uint32_t ordinal);
 /* Offers a slot to one node for rebalancing. The node accepts only if it stays below the mean

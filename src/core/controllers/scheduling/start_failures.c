@@ -5,7 +5,8 @@
 #include "control_internal.h"
 #include "scheduling.h"
 
-/* Delay before the slot first moves; doubled for each node that rejected it recently. */
+/* How long a pod may fail to start before its slot moves. Doubles for each node that recently
+ * failed to start it. */
 #define MOVE_MS     30000
 #define MOVE_MS_MAX 600000
 

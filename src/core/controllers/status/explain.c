@@ -75,8 +75,8 @@ static void compute_verdict(struct explanation *explanation, struct candidates *
         (void)snprintf(verdict->text, sizeof(verdict->text), "can run the pod");
 }
 
-/* Computes each node's verdict. The holder sorts first, then nodes that would accept, then the
- * rest, each in preference order. */
+/* Computes whether each node can run the pod. Sorts the pod's current node first, then the nodes
+ * that would accept it, then the rest, each in preference order. */
 static void compute_verdicts(struct explanation *explanation)
 {
     const struct control_view *view = explanation->ctx->view;
@@ -100,7 +100,7 @@ static void compute_verdicts(struct explanation *explanation)
     candidates_fini(&candidates);
 }
 
-/* ---- the next step */
+/* ---- The next step */
 
 static const struct verdict *next_of(const struct explanation *explanation)
 {

@@ -71,7 +71,8 @@ struct bytes why_declined(const struct control_view *view, const struct control_
     return decline_search.reason;
 }
 
-/* Checks the node's member record, then the pods that run there, then its own decline. */
+/* Returns true, with a reason, if the pod cannot run on `member`. Checks the node's properties, its
+ * other pods, and then whether it declined the slot. */
 bool why_not(const struct control_view *view, const struct control_workload *workload,
              const struct model_workload *spec, const struct affinity *affinity,
              const struct wire_slot *slot, const struct control_member *member,

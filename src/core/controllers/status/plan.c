@@ -1,6 +1,6 @@
-/* Predicts what a new workload version would do to its pods, and on which nodes, by running the
- * placement code without side effects. Ties between nodes are broken by the workload's UID, which a
- * new workload does not have yet, so its pods may land on other, equally suitable nodes. */
+/* Predicts how a new workload version would change its pods and where they would run. It runs the
+ * placement code without side effects. For a workload that does not exist yet, the real nodes may
+ * differ, because its future UID breaks ties between equally suitable nodes. */
 #include <string.h>
 
 #include "base/hash.h"
@@ -61,8 +61,8 @@ static bool add_surplus(void *context, const struct store_assignment_brief *assi
     return true;
 }
 
-/* Returns true if the slot would get a pod. Replicas that start in order eventually run together,
- * but the queued pods of a Job do not. */
+/* Returns true if the plan should include a pod for the slot. This includes replicas that wait to
+ * start in order, but not the queued pods of a Job. */
 static bool is_to_start(const struct control_workload *workload, uint32_t ordinal,
                         const struct slot_action *action)
 {

@@ -25,8 +25,8 @@ static bool is_pending(const struct slot_assignments *slot, const struct slot_ac
                               : action->idle == NULL;
 }
 
-/* Adds the slots without a Ready pod, each with a reason. "placed" means that the slot is
- * assigned. */
+/* Adds the slots without a Ready pod to `status`, each with a reason. Its "placed" field is true if
+ * the slot is assigned. */
 static void add_pending(const struct control *control, const struct control_view *view,
                         const struct control_workload *workload,
                         const struct workload_view *workload_view, json_t *status)
@@ -78,7 +78,8 @@ json_t *control_status(const struct control *control, const struct control_view 
         add_numbers(workload, status);
         return status;
     }
-    run_refresh(view, workload); /* Readers must see the change they were notified of. */
+    /* Refresh first, so that the status includes any change that watchers were notified of. */
+    run_refresh(view, workload);
     struct workload_view workload_view;
     workload_view_init(control, view, workload, version.spec, &workload_view);
     workload->controller->status(&workload_view, status);

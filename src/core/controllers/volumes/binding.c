@@ -18,23 +18,24 @@
 #include "objects/object_controller.h"
 #include "scheduling/scheduling.h"
 
-/* Maximum register requests that are outstanding or have an unread response. A voter accepts
- * 256. */
+/* Maximum register requests that are pending or have an unread response. This is well below a
+ * voter's limit of 256. */
 #define QUERIES_MAX 64
-/* Retry delay after an undecided response, and for pods that wait for another pod's request. */
+/* Retry delay when a register request had no definite result, or when another pod's request is
+ * pending. */
 #define RETRY_MS 1000
 #define POLL_MS  50
-/* Maximum peer queries for a PVC known only to its register, after which the PVC counts as deleted.
- * One query is sent per second while a majority of the voters is reachable. */
+/* How many times peers are asked for a PVC that has a register but no local object, before it
+ * counts as deleted. One query is sent per second while a majority of the voters is reachable. */
 #define FETCHES_MAX 10
 
-/* ---- register requests */
+/* ---- Register requests */
 
 #define VALUE_BYTES_MAX 512
 
 struct control_query {
     TAILQ_ENTRY(control_query) link;
-    uint8_t subject_uid[16]; /* The PVC or the volume. */
+    uint8_t subject_uid[16]; /* UID of the PVC or PersistentVolume. */
     uint64_t number;
     uint8_t workload_uid[16]; /* The workload to reconcile when the response arrives. */
     bool responded;
@@ -44,8 +45,8 @@ struct control_query {
     uint64_t sequence; /* The sequence number of `value`. */
     boot_ms_t responded_boot_ms;
     boot_ms_t published_boot_ms; /* When the value was last published as an object; 0 if never. */
-    bool fetched;                /* Peers were queried for the PVC that the value names. */
-    uint32_t fetches_count;      /* Queries sent for earlier responses. */
+    bool fetched;                /* Peers were asked for the PVC named in `value`. */
+    uint32_t fetches_count;      /* How many such queries earlier responses caused. */
 };
 
 static struct control_query *query_of(const struct control *control,
@@ -125,7 +126,7 @@ void control_on_register_response(struct control *control,
     }
 }
 
-/* ---- binding */
+/* ---- Binding */
 
 /* Publishes in the pod's assignment why it is not starting, unless the message is unchanged. */
 static void report_waiting(const struct reconcile_context *ctx, const struct control_pod *pod,
@@ -178,7 +179,7 @@ static json_t *read_register(struct binder *binder, const struct store_object *s
     return NULL;
 }
 
-/* Overwrites a register whose holder is no longer valid. */
+/* Overwrites a register whose current value is obsolete with `wanted`. */
 static void take_over(struct binder *binder, const struct store_object *subject, json_t *wanted)
 {
     struct control_query *query = query_of(binder->ctx->control, subject->uid);
@@ -193,9 +194,9 @@ static void retry_later(struct binder *binder, const struct store_object *subjec
     binder->again_boot_ms = binder->ctx->view->now.boot_ms + RETRY_MS;
 }
 
-/* Returns true if the PVC named in a volume's register no longer needs the volume: it was deleted,
- * has another volume, or is a duplicate of `taker`. The register of `taker` decides between
- * duplicates. */
+/* Returns true if `holder`, the PVC in a volume's register, no longer needs the volume: it was
+ * deleted, has another volume, or is a duplicate of the PVC `taker`. Duplicates are resolved in
+ * `taker`'s register. */
 static bool has_released(const struct control_view *view, const json_t *holder, const char *volume,
                          const struct store_object *taker)
 {
@@ -234,7 +235,7 @@ static bool reserve_pv(struct binder *binder, const struct store_object *pv,
     if (holder != NULL && !holds && has_released(binder->ctx->view, holder, volume.name, pvc))
         take_over(binder, pv, json_incref(wanted));
     else if (holder != NULL && !holds)
-        retry_later(binder, pv); /* The other PVC's binding will arrive soon. */
+        retry_later(binder, pv); /* Another PVC has the volume; wait for its binding. */
     json_decref(holder);
     json_decref(wanted);
     return holds;
@@ -273,8 +274,8 @@ static json_t *wanted_binding(const struct reconcile_context *ctx, const struct 
     return model_binding_encode(&binding);
 }
 
-/* Publishes the value of the PVC's register as an object. Returns false if the store is full. All
- * pods of the PVC share the retry delay. */
+/* Publishes the PVC's binding as an object, at most once per RETRY_MS for all its pods. Returns
+ * false if the store is full. */
 static bool publish_response(struct binder *binder, const struct store_object *pvc,
                              const struct model_binding *binding)
 {
@@ -293,7 +294,8 @@ static bool publish_response(struct binder *binder, const struct store_object *p
     return true;
 }
 
-/* Makes the duplicate that the register names the current PVC, because it may have data. */
+/* Restores the duplicate PVC that the register names as the current one, because its volume may
+ * have data. */
 static void reinstate(struct binder *binder, const struct store_object *pvc,
                       const struct model_binding *binding)
 {
@@ -305,8 +307,9 @@ static void reinstate(struct binder *binder, const struct store_object *pvc,
         binder->again_boot_ms = ctx->view->now.boot_ms + POLL_MS;
 }
 
-/* Fetches a PVC that the register names but this node has never seen. The PVC or its deletion is in
- * transit, or both were forgotten. Returns false after FETCHES_MAX queries without a result. */
+/* Asks peers for the PVC that a volume's register names but this node has never seen. That PVC may
+ * still be in transit, or may have been deleted long ago. Returns false after FETCHES_MAX
+ * unanswered queries. */
 static bool seek_holder(struct binder *binder, const struct store_object *pvc,
                         const struct model_binding *binding, const struct store_object *pv)
 {
@@ -380,9 +383,9 @@ static bool note_terminating(void *context, const struct store_assignment_brief 
     return !predecessor->found;
 }
 
-/* Returns true if, under the Recreate strategy, the slot has a terminating pod on another node,
- * which may still be writing to a shared server. The agent handles pods on the same node
- * (src/agent/volumes/write_conflicts.h). */
+/* Returns true if the strategy is Recreate and the slot's previous pod is still terminating on
+ * another node. That pod may still write to a network volume. The agent handles pods on the same
+ * node (src/agent/volumes/write_conflicts.h). */
 static bool waits_for_predecessor(const struct reconcile_context *ctx,
                                   const struct control_workload *workload,
                                   const struct control_pod *pod, const struct model_workload *spec)

@@ -18,13 +18,14 @@
 /* Maximum writes per reconciliation. A set may have thousands of replicas. */
 #define WRITES_MAX 64
 #define RECHECK_MS 500
-/* Delay before creating PVCs. Users may supply their own in the same file as the set, and gossip
- * does not preserve order. */
+/* Delay before creating a StatefulSet's PVCs. The user may have applied PVCs along with the set,
+ * and those can arrive later. */
 #define USERS_FIRST_MS 200
-/* Maximum delay. A longer one comes from a wrong clock on the set's writer and is skipped. */
+/* Longer delays are skipped. They occur only if the node that wrote the StatefulSet has a wrong
+ * clock. */
 #define USERS_FIRST_MS_MAX 1000
-/* Retry interval for a set whose namespace is deleted, because a new namespace may be in
- * transit. */
+/* Retry interval while the StatefulSet's namespace is deleted. It may have been recreated on
+ * another node. */
 #define NAMESPACE_WAIT_MS 2000
 
 struct claim_sync {
@@ -64,7 +65,7 @@ static bool deletes(const struct claim_sync *claim_sync, const char *when)
     return strcmp(field_text(policy, when), "Delete") == 0;
 }
 
-/* ---- wanted replicas */
+/* ---- Wanted replicas */
 
 /* Builds a PVC from its template. As in Kubernetes, the PVC gets the set's selector labels. */
 static json_t *pvc_of(const struct claim_sync *claim_sync, const struct model_claim_use *use,
@@ -99,12 +100,12 @@ static void ensure_pvcs(struct claim_sync *claim_sync, uint32_t ordinal, bool ow
         else
             object_own(claim_sync->writer, text, owned);
         if (pvc == NULL && owned)
-            requeue_after(claim_sync, RECHECK_MS); /* The next pass adds the owner. */
+            requeue_after(claim_sync, RECHECK_MS); /* Add the owner reference next time. */
         claim_sync->writes_count++;
     }
 }
 
-/* ---- removed replicas */
+/* ---- Removed replicas */
 
 static bool has_pod(const struct claim_sync *claim_sync, uint32_t ordinal)
 {
@@ -144,7 +145,7 @@ static void delete_unneeded(struct claim_sync *claim_sync)
             !model_claim_of_slot(&claim_sync->spec, &claim_sync->spec.claims[i], 0, &key))
             continue;
         (void)model_key_format(&key, prefix);
-        prefix[strlen(prefix) - 1] = '\0'; /* Leaves "...data-db-". */
+        prefix[strlen(prefix) - 1] = '\0'; /* Drop the ordinal: "data-db-0" becomes "data-db-". */
         store_each_object(claim_sync->view->store, prefix, note_surplus, claim_sync);
     }
     for (size_t i = 0; i < claim_sync->keys_count; i++)
@@ -154,10 +155,10 @@ static void delete_unneeded(struct claim_sync *claim_sync)
     mem_free(claim_sync->keys);
 }
 
-/* ---- the controller */
+/* ---- The controller */
 
-/* Returns true if the namespace was deleted. A PVC created in it would never be collected
- * (objects/garbage_collector.c). */
+/* Returns true if the namespace was deleted. PVCs must not be created there, because they would
+ * never be garbage collected (objects/garbage_collector.c). */
 static bool is_namespace_deleted(const struct claim_sync *claim_sync)
 {
     struct model_key key;

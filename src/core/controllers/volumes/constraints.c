@@ -130,7 +130,7 @@ void volume_constraints(const struct control_view *view, const struct model_work
         struct model_key key = {.name = ""};
         if (i > 0 && spec->claims[i].per_slot == spec->claims[i - 1].per_slot &&
             strcmp(spec->claims[i].name, spec->claims[i - 1].name) == 0)
-            continue; /* The PVCs are sorted, so duplicates are adjacent. */
+            continue; /* Skip a repeated PVC; the list is sorted. */
         const struct store_object *pvc = volumes_pvc(view, spec, i, ordinal);
         (void)model_claim_of_slot(spec, &spec->claims[i], ordinal, &key);
         if (pvc == NULL && view->is_plan && spec->claims[i].per_slot)

@@ -52,7 +52,7 @@ struct search {
     struct model_binding found;
 };
 
-/* Selects the most recent binding, because pods used that volume last. */
+/* Selects the most recent binding, because its volume has the latest data. */
 static bool note_binding(void *context, const struct store_object *object)
 {
     struct search *search = context;
@@ -61,7 +61,7 @@ static bool note_binding(void *context, const struct store_object *object)
     if (!model_binding_read(object->body, &binding) ||
         !model_binding_key(search->pvc->key, binding.claim_uid, key) ||
         strcmp(key, object->key) != 0)
-        return true; /* Another PVC whose name has the same prefix. */
+        return true; /* This binding belongs to a PVC with a longer name. */
     search->pvc_is_bound = memcmp(binding.claim_uid, search->pvc->uid, 16) == 0;
     enum pvc_state state = duplicates_pvc_state(search->store, search->pvc->key, binding.claim_uid,
                                                 binding.claim_created_wall_ms);
@@ -83,7 +83,7 @@ bool duplicates_find_bound(const struct store *store, const struct store_object 
     if (duplicates.count < 2 || duplicates.has_hidden ||
         !model_binding_key(pvc->key, pvc->uid, prefix))
         return false;
-    /* Strip the PVC's UID from the end. */
+    /* Remove the PVC's UID, to match all bindings with its name. */
     prefix[strlen(prefix) - (MODEL_UID_TEXT_BYTES - 1)] = '\0';
     store_each_object(store, prefix, note_binding, &search);
     if (search.pvc_is_bound || search.found_hlc == 0)
@@ -107,7 +107,7 @@ bool duplicates_reinstate(const struct store *store, const struct store_object *
     return !model_deletion_of(pvc->body).marked;
 }
 
-/* ---- the controller: a PVC and its binding may arrive in either order */
+/* ---- The controller: a PVC and its binding may arrive in either order */
 
 static bool concerns(const struct object_view *view)
 {

@@ -8,8 +8,8 @@
 #include "model/object/volume.h"
 
 enum pvc_state {
-    PVC_LIVE,    /* Never deleted, but possibly not current. */
-    PVC_DELETED, /* Deleted, being deleted, or older than a deletion of its name. */
+    PVC_LIVE,    /* Not deleted, though a duplicate may have replaced it. */
+    PVC_DELETED, /* Deleted, being deleted, or created before a PVC of the same name was deleted. */
     PVC_UNKNOWN, /* Quarantined, or neither the PVC nor its deletion has arrived. */
 };
 
@@ -17,8 +17,8 @@ enum pvc_state {
  * if unknown. O(log n). */
 enum pvc_state duplicates_pvc_state(const struct store *store, const char *key,
                                     const uint8_t uid[static 16], wall_ms_t created_wall_ms);
-/* Finds a duplicate of the current `pvc` that was never deleted and has a volume. Returns false if
- * there is none, or if `pvc` has a volume itself. */
+/* Finds a bound, undeleted PVC with the same name as `pvc`, and gets its binding. Returns false if
+ * there is none, or if `pvc` itself is bound. */
 bool duplicates_find_bound(const struct store *store, const struct store_object *pvc,
                            struct model_binding *ret_binding);
 /* Prepares a write that makes the PVC of `binding` current in place of `pvc`. The write points into

@@ -16,7 +16,7 @@ struct search {
     char own_volume[MODEL_NAME_CHARS_MAX + 1];
     uint64_t best_bytes;
     const char *best_key; /* Points into the store. */
-    bool class_has_pvs;   /* Users define the volumes of this class. */
+    bool class_has_pvs;   /* The class has user-defined PersistentVolumes. */
     const char *volume;   /* The volume whose binding `note_holder` searches for. */
     bool is_held;
     size_t read_bytes;
@@ -51,8 +51,8 @@ static bool is_somewhere(const struct control_view *view, const struct model_pv 
     return false;
 }
 
-/* Returns true if the PVC may reuse a retained volume. It holds another PVC's data, so one of the
- * two must name the other explicitly. */
+/* Returns true if the PVC may reuse a retained volume. Because the volume holds another PVC's data,
+ * the PVC must name the volume or the volume must name the PVC. */
 static bool is_handed_on(const struct search *search, const struct model_pv *pv)
 {
     return strcmp(pv->name, search->own_volume) != 0 &&

@@ -19,8 +19,8 @@ struct pv_choice {
     const struct store_object *object;
     char source[MODEL_NAME_CHARS_MAX + 1];
 };
-/* Chooses the smallest free matching volume on a live node, or a new volume if users have defined
- * none of that class. Every node makes the same choice. O(volumes * bindings). */
+/* Chooses the smallest free matching volume on a live node. Chooses a new volume if the storage
+ * class has no user-defined volumes. Every node makes the same choice. O(volumes * bindings). */
 void pv_choose(const struct control_view *view, const struct store_object *pvc,
                struct pv_choice *ret_choice);
 /* Returns true if the volume is on a server that all nodes can reach. */

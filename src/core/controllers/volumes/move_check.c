@@ -35,8 +35,7 @@ static bool find_unfinished(void *context, const struct store_assignment_brief *
     return !activity->found;
 }
 
-/* Returns true if the slot's pod still needs the data. Finished Jobs and Pods stay in the store but
- * do not. */
+/* Returns true if the slot's pod still needs the volume's data. Finished Jobs and Pods do not. */
 static bool needs_data(const struct control_view *view, const struct mounter *mounter)
 {
     struct activity activity = {.ordinal = mounter->ordinal};

@@ -9,13 +9,12 @@
 #include "model/object/volume.h"
 #include "objects/object_controller.h"
 
-/* Delay before deleting a PersistentVolume. It lets the volume's node see the last version, without
- * which the data is not deleted (volume/state.h), and lets a last-minute change to Retain
- * arrive. */
+/* Delay before deleting a PersistentVolume. The volume's node must see its last version, or it
+ * keeps the data (volume/state.h). The delay also lets a late change to Retain arrive. */
 #define RECLAIM_DELAY_MS 2000
 
-/* Returns the policy of the PVC's StorageClass, or Delete if it has none. A volume that replaces a
- * deleted one is retained, because the old policy is no longer known. */
+/* Returns the reclaim policy of the PVC's StorageClass, by default Delete. Returns Retain if the
+ * PersistentVolume was deleted before, because its original policy is unknown. */
 static const char *reclaim_policy(const struct store *store, const json_t *pvc, const char *volume)
 {
     struct model_key key;
@@ -58,8 +57,8 @@ static json_t *volume_of(const struct store *store, const struct store_object *p
     return volume;
 }
 
-/* Sets the volume's claimRef. A retained volume records its new PVC, so that it does not become
- * free once that PVC is deleted. A user-defined volume records the PVC's namespace, because its
+/* Sets the volume's claimRef. A retained volume records its new PVC, so that it is not free for
+ * others after that PVC is deleted. A user-defined volume records the PVC's namespace, because its
  * files outlive the PVC. */
 static void set_claim_ref(const struct object_view *view, const struct object_writer *writer,
                           const struct store_object *pvc, const struct model_binding *binding)
@@ -131,7 +130,7 @@ static boot_ms_t reclaim(const struct object_view *view, const struct object_wri
     if (hlc < view->object->version.hlc)
         hlc = view->object->version.hlc;
     wall_ms_t due_wall_ms = store_written_wall_ms(view->store, view->now, hlc) + RECLAIM_DELAY_MS;
-    /* A much longer wait comes from a wrong clock. */
+    /* Wait out the delay, unless it is so long that a clock must be wrong. */
     if (view->now.wall_ms < due_wall_ms && due_wall_ms - view->now.wall_ms <= 2 * RECLAIM_DELAY_MS)
         return view->now.boot_ms + (due_wall_ms - view->now.wall_ms);
     object_delete(writer, view->object->key);

@@ -35,9 +35,8 @@ bool note_unfinished_pod(void *context, const struct store_assignment_brief *ass
     return pod_info_is_finished(&pod_info);
 }
 
-/* A succeeded pod outranks a running one of the same template, so that finished work is not
- * repeated. A failed pod does not: it was lost with its node, and the running pod is its
- * replacement. */
+/* Returns true if `a` outranks `b`. Within a template, a succeeded pod outranks a running one, so
+ * finished work is not repeated. A failed pod does not, because the running pod replaces it. */
 bool pod_info_is_better(const struct pod_info *a, const struct pod_info *b, uint64_t template_hash)
 {
     bool a_current = a->template_hash == template_hash && !a->moves;
@@ -55,7 +54,7 @@ bool pod_info_is_better(const struct pod_info *a, const struct pod_info *b, uint
         return a->object_generation > b->object_generation;
     if (a->ready != b->ready)
         return a->ready;
-    /* Prefer a started pod, even if a slow clock dates the other pod earlier. */
+    /* Prefer a started pod before comparing creation times, which a slow clock can distort. */
     bool a_started = a->state != WIRE_ASSIGNMENT_STATE_INTENT;
     bool b_started = b->state != WIRE_ASSIGNMENT_STATE_INTENT;
     if (a_started != b_started)

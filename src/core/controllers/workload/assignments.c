@@ -137,8 +137,8 @@ static bool collect(void *context, const struct store_assignment_brief *assignme
     return true;
 }
 
-/* Stops counting an old pod as serving if it was stopped for the new one. The new pod's update may
- * arrive first. */
+/* Stops counting the old pod as serving if it was stopped before its replacement started. Gossip
+ * may report the new pod before it reports that the old one stopped. */
 static void forget_stopped(struct slot_assignments *slot)
 {
     if (slot->stop_first && slot->current && slot->current_node != NODES_DIFFER &&

@@ -17,24 +17,24 @@
 #include "model/object/revision.h"
 #include "wire/wire.h"
 
-/* ---- actual state */
+/* ---- Actual state */
 
 /* The results of a slot's pods so far, for run-to-completion workloads. */
 struct slot_outcome {
     bool succeeded;
-    bool given_up; /* Set by a rule of the Job's podFailurePolicy. */
+    bool given_up; /* A podFailurePolicy rule has ended the slot's retries. */
     uint32_t failures;
-    uint32_t ignored;         /* Failures that a rule ignores, as observed by this node. */
+    uint32_t ignored;         /* Failures seen by this node that podFailurePolicy ignores. */
     wall_ms_t failed_wall_ms; /* When the last failed pod was created. */
-    boot_ms_t failed_boot_ms; /* When this node learned of that failure. */
+    boot_ms_t failed_boot_ms; /* When this node learned of the last failure. */
 };
 
 /* The parts of an assignment that controllers use. */
 struct pod_info {
     bool present;
     bool ready;
-    bool available;  /* Ready for spec.minReadySeconds. */
-    bool stop_first; /* The previous pod on the same node was stopped for this one. */
+    bool available;  /* Has been Ready for spec.minReadySeconds. */
+    bool stop_first; /* The slot's previous pod on the same node was stopped first. */
     bool moves;      /* The pod must leave its node once another node has taken the slot. */
     bool awaited;    /* The node is unreachable, and the slot waits for it (pods/unreachable.h). */
     enum wire_assignment_state state;
@@ -47,7 +47,7 @@ struct pod_info {
     uint32_t rank;
 };
 
-/* A node ID that stands for several different nodes. */
+/* Placeholder node ID for pods that are on different nodes. */
 #define NODES_DIFFER UINT64_MAX
 
 /* A summary of one slot's valid assignments. A pod "serves" if it is available, or has finished and
@@ -62,8 +62,8 @@ struct slot_assignments {
     uint32_t count;    /* Assignments on all nodes, even if terminating; 0 if the slot is vacant. */
     uint32_t running;  /* Assignments that are not terminating. */
     uint64_t old_node; /* The node of the serving pod of an old template; 0 if none. */
-    /* The count, and the lowest and highest generation, of the old-template pods that are neither
-     * serving nor terminating. */
+    /* Outdated pods that are neither serving nor terminating: their count, and their lowest and
+     * highest generation. */
     uint32_t idle_count;
     uint64_t idle_first, idle_last;
     /* The node of the non-terminating pod of the current template; 0 if none. */
@@ -72,7 +72,7 @@ struct slot_assignments {
     bool old;        /* Some pod has an old template. */
     bool current;    /* Some pod has the current template and is not terminating. */
     bool started;    /* Some pod, of any template, has started and is not terminating. */
-    bool serves;     /* Some pod, of any template, serves. */
+    bool serves;     /* Some pod, of any template, is serving. */
     bool done;       /* A pod of the current template serves. */
     struct slot_outcome outcome;
 };
@@ -80,8 +80,8 @@ struct slot_assignments {
 /* Pod counts over all slots. Terminating and failed pods are excluded. */
 struct pod_counts {
     uint32_t active;    /* Pods that have not finished. */
-    uint32_t ready;     /* A subset of `active`. */
-    uint32_t available; /* A subset of `active`. */
+    uint32_t ready;     /* Active pods that are Ready. */
+    uint32_t available; /* Active pods that are Ready. */
     uint32_t updated;   /* Active pods that run the current template. */
     uint32_t succeeded;
     /* Container restarts in active pods; only for run-to-completion workloads. */
@@ -93,9 +93,9 @@ struct pod_counts {
 /* The progress of a run-to-completion workload, as recorded by its controller
  * (kinds/job.c). */
 struct run_progress {
-    bool given_up;                 /* Set by a rule of the Job's podFailurePolicy. */
-    wall_ms_t started_wall_ms;     /* 0 if not started or suspended. */
-    wall_ms_t ended_wall_ms;       /* 0 if not finished. */
+    bool given_up;             /* A podFailurePolicy rule has ended the slot's retries. */
+    wall_ms_t started_wall_ms; /* When the workload started; 0 if it has not, or is suspended. */
+    wall_ms_t ended_wall_ms;   /* When the workload finished; 0 if it has not. */
     char result[RUN_RESULT_BYTES]; /* "Complete", the failure reason, or "" if not finished. */
 };
 
@@ -104,12 +104,12 @@ struct workload_view {
     uint64_t generation; /* metadata.generation. */
     uint32_t slots_count;
     struct slot_assignments *slots;
-    /* For per-node workloads: each slot's node in ascending order (otherwise NULL), and the number
-     * of pods on nodes that should have none. */
+    /* For per-node workloads only. `nodes` has each slot's node in ascending order; it is NULL for
+     * other workloads. `misplaced_count` counts pods on nodes that should have none. */
     uint64_t *nodes;
     uint32_t misplaced_count;
-    /* The first slot that this node manages: 0, or its own slot of a per-node workload. Equals
-     * `slots_count`, one past the last slot, if this node should have no pod. */
+    /* The first slot that this node manages, normally 0. For a per-node workload, this node's slot,
+     * or `slots_count` if it should have no pod. */
     uint32_t first;
     struct pod_counts pods;
     struct run_progress progress;
@@ -119,21 +119,22 @@ struct workload_view {
     boot_ms_t changes_boot_ms;
 };
 
-/* ---- desired state */
+/* ---- Desired state */
 
 enum slot_fill {
     SLOT_FILL, /* Fill with the current template. */
-    /* Fill with the slot's last template, because the rollout has not reached it. */
+    /* Use the slot's previous template, because the rollout has not reached this slot. */
     SLOT_FILL_HISTORY,
     SLOT_FILL_WAIT, /* Do not fill yet. */
 };
 
-/* The desired action for a slot. A zeroed struct fills a vacant slot and leaves any other
- * unchanged. */
+/* The desired action for a slot. A zeroed struct means: fill the slot if it is vacant, otherwise do
+ * nothing. */
 struct slot_action {
-    enum slot_fill fill; /* Applies if the slot is vacant. */
+    enum slot_fill fill; /* What to do if the slot is vacant. */
     const char *idle;    /* Why a vacant slot needs no pod now; NULL if it needs one. */
-    /* For a slot that has only old pods, these are tried in order, as capacity allows. */
+    /* If the slot has only old pods, `start_first` is tried before `stop_first`, as capacity
+     * allows. */
     bool start_first; /* Start the new pod before stopping the old one, on the same node if
                          possible. */
     bool stop_first;  /* Stop the old pod, then start the new one. */
@@ -161,8 +162,8 @@ struct controller {
     bool runs_once;
 
     uint32_t (*slots)(const struct model_workload *spec);
-    /* Returns true if the slot should have a pod. An unwanted slot exists as long as it has pods,
-     * and `decide` chooses when they stop. If NULL, all slots are wanted and surplus pods stop
+    /* Returns true if the slot should have a pod. `decide` chooses when the pods of an unwanted
+     * slot stop. If this callback is NULL, all slots are wanted and surplus pods stop
      * immediately. */
     bool (*wants)(const struct model_workload *spec, uint32_t ordinal);
     /* Fills in `actions`, which has one zeroed entry per slot. Returns when the passage of time
@@ -196,15 +197,15 @@ bool controller_wants(const struct controller *controller, const struct model_wo
 struct slot_action *controller_actions(const struct controller *controller,
                                        const struct workload_view *view);
 
-/* ---- helpers for controllers */
+/* ---- Helpers for controllers */
 
 /* Decides a rolling update or Recreate rollout from spec.strategy and spec.paused
  * (rolling_update.c). */
 boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_action *actions);
 /* Returns true if all pods run the current template and are available, and none is surplus. */
 bool rollout_complete(const struct workload_view *workload);
-/* Returns true if an old pod in the slot was meant to replace another but never became
- * available. */
+/* Returns true if the slot has a pod from a failed rollout: an outdated pod that never became
+ * available to replace its predecessor. */
 bool slot_has_failed(const struct slot_assignments *slot);
 /* Appends a name like web-7d4b9c6f5-x8k2p, from the workload name, template hash and pod UID. */
 void name_from_template(const struct model_workload *spec, uint32_t ordinal,

@@ -7,14 +7,14 @@
  * deaths count once, and a single death causes no pause. A new template resets the count. */
 #include "control_internal.h"
 
-/* A node's death counts against a pod only if the pod is younger than this. */
+/* A node's death is blamed on a pod only if the pod is younger than this. */
 #define SOON_MS 60000
 /* The same delays as Kubernetes' CrashLoopBackOff. */
 #define PAUSE_MS     10000
 #define PAUSE_MS_MAX 300000
 #define FORGET_MS    600000
-/* Maximum pause for a pod that a volume pins to its node. It cannot harm other nodes and has no
- * replacement, so a database should return within a minute of its node. */
+/* Maximum backoff for a pod that a volume pins to its node. It is short because such a pod cannot
+ * crash other nodes, and no replacement can run elsewhere. */
 #define PINNED_PAUSE_MS_MAX 20000
 
 static uint64_t pause_ms(uint32_t deaths_count)
@@ -92,7 +92,8 @@ bool deaths_note_own(const struct reconcile_context *ctx, struct control_workloa
                      const struct wire_assignment *assignment)
 {
     const struct instant now = ctx->view->now;
-    bool soon = now.wall_ms < assignment->created_wall_ms + FORGET_MS; /* Allow for a slow boot. */
+    /* A long window, since booting can be slow. */
+    bool soon = now.wall_ms < assignment->created_wall_ms + FORGET_MS;
     if (soon && assignment->template_hash == workload->template_hash)
         raise(ctx->view, workload, assignment->node_deaths + 1);
     return deaths_pause_end(workload, now.boot_ms) > now.boot_ms;

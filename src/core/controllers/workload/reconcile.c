@@ -26,25 +26,23 @@ static void stop_unwanted(const struct reconcile_context *ctx,
 /* Delay that batches a Job's progress updates. Completion is written at once, because the next
  * pipeline step waits for it. */
 #define PROGRESS_DELAY_MS 200
-/* Visiting a slot takes about as long as decoding this many bytes. */
+/* Cost of visiting one slot, as the number of bytes that could be decoded in the same time. */
 #define SLOT_BYTES 16
-/* Matching a workload's rules costs 1/RULES_SHARE of trying one of its pods. */
+/* Matching one workload's affinity rules costs `attempt_bytes` divided by this. */
 #define RULES_SHARE 2
 
-/* ---- one slot */
+/* ---- One slot */
 
 static bool same_pod(const struct pod_info *a, const struct pod_info *b)
 {
     return memcmp(a->pod_uid, b->pod_uid, sizeof(a->pod_uid)) == 0;
 }
 
-/* Stops a surplus local pod once the winner is Ready. This also applies to two old templates, of
- * which the newer wins. A pod that has not started yields immediately if the winner has its
- * template or the current one.
- *
- * It also yields if a newer local pod had replaced it: its stop was not durable when this node
- * restarted, and a slot never reverts. Where only one pod may run at a time, it yields to a started
- * pod of any template, which could otherwise never be replaced. */
+/* Stops a surplus local pod once the slot's best pod is Ready. If both have old templates, the
+ * newer one stays. A pod that has not started stops at once if the best pod has the same or the
+ * current template. A pod also stops if a newer local pod had replaced it before this node
+ * restarted. If only one pod may run at a time, it gives way to a started pod of any template,
+ * which could otherwise never be replaced. */
 static void yield_surplus(const struct reconcile_context *ctx,
                           const struct control_workload *workload,
                           const struct slot_assignments *slot, const struct pod_info *own)
@@ -85,14 +83,15 @@ static void start_if_due(const struct reconcile_context *ctx, struct control_wor
             pod_start(ctx, workload, pod);
     } else if (!disk_is_stuck(ctx)) {
         workload_schedule(ctx->control, workload, ctx->view->disk_late_boot_ms);
-    } else { /* Do not make other nodes wait for this disk. */
+    } else { /* The disk is stuck, so release the slot to other nodes. */
         uint32_t ordinal = pod->ordinal;
         pod_stop(ctx, pod, "cannot write the pod's assignment to disk", false);
         decline_slot(ctx, workload, ordinal, DISK_STUCK_REASON, DECLINE_HOLD_MS);
     }
 }
 
-/* Returns when the successor of rank 0 may start. Rank r follows r * SUCCESSOR_STEP_MS later. */
+/* Returns when the first node in the preference list may fill the vacant slot. Each further node
+ * waits SUCCESSOR_STEP_MS longer. */
 static boot_ms_t successors_start_time(const struct control_workload *workload, uint32_t ordinal,
                                        bool keeps_old, struct instant now)
 {
@@ -126,7 +125,7 @@ static void heal(const struct reconcile_context *ctx, struct control_workload *w
 {
     struct control *control = ctx->control;
     boot_ms_t begin_boot_ms = successors_start_time(workload, ordinal, keeps_old, ctx->view->now);
-    /* It is no node's turn yet, so skip building the preference list. */
+    /* No node may fill the slot yet, so do not build the preference list. */
     if (ctx->view->now.boot_ms < begin_boot_ms) {
         workload_schedule(control, workload, begin_boot_ms);
         return;
@@ -180,8 +179,8 @@ static struct slot_action *decide(const struct reconcile_context *ctx,
     return actions;
 }
 
-/* Records when slots became vacant, and which version each last ran, so that it never reverts.
- * Successor delays count from the moment a slot may be filled. */
+/* Records which version each slot last ran, so that it never reverts. Also records when each vacant
+ * slot became fillable; successor delays count from then. */
 static void note_slots(const struct reconcile_context *ctx, struct control_workload *workload,
                        const struct slot_assignments *assignments,
                        const struct slot_action *actions)
@@ -268,8 +267,8 @@ static void note_healing(const struct reconcile_context *ctx, struct control_wor
         workload->heal_since_boot_ms = ctx->view->now.boot_ms;
 }
 
-/* Returns true if the workload is settled. Per-node workloads never are, because node label changes
- * affect them. */
+/* Returns true if every wanted slot has exactly one current pod. Always false for per-node
+ * workloads, which depend on node labels. */
 static bool is_settled(const struct control_workload *workload,
                        const struct slot_assignments *assignments)
 {

@@ -3,9 +3,9 @@
 #include "control_internal.h"
 #include "scheduling/scheduling.h"
 
-/* Returns true if the pod must be replaced. A pod may be newer than any version known here, because
- * the record was lost with the disk or has not arrived. A slot's generation must never decrease, so
- * such a pod counts as old only after this node has caught up with its peers. */
+/* Returns true if the pod must be replaced. Its version may be newer than any that this node knows,
+ * such as after a disk loss. To avoid a downgrade, such a pod is replaced only after this node has
+ * caught up with its peers. */
 static bool is_old(const struct reconcile_context *ctx, const struct control_workload *workload,
                    const struct pod_info *own)
 {
@@ -29,8 +29,8 @@ static void stop_old(const struct reconcile_context *ctx, const struct control_w
         pod_stop(ctx, pod, "the template changed", !workload->spec->strategy.recreate);
 }
 
-/* Stops an old pod that never became available. If a slot has two old pods, that is the newer one:
- * otherwise the older would have been stopped. */
+/* Stops an outdated pod that never became available. If the slot has two outdated pods, only the
+ * newer one is stopped. */
 static void stop_failed(const struct reconcile_context *ctx,
                         const struct control_workload *workload,
                         const struct slot_assignments *slot, const struct pod_info *own)

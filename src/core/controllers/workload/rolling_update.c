@@ -42,9 +42,8 @@ static struct rollout rollout_of(const struct workload_view *workload)
     return rollout;
 }
 
-/* Returns true if the serving old pod and the new pod are on the same node. That node knows of both
- * and keeps the old pod until the new one serves. Otherwise the old pod's node may not know of the
- * new pod yet. */
+/* Returns true if the serving old pod and the new pod are on the same node. Only then is the old
+ * pod's node certain to know of the new pod and to wait until it serves. */
 static bool stands_beside(const struct slot_assignments *slot)
 {
     return slot->current && slot->current_node != NODES_DIFFER &&
@@ -86,9 +85,10 @@ boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_actio
 {
     const struct rollout rollout = rollout_of(workload);
     bool paused = workload->spec->paused, waits = waits_for_old(workload);
-    uint32_t place = 0; /* Position among the slots that are outdated or still have two pods. */
-    uint32_t serving_before = 0; /* Earlier old pods that may be stopping now. */
-    /* Earlier slots that neither serve nor have the current template. */
+    /* Index of the slot among those that are outdated or still have two pods. */
+    uint32_t place = 0;
+    uint32_t serving_before = 0; /* Old pods of earlier slots that may be stopping now. */
+    /* Number of earlier slots that are outdated and have no serving pod. */
     uint32_t broken_before = 0;
     uint32_t doubled_behind = rollout.doubled;
     for (uint32_t i = 0; i < workload->slots_count; i++) {
@@ -98,7 +98,8 @@ boot_ms_t rolling_decide(const struct workload_view *workload, struct slot_actio
             !paused && rollout.starting + broken_before < rollout.surge + rollout.unavailable;
         action->fill = waits ? SLOT_FILL_WAIT : fill_of(workload, slot, renew);
         if (slot->done) {
-            place += slot->running > 1; /* The old pod's node is unaware of the new pod. */
+            /* The slot still uses surge until its old pod has stopped. */
+            place += slot->running > 1;
             continue;
         }
         action->prune = !paused && slot_has_failed(slot);

@@ -1,10 +1,9 @@
 /* Remembers which version each slot last ran. Nearly all slots share a version, so it is stored
- * once and slots refer to it by number. At 100,000 slots, 16 bytes each would take 1.5 MiB of the
- * 25 allowed (proto/state.md 8). Unreferenced versions are dropped when the list is full.
- *
- * What a slot ran on this node stays on disk as long as the workload exists: first in the
- * assignment, then in its own record. Otherwise a node that lost power could fill the slot with an
- * older version from a dead peer's assignment (docs/adr/0027). */
+ * once and slots refer to it by number. This saves 1.5 MiB of the 25 MiB budget at 100,000 slots
+ * (proto/state.md 8). Unreferenced versions are dropped when the list is full. The version that a
+ * slot ran on this node stays on disk as long as the workload exists. Otherwise, after a power
+ * loss, the node could fill the slot with an older version from a dead peer's assignment
+ * (docs/adr/0027). */
 #include <string.h>
 
 #include "base/assert.h"

@@ -14,7 +14,8 @@ struct version_search {
     bool found;
 };
 
-/* Filters by generation and UID, to avoid decoding versions that cannot match. */
+/* Returns true if the object has the wanted UID and generation. This avoids decoding other
+ * versions. */
 static bool may_be_meant(const struct version_search *search, const struct store_object *object)
 {
     uint64_t generation = object->version.hlc;
@@ -72,8 +73,8 @@ static bool find(const struct control_view *view, const struct control_workload 
                  struct version *ret_version)
 {
     *ret_version = (struct version){.spec = NULL};
-    /* Versions with the same template differ only in fields that do not affect the pod, such as
-     * replicas. */
+    /* Use the current version if it has the same template. Other differences, such as replicas, do
+     * not affect the pod. */
     if (workload->spec_valid && workload->template_hash == template_hash)
         return version_current(view, workload, ret_version);
     struct version_search search = {.workload = workload,
@@ -82,7 +83,7 @@ static bool find(const struct control_view *view, const struct control_workload 
                                     .or_newer = or_newer,
                                     .version = ret_version};
     store_each_version(view->store, workload->key, decode_if_meant, &search);
-    /* The newest version may not have been reconciled yet. */
+    /* Also try the newest version, which may not have been reconciled yet. */
     const struct store_object *newest = store_object_by_uid(view->store, workload->uid);
     if (!search.found && newest != NULL)
         (void)decode_if_meant(&search, newest);

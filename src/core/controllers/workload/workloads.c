@@ -8,10 +8,11 @@
 #include "scheduling/scheduling.h"
 #include "volumes/constraints.h"
 
-/* Multiplied by the first byte of the UID, which spreads workloads over a second. */
+/* Delay per unit of the UID's first byte, which staggers the workloads with affinity rules over one
+ * second. */
 #define WITH_RULES_SPREAD_MS 4
-/* Trying to place a pod costs about 1/ATTEMPT_SHARE of decoding its object, plus ATTEMPT_BYTES_MIN
- * for the resulting assignment or decline. */
+/* The work budget for one placement attempt is the object's size divided by ATTEMPT_SHARE, plus
+ * ATTEMPT_BYTES_MIN for the resulting assignment or decline. */
 #define ATTEMPT_SHARE     32
 #define ATTEMPT_BYTES_MIN 256
 
@@ -95,7 +96,7 @@ void workloads_schedule_unsettled(struct control *control, boot_ms_t boot_ms)
     RB_FOREACH (workload, control_workloads, &control->workloads)
         if (!workload->settled)
             workload_schedule(control, workload, boot_ms);
-        else if (workload->has_rules) /* Not urgent, so spread these out. */
+        else if (workload->has_rules) /* Not urgent, so stagger these reconciliations. */
             workload_schedule(control, workload,
                               boot_ms + (boot_ms_t)WITH_RULES_SPREAD_MS * workload->uid[0]);
 }
@@ -105,7 +106,7 @@ static struct control_workload *first_of_name(const struct control *control, con
 {
     struct control_workload first = {.uid = {0}};
     struct control_names names = control->names;
-    memcpy(&first.key, &key, sizeof(first.key)); /* The search only reads the key. */
+    memcpy(&first.key, &key, sizeof(first.key)); /* Drops const; the search does not write. */
     return RB_NFIND(control_names, &names, &first);
 }
 
@@ -126,12 +127,12 @@ struct control_workload *workloads_first(const struct control *control)
 struct control_workload *workloads_after(const struct control_workload *workload)
 {
     struct control_workload *next = NULL;
-    memcpy(&next, &workload, sizeof(next)); /* RB_NEXT only reads. */
+    memcpy(&next, &workload, sizeof(next)); /* Drops const; RB_NEXT does not write. */
     return RB_NEXT(control_names, NULL, next);
 }
 
 struct holder_search {
-    uint64_t node; /* 0 if none was found. */
+    uint64_t node; /* A node with a pod of the workload; 0 if none. */
 };
 
 static bool find_holder(void *context, const struct store_assignment_brief *assignment)
@@ -241,8 +242,8 @@ void workload_allocate_slots(struct control_workload *workload, uint32_t count)
     vacancies_resize(workload, allocated_before);
 }
 
-/* Resizes the slots. A removed and re-added slot forgets its template but keeps its generation, so
- * that it never reverts. */
+/* Changes the slot count. A slot that is removed and added again forgets its template. It keeps its
+ * generation, so that it never runs an older version. */
 static void resize_slots(struct control_workload *workload, uint32_t slots_count)
 {
     workload_allocate_slots(workload, slots_count);
@@ -337,8 +338,8 @@ static void take_version(const struct reconcile_context *ctx, struct control_wor
     workload->writer = object->version.node;
     workload->written_wall_ms =
         store_written_wall_ms(ctx->view->store, ctx->view->now, object->version.hlc);
-    /* Use the version's HLC, not metadata.generation. Of two concurrent edits the winner may have
-     * the smaller count, and a slot must only move forward (docs/adr/0006). */
+    /* Use the version's HLC, which always increases, as a slot requires. metadata.generation can
+     * decrease when a concurrent edit wins (docs/adr/0006). */
     workload->generation = object->version.hlc;
     if (!workload->spec_valid)
         return;
@@ -346,8 +347,9 @@ static void take_version(const struct reconcile_context *ctx, struct control_wor
     offers_forget(workload, NULL);
 }
 
-/* Returns true if a quarantine freezes the workload. This includes a quarantined progress object (a
- * Job would repeat work) or autoscaler decision (the workload would shrink). */
+/* Returns true if the workload must not be reconciled because it, its progress object or its
+ * autoscaler decision is quarantined. Otherwise a Job would repeat work, or the workload would
+ * shrink. */
 static bool is_frozen(const struct store *store, const struct control_workload *workload)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
@@ -364,8 +366,8 @@ static bool is_frozen(const struct store *store, const struct control_workload *
             store_quarantined_object(store, text) != NULL);
 }
 
-/* If the name is known but this UID is not current, the workload was deleted or lost the name to
- * another. If the name is unknown too, because the disk was lost, its pods keep running. */
+/* A workload whose name is known but has no object with this UID counts as deleted. If even the
+ * name is unknown, as after a disk loss, its pods keep running. */
 void workload_refresh(const struct reconcile_context *ctx, struct control_workload *workload)
 {
     struct control *control = ctx->control;
@@ -380,7 +382,7 @@ void workload_refresh(const struct reconcile_context *ctx, struct control_worklo
     if (object == NULL) {
         free_spec(control, workload);
         workload->spec_valid = false;
-        workload->hlc = 0; /* Reload the version if the object returns. */
+        workload->hlc = 0; /* Forces a reload if the object reappears. */
     } else if (!is_known(workload, &object->version) || workload->rescaled) {
         take_version(ctx, workload, object);
     } else if (workload->spec == NULL && workload->spec_valid) {

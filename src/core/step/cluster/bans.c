@@ -89,7 +89,7 @@ void bans_apply(struct core *core)
                       BANS_MAX);
     for (size_t i = 0; i < core->bans.count; i++)
         member_expel(core->members, core->now, core->bans.nodes[i], &core->member_output);
-    /* Pods may be waiting for a dead node that is now banned. */
+    /* Reconcile again: pods may be waiting for a dead node that is now banned. */
     for (size_t i = 0; i < core->bans.count; i++)
         records_mark_node(core, core->bans.nodes[i]);
     core->members_changed = core->candidates_stale = true;
@@ -101,7 +101,8 @@ void bans_apply(struct core *core)
     check_self(core);
 }
 
-/* Returns the node that the message describes, if only that node may write it; otherwise 0. */
+/* For a record that a node publishes about itself, returns that node. Returns 0 for other
+ * messages. */
 static uint64_t subject_of(const struct wire_message *message)
 {
     switch (message->type) {

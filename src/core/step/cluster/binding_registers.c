@@ -6,16 +6,17 @@
 #include "core_internal.h"
 #include "model/object/binding_register.h"
 
-/* Delay before creating current keys after the last outdated node is gone. Other nodes may still
- * create legacy keys until they learn of it, and a PVC must not get both. */
+/* After the last outdated node is gone, wait this long before creating registers under the current
+ * keys. Nodes that have not noticed yet still use the legacy keys, and a PVC must not get both. */
 #define SWITCH_MS 5000
 
 struct lookup {
-    uint64_t id; /* The ID of the read. */
+    uint64_t id; /* The request ID of the register read. */
     struct register_request request;
     uint8_t body[REGISTER_BODY_BYTES_MAX]; /* The body of `request`. */
     struct model_binding_keys keys;
-    bool mixed; /* Reads the current key and would create the legacy one; if false, the reverse. */
+    /* If true, look up the current key and fall back to the legacy key. If false, the reverse. */
+    bool mixed;
 
     bool responded;
     struct register_result result; /* Points into the two buffers below. */
@@ -117,7 +118,8 @@ static void execute(struct core *core, struct lookup *lookup, struct register_ou
     if (result->outcome != REGISTER_DONE || (found && reads)) {
         output->reply(output->context, result);
     } else if (found && request->check_sequence && request->sequence != result->value.sequence) {
-        /* Fail here: if the value were freed meanwhile, the request could create the wrong key. */
+        /* Report the conflict now. If the request were submitted and the register freed meanwhile,
+         * it could create the wrong key. */
         result->outcome = REGISTER_CONFLICT;
         result->text = "the value has changed";
         output->reply(output->context, result);
@@ -149,7 +151,8 @@ void bindings_continue(struct core *core, struct register_output *output)
     }
 }
 
-/* A new PVC with the deleted PVC's name may be about to inherit the binding. */
+/* The binding is not obsolete if a new PVC has the deleted PVC's name, because that PVC may inherit
+ * it. */
 bool bindings_is_obsolete(const struct core *core, struct bytes key, struct bytes value)
 {
     struct model_binding_holder holder;

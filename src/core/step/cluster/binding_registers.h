@@ -1,12 +1,13 @@
 /* The registers that bind PVCs and volumes (proto/registers.md 7). Each has two possible keys: the
- * current one, and the legacy one that earlier builds use. A request first reads the key that this
- * cluster would not create, and uses it if it has a value. */
+ * current one, and a legacy one from earlier builds. A request first reads the key that the cluster
+ * does not use for new registers, and uses that key if it has a value. */
 #ifndef SHOAL_STEP_CLUSTER_BINDING_REGISTERS_H
 #define SHOAL_STEP_CLUSTER_BINDING_REGISTERS_H
 
 #include "register/register.h"
 
-/* ID bit that marks a key lookup. Other request IDs are smaller or have a higher bit set. */
+/* The bit that marks a request ID as a key lookup. All other request IDs are smaller or have a
+ * higher bit set. */
 #define BINDINGS_LOOKUP (UINT64_C(1) << 61)
 
 struct core;
@@ -23,8 +24,8 @@ void bindings_fini(struct bindings *bindings);
  * through `output`. */
 bool bindings_submit(struct core *core, const struct register_request *request,
                      struct register_output *output);
-/* Returns false if the result does not belong to a lookup. Otherwise `bindings_continue` must
- * follow. */
+/* Handles the result of a key lookup; call `bindings_continue` afterward. Returns false for any
+ * other result. */
 bool bindings_take_response(struct core *core, const struct register_result *result);
 /* Submits the requests whose lookups have completed. */
 void bindings_continue(struct core *core, struct register_output *output);

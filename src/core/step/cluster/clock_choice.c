@@ -1,8 +1,6 @@
-/*
- * Chooses the time that the core uses (proto/state.md 2.2, docs/adr/0064). It is the system clock
- * unless that is in doubt. Everything in the core reads `core->now`, so a wrong system clock
- * reaches no version, schedule, deadline or TTL.
- */
+/* Chooses the time that the core uses (proto/state.md 2.2, docs/adr/0064): the system clock, unless
+ * it may be wrong. The whole core reads `core->now`, so a wrong system clock affects no version,
+ * schedule, deadline or TTL. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -13,17 +11,18 @@
 #define HOUR_MS   (60 * MINUTE_MS)
 #define DAY_MS    (24 * HOUR_MS)
 
-/* How long to wait for the first response from live peers, and for any peer to appear at
- * startup. */
+/* How long to wait for a live peer's first response (RESPONSE_WAIT_MS), and for any peer to appear
+ * at startup (CONTACT_WAIT_MS). */
 #define RESPONSE_WAIT_MS 5000
 #define CONTACT_WAIT_MS  1500
 /* Largest plausible clock jump. A paused virtual machine or a stopped node can miss months. */
 #define JUMP_MAX_MS (180 * DAY_MS)
-/* How long a suspicious clock must run before it is trusted without confirmation: if peers may
- * return, and in a single-node cluster. */
+/* How long a suspicious clock must run before it is trusted without confirmation. The shorter time
+ * is for a single-node cluster, where no peer can confirm it. */
 #define PROBATION_MS       (10 * MINUTE_MS)
 #define PROBATION_ALONE_MS (15 * SECOND_MS)
-/* How long clocks must disagree before it is reported, because nodes are set one after another. */
+/* How long clocks must disagree before a problem is reported. This allows time to set the nodes'
+ * clocks one by one. */
 #define REPORT_AFTER_MS 2000
 /* A time change larger than this makes the controllers recompute their timers. */
 #define RESCHEDULE_MS (5 * SECOND_MS)
@@ -52,8 +51,8 @@ static int compare_bases(const void *left, const void *right)
     return *a < *b ? -1 : *a > *b;
 }
 
-/* Returns the sorted times in use that have this trust level, or the system clocks for
- * CLOCK_TRUST_NONE. */
+/* Collects and sorts the times that nodes use at this trust level. For CLOCK_TRUST_NONE, collects
+ * their system clocks instead. */
 static struct votes collect(const struct core *core, enum clock_trust trust)
 {
     const struct clock *clock = &core->clock;
@@ -69,8 +68,8 @@ static struct votes collect(const struct core *core, enum clock_trust trust)
     return votes;
 }
 
-/* Returns the median. Of two middle values it picks the earlier, which cannot expire anything
- * prematurely. */
+/* Returns the median. With two middle values, it picks the earlier time, so that nothing expires
+ * too soon. */
 static int64_t median(const struct votes *votes)
 {
     return votes->bases_ms[(votes->count - 1) / 2];
@@ -93,7 +92,7 @@ static bool reschedule(void *context, const struct store_object *object)
     return true;
 }
 
-/* Adopts this time, or the system clock if the two agree. */
+/* Adopts the time given by `base_ms`, or the system clock if the two agree. */
 static void use(struct core *core, int64_t base_ms, enum clock_trust trust)
 {
     struct clock *clock = &core->clock;
@@ -104,7 +103,8 @@ static void use(struct core *core, int64_t base_ms, enum clock_trust trust)
     if (!overrides)
         clock->base_ms = clock->system_base_ms;
     else if (!clock->overridden || llabs(before_ms - base_ms) > CLOCK_TOLERANCE_MS / 2)
-        clock->base_ms = base_ms; /* Smaller differences are noise. */
+        /* Reached only for a new override or a change larger than noise. */
+        clock->base_ms = base_ms;
     clock->overridden = overrides;
     clock->trust = trust;
     clock->unverified = false;
@@ -113,8 +113,8 @@ static void use(struct core *core, int64_t base_ms, enum clock_trust trust)
         store_each_object(core->store, "", reschedule, core);
 }
 
-/* Chooses the time of a majority of system clocks, or else the most trusted time in use. Returns
- * false if no node has a plausible time. */
+/* Chooses the time on which a majority of system clocks agree, or else the most trusted time that
+ * any node uses. Returns false if no node has a plausible time. */
 static bool choose_with_peers(struct core *core)
 {
     struct clock *clock = &core->clock;
@@ -136,8 +136,9 @@ static bool choose_with_peers(struct core *core)
     return true;
 }
 
-/* Returns the latest time known from the disk, which may be implausible. Either of its two sources
- * can be in the future, so the earlier one is used (proto/gossip.md 3.4). */
+/* Returns the latest time known from the disk: the time of the newest version or of this run's
+ * generation. Either can be in the future, so the earlier is used (proto/gossip.md 3.4). It may
+ * still be implausible. */
 static wall_ms_t disk_wall_ms(const struct core *core)
 {
     wall_ms_t version_ms = hlc_wall_ms(store_hlc(core->store));
@@ -176,7 +177,7 @@ static void choose_alone(struct core *core)
     clock->ahead_ms = clock->system_base_ms - clock->base_ms;
 }
 
-/* ---- reporting */
+/* ---- Reporting */
 
 static void describe_skew(int64_t ahead_ms, char *text, size_t size_bytes)
 {
@@ -206,7 +207,7 @@ static void report_skew(struct core *core)
         clock->overridden && core->now.boot_ms >= clock->override_boot_ms + REPORT_AFTER_MS;
     int64_t ahead_ms = is_wrong ? clock->system_base_ms - clock->base_ms : 0;
     if (llabs(ahead_ms - clock->reported_ms) <= llabs(ahead_ms) / 4)
-        return; /* Ignore small changes, because each new message is gossiped. */
+        return; /* Ignore small changes, because every updated report is gossiped. */
     clock->reported_ms = ahead_ms;
     if (is_wrong)
         describe_skew(ahead_ms, text, sizeof(text));

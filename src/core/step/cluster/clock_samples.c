@@ -1,20 +1,20 @@
-/* Samples the clocks of peers (proto/state.md 2.1) for clock_choice.c. A query and its response
- * bound the error by half a round trip. A packet that was queued while either side was paused
- * proves nothing and is dropped. */
+/* Samples the clocks of peers (proto/state.md 2.1) for clock_choice.c. A sample is off by at most
+ * half of its round-trip time. A packet that was queued while either side was paused gives no
+ * usable sample and is dropped. */
 #include <stdlib.h>
 
 #include "core_internal.h"
 
 /* Maximum round-trip time of a usable sample. The error is up to half of this. */
 #define ROUND_TRIP_MAX_MS 400
-/* Query intervals: normal (crystals drift 0.1 ms in that time), and until enough peers have
- * responded. */
+/* Clock query intervals. The shorter one applies until enough peers have responded. Clocks drift
+ * about 0.1 ms during the longer one. */
 #define QUERY_MS      10000
 #define QUERY_SOON_MS 1000
 /* Initial query interval while the system clock is in doubt; it doubles each time. */
 #define POLL_MIN_MS 50
-/* How long a sample is valid: normally, and once clocks disagree, because the peer's clock may have
- * been set since. */
+/* How long a sample is valid. The shorter time applies once clocks disagree, because the peer's
+ * clock may have been corrected since. */
 #define SAMPLE_MS       120000
 #define SAMPLE_FRESH_MS 2500
 /* At startup, a system clock this close to the newest version on disk is used without querying
@@ -65,7 +65,8 @@ void clocks_observe(struct core *core)
     bool was_set =
         core->started && llabs(system_base_ms - clock->system_base_ms) > CLOCK_TOLERANCE_MS;
     clock->system_base_ms = system_base_ms;
-    /* A trusted time stays in use until the new one is confirmed. */
+    /* The system clock was just set. Keep using the previous, trusted time until the new one is
+     * confirmed. */
     if (was_set && !clock->overridden && clock->trust != CLOCK_TRUST_NONE) {
         clock->overridden = true;
         clock->override_boot_ms = core->now.boot_ms;
@@ -214,8 +215,8 @@ void clocks_note(struct core *core, const struct store_change *change,
     core->clocks.last_writer = version->node;
     core->clocks.last_ahead_ms =
         written_ms > core->now.wall_ms ? written_ms - core->now.wall_ms : 0;
-    /* Log only every thousandth rejected version. An accepted fast writer is logged once, because
-     * its next write is barely ahead. */
+    /* Log only every thousandth rejected version. Accepted ones need no limit: they advance the
+     * HLC, so the writer's next version is barely ahead. */
     if (!rejected || core->clocks.versions_rejected % 1000 == 1)
         effects_trace(core->effects, "clock: a version written by %016llx is %llu ms ahead%s",
                       (unsigned long long)version->node,

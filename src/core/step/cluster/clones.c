@@ -4,8 +4,8 @@
 #include "core_internal.h"
 #include "shoal/identity.h"
 
-/* How long a clone is reported after its last attempt to start. A service manager keeps restarting
- * a rejected agent, so the report lasts until an operator stops it. */
+/* How long a clone is reported after its last attempt to start. Service managers keep restarting
+ * the clone, so the report lasts until an operator stops the clone. */
 #define COPY_REPORT_MS 45000
 
 static void report_copy(struct core *core, const struct address *address)

@@ -1,15 +1,15 @@
-/* Removes a terminating pod from the endpoints on all nodes (proto/placement.md 5.2). A node keeps
- * forwarding by its kernel tables even while its agent restarts. This node therefore queries each
- * member until it confirms, and then notifies the controllers, which limit how long the pod
- * waits. */
+/* Removes a terminating pod from the endpoints on all nodes (proto/placement.md 5.2). A node's
+ * kernel keeps forwarding to the pod even while its agent restarts. This node therefore queries
+ * each member until it confirms the removal, and then notifies the controllers. They limit how long
+ * the pod waits. */
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "core_internal.h"
 
-/* Maximum members queried per pod. In larger clusters the others learn by gossip, in less than half
- * the time that the pod keeps serving. */
+/* Maximum members queried per pod. The remaining members learn by gossip, which takes less than
+ * half of the pod's drain time. */
 #define QUERIED_MAX 64
 /* Interval between queries to a member: about the time an agent needs to restart and catch up. */
 #define QUERY_AGAIN_MS 200
@@ -22,8 +22,8 @@ struct withdrawal {
     uint64_t nodes[QUERIED_MAX]; /* The members that have not confirmed. */
 };
 
-/* Returns true if the member may forward traffic to pods. A dead member that is not evictable yet
- * may be a restarting agent. */
+/* Returns true if the member may be forwarding traffic to pods. This includes a dead member that is
+ * not evictable yet, because its agent may only be restarting. */
 static bool may_forward(const struct core *core, const struct member_view *view)
 {
     if (view->status == MEMBER_UNKNOWN)
@@ -99,7 +99,7 @@ static bool settle_one(struct core *core, struct withdrawal *withdrawal)
             return false;
         send_queries(core, withdrawal, assignment);
     }
-    /* This node's own tables must be current, too. */
+    /* Also wait until this node is synchronized, so that its own kernel tables are current. */
     if (withdrawal->nodes_count > 0 || !core->synced)
         return true;
     control_withdrawn(core->control, withdrawal->pod_uid, core->now.boot_ms);
@@ -140,7 +140,8 @@ void withdrawals_take_query(struct core *core, uint64_t node, const struct wire_
     const struct wire_assignment *assignment = store_assignment(core->store, node, query->pod_uid);
     struct wire_withdrawn response = {.pod_uid = {0}};
     struct buf packet = BUF_INIT;
-    /* An agent that has not caught up leaves the previous agent's tables in the kernel. */
+    /* Do not confirm before this node is synchronized: until then, the kernel still has the
+     * previous agent's tables. */
     if (!core->synced || assignment == NULL || assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING)
         return;
     memcpy(response.pod_uid, query->pod_uid, sizeof(response.pod_uid));

@@ -12,27 +12,30 @@
 #define QUERY_MS          500
 /* How long to wait for a second peer, because the first may have missed the last restart. */
 #define SECOND_PEER_MS 100
-/* How long to wait for any peer when the address is unchanged. This delays a restart without
- * peers. */
+/* How long to wait for any peer if this node's address is unchanged. A restart with no reachable
+ * peer is delayed by this much. */
 #define SILENCE_MS 1000
-/* How long the node may take to respond at another address. A lost SYN is resent after 1 s. */
+/* How long to wait for a response from another run of this node at another address. A lost SYN is
+ * resent after 1 s. */
 #define PROBE_MS 3000
-/* How long to wait for any peer at a new address, where the network may not be up yet. */
+/* How long to wait for any peer if this node's address has changed. Its network may not be up
+ * yet. */
 #define NETWORK_MS 5000
-/* How long peers get to notice a death. Two nodes need 4.2 s (proto/gossip.md 9). */
+/* How long to wait for peers to declare this node dead. A two-node cluster needs 4.2 s
+ * (proto/gossip.md 9). */
 #define DEATH_MS        10000
 #define ARENA_BYTES_MAX ((size_t)1 << 20)
 
 struct target {
     struct address address;
-    bool is_own; /* Another run of this node may be at the address. */
+    bool is_own; /* The address may belong to another run of this node. */
     bool failed, responded;
     boot_ms_t added_boot_ms, query_boot_ms;
     boot_ms_t alive_until_boot_ms; /* The peer considers this node alive until this time. */
 };
 
 struct run {
-    uint64_t generation; /* 0 if no run is known. */
+    uint64_t generation; /* 0 if no agent run is known. */
     uint32_t incarnation;
     struct address address;
 };
@@ -40,7 +43,8 @@ struct run {
 struct identity_check {
     struct identity_config config;
     boot_ms_t start_boot_ms, first_response_boot_ms;
-    struct run stored, seen; /* The last run on this disk, and the last run that peers know of. */
+    /* This node's last run according to its disk, and according to its peers. */
+    struct run stored, seen;
     struct target targets[TARGETS_MAX];
     size_t targets_count, replaced_count;
     bool in_use;
@@ -110,7 +114,8 @@ static void note_run(struct identity_check *check, struct run *run,
     add(check, &run->address, true, now_boot_ms);
 }
 
-/* Returns the last run, preferring the peers' view: this disk may have run without them. */
+/* Returns this node's last run. Prefers the run that peers saw, because the one on disk may never
+ * have reached them. */
 static const struct run *last_run(const struct identity_check *check)
 {
     return check->seen.generation != 0 ? &check->seen : &check->stored;
@@ -137,12 +142,12 @@ void identity_check_tick(struct identity_check *check, boot_ms_t now_boot_ms,
     struct wire_identity_query query = {.node = check->config.node,
                                         .address.port = own->port != 0 ? own->port : 1};
     memcpy(query.address.ip, own->ip, sizeof(query.address.ip));
-    /* Agents before schema 10 respond only to the first query. */
+    /* Agents before schema 10 respond only to the member query. */
     wire_put_member_query(&payload, &(struct wire_member_query){.node = query.node});
     wire_put_identity_query(&payload, &query);
     for (size_t i = 0; i < check->targets_count; i++) {
         struct target *target = &check->targets[i];
-        /* The local address is queried once, before this agent listens on it. */
+        /* Query the local address only once, before this agent listens on it. */
         if (target->query_boot_ms > now_boot_ms ||
             (target->query_boot_ms != 0 && address_equal(&target->address, own)))
             continue;
@@ -207,13 +212,14 @@ static struct tally tally_of(const struct identity_check *check, boot_ms_t now_b
     for (size_t i = 0; i < check->targets_count; i++) {
         const struct target *target = &check->targets[i];
         bool is_open = !target->responded && !target->failed;
-        /* Behind NAT, a connection to the local address may simply be dropped. */
+        /* Wait less for this node's own address, because NAT may silently drop the connection. */
         bool is_here = address_equal(&target->address, &check->config.address);
         boot_ms_t until_boot_ms = target->added_boot_ms + (is_here ? QUERY_MS : PROBE_MS);
         tally.peers_count += !target->is_own;
         tally.responded_count += target->responded;
         tally.open_count += is_open && !target->is_own;
-        /* If another host refuses the connection, its agent may be restarting. */
+        /* Keep probing another host that refuses the connection, because its agent may be
+         * restarting. */
         bool is_remote =
             memcmp(target->address.ip, check->config.address.ip, sizeof(target->address.ip)) != 0;
         tally.is_probing |= target->is_own && now_boot_ms < until_boot_ms &&
@@ -240,7 +246,8 @@ static enum identity_verdict judge(const struct identity_check *check, boot_ms_t
         return now_boot_ms < check->first_response_boot_ms + DEATH_MS ? IDENTITY_UNDECIDED
                                                                       : IDENTITY_UNREACHABLE;
     bool is_done;
-    if (tally.responded_count > 0) /* The reply follows the record in a separate message. */
+    /* Wait briefly: a peer sends the member record and its reply as separate messages. */
+    if (tally.responded_count > 0)
         is_done = now_boot_ms >= check->first_response_boot_ms + SECOND_PEER_MS ||
                   (!is_elsewhere && (tally.responded_count > 1 || tally.open_count == 0));
     else if (is_elsewhere)

@@ -1,6 +1,6 @@
-/* Removes this node from the cluster. The node first hands over its vote; if that fails, it stays
- * and no pod has moved. Then its pods start elsewhere, the remaining ones stop, and it announces
- * its departure. A taint in its member record signals the first two steps. */
+/* Removes this node from the cluster in four phases. (1) It hands over its vote; if that fails, it
+ * stays and no pod has moved. (2) Its pods start on other nodes. (3) The remaining pods stop. (4)
+ * It announces its departure. A taint in its member record signals phases 1 and 2. */
 #include <string.h>
 
 #include "base/bytes.h"
@@ -10,8 +10,8 @@
 
 /* Time for local pods to stop: the default grace period of 30 s plus the drain time. */
 #define STOP_MS (30000 + CONTROL_DRAIN_MS_MAX)
-/* Timeout of the vote handover. Covers a newly joined successor (5 s) and one roster change (at
- * most 60 s). */
+/* Timeout for handing over the vote. It allows 5 s for a new node to become eligible, and 60 s for
+ * one roster change. */
 #define HANDOVER_MS       75000
 #define HANDOVER_CHECK_MS 250
 
@@ -70,11 +70,11 @@ static void begin_moving(struct core *core)
         set_taint(core, "NoExecute");
 }
 
-/* ---- handing the vote over (proto/registers.md 4.7) */
+/* ---- Handing the vote over (proto/registers.md 4.7) */
 
 struct census {
     size_t staying_count;    /* Other nodes that have not left and are not leaving. */
-    size_t successors_count; /* Staying nodes that are up. */
+    size_t successors_count; /* How many of the `staying_count` nodes are up. */
     size_t voters_up_count;  /* Includes this node. */
     bool is_announced;       /* This node has the leaving taint. */
 };
@@ -129,7 +129,8 @@ void leaving_roster_confirmed(struct core *core, bool confirmed)
 {
     struct leave *leave = &core->leave;
     leave->querying = false;
-    /* A node without a vote queries only to learn the current roster. It needs no majority. */
+    /* A node that never was a voter needs no majority; it queries only to learn the current
+     * roster. */
     leave->confirmed = confirmed || !leave->voted;
     if (leave->confirmed)
         leave->check_boot_ms = core->now.boot_ms;
@@ -177,7 +178,7 @@ void leaving_begin(struct core *core, const struct core_request *request)
     hand_over(core);
 }
 
-/* ---- stopping */
+/* ---- Stopping */
 
 static void stop_rest(struct core *core)
 {

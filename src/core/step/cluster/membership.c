@@ -79,7 +79,7 @@ bool core_all_support(const struct core *core, uint16_t schema)
     return true;
 }
 
-/* ---- candidates and failover */
+/* ---- Candidates and failover */
 
 static void set_allocated(struct control_member *candidate, const struct wire_node_status *status)
 {
@@ -123,7 +123,7 @@ void swim_refresh_candidate(struct core *core, const struct wire_node_status *st
     size_t low = 0;
     size_t high = core->candidates_count;
     if (core->candidates_stale)
-        return; /* All candidates will be rebuilt. */
+        return; /* The whole list will be rebuilt anyway. */
     while (low < high) {
         size_t middle = low + (high - low) / 2;
         if (core->candidates[middle].node < status->node)
@@ -174,10 +174,9 @@ boot_ms_t swim_hold_deadline(const struct core *core)
     return core->start_boot_ms + START_HOLD_MS;
 }
 
-/* ---- handling membership output */
+/* ---- Handling membership output */
 
-/* Piggybacks a waiting digest on the packet, because a separate packet would be ten times
- * larger. */
+/* Adds a pending digest to the packet. Sending it separately would take ten times as many bytes. */
 static void put_digest(struct core *core, uint64_t node, struct buf *packet)
 {
     if (!core->digest_waits || packet->size_bytes > DATAGRAM_BYTES_MAX - DIGEST_BYTES_MAX ||
@@ -241,9 +240,8 @@ static void member_changed(struct core *core, const struct member_output_item *i
         set_stale(core, item->node, view.record->generation);
     else if (item->status_new == MEMBER_ALIVE &&
              store_assignment_is_stale(core->store, item->node, view.record->generation))
-        /* This generation is alive, so its assignments are valid. Those of earlier generations stay
-         * stale: the node republishes what it holds, even if it was declared dead during a
-         * restart. */
+        /* This generation is alive, so its assignments are valid. Earlier generations stay stale,
+         * because a restarted node republishes all assignments that it still holds. */
         set_stale(core, item->node, view.record->generation - 1);
     if (item->change == MEMBER_CHANGE_UPDATED && place_has_no_execute_taint(view.record))
         records_mark_node(core, item->node);
@@ -393,7 +391,8 @@ void swim_flush(struct core *core)
     for (size_t i = 0; i < core->member_output.count; i++)
         if (core->member_output.items[i].kind == MEMBER_BROADCAST)
             execute(core, &core->member_output.items[i]);
-    /* Any item other than a send may have replaced a record that a candidate points to. */
+    /* Any item other than a send may have replaced a member record, to which `candidates`
+     * points. */
     for (size_t i = 0; i < core->member_output.count; i++)
         if (core->member_output.items[i].kind != MEMBER_SEND_DATAGRAM &&
             core->member_output.items[i].kind != MEMBER_SEND_STREAM)
@@ -404,7 +403,7 @@ void swim_flush(struct core *core)
     member_output_clear(&core->member_output);
 }
 
-/* ---- statistics */
+/* ---- Statistics */
 
 void swim_stats(const struct core *core, struct core_stats *stats)
 {

@@ -9,11 +9,13 @@
 #include "model/object/owner.h"
 #include "shoal/volume_moves.h"
 
-/* How long a node must be up to get a vote, and down to lose it (proto/registers.md 4.3). These
- * outlast an agent's startup or a flapping link, and a reboot, respectively. */
+/* A node gets a vote after it has been up for VOTER_STABLE_MS, which outlasts agent startup and
+ * flapping links. It loses the vote after being down for VOTER_GONE_MS, which outlasts a reboot
+ * (proto/registers.md 4.3). */
 #define VOTER_STABLE_MS 5000
 #define VOTER_GONE_MS   300000
-/* How often a lost majority is reported. Probes wake the core more often than this. */
+/* How often to check for a lost majority. This needs no timer, because probes wake the core more
+ * often. */
 #define MAJORITY_CHECK_MS 2000
 /* The gossip key of the roster, so that a newer roster replaces a queued older one. */
 #define ROSTER_GOSSIP_KEY UINT64_C(0x726f73746572)
@@ -25,7 +27,7 @@ struct registers *strong_new(const struct core_config *config)
     return registers_new(&registers);
 }
 
-/* ---- callbacks of the register module */
+/* ---- Callbacks of the register module */
 
 static void send(void *context, uint64_t node, struct bytes payload)
 {
@@ -107,7 +109,7 @@ static const struct register_member *list_members(void *context, size_t *ret_cou
                     (!live && was_replaced(core, &view)),
         };
     }
-    /* New nodes that have met only each other must not found a second roster. */
+    /* New nodes that have only met each other must not create a second roster. */
     bool may_found_wrongly =
         core->bootstrap.pending && registers_roster(core->registers)->epoch == 0;
     *ret_count = may_found_wrongly ? 0 : count;
@@ -124,14 +126,15 @@ static void put_response(struct core *core, const struct register_result *result
                          struct buf *payload)
 {
     struct wire_register_response response = {.records_count = result->records_count};
-    /* The requester knows the key of a single register. The ballot is required but has no meaning
-     * here. */
+    /* The key and ballot are placeholders: the requester already knows the key, and the format
+     * requires a ballot. */
     struct wire_register_record one = {.key = {(const uint8_t *)"-", 1},
                                        .promised = {.counter = 1, .node = core->node},
                                        .has_value = true,
                                        .value = result->value,
                                        .age_ms = result->age_ms};
-    memcpy(&response.records, &result->records, sizeof(response.records)); /* Encoders only read. */
+    /* Casts away const; encoders only read. */
+    memcpy(&response.records, &result->records, sizeof(response.records));
     if (result->has_value) {
         response.records = &one;
         response.records_count = 1;
@@ -165,8 +168,8 @@ static void deliver_register_response(struct core *core, const struct register_r
     control_on_register_response(core->control, &response, core->now.boot_ms);
 }
 
-/* Parses the node ID at the start of a pod lease's holder (core/controllers/pods/leases.c). Returns
- * 0 if there is none. */
+/* Parses the node ID at the start of a pod lease's holder string (core/controllers/pods/leases.c).
+ * Returns 0 if there is none. */
 static uint64_t node_of(struct bytes holder)
 {
     uint64_t node = 0;
@@ -174,7 +177,8 @@ static uint64_t node_of(struct bytes holder)
     return model_node_id_parse((const char *)holder.data, count, &node) == count ? node : 0;
 }
 
-/* Returns the name of the holder's node, even a dead one, or else the holder itself. */
+/* Returns the name of the lease holder's node, even if that node is dead. Returns `holder` if the
+ * node is unknown. */
 static struct bytes holder_name(const struct core *core, struct bytes holder)
 {
     struct member_view view;
@@ -222,9 +226,9 @@ static void reply(void *context, const struct register_result *result)
     buf_fini(&payload);
 }
 
-/* Idle time before a register is collected (proto/registers.md 6.5). Workload leases go soon,
- * because the ballot floor preserves their tokens. Lease objects stay visible to clients much
- * longer. */
+/* Idle time before a register is garbage collected (proto/registers.md 6.5). It is short for
+ * workload leases, whose tokens the ballot floor preserves, and long for Lease objects, which
+ * clients can see. */
 #define IDLE_MS       60000
 #define LEASE_IDLE_MS (UINT64_C(24) * 3600 * 1000)
 
@@ -266,7 +270,7 @@ static struct register_output output_of(struct core *core)
                                     .is_obsolete = is_obsolete};
 }
 
-/* ---- requests to the register module */
+/* ---- Requests to the register module */
 
 static void submit(struct core *core, const struct register_request *request)
 {
@@ -310,7 +314,8 @@ void strong_persisted(struct core *core)
     registers_persisted(core->registers, core->now, core->persisted_sequence, &output);
 }
 
-/* Returns true if most voters are up. A returning voter counts after `settled_ms`. */
+/* Returns true if a majority of the voters is up. A voter that came back counts only after
+ * `settled_ms`. */
 static bool has_majority(const struct core *core, uint64_t settled_ms)
 {
     const struct register_roster *roster = registers_roster(core->registers);
@@ -361,8 +366,8 @@ void strong_timer(struct core *core)
     bindings_continue(core, &output);
 }
 
-/* Timeout of controller requests. Shorter than a client's, so that a retry does not wait for a lost
- * request. */
+/* Timeout of the controllers' register requests. It is shorter than a client's, so that a lost
+ * request is retried soon. */
 #define CONTROL_TIMEOUT_MS 2000
 
 void strong_lease(struct core *core, const struct control_lease_request *request)

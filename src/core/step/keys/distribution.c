@@ -1,15 +1,15 @@
-/* Replicates the cluster's key ring (proto/keys.md). A ring is used to open, seal and advertise
- * only once it is on disk. It travels only over streams, which authenticate the peer and provide
- * forward secrecy. */
+/* Replicates the cluster's key ring (proto/keys.md). A changed ring is used and advertised only
+ * once it is on disk. It is sent only over streams, which authenticate the peer and provide forward
+ * secrecy. */
 #include <string.h>
 
 #include "core_internal.h"
 
-/* Check intervals for members whose keys differ, and for unreachable members that may lack the
- * current key. */
+/* Intervals for contacting members whose keys differ (CHECK_MS) and unreachable members that may
+ * lack the current key (CHECK_LOST_MS). */
 #define CHECK_MS      500
 #define CHECK_LOST_MS 5000
-/* Rate limit for sending the ring to members that seal with an older key. */
+/* Minimum interval for sending the ring to members that still use an older key. */
 #define RESPONSE_MS 100
 
 static struct bytes ring_key_name(void)
@@ -23,7 +23,7 @@ static void encode(const struct ring *ring, struct buf *ret_encoded)
     wire_key_ring_encode(&message, ret_encoded);
 }
 
-/* ---- the local ring */
+/* ---- The local ring */
 
 /* Returns the fingerprints for the member record. The first is the sealing key. */
 static size_t fingerprints(const struct ring *ring, uint64_t ret_keys[RING_LIVE_MAX])
@@ -132,7 +132,7 @@ void keys_persisted(struct core *core)
     swim_flush(core);
 }
 
-/* ---- sending the ring */
+/* ---- Sending the ring */
 
 static void send_ring(struct core *core, uint64_t node, const struct address *address,
                       uint8_t key_id)
@@ -152,8 +152,8 @@ static void send_to_member(struct core *core, const struct member_view *view, ui
     send_ring(core, view->node, &address, key_id);
 }
 
-/* Gossips the ring to a few peers, which pass it on. Missed members are found by their advertised
- * fingerprints. */
+/* Gossips the ring to a few peers, which pass it on. Members that miss it are detected later by the
+ * key fingerprints that they advertise. */
 static void spread(struct core *core)
 {
     struct member_view targets[MEMBER_PICK_MAX];
@@ -174,7 +174,7 @@ void keys_ring_changed(struct core *core)
     spread(core);
 }
 
-/* ---- receiving rings */
+/* ---- Receiving rings */
 
 bool keys_take(struct core *core, uint64_t node, const struct wire_key_ring *theirs)
 {
@@ -214,15 +214,15 @@ void keys_note_peer_key(struct core *core, uint64_t node, uint8_t key_id)
     if (count < 2 || live[0]->id == key_id || !member_find(core->members, node, &view))
         return;
     if (view.record->keys_count > 0 && view.record->keys[0] == live[0]->fingerprint)
-        return; /* The packet was sent before the peer knew the new key. */
+        return; /* The peer has switched to the new key since it sent the packet. */
     keys->response_boot_ms = core->now.boot_ms + RESPONSE_MS;
     send_to_member(core, &view, key_id);
 }
 
-/* ---- finding members whose keys differ */
+/* ---- Finding members whose keys differ */
 
-/* Returns true if the member's keys differ from `summary`. Older agents do not advertise or keep
- * `other_keys`. */
+/* Returns true if the member's keys differ from `summary`. Ignores `other_keys` for older agents,
+ * which do not have such keys. */
 static bool differs(const struct summary *summary, const struct wire_member *record)
 {
     if (record->other_keys != 0 && record->other_keys != summary->other_keys)
@@ -249,8 +249,8 @@ static bool any_differs(struct core *core, const struct summary *summary)
     return false;
 }
 
-/* Sends the ring to a random unreachable member, sealed with an older key if there is one. If both
- * sides of a partition rotated the key, they could otherwise never communicate again. */
+/* Sends the key ring to a random unreachable member, sealed with an older key if there is one. This
+ * reconnects the two sides of a partition after both have rotated the key. */
 static bool contact_unreachable(struct core *core)
 {
     const struct wire_ring_key *live[RING_LIVE_MAX];

@@ -5,7 +5,8 @@
 #include "base/assert.h"
 #include "base/hash.h"
 
-#define CLOCK_MAX UINT64_C(4611686018427387904) /* The maximum in proto/gossip.toml. */
+/* Maximum timestamp of a key (proto/gossip.toml). */
+#define CLOCK_MAX UINT64_C(4611686018427387904)
 
 static const uint8_t no_secret[sizeof(((struct wire_ring_key *)NULL)->secret)];
 
@@ -25,8 +26,8 @@ static bool is_valid(const struct wire_ring_key *key)
            key->changed <= CLOCK_MAX && has_secret(key) == (key->phase != WIRE_KEY_PHASE_REMOVED);
 }
 
-/* Returns true if `a` takes precedence over `b`. The order is total, because fingerprints
- * differ. */
+/* Returns true if key `a` takes precedence over `b`. There are no ties, because fingerprints are
+ * unique. */
 static bool counts_before(const struct wire_ring_key *a, const struct wire_ring_key *b)
 {
     if (a->phase != b->phase)
@@ -114,7 +115,7 @@ uint64_t ring_others_digest(const struct ring *ring)
     return digest != 0 ? digest : 1;
 }
 
-/* ---- joining */
+/* ---- Joining */
 
 static int compare(const struct wire_ring_key *a, const struct wire_ring_key *b)
 {
@@ -258,7 +259,7 @@ struct wire_key_ring ring_message(const struct ring *ring)
     struct wire_key_ring message = {.keys_count = own_count,
                                     .others_count = ring->count - own_count};
     const struct wire_ring_key *keys = ring->keys, *others = &ring->keys[own_count];
-    memcpy(&message.keys, &keys, sizeof(message.keys)); /* Encoders only read. */
+    memcpy(&message.keys, &keys, sizeof(message.keys)); /* Casts away const; encoders only read. */
     memcpy(&message.others, &others, sizeof(message.others));
     return message;
 }

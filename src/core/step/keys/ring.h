@@ -15,10 +15,10 @@
 
 #include "wire/wire.h"
 
-#define RING_LIVE_MAX    8  /* As many as the envelope supports (proto/envelope.md 2). */
+#define RING_LIVE_MAX    8  /* Maximum live cluster keys (proto/envelope.md 2). */
 #define RING_REMOVED_MAX 32 /* Maximum tombstones; the oldest are dropped. */
 #define RING_KEYS_MAX    64
-/* Limits for all non-cluster keys together: two purposes with a few keys each, plus tombstones. */
+/* Limits on tombstones and on all entries for the keys that are not cluster keys. */
 #define RING_OTHERS_REMOVED_MAX 8
 #define RING_OTHERS_MAX         32
 
@@ -33,7 +33,8 @@ size_t ring_live(const struct ring *ring, const struct wire_ring_key *ret_live[R
 /* Look up a live key by ID, or any key by fingerprint. Both return NULL if there is none. */
 const struct wire_ring_key *ring_find_live(const struct ring *ring, uint8_t id);
 const struct wire_ring_key *ring_find(const struct ring *ring, uint64_t fingerprint);
-/* Lists up to `limit` used keys of a purpose, the active one first. Returns their number. */
+/* Lists up to `limit` keys with this purpose that are in the "used" phase, the active one first.
+ * Returns their number. */
 size_t ring_of_purpose(const struct ring *ring, enum wire_key_purpose purpose,
                        const struct wire_ring_key **ret_keys, size_t limit);
 /* Returns a nonzero hash of all non-cluster keys that are not removed. */
@@ -44,12 +45,12 @@ enum ring_verdict {
     RING_CHANGED,  /* The ring changed. */
     RING_REJECTED, /* The input is invalid or would leave no key. Nothing changed. */
 };
-/* Joins `theirs` into `ring`. O(n log n) in both. */
+/* Merges `theirs` into `ring`. O(n log n) in their total size. */
 enum ring_verdict ring_join(struct ring *ring, const struct wire_ring_key *theirs, size_t count);
-/* Joins both key lists of a message. */
+/* Merges both key lists of a message into `ring`. */
 enum ring_verdict ring_join_message(struct ring *ring, const struct wire_key_ring *theirs);
-/* Returns a clock value above all in the ring and not below the wall clock; 0 if the range is
- * exhausted. */
+/* Returns a timestamp for a key change: above all timestamps in the ring, and not below the wall
+ * clock. Returns 0 on overflow. */
 uint64_t ring_next_clock(const struct ring *ring, uint64_t wall_ms);
 
 /* Returns a message whose lists point into `ring`. */

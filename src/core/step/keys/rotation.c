@@ -1,9 +1,9 @@
-/* The steps of a key rotation, and the checks for members that block one (proto/keys.md). */
+/* The phases of a key rotation, and the checks for members that block a phase (proto/keys.md). */
 #include <string.h>
 
 #include "core_internal.h"
 
-/* The members that block a step; up to three are named. */
+/* The members that block the next phase of a key rotation. `names` lists up to three. */
 struct obstacle {
     size_t count;
     char names[256];
@@ -105,7 +105,7 @@ static int check_install(struct core *core, const struct wire_ring_key *key, str
     return 0;
 }
 
-/* ---- keys with a purpose other than sealing packets */
+/* ---- Keys with a purpose other than sealing packets */
 
 static int step_of_other(struct core *core, const struct core_request *request,
                          struct wire_ring_key *ret_key, struct error *error)
@@ -167,7 +167,7 @@ static int step_of(struct core *core, const struct core_request *request,
     return may_remove(core, key, request->force, error);
 }
 
-/* Lists tombstones for the other keys that have the same purpose as `key`. Returns their number. */
+/* Builds a tombstone for each other key with the same purpose as `key`. Returns their number. */
 static size_t retire_others(const struct ring *ring, const struct wire_ring_key *key,
                             struct wire_ring_key ret_keys[CORE_KEYS_MAX])
 {
@@ -193,7 +193,8 @@ int keys_change(struct core *core, const struct core_request *request, struct er
     key.changed = ring_next_clock(&core->keys.ring, core->now.wall_ms);
     if (key.changed == 0)
         return error_set(error, ERROR_LIMIT,
-                         "the key ring's clock is exhausted: a member has forged it");
+                         "cannot change the key ring: a member has forged a key timestamp, and no "
+                         "later one is possible");
     changed[0] = key;
     if (request->verb == CORE_KEY_INSTALL && key.purpose == WIRE_KEY_PURPOSE_AUTHORITY)
         count += retire_others(&core->keys.ring, &key, changed + 1);

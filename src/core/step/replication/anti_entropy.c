@@ -1,9 +1,9 @@
 /* Schedules anti-entropy rounds, picks their peers, and decides when this node is synchronized. */
 #include "core_internal.h"
 
-/* Maximum queries per round for nodes or generations that have records in the store but are unknown
- * to membership, having died before this node joined. Their assignments stay valid until their
- * member record arrives. */
+/* Maximum queries per round about nodes or generations that have records in the store but are
+ * unknown to membership. These died before this node joined, and their assignments stay valid until
+ * their member record arrives. */
 #define UNKNOWN_NODES_QUERIED_MAX 8
 
 struct unknown_nodes {
@@ -24,7 +24,8 @@ static bool query_unknown_node(void *context, uint64_t node, uint64_t generation
     return ++unknown_nodes->count < UNKNOWN_NODES_QUERIED_MAX;
 }
 
-/* Appends a query for each unknown node. O(n), but only after a change or while there are any. */
+/* Appends a query for each node that has records but is not a known member. O(n) if
+ * `unknown_nodes_stale` is set, else O(1). */
 static bool query_for_unknown_nodes(struct core *core, struct buf *queries)
 {
     struct unknown_nodes unknown_nodes = {.core = core, .queries = queries};
@@ -60,8 +61,8 @@ void rounds_sync_with(struct core *core, uint64_t node)
         core->first_exchange_boot_ms = core->now.boot_ms;
 }
 
-/* Under constant writes the digests may never match, and a node without peers has nothing to
- * compare with. */
+/* Marks this node as synchronized after a timeout, because under constant writes the digests may
+ * never match. Also does so if it has no peers. */
 void rounds_assume_synced(struct core *core)
 {
     if ((core->synced && !core->is_joining) || core->bootstrap.pending)
@@ -76,9 +77,9 @@ void rounds_assume_synced(struct core *core)
         core->is_joining = false;
 }
 
-/* Returns the anti-entropy period. In an update storm, digests never match and searching for
- * in-flight records is costly. Rounds still run, because one hint in ten thousand is lost along
- * with both responses. */
+/* Returns the anti-entropy period. It is long in an update storm, because digests never match then
+ * and comparing is costly. Rounds do not stop entirely, because hints fail for about one record in
+ * ten thousand. */
 static uint64_t sync_period_ms(const struct core *core)
 {
     if (core->synced && core->rounds_behind == 0 && gossip_in_storm(core->gossip, core->now))
@@ -105,20 +106,22 @@ void rounds_due(struct core *core)
     uint64_t period_ms = sync_period_ms(core);
     uint64_t latest_boot_ms = core->now.boot_ms + period_ms + period_ms / 4;
     if (period_ms == SYNC_STORM_PERIOD_MS && core->sync_boot_ms > latest_boot_ms)
-        core->sync_boot_ms = latest_boot_ms; /* The round was scheduled before the storm. */
+        /* A storm has begun, so bring the next round forward. */
+        core->sync_boot_ms = latest_boot_ms;
     if (core->now.boot_ms < core->sync_boot_ms)
         return;
     core->differs = false;
     core->rounds_behind -= core->rounds_behind > 0;
     core->sync_boot_ms = core->now.boot_ms + prng_between(&core->prng, period_ms - period_ms / 4,
                                                           period_ms + period_ms / 4);
-    /* A digest that is still waiting since the last round found no packet to piggyback on. */
+    /* If the last round's digest is still waiting for a packet to piggyback on, send it
+     * separately. */
     bool quiet = core->synced && period_ms == SYNC_PERIOD_MS && !core->digest_waits &&
                  !clocks_query_due(core) && !has_unknown_nodes(core);
     core->digest_waits = quiet;
     if (quiet)
         return;
-    /* One peer can be queried for both its records and its time. */
+    /* Use a single peer for both anti-entropy and the clock query. */
     bool clock = clocks_query_due(core);
     uint64_t source = bootstrap_next_peer(core);
     if (source != 0)
@@ -128,8 +131,8 @@ void rounds_due(struct core *core)
         rounds_sync_with(core, targets[0].node);
 }
 
-/* A digest that only needs to piggyback waits for the next event and gets no wakeup of its own. An
- * idle agent wakes three times per second anyway. */
+/* Returns when the next round needs a wakeup. A round that only piggybacks a digest needs none,
+ * because even an idle agent wakes three times per second. */
 boot_ms_t rounds_deadline(const struct core *core)
 {
     bool rides = core->synced && !core->differs && core->rounds_behind == 0 &&

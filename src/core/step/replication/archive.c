@@ -12,11 +12,12 @@
 
 /* A copy is abandoned if its next page takes longer than this. */
 #define PAGE_TIMEOUT_MS 5000
-/* Pause between copies. It doubles, up to the maximum, after a copy that brings nothing new because
- * the peer is behind or has other limits. */
+/* Pause between archive copies. It doubles, up to the maximum, after each copy that brings nothing
+ * new, as happens if the peer is behind or has different limits. */
 #define PAUSE_MIN_MS 250
 #define PAUSE_MAX_MS 300000
-/* Entries searched, and objects set aside, in one step: about a millisecond each. */
+/* Maximum entries searched and objects set aside per step. Either limit takes about a
+ * millisecond. */
 #define SWEEP_ENTRIES_MAX 2048
 #define SWEEP_OBJECTS_MAX 64
 
@@ -39,9 +40,9 @@ static void request_page(struct core *core, const struct address *address,
     core->archive.next_boot_ms = core->now.boot_ms + PAGE_TIMEOUT_MS;
 }
 
-/* Archives differ briefly whenever the digests do, so they are normally compared only if the
- * digests match. A newly started node compares them anyway, because under constant writes the
- * digests may never match. */
+/* Starts copying a peer's archive if it differs. Normally this waits until the digests match,
+ * because pending writes also make archives differ. A newly started node does not wait: under
+ * constant writes, the digests may never match. */
 void archive_take_digest(struct core *core, uint64_t node, const struct address *address,
                          const struct wire_digest *digest)
 {
@@ -88,7 +89,8 @@ static void take_page(struct core *core, const struct address *address,
     archive->next_boot_ms = core->now.boot_ms + archive->pause_ms;
     archive->caught_up = true;
     if (core->bootstrap.pending)
-        rounds_sync_with(core, archive->source); /* The reply may complete the synchronization. */
+        /* Exchange digests again, which may complete the first synchronization. */
+        rounds_sync_with(core, archive->source);
     archive->source = 0;
 }
 

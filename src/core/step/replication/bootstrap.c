@@ -41,7 +41,8 @@ void bootstrap_start(struct core *core)
     if (core->bootstrap.pending || core->bootstrap.has_state || !joins)
         return;
     core->bootstrap.pending = true;
-    persist_pending(core); /* Reaches the disk no later than the first record. */
+    /* This write reaches the disk no later than the first replicated record. */
+    persist_pending(core);
 }
 
 static uint64_t equal_buckets(const struct core *core, const struct wire_digest *digest)
@@ -55,14 +56,17 @@ static uint64_t equal_buckets(const struct core *core, const struct wire_digest 
     return equal;
 }
 
-/* Under constant writes the roots may never match, so each bucket only has to match once. */
+/* Compares a peer's digest during the first synchronization. Each bucket only has to match once,
+ * because under constant writes they may never all match at the same time. */
 bool bootstrap_take_digest(struct core *core, uint64_t node, const struct wire_digest *digest)
 {
     struct bootstrap *bootstrap = &core->bootstrap;
     if (!bootstrap->pending)
         return true;
     if (!digest->reply)
-        return false; /* Only synchronized nodes reply, so only replies count. */
+        /* Ignore digests that are not replies: only a reply proves that the peer is
+         * synchronized. */
+        return false;
     bootstrap->source = node;
     bootstrap->equal_buckets |= equal_buckets(core, digest);
     if (bootstrap->equal_buckets == ALL_BUCKETS && archive_is_caught_up(core, digest)) {

@@ -29,7 +29,7 @@ void digests_note(struct core *core, uint64_t node, bool equal)
     struct member_view view;
     size_t place = place_of(core, node);
     if (!is_at(core, place, node)) {
-        /* This bounds the list by the number of members. */
+        /* Track only members, so that the list stays bounded. */
         if (!member_find(core->members, node, &view))
             return;
         MEM_GROW(core->digests, core->digests_count, core->digests_capacity);

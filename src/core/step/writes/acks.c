@@ -10,10 +10,11 @@
 
 /* Maximum waiting writes. Further ones are rejected before anything is written. */
 #define ACKS_MAX 1024
-/* Maximum peer queries that wait for the local disk. Peers repeat dropped queries. */
+/* Maximum peer queries that wait for the local disk. Further ones are dropped, and peers retry
+ * them. */
 #define CONFIRMATIONS_MAX 4096
-/* Members queried per batch, for records that fit a datagram and for larger ones, and the pause
- * between batches. */
+/* Members queried per batch: SMALL if the record fits in a datagram, else LARGE. QUERY_PAUSE_MS
+ * separates the batches. */
 #define QUERY_SMALL_MAX 128
 #define QUERY_LARGE_MAX 16
 #define QUERY_PAUSE_MS  20
@@ -24,10 +25,11 @@
 /* Largest cluster in which CORE_ACK_SHOWN queries members. In larger ones, gossip delivers a write
  * in time and querying costs more than it saves. */
 #define QUERY_SHOWN_MEMBERS_MAX 64
-/* How long a dead member counts toward the total. Membership forgets it after this time. */
+/* How long a dead member still counts toward the cluster size. Membership forgets it after this
+ * time. */
 #define DEAD_COUNTS_MS UINT64_C(86400000)
 
-/* A member that has the write on disk, and the number of members that it knows. */
+/* A member that has the write on disk. `known` is the cluster size as that member sees it. */
 struct holder {
     uint64_t node;
     uint32_t known;
@@ -37,18 +39,18 @@ struct holder {
  * node. */
 struct ack {
     uint64_t request;
-    uint64_t sequence; /* The local disk sequence number. */
+    uint64_t sequence; /* The write's sequence number on the local disk. */
     enum core_ack level;
     uint32_t timeout_ms;
     boot_ms_t deadline_boot_ms, query_boot_ms;
     uint64_t query_again_ms;
-    uint64_t queried_up_to; /* The next batch starts after this node. */
+    uint64_t queried_up_to; /* Node ID after which the next batch of queries starts. */
     bool own_stored;        /* The write is on the local disk. */
     bool changed;           /* A confirmation arrived since the last check. */
     struct wire_version version;
     uint8_t uid[16];
-    struct buf payload;     /* The reply. */
-    struct buf query;       /* The record followed by a stored_query. */
+    struct buf payload;     /* The reply to the client. */
+    struct buf query;       /* The encoded record, followed by a `stored_query` message. */
     struct holder *holders; /* The members that have confirmed. */
     size_t holders_count, holders_capacity;
 };
@@ -62,7 +64,8 @@ struct confirmation {
 
 struct tally {
     uint32_t known, stored;
-    uint32_t sure; /* Holders that see `stored` as a majority of their known members. */
+    /* Number of holders for which `stored` is a majority of the members they know. */
+    uint32_t sure;
     bool all_live; /* All live members have the write. */
 };
 
@@ -126,7 +129,7 @@ void acks_add(struct core *core, const struct core_request *request, struct buf 
     wire_put_stored_query(&ack->query, &query);
 }
 
-/* ---- counting confirmations */
+/* ---- Counting confirmations */
 
 /* Returns the holder, or NULL if the node has not confirmed. Sets `*ret_at` to its insertion
  * index. */
@@ -202,7 +205,8 @@ static bool is_enough(const struct core *core, const struct ack *ack)
     /* A node that has not joined yet does not know the cluster's size. */
     if (core->is_joining)
         return false;
-    /* Shortcut: less than a majority of the live members cannot be a majority of all. */
+    /* Shortcut: holders that are not a majority of the live members cannot be a majority of all
+     * members. */
     if (ack->holders_count + 1 < member_live_count(core->members) / 2 + 1)
         return false;
     struct tally tally = tally_of(core, ack);
@@ -244,10 +248,10 @@ static void give_up(struct core *core, const struct ack *ack)
                   describe_shortfall(core, &tally));
 }
 
-/* ---- sending queries */
+/* ---- Sending queries */
 
-/* Queries the next batch of live members that have not confirmed. Also queries those whose member
- * count was too high for a majority, because some members may have left since. */
+/* Queries the next batch of live members that have not confirmed. Also queries again any holder
+ * that knew too many members to see a majority, because some may have left since. */
 static void send_queries(struct core *core, struct ack *ack)
 {
     struct bytes query = {ack->query.data, ack->query.size_bytes};
@@ -308,7 +312,7 @@ void acks_take_stored(struct core *core, uint64_t node, const struct wire_stored
     }
 }
 
-/* ---- handling queries */
+/* ---- Handling queries */
 
 static void confirm(struct core *core, const struct confirmation *confirmation, uint32_t known)
 {
@@ -365,8 +369,8 @@ static bool waits_for_own_disk(const struct ack *ack)
     return ack->level == CORE_ACK_SHOWN && !ack->own_stored;
 }
 
-/* Returns false once the reply has been sent. Membership changes are noticed with the next
- * query. */
+/* Replies to the write if it has enough confirmations or has timed out, and then returns false.
+ * Membership changes are noticed at the next query. */
 static bool ack_settle(struct core *core, struct ack *ack)
 {
     if (!ack->own_stored && ack->sequence <= core->persisted_sequence)

@@ -5,7 +5,7 @@
 #include "model/load.h"
 
 #define OBJECTS_MAX_DEFAULT 100000
-/* The schema that raised the limits, and the limits of older agents. */
+/* The schema version that raised the limits, followed by the limits of agents that predate it. */
 #define CAPACITY_SCHEMA         10
 #define OUTDATED_OBJECTS_MAX    20000
 #define OUTDATED_BODY_BYTES_MAX ((size_t)1 << 20)
@@ -56,8 +56,8 @@ static void survey(struct core *core)
                        mixed ? OUTDATED_BODY_BYTES_MAX : WIRE_OBJECT_BODY_BYTES_MAX);
 }
 
-/* Reports a node whose object limit is too low. That node cannot detect its missing objects, and an
- * outdated node cannot report them. */
+/* Reports a node whose object limit is too low for the cluster. That node cannot be relied on to do
+ * so: it does not know what it is missing, and may be outdated. */
 static void report_count(struct core *core)
 {
     const struct capacity *capacity = &core->capacity;
@@ -88,8 +88,8 @@ static bool find_large(void *context, const struct store_object *object)
     return false;
 }
 
-/* Reports objects that are too large for outdated nodes. They are written only while no node is
- * outdated, but one may join or return later. */
+/* Reports objects that are too large for outdated nodes. Such objects can exist if an outdated node
+ * joined or returned after they were written. */
 static void report_size(struct core *core)
 {
     char message[WIRE_PROBLEM_MESSAGE_BYTES_MAX + 1] = "";

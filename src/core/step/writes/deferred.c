@@ -1,6 +1,6 @@
-/* Defers writes whose client has seen a newer version on another node. The version is requested
- * from peers, and the write waits briefly before it is treated as a conflict. Writes also wait here
- * while the clock is being verified. */
+/* Defers writes whose client has seen a newer version on another node. This node requests that
+ * version from peers, and waits briefly before it reports a conflict. Writes also wait here while
+ * the clock is being verified. */
 #include <string.h>
 
 #include "base/memory.h"
@@ -10,7 +10,7 @@
 /* How long a write is deferred. Gossip reaches all members within 150 ms (proto/gossip.md). */
 #define DEFERRED_MS  200
 #define DEFERRED_MAX 64
-/* The number of peers to query. Any of them may have the version. */
+/* Number of peers that are queried for a missing version. */
 #define QUERIED_MAX 8
 
 struct deferred_write {

@@ -9,8 +9,8 @@ int deletion_apply_finalizers(const struct core *core, const struct store_object
     if (current == NULL || write->verb == STORE_CREATE)
         return 0;
     struct model_deletion deletion = model_deletion_of(current->body);
-    /* An object without dependents has nothing to wait for, and a Pod terminates before it
-     * disappears anyway. */
+    /* Skip foreground deletion for an object without dependents. A Pod needs none either, because
+     * it terminates before it disappears. */
     foreground =
         foreground && (control_owns(core->control, current->key) ||
                        (is_workload(current) && !model_key_kind(current->key)->standalone));

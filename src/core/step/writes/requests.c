@@ -71,7 +71,7 @@ void replies_release(struct core *core)
     core->replies_count = kept_count;
 }
 
-/* ---- deleting one pod of a workload: its node stops it, and the slot is filled again */
+/* ---- Deleting one pod of a workload: its node stops it, and the slot is filled again */
 
 struct pod_search {
     struct bytes name;
@@ -104,7 +104,7 @@ static bool find_pod(const struct core *core, const struct core_request *request
     return ret_search->found;
 }
 
-/* Asks the pod's node to stop it. `record`, which may be empty, is delivered first. */
+/* Asks the pod's node to stop the pod. `record`, if not empty, is sent ahead of the request. */
 static void stop_pod(struct core *core, const struct pod_search *pod, uint32_t grace_ms,
                      struct bytes record)
 {
@@ -157,8 +157,8 @@ static bool evict_pod(struct core *core, const struct core_request *request)
     return true;
 }
 
-/* Stops a Pod that is deleted with an explicit grace period. Its node gets the deletion in the same
- * message, or it would start the pod again. */
+/* Stops a Pod that is deleted with an explicit grace period. The same message carries the deletion,
+ * so that the node does not start the pod again. */
 static void stop_deleted_pod(struct core *core, const struct core_request *request,
                              const struct store_change *change)
 {
@@ -182,7 +182,7 @@ static bool full(const struct core *core, const struct core_request *request, st
     return true;
 }
 
-/* ---- the key ring */
+/* ---- The key ring */
 
 static bool is_about_keys(enum core_verb verb)
 {
@@ -201,7 +201,7 @@ static void change_keys(struct core *core, const struct core_request *request)
     replies_release(core);
 }
 
-/* ---- writes */
+/* ---- Writes */
 
 /* Waits until peers have the written version, or the existing one if nothing changed. */
 static void wait_for_others(struct core *core, const struct core_request *request,
@@ -281,7 +281,7 @@ void request_take(struct core *core, const struct core_request *request)
     if (result != NULL) {
         struct store_object last = *result;
         if (request->verb != CORE_DELETE && write.verb == STORE_DELETE)
-            /* Return the body as the client wrote it. */
+            /* This update became a deletion, so return the body that the client wrote. */
             last.body = (struct bytes){body.data, body.size_bytes};
         object_encode(&last, &payload);
     }

@@ -5,10 +5,10 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-/* Maximum IDs per run. 128 take 512 bytes: seven comparisons to search, and eight cache lines to
- * move. */
+/* Maximum IDs per run. A full run takes 512 bytes, so a search needs seven comparisons and an
+ * insertion moves up to eight cache lines. */
 #define RUN_MAX 128
-/* Growing by this step wastes half as much space, on average, as doubling. */
+/* Runs grow by this many IDs. On average, that wastes half as much space as doubling. */
 #define RUN_STEP 16
 /* Initial search stride. In a run of 128, interpolation is off by 4 on average. */
 #define STRIDE_MIN 4u
@@ -103,7 +103,7 @@ struct index_at index_lower(const struct index *index, const void *probe)
             low = middle + 1;
         else
             high = middle;
-        /* Gallop from the expected offset, then bisect. */
+        /* Take growing steps from the expected offset, then bisect. */
         if (high - low <= stride)
             middle = low + (high - low) / 2;
         else
@@ -209,8 +209,8 @@ static void runs_remove(struct index *index, size_t position)
                 moved * sizeof(index->heads[0]));
 }
 
-/* Splits the full run at `at` and returns the new position. Items that are appended in order leave
- * full runs. */
+/* Splits the full run at `at` and returns the new position. At the end of the index it starts an
+ * empty run instead, so that appending keeps runs full. */
 static struct index_at split(struct index *index, struct index_at at)
 {
     struct index_run *run = index->runs[at.run];
@@ -232,7 +232,7 @@ void index_insert(struct index *index, const void *item, uint32_t id)
     if (index->runs_count == 0)
         runs_add(index, 0, run_new(NULL, 0));
     if (at.offset == 0 && at.run > 0)
-        /* The end of the previous run is the same position, and may have free space. */
+        /* Append to the previous run instead, which may have free space. */
         at = (struct index_at){.run = at.run - 1, .offset = index->runs[at.run - 1]->count};
     if (index->runs[at.run]->count == RUN_MAX)
         at = split(index, at);

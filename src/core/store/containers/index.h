@@ -20,7 +20,7 @@
 /* Compares `probe` with item `id` in a total order, like `strcmp`. */
 typedef int (*index_compare)(const void *context, const void *probe, uint32_t id);
 
-/* Returns the hash by which a probe or an item is ordered first. */
+/* Functions that return the hash of a probe or an item. The hash is the primary sort key. */
 struct index_hash {
     uint64_t (*of_probe)(const void *probe);
     uint64_t (*of_item)(const void *context, uint32_t id);
@@ -45,7 +45,7 @@ struct index_at {
 };
 
 void index_init(struct index *index, index_compare compare, const void *context);
-/* Initializes an index whose order starts with a hash. `hash` must outlive it. */
+/* Initializes an index whose items are sorted by hash first. `hash` must outlive the index. */
 void index_init_hashed(struct index *index, index_compare compare, const struct index_hash *hash,
                        const void *context);
 void index_fini(struct index *index);
@@ -66,7 +66,7 @@ uint32_t index_before(const struct index *index, struct index_at at);
 /* Returns the last item, or `INDEX_NONE` if the index is empty. */
 uint32_t index_last(const struct index *index);
 
-/* An `index_probe` returns the probe for an item, and may build it in `space`. */
+/* Storage in which an `index_probe` function may build the search key of an item. */
 union index_space {
     uint64_t words[8];
     const void *pointers[8];

@@ -28,8 +28,8 @@ void store_put_archive_query(const struct store *store, const struct wire_archiv
         out, &(struct wire_archive_query){.from = *from, .tombstones_hash = store->settled_hash});
 }
 
-/* Appends a page of tombstones. Serials follow the tombstones, so that they cover any dropped
- * during the copy. */
+/* Appends a page of tombstones. The deleted serials are sent after all tombstones, so that they
+ * cover tombstones dropped during the copy. */
 static struct wire_archive_page put_tombstones(const struct store *store,
                                                const struct wire_archive_cursor *from,
                                                struct buf *stream)
@@ -86,8 +86,8 @@ void store_put_archive_page(const struct store *store, const struct wire_archive
     wire_put_archive_page(stream, &page);
 }
 
-/* Adds a range and schedules a sweep, even for a known range: a peer may have sent it in response
- * to a local object. */
+/* Adds a range of deleted serials and schedules a sweep. It does so even for a known range, because
+ * the peer may have sent it after seeing a deleted object on this node. */
 static void add_range(struct store *store, const struct wire_serial_range *range)
 {
     serials_add(store, (struct serial_range){range->epoch, range->first, range->last});

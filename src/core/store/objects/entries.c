@@ -149,8 +149,8 @@ static void set_view(struct version *version, const struct wire_object *object)
     }
 }
 
-/* Decodes the stored copy so that the body points into it. An object has no lists, so it needs no
- * arena space. */
+/* Stores the whole encoded record, and decodes that copy so that the body points into it. Objects
+ * have no lists, so no arena space is needed. */
 static void set_whole(struct version *version, const struct wire_object *object)
 {
     struct wire_object own;

@@ -9,7 +9,8 @@ struct entry_probe {
     const char *key;
     const uint8_t *uid; /* NULL sorts first. */
     bool deleted;
-    /* In `tombstones`, finds the first young tombstone and ignores the other fields. */
+    /* If set, a search in `tombstones` finds the first young tombstone and ignores the other
+     * fields. */
     bool first_young;
     uint64_t hlc, node, key_hash;
 };
@@ -24,8 +25,8 @@ static inline struct entry *entry_at(const struct store *store, uint32_t id)
 struct entry_probe entry_probe_of(const struct entry *entry);
 /* Compares versions by (hlc, node). */
 int object_version_compare(const struct version *a, const struct version *b);
-/* Returns the `high` word of the version's summary, in which a deletion sorts above every live
- * version. */
+/* Returns the `high` word of the version's summary: its HLC, with the top bit set for a deletion,
+ * so that deletions sort above live versions. */
 static inline uint64_t entry_high(const struct version *version)
 {
     return version->view.version.hlc | (version->deleted ? UINT64_C(1) << 63 : 0);
@@ -41,8 +42,8 @@ void object_version_retire(struct store *store, struct version *version);
 /* Returns the hash of (key, UID) used in digests and summaries (proto/state.md 6.1). */
 uint64_t object_key_hash(const char *key, const uint8_t uid[static 16]);
 uint32_t entry_find(const struct store *store, const char *key, const uint8_t uid[static 16]);
-/* Return the key's first entry (live before deleted, newest first) and its newest tombstone, or
- * `INDEX_NONE`. */
+/* `entry_first` returns the key's newest live entry, or else its newest deleted one. Both functions
+ * return `INDEX_NONE` if there is no such entry. */
 uint32_t entry_first(const struct store *store, const char *key);
 uint32_t entry_newest_tombstone(const struct store *store, const char *key);
 /* Returns the key's live entries, newest first. */
@@ -59,8 +60,8 @@ void entry_attach(struct store *store, uint32_t id);
 void entry_drop(struct store *store, uint32_t id);
 /* Inserts a version in order. Detach the entry first if the version becomes its head. */
 void entry_link(struct store *store, uint32_t id, struct version *version);
-/* Discards `first_dropped`, which may be NULL, and all older versions. Detach the entry first if
- * that is its head. */
+/* Discards `first_dropped`, which may be NULL, and all older versions. If it is the entry's head,
+ * detach the entry first. */
 void entry_truncate(struct store *store, uint32_t id, struct version *first_dropped);
 
 /* Appends the entry's newest version as a message. */
@@ -79,11 +80,13 @@ void budgets_validate(const struct store *store);
 
 /* Moves tombstones into and out of the digest, and drops the oldest ones above the limit. */
 void tombstones_settle(struct store *store);
-/* Returns true if a tombstone about to be inserted is older than one that has left the digest. */
+/* Returns true if a new tombstone is older than some tombstone that is already excluded from the
+ * digest. */
 bool tombstone_is_among_settled(const struct store *store, const struct entry_probe *probe);
 /* Returns true if the tombstone is too old to keep, and its serial is already deleted. */
 bool tombstone_was_dropped(const struct store *store, const struct version *tombstone);
-/* Add or remove an entry in the digest, or in the hash of old tombstones. */
+/* Add an entry's hash to the digest, or remove it. Old tombstones go into `settled_hash`
+ * instead. */
 void entry_count(struct store *store, const struct entry *entry);
 void entry_uncount(struct store *store, const struct entry *entry);
 void tombstones_validate(const struct store *store);
@@ -109,10 +112,10 @@ void persist_put_u64(uint8_t out[static 8], uint64_t value);
 /* Returns the key's version in the OBJECT table: the current version, the newest tombstone, or
  * NULL. */
 struct version *persist_primary(const struct store *store, const char *key);
-/* Retires a version, and deletes it from disk if it is in the HISTORY table. */
+/* Schedules a version to be freed, and deletes it from disk if it is in the HISTORY table. */
 void persist_discard(struct store *store, struct version *version);
-/* Queues the disk writes for a change of `key`, whose primary version was `before`. `added` is the
- * new version, even if it was retired, or NULL. */
+/* Queues the disk writes for a change of `key`. `before` was its `persist_primary` version. `added`
+ * is the new version, even if it was retired, or NULL. */
 void persist_end(struct store *store, const char *key, struct version *before,
                  struct version *added);
 

@@ -49,8 +49,8 @@ void budgets_count(struct store *store, const char *key, enum share_kind kind, i
                 (--store->shares_count - at) * sizeof(struct share));
 }
 
-/* Returns true if `own` exceeds the namespace's share. Returns false at the global limit, which the
- * caller reports instead. */
+/* Returns true if a namespace's usage, `own`, exceeds its share. Returns false if the store itself
+ * is full, because the caller reports that limit instead. */
 static bool exceeds(int64_t own, size_t all, size_t limit, size_t factor)
 {
     return all < limit && (size_t)own > factor * (limit - all);
@@ -63,7 +63,8 @@ int budgets_check(const struct store *store, const struct store_request *request
     size_t at = 0;
     if (request->verb == STORE_DELETE || hash == 0 || !find(store, hash, &at))
         return 0;
-    /* A namespace at its budget can still remove finalizers and record the progress of its work. */
+    /* Double the share for writes that do not grow an object and for internal writes, so that a
+     * full namespace can still remove finalizers and record progress. */
     bool grows = current == NULL || request->body.size_bytes > current->view.body.size_bytes;
     size_t factor = grows && !request->no_client ? LIMIT_SHARE_FACTOR : 2 * LIMIT_SHARE_FACTOR;
     const int64_t *held = store->shares[at].held;

@@ -1,7 +1,7 @@
-/* Merges object versions (proto/state.md 3). Each UID of a key is a last-writer-wins register,
- * ordered by deletion and then by (hlc, node). Readers see the largest live version above every
- * deletion of the key. The result does not depend on the order, repetition or grouping of
- * merges. */
+/* Merges object versions (proto/state.md 3). Each UID of a key is a last-writer-wins register: a
+ * deletion wins, and otherwise the larger (hlc, node). Readers see the newest live version that is
+ * newer than every deletion of the key. The result does not depend on the order, repetition or
+ * grouping of merges. */
 #include "entries.h"
 
 #include <string.h>
@@ -116,7 +116,8 @@ static enum store_verdict merge_tombstone(struct merge *merge, uint32_t id)
 {
     struct store *store = merge->store;
     enum store_verdict verdict = STORE_REPLACED;
-    /* Controllers derive UIDs from names, so the UID may belong to a later creation by now. */
+    /* Ignore a tombstone that was already dropped. Controllers derive UIDs from names, so it could
+     * delete a later object with the same UID. */
     if (merge->origin == STORE_REMOTE && tombstone_was_dropped(store, merge->version))
         return STORE_STALE;
     if (id == INDEX_NONE) {
@@ -134,8 +135,8 @@ static enum store_verdict merge_tombstone(struct merge *merge, uint32_t id)
     return take(merge, id, verdict);
 }
 
-/* Keeps the newest `history_max` earlier versions that fit in `HISTORY_BYTES_MAX`, regardless of
- * arrival order. */
+/* Trims the history to the newest versions, at most `history_max` of them and `HISTORY_BYTES_MAX`
+ * in total. */
 static void trim(struct store *store, uint32_t id)
 {
     size_t count = 0, bytes = 0;
@@ -210,7 +211,7 @@ static enum store_verdict merge_history(struct merge *merge, uint32_t id,
     if (store_bytes_fit(store, version->encoded_bytes)) {
         entry_link(store, id, version);
         trim(store, id);
-        merge->kept = true; /* `trim` may already have retired it. */
+        merge->kept = true; /* The merge owns the version now, even if `trim` has retired it. */
     }
     return refer_to(merge, id, verdict);
 }
@@ -260,7 +261,7 @@ static bool observe(struct store *store, struct instant now, uint64_t hlc, enum 
                     struct store_change *change)
 {
     uint64_t ahead_ms = 0;
-    /* Without a wall clock, hlc_observe rejects nothing for being ahead. */
+    /* To accept a version that is far ahead, pass hlc_observe a wall time of 0. */
     bool is_far = hlc_wall_ms(hlc) > now.wall_ms + HLC_AHEAD_MAX_MS;
     bool follows = is_far && store->clock.accepts_future && hlc_is_plausible(hlc_wall_ms(hlc));
     if (origin == STORE_DISK)
@@ -296,7 +297,8 @@ enum store_verdict store_put_object(struct store *store, struct instant now,
         object_version_retire(store, version);
     tombstones_settle(store);
     if (merge.kept && version->deleted && version->retired)
-        ret_change->record = 0; /* It was the oldest tombstone and exceeded the limit. */
+        /* The new tombstone was dropped at once, as the oldest one above the limit. */
+        ret_change->record = 0;
     else if (merge.kept && !ret_change->response)
         ret_change->spread = !entry_at(store, (uint32_t)ret_change->record)->settled;
     if (origin == STORE_REMOTE)

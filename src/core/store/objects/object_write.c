@@ -95,10 +95,10 @@ static bool same_body(const struct store_request *request, const struct version 
             memcmp(request->body.data, current->view.body.data, request->body.size_bytes) == 0);
 }
 
-/* Returns a new object's creation time: the version's time, which keeps causal order despite skew.
- * If that is far in the future, returns the wall clock, so that timers based on the creation are
- * not delayed. A PVC always uses the version's time, because volume retention depends on the order
- * of its creation and deletions. */
+/* Returns a new object's creation time. Normally this is the version's time, which keeps causal
+ * order despite clock skew. If that is far in the future, it is the wall clock, so that timers
+ * based on creation are not delayed. A PVC always gets the version's time, because volume retention
+ * compares it with deletions. */
 static wall_ms_t creation_wall_ms(const char *key, uint64_t hlc, struct instant now)
 {
     static const char pvc_prefix[] = "persistentvolumeclaims/";
@@ -106,7 +106,8 @@ static wall_ms_t creation_wall_ms(const char *key, uint64_t hlc, struct instant 
     return !is_pvc && hlc_is_future(hlc_wall_ms(hlc), now.wall_ms) ? now.wall_ms : hlc_wall_ms(hlc);
 }
 
-/* Builds the successor of `before`, which is the current version, the last tombstone, or NULL. */
+/* Builds the version that follows `before`, which is the current version, the last tombstone, or
+ * NULL. */
 static struct wire_object next_version(struct store *store, struct instant now,
                                        const struct store_request *request,
                                        const struct version *before)

@@ -3,8 +3,8 @@
 #include "base/hash.h"
 #include "store/hlc.h"
 
-/* Range of the low bits that `revision_join` produces. Version counters stay below it, because no
- * node writes 4,096 times per millisecond. Bit 15 is reserved for journal positions. */
+/* Range of the low bits that `revision_join` produces. HLC counters stay below this range, because
+ * no node writes 4,096 times per millisecond. Bit 15 is reserved for journal positions. */
 #define JOINED_MIN   0x1000u
 #define JOINED_COUNT 0x7000u
 #define LOW_MASK     ((UINT64_C(1) << HLC_COUNTER_BITS) - 1)
@@ -21,7 +21,8 @@ uint64_t revision_join(uint64_t version_hlc, uint64_t changed_hlc)
     return hlc_from_wall_ms(hlc_wall_ms(changed_hlc)) | low_bits(version_hlc);
 }
 
-/* Returns a revision's low bits. A revision not made by `revision_join` is a plain version. */
+/* Returns the low bits that identify a revision's version. They are computed if `revision` is a
+ * plain version, not a result of `revision_join`. */
 static uint64_t low_bits_of(uint64_t revision)
 {
     uint64_t low = revision & LOW_MASK;

@@ -1,6 +1,6 @@
-/* Each run of an agent numbers the objects that it creates consecutively. When a tombstone is
- * dropped, its object's serial joins a grow-only set. The set is stored as ranges, so a million
- * deleted Jobs take the space of one. See docs/adr/0066. */
+/* Each agent run gives consecutive serial numbers to the objects that it creates. When a tombstone
+ * is dropped, its object's serial is added to a grow-only set. The set is stored as ranges, so a
+ * million deleted Jobs can fit in a single range. See docs/adr/0066. */
 #include "serials.h"
 
 #include <string.h>
@@ -11,8 +11,8 @@
 
 /* ---- Assigning serials */
 
-/* Starts at a random 63-bit number, because nodes that start in the same second share an epoch and
- * their serials must not overlap. */
+/* Starts the serials at a random 63-bit number. Nodes that start in the same second share an epoch,
+ * and their serials must not overlap. */
 static void start_sequence(struct store *store, uint64_t seed)
 {
     store->next_serial = (struct serial){.epoch = store->config.generation,
@@ -69,7 +69,8 @@ void serials_stamp(const struct store *store, const struct version *current,
     object->serial_number = serial.number;
     if (current == NULL || !object->deleted)
         return;
-    /* A deletion also covers the creations of the name that lost to the current one. */
+    /* The deletion also covers concurrent creations of the same name that lost to the current
+     * object. */
     uint32_t ids[UIDS_MAX];
     size_t count = entry_live(store, current->view.key, ids), size_bytes = 0;
     for (size_t i = 0; i < count; i++)
@@ -80,7 +81,8 @@ void serials_stamp(const struct store *store, const struct version *current,
     object->other_serials = (struct bytes){space, size_bytes};
 }
 
-/* A virtual machine that was rolled back together with its memory would repeat its serials. */
+/* Picks a new serial sequence if a peer has a serial that this run has yet to assign. That happens
+ * after a virtual machine is rolled back together with its memory. */
 void serials_observe(struct store *store, const struct version *version)
 {
     if (version->view.version.node == store->config.node &&
@@ -148,7 +150,8 @@ static uint32_t find_serial(const struct store *store, struct serial serial)
     return find_overlap(store, serial.epoch, serial.number, serial.number);
 }
 
-/* An older agent that deletes an object omits its serial, so the implied one counts as well. */
+/* Also looks up the implied serial, because an older agent omits the real one when it deletes an
+ * object. */
 uint32_t serials_find(const struct store *store, const struct version *version)
 {
     if (store->deleted.by_end.count == 0)
@@ -201,14 +204,14 @@ void serials_add(struct store *store, struct serial_range range)
         remove_range(store, id);
     }
     insert_range(store, &range);
-    /* At the limit, drop a range. That can revive a deleted object, but merging two ranges could
-     * delete a live object. */
+    /* At the limit, drop a range, although that can revive a deleted object. Merging two ranges
+     * would be worse: it could delete a live object. */
     if (store->deleted.by_end.count > store->config.serial_ranges_max)
         remove_range(store, index_get(&store->deleted.by_end, index_first()));
 }
 
-/* Marks a serial as deleted, unless a later edit made its creation current again (proto/state.md
- * 3.2). */
+/* Marks a serial as deleted, unless a later edit has made the object with that serial live again
+ * (proto/state.md 3.2). */
 static void remember_unless_live(struct store *store, const char *key, struct serial serial)
 {
     uint32_t ids[UIDS_MAX];

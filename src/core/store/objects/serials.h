@@ -14,8 +14,8 @@ struct serial_range {
 void serials_init(struct store *store);
 void serials_fini(struct store *store);
 
-/* Sets the serials of the successor of `current`, which is NULL for a creation. A tombstone may
- * point into `space` afterward. */
+/* Sets the serials of `object`, the next version after `current` (NULL for a creation). If it is a
+ * tombstone, it may point into `space` afterward. */
 void serials_stamp(const struct store *store, const struct version *current,
                    struct wire_object *object,
                    uint8_t space[static WIRE_OBJECT_OTHER_SERIALS_BYTES_MAX]);

@@ -1,7 +1,5 @@
-/*
- * Removes objects whose serial is deleted, and keeps a copy of each for an administrator
- * (proto/state.md 4.4). No tombstone results, so nothing is garbage collected because of it.
- */
+/* Removes objects that the archive lists as deleted, and keeps a copy of each for an administrator
+ * (proto/state.md 4.4). The removal writes no tombstone, so it triggers no garbage collection. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -13,7 +11,7 @@
 
 /* ---- The copies */
 
-/* Returns true if there is a copy. *ret_index is where it is, or would be. */
+/* Returns true if `key` has a copy. `*ret_index` receives its index or insertion point. */
 static bool find(const struct set_aside *list, const char *key, size_t *ret_index)
 {
     size_t low = 0, high = list->count;
@@ -153,7 +151,8 @@ static void set_entry_aside(struct store *store, uint32_t id, struct store_chang
                                         .persists_count = store->persists_count};
 }
 
-/* A pass in progress has already skipped some entries, so it needs a second pass. */
+/* If a sweep is in progress, schedules a second one to cover the entries that it has already
+ * passed. */
 void set_aside_schedule_sweep(struct store *store)
 {
     store->set_aside.sweeps_count = store->set_aside.sweep_key_hash == 0 ? 1 : 2;

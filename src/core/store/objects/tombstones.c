@@ -1,8 +1,6 @@
-/*
- * Decides which tombstones take part in the digest and which are dropped (proto/state.md 4). Both
- * follow from the set of versions held, never from this node's clock, so that two nodes with the
- * same records have the same digest.
- */
+/* Decides which tombstones are in the digest and which are dropped (proto/state.md 4). The
+ * decisions depend only on the stored versions, not on this node's clock, so nodes with the same
+ * records have the same digest. */
 #include "entries.h"
 
 #include "base/assert.h"
@@ -68,9 +66,9 @@ static bool is_old(const struct store *store, uint32_t id, size_t newer_count)
                hlc_wall_ms(newest->head->view.version.hlc);
 }
 
-/* Moves the boundary between old and young tombstones by one. Returns false if it is already
- * correct. It can move backward, because the newest version no longer counts once its UID is
- * deleted. */
+/* Moves the boundary between old and young tombstones by one entry, or returns false if it is
+ * already correct. Age is measured from the store's newest version. A deletion can remove that
+ * version, so the boundary can also move backward. */
 static bool move_boundary(struct store *store)
 {
     const struct entry_probe probe = {.first_young = true};

@@ -28,7 +28,7 @@ struct kept {
 struct reader *record_reader_new(void)
 {
     struct reader *reader = MEM_NEW(struct reader);
-    /* The store's limits bound how much one step can read. */
+    /* No arena limit is needed; the store's limits bound what one step can read. */
     wire_arena_init(&reader->arena, SIZE_MAX / 2);
     wire_arena_init(&reader->former, SIZE_MAX / 2);
     wire_arena_init(&reader->scratch, 0);
@@ -94,7 +94,7 @@ void record_reader_forget(struct reader *reader, uint32_t record)
         find(reader->kept, reader->cache_capacity, record)->decoded = NULL;
 }
 
-/* Rebuilds the table without invalidated slots, at most a quarter full. */
+/* Rebuilds the table so that it is at most a quarter full, and drops invalidated slots. */
 static void grow_cache(struct reader *reader)
 {
     size_t count = 0, capacity = KEPT_CAPACITY_MIN;

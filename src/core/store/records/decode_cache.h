@@ -7,8 +7,8 @@
 #include "base/buf.h"
 #include "wire/wire.h"
 
-/* Cache size limit, about 200 assignments: more than a step rereads, and small next to an idle
- * agent's memory. */
+/* Cache size limit, about 200 assignments. That is more than one step reads repeatedly, yet small
+ * compared to an idle agent's memory. */
 #define READER_KEEP_BYTES ((size_t)256 << 10)
 
 struct store;
@@ -21,7 +21,8 @@ struct reader {
     struct kept *kept;
     size_t cache_count, cache_capacity;
     struct wire_arena arena; /* Holds the decoded records. */
-    /* The previous arena, kept for one more call because callers write what they have just read. */
+    /* The previous arena. It is kept until the next trim, because callers may write a record that
+     * they have just read. */
     struct wire_arena former;
     struct wire_arena scratch;
     struct buf tail, encoded; /* Buffers for packing and unpacking a record. */
@@ -33,8 +34,8 @@ void record_reader_free(struct reader *reader);
 void record_reader_trim(struct reader *reader);
 void record_reader_forget(struct reader *reader, uint32_t record);
 
-/* Return the decoded record, valid until the second `record_reader_trim` from now while its blob
- * exists. */
+/* Return the decoded record. The result survives one `record_reader_trim` but not two, and is
+ * invalid once the record's blob is freed. */
 const struct wire_assignment *record_reader_assignment(const struct store *store, uint32_t record);
 const struct wire_decline *record_reader_decline(const struct store *store, uint32_t record);
 const struct wire_node_status *record_reader_status(const struct store *store, uint32_t node);

@@ -8,12 +8,13 @@
 #define COPY_MAX    63
 #define COPY        0x80
 #define COPY_MOVED  0xc0
-/* Minimum match lengths. An aligned copy costs one byte and a moved copy three. */
+/* Minimum match lengths. Encoding a copy takes one byte at the current position, and three if it
+ * moves the position. */
 #define MATCH_MIN       3
 #define MATCH_MOVED_MIN 6
 #define SLOTS_COUNT     512
-/* Unmatched bytes after which the encoder searches other offsets. Assignments mostly differ in
- * fields of equal length. */
+/* After this many unmatched bytes, the encoder looks for matches at other offsets. That is rarely
+ * needed, because fields that differ mostly have equal lengths. */
 #define UNALIGNED_MIN 12
 
 struct encoder {
@@ -22,7 +23,8 @@ struct encoder {
     size_t place;         /* Position in the reference. */
     size_t literal_first; /* The first target byte not yet encoded. */
     bool indexed;
-    uint16_t slots[SLOTS_COUNT]; /* Reference offset + 1, by hash of four bytes. */
+    /* Hash table from a four-byte sequence to its offset in `reference`, plus 1. */
+    uint16_t slots[SLOTS_COUNT];
 };
 
 static size_t slot_of(const uint8_t *data)
@@ -119,8 +121,8 @@ void delta_encode(struct bytes reference, struct bytes target, struct buf *out)
     while (at < target.size_bytes) {
         size_t place = 0;
         size_t length = find(&encoder, at, &place);
-        /* A move must fit in two bytes. Beyond that, no reference is long enough to match
-         * anyway. */
+        /* Emit a literal if nothing matches, or if the position would not fit in the int16 of a
+         * move. */
         if (length == 0 || encoder.place + (at - encoder.literal_first) > INT16_MAX) {
             at++;
             continue;

@@ -12,7 +12,7 @@
 
 #include "base/buf.h"
 
-/* Only this much of a reference is searched. */
+/* Only this many bytes of a reference are searched for matches. */
 #define DELTA_REFERENCE_BYTES_MAX 4096
 
 /* Appends the delta from `reference` to `target`. */

@@ -1,6 +1,6 @@
-/* Local expiry, which never affects the digest (proto/state.md 5.4). A decline is visible for
- * `hold_ms` and then kept for `STORE_TOMBSTONE_KEEP_MS`. Released assignments and the generation
- * floors of forgotten nodes are kept equally long. */
+/* Expires records locally, which never affects the digest (proto/state.md 5.4). A decline is
+ * visible for `hold_ms` and then kept hidden for `STORE_TOMBSTONE_KEEP_MS`. Released assignments
+ * and the last generations of forgotten nodes are kept for the same time. */
 #include "records.h"
 
 #include "base/assert.h"
@@ -53,7 +53,7 @@ void store_tick(struct store *store, struct instant now)
     while (store_deadline(store) <= now.boot_ms) {
         uint32_t id = index_get(&store->timers_by_due, index_first());
         if (id == INDEX_NONE)
-            return; /* `now.boot_ms` can be `BOOT_MS_NEVER`. */
+            return; /* No timer is left. This happens if `now.boot_ms` is `BOOT_MS_NEVER`. */
         expire(store, slab_at(&store->timers, id), now.boot_ms);
     }
 }

@@ -30,10 +30,11 @@ int incoming_compare_to(const struct incoming *incoming, uint32_t id);
 bool incoming_is_forgotten(const struct incoming *incoming);
 bool incoming_is_own_from_others(const struct incoming *incoming);
 
-/* Marks the sender as behind, so that it receives `record` in response. Returns `verdict`. */
+/* Notes that the sender has outdated data and must be sent `record`. Returns `verdict`. */
 enum store_verdict incoming_respond_with(struct incoming *incoming, uint64_t record,
                                          enum store_verdict verdict);
-/* Advances this node's sequence number past a record of its own that a peer holds. */
+/* Handles a record of this node that came from a peer: advances this node's sequence number past
+ * it. */
 enum store_verdict incoming_foreign_own(struct incoming *incoming);
 /* Stores the record, replacing the older one at `id` unless that is `INDEX_NONE`. */
 enum store_verdict incoming_keep(struct incoming *incoming, uint32_t id, struct bytes encoded);

@@ -11,7 +11,7 @@
 #include "decode_cache.h"
 #include "delta.h"
 
-/* A delta must save at least half of the size. */
+/* Maximum size of a useful delta: half of the record's size. */
 #define WORTH(size_bytes) ((size_bytes) / 2)
 
 /* ---- The head: keys 1 to 5 of an assignment (proto/gossip.toml) */
@@ -73,8 +73,8 @@ static size_t map_bytes(const uint8_t *encoded)
     return encoded[0] == 0xde ? 3 : 1;
 }
 
-/* Copies the assignment without its head to the reader's buffer. Returns false if it does not start
- * with the expected head. */
+/* Copies the assignment to the reader's buffer without its head (keys 1 to 5). Returns false if the
+ * head does not match `record`. */
 static bool strip_head(const struct store *store, const struct record *record, struct bytes encoded,
                        struct bytes *ret_tail)
 {
@@ -156,7 +156,8 @@ static bool pack_with(struct store *store, struct record *record, struct bytes t
     return true;
 }
 
-/* While the store is small, packs only assignments of workloads that already have a reference. */
+/* Returns true for an assignment if the store is large, or if its workload already has a
+ * reference. */
 static bool is_worth_packing(const struct store *store, const struct record *record)
 {
     if (record->kind != RECORD_ASSIGNMENT)
@@ -173,7 +174,7 @@ static bool may_pack(struct bytes encoded)
     return encoded.size_bytes <= DELTA_REFERENCE_BYTES_MAX;
 }
 
-/* Packs the workload's assignments that arrived before this reference existed. */
+/* Packs the workload's earlier assignments against the new reference `number`. */
 static void pack_others(struct store *store, uint32_t workload, uint8_t number)
 {
     struct record_probe probe = {.workload_uid = workload_at(store, workload)->uid};
@@ -194,7 +195,8 @@ static void pack_others(struct store *store, uint32_t workload, uint8_t number)
     }
 }
 
-/* Returns false if no reference is similar enough and none can be added. */
+/* Stores the record as a delta. Returns false if no reference is similar enough and no new one can
+ * be added. */
 static bool pack(struct store *store, struct record *record, struct bytes tail)
 {
     struct workload *workload = workload_at(store, record->workload);

@@ -111,9 +111,9 @@ static bool is_full(const struct store *store, enum record_kind kind)
     return kind == RECORD_DECLINE && store->declines_count >= store->config.declines_max;
 }
 
-/* Returns true if the store's limits do not apply. Statuses are bounded by `nodes_max`, and local
- * assignments by the allocator. A running pod must always be published, but a new tombstone counts
- * against the limits. */
+/* Returns true if the record is exempt from the store's limits. Statuses are, because `nodes_max`
+ * bounds them. Local assignments are, because a running pod must always be published, except for a
+ * new tombstone. */
 static bool is_bounded_elsewhere(const struct incoming *incoming, bool is_new)
 {
     if (incoming->key.kind == RECORD_ASSIGNMENT)
@@ -182,8 +182,8 @@ static enum store_verdict merge_assignment(struct incoming *incoming, struct byt
                                                  : incoming_keep(incoming, id, encoded);
 }
 
-/* A stale decline gets no response, because its node republishes it while it applies
- * (proto/state.md 5.3). */
+/* Merges a decline. A peer that sends a stale one gets no response, because nodes republish their
+ * declines for as long as they apply (proto/state.md 5.3). */
 static enum store_verdict merge_decline(struct incoming *incoming, struct bytes encoded)
 {
     enum store_verdict verdict_so_far = check_generation(incoming);

@@ -114,7 +114,7 @@ void store_each_assignment_after(const struct store *store,
 /* Iterates in order over the assignments of a workload or of one slot. */
 struct slot_walk {
     const uint8_t *workload_uid;
-    uint32_t last;   /* The last ordinal. */
+    uint32_t last;   /* The highest ordinal to visit. */
     bool stale_only; /* Visit stale assignments instead of valid ones. */
     struct index_at at;
 };
@@ -251,8 +251,8 @@ void store_each_assignment_of_slot(const struct store *store, const struct wire_
                           visit, context);
 }
 
-/* A pod's name starts with its workload's name, or with at least this many bytes of it if
- * truncated. */
+/* A pod's name starts with its workload's name. If that was truncated, at least this many bytes
+ * remain. */
 #define PREFIX_BYTES_MAX 32
 
 static struct bytes workload_key_of(const struct store *store, const struct record *record)

@@ -4,9 +4,9 @@
 
 #include "base/assert.h"
 
-/* Returns a version clock value above everything seen, so that assignments and objects share one
- * order. The clock itself is not advanced: it dates new objects, and a node must be able to write
- * assignments even if its wall clock is ahead. */
+/* Returns a sequence number above all HLC values seen, so that assignments and objects share one
+ * order. It does not advance the HLC, which dates new objects. That lets a node write assignments
+ * even if its wall clock is ahead. */
 static uint64_t next_seq(struct store *store, struct instant now)
 {
     struct hlc clock = store->hlc;

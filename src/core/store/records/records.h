@@ -78,7 +78,8 @@ static inline bool node_has_records(const struct node *node)
 {
     return node->status != NULL || node->more->records_count > 0;
 }
-/* Returns true if `more`, which must exist, adds nothing to the status. */
+/* Returns true if `node->more`, which must not be NULL, holds nothing beyond what the status
+ * has. */
 bool node_is_plain(const struct node *node);
 /* Returns the node's `more`, creating it if needed. */
 struct node_extra *node_extra(struct node *node);
@@ -87,8 +88,8 @@ void node_note_newest(struct node *node, uint64_t generation, uint64_t seq);
 uint32_t record_node_find(const struct store *store, uint64_t id);
 /* Finds or creates a node. If `limited` is set, returns `SLAB_NONE` at the limit. */
 uint32_t record_node_get(struct store *store, uint64_t id, bool limited);
-/* Call after every change. Frees the node's `more` if it is redundant, and the node if it is
- * empty. */
+/* Frees the node's `more` field if it is redundant, and the whole node if it is empty. Call it
+ * after every change to a node. */
 void record_node_release(struct store *store, uint32_t id);
 /* A search key for `nodes_by_hash`. */
 struct node_probe {
@@ -115,8 +116,8 @@ void record_free_blob(struct store *store, struct record *record);
 void record_blob_free(struct store *store, struct bytes blob);
 /* Returns the encoded record: the blob itself, or a copy rebuilt in the reader's buffer. */
 struct bytes record_unpack(const struct store *store, const struct record *record);
-/* Returns an assignment with or without keys 1 to 5, whichever is cheaper. Valid as for
- * `record_unpack`. */
+/* Returns an encoded assignment for reading keys above 5; keys 1 to 5 may be missing. The result is
+ * valid as long as that of `record_unpack`. */
 struct bytes record_tail(const struct store *store, const struct record *record);
 
 #endif

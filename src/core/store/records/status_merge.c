@@ -1,6 +1,6 @@
-/* Merges node statuses (proto/state.md 5). The newest status wins. If an older status is the newest
- * with `assignments_complete`, it is kept as a separate record, because its generation decides
- * which assignments and declines are valid. */
+/* Merges node statuses (proto/state.md 5). The newest status wins. If it lacks
+ * `assignments_complete`, the last status that had it is kept as a separate record. That record's
+ * generation decides which assignments and declines are valid. */
 #include "incoming.h"
 
 /* Breaks ties deterministically, so that peers converge even if a faulty node reuses a version. */
@@ -10,7 +10,8 @@ static int compare_to_newest(const struct incoming *incoming, const struct statu
     return order != 0 ? order : (int)incoming->complete - (int)status->complete;
 }
 
-/* Keeps the newest complete status as a record before it is replaced. */
+/* Saves the node's current status, which is complete, as a separate record before it is
+ * replaced. */
 static void keep_as_complete(struct store *store, uint32_t number)
 {
     struct node *node = record_node_at(store, number);
@@ -55,7 +56,8 @@ static enum store_verdict keep_newest(struct incoming *incoming, struct bytes en
     return is_new ? STORE_NEW : STORE_REPLACED;
 }
 
-/* Keeps an older status if it is the newest complete one, which sets the floor. */
+/* Handles an outdated status. It is kept if it is the node's newest complete status, which
+ * determines `node_floor`. */
 static enum store_verdict keep_older(struct incoming *incoming, struct bytes encoded)
 {
     struct node *node = record_node_at(incoming->store, incoming->node);
@@ -81,7 +83,7 @@ static enum store_verdict merge(struct incoming *incoming, struct bytes encoded)
     int order = node->status == NULL ? 1 : compare_to_newest(incoming, node->status);
     if (order == 0)
         return STORE_DUPLICATE;
-    /* Accept this node's statuses from earlier runs, but not from this run. */
+    /* Accept a peer's copy of this node's status only if it is from an earlier run. */
     if (order > 0 && incoming->generation >= store->config.generation &&
         incoming_is_own_from_others(incoming))
         return incoming_foreign_own(incoming);

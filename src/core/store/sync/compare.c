@@ -124,8 +124,8 @@ struct listed {
     size_t count, at;
 };
 
-/* Compares key hashes up to `last`: all local records from `first` if `whole` is set, otherwise
- * only the listed ones. Skips the range if the response is already full. */
+/* Compares the key hashes up to `last`. With `whole`, it covers all local records from `first`;
+ * otherwise only those that the peer listed. Skips the range if the response is full. */
 static void compare_range(struct comparison *comparison, struct listed *listed, uint64_t first,
                           uint64_t last, bool whole)
 {
@@ -176,7 +176,7 @@ void compare_leaf_summaries(struct store *store, const struct wire_leaf_summarie
     for (size_t i = 0; i < summaries->leaves_count; i++) {
         uint64_t first = items_leaf_first(summaries->leaves[i]);
         if (i > 0 && summaries->leaves[i] <= summaries->leaves[i - 1])
-            break; /* Ignore the rest of an unsorted list. */
+            break; /* The leaves are not sorted, so ignore the remaining ones. */
         if (first > next)
             compare_range(&comparison, &listed, next, first - 1, false);
         compare_range(&comparison, &listed, first, items_leaf_last(summaries->leaves[i]), true);

@@ -6,8 +6,8 @@
 #include "base/memory.h"
 #include "items.h"
 
-/* A record is requested from at most two peers per interval, in case one response is lost. Hints
- * for a record keep arriving for about 100 ms. */
+/* Rate limit: request a record from at most two peers per interval; the second covers a lost
+ * response. Hints for one record keep arriving for about 100 ms. */
 #define REQUESTED_MS    20
 #define REQUESTED_TIMES 2
 /* Table sizes. A hash collision overwrites the entry, which only causes an extra request. */
@@ -26,7 +26,7 @@ void hints_free(struct store *store)
     mem_free(store->recent);
 }
 
-/* Counts a request for this version, and returns true if it exceeds the rate limit. */
+/* Counts a request for this version. Returns true if it has been requested too often recently. */
 static bool was_requested(struct store *store, const struct wire_summary *summary,
                           boot_ms_t now_boot_ms)
 {

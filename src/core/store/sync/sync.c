@@ -70,8 +70,8 @@ void store_put_digest(const struct store *store, bool wants_reply, struct buf *d
     put_root(store, false, wants_reply, datagram);
 }
 
-/* Appends the digest's items in a range of key hashes. If they do not fit, returns false and
- * appends nothing, or as many as fit if the list was empty. */
+/* Appends the digest's items in a range of key hashes. Returns false if they do not all fit. It
+ * then appends as many as fit if `items` was empty, and otherwise nothing. */
 static bool list_range(const struct store *store, uint64_t first, uint64_t last,
                        struct items *items)
 {
@@ -98,7 +98,8 @@ static struct wire_summary *summaries_of(const struct items *items)
     return summaries;
 }
 
-/* Lists whole dirty buckets while they fit. The first bucket rotates so that none is starved. */
+/* Appends summaries of the differing buckets, as many whole buckets as fit. Each call starts at a
+ * different bucket, so that none is starved. */
 static void put_summaries(struct store *store, uint64_t dirty, struct buf *stream)
 {
     struct wire_summaries summaries;
@@ -127,7 +128,8 @@ static size_t held_count(const struct store *store)
     return (size_t)store->entries.used_count + store->records.used_count + store->statuses_count;
 }
 
-/* Appends the leaves of `buckets`: to the datagram for one bucket, otherwise to the stream. */
+/* Appends the leaves of `buckets`. A single bucket goes into the datagram, and more go into the
+ * stream. */
 static void put_leaves(const struct store *store, uint64_t buckets, bool reply,
                        struct buf *datagram, struct buf *stream)
 {
@@ -139,7 +141,7 @@ static void put_leaves(const struct store *store, uint64_t buckets, bool reply,
     for (uint32_t leaf = 0; leaf < STORE_LEAVES_COUNT; leaf++)
         if ((buckets >> leaf / STORE_BUCKETS_COUNT & 1) != 0)
             sums[leaves.sums_count++] = store->leaves[leaf];
-    /* An estimate is enough, because keys are hashed uniformly. */
+    /* Estimate the count, assuming that keys hash uniformly. */
     leaves.items_count = (uint32_t)(held_count(store) * leaves.sums_count / STORE_LEAVES_COUNT);
     leaves.reply = reply;
     wire_put_leaves(leaves.sums_count > STORE_BUCKETS_COUNT ? stream : datagram, &leaves);
@@ -170,7 +172,8 @@ static void put_leaf_summaries(const struct store *store, const struct wire_leav
     mem_free(items.items);
 }
 
-/* Compares a peer's leaves. The side with fewer records then sends its list. */
+/* Compares a peer's leaf sums with this node's. Sends summaries of the differing leaves or, if the
+ * peer has far fewer records, this node's sums, so that the peer sends the summaries. */
 static void take_leaves(const struct store *store, const struct wire_leaves *leaves,
                         struct buf *datagram, struct buf *stream)
 {

@@ -20,12 +20,13 @@ enum {
 
 /* The first byte of a message on the control socket. Anything else from the proxy is a log line. */
 enum api_proxy_message {
-    /* To the agent: requests one channel. */
+    /* To the agent: a request for one channel. */
     API_PROXY_REQUEST = 1,
-    /* To the proxy, once for each API_PROXY_REQUEST. It carries the channel as SCM_RIGHTS, or no
+    /* To the proxy: the reply to an API_PROXY_REQUEST. It carries the channel as SCM_RIGHTS, or no
      * descriptor if the agent has too many connections. */
     API_PROXY_CHANNEL,
-    /* To the proxy, followed by the certificate and its key, each as PEM that ends with a NUL. */
+    /* To the proxy: this byte is followed by the certificate and its key, each as NUL-terminated
+     * PEM. */
     API_PROXY_CERTIFICATE,
 };
 #define API_PROXY_MESSAGE_BYTES_MAX 8192

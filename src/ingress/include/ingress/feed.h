@@ -11,7 +11,8 @@
 #include "base/buf.h"
 
 #define INGRESS_FRAME_BYTES_MAX ((size_t)4 << 20)
-#define INGRESS_HEADER_BYTES    7 /* Length of the rest (4), kind (1), key length (2). */
+/* Field sizes in bytes: length of the rest of the frame (4), kind (1), key length (2). */
+#define INGRESS_HEADER_BYTES 7
 
 enum ingress_frame_kind {
     INGRESS_BEGIN = 1,
@@ -51,8 +52,9 @@ enum ingress_frame_kind {
 /* Which plain HTTP requests a route redirects to HTTPS. */
 enum ingress_redirect { INGRESS_REDIRECT_NONE, INGRESS_REDIRECT_ALL, INGRESS_REDIRECT_TLS_HOSTS };
 
-#define INGRESS_CODES_COUNT   6
-#define INGRESS_BUCKETS_COUNT 11 /* An extra bucket holds slower requests. */
+#define INGRESS_CODES_COUNT 6
+/* Latency histogram buckets, excluding the final one for slower requests. */
+#define INGRESS_BUCKETS_COUNT 11
 extern const uint32_t ingress_buckets_ms[INGRESS_BUCKETS_COUNT];
 
 void ingress_put_frame(struct buf *out, enum ingress_frame_kind kind, struct bytes key,

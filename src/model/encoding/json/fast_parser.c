@@ -47,7 +47,8 @@ static struct bytes take_plain(struct parser *parser, bool *is_ascii)
     return (struct bytes){begin, (size_t)(at - begin)};
 }
 
-/* Consumes an escape after its backslash. jansson writes \u only for control characters. */
+/* Consumes an escape after its backslash. Supports \u only for control characters, the only case in
+ * which jansson writes it. */
 static bool take_escape(struct parser *parser)
 {
     static const char names[] = "\"\\/bfnrt", meanings[] = "\"\\/\b\f\n\r\t";
@@ -112,7 +113,7 @@ static bool take_member(struct parser *parser, json_t *object, int depth)
         return false;
     const char *begin = parser->at;
     struct bytes key = take_plain(parser, &is_ascii);
-    json_t *escaped = NULL; /* Keys in managedFields have escapes. */
+    json_t *escaped = NULL; /* Escaped keys are common in managedFields, so handle them here. */
     if (!is_ascii || !take(parser, '"')) {
         parser->at = begin;
         escaped = take_string(parser);

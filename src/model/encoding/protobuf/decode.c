@@ -296,8 +296,8 @@ static int read_record(struct reading *reading, const struct protobuf_message *m
     for (size_t i = 0; i < message->fields_count; i++)
         if (fields[i].number == record->number)
             return read_field(reading, &fields[i], record, object);
-    /* Ignore an unknown field only if it is zero, as clients of other versions send it. Dropping
-     * any other value could silently lose a setting. */
+    /* Ignore an unknown field only if it is zero, which clients of other versions send for unset
+     * fields. Dropping any other value could silently lose a setting. */
     if (record->value == 0 && record->bytes.size_bytes == 0)
         return count_values(reading, 1);
     return error_set(reading->error, ERROR_INVALID,
@@ -332,7 +332,7 @@ bool model_is_protobuf(struct bytes body)
     return body.size_bytes >= sizeof(magic) && memcmp(body.data, magic, sizeof(magic)) == 0;
 }
 
-/* Reads `raw` into `document`, which has apiVersion and kind. */
+/* Decodes `raw` into `document`, whose apiVersion and kind select the message type. */
 static int read_kind(struct reading *reading, struct bytes raw, json_t *document)
 {
     const char *api_version = model_json_text(document, "apiVersion");

@@ -45,7 +45,8 @@ struct protobuf_field {
 
 struct protobuf_message {
     char name[PROTOBUF_NAME_BYTES_MAX];
-    char api_version[PROTOBUF_NAME_BYTES_MAX]; /* Empty unless the message is a kind. */
+    /* Empty unless the message is a Kubernetes kind, such as Pod. */
+    char api_version[PROTOBUF_NAME_BYTES_MAX];
     uint16_t first_field_index, fields_count;
 };
 

@@ -294,7 +294,7 @@ void model_composer_init(struct model_composer *composer, const struct model_lim
 void model_composer_feed(struct model_composer *composer, struct bytes text,
                          struct model_position origin)
 {
-    yaml_parser_delete(&composer->parser); /* Accepts a zeroed parser. */
+    yaml_parser_delete(&composer->parser); /* Safe on the first call, when the parser is zeroed. */
     int initialized = yaml_parser_initialize(&composer->parser);
     ASSERT(initialized);
     yaml_parser_set_input_string(&composer->parser, text.data, text.size_bytes);

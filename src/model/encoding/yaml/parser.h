@@ -15,7 +15,7 @@ struct model_composer {
     struct model_position origin; /* Where the segment starts in the file. */
     const struct model_limits *limits;
     struct model_positions *positions;
-    struct model_compose_anchor *anchors; /* In the current document. */
+    struct model_compose_anchor *anchors; /* The anchors of the current document. */
     size_t anchors_count, anchors_capacity;
     struct model_position_child *open; /* Children of the open collections, innermost last. */
     size_t open_count, open_capacity;

@@ -20,7 +20,7 @@ struct mapping {
 static int fail_duplicate(struct model_composer *composer, const struct mapping *mapping,
                           yaml_mark_t mark, const char *key)
 {
-    /* Line of the first definition. The loop overrides it unless the key is "<<". */
+    /* Find the line of the first definition. The initial value is for the key "<<". */
     size_t line_first = model_compose_position(composer, mapping->merge_mark).line;
     for (size_t i = mapping->base; i < composer->open_count; i++)
         if (strcmp(composer->open[i].key, key) == 0)

@@ -10,7 +10,7 @@ struct model_position_node {
     const char *source; /* The original spelling of a number or boolean, or NULL. */
     uint32_t children_first;
     uint32_t children_count;
-    /* Size with aliases expanded. Each alias to this value counts it against the limits. */
+    /* Size with aliases expanded. Each alias to this value adds this much toward the limits. */
     uint32_t nodes_count;
     uint32_t depth;
     size_t text_bytes;

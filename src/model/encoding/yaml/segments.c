@@ -8,7 +8,7 @@ void model_position_advance(struct model_position *position, uint8_t byte)
 {
     if (byte == '\n')
         *position = (struct model_position){.line = position->line + 1, .column = 1};
-    else if ((byte & 0xc0) != 0x80) /* Not a continuation byte. */
+    else if ((byte & 0xc0) != 0x80) /* Count UTF-8 characters, not continuation bytes. */
         position->column++;
 }
 

@@ -11,8 +11,8 @@
 
 #include "base/error.h"
 
-/* All kinds, as X(enum suffix, suffix of the `model_kind_*` table in src/model/kinds). The order is
- * never stored or sent. */
+/* All kinds, as X(A, b), which names the enum value MODEL_KIND_A and the table `model_kind_b` in
+ * src/model/kinds. The order is never stored or sent. */
 #define MODEL_KINDS(X)                                                                             \
     X(POD, pod)                                                                                    \
     X(DEPLOYMENT, deployment)                                                                      \
@@ -68,7 +68,8 @@ enum model_kind {
 #define MODEL_NAME_CHARS_MAX      253 /* RFC 1123 subdomain */
 #define MODEL_KEY_TEXT_BYTES_MAX  (64 + 1 + MODEL_NAMESPACE_CHARS_MAX + 1 + MODEL_NAME_CHARS_MAX + 1)
 #define MODEL_NAMESPACE_DEFAULT   "default"
-#define MODEL_POD_KEYS_MAX        4 /* Longest template path: spec.jobTemplate.spec.template. */
+/* Number of keys in the longest template path, spec.jobTemplate.spec.template. */
+#define MODEL_POD_KEYS_MAX 4
 
 #define MODEL_APPLY_PRIORITY_MAX 2
 
@@ -86,14 +87,15 @@ struct model_workload;
 
 /* An older API version of a kind that clients still use. The API server converts to and from it. */
 struct model_legacy_version {
-    const char *version;                /* "v1" */
-    const char *api_version;            /* "autoscaling/v1" */
-    void (*to_current)(json_t *object); /* Converts in place; does not validate. */
+    const char *version;     /* "v1" */
+    const char *api_version; /* "autoscaling/v1" */
+    /* Converts an object to the current version in place, without validating it. */
+    void (*to_current)(json_t *object);
     void (*from_current)(json_t *object);
 };
 
-/* Describes a kind. Behavior that differs between kinds belongs in a member here, not in a branch
- * elsewhere. */
+/* Describes a kind. Put behavior that differs between kinds here, instead of testing for specific
+ * kinds elsewhere. */
 struct model_kind_info {
     enum model_kind kind;
     const char *group;       /* "apps", or "" for the core group. */
@@ -103,9 +105,10 @@ struct model_kind_info {
     const char *plural;      /* "deployments" */
     const char *singular;    /* "deployment" */
     const char *short_name;  /* "deploy"; NULL if there is none. */
-    /* Must be typed with its group ("images.shoal.dev"), because "images" is ambiguous. */
+    /* Users must include the API group, as in "images.shoal.dev", because the plain name is
+     * ambiguous. */
     bool by_group_only;
-    const char *category; /* "all" if `get all` lists it, or NULL. */
+    const char *category; /* "all" if `get all` lists this kind, otherwise NULL. */
     bool namespaced;
     bool writable;     /* Users may apply and delete it. */
     bool scalable;     /* Has spec.replicas and the "scale" subresource. */
@@ -114,16 +117,16 @@ struct model_kind_info {
      * ReplicaSet for a Deployment. NULL if no history is kept. If set, `decode` must read
      * revisionHistoryLimit. */
     const struct model_kind_info *revisions;
-    /* For a kind that stores revisions: `revision_label` is the label with the template hash, and
-     * `shares_revisions` is true if it serves several workload kinds. */
+    /* For a kind that stores revisions. `revision_label` is the label that holds the template hash.
+     * `shares_revisions` is true if several workload kinds use this kind. */
     const char *revision_label;
     bool shares_revisions;
-    /* Objects are applied in order of decreasing priority, up to MODEL_APPLY_PRIORITY_MAX. */
+    /* Kinds with a higher value are applied first. At most MODEL_APPLY_PRIORITY_MAX. */
     uint8_t apply_priority;
-    bool defines_namespace; /* An object's name is the namespace of other objects. */
+    bool defines_namespace; /* Each object of this kind defines a namespace. */
     bool owns_volume_data;  /* Deleting an object can delete the data of a volume. */
     bool routes_to_pods;    /* Forwards spec.ports to the pods that match spec.selector. */
-    bool autoscales;        /* Changes the replica count of another object. */
+    bool autoscales;        /* Objects of this kind change the replica count of another object. */
     bool affects_priority;  /* Its objects affect the priority of pods. */
     bool affects_placement; /* Its objects affect pod placement. */
     bool sealed;            /* Its values are sealed before they are stored (api/vault.h). */
@@ -135,12 +138,12 @@ struct model_kind_info {
     const char *const *pod_keys;
     /* Its pods belong to child objects, such as a CronJob's Jobs. */
     bool has_indirect_pods;
-    bool standalone;         /* The object is its own pod, which has the same name and UID. */
+    bool standalone;         /* The object is itself a pod, rather than a template for pods. */
     bool runs_per_node;      /* Runs one pod on each eligible node, and has no replica count. */
-    bool runs_to_completion; /* Runs once, and then creates no more pods. */
+    bool runs_to_completion; /* The workload creates no more pods once it has completed. */
     /* Returns a new array with the manifests of the Jobs that the controller will create for
-     * `object`, for checking the writer's permissions. NULL if the kind creates no Jobs or
-     * `pod_keys` describes their pods. */
+     * `object`. Used to check the writer's permissions. The callback is NULL if the kind creates no
+     * Jobs, or if `pod_keys` already locates their pod template. */
     json_t *(*jobs)(const json_t *object);
     /* Decodes the fields of a canonical `spec` that the controller needs, except the pod template.
      * May be NULL. */
@@ -161,10 +164,11 @@ struct model_kind_info {
     /* Reports changes to immutable fields. May modify both canonical objects. NULL if all fields
      * are mutable. */
     void (*check_update)(struct model_checker *checker, json_t *before, json_t *after);
-    /* NULL-terminated fields that fieldSelector supports besides metadata.name and
+    /* NULL-terminated list of the fields that fieldSelector supports, besides metadata.name and
      * metadata.namespace. May be NULL. */
     const char *const *selectable;
-    bool unnamed; /* Tables omit the "Name" column, because names are meaningless. */
+    /* Omit the "Name" column from tables, because this kind's names mean nothing to users. */
+    bool unnamed;
     const struct model_column *columns; /* The columns after "Name". */
     size_t columns_count;
 };

@@ -13,7 +13,8 @@
 #include "model/encoding/yaml_reader.h"
 #include "model/kind.h"
 
-#define MODEL_ISSUES_PER_DOCUMENT_MAX 20 /* Counted separately for errors and warnings. */
+/* Maximum issues stored per document. Errors and warnings are counted separately. */
+#define MODEL_ISSUES_PER_DOCUMENT_MAX 20
 /* Maximum size of a canonical object other than a Secret or ConfigMap. */
 #define MODEL_OBJECT_BYTES_MAX ((size_t)1 << 20)
 /* Maximum decoded size of the data in a Secret or ConfigMap, as in Kubernetes. */
@@ -22,18 +23,18 @@
  * double the data. Matches the wire limit (proto/gossip.toml, object.body). */
 #define MODEL_DATA_OBJECT_BYTES_MAX ((size_t)2304 << 10)
 
-/* The causes of a Kubernetes Status; see `model_reason_name`. */
+/* The causes that a Kubernetes Status object reports; see `model_reason_name`. */
 enum model_reason {
-    MODEL_REASON_REQUIRED = 0, /* FieldValueRequired */
-    MODEL_REASON_INVALID,      /* FieldValueInvalid */
-    MODEL_REASON_TYPE_INVALID, /* FieldValueTypeInvalid */
+    MODEL_REASON_REQUIRED = 0, /* Reported as FieldValueRequired. */
+    MODEL_REASON_INVALID,      /* Reported as FieldValueInvalid. */
+    MODEL_REASON_TYPE_INVALID, /* Reported as FieldValueTypeInvalid. */
     /* FieldValueNotSupported: not an allowed value, or not supported by Shoal. */
     MODEL_REASON_NOT_SUPPORTED,
-    MODEL_REASON_DUPLICATE, /* FieldValueDuplicate */
-    MODEL_REASON_FORBIDDEN, /* FieldValueForbidden */
-    MODEL_REASON_TOO_LONG,  /* FieldValueTooLong */
-    MODEL_REASON_TOO_MANY,  /* FieldValueTooMany */
-    /* FieldValueInvalid. The API responds with 400 "strict decoding error". */
+    MODEL_REASON_DUPLICATE, /* Reported as FieldValueDuplicate. */
+    MODEL_REASON_FORBIDDEN, /* Reported as FieldValueForbidden. */
+    MODEL_REASON_TOO_LONG,  /* Reported as FieldValueTooLong. */
+    MODEL_REASON_TOO_MANY,  /* Reported as FieldValueTooMany. */
+    /* Reported as FieldValueInvalid. The API responds with 400 "strict decoding error". */
     MODEL_REASON_UNKNOWN_FIELD,
     MODEL_REASON_DOCUMENT, /* The whole document is invalid or too large. The path is "". */
 };
@@ -43,9 +44,9 @@ const char *model_reason_name(enum model_reason reason);
 struct model_issue {
     enum model_reason reason;
     bool warning;    /* The document is still accepted. */
-    size_t document; /* Index in the file. */
+    size_t document; /* Index of the document in the file. */
     struct model_position position;
-    char *path;    /* "spec.containers[0].image"; "" for the whole document. */
+    char *path; /* Field path, such as "spec.containers[0].image", or "" for the whole document. */
     char *message; /* The problem and its fix, without the path. */
 };
 
@@ -53,7 +54,8 @@ struct model_issue {
 struct model_issues {
     struct model_issue *items;
     size_t count;
-    size_t errors_count; /* Includes dropped errors, but not warnings. */
+    /* Total errors, including those that were not stored. Excludes warnings. */
+    size_t errors_count;
     size_t dropped_count;
     size_t capacity;
 };

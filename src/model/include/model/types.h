@@ -71,7 +71,7 @@ bool model_host_port_conflicts(const struct model_host_port *a, const struct mod
 typedef uint32_t model_privileges_t;
 
 enum model_taint_effect {
-    MODEL_TAINT_ANY = 0, /* Matches every effect; tolerations only. */
+    MODEL_TAINT_ANY = 0, /* Matches every effect. Valid only in a toleration. */
     MODEL_TAINT_NO_SCHEDULE,
     MODEL_TAINT_PREFER_NO_SCHEDULE,
     MODEL_TAINT_NO_EXECUTE,
@@ -80,7 +80,7 @@ enum model_taint_effect {
 #define MODEL_TOLERATE_FOREVER INT64_MAX
 
 struct model_toleration {
-    const char *key; /* "" with `exists` tolerates every key. */
+    const char *key; /* If `exists` is set, "" matches every key. */
     const char *value;
     bool exists; /* True for the operator Exists, false for Equal. */
     enum model_taint_effect effect;
@@ -103,8 +103,9 @@ enum model_restart_policy {
     MODEL_RESTART_NEVER,
 };
 
-/* A pod's effective requests, as in Kubernetes. For each resource, this is the larger of the sum
- * over all containers and the largest init container. A missing request defaults to the limit. */
+/* A pod's effective requests, as in Kubernetes. For each resource, this is the sum over the
+ * containers, or the largest init container's request if that is greater. A missing request
+ * defaults to the limit. */
 struct model_requests {
     uint64_t cpu_milli;
     uint64_t memory_bytes;

@@ -21,17 +21,17 @@ static void check_cronjob(struct model_checker *checker, json_t *object,
                            NAME_CHARS_MAX);
 }
 
-/* ---- decoding */
+/* ---- Decoding */
 
-/* A suspended CronJob decodes to 0 replicas, so suspending a privileged one needs no
- * administrator. */
+/* A suspended CronJob decodes to 0 replicas. As a result, users can suspend a privileged CronJob
+ * without administrator rights. */
 static void decode(struct model_decoder *decoder, const json_t *spec,
                    struct model_workload *workload)
 {
     workload->replicas = model_decode_boolean(decoder, spec, "suspend", false) ? 0 : 1;
 }
 
-/* ---- schema */
+/* ---- Schema */
 
 static const struct model_schema_field template_fields[] = {
     {.name = "metadata", .type = MODEL_TYPE_OBJECT, .object = &model_schema_template_meta},
@@ -81,7 +81,7 @@ static const struct model_schema_field fields[] = {
 static const struct model_schema_object schema = {"CronJob", fields, MODEL_COUNT(fields),
                                                   check_cronjob};
 
-/* ---- columns */
+/* ---- Columns */
 
 static void fill_suspend(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
@@ -103,7 +103,7 @@ static void fill_last(const json_t *object, wall_ms_t now_wall_ms, struct model_
         buf_append_text(&cell->text, timestamp_format_age(last, now_wall_ms, text));
 }
 
-/* A jobTemplate has the same layout as a Job. */
+/* Reuses the Job's column, because a jobTemplate has the same layout as a Job. */
 static void fill_containers(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
     model_cell_containers(field_at(object, "spec.jobTemplate"), now_wall_ms, cell);

@@ -1,5 +1,6 @@
 /* shoal.dev/v1 CronJobProgress: the last scheduled time that a CronJob or Pipeline handled, so that
- * no node starts that run again. The controller writes it, and it serves as the owner's status. */
+ * no node starts that run again. The controller writes this object, which serves as the owner's
+ * status. */
 #include "kinds/common.h"
 
 static const struct model_column columns[] = {

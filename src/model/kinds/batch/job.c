@@ -1,4 +1,4 @@
-/* batch/v1 Job: runs pods until a number of them complete successfully. */
+/* batch/v1 Job: runs pods until the required number have succeeded. */
 #include <stdio.h>
 #include <string.h>
 
@@ -6,7 +6,7 @@
 #include "kinds/common.h"
 #include "model/pipeline/grid.h"
 
-/* Maximum completions, limited by the slots that controllers support per workload. */
+/* Maximum completions of a Job. Controllers support no more pod slots per workload. */
 #define COMPLETIONS_MAX 10000
 #define RETRIES_MAX     1000
 
@@ -35,7 +35,7 @@ static void put_labels(const json_t *job, json_t *spec)
     model_json_put(spec, "selector", json_pack("{s:{s:s}}", "matchLabels", labels[0], name));
 }
 
-/* ---- gang scheduling: pods that start together and discover each other */
+/* ---- Gang scheduling: pods that start together and discover each other */
 
 #define GANG_NAME   "shoal.dev/gang"
 #define MASTER_PORT "29500" /* torchrun's default port. */
@@ -47,7 +47,8 @@ static bool is_gang(const json_t *metadata)
     return value != NULL && strcmp(value, "true") == 0;
 }
 
-/* Validates a gang. Its pods find the first pod through a Service named after the Job. */
+/* Validates a gang-scheduled Job. Its pods find the first pod through a Service named after the
+ * Job. */
 static void check_gang(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
     const json_t *spec = json_object_get(object, "spec");
@@ -184,8 +185,8 @@ static void join_gang(const json_t *object, const char *index, json_t *pod_spec)
         add_variable(json_object_get(pod_spec, "containers"), variables[i][0], variables[i][1]);
 }
 
-/* Gives each pod of an Indexed Job its index, which is also part of its hostname so that other pods
- * can find it. */
+/* Gives each pod of an Indexed Job its index. The index is also part of the hostname, so that other
+ * pods can find this one. */
 static void individualize(const json_t *object, const struct model_pod_identity *place,
                           json_t *metadata, json_t *pod_spec)
 {
@@ -206,7 +207,7 @@ static void individualize(const json_t *object, const struct model_pod_identity 
         join_gang(object, index, pod_spec);
 }
 
-/* ---- decoding */
+/* ---- Decoding */
 
 static const char *const actions[] = {
     [MODEL_FAILURE_COUNT] = "Count",
@@ -280,7 +281,7 @@ static void decode(struct model_decoder *decoder, const json_t *spec,
     workload->replicas = run->any_completes ? run->parallelism : run->completions;
 }
 
-/* ---- schema */
+/* ---- Schema */
 
 static const char *const completion_modes[] = {"NonIndexed", "Indexed", NULL};
 static const char *const replacement_policies[] = {"TerminatingOrFailed", "Failed", NULL};
@@ -367,7 +368,7 @@ static const struct model_schema_field job_spec[] = {
      .min = 0,
      .max = COMPLETIONS_MAX},
     {.name = "activeDeadlineSeconds", .type = MODEL_TYPE_INT, .min = 1, .max = MODEL_SECONDS_MAX},
-    {.name = "selector", .support = MODEL_SERVER}, /* Derived from the name. */
+    {.name = "selector", .support = MODEL_SERVER}, /* Generated from the Job's name. */
     {.name = "manualSelector",
      .support = MODEL_REJECTED,
      .harmless = "false",
@@ -426,7 +427,7 @@ static const struct model_schema_field fields[] = {
 
 static const struct model_schema_object schema = {"Job", fields, MODEL_COUNT(fields), check_job};
 
-/* ---- columns */
+/* ---- Columns */
 
 static void fill_status(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {

@@ -1,6 +1,6 @@
-/* shoal.dev/v1 JobProgress: the finished completions of a Job, so that no node runs one again. The
- * Job controller writes it. Per-pod records also use this kind (core/controllers/pods/permits.h).
- */
+/* shoal.dev/v1 JobProgress: records which completions of a Job have finished, so that no node runs
+ * them again. The Job controller writes it. Per-pod records also use this kind
+ * (core/controllers/pods/permits.h). */
 #include "kinds/common.h"
 
 static const struct model_column columns[] = {

@@ -81,7 +81,7 @@ static const struct model_schema_field fields[] = {
 static const struct model_schema_object schema = {"Pipeline", fields, MODEL_COUNT(fields),
                                                   check_pipeline};
 
-/* ---- columns */
+/* ---- Columns */
 
 static void fill_steps(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {

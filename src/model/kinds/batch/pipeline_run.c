@@ -45,7 +45,7 @@ static const struct model_schema_field fields[] = {
 static const struct model_schema_object schema = {"PipelineRun", fields, MODEL_COUNT(fields),
                                                   check_run};
 
-/* ---- columns */
+/* ---- Columns */
 
 static void fill_status(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {

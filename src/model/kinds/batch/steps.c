@@ -18,13 +18,15 @@ struct steps {
     json_t *indexes; /* Maps step names to indexes. */
     size_t *references_count;
     size_t count;
-    bool after[MODEL_STEPS_MAX][MODEL_STEPS_MAX]; /* [i][j]: step i lists step j in `after`. */
+    /* after[i][j] is true if step i lists step j in its `after` field. */
+    bool after[MODEL_STEPS_MAX][MODEL_STEPS_MAX];
     bool before[MODEL_STEPS_MAX]
-               [MODEL_STEPS_MAX];   /* [i][j]: step j finishes before step i starts. */
-    bool resolved[MODEL_STEPS_MAX]; /* The step's row of `before` is complete. */
+               /* before[i][j] is true if step j finishes before step i starts. */
+               [MODEL_STEPS_MAX];
+    bool resolved[MODEL_STEPS_MAX]; /* True once the step's row in `before` is complete. */
 };
 
-/* ---- names */
+/* ---- Names */
 
 static void check_names(struct model_checker *checker, const json_t *list,
                         const struct model_path *path, json_t *indexes)
@@ -63,7 +65,7 @@ static void report_unknown(const struct steps *steps, const struct model_path *p
                            MODEL_SHOWN_CHARS_MAX, name);
 }
 
-/* ---- order */
+/* ---- Order */
 
 static void read_after(struct steps *steps, size_t i)
 {
@@ -100,7 +102,8 @@ static void resolve(struct steps *steps, size_t i)
 static void report_cycle(const struct steps *steps, size_t i)
 {
     struct buf cycle = BUF_INIT;
-    /* Step `i` may be outside the cycle, so follow its dependencies into the cycle. */
+    /* Step `i` may only depend on the cycle. Follow its dependencies until `i` is part of the
+     * cycle. */
     for (size_t k = 0; k < steps->count; k++)
         i = blocker_of(steps, i);
     size_t first = i;
@@ -134,7 +137,7 @@ static void check_order(struct steps *steps)
         report_cycle(steps, i);
 }
 
-/* ---- references */
+/* ---- References */
 
 struct reference_context {
     const struct steps *steps;
@@ -210,7 +213,8 @@ static void clear_text(void *context, json_t *text, const struct model_path *pat
     (void)json_string_set(text, "");
 }
 
-/* Returns true if the template has a reference in a field that is not expanded. */
+/* Returns true if the template has a $(...) reference in a field that does not support
+ * references. */
 static bool is_misplaced(const json_t *template)
 {
     json_t *rest = model_json_require(json_deep_copy(template));
@@ -248,7 +252,7 @@ static void check_step_references(const struct steps *steps, size_t i)
             "$(params...) and $(steps...) are allowed only in command, args and env values");
 }
 
-/* ---- generated Jobs */
+/* ---- Generated Jobs */
 
 static void check_job(const struct steps *steps, const json_t *object, size_t i,
                       size_t suffix_chars)
@@ -285,13 +289,14 @@ json_t *model_step_jobs(const json_t *object)
 {
     const json_t *steps = field_at(object, "spec.steps");
     json_t *jobs = model_json_require(json_array());
-    struct error ignored = ERROR_INIT; /* Cannot fail, because no values are substituted. */
+    /* model_pipeline_job() cannot fail here, because no outputs are substituted. */
+    struct error ignored = ERROR_INIT;
     for (size_t i = 0; i < json_array_size(steps); i++)
         model_json_push(jobs, model_pipeline_job(object, json_array_get(steps, i), NULL, &ignored));
     return jobs;
 }
 
-/* ---- entry point */
+/* ---- Entry point */
 
 void model_check_steps(struct model_checker *checker, const json_t *object,
                        const struct model_path *path, size_t suffix_chars)
@@ -310,7 +315,8 @@ void model_check_steps(struct model_checker *checker, const json_t *object,
     check_names(checker, steps->parameters, MODEL_PATH_KEY(spec, "parameters"), names);
     check_names(checker, steps->list, steps->path, steps->indexes);
     check_order(steps);
-    bool clean = model_check_has_no_errors(checker); /* Avoid reporting one mistake twice. */
+    /* Check references only if there are no errors yet, so that no mistake is reported twice. */
+    bool clean = model_check_has_no_errors(checker);
     for (size_t i = 0; i < steps->count && clean; i++)
         check_step_references(steps, i);
     for (size_t i = 0; i < steps->count && model_check_has_no_errors(checker); i++)
@@ -320,7 +326,7 @@ void model_check_steps(struct model_checker *checker, const json_t *object,
     mem_free(steps);
 }
 
-/* ---- columns */
+/* ---- Columns */
 
 void model_cell_parameters(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {

@@ -7,7 +7,7 @@
 
 extern const struct model_schema_object model_schema_parameter, model_schema_step;
 
-/* Fields in the `spec` of both kinds. */
+/* Fields in the `spec` of both Pipeline and PipelineRun. */
 #define MODEL_FIELD_PARAMETERS                                                                     \
     {                                                                                              \
         .name = "parameters", .type = MODEL_TYPE_OBJECT, .shape = MODEL_SHAPE_LIST,                \

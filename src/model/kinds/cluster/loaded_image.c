@@ -1,6 +1,6 @@
-/* shoal.dev/v1 LoadedImage: maps an image name that no registry has to its manifest. The node that
- * loaded the image, manually or from a pipeline step, writes it (src/agent/images/loaded_images.h).
- */
+/* shoal.dev/v1 LoadedImage: maps the name of an image that is in no registry to its manifest. It is
+ * written by the node that loaded the image, manually or from a pipeline step
+ * (src/agent/images/loaded_images.h). */
 #include <stdio.h>
 #include <string.h>
 

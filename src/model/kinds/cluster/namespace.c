@@ -53,7 +53,7 @@ const struct model_kind_info model_kind_namespace = {
     .name_is_label = true,
     .writable = true,
     .defines_namespace = true,
-    .apply_priority = 2, /* Apply it before the objects in it. */
+    .apply_priority = 2, /* Apply a Namespace before the objects in it. */
     .schema = &schema,
     MODEL_LIST(columns),
 };

@@ -85,14 +85,14 @@ static const struct model_column columns[] = {
     {"OS-Image", "string", true, NULL, "status.nodeInfo.osImage"},
     {"Kernel-Version", "string", true, NULL, "status.nodeInfo.kernelVersion"},
     {"Container-Runtime", "string", true, NULL, "status.nodeInfo.containerRuntimeVersion"},
-    /* Shoal adds the membership state and the allocated resources. */
+    /* The remaining columns are specific to Shoal: membership state and allocated resources. */
     {"State", "string", true, NULL, "status.shoal.state"},
     {"CPU", "string", true, fill_cpu, NULL},
     {"Memory", "string", true, fill_memory, NULL},
     {"Pods", "string", true, fill_pods, NULL},
 };
 
-/* ---- labels and taints */
+/* ---- Labels and taints */
 
 static int check_text(const char *field, enum model_format format, const char *text,
                       struct error *error)

@@ -6,7 +6,7 @@
 #include "kinds/common.h"
 #include "model/decode/endpoints.h"
 
-/* ---- schema */
+/* ---- Schema */
 
 static const struct model_schema_field conditions[] = {
     {.name = "ready", .type = MODEL_TYPE_BOOL, .keep_zero = true},
@@ -26,7 +26,8 @@ static void check_endpoint(struct model_checker *checker, json_t *object,
 }
 
 static const struct model_schema_field endpoint[] = {
-    /* Only one address: more have no defined meaning, and kube-proxy ignores them. */
+    /* Allow only one address. Further addresses have no defined meaning, and kube-proxy ignores
+     * them. */
     {.name = "addresses",
      .type = MODEL_TYPE_STRING,
      .shape = MODEL_SHAPE_LIST,
@@ -55,7 +56,7 @@ static const struct model_schema_field port[] = {
     {.name = "port", .type = MODEL_TYPE_INT, .min = 1, .max = 65535, .required = true},
     {.name = "appProtocol", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_QUALIFIED},
 };
-/* Kubernetes calls this EndpointPort, which collides with the core/v1 type. */
+/* Kubernetes names this type EndpointPort, but core/v1 already has a type with that name. */
 static const struct model_schema_object schema_port = {"EndpointSlicePort", port, MODEL_COUNT(port),
                                                        NULL};
 
@@ -104,7 +105,7 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
                            "field is immutable; create a new slice with another name");
 }
 
-/* ---- columns */
+/* ---- Columns */
 
 /* Maximum items shown in a cell, as in kubectl. */
 #define SHOWN_MAX 3

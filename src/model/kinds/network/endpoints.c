@@ -3,7 +3,7 @@
 #include "model/decode/endpoints.h"
 #include "kinds/common.h"
 
-/* ---- schema */
+/* ---- Schema */
 
 static void check_address(struct model_checker *checker, json_t *object,
                           const struct model_path *path)
@@ -61,7 +61,7 @@ static const struct model_schema_field fields[] = {
 };
 static const struct model_schema_object schema = {"Endpoints", fields, MODEL_COUNT(fields), NULL};
 
-/* ---- columns */
+/* ---- Columns */
 
 /* Maximum endpoints shown in a cell, as in kubectl. */
 #define SHOWN_MAX 3

@@ -65,12 +65,13 @@ static bool is_header_value(const char *text)
 #define SECONDS is_number, "must be a number of seconds, such as \"60\""
 #define NAME    is_name, "must consist of letters, digits, '-' and '_'"
 
-/* Known ingress-nginx annotations. Those without `fits` are rejected, because ignoring them would
- * be unsafe. Unlisted annotations cause a warning. */
+/* Known ingress-nginx annotations. An entry without `fits` is rejected, because ignoring that
+ * annotation would be unsafe. Unlisted annotations cause a warning. */
 static const struct {
-    const char *name; /* A trailing "-" matches any suffix. */
+    const char *name; /* A name that ends in "-" is a prefix. */
     bool (*fits)(const char *value);
-    /* The error for an invalid value, or if `fits` is NULL, why it is not supported. */
+    /* The error message for an invalid value. If `fits` is NULL, the reason why the annotation is
+     * not supported. */
     const char *reason;
 } annotations[] = {
     {"rewrite-target", is_path_text, "must be a path of at most 4096 bytes, without spaces"},
@@ -297,7 +298,7 @@ static void check(struct model_checker *checker, json_t *object, const struct mo
                            "must have rules or a defaultBackend");
 }
 
-/* ---- schema */
+/* ---- Schema */
 
 static const char *const path_types[] = {"Exact", "Prefix", "ImplementationSpecific", NULL};
 
@@ -385,7 +386,7 @@ static const struct model_schema_field fields[] = {
 };
 static const struct model_schema_object schema = {"Ingress", fields, MODEL_COUNT(fields), check};
 
-/* ---- columns */
+/* ---- Columns */
 
 static void fill_hosts(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {

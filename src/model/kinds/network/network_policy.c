@@ -19,7 +19,7 @@ static void check_block(struct model_checker *checker, json_t *object,
     struct model_subnet whole = {0}, part;
     size_t i;
     if (!json_is_string(cidr))
-        return; /* Schema validation reports the wrong type. */
+        return; /* Schema validation reports a value that is not a string. */
     bool is_ipv6 = model_subnet_is_ipv6(json_text(cidr));
     if (!is_ipv6 && !model_subnet_parse(json_text(cidr), &whole)) {
         model_check_report(checker, MODEL_PATH_KEY(path, "cidr"), MODEL_REASON_INVALID,
@@ -51,7 +51,7 @@ static const struct model_schema_field block_fields[] = {
 static const struct model_schema_object schema_block = {"IPBlock", block_fields,
                                                         MODEL_COUNT(block_fields), check_block};
 
-/* ---- peers and ports */
+/* ---- Peers and ports */
 
 static void check_peer(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
@@ -104,7 +104,7 @@ static const struct model_schema_field port_fields[] = {
 static const struct model_schema_object schema_port = {"NetworkPolicyPort", port_fields,
                                                        MODEL_COUNT(port_fields), check_port};
 
-/* ---- rules */
+/* ---- Rules */
 
 #define PORTS                                                                                      \
     {                                                                                              \
@@ -168,7 +168,7 @@ static const struct model_schema_field fields[] = {
 static const struct model_schema_object schema = {"NetworkPolicy", fields, MODEL_COUNT(fields),
                                                   NULL};
 
-/* ---- columns */
+/* ---- Columns */
 
 static void fill_selector(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {

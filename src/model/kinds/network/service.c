@@ -107,8 +107,8 @@ static void check_address(struct model_checker *checker, const json_t *spec,
                            MODEL_SHOWN_CHARS_MAX, text);
 }
 
-/* Validates and drops clusterIPs and ipFamilies, which exported manifests contain but which repeat
- * other fields. */
+/* Validates clusterIPs and ipFamilies, then drops them as redundant. They are accepted because
+ * exported manifests contain them. */
 static void check_families(struct model_checker *checker, json_t *spec,
                            const struct model_path *path)
 {
@@ -124,7 +124,8 @@ static void check_families(struct model_checker *checker, json_t *spec,
         !json_equal(json_array_get(addresses, 0), json_object_get(spec, "clusterIP")))
         model_check_report(checker, MODEL_PATH_KEY(path, "clusterIPs"), MODEL_REASON_INVALID,
                            "the first item must equal clusterIP");
-    (void)json_object_del(spec, "clusterIPs"); /* The API adds it back on reads. */
+    /* The API restores clusterIPs when the Service is read. */
+    (void)json_object_del(spec, "clusterIPs");
     (void)json_object_del(spec, "ipFamilies");
 }
 
@@ -164,7 +165,7 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
                               "delete the Service first or use another name");
 }
 
-/* ---- schema */
+/* ---- Schema */
 
 static const char *const protocols[] = {"TCP", "UDP", "SCTP", NULL};
 static const char *const types[] = {"ClusterIP", "NodePort", "LoadBalancer", "ExternalName", NULL};
@@ -179,7 +180,7 @@ static const struct model_schema_field port[] = {
     {.name = "targetPort", .type = MODEL_TYPE_INT_OR_STRING, .format = MODEL_FORMAT_PORT},
     {.name = "nodePort",
      .type = MODEL_TYPE_INT,
-     .min = 0, /* 0 means any; `check_ports` checks the minimum. */
+     .min = 0, /* 0 requests any free port. `check_ports` checks the lower bound of other values. */
      .max = MODEL_NODE_PORT_MAX},
     {.name = "appProtocol", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_QUALIFIED},
 };
@@ -273,7 +274,7 @@ static const struct model_schema_field fields[] = {
 
 static const struct model_schema_object schema = {"Service", fields, MODEL_COUNT(fields), check};
 
-/* ---- columns */
+/* ---- Columns */
 
 static void fill_address(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {

@@ -8,8 +8,8 @@
 
 static const char *const types[] = {"Container", "Pod", "PersistentVolumeClaim", NULL};
 
-/* Follows SetDefaults_LimitRangeItem in Kubernetes: default falls back to max, and defaultRequest
- * to default and then min. */
+/* Follows SetDefaults_LimitRangeItem in Kubernetes: `default` falls back to `max`, and
+ * `defaultRequest` falls back to `default`, then to `min`. */
 static void apply_defaults(json_t *item)
 {
     static const char *const steps[][2] = {
@@ -30,7 +30,7 @@ static void apply_defaults(json_t *item)
     }
 }
 
-/* Checks that no amount in `low` exceeds the same amount in `high`. */
+/* Checks that no resource has a larger amount in the field `low` than in the field `high`. */
 static void check_order(struct model_checker *checker, const json_t *item,
                         const struct model_path *path, const char *low, const char *high)
 {
@@ -97,7 +97,7 @@ static const struct model_schema_field model_fields[] = {
      .type = MODEL_TYPE_OBJECT,
      .shape = MODEL_SHAPE_LIST,
      .object = &schema_item,
-     .items_max = 10, /* Low, because each item is checked for every container. */
+     .items_max = 10, /* The limit is low, because each item is checked for every container. */
      .required = true},
 };
 static const struct model_schema_object schema_spec = {"LimitRangeSpec", model_fields,

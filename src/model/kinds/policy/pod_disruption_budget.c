@@ -53,7 +53,7 @@ static const struct model_schema_field fields[] = {
 static const struct model_schema_object schema = {"PodDisruptionBudget", fields,
                                                   MODEL_COUNT(fields), NULL};
 
-/* ---- columns */
+/* ---- Columns */
 
 static void fill(const json_t *share, struct model_cell *cell)
 {

@@ -5,7 +5,7 @@
 
 #define RULES_STRINGS_MAX 1000
 
-/* ---- rules */
+/* ---- Rules */
 
 static void require(struct model_checker *checker, const json_t *object, const char *key,
                     const struct model_path *path, const char *example)
@@ -46,7 +46,7 @@ static const struct model_schema_field policy_rule[] = {
 const struct model_schema_object model_schema_policy_rule = {"PolicyRule", policy_rule,
                                                              MODEL_COUNT(policy_rule), check_rule};
 
-/* ---- subjects */
+/* ---- Subjects */
 
 static const char *const subject_kinds[] = {"ServiceAccount", "User", "Group", NULL};
 
@@ -90,7 +90,7 @@ void model_rbac_check_subjects(struct model_checker *checker, json_t *object,
         check_subject(checker, json_array_get(subjects, i), MODEL_PATH_INDEX(at, i), namespaced);
 }
 
-/* ---- role references */
+/* ---- Role references */
 
 static const char *const role_kinds[] = {"Role", "ClusterRole", NULL};
 
@@ -123,7 +123,7 @@ void model_rbac_check_update(struct model_checker *checker, json_t *before, json
                            MODEL_REASON_INVALID, "field is immutable; delete the binding first");
 }
 
-/* ---- columns */
+/* ---- Columns */
 
 void model_rbac_fill_role(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {

@@ -14,10 +14,10 @@ extern const struct model_schema_object model_schema_role_ref;
  * binding is namespaced. */
 void model_rbac_check_subjects(struct model_checker *checker, json_t *object,
                                const struct model_path *path, bool namespaced);
-/* The `check_update` of both binding kinds. roleRef is immutable. */
+/* Implements `check_update` for RoleBinding and ClusterRoleBinding: roleRef is immutable. */
 void model_rbac_check_update(struct model_checker *checker, json_t *before, json_t *after);
 
-/* Columns. */
+/* Fill the table columns of the RBAC kinds. */
 void model_rbac_fill_role(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
 void model_rbac_fill_users(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);
 void model_rbac_fill_groups(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell);

@@ -42,7 +42,7 @@ const struct model_kind_info model_kind_serviceaccount = {
     .short_name = "sa",
     .namespaced = true,
     .writable = true,
-    .apply_priority = 1, /* Apply it before its token Secret. */
+    .apply_priority = 1, /* Apply a ServiceAccount before its token Secret. */
     .schema = &schema,
     MODEL_LIST(columns),
 };

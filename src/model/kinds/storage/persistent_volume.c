@@ -1,11 +1,11 @@
 /* core/v1 PersistentVolume: the storage behind a PVC. Shoal provisions one when the first pod of an
- * unbound PVC starts. Users write others for existing directories. */
+ * unbound PVC starts. Users can also create one for an existing directory. */
 #include <string.h>
 
 #include "kinds/common.h"
 #include "model/object/volume.h"
 
-/* ---- schema */
+/* ---- Schema */
 
 static const struct model_schema_field local[] = {
     {.name = "path", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_PATH, .required = true},
@@ -144,7 +144,7 @@ static const struct model_schema_field fields[] = {
 static const struct model_schema_object schema = {"PersistentVolume", fields, MODEL_COUNT(fields),
                                                   NULL};
 
-/* ---- columns */
+/* ---- Columns */
 
 static void fill_modes(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {

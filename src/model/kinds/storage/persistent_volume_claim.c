@@ -13,7 +13,8 @@ static uint64_t size_of(const json_t *claim)
     return bytes;
 }
 
-/* Rejects any update other than growth, as Kubernetes does. */
+/* Allows a PVC's storage request to grow, and rejects other changes to its spec, as Kubernetes
+ * does. */
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
     static const char *const fixed[] = {"accessModes",  "selector",   "storageClassName",

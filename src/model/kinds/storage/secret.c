@@ -7,7 +7,7 @@
 #include "kinds/common.h"
 #include "model/schema/limits.h"
 
-/* ---- types */
+/* ---- Types */
 
 /* The keys that each Secret type requires, as in Kubernetes. */
 static const struct {
@@ -72,7 +72,7 @@ static void check_type(struct model_checker *checker, const json_t *object,
     }
 }
 
-/* ---- the object */
+/* ---- The object */
 
 /* Merges the write-only stringData into data and normalizes the base64 encoding. Returns the
  * decoded size. */
@@ -151,7 +151,7 @@ static const struct model_schema_field fields[] = {
 
 static const struct model_schema_object schema = {"Secret", fields, MODEL_COUNT(fields), check};
 
-/* ---- columns */
+/* ---- Columns */
 
 static void fill_type(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {

@@ -1,5 +1,5 @@
-/* storage.k8s.io/v1 StorageClass: sets the reclaim policy for PVCs of this class. Data is stored on
- * a node's disk regardless of the provisioner. */
+/* storage.k8s.io/v1 StorageClass: sets the reclaim policy for PVCs of this class. The provisioner
+ * is ignored: data is always stored on a node's disk. */
 #include "kinds/common.h"
 
 static const char *const policies[] = {"Delete", "Retain", NULL};

@@ -11,7 +11,7 @@ static const struct {
     const char *key;
     const char *effect;
     enum model_taint_effect effect_kind;
-    bool host_network; /* Only for pods with hostNetwork. */
+    bool host_network; /* Add this toleration only to pods with hostNetwork. */
 } automatic[] = {
     {"node.kubernetes.io/not-ready", "NoExecute", MODEL_TAINT_NO_EXECUTE, false},
     {"node.kubernetes.io/unreachable", "NoExecute", MODEL_TAINT_NO_EXECUTE, false},
@@ -106,7 +106,7 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
                           "delete the DaemonSet first or use another name");
 }
 
-/* ---- decoding */
+/* ---- Decoding */
 
 static void add_tolerations(struct model_decoder *decoder, struct model_workload *workload)
 {
@@ -158,7 +158,7 @@ static void individualize(const json_t *object, const struct model_pod_identity 
                                              "Exists", "effect", automatic[i].effect)));
 }
 
-/* ---- schema */
+/* ---- Schema */
 
 static const char *const strategy_types[] = {"RollingUpdate", "OnDelete", NULL};
 
@@ -221,7 +221,7 @@ static const struct model_schema_field fields[] = {
 
 static const struct model_schema_object schema = {"DaemonSet", fields, MODEL_COUNT(fields), NULL};
 
-/* ---- columns */
+/* ---- Columns */
 
 static void fill_selector(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {

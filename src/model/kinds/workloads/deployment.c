@@ -101,7 +101,7 @@ static void decode(struct model_decoder *decoder, const json_t *spec,
     workload->selector = model_decode_selector(decoder, spec, "selector");
 }
 
-/* ---- schema */
+/* ---- Schema */
 
 static const char *const strategy_types[] = {"RollingUpdate", "Recreate", NULL};
 
@@ -183,7 +183,7 @@ static const struct model_schema_field fields[] = {
 static const struct model_schema_object schema = {"Deployment", fields, MODEL_COUNT(fields),
                                                   check_deployment};
 
-/* ---- columns */
+/* ---- Columns */
 
 static void fill_ready(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {

@@ -26,7 +26,7 @@ static void check_target_kind(struct model_checker *checker, json_t *object,
     if (version == NULL)
         version = "apps/v1";
     const struct model_kind_info *info = model_kind_find_api(version, kind);
-    /* As in Kubernetes, the version of the target does not matter. */
+    /* As in Kubernetes, accept a target that names a removed API version. */
     if (info == NULL && model_removed_version_find(version, kind) != NULL) {
         info = model_removed_version_find(version, kind);
         model_json_put(object, "apiVersion", json_string(info->api_version));
@@ -82,7 +82,7 @@ static void check_amount(struct model_checker *checker, const json_t *object,
     if (json_object_get(object, wanted) == NULL)
         model_check_report(checker, MODEL_PATH_KEY(path, wanted), MODEL_REASON_REQUIRED,
                            "is required when type is %s", type);
-    /* Quantities are already normalized and nonnegative. */
+    /* Checking for "0" suffices, because quantities are already normalized and nonnegative. */
     if (strcmp(field_text(object, wanted), "0") == 0)
         model_check_report(checker, MODEL_PATH_KEY(path, wanted), MODEL_REASON_INVALID,
                            "must be greater than 0");
@@ -129,8 +129,8 @@ static void check_rules(struct model_checker *checker, json_t *object,
 
 /* ---- autoscaling/v1, whose only metric is CPU utilization */
 
-/* Fields that v1 lacks. They are carried in annotations, so that a v1 client's update keeps
- * them. */
+/* Fields that autoscaling/v1 lacks. They are stored in annotations, so that an update from a v1
+ * client does not drop them. */
 static const char *const kept[] = {"metrics", "behavior"};
 #define KEPT_PREFIX "autoscaling.alpha.kubernetes.io/"
 
@@ -213,7 +213,7 @@ static void from_current(json_t *object)
     (void)json_object_del(status, "conditions");
 }
 
-/* ---- schema */
+/* ---- Schema */
 
 static const char *const metric_types[] = {"Resource", "Object", NULL};
 static const char *const metric_names[] = {MODEL_METRIC_REQUESTS, NULL};
@@ -368,14 +368,14 @@ static const struct model_schema_field fields[] = {
 static const struct model_schema_object schema = {"HorizontalPodAutoscaler", fields,
                                                   MODEL_COUNT(fields), NULL};
 
-/* ---- legacy version */
+/* ---- Legacy version */
 
 static const struct model_legacy_version legacy_version = {.version = "v1",
                                                            .api_version = "autoscaling/v1",
                                                            .to_current = to_current,
                                                            .from_current = from_current};
 
-/* ---- columns */
+/* ---- Columns */
 
 static void fill_reference(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {

@@ -2,7 +2,7 @@
 #include "kinds/common.h"
 #include "model/pod/status.h"
 
-/* ---- updates */
+/* ---- Updates */
 
 /* The error for a forbidden Pod update. The rules follow ValidatePodUpdate in Kubernetes, except
  * that activeDeadlineSeconds is immutable. */
@@ -54,7 +54,7 @@ static bool contains(const json_t *list, json_t *item)
     return false;
 }
 
-/* Resets the mutable fields of `after` to their values in `before`. */
+/* Copies the mutable fields from `before` to `after`, so that only forbidden changes remain. */
 static void undo_allowed(json_t *before, json_t *after)
 {
     static const char *const lists[] = {"containers", "initContainers"};
@@ -89,7 +89,7 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
         report_difference(checker, was, is, MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec"));
 }
 
-/* ---- schema */
+/* ---- Schema */
 
 static const struct model_schema_field fields[] = {
     MODEL_FIELDS_BEGIN,
@@ -100,7 +100,7 @@ static const struct model_schema_field fields[] = {
 static const struct model_schema_object schema = {"Pod", fields, MODEL_COUNT(fields),
                                                   model_check_pod};
 
-/* ---- columns */
+/* ---- Columns */
 
 static void fill_ready(const json_t *pod, wall_ms_t now_wall_ms, struct model_cell *cell)
 {
@@ -134,7 +134,8 @@ static const struct model_column columns[] = {
     {"IP", "string", true, NULL, "status.podIP"},
     {"Node", "string", true, NULL, "spec.nodeName"},
     {"Nominated Node", "string", true, NULL, "status.nominatedNodeName"},
-    {"Readiness Gates", "string", true, NULL, "status.readinessGates"}, /* Always empty. */
+    /* This column is always empty. */
+    {"Readiness Gates", "string", true, NULL, "status.readinessGates"},
 };
 
 static const char *const pod_keys[] = {NULL};

@@ -58,17 +58,18 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
                           "delete the ReplicaSet first or use another name");
 }
 
-/* ---- decoding */
+/* ---- Decoding */
 
 static void decode_count(struct model_decoder *decoder, const json_t *spec,
                          struct model_workload *workload)
 {
-    /* A Deployment's revisions have no replicas field and no pods. */
+    /* A ReplicaSet that records a Deployment's revision has no replicas field, so it gets 0
+     * pods. */
     workload->replicas =
         (uint32_t)model_decode_integer(decoder, spec, "replicas", 0, 0, MODEL_REPLICAS_MAX);
     workload->min_ready_seconds =
         (uint32_t)model_decode_integer(decoder, spec, "minReadySeconds", 0, 0, INT32_MAX);
-    /* When a pod must leave its node, start its replacement first. */
+    /* When a pod must move to another node, start its replacement first. */
     workload->strategy.surge = (struct model_int_or_percent){.amount = 1};
 }
 
@@ -86,7 +87,7 @@ static void decode_controller(struct model_decoder *decoder, const json_t *spec,
     workload->selector.match_labels = model_decode_pairs(decoder, spec, "selector");
 }
 
-/* ---- schema */
+/* ---- Schema */
 
 /* clang-format off */
 #define FIELD_REPLICAS                                                                             \

@@ -9,12 +9,13 @@
 
 #define LABEL_NAME  "statefulset.kubernetes.io/pod-name"
 #define LABEL_INDEX "apps.kubernetes.io/pod-index"
-/* The highest ordinal, which matches the controllers' slot limit. */
+/* The highest pod ordinal that the controllers support. */
 #define INDEX_MAX 9999
 
 /* ---- cross-field validation */
 
-/* Checks the last pod's index and name. Pod names are also hostnames, limited to 63 characters. */
+/* Checks that the highest pod ordinal is in range, and that the pod's name fits in a 63-character
+ * hostname. */
 static void check_statefulset(struct model_checker *checker, json_t *object,
                               const struct model_path *path)
 {
@@ -109,7 +110,7 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
                               "delete the StatefulSet first or use another name");
 }
 
-/* ---- decoding */
+/* ---- Decoding */
 
 static void decode(struct model_decoder *decoder, const json_t *spec,
                    struct model_workload *workload)
@@ -148,7 +149,7 @@ static void individualize(const json_t *object, const struct model_pod_identity 
     model_claim_templates_mount(model_claim_templates(object), place->name, pod_spec);
 }
 
-/* ---- schema */
+/* ---- Schema */
 
 static const char *const strategy_types[] = {"RollingUpdate", "OnDelete", NULL};
 static const char *const management_policies[] = {"OrderedReady", "Parallel", NULL};
@@ -188,7 +189,7 @@ static const struct model_schema_field ordinals[] = {
 static const struct model_schema_object schema_ordinals = {"StatefulSetOrdinals", ordinals,
                                                            MODEL_COUNT(ordinals), NULL};
 
-/* Like Kubernetes, default apiVersion and kind in PVC templates. */
+/* As in Kubernetes, apiVersion and kind have defaults in PVC templates. */
 static const char *const claim_versions[] = {"v1", NULL};
 static const char *const claim_kinds[] = {"PersistentVolumeClaim", NULL};
 
@@ -288,7 +289,7 @@ static const struct model_schema_field fields[] = {
 static const struct model_schema_object schema = {"StatefulSet", fields, MODEL_COUNT(fields),
                                                   check_statefulset};
 
-/* ---- columns */
+/* ---- Columns */
 
 static void fill_ready(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {

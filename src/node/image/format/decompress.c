@@ -32,7 +32,7 @@ struct stream {
     z_stream gzip;
     bool gzip_ready;
     ZSTD_DStream *zstd;
-    struct error failure; /* The first error, which is sticky. */
+    struct error failure; /* The first error. Later calls fail with it too. */
 };
 
 static int refill(struct stream *stream)
@@ -51,7 +51,7 @@ static int refill(struct stream *stream)
     stream->input_ended = size == 0;
     stream->input_bytes += (uint64_t)size;
     if (stream->input_bytes > stream->limits.input_bytes_max)
-        return error_set(&stream->failure, ERROR_LIMIT, "it is larger than %llu bytes",
+        return error_set(&stream->failure, ERROR_LIMIT, "the input is larger than %llu bytes",
                          (unsigned long long)stream->limits.input_bytes_max);
     return 0;
 }
@@ -84,7 +84,7 @@ static int sniff(struct stream *stream)
             continue;
         if (formats[i].unsupported != NULL)
             return error_set(&stream->failure, ERROR_UNSUPPORTED,
-                             "it is compressed with %s; only gzip and zstd are supported",
+                             "the data is compressed with %s; only gzip and zstd are supported",
                              formats[i].unsupported);
         stream->format = formats[i].format;
     }
@@ -174,8 +174,9 @@ static ssize_t step_zstd(struct stream *stream)
     return (ssize_t)out.pos;
 }
 
-/* Returns true if another frame follows. Like gzip(1) and Docker, ignores trailing data that is not
- * a gzip member (RFC 1952 2.2). For zstd, any further byte starts a frame. */
+/* Returns true if another compressed frame follows. For gzip, trailing data that is not a gzip
+ * member is ignored, as in gzip(1) and Docker (RFC 1952 2.2). For zstd, any trailing byte starts a
+ * frame. */
 static bool another_frame(struct stream *stream)
 {
     if (stream->format == STREAM_GZIP) {
@@ -193,13 +194,13 @@ static int check_output(struct stream *stream, size_t size_bytes)
 {
     stream->output_bytes += size_bytes;
     if (stream->output_bytes > stream->limits.output_bytes_max)
-        return error_set(&stream->failure, ERROR_LIMIT, "it unpacks to more than %llu bytes",
+        return error_set(&stream->failure, ERROR_LIMIT, "the data unpacks to more than %llu bytes",
                          (unsigned long long)stream->limits.output_bytes_max);
     if (stream->output_bytes > STREAM_RATIO_FLOOR_BYTES &&
         stream->output_bytes / stream->limits.ratio_max > stream->input_bytes)
         return error_set(
             &stream->failure, ERROR_LIMIT,
-            "it unpacks to more than %u times its size: rejected as a decompression bomb",
+            "the data unpacks to more than %u times its size: rejected as a decompression bomb",
             stream->limits.ratio_max);
     return 0;
 }
@@ -220,7 +221,7 @@ static int next_plain(struct stream *stream, const uint8_t **ret_data, size_t *r
 static int next_compressed(struct stream *stream, const uint8_t **ret_data, size_t *ret_size_bytes)
 {
     ssize_t produced = 0;
-    bool idle = false; /* The last step made no progress and needs more input. */
+    bool idle = false; /* The last decompression call made no progress and needs more input. */
     while (produced == 0 && !stream->ended) {
         if (stream->input_start == stream->input_end || (idle && stream->frame_open)) {
             if (stream->input_start != stream->input_end)
@@ -238,7 +239,7 @@ static int next_compressed(struct stream *stream, const uint8_t **ret_data, size
         if (produced < 0)
             return -1;
         if (produced == 0 && no_input && stream->frame_open)
-            return error_set(&stream->failure, ERROR_CORRUPT, "it is truncated");
+            return error_set(&stream->failure, ERROR_CORRUPT, "the compressed data is truncated");
         idle = produced == 0 && stream->input_start == before;
     }
     if (check_output(stream, (size_t)produced) < 0)

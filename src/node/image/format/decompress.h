@@ -10,8 +10,8 @@
 
 #include "base/error.h"
 
-/* Output size up to which `ratio_max` does not apply. Small files, such as an empty layer of 1,024
- * zeros, can compress extremely well. */
+/* `ratio_max` applies only after this much output, because small files, such as an empty layer, can
+ * compress extremely well. */
 #define STREAM_RATIO_FLOOR_BYTES ((uint64_t)64 << 20)
 
 enum stream_format {

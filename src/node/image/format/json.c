@@ -19,7 +19,8 @@ int json_check_values(const char *text, size_t size_bytes, struct error *error)
             count += text[i] == ',' || text[i] == '[' || text[i] == '{';
     }
     return count > JSON_VALUES_MAX
-               ? error_set(error, ERROR_LIMIT, "it has more than %d values", JSON_VALUES_MAX)
+               ? error_set(error, ERROR_LIMIT, "the JSON document has more than %d values",
+                           JSON_VALUES_MAX)
                : 0;
 }
 
@@ -48,7 +49,7 @@ static json_t *member(const json_t *object, const char *key)
 
 static int wrong_type(const char *key, const char *wanted, struct error *error)
 {
-    return error_set(error, ERROR_CORRUPT, "\"%s\" is not %s", key, wanted);
+    return error_set(error, ERROR_CORRUPT, "field \"%s\" is not %s", key, wanted);
 }
 
 int json_get_text(const json_t *object, const char *key, const char **ret_text, struct error *error)
@@ -94,7 +95,8 @@ int json_get_list(const json_t *object, const char *key, const json_t **ret_list
     if (value != NULL && !json_is_array(value))
         return wrong_type(key, "a list", error);
     if (json_array_size(value) > JSON_LIST_MAX)
-        return error_set(error, ERROR_LIMIT, "\"%s\" has more than %d items", key, JSON_LIST_MAX);
+        return error_set(error, ERROR_LIMIT, "field \"%s\" has more than %d items", key,
+                         JSON_LIST_MAX);
     *ret_list = value;
     return 0;
 }
@@ -123,9 +125,9 @@ int json_get_digest(const json_t *object, const char *key,
         return -1;
     if (strncmp(text, "sha512:", 7) == 0)
         return error_set(error, ERROR_UNSUPPORTED,
-                         "\"%s\" is a sha512 digest; only sha256 is supported", key);
+                         "field \"%s\" is a sha512 digest; only sha256 is supported", key);
     if (!image_digest_is_valid(text))
-        return error_set(error, ERROR_CORRUPT, "\"%s\" is not a sha256 digest: \"%s\"", key,
+        return error_set(error, ERROR_CORRUPT, "field \"%s\" is not a sha256 digest: \"%s\"", key,
                          text_quote(text, quoted));
     memcpy(ret_digest, text, strlen(text) + 1);
     return 0;

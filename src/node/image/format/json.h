@@ -12,7 +12,8 @@
 
 /* Maximum length of lists such as `Env` or `layers`. The document size is limited elsewhere. */
 #define JSON_LIST_MAX 16384
-/* Maximum values per manifest or configuration. A 3-byte value can take 200 bytes once parsed. */
+/* Maximum JSON values per manifest or configuration. Limited because a 3-byte value can take 200
+ * bytes once parsed. */
 #define JSON_VALUES_MAX 65536
 
 /* Counts a document's values without parsing it. Fails with ERROR_LIMIT above JSON_VALUES_MAX. */

@@ -158,7 +158,7 @@ static int classify_document(const json_t *root, const char *given_type, struct 
                          "its media type \"%s\" does not match its descriptor",
                          text_quote(type, quoted));
     if (has_manifests && has_layers)
-        return error_set(error, ERROR_CORRUPT, "it is both an index and a manifest");
+        return error_set(error, ERROR_CORRUPT, "the document is both an index and a manifest");
     bool known =
         type[0] == '\0' || string_in_list(type, has_manifests ? index_types : manifest_types);
     if (!known)
@@ -204,7 +204,7 @@ void docker_images_fini(struct docker_images *images)
 static int parse_docker_image(const json_t *object, struct docker_image *image, struct error *error)
 {
     if (!json_is_object(object))
-        return error_set(error, ERROR_CORRUPT, "an entry is not an object");
+        return error_set(error, ERROR_CORRUPT, "an image entry is not a JSON object");
     if (json_copy_text(object, "Config", &image->config, error) < 0 ||
         json_get_strings(object, "RepoTags", &image->tags, error) < 0)
         return -1;

@@ -16,7 +16,7 @@ struct descriptor {
     char *media_type;
     char digest[IMAGE_DIGEST_BYTES_MAX];
     uint64_t size_bytes;
-    char *architecture, *os, *variant; /* The platform. */
+    char *architecture, *os, *variant; /* The image's platform. */
     char *name;                        /* io.containerd.image.name, a full reference. */
     char *ref_name;      /* org.opencontainers.image.ref.name, a tag or a reference. */
     bool is_attestation; /* A buildx attestation, not an image. */
@@ -48,7 +48,7 @@ int manifest_parse(const char *text, size_t size_bytes, const char *media_type,
 /* One entry of the manifest.json of `docker save`. */
 struct docker_image {
     char *config;                /* File name in the archive. */
-    struct image_strings tags;   /* "nginx:latest" */
+    struct image_strings tags;   /* Such as "nginx:latest". */
     struct image_strings layers; /* File names in the archive, bottom layer first. */
 };
 

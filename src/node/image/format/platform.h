@@ -1,5 +1,5 @@
-/* Matches an image's operating system and architecture (OCI uses Go's GOARCH names) to this
- * node. */
+/* Checks whether an image's operating system and architecture match this node. OCI uses Go's GOARCH
+ * names. */
 #ifndef SHOAL_IMAGE_FORMAT_PLATFORM_H
 #define SHOAL_IMAGE_FORMAT_PLATFORM_H
 

@@ -22,7 +22,8 @@ struct tar {
     bool entry_seen;
 };
 
-/* Supplies the padding and two zero blocks that an archive's end lacks. They are not hashed. */
+/* Supplies the padding and two zero blocks that may be missing at the end of the archive. They are
+ * not hashed. */
 static la_ssize_t supply_end(struct tar *tar, const void **ret_data)
 {
     static const uint8_t zeros[3 * TAR_BLOCK_BYTES];
@@ -82,12 +83,12 @@ static int fail(struct tar *tar, struct error *error)
         return -1;
     }
     if (!tar->entry_seen)
-        return error_set(error, ERROR_INVALID, "it is not a tar archive");
+        return error_set(error, ERROR_INVALID, "the input is not a tar archive");
     const char *text = archive_error_string(tar->archive);
     if (text == NULL)
         text = "unknown reason";
     if (strstr(text, "runcated") != NULL)
-        return error_set(error, ERROR_CORRUPT, "it is truncated");
+        return error_set(error, ERROR_CORRUPT, "the compressed data is truncated");
     return error_set(error, ERROR_CORRUPT, "the tar archive is damaged: %s", text);
 }
 
@@ -104,7 +105,7 @@ int tar_next(struct tar *tar, struct archive_entry **ret_entry, struct error *er
         *ret_entry = NULL;
         return 0;
     }
-    /* ARCHIVE_WARN means a non-ASCII name, which is kept as is, or a skipped attribute. */
+    /* Tolerate ARCHIVE_WARN, which reports a non-ASCII name (kept as is) or a skipped attribute. */
     if (verdict != ARCHIVE_OK && verdict != ARCHIVE_WARN)
         return fail(tar, error);
     tar->entry_seen = true;

@@ -12,7 +12,7 @@
 #include "layer_internal.h"
 #include "rootfs.h"
 
-/* Allowance for headers, padding and long names. */
+/* Extra bytes allowed for tar headers, padding and long names. */
 #define OVERHEAD_BYTES ((uint64_t)1 << 20)
 
 static struct stream_limits stream_limits_of(const struct image_limits *limits)
@@ -36,7 +36,7 @@ static int unpack_entries(struct unpack *unpack, struct error *error)
         if (entry == NULL)
             return 0;
         if (++unpack->info.entries_count > unpack->limits->layer_entries_max)
-            return error_set(error, ERROR_LIMIT, "it has more than %u entries",
+            return error_set(error, ERROR_LIMIT, "the layer has more than %u entries",
                              unpack->limits->layer_entries_max);
         if (layer_entry_apply(unpack, entry, error) < 0) {
             const char *name = archive_entry_pathname(entry);

@@ -20,15 +20,15 @@ struct layer_info {
     bool is_root_opaque; /* The layer hides all lower layers. */
 };
 
-/* Memory limit for a layer's directory paths. Enough for 600,000 typical paths; a malicious tar
- * could use 4 KiB for each. */
+/* Memory limit for a layer's directory paths, which a malicious tar could make 4 KiB each. Enough
+ * for 600,000 typical paths. */
 #define LAYER_DIRECTORIES_BYTES_MAX ((size_t)64 << 20)
 
 /* Context for implied directories: parents that have no entry of their own in the layer. The lower
  * layers determine their mode and owner, and whether they are symbolic links. */
 struct layer_directories {
     const int *below_fds; /* Roots of the lower layers, topmost first. */
-    size_t below_count;   /* 0 if there are none or they are not yet known. */
+    size_t below_count;   /* 0 if there are no lower layers, or they are not yet known. */
     /* Output: the NUL-terminated paths of implied directories. The caller frees it. */
     struct buf implied;
 };

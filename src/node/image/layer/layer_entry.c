@@ -22,8 +22,9 @@ static int remove_earlier(int dir_fd, const char *name, struct error *error)
 {
     struct stat status;
     if (fstatat(dir_fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0)
-        return errno == ENOENT ? 0 : error_set_errno(error, errno, "stat");
-    /* Removing the entry does not invalidate the cached parent, which is `dir_fd`. */
+        return errno == ENOENT ? 0 : error_set_errno(error, errno, "cannot get the file status");
+    /* The cached parent descriptor stays valid, because it is `dir_fd` and not the removed
+     * entry. */
     int result = S_ISDIR(status.st_mode) ? dirtree_remove(dir_fd, name) : unlinkat(dir_fd, name, 0);
     return result < 0 ? error_set_errno(error, errno, "cannot replace an earlier entry") : 0;
 }
@@ -37,7 +38,7 @@ static int write_at(int fd, const void *data, size_t size_bytes, uint64_t offset
         if (done < 0 && errno == EINTR)
             continue;
         if (done < 0)
-            return error_set_errno(error, errno, "write");
+            return error_set_errno(error, errno, "cannot write the file");
         from += done;
         size_bytes -= (size_t)done;
         offset_bytes += (uint64_t)done;
@@ -56,13 +57,14 @@ static int write_contents(struct unpack *unpack, int fd, uint64_t file_bytes, st
         if (size_bytes == 0)
             break;
         if (offset_bytes > file_bytes || size_bytes > file_bytes - offset_bytes)
-            return error_set(error, ERROR_CORRUPT, "its contents exceed the size in its header");
+            return error_set(error, ERROR_CORRUPT,
+                             "the entry's contents exceed the size in its header");
         if (write_at(fd, data, size_bytes, offset_bytes, error) < 0)
             return -1;
     }
     /* A sparse file may end in a hole. */
     if (ftruncate(fd, (off_t)file_bytes) < 0)
-        return error_set_errno(error, errno, "cannot set its size");
+        return error_set_errno(error, errno, "cannot set the file's size");
     return 0;
 }
 
@@ -71,9 +73,9 @@ static int check_size(struct unpack *unpack, struct archive_entry *entry, uint64
 {
     la_int64_t size = archive_entry_size(entry);
     if (size < 0)
-        return error_set(error, ERROR_CORRUPT, "its size is negative");
+        return error_set(error, ERROR_CORRUPT, "the entry's size is negative");
     if ((uint64_t)size > unpack->limits->file_bytes_max)
-        return error_set(error, ERROR_LIMIT, "it is larger than %llu bytes",
+        return error_set(error, ERROR_LIMIT, "the input is larger than %llu bytes",
                          (unsigned long long)unpack->limits->file_bytes_max);
     if ((uint64_t)size > *unpack->bytes_left)
         return error_set(error, ERROR_LIMIT, "the image unpacks to more than %llu bytes",
@@ -97,12 +99,12 @@ static int apply_file(struct unpack *unpack, int dir_fd, const char *name,
         fd = files_open_beneath(dir_fd, name, O_WRONLY | O_CREAT | O_EXCL, 0600);
     }
     if (fd < 0)
-        return error_set_errno(error, errno, "create");
+        return error_set_errno(error, errno, "cannot create the file");
     int result = write_contents(unpack, fd, size_bytes, error);
     if (result == 0)
         result = layer_meta_set_fd(unpack, fd, entry, error);
     if (close(fd) < 0 && result == 0)
-        result = error_set_errno(error, errno, "close");
+        result = error_set_errno(error, errno, "cannot close the file");
     return result;
 }
 
@@ -148,13 +150,13 @@ static int apply_symlink(int dir_fd, const char *name, struct archive_entry *ent
 {
     const char *target = archive_entry_symlink(entry);
     if (target == NULL || target[0] == '\0' || strlen(target) >= PATH_MAX)
-        return error_set(error, ERROR_CORRUPT, "its target is empty or too long");
+        return error_set(error, ERROR_CORRUPT, "the symbolic link's target is empty or too long");
     if (remove_earlier(dir_fd, name, error) < 0)
         return -1;
-    /* The target needs no check: it is not followed here, and the container resolves it in its own
-     * root. */
+    /* Any link target is safe: it is not followed here, and the container resolves it within its
+     * own root. */
     if (symlinkat(target, dir_fd, name) < 0)
-        return error_set_errno(error, errno, "symlink");
+        return error_set_errno(error, errno, "cannot create the symbolic link");
     return layer_meta_set_at(dir_fd, name, entry, error);
 }
 
@@ -166,9 +168,10 @@ static int open_link_target(struct unpack *unpack, const struct layer_path *targ
     char real[PATH_MAX];
     int fd = -1;
     if (layer_resolve_directory(unpack, target->parent, real, &fd, error) < 0)
-        return error_prefix(error, "its target \"%s\"", text_quote(target->text, quoted));
+        return error_prefix(error, "hard link target \"%s\"", text_quote(target->text, quoted));
     if (fstatat(fd, target->base, ret_status, AT_SYMLINK_NOFOLLOW) < 0) {
-        (void)error_set_errno(error, errno, "its target \"%s\"", text_quote(target->text, quoted));
+        (void)error_set_errno(error, errno, "hard link target \"%s\"",
+                              text_quote(target->text, quoted));
         fd_close(fd);
         return -1;
     }
@@ -185,18 +188,19 @@ static int apply_hardlink(struct unpack *unpack, int dir_fd, const struct layer_
     if (layer_path_parse(unpack->limits, archive_entry_hardlink(entry), &target, error) < 0)
         return error_prefix(error, "hard link target");
     if (target.base[0] == '\0')
-        return error_set(error, ERROR_DENIED, "it is a hard link to the root directory");
+        return error_set(error, ERROR_DENIED, "the entry is a hard link to the root directory");
     if (strcmp(target.text, path->text) == 0)
-        return error_set(error, ERROR_CORRUPT, "it is a hard link to itself");
+        return error_set(error, ERROR_CORRUPT, "the entry is a hard link to itself");
     if (open_link_target(unpack, &target, &target_fd, &status, error) < 0)
         return -1;
     int result = 0;
     if (!S_ISREG(status.st_mode) && !S_ISLNK(status.st_mode) && !S_ISFIFO(status.st_mode))
-        result = error_set(error, ERROR_DENIED, "it is a hard link to a directory or device");
+        result =
+            error_set(error, ERROR_DENIED, "the entry is a hard link to a directory or device");
     if (result == 0)
         result = remove_earlier(dir_fd, path->base, error);
     if (result == 0 && linkat(target_fd, target.base, dir_fd, path->base, 0) < 0)
-        result = error_set_errno(error, errno, "link");
+        result = error_set_errno(error, errno, "cannot create the hard link");
     fd_close(target_fd);
     return result;
 }
@@ -207,23 +211,25 @@ static int apply_fifo(int dir_fd, const char *name, struct archive_entry *entry,
     if (remove_earlier(dir_fd, name, error) < 0)
         return -1;
     if (mknodat(dir_fd, name, S_IFIFO | 0600, 0) < 0)
-        return error_set_errno(error, errno, "mknod");
+        return error_set_errno(error, errno, "cannot create the special file");
     return layer_meta_set_at(dir_fd, name, entry, error);
 }
 
-/* Applies ".wh.x", which hides x in the lower layers only (layer.md "Whiteouts"). If this layer has
- * its own file x, nothing is needed. If it has a directory x, that becomes opaque. */
+/* Applies the whiteout ".wh.x", which hides x only in the lower layers (layer.md "Whiteouts"). If
+ * this layer has a file x, that already hides them. If it has a directory x, the directory becomes
+ * opaque. */
 static int apply_whiteout(int dir_fd, const char *name, struct error *error)
 {
     struct stat status;
     if (name[0] == '\0' || strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
-        return error_set(error, ERROR_DENIED, "it is a whiteout of an empty name, \".\" or \"..\"");
+        return error_set(error, ERROR_DENIED,
+                         "the entry is a whiteout for an empty name, \".\" or \"..\"");
     if (mknodat(dir_fd, name, S_IFCHR, makedev(0, 0)) == 0)
         return 0;
     if (errno != EEXIST)
         return error_set_errno(error, errno, "cannot create a whiteout");
     if (fstatat(dir_fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0)
-        return error_set_errno(error, errno, "stat");
+        return error_set_errno(error, errno, "cannot get the file status");
     if (!S_ISDIR(status.st_mode))
         return 0;
     int fd = files_open_beneath(dir_fd, name, O_RDONLY | O_DIRECTORY, 0);
@@ -240,7 +246,8 @@ static int apply_special(struct unpack *unpack, const struct layer_path *path, i
     if (strcmp(path->base, WHITEOUT_OPAQUE) == 0) {
         if (unpack->parent_real[0] != '\0')
             return layer_set_opaque(dir_fd, error);
-        /* Record it separately, because overlayfs ignores the opaque flag on a layer's root. */
+        /* Record the opaque flag in the layer's info, because overlayfs ignores it on a layer's
+         * root directory. */
         unpack->info.is_root_opaque = true;
         return 0;
     }
@@ -277,12 +284,12 @@ int layer_entry_apply(struct unpack *unpack, struct archive_entry *entry, struct
     int dir_fd = -1;
     const char *name = archive_entry_pathname(entry);
     if (name == NULL)
-        return error_set(error, ERROR_CORRUPT, "it has no name");
+        return error_set(error, ERROR_CORRUPT, "the entry has no name");
     if (layer_path_parse(unpack->limits, name, &path, error) < 0)
         return -1;
     bool is_root = path.base[0] == '\0';
     if (is_root && archive_entry_filetype(entry) != AE_IFDIR)
-        return error_set(error, ERROR_DENIED, "it would replace the root directory");
+        return error_set(error, ERROR_DENIED, "the entry would replace the root directory");
     bool is_meta = strncmp(path.base, WHITEOUT_META_PREFIX, sizeof(WHITEOUT_META_PREFIX) - 1) == 0;
     if (layer_path_is_inside_whiteout(&path) ||
         (is_meta && strcmp(path.base, WHITEOUT_OPAQUE) != 0)) {

@@ -46,7 +46,7 @@ struct unpack {
     size_t directories_bytes; /* At most LAYER_DIRECTORIES_BYTES_MAX. */
 };
 
-/* layer_path.c */
+/* Defined in layer_path.c. */
 int layer_path_parse(const struct image_limits *limits, const char *name,
                      struct layer_path *ret_path, struct error *error);
 /* Returns true if a parent component has a whiteout name. These are AUFS leftovers, which must not
@@ -55,8 +55,7 @@ bool layer_path_is_inside_whiteout(const struct layer_path *path);
 /* Gets the parent directory's descriptor, which is valid until the next call. See
  * layer_resolve_directory(). */
 int layer_parent_open(struct unpack *unpack, const char *parent, int *ret_fd, struct error *error);
-/* Closes the cached parent descriptor. Removing an entry does not require this, because the entry
- * is never the cached parent. */
+/* Closes the cached descriptor of the parent directory. */
 void layer_parent_forget(struct unpack *unpack);
 /* Opens directory `name` in `dir_fd`, creating it if necessary. If it replaces a whiteout of the
  * same layer, it becomes opaque so that lower layers stay hidden. */
@@ -70,13 +69,13 @@ bool layer_is_whiteout(const struct stat *status);
 int layer_resolve_directory(struct unpack *unpack, const char *directory,
                             char ret_real[static PATH_MAX], int *ret_fd, struct error *error);
 
-/* layer_entry.c */
+/* Defined in layer_entry.c. */
 int layer_entry_apply(struct unpack *unpack, struct archive_entry *entry, struct error *error);
 
-/* layer_meta.c */
+/* Defined in layer_meta.c. */
 /* Returns true for extended attributes that belong in an image: file capabilities and application
- * data. Drops user.overlay.*, the build host's labels and ACLs, and trusted.*, because overlayfs
- * obeys trusted.overlay.redirect and metacopy. */
+ * data. Excludes user.overlay.* and the build host's labels and ACLs. Also excludes trusted.*,
+ * because overlayfs obeys trusted.overlay.redirect and metacopy. */
 bool layer_meta_is_kept(const char *name);
 int layer_meta_set_fd(struct unpack *unpack, int fd, struct archive_entry *entry,
                       struct error *error);

@@ -24,14 +24,14 @@ int layer_path_parse(const struct image_limits *limits, const char *name,
     while (*name != '\0') {
         size_t part_bytes = strcspn(name, "/");
         if (part_bytes == 2 && memcmp(name, "..", 2) == 0)
-            return error_set(error, ERROR_DENIED, "its name contains \"..\"");
+            return error_set(error, ERROR_DENIED, "the entry's name contains \"..\"");
         if (part_bytes > 0 && !(part_bytes == 1 && name[0] == '.')) {
             if (used_bytes + part_bytes + 2 > sizeof(path->text) ||
                 used_bytes + part_bytes + 1 > limits->path_bytes_max)
-                return error_set(error, ERROR_LIMIT, "its name is longer than %u bytes",
+                return error_set(error, ERROR_LIMIT, "the entry's name is longer than %u bytes",
                                  limits->path_bytes_max);
             if (++depth > limits->path_depth_max)
-                return error_set(error, ERROR_LIMIT, "its name has more than %u components",
+                return error_set(error, ERROR_LIMIT, "the entry's name has more than %u components",
                                  limits->path_depth_max);
             if (used_bytes > 0)
                 path->text[used_bytes++] = '/';
@@ -77,19 +77,20 @@ void layer_parent_forget(struct unpack *unpack)
     unpack->parent_fd = -1;
 }
 
-/* Removes a non-directory where a directory is needed. Returns 1 if it was a whiteout; the
- * directory must then become opaque. Removes any other file only with `replace`, and returns 0. */
+/* Removes a file that is in the way of a directory. Returns 1 if it was a whiteout, in which case
+ * the directory must become opaque. For any other file, returns 0 if `replace` is set, and fails
+ * otherwise. */
 static int remove_obstacle(int dir_fd, const char *name, bool replace, struct error *error)
 {
     struct stat status;
     if (fstatat(dir_fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0)
-        return error_set_errno(error, errno, "stat");
+        return error_set_errno(error, errno, "cannot get the file status");
     bool whiteout = layer_is_whiteout(&status);
     if (!whiteout && !replace)
         return error_set(error, ERROR_DENIED, "its path passes through a %s in the same layer",
                          S_ISLNK(status.st_mode) ? "symbolic link" : "file");
     if (unlinkat(dir_fd, name, 0) < 0)
-        return error_set_errno(error, errno, "unlink");
+        return error_set_errno(error, errno, "cannot remove the file");
     return whiteout ? 1 : 0;
 }
 
@@ -101,7 +102,7 @@ static int open_new(int dir_fd, const char *name, bool opaque, int *ret_fd, stru
     int result = 0;
     /* Set the mode explicitly, because mkdir() applies the umask. */
     if (fchmod(fd, 0755) < 0)
-        result = error_set_errno(error, errno, "chmod");
+        result = error_set_errno(error, errno, "cannot set the file mode");
     if (result == 0 && opaque)
         result = layer_set_opaque(fd, error);
     if (result < 0) {
@@ -120,7 +121,7 @@ int layer_directory_open(int dir_fd, const char *name, bool replace, int *ret_fd
         if (mkdirat(dir_fd, name, 0755) == 0)
             return open_new(dir_fd, name, opaque > 0, ret_fd, error);
         if (errno != EEXIST)
-            return error_set_errno(error, errno, "mkdir");
+            return error_set_errno(error, errno, "cannot create the directory");
         int fd = files_open_beneath(dir_fd, name, O_RDONLY | O_DIRECTORY, 0);
         if (fd >= 0) {
             *ret_fd = fd;

@@ -15,8 +15,8 @@
 /* Limit on links and ".." per path, equal to the kernel's link limit (path_resolution(7)). */
 #define RESTARTS_MAX 40
 
-/* A path resolution in progress. `done` is the resolved part, without links or "..", and `fd` is
- * that directory. */
+/* A path resolution in progress. `done` is the part resolved so far, without links or "..", and
+ * `fd` is the open directory at `done`. */
 struct resolver {
     struct unpack *unpack;
     char done[PATH_MAX]; /* "" for the root. */
@@ -29,7 +29,7 @@ struct resolver {
 static int begin(struct resolver *resolver, struct error *error)
 {
     if (resolver->restarts_count++ > RESTARTS_MAX)
-        return error_set(error, ERROR_INVALID, "its path has too many symbolic links");
+        return error_set(error, ERROR_INVALID, "the entry's path has too many symbolic links");
     fd_close(resolver->fd);
     resolver->done[0] = '\0';
     resolver->lower_visible = true;
@@ -37,7 +37,8 @@ static int begin(struct resolver *resolver, struct error *error)
     return resolver->fd < 0 ? error_set_errno(error, errno, "cannot open the layer") : 0;
 }
 
-/* Restarts at the root with the path `from`/`middle`/`rest`. */
+/* Restarts resolution at the layer's root, with `from`, `middle` and the remaining path joined by
+ * "/". */
 static int restart(struct resolver *resolver, const char *from, size_t from_bytes,
                    const char *middle, struct error *error)
 {
@@ -45,7 +46,7 @@ static int restart(struct resolver *resolver, const char *from, size_t from_byte
     int size = snprintf(joined, sizeof(joined), "%.*s/%s/%s", (int)from_bytes, from, middle,
                         resolver->rest);
     if (size < 0 || (size_t)size >= sizeof(joined))
-        return error_set(error, ERROR_LIMIT, "its path is too long after resolving links");
+        return error_set(error, ERROR_LIMIT, "the entry's path is too long after resolving links");
     memcpy(resolver->rest, joined, (size_t)size + 1);
     return begin(resolver, error);
 }
@@ -58,14 +59,15 @@ static int follow(struct resolver *resolver, int layer_fd, const char *path, str
     ssize_t size = fd < 0 ? -1 : readlinkat(fd, "", target, sizeof(target) - 1);
     fd_close(fd);
     if (size < 0)
-        return error_set_errno(error, errno, "readlink");
+        return error_set_errno(error, errno, "cannot read the symbolic link");
     target[size] = '\0';
     return restart(resolver, resolver->done, target[0] == '/' ? 0 : strlen(resolver->done), target,
                    error);
 }
 
-/* Creates an implied directory with the mode and owner that it has in the lower layers, or with the
- * defaults of mkdir(1). If the lower layers have a link there, follows the link instead. */
+/* Creates a directory that the tar implies but does not list. It gets its mode and owner from the
+ * lower layers, or else the defaults of mkdir(1). If the lower layers have a link there, follows
+ * the link instead. */
 static int create_directory(struct resolver *resolver, const char *name, const char *path,
                             struct error *error)
 {
@@ -84,7 +86,8 @@ static int create_directory(struct resolver *resolver, const char *name, const c
     if (found == ROOTFS_DIRECTORY && (fchown(next_fd, status.st_uid, status.st_gid) < 0 ||
                                       fchmod(next_fd, status.st_mode & 07777) < 0)) {
         fd_close(next_fd);
-        return error_set_errno(error, errno, "cannot set the mode and owner of its directory");
+        return error_set_errno(error, errno,
+                               "cannot set the mode and owner of the entry's parent directory");
     }
     buf_append(&unpack->implied_context->implied, path, strlen(path) + 1);
     if (unpack->implied_context->implied.overflowed) {
@@ -103,15 +106,15 @@ static int enter(struct resolver *resolver, const char *name, struct error *erro
     int size = snprintf(path, sizeof(path), "%s%s%s", resolver->done,
                         resolver->done[0] == '\0' ? "" : "/", name);
     if (size < 0 || (size_t)size >= sizeof(path))
-        return error_set(error, ERROR_LIMIT, "its path is too long after resolving links");
+        return error_set(error, ERROR_LIMIT, "the entry's path is too long after resolving links");
     if (fstatat(resolver->fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0) {
         if (errno != ENOENT)
-            return error_set_errno(error, errno, "stat");
+            return error_set_errno(error, errno, "cannot get the file status");
         unsigned int restarts_count = resolver->restarts_count;
         if (create_directory(resolver, name, path, error) < 0)
             return -1;
         if (resolver->restarts_count != restarts_count)
-            return 0; /* A link restarted the walk at the root. */
+            return 0; /* `create_directory` followed a link and restarted at the root. */
     } else if (S_ISLNK(status.st_mode)) {
         return follow(resolver, resolver->unpack->root_fd, path, error);
     } else {
@@ -136,7 +139,8 @@ static int resolve(struct resolver *resolver, struct error *error)
         if (size_bytes == 0)
             return 0;
         if (size_bytes > NAME_MAX)
-            return error_set_errno(error, ENAMETOOLONG, "cannot resolve its directory");
+            return error_set_errno(error, ENAMETOOLONG,
+                                   "cannot resolve the entry's parent directory");
         memcpy(name, start, size_bytes);
         name[size_bytes] = '\0';
         memmove(resolver->rest, start + size_bytes, strlen(start + size_bytes) + 1);

@@ -119,7 +119,8 @@ enum rootfs_found rootfs_lookup(const int *layer_fds, size_t layers_count, const
     return S_ISLNK(mode) ? ROOTFS_LINK : ROOTFS_OTHER;
 }
 
-/* Prepends the target of the link `path` to `rest`, which is then relative to the root. */
+/* Reads the symbolic link `path` and prepends its target to `rest`. Afterward, `rest` is relative
+ * to the root. */
 static int follow(int layer_fd, const char *path, const char *parent, char *rest,
                   struct error *error)
 {
@@ -129,12 +130,12 @@ static int follow(int layer_fd, const char *path, const char *parent, char *rest
     ssize_t size = fd < 0 ? -1 : readlinkat(fd, "", target, sizeof(target) - 1);
     fd_close(fd);
     if (size < 0)
-        return error_set_errno(error, errno, "readlink");
+        return error_set_errno(error, errno, "cannot read the symbolic link");
     target[size] = '\0';
     int joined_bytes =
         snprintf(joined, sizeof(joined), "%s/%s/%s", target[0] == '/' ? "" : parent, target, rest);
     if (joined_bytes < 0 || (size_t)joined_bytes >= sizeof(joined))
-        return error_set(error, ERROR_INVALID, "its path is too long");
+        return error_set(error, ERROR_INVALID, "the path is too long after resolving links");
     memcpy(rest, joined, (size_t)joined_bytes + 1);
     return 0;
 }
@@ -158,13 +159,14 @@ struct resolution {
     const int *all_fds; /* All layers, topmost first. */
     size_t all_count;
     char rest[PATH_MAX];
-    unsigned int restarts; /* Links and ".." seen so far. */
+    unsigned int restarts; /* Number of symbolic links and ".." components followed so far. */
 };
 
 static int start_again(struct resolution *resolution, struct error *error)
 {
-    if (++resolution->restarts > SYMLINKS_MAX + 1) /* The initial start does not count. */
-        return error_set(error, ERROR_INVALID, "its path has too many symbolic links");
+    /* Add 1, because the first call is not caused by a link. */
+    if (++resolution->restarts > SYMLINKS_MAX + 1)
+        return error_set(error, ERROR_INVALID, "the entry's path has too many symbolic links");
     memcpy(resolution->walk.layer_fds, resolution->all_fds,
            resolution->all_count * sizeof(resolution->all_fds[0]));
     resolution->walk.layers_count = resolution->all_count;
@@ -182,7 +184,7 @@ static int go_up(struct resolution *resolution, struct error *error)
     int size = snprintf(joined, sizeof(joined), "%.*s/%s", slash == NULL ? 0 : (int)(slash - path),
                         path, resolution->rest);
     if (size < 0 || (size_t)size >= sizeof(joined))
-        return error_set(error, ERROR_INVALID, "its path is too long");
+        return error_set(error, ERROR_INVALID, "the path is too long after resolving links");
     memcpy(resolution->rest, joined, (size_t)size + 1);
     return start_again(resolution, error);
 }
@@ -198,10 +200,10 @@ static int go_down(struct resolution *resolution, const char *component, int *re
     int size = snprintf(next, sizeof(next), "%s%s%s", walk->path, walk->path[0] == '\0' ? "" : "/",
                         component);
     if (size < 0 || (size_t)size >= sizeof(next))
-        return error_set(error, ERROR_INVALID, "its path is too long");
+        return error_set(error, ERROR_INVALID, "the path is too long after resolving links");
     enum found found = step(walk, next, ret_layer_fd, &mode);
     if (found == FOUND_NOTHING)
-        return error_set(error, ERROR_NOT_FOUND, "it is not in the image");
+        return error_set(error, ERROR_NOT_FOUND, "the path is not in the image");
     if (found == FOUND_OTHER && S_ISLNK(mode)) {
         if (follow(*ret_layer_fd, next, walk->path, resolution->rest, error) < 0)
             return -1;
@@ -212,7 +214,7 @@ static int go_down(struct resolution *resolution, const char *component, int *re
         return 0;
     bool is_end = resolution->rest[strspn(resolution->rest, "/")] == '\0';
     if (!is_end || !S_ISREG(mode))
-        return error_set(error, ERROR_INVALID, "it is not a regular file");
+        return error_set(error, ERROR_INVALID, "the path is not a regular file");
     return 1;
 }
 
@@ -224,9 +226,9 @@ static int resolve(struct resolution *resolution, int *ret_layer_fd, struct erro
         bool is_too_long = false;
         take_component(resolution->rest, component, &is_too_long);
         if (is_too_long)
-            result = error_set(error, ERROR_INVALID, "a component of its path is too long");
+            result = error_set(error, ERROR_INVALID, "a component of the path is too long");
         else if (component[0] == '\0')
-            result = error_set(error, ERROR_INVALID, "it is a directory");
+            result = error_set(error, ERROR_INVALID, "the path is a directory");
         else if (strcmp(component, "..") == 0)
             result = go_up(resolution, error);
         else if (strcmp(component, ".") != 0)

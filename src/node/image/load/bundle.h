@@ -17,8 +17,8 @@
  * "Pushing Manifests"). */
 #define BUNDLE_JSON_BYTES_MAX ((size_t)4 << 20)
 
-/* Either `link_target` is set, or `size_bytes` and `digest` describe the file named `number` in the
- * temporary directory. */
+/* A link has `link_target` set. A regular file has `size_bytes` and `digest`, and is stored under
+ * the name `number` in the temporary directory. */
 struct bundle_file {
     RB_ENTRY(bundle_file) by_name;
     char *name;
@@ -32,8 +32,9 @@ struct bundle_file {
 RB_HEAD(bundle_files, bundle_file);
 
 struct bundle {
-    int dir_fd;             /* The temporary directory; not owned. */
-    uint32_t numbers_count; /* Files created, including replaced ones; at most `files_max`. */
+    int dir_fd; /* The temporary directory; not owned. */
+    /* Number of files created, including replaced ones; at most `files_max`. */
+    uint32_t numbers_count;
     uint32_t files_max;
     uint64_t bytes, bytes_max;
     struct bundle_files files;

@@ -17,8 +17,8 @@
 #include "string_list.h"
 
 #define COPY_BYTES ((size_t)128 << 10)
-/* Maximum depth of a layout: three levels for blobs/sha256/<hex>, plus one for Docker's legacy
- * <id>/layer.tar in a subdirectory. */
+/* Maximum directory depth in an image layout: three levels for blobs/sha256/<hex>, plus one for a
+ * nested <id>/layer.tar in Docker's legacy format. */
 #define DIRECTORY_DEPTH_MAX 4
 
 /* A file being copied into the temporary directory. */
@@ -39,7 +39,8 @@ static int copy_begin(struct bundle *bundle, struct copy *copy, struct error *er
     (void)snprintf(number, sizeof(number), "%u", copy->number);
     copy->fd = files_open_beneath(bundle->dir_fd, number, O_WRONLY | O_CREAT | O_EXCL, 0600);
     if (copy->fd < 0)
-        return error_set_errno(error, errno, "cannot create a temporary file");
+        return error_set_errno(error, errno,
+                               "cannot create a temporary file for the image archive");
     copy->digest = digest_new();
     return 0;
 }
@@ -49,7 +50,7 @@ static int copy_add(struct bundle *bundle, struct copy *copy, const void *data, 
 {
     bundle->bytes += size_bytes;
     if (bundle->bytes > bundle->bytes_max)
-        return error_set(error, ERROR_LIMIT, "the contents exceed %llu bytes",
+        return error_set(error, ERROR_LIMIT, "the archive's contents exceed %llu bytes",
                          (unsigned long long)bundle->bytes_max);
     if (fd_write_all(copy->fd, data, size_bytes) < 0)
         return error_set_errno(error, errno, "cannot write a temporary file");
@@ -68,7 +69,7 @@ static int check_blob(const char *name, const char *digest, struct error *error)
     char named[IMAGE_DIGEST_BYTES_MAX + 1];
     int size = snprintf(named, sizeof(named), "sha256:%s", hex);
     if (size < 0 || (size_t)size >= sizeof(named) || !image_digest_is_valid(named))
-        return 0; /* Not a blob name, so nothing can refer to it. */
+        return 0; /* The file is not named after a digest, so no manifest can refer to it. */
     if (strcmp(named, digest) != 0)
         return error_set(error, ERROR_CORRUPT, "digest mismatch: blob %s hashes to %s", named,
                          digest);
@@ -82,7 +83,8 @@ static int copy_end(struct bundle *bundle, struct copy *copy, const char *name, 
     file->number = copy->number;
     file->size_bytes = copy->size_bytes;
     digest_take(copy->digest, file->digest);
-    bundle_put(bundle, file); /* The bundle owns the file even if the check fails. */
+    /* The bundle takes ownership of the file, even if the digest check below fails. */
+    bundle_put(bundle, file);
     return check_blob(name, file->digest, error);
 }
 
@@ -92,8 +94,9 @@ static void copy_fini(struct copy *copy)
     digest_free(copy->digest);
 }
 
-/* Adds a link. A relative `target` is resolved lexically against the directory of `name`: "a/l" ->
- * "../b/l" gives "b/l". A dangling or escaping link fails only on lookup. */
+/* Adds a link. A relative `target` is resolved lexically against the directory of `name`. For
+ * example, the link "a/l" with target "../b/l" points to "b/l". A dangling or escaping link causes
+ * no error until it is looked up. */
 static int put_link(struct bundle *bundle, const char *name, const char *target, bool is_relative,
                     struct error *error)
 {
@@ -204,7 +207,7 @@ static int copy_file(struct bundle *bundle, int fd, const char *name, struct err
     while (result == 0 && size > 0) {
         size = fd_read_full(fd, data, COPY_BYTES);
         if (size < 0)
-            result = error_set_errno(error, errno, "cannot read %s", name);
+            result = error_set_errno(error, errno, "cannot read blob %s", name);
         else
             result = copy_add(bundle, &copy, data, (size_t)size, error);
     }
@@ -249,7 +252,7 @@ static int add_directory(struct bundle *bundle, int dir_fd, const char *prefix, 
                          struct error *error)
 {
     if (depth > DIRECTORY_DEPTH_MAX)
-        return 0; /* No layout has files this deep. */
+        return 0; /* An image layout has no files this deep. */
     int copy = files_open_beneath(dir_fd, ".", O_RDONLY | O_DIRECTORY, 0);
     DIR *dir = copy < 0 ? NULL : fdopendir(copy);
     if (dir == NULL) {
@@ -268,7 +271,7 @@ static int add_directory(struct bundle *bundle, int dir_fd, const char *prefix, 
             result = add_path(bundle, dir_fd, entry->d_name, name, depth, error);
     }
     if (result == 0 && errno != 0)
-        result = error_set_errno(error, errno, "cannot read one of its directories");
+        result = error_set_errno(error, errno, "cannot read a directory of the image layout");
     (void)closedir(dir);
     return result;
 }

@@ -86,7 +86,7 @@ static bool is_known_pair(const struct commit *commit, const struct plan_layer *
     for (size_t i = 0; i < commit->store->index.count; i++) {
         const struct index_image *image = &commit->store->index.items[i];
         if (image->blobs_count != image->layers_count + 2)
-            continue; /* Its layer blobs were discarded. */
+            continue; /* The image's layer blobs were discarded. */
         for (size_t j = 0; j < image->layers_count; j++)
             if (strcmp(image->layers[j].digest, layer->diff_id) == 0 &&
                 strcmp(image->blobs[j + 2].digest, layer->digest) == 0)
@@ -95,8 +95,8 @@ static bool is_known_pair(const struct commit *commit, const struct plan_layer *
     return false;
 }
 
-/* Verifies that the blob unpacks to the layer that the store already has, before a manifest pairs
- * them. An uncompressed tar has already been hashed. */
+/* The store already has this layer. Verifies that the blob really unpacks to it, before a manifest
+ * links the two. An uncompressed tar needs no check, because its digest is the diff ID. */
 static int verify_layer(const struct commit *commit, const struct plan_layer *layer,
                         struct error *error)
 {

@@ -143,7 +143,7 @@ int image_load_write(struct image_load *load, const void *data, size_t size_byte
 {
     uint64_t max_bytes = load->options.limits.archive_bytes_max;
     if (size_bytes > max_bytes - load->size_bytes)
-        return error_set(error, ERROR_LIMIT, "image archive: it is larger than %llu bytes",
+        return error_set(error, ERROR_LIMIT, "the image archive is larger than %llu bytes",
                          (unsigned long long)max_bytes);
     if (fd_write_all(load->fd, data, size_bytes) < 0)
         return error_set_errno(error, errno, "image archive: cannot write to %s/tmp",

@@ -44,8 +44,8 @@ static int check_config(struct planner *planner, const struct image_config *conf
                          "the configuration lists %zu layers, but the manifest lists %zu",
                          diff_ids->count, layers_count);
     if (layers_count > planner->options->limits.layers_max)
-        return error_set(error, ERROR_LIMIT, "it has %zu layers; the limit is %u", layers_count,
-                         planner->options->limits.layers_max);
+        return error_set(error, ERROR_LIMIT, "the image has %zu layers; the limit is %u",
+                         layers_count, planner->options->limits.layers_max);
     return PLAN_ADDED;
 }
 
@@ -119,7 +119,9 @@ void plan_name(struct planner *planner, struct plan_image *image, const char *te
         return;
     }
     if (reference.name[0] == '\0' || reference.tag[0] == '\0')
-        return; /* Drop the digest; an image can always be found by digest. */
+        /* Only a reference with a name and a tag is stored. An image can always be found by its
+         * digest. */
+        return;
     reference.digest[0] = '\0';
     (void)image_reference_format(&reference, canonical);
     if (!image_strings_contain(&image->references, canonical))
@@ -163,8 +165,8 @@ static int plan_all(struct planner *planner, struct error *error)
     const struct bundle_file *list = bundle_find(planner->bundle, "manifest.json");
     if (index == NULL && list == NULL)
         return error_set(error, ERROR_INVALID,
-                         "it has neither index.json (OCI layout) nor manifest.json (docker save): "
-                         "not an image archive, or a truncated one");
+                         "the file has neither index.json (OCI layout) nor manifest.json (docker "
+                         "save): not an image archive, or a truncated one");
     if (index != NULL && plan_oci(planner, index, error) < 0)
         return -1;
     if (index != NULL && list != NULL && plan_docker_names(planner, list, error) < 0)

@@ -14,16 +14,18 @@ struct plan_layer {
     char diff_id[IMAGE_DIGEST_BYTES_MAX];
     char digest[IMAGE_DIGEST_BYTES_MAX]; /* Digest of the layer as received. */
     uint64_t size_bytes;
-    const struct bundle_file *file; /* NULL if omitted, in which case the store must have it. */
+    /* NULL if the archive omits the layer, in which case the store must have it. */
+    const struct bundle_file *file;
 };
 
-/* An image to load. Either `manifest` or `manifest_text` is set, and `manifest_digest` is its
- * digest. */
+/* An image to load. Its manifest is in either `manifest` or `manifest_text`, and has the digest
+ * `manifest_digest`. */
 struct plan_image {
     char id[IMAGE_DIGEST_BYTES_MAX];
     char manifest_digest[IMAGE_DIGEST_BYTES_MAX];
-    char index_digest[IMAGE_DIGEST_BYTES_MAX]; /* "" unless selected from a nested index. */
-    struct image_strings references;           /* Normalized; empty if untagged. */
+    /* Digest of the nested index that the image was selected from, or "". */
+    char index_digest[IMAGE_DIGEST_BYTES_MAX];
+    struct image_strings references; /* Normalized; empty if untagged. */
     const struct bundle_file *config;
     const struct bundle_file *manifest;
     char *manifest_text; /* Generated for a Docker archive, which has no manifest. */

@@ -5,8 +5,8 @@
 
 #include "plan.h"
 
-/* Maximum manifests and indexes to visit. Indexes can share entries, so the visits can far exceed
- * the documents in the archive. */
+/* Maximum manifests and indexes to visit. Indexes can share entries, so a small archive could
+ * otherwise cause many visits. */
 #define PLAN_DOCUMENTS_MAX 512
 
 struct planner {
@@ -22,7 +22,8 @@ struct planner {
 /* The result of planning one image. */
 enum {
     PLAN_ADDED = 1,
-    PLAN_OTHER_PLATFORM = 0, /* See `planner->mismatch`. */
+    /* The image is for another platform; `planner->mismatch` has the details. */
+    PLAN_OTHER_PLATFORM = 0,
     PLAN_FAILED = -1,
 };
 
@@ -38,13 +39,13 @@ void plan_image_fini(struct plan_image *image);
 
 /* Adds a full reference. An invalid one only causes a warning. */
 void plan_name(struct planner *planner, struct plan_image *image, const char *text);
-/* Adds a reference built from the `name` option and a single word, which may be "". */
+/* Names the image by combining the load's `name` option with `word`, which may be "". */
 void plan_name_word(struct planner *planner, struct plan_image *image, const char *word);
 
 int plan_oci(struct planner *planner, const struct bundle_file *index, struct error *error);
 int plan_docker(struct planner *planner, const struct bundle_file *list, struct error *error);
-/* For Docker's hybrid format, adds the names in manifest.json to the images found in the OCI
- * layout. */
+/* For an archive in both Docker and OCI format, adds the names in manifest.json to the images found
+ * in the OCI layout. */
 int plan_docker_names(struct planner *planner, const struct bundle_file *list, struct error *error);
 
 #endif

@@ -111,7 +111,8 @@ static int add_any(struct planner *planner, const struct descriptor *descriptor,
         return error_set(error, ERROR_LIMIT, "indexes are nested deeper than %d levels",
                          INDEX_DEPTH_MAX);
     if (planner->documents_count++ >= PLAN_DOCUMENTS_MAX)
-        return error_set(error, ERROR_LIMIT, "it has more than %d manifests", PLAN_DOCUMENTS_MAX);
+        return error_set(error, ERROR_LIMIT, "the archive has more than %d manifests",
+                         PLAN_DOCUMENTS_MAX);
     if (find_blob(planner, descriptor, "manifest", &file, error) < 0 ||
         parse_blob(planner, file, descriptor->media_type, &manifest, error) < 0)
         return PLAN_FAILED;
@@ -127,9 +128,9 @@ static int add_any(struct planner *planner, const struct descriptor *descriptor,
     return verdict;
 }
 
-/* Names the image from its annotations. containerd and Docker write a full reference; skopeo and
- * umoci may write a single word. As in Podman, that word is a tag if the user gave a name, and the
- * name otherwise. */
+/* Names the image from its annotations. containerd and Docker write a full reference, but skopeo
+ * and umoci may write a single word. As in Podman, the word becomes the tag if the user supplied an
+ * image name. Otherwise it becomes the name. */
 static void name_image(struct planner *planner, struct plan_image *image,
                        const struct descriptor *descriptor)
 {
@@ -154,8 +155,8 @@ static bool is_named_elsewhere(struct planner *planner, const struct descriptor 
     return found;
 }
 
-/* Adds each entry of index.json as a separate image. Entries with the same name are one image for
- * several platforms. */
+/* Adds an image for each entry of index.json. Entries that share a name are treated as platform
+ * variants of one image. */
 static int add_members(struct planner *planner, const struct descriptors *members,
                        struct error *error)
 {
@@ -194,7 +195,7 @@ static int check_layout_version(const struct planner *planner, struct error *err
     struct buf text = BUF_INIT;
     int result = 0;
     if (file == NULL)
-        return 0; /* Some builders omit this file. */
+        return 0; /* Some image builders omit the oci-layout file. */
     if (bundle_read(planner->bundle, file, &text, error) < 0)
         return -1;
     if (strstr(buf_text(&text), "\"1.") == NULL)

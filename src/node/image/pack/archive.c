@@ -27,7 +27,7 @@ int image_archive_open(struct image_archive *archive, int dir_fd, struct error *
 
 void image_archive_close(struct image_archive *archive)
 {
-    if (archive->writer == NULL) /* Never opened. */
+    if (archive->writer == NULL) /* The archive was never opened. */
         return;
     tar_writer_free(archive->writer);
     fd_close(archive->fd);
@@ -35,7 +35,7 @@ void image_archive_close(struct image_archive *archive)
     json_decref(archive->manifests);
 }
 
-/* ---- entries */
+/* ---- Entries */
 
 static void blob_name(const char *digest, char name[static 100])
 {
@@ -59,7 +59,7 @@ static int add_document(struct image_archive *archive, const json_t *document,
     return result;
 }
 
-/* ---- layers and images */
+/* ---- Layers and images */
 
 int image_archive_add_layer(struct image_archive *archive, const char *directory,
                             struct image_created_layer *ret_layer, struct error *error)
@@ -78,7 +78,7 @@ int image_archive_add_layer(struct image_archive *archive, const char *directory
     const struct tar_member member = {
         .type = TAR_FILE, .path = name, .mode = 0644, .size_bytes = layer.size_bytes};
     if (lseek(archive->layer_fd, 0, SEEK_SET) < 0)
-        return error_set_errno(error, errno, "seek");
+        return error_set_errno(error, errno, "cannot seek in the file");
     if (tar_writer_begin(archive->writer, &member, error) < 0 ||
         tar_writer_copy(archive->writer, archive->layer_fd, error) < 0)
         return -1;

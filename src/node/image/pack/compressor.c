@@ -29,7 +29,7 @@ static int compress(struct compressor *compressor, const void *data, size_t size
     while (directive == ZSTD_e_end ? left > 0 : input.pos < input.size) {
         ZSTD_outBuffer output = {compressor->output, PIECE_BYTES, 0};
         left = ZSTD_compressStream2(compressor->zstd, &output, &input, directive);
-        ASSERT(!ZSTD_isError(left)); /* Fails only if memory is exhausted. */
+        ASSERT(!ZSTD_isError(left)); /* Compression fails only if memory is exhausted. */
         digest_add(compressor->packed, compressor->output, output.pos);
         if (fd_write_all(compressor->fd, compressor->output, output.pos) < 0)
             return -1;

@@ -24,10 +24,11 @@
 #define DEPTH_MAX 256
 /* Maximum size of the extended attribute name list or of one value (xattr(7)). */
 #define ATTRIBUTES_BYTES_MAX ((size_t)64 << 10)
-/* Limits the memory for sorted directory listings and for the paths of hard links: enough for a
- * million files with names of usual length. */
-#define NAMES_BYTES_MAX     ((size_t)128 << 20)
-#define NAME_OVERHEAD_BYTES 64 /* Per name: its pointer or tree node, and allocator overhead. */
+/* Memory limit for sorted directory listings and hard link paths. Enough for a million files with
+ * typical names. */
+#define NAMES_BYTES_MAX ((size_t)128 << 20)
+/* Memory per name for its pointer or tree node, and for allocator overhead. */
+#define NAME_OVERHEAD_BYTES 64
 
 /* The first path seen for a hard-linked file. */
 struct linked {
@@ -73,7 +74,7 @@ static int count_name(struct packer *packer, const char *name, struct error *err
                : 0;
 }
 
-/* ---- one entry */
+/* ---- One entry */
 
 /* Adds the extended attributes of `path`, which has the form "/proc/self/fd/N". */
 static int add_attributes(struct packer *packer, const char *path, struct error *error)
@@ -87,7 +88,7 @@ static int add_attributes(struct packer *packer, const char *path, struct error 
         if (strcmp(name, "trusted.overlay.redirect") == 0 ||
             strcmp(name, "trusted.overlay.metacopy") == 0)
             return error_set(error, ERROR_UNSUPPORTED,
-                             "overlayfs has redirect_dir or metacopy enabled: disable them in "
+                             "overlayfs has redirect_dir or metacopy enabled: disable both in "
                              "/sys/module/overlay/parameters");
         if (!layer_meta_is_kept(name))
             continue;
@@ -157,8 +158,8 @@ static int add_file(struct packer *packer, int dir_fd, const char *name, const s
         return -1;
     int fd = files_open_beneath(dir_fd, name, O_RDONLY | O_NONBLOCK | O_NOCTTY, 0);
     (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-    int result =
-        fd < 0 ? error_set_errno(error, errno, "open") : add_attributes(packer, path, error);
+    int result = fd < 0 ? error_set_errno(error, errno, "cannot open the file")
+                        : add_attributes(packer, path, error);
     if (result == 0)
         result = tar_writer_begin(packer->writer, &entry, error);
     if (result == 0)
@@ -173,14 +174,14 @@ static int add_symlink(struct packer *packer, int dir_fd, const char *name,
     char target[PATH_MAX];
     ssize_t target_bytes = readlinkat(dir_fd, name, target, sizeof(target) - 1);
     if (target_bytes < 0)
-        return error_set_errno(error, errno, "cannot read the link");
+        return error_set_errno(error, errno, "cannot read the symbolic link");
     target[target_bytes] = '\0';
     struct tar_member entry = entry_of(TAR_LINK, packer->path, status);
     entry.link = target;
     return tar_writer_begin(packer->writer, &entry, error);
 }
 
-/* ---- a directory */
+/* ---- A directory */
 
 /* Lists a directory's names in sorted order. */
 static int list_names(struct packer *packer, int fd, struct image_strings *names,
@@ -192,7 +193,7 @@ static int list_names(struct packer *packer, int fd, struct image_strings *names
     int result = 0;
     if (dir == NULL) {
         fd_close(copy);
-        return error_set_errno(error, errno, "open");
+        return error_set_errno(error, errno, "cannot open the file");
     }
     while (result == 0 && (errno = 0, entry = readdir(dir)) != NULL) {
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
@@ -201,7 +202,7 @@ static int list_names(struct packer *packer, int fd, struct image_strings *names
         result = count_name(packer, entry->d_name, error);
     }
     if (result == 0 && errno != 0)
-        result = error_set_errno(error, errno, "read");
+        result = error_set_errno(error, errno, "cannot read the file");
     (void)closedir(dir);
     image_strings_sort(names);
     return result;
@@ -225,7 +226,7 @@ static int enter_directory(struct packer *packer, int dir_fd, const char *name, 
     struct level *level = &packer->levels[packer->depth++];
     *level = (struct level){.fd = fd, .path_bytes = strlen(packer->path)};
     if (fd < 0 || fstat(fd, &status) < 0)
-        return error_set_errno(error, errno, "open");
+        return error_set_errno(error, errno, "cannot open the file");
     const struct tar_member entry =
         entry_of(TAR_DIRECTORY, packer->path[0] != '\0' ? packer->path : "./", &status);
     (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
@@ -251,7 +252,7 @@ static int add_one(struct packer *packer, int dir_fd, const char *name, struct e
     const char *slash = strrchr(packer->path, '/');
     size_t directory_bytes = slash != NULL ? (size_t)(slash - packer->path) : 0;
     if (fstatat(dir_fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0)
-        return error_set_errno(error, errno, "stat");
+        return error_set_errno(error, errno, "cannot get the file status");
     if (layer_is_whiteout(&status))
         return add_whiteout(packer, packer->path, directory_bytes, name, error);
     if (S_ISREG(status.st_mode))
@@ -279,8 +280,9 @@ static int add_tree(struct packer *packer, int dir_fd, struct error *error)
         size_t free_bytes = sizeof(packer->path) - level->path_bytes;
         int added = snprintf(packer->path + level->path_bytes, free_bytes, "%s%s",
                              level->path_bytes > 0 ? "/" : "", name);
-        result = (size_t)added >= free_bytes ? error_set(error, ERROR_LIMIT, "its path is too long")
-                                             : add_one(packer, level->fd, name, error);
+        result = (size_t)added >= free_bytes
+                     ? error_set(error, ERROR_LIMIT, "the path is too long after resolving links")
+                     : add_one(packer, level->fd, name, error);
     }
     return result;
 }
@@ -311,7 +313,7 @@ int image_create_layer(int dir_fd, int out_fd, struct image_created_layer *ret_l
     return result;
 }
 
-/* ---- archives */
+/* ---- Archives */
 
 bool image_is_archive(int fd)
 {

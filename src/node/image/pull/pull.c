@@ -23,7 +23,7 @@
 
 /* Concurrent layer downloads, as in Docker. */
 #define THREADS_MAX 3
-/* Maximum nesting: index -> manifest, plus indexes that a registry adds. */
+/* Maximum nesting of image indexes. One level is usual, but registries may add more. */
 #define INDEX_DEPTH_MAX 4
 
 int pull_thread_start(pthread_t *thread, void *(*run)(void *context), void *context,
@@ -31,14 +31,14 @@ int pull_thread_start(pthread_t *thread, void *(*run)(void *context), void *cont
 {
     sigset_t all;
     sigset_t before;
-    (void)sigfillset(&all); /* The new thread inherits this mask. */
+    (void)sigfillset(&all); /* Block all signals. The new thread inherits the signal mask. */
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
     int errnum = pthread_create(thread, NULL, run, context);
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
     return errnum == 0 ? 0 : error_set_errno(error, errnum, "cannot start a thread");
 }
 
-/* ---- documents */
+/* ---- Documents */
 
 static int check_document(const struct buf *text, const char *digest, struct error *error)
 {
@@ -133,7 +133,8 @@ static int resolve(struct pull *pull, struct error *error)
 
 static int on_config_bytes(void *context, const void *data, size_t size_bytes, struct error *error)
 {
-    (void)error; /* Cannot fail: pull_transfer() limits the data to the checked size. */
+    /* Cannot fail: pull_transfer() delivers at most the blob's size, which was already checked. */
+    (void)error;
     buf_append(context, data, size_bytes);
     return 0;
 }
@@ -153,7 +154,7 @@ static int check_config(const struct pull *pull, const struct image_config *conf
                          "the configuration lists %zu layers, but the manifest lists %zu",
                          pull->diff_ids.count, pull->manifest.layers.count);
     if (pull->diff_ids.count > pull->options.limits.layers_max)
-        return error_set(error, ERROR_LIMIT, "it has %zu layers; the limit is %u",
+        return error_set(error, ERROR_LIMIT, "the image has %zu layers; the limit is %u",
                          pull->diff_ids.count, pull->options.limits.layers_max);
     return 0;
 }
@@ -164,7 +165,7 @@ static int get_config(struct pull *pull, struct error *error)
     const struct descriptor *blob = &pull->manifest.config;
     const struct image_sink sink = {.context = &pull->config_text, .write = on_config_bytes};
     if (blob->size_bytes > BUNDLE_JSON_BYTES_MAX)
-        return error_set(error, ERROR_LIMIT, "its configuration has more than %zu bytes",
+        return error_set(error, ERROR_LIMIT, "the image configuration is larger than %zu bytes",
                          BUNDLE_JSON_BYTES_MAX);
     bool has = read_stored(pull, blob->digest, &pull->config_text);
     while (!has) {
@@ -182,7 +183,7 @@ static int get_config(struct pull *pull, struct error *error)
     return result;
 }
 
-/* ---- layers */
+/* ---- Layers */
 
 static int init_layers(struct pull *pull, struct error *error)
 {
@@ -192,13 +193,14 @@ static int init_layers(struct pull *pull, struct error *error)
     for (size_t i = 0; i < blobs->count; i++) {
         const struct descriptor *blob = &blobs->items[i];
         if (blob->size_bytes > pull->options.limits.archive_bytes_max - total_bytes)
-            return error_set(error, ERROR_LIMIT, "it has more than %llu bytes",
+            return error_set(error, ERROR_LIMIT, "the image is larger than %llu bytes",
                              (unsigned long long)pull->options.limits.archive_bytes_max);
         total_bytes += blob->size_bytes;
         pull->layers[i] = (struct pull_layer){.blob = blob, .diff_id = pull->diff_ids.items[i]};
     }
     pull->layers_count = blobs->count;
-    atomic_store(&pull->progress->done_bytes, 0); /* Do not count the configuration. */
+    /* Progress counts only the layers, not the image configuration. */
+    atomic_store(&pull->progress->done_bytes, 0);
     atomic_store(&pull->progress->total_bytes, total_bytes);
     return 0;
 }
@@ -240,7 +242,7 @@ static int get_all_layers(struct pull *pull, struct error *error)
     return pull->failed ? -1 : 0;
 }
 
-/* ---- the index entry */
+/* ---- The index entry */
 
 static int write_blob(struct pull *pull, const struct buf *text, const char *digest,
                       struct error *error)
@@ -308,7 +310,8 @@ static int add_to_index(struct pull *pull, struct error *error)
     struct image_store *store = pull->store;
     pthread_mutex_lock(&store->slow);
     int result = 0;
-    if (pull->index_digest[0] != '\0') /* Peers with another architecture need the index. */
+    /* Store the multi-platform index too, because peers with another architecture need it. */
+    if (pull->index_digest[0] != '\0')
         result = write_blob(pull, &pull->index_text, pull->index_digest, error);
     if (result == 0)
         result = write_blob(pull, &pull->manifest_text, pull->manifest_digest, error);
@@ -331,7 +334,7 @@ static int add_to_index(struct pull *pull, struct error *error)
     return result;
 }
 
-/* ---- entry points */
+/* ---- Entry points */
 
 static void hold(struct pull *pull, void (*change)(struct holds *holds, const char *digest))
 {
@@ -345,7 +348,7 @@ static int run(struct pull *pull, struct error *error)
 {
     if (resolve(pull, error) < 0 || get_config(pull, error) < 0 || init_layers(pull, error) < 0)
         return -1;
-    /* Lock `slow`, so that a running sweep cannot miss the new holds. */
+    /* Take the `slow` lock, so that a running garbage collection cannot miss the new holds. */
     pthread_mutex_lock(&pull->store->slow);
     hold(pull, holds_add);
     pthread_mutex_unlock(&pull->store->slow);
@@ -391,7 +394,8 @@ enum image_blob_state image_store_blob(struct image_store *store, const char *di
     (void)snprintf(name, sizeof(name), PART_PREFIX "%s", hex);
     if (holds_is_busy(&store->holds, hex))
         fd = files_open_beneath(store->tmp_fd, name, O_RDONLY, 0);
-    /* Check blobs/ after tmp/, since a partial blob may be published at any moment. */
+    /* Check blobs/ only after tmp/, because a finished download may move from tmp/ to blobs/ at any
+     * moment. */
     if (fd < 0) {
         state = IMAGE_BLOB_COMPLETE;
         fd = files_open_beneath(store->blobs_fd, hex, O_RDONLY, 0);
@@ -412,7 +416,8 @@ int image_store_pull(struct image_store *store, const char *reference,
     if (image_reference_parse(reference, &pull.reference, error) < 0)
         return -1;
     if (pull.reference.name[0] == '\0')
-        return error_set(error, ERROR_INVALID, "a bare digest does not identify a registry");
+        return error_set(error, ERROR_INVALID,
+                         "cannot pull by digest alone: the image name is missing");
     pull.options = store_options(options);
     pull.name = pull.reference;
     if (pull.options.name != NULL &&

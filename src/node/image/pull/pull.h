@@ -16,12 +16,12 @@ struct pull_layer {
 struct pull {
     struct image_store *store;
     const struct image_source *source;
-    struct image_load_options options; /* All limits are set. */
+    struct image_load_options options; /* Default limits are already filled in. */
     struct image_progress *progress;
     struct image_reference reference;
     struct image_reference name; /* The name to store the image under. */
-    /* `digest` is of the document that the reference resolved to, `manifest_digest` of the manifest
-     * for this platform, and `index_digest` of the outermost index (or ""). */
+    /* Three digests: `digest` for the document that the reference resolved to, `manifest_digest`
+     * for this platform's manifest, and `index_digest` for the outermost index (or ""). */
     char digest[IMAGE_DIGEST_BYTES_MAX];
     char manifest_digest[IMAGE_DIGEST_BYTES_MAX];
     char index_digest[IMAGE_DIGEST_BYTES_MAX];
@@ -41,7 +41,8 @@ struct pull {
 int pull_layer(struct pull *pull, struct pull_layer *layer, struct error *error);
 /* Downloads a blob without unpacking it. The caller must have a hold on its digest. */
 int pull_blob(struct pull *pull, const struct descriptor *blob, struct error *error);
-/* Reports a corrupt download to the source. Returns true if a retry will use another origin. */
+/* Reports a corrupt download to the image source. Returns true if a retry will download from
+ * another server. */
 bool pull_try_other_origin(const struct pull *pull, const char *digest, const struct error *error);
 
 /* Streams `blob` to `sink` from `offset_bytes` up to the size in its descriptor, resuming after

@@ -1,6 +1,6 @@
-/* Downloads one layer to a file while a thread unpacks it through a socket, so the layer is ready
- * as soon as its last byte arrives. Both stay in tmp/ until the blob digest and diff ID are
- * verified. */
+/* Downloads one layer to a file and also streams it to a thread that unpacks it, so the layer is
+ * ready as soon as its last byte arrives. The file and the unpacked layer stay in tmp/ until the
+ * blob digest and diff ID are verified. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -42,7 +42,7 @@ bool pull_has_blob(const struct image_store *store, const struct descriptor *blo
            S_ISREG(status.st_mode) && (uint64_t)status.st_size == blob->size_bytes;
 }
 
-/* ---- unpacking */
+/* ---- Unpacking */
 
 static int unpack(struct fetch *fetch, int fd, struct error *error)
 {
@@ -62,7 +62,7 @@ static void *unpack_in_thread(void *context)
 {
     struct fetch *fetch = context;
     fetch->unpack_result = unpack(fetch, fetch->from_fd, &fetch->unpack_error);
-    /* Aborts the transfer if it is still running. */
+    /* Closing the socket aborts the download if it is still running. */
     (void)shutdown(fetch->from_fd, SHUT_RDWR);
     return NULL;
 }
@@ -71,13 +71,13 @@ static int start_unpacking(struct fetch *fetch, struct error *error)
 {
     int fds[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) < 0)
-        return error_set_errno(error, errno, "socketpair");
+        return error_set_errno(error, errno, "cannot create a socket pair");
     fetch->to_fd = fds[0];
     fetch->from_fd = fds[1];
     return pull_thread_start(&fetch->thread, unpack_in_thread, fetch, error);
 }
 
-/* ---- downloading */
+/* ---- Downloading */
 
 static int feed_unpacker(struct fetch *fetch, const void *data, size_t size_bytes,
                          struct error *error)
@@ -87,7 +87,7 @@ static int feed_unpacker(struct fetch *fetch, const void *data, size_t size_byte
         ssize_t size = send(fetch->to_fd, next, size_bytes, MSG_NOSIGNAL);
         if (size < 0 && errno == EINTR)
             continue;
-        if (size < 0) /* The thread has exited and reports its own error. */
+        if (size < 0) /* The unpacking thread has exited, and reports its own error. */
             return error_set_errno(error, errno, "unpack");
         next += size;
         size_bytes -= (size_t)size;
@@ -107,7 +107,7 @@ static int on_bytes(void *context, const void *data, size_t size_bytes, struct e
     return 0;
 }
 
-/* Replays the data that an earlier attempt downloaded. */
+/* Hashes and unpacks the part of the blob that an earlier attempt downloaded. */
 static int read_part(struct fetch *fetch, struct error *error)
 {
     uint8_t *data = mem_alloc(READ_BYTES, 1);
@@ -130,7 +130,7 @@ static int open_part(struct fetch *fetch, struct error *error)
         files_open_beneath(fetch->pull->store->tmp_fd, fetch->part_name, O_RDWR | O_CREAT, 0600);
     if (fd < 0 || fstat(fd, &status) < 0 ||
         ((uint64_t)status.st_size > fetch->blob->size_bytes && ftruncate(fd, 0) < 0)) {
-        (void)error_set_errno(error, errno, "cannot create a file in tmp/");
+        (void)error_set_errno(error, errno, "cannot create a file in the image store's tmp/");
         fd_close(fd);
         return -1;
     }
@@ -144,7 +144,8 @@ static int check_digest(struct fetch *fetch, struct error *error)
     digest_take(fetch->digest, digest);
     if (strcmp(digest, fetch->blob->digest) == 0)
         return 0;
-    return error_set(error, ERROR_CORRUPT, "digest mismatch: received %s", digest);
+    return error_set(error, ERROR_CORRUPT, "digest mismatch: the downloaded data hashes to %s",
+                     digest);
 }
 
 static int transfer(struct fetch *fetch, struct error *error)
@@ -156,8 +157,8 @@ static int transfer(struct fetch *fetch, struct error *error)
     return check_digest(fetch, error);
 }
 
-/* Downloads and unpacks the blob. Reports the root cause of a failure: a digest mismatch before an
- * unpacking error, and that before a closed socket. */
+/* Downloads and unpacks the blob. If several things fail, reports the root cause, in this order:
+ * digest mismatch, unpacking error, closed socket. */
 static int download(struct fetch *fetch, struct error *error)
 {
     int result = open_part(fetch, error);
@@ -180,7 +181,7 @@ static int download(struct fetch *fetch, struct error *error)
     return result;
 }
 
-/* ---- publishing */
+/* ---- Publishing */
 
 static int publish_layer(struct fetch *fetch, struct error *error)
 {
@@ -224,8 +225,8 @@ static int unpack_blob(struct fetch *fetch, struct error *error)
     return result;
 }
 
-/* Returns true if the partial blob should be kept for a retry. After errors other than an
- * interruption, it may be corrupt. */
+/* Returns true if the partial blob should be kept for a retry. That is so only if the download was
+ * interrupted; after other errors it may be corrupt. */
 static bool is_worth_keeping(const struct error *error)
 {
     return error->code == ERROR_UNAVAILABLE || error->code == ERROR_TIMEOUT;
@@ -251,8 +252,10 @@ static int get(struct pull *pull, const struct descriptor *blob, struct pull_lay
         (void)unlinkat(store->tmp_fd, fetch.part_name, 0);
     if (result < 0)
         atomic_fetch_sub(&pull->progress->done_bytes,
-                         fetch.have_bytes);              /* A retry counts these bytes again. */
-    (void)dirtree_remove(store->tmp_fd, fetch.dir_name); /* Already gone after a success. */
+                         /* Subtract these bytes, because a retry counts them again. */
+                         fetch.have_bytes);
+    /* Cleans up after a failure. On success, the directory was renamed. */
+    (void)dirtree_remove(store->tmp_fd, fetch.dir_name);
     if (result == 0 && has_blob)
         atomic_fetch_add(&pull->progress->done_bytes, blob->size_bytes);
     return result;

@@ -2,8 +2,8 @@
 
 #include "pull.h"
 
-/* Maximum consecutive attempts without progress. The pauses double and total 15 s, long enough for
- * a registry to restart. */
+/* Maximum consecutive attempts without progress. The pause between attempts doubles each time. The
+ * pauses total 15 s, long enough for a registry to restart. */
 #define TRIES_MAX      6
 #define PAUSE_FIRST_MS 500U
 #define CANCEL_MS      100
@@ -13,7 +13,7 @@ struct transfer {
     const struct descriptor *blob;
     const struct image_sink *sink;
     uint64_t have_bytes;
-    bool rejected; /* The failure was local, so a retry is pointless. */
+    bool rejected; /* The sink failed, not the source, so a retry would not help. */
 };
 
 static int on_bytes(void *context, const void *data, size_t size_bytes, struct error *error)
@@ -24,7 +24,7 @@ static int on_bytes(void *context, const void *data, size_t size_bytes, struct e
     if (atomic_load(&progress->cancelled))
         return error_set(error, ERROR_DENIED, "canceled");
     if (size_bytes > transfer->blob->size_bytes - transfer->have_bytes)
-        return error_set(error, ERROR_CORRUPT, "it is longer than the expected %llu bytes",
+        return error_set(error, ERROR_CORRUPT, "the blob is longer than the expected %llu bytes",
                          (unsigned long long)transfer->blob->size_bytes);
     if (transfer->sink->write(transfer->sink->context, data, size_bytes, error) < 0)
         return -1;
@@ -72,9 +72,9 @@ int pull_transfer(struct pull *pull, const struct descriptor *blob, uint64_t off
         if (result < 0 && (transfer.rejected || !is_transient(error)))
             return -1;
         if (result == 0 && transfer.have_bytes < blob->size_bytes)
-            (void)error_set(error, ERROR_UNAVAILABLE, "it is truncated after %llu of %llu bytes",
-                            (unsigned long long)transfer.have_bytes,
-                            (unsigned long long)blob->size_bytes);
+            (void)error_set(
+                error, ERROR_UNAVAILABLE, "the download is truncated after %llu of %llu bytes",
+                (unsigned long long)transfer.have_bytes, (unsigned long long)blob->size_bytes);
         if (transfer.have_bytes > before_bytes)
             tries = 0;
         if (transfer.have_bytes == blob->size_bytes)

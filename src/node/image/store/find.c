@@ -27,7 +27,7 @@ void image_free(struct image *image)
     mem_free(image);
 }
 
-/* Copies the references, skipping the ID that serves as the placeholder for an untagged image. */
+/* Copies the references, except for the image ID, which an untagged image has as a placeholder. */
 static void copy_names(const struct image_strings *from, struct image_strings *to)
 {
     for (size_t i = 0; i < from->count; i++)
@@ -45,7 +45,8 @@ static int read_config(const struct image_store *store, const struct index_image
     if (result == 0) {
         digest_of(buf_text(&text), text.size_bytes, digest);
         if (strcmp(digest, entry->id) != 0)
-            result = error_set(error, ERROR_CORRUPT, "configuration %s is damaged", entry->id);
+            result =
+                error_set(error, ERROR_CORRUPT, "image configuration %s is damaged", entry->id);
     }
     if (result == 0)
         result =
@@ -69,8 +70,8 @@ static int add_lowerdir(const struct image_store *store, const char *digest, str
     if (fstatat(store->layers_fd, name, &status, AT_SYMLINK_NOFOLLOW) < 0 ||
         !S_ISDIR(status.st_mode))
         return error_set(error, ERROR_CORRUPT, "layer %s is missing from the store", layer);
-    /* overlayfs rejects a repeated directory (ELOOP). Skipping the lower copy is safe because the
-     * upper one hides all of it. */
+    /* Skip a layer that is already listed, because overlayfs rejects duplicates (ELOOP). This is
+     * safe: the upper copy would hide the lower one. */
     if (!image_strings_contain(&image->lowerdirs, path))
         image_strings_add(&image->lowerdirs, path);
     return 0;

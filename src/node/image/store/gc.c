@@ -1,5 +1,5 @@
-/* Garbage collection: removes references, then unused images, then unreferenced blobs and
- * layers. */
+/* Garbage collection. Removes image names, then unused images, then the blobs and layers that no
+ * image needs. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -27,7 +27,8 @@ int image_store_remove(struct image_store *store, const char *reference, struct 
     if (image_reference_parse(reference, &parsed, error) < 0)
         return -1;
     pthread_mutex_lock(&store->slow);
-    image_index_copy(&store->index, &index); /* Safe: the index changes only under `slow`. */
+    /* No `fast` lock is needed, because the index changes only while `slow` is held. */
+    image_index_copy(&store->index, &index);
     long position = image_index_find(&index, &parsed);
     int result = -1;
     if (position < 0) {
@@ -125,7 +126,7 @@ static int sweep(struct image_store *store, bool layers, uint64_t *freed_bytes, 
                         : sweep_blob(store, name, freed_bytes, error);
     }
     if (result == 0 && errno != 0)
-        result = error_set_errno(error, errno, "cannot read %s", store->root_path);
+        result = error_set_errno(error, errno, "cannot read blob %s", store->root_path);
     (void)closedir(dir);
     image_strings_fini(&marked);
     return result;
@@ -165,8 +166,9 @@ int store_sweep(struct image_store *store, uint64_t *freed_bytes, struct error *
     return sweep(store, true, freed_bytes, error);
 }
 
-/* Atomically removes images with no reference or pin from the in-memory index, so that they cannot
- * be pinned afterward. `ret_old` receives the previous index. Returns the number removed. */
+/* Atomically removes the images that have neither a reference nor a pin from the in-memory index,
+ * so that nothing can pin them afterward. `ret_old` receives the previous index. Returns the number
+ * removed. */
 static size_t drop_unheld(struct image_store *store, struct index *ret_old)
 {
     size_t dropped = 0;
@@ -194,7 +196,7 @@ static int collect(struct image_store *store, uint64_t *freed_bytes, struct erro
         image_index_copy(&store->index, &kept);
         result = store_replace_index(store, &kept, &installed, error);
     }
-    if (!installed) { /* Roll back to match index.json. */
+    if (!installed) { /* Restore the in-memory index, so that it matches index.json. */
         pthread_mutex_lock(&store->fast);
         image_index_fini(&store->index);
         store->index = old;
@@ -221,7 +223,7 @@ int image_store_gc(struct image_store *store, uint64_t *ret_freed_bytes, struct 
     return 0;
 }
 
-/* ---- pruning */
+/* ---- Pruning */
 
 static bool is_wanted(const struct image_strings *wanted, const struct index_image *image)
 {
@@ -235,8 +237,8 @@ static bool is_wanted(const struct image_strings *wanted, const struct index_ima
     return false;
 }
 
-/* Removes the references of unwanted images. image_store_gc() then deletes them unless a pod has
- * pinned them in the meantime. */
+/* Removes the references of unwanted images. image_store_gc() then deletes the images, except those
+ * that a pod has pinned in the meantime. */
 static size_t untag_unwanted(struct image_store *store, const struct image_strings *wanted,
                              uint64_t before_wall_s, struct index *index,
                              struct image_strings *removed)
@@ -264,7 +266,8 @@ int image_store_prune(struct image_store *store, const struct image_strings *wan
     struct index index;
     int result = 0;
     pthread_mutex_lock(&store->slow);
-    image_index_copy(&store->index, &index); /* Safe: the index changes only under `slow`. */
+    /* No `fast` lock is needed, because the index changes only while `slow` is held. */
+    image_index_copy(&store->index, &index);
     if (untag_unwanted(store, wanted, before_wall_s, &index, ret_removed) > 0)
         result = store_replace_index(store, &index, NULL, error);
     else

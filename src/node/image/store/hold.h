@@ -1,5 +1,5 @@
-/* Tracks the blobs and layers that running pulls need but the index may not reference. A hold
- * protects them from garbage collection and lets concurrent pulls share one download. */
+/* Holds on the blobs and layers that running pulls need, but that the index may not list yet. A
+ * hold prevents garbage collection and lets concurrent pulls share one download. */
 #ifndef SHOAL_IMAGE_STORE_HOLD_H
 #define SHOAL_IMAGE_STORE_HOLD_H
 
@@ -27,7 +27,8 @@ struct holds {
 void holds_init(struct holds *holds);
 void holds_fini(struct holds *holds);
 
-/* Adds a hold. The caller must have the store's `slow` lock, which excludes a concurrent sweep. */
+/* Adds a hold. The caller must hold the store's `slow` lock, so that garbage collection cannot run
+ * at the same time. */
 void holds_add(struct holds *holds, const char *digest);
 void holds_drop(struct holds *holds, const char *digest);
 /* Return true if the digest is held (holds_has) or being downloaded (holds_is_busy). `hex` is the
@@ -35,8 +36,8 @@ void holds_drop(struct holds *holds, const char *digest);
 bool holds_has(struct holds *holds, const char *hex);
 bool holds_is_busy(struct holds *holds, const char *hex);
 
-/* Waits for the exclusive right to download a digest that the caller holds. Returns false if
- * `cancelled` was set. */
+/* Waits for the exclusive right to download a digest. The caller must have a hold on the digest.
+ * Returns false if `cancelled` was set. */
 bool holds_begin(struct holds *holds, const char *digest, const atomic_bool *cancelled);
 void holds_end(struct holds *holds, const char *digest);
 

@@ -55,7 +55,7 @@ static int parse_objects(const json_t *root, const char *key, struct index_objec
         const json_t *item = json_array_get(list, i);
         struct index_object *object = &(*ret_objects)[i];
         if (!json_is_object(item))
-            return error_set(error, ERROR_CORRUPT, "\"%s\" is damaged", key);
+            return error_set(error, ERROR_CORRUPT, "the list \"%s\" is damaged", key);
         if (json_get_digest(item, "digest", object->digest, error) < 0 ||
             json_get_count(item, "sizeBytes", &object->size_bytes, error) < 0)
             return -1;

@@ -1,5 +1,6 @@
-/* Reads and writes index.json, which lists the store's images, their references, and their blobs
- * and layers. It is the only file that is ever replaced; all others are named by digest. */
+/* Reads and writes index.json, which lists the store's images with their references, blobs and
+ * layers. It is the only file in the store that is ever replaced; the others are named by
+ * digest. */
 #ifndef SHOAL_IMAGE_STORE_INDEX_H
 #define SHOAL_IMAGE_STORE_INDEX_H
 
@@ -17,9 +18,9 @@
 
 /* A layer or blob and its size. */
 struct index_object {
-    char digest[IMAGE_DIGEST_BYTES_MAX]; /* For a layer, its diff ID. */
+    char digest[IMAGE_DIGEST_BYTES_MAX]; /* A blob's digest, or a layer's diff ID. */
     uint64_t size_bytes;
-    bool is_root_opaque; /* Layers only. */
+    bool is_root_opaque; /* Used only for layers. */
 };
 
 /* An image in the index. `references` is sorted and valid; an untagged image has its own ID as a
@@ -27,13 +28,14 @@ struct index_object {
 struct index_image {
     char id[IMAGE_DIGEST_BYTES_MAX];
     char manifest_digest[IMAGE_DIGEST_BYTES_MAX];
-    char index_digest[IMAGE_DIGEST_BYTES_MAX]; /* May be "". */
+    char index_digest[IMAGE_DIGEST_BYTES_MAX]; /* Digest of the multi-platform index, or "". */
     uint64_t loaded_wall_s;
     bool is_pulled; /* False if loaded manually. */
     struct image_strings references;
     struct index_object *layers; /* Bottom layer first. */
     size_t layers_count;
-    struct index_object *blobs; /* Manifest, configuration and optionally layers. */
+    /* The manifest, the configuration and, unless discarded, the layer blobs. */
+    struct index_object *blobs;
     size_t blobs_count;
 };
 
@@ -52,7 +54,8 @@ int image_index_parse(const char *text, size_t size_bytes, struct index *ret_ind
 /* Serializes the index. Free the result with mem_free(). */
 char *image_index_write(const struct index *index);
 
-/* Adds the image or merges it with an identical one, removing its references from other images. */
+/* Adds the image, or merges it into an identical one. Other images lose any references that this
+ * one has. */
 void image_index_add(struct index *index, struct index_image *image);
 void image_index_drop(struct index *index, size_t position);
 /* Returns the position of the image with this canonical reference or digest, or -1. */

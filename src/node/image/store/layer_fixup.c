@@ -48,8 +48,8 @@ static void collect_lower_layers(struct fixup *fixup, size_t index)
 static int unpack_again(struct fixup *fixup, size_t index, const char *name, struct error *error)
 {
     struct image_store *store = fixup->store;
-    struct image_strings warnings = {.items =
-                                         NULL}; /* Discarded; the first unpack reported them. */
+    /* Discarded, because they were reported when the layer was first unpacked. */
+    struct image_strings warnings = {.items = NULL};
     struct layer_info info;
     char tmp_name[48];
     uint64_t bytes_left = fixup->limits->unpacked_bytes_max;
@@ -70,7 +70,8 @@ static int unpack_again(struct fixup *fixup, size_t index, const char *name, str
         result = unpacked_publish(store, store->tmp_fd, tmp_name, name, error);
     if (result == 0 && fsync(store->layers_fd) < 0)
         result = error_set_errno(error, errno, "cannot sync the image store");
-    (void)dirtree_remove(store->tmp_fd, tmp_name); /* Already gone after a success. */
+    /* Cleans up after a failure. On success, the directory was renamed. */
+    (void)dirtree_remove(store->tmp_fd, tmp_name);
     return result;
 }
 

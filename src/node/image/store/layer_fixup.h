@@ -1,7 +1,7 @@
-/* Fixes up layers with implied directories. Layers are unpacked independently and shared between
- * images, but many tools write tars without entries for parent directories. The lower layers
- * determine those directories' mode and owner, or that they are symbolic links. Where that makes a
- * difference, the image gets its own copy of the layer, unpacked against its lower layers. */
+/* Fixes layers whose tars have no entries for some parent directories. The lower layers determine
+ * the mode and owner of those directories, or make them symbolic links. Layers are normally
+ * unpacked alone and shared between images. If that gives the wrong result, the image gets its own
+ * copy, unpacked on top of its lower layers. */
 #ifndef SHOAL_IMAGE_STORE_LAYER_FIXUP_H
 #define SHOAL_IMAGE_STORE_LAYER_FIXUP_H
 
@@ -10,8 +10,9 @@
 /* Opens the blob of layer `index` (0 is the bottom) and sets its digest. Returns -1 on error. */
 typedef int fixup_open(void *context, size_t index, const char **ret_digest, struct error *error);
 
-/* Replaces the layers of `entry` that depend on lower layers. Call it after the layers are stored
- * under their diff IDs and before adding the entry to the index. Requires `slow`. */
+/* Replaces each layer of `entry` whose contents depend on lower layers with a fixed copy. Call it
+ * after storing the layers under their diff IDs, and before adding the entry to the index. Requires
+ * the `slow` lock. */
 int store_fix_up_layers(struct image_store *store, struct index_image *entry,
                         const struct image_limits *limits, fixup_open *open_layer, void *context,
                         struct error *error);

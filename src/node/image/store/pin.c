@@ -1,5 +1,5 @@
-/* Image pins. Each pin is a symbolic link, which can be created atomically. Pins are not synced,
- * because like pods they must survive a process crash but not a reboot. */
+/* Image pins, stored as symbolic links so that they are created atomically. They are not synced to
+ * disk: like pods, they need to survive an agent crash, but not a reboot. */
 #include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
@@ -136,12 +136,12 @@ static int write_pin(struct image_store *store, const char *name, const char *im
     if (symlinkat(image_id, store->pins_fd, name) == 0)
         return 0;
     if (errno != EEXIST)
-        return error_set_errno(error, errno, "cannot pin %s", name);
+        return error_set_errno(error, errno, "cannot create the image pin %s", name);
     store_tmp_name(store, "pin", tmp_name);
     if (symlinkat(image_id, store->tmp_fd, tmp_name) < 0)
-        return error_set_errno(error, errno, "cannot pin %s", name);
+        return error_set_errno(error, errno, "cannot create the image pin %s", name);
     if (renameat(store->tmp_fd, tmp_name, store->pins_fd, name) < 0) {
-        (void)error_set_errno(error, errno, "cannot pin %s", name);
+        (void)error_set_errno(error, errno, "cannot create the image pin %s", name);
         (void)unlinkat(store->tmp_fd, tmp_name, 0);
         return -1;
     }
@@ -191,7 +191,7 @@ int image_store_unpin(struct image_store *store, const char *name, struct error 
         return -1;
     pthread_mutex_lock(&store->fast);
     if (unlinkat(store->pins_fd, name, 0) < 0 && errno != ENOENT)
-        result = error_set_errno(error, errno, "cannot unpin %s", name);
+        result = error_set_errno(error, errno, "cannot remove the image pin %s", name);
     else
         forget(store, name);
     pthread_mutex_unlock(&store->fast);

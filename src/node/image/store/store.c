@@ -21,8 +21,8 @@
 #include "string_list.h"
 
 #define RESERVE_FILE "reserve"
-/* Reserve beyond the index size, for rounding up to whole blocks and for a directory growing by one
- * block. */
+/* Space to reserve in addition to the index size. It covers rounding up to whole blocks, and one
+ * more block for the directory. */
 #define RESERVE_MORE_BYTES 8192
 
 static uint64_t or_default(uint64_t value, uint64_t preset)
@@ -136,7 +136,7 @@ static int begin_index(struct image_store *store, struct error *error)
                          "%s has blobs but no index.json: restore it, or delete the directory and "
                          "load the images again",
                          store->root_path);
-    /* Remove leftovers of an interrupted first open. */
+    /* Remove files left by an interrupted attempt to create the store. */
     if (dirtree_remove_contents(store->tmp_fd, 0) < 0)
         return error_set_errno(error, errno, "cannot clean %s/tmp", store->root_path);
     return store_replace_index(store, &empty, NULL, error);
@@ -168,7 +168,7 @@ static int open_all(struct image_store *store, const char *root_dir, struct erro
     store->layers_path = mem_strdup(path);
     if (take_lock(store, error) < 0)
         return -1;
-    /* Read the index first, so that an unreadable store is left unchanged. */
+    /* Read the index before cleaning tmp/, so that an unreadable store is left unchanged. */
     store->tmp_fd = files_open_dir(store->root_fd, "tmp", 0700);
     if (store->tmp_fd < 0)
         return error_set_errno(error, errno, "cannot open %s/tmp", store->root_path);
@@ -266,7 +266,8 @@ void store_keep_reserve(const struct image_store *store)
     fd_close(fd);
 }
 
-/* Writes the new index. On a full disk, an index that shrinks may use the reserve. */
+/* Writes the new index. If the disk is full and the new index is smaller than the old one, deletes
+ * the reserve file to make room. */
 static int create_index(const struct image_store *store, const char *name, const char *text,
                         struct error *error)
 {
@@ -302,7 +303,8 @@ static int install_index(struct image_store *store, const char *text, bool *ret_
     return 0;
 }
 
-/* Returns false if image_index_parse() would reject the index at the next start. */
+/* Returns false if the index has so many images or references that image_index_parse() would reject
+ * it. */
 static bool has_readable_lists(const struct index *index)
 {
     for (size_t i = 0; i < index->count; i++)

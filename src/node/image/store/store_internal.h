@@ -15,16 +15,18 @@
 #define PART_PREFIX      "part-" /* tmp/part-<hex> is a partially downloaded blob. */
 #define LAYER_FILE       "layer.json"
 #define LAYER_FILE_BYTES ((size_t)4096)
-#define LAYER_EMPTY      "empty" /* layers/empty/fs serves images without layers. */
+#define LAYER_EMPTY                                                                                \
+    "empty" /* layers/empty/fs is the root file system of images without layers.                   \
+             */
 
 struct pin {
     char *name;
     char image_id[IMAGE_DIGEST_BYTES_MAX];
 };
 
-/* `index` always matches index.json. `slow` protects changes to blobs/, layers/ and index.json.
- * `fast` protects reading and swapping `index` and `pins`, and is never held across a sync. Lock
- * `slow` before `fast`. */
+/* `index` always matches index.json. The `slow` mutex protects changes to blobs/, layers/ and
+ * index.json. The `fast` mutex protects `index` and `pins`, and is never held during a disk sync.
+ * Lock `slow` before `fast`. */
 struct image_store {
     char *root_path, *layers_path;
     int lock_fd, root_fd, blobs_fd, layers_fd, pins_fd, tmp_fd;
@@ -32,7 +34,7 @@ struct image_store {
     struct index index;
     struct pin *pins; /* Sorted by name. */
     size_t pins_count, pins_capacity;
-    struct holds holds;              /* Has its own lock, which is taken last. */
+    struct holds holds;              /* Has its own lock. Take that lock after `slow` and `fast`. */
     atomic_uint_fast64_t tmp_number; /* Counter for names in tmp/, which is emptied on open. */
 };
 
@@ -40,7 +42,8 @@ struct image_store {
 struct image_load_options store_options(const struct image_load_options *options);
 /* Generates a unique name in tmp/. */
 void store_tmp_name(struct image_store *store, const char *what, char name[static 48]);
-bool store_is_pinned(const struct image_store *store, const char *image_id); /* Requires `fast`. */
+/* The caller must hold the `fast` lock. */
+bool store_is_pinned(const struct image_store *store, const char *image_id);
 
 /* Writes and installs a new index, taking ownership of `index` even on failure. Requires `slow`.
  * After a failure, `ret_installed` (may be NULL) is false if nothing changed, and true if the new
@@ -48,10 +51,11 @@ bool store_is_pinned(const struct image_store *store, const char *image_id); /* 
 int store_replace_index(struct image_store *store, struct index *index, bool *ret_installed,
                         struct error *error);
 
-/* Reserves space for one more index, so that images can be removed even when the disk is full. */
+/* Reserves disk space for a second copy of index.json, so that images can be removed even when the
+ * disk is full. */
 void store_keep_reserve(const struct image_store *store);
 
-/* pin.c */
+/* Defined in pin.c. */
 int store_read_pins(struct image_store *store, struct error *error);
 void store_free_pins(struct image_store *store);
 

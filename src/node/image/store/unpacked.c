@@ -78,7 +78,7 @@ static int unpack_into(int layer_fd, const struct unpacked_source *source,
                       ? -1
                       : files_open_beneath(layer_fd, "fs", O_RDONLY | O_DIRECTORY, 0);
     if (root_fd < 0 || fchmod(root_fd, 0755) < 0) {
-        (void)error_set_errno(error, errno, "cannot create a directory in tmp/");
+        (void)error_set_errno(error, errno, "cannot create a directory in the image store's tmp/");
         fd_close(root_fd);
         return -1;
     }
@@ -108,7 +108,7 @@ int unpacked_create(int parent_fd, const char *name, const struct unpacked_sourc
 {
     int layer_fd = files_open_dir(parent_fd, name, 0755);
     if (layer_fd < 0)
-        return error_set_errno(error, errno, "cannot create a directory in tmp/");
+        return error_set_errno(error, errno, "cannot create a directory in the image store's tmp/");
     int result = unpack_into(layer_fd, source, limits, bytes_left, ret_info, warnings, error);
     fd_close(layer_fd);
     return result;
@@ -141,8 +141,8 @@ int unpacked_publish(struct image_store *store, int parent_fd, const char *name,
                      struct error *error)
 {
     const char *hex = digest_hex(layer);
-    /* Remove any existing directory. It lacks layer.json, so it is left over from a manual
-     * repair. */
+    /* Remove any directory that is in the way. It can only be an incomplete layer without
+     * layer.json, left by a manual repair. */
     if (dirtree_remove(store->layers_fd, hex) < 0 ||
         renameat(parent_fd, name, store->layers_fd, hex) < 0)
         return error_set_errno(error, errno, "cannot store layer %s", layer);

@@ -10,7 +10,7 @@ struct unpacked_source {
     int fd;
     const char *digest;
     const char *diff_id;
-    const int *below_fds; /* See `struct layer_directories`. */
+    const int *below_fds; /* Roots of the lower layers, topmost first. */
     size_t below_count;
 };
 
@@ -21,8 +21,8 @@ int unpacked_create(int parent_fd, const char *name, const struct unpacked_sourc
                     struct layer_info *ret_info, struct image_strings *warnings,
                     struct error *error);
 int unpacked_check_diff_id(const char *wanted, const char *found, struct error *error);
-/* Returns true if the layer, which was unpacked on its own, would differ if unpacked on top of
- * `below_fds`. */
+/* Returns true if unpacking the layer on top of the layers `below_fds` would give a different
+ * result than unpacking it alone. */
 bool unpacked_needs_below(const struct image_store *store, const char *diff_id,
                           const int *below_fds, size_t below_count);
 /* Moves the layer into layers/. The caller must have synced it. Requires `slow`. */

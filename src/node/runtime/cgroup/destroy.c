@@ -113,7 +113,7 @@ int groups_remove_all(struct groups *groups)
     groups_shim_name(groups, name);
     if (!remove_group(groups, name))
         return 1;
-    /* Remove empty ancestors. A parent that is shared with others is not empty and stays. */
+    /* Remove empty ancestors. One that other agents also use is not empty, so it stays. */
     snprintf(name, sizeof(name), "%s", groups->pods);
     for (;;) {
         for (unsigned i = 0; i < groups->hierarchies_count; i++)

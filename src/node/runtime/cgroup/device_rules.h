@@ -17,7 +17,8 @@
 /* Eight instructions per rule, plus the prologue and epilogue. */
 #define DEVICE_PROGRAM_MAX (8 * DEVICE_RULES_MAX + 8)
 
-/* An allowlist entry. An access is denied unless a single rule allows all of its flags. */
+/* A device allowlist entry. An access is allowed only if one rule covers all of the requested
+ * access flags. */
 struct device_rule {
     bool block;
     uint32_t major, minor; /* May be DEVICE_ANY. */

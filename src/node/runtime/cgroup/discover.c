@@ -42,8 +42,8 @@ static void add_unmanaged(struct groups *groups, const struct mntent *entry, boo
     snprintf(hierarchy->mount, sizeof(hierarchy->mount), "%s", entry->mnt_dir);
 }
 
-/* Adds the hierarchies that libcgroup omits: v2 without controllers, and systemd's. The shim needs
- * its own cgroup there too, or it would be killed with the agent's service. */
+/* Adds the hierarchies that libcgroup omits: v2 without controllers, and name=systemd. The shim
+ * needs its own cgroup in these too, or systemd would kill it together with the agent. */
 static void find_unlisted(struct groups *groups)
 {
     struct mntent entry;

@@ -23,7 +23,7 @@ int groups_library_error(struct error *error, int code, const char *name)
     snprintf(error->message + used, sizeof(error->message) - used, ": %s",
              errnum ? strerror(errnum) : cgroup_strerror(code));
     error->errnum = errnum;
-    /* See "no internal processes" in cgroups(7). */
+    /* EBUSY: see the "no internal processes" rule in cgroups(7). */
     if (errnum == EBUSY) {
         used = strlen(error->message);
         snprintf(error->message + used, sizeof(error->message) - used,
@@ -137,7 +137,8 @@ static int enable_below(const char *directory, const char *controller, struct er
         return 0;
     error_set_errno(error, errno, "cannot enable the %s controller in %s", controller, directory);
     if (error->errnum == EBUSY)
-        error_prefix(error, "the cgroup contains processes, which cgroup v2 forbids");
+        error_prefix(error, "the cgroup contains processes, so cgroup v2 does not allow "
+                            "controllers for its children");
     return -1;
 }
 
@@ -332,8 +333,8 @@ void groups_paths(const struct groups *groups, struct arena *arena, const char *
     collect_paths(groups, arena, name, false, ret_cgroups);
 }
 
-/* Returns the hierarchy for an exec's own cgroup. On v1, picks one in which child cgroups add no
- * overhead. */
+/* Returns the hierarchy in which to create an exec's cgroup. On v1, picks one in which child
+ * cgroups add no overhead. */
 static const char *exec_hierarchy(const struct groups *groups)
 {
     static const char *const names[] = {"freezer", "pids", "devices"};

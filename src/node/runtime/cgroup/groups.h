@@ -23,7 +23,7 @@ struct group_hierarchy {
     char controller[64]; /* libcgroup's name, such as "memory" or "name=systemd". */
     char mount[512];
     bool v2;
-    bool used;      /* Pods get cgroups here. The shim gets one in every hierarchy. */
+    bool used;      /* Pods get cgroups in this hierarchy. The shim gets one in all of them. */
     bool unmanaged; /* Not managed by libcgroup: a named hierarchy, or v2 without controllers. */
 };
 
@@ -53,14 +53,14 @@ struct groups {
  * name. */
 int groups_init(struct groups *groups, const char *parent, const struct groups_limits *limits,
                 struct error *error);
-/* Returns true if a previous agent left PARENT under /sys/fs/cgroup. Avoids libcgroup, whose tables
- * take almost a megabyte. */
+/* Returns true if a previous agent left PARENT under /sys/fs/cgroup. Does not initialize libcgroup,
+ * which would cost almost a megabyte. */
 bool groups_exist(const struct groups *groups);
 /* Discovers the hierarchies and creates PARENT, PARENT/pods with its limits, and PARENT/keeper.
  * Idempotent. Fails with ERROR_UNSUPPORTED if no cgroups are mounted. */
 int groups_open(struct groups *groups, struct error *error);
-/* Removes PARENT/keeper, then PARENT/pods and its ancestors while they are empty. Returns 1 if the
- * shim is still running. */
+/* Removes PARENT/keeper and PARENT/pods, and then any empty ancestors. Returns 1 if the shim is
+ * still running. */
 int groups_remove_all(struct groups *groups);
 
 /* Creates the cgroups of a pod and its pause process, unless they exist. */

@@ -7,7 +7,7 @@
 
 /* Finds the mounted hierarchies. Fails with ERROR_UNSUPPORTED if there are none. */
 int groups_discover(struct groups *groups, struct error *error);
-/* Returns the mount point of any hierarchy in use. Every hierarchy contains all of our
+/* Returns the mount point of one hierarchy in use. Any will do, because each contains all of our
  * processes. */
 const char *groups_any_mount(const struct groups *groups);
 /* Converts libcgroup's `code` for cgroup `name` into `error`. Returns -1. */

@@ -97,7 +97,7 @@ void groups_kill(const char *path, const char *name)
 {
     char file[GROUPS_PATH_BYTES];
     snprintf(file, sizeof(file), "%s/cgroup.kill", path);
-    /* Fall back for cgroup v1 and for kernels before 5.14. */
+    /* cgroup.kill is missing on cgroup v1 and before Linux 5.14. */
     if (file_write_setting(file, "1") < 0)
         (void)groups_signal(path, name, SIGKILL);
 }

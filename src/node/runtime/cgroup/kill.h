@@ -2,7 +2,7 @@
 #ifndef SHOAL_RUNTIME_CGROUP_KILL_H
 #define SHOAL_RUNTIME_CGROUP_KILL_H
 
-#define GROUPS_PATH_BYTES 1624 /* A mount point plus a cgroup name. */
+#define GROUPS_PATH_BYTES 1624 /* Fits a mount point plus a cgroup name. */
 #define GROUPS_DEPTH_MAX  16   /* Maximum depth of the cgroups that containers may nest. */
 
 /* Sends SIGKILL to every process in the cgroup tree at `path`. `name` is a suffix of `path` that

@@ -9,7 +9,7 @@
 #include "device_rules.h"
 
 #define PERIOD_US      100000 /* The kernel's default CPU period. */
-#define QUOTA_US_MIN   1000   /* The kernel's minimum. */
+#define QUOTA_US_MIN   1000   /* The smallest CPU quota that the kernel accepts. */
 #define SHARES_PER_CPU 1024
 #define SHARES_MIN     2
 #define SHARES_MAX     262144
@@ -81,8 +81,8 @@ size_t limits_v1(const struct runtime_container *container, struct limit_value *
     if (resources->memory_limit_bytes > 0) {
         unsigned long long bytes = resources->memory_limit_bytes;
         add(&list, "memory", "memory.limit_in_bytes", "%llu", bytes)->is_limit = true;
-        /* Limiting memory plus swap to the same value disables swap. The file requires swap
-         * accounting. */
+        /* Disable swap by giving memory plus swap the same limit as memory. The file exists only
+         * with swap accounting. */
         add(&list, "memory", "memory.memsw.limit_in_bytes", "%llu", bytes)->is_optional = true;
     }
     add(&list, "pids", "pids.max", "%u", pids_of(resources));

@@ -13,9 +13,9 @@
 struct limit_value {
     const char *controller;
     const char *file;
-    char text[LIMIT_TEXT_BYTES_MAX]; /* Each line is a separate write. */
+    char text[LIMIT_TEXT_BYTES_MAX]; /* Each line is written to the file separately. */
     uint32_t is_optional : 1;        /* The kernel may lack this file. */
-    uint32_t is_limit : 1; /* Requested by the user, so a missing controller is an error. */
+    uint32_t is_limit : 1;           /* The user set this limit, so its controller is required. */
 };
 
 /* Convert a container's limits for cgroup v1 or v2. Return the number of values, at most

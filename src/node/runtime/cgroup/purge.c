@@ -27,7 +27,7 @@ static void signal_container(void *user, const char *leaf)
 {
     struct purge *purge = user;
     char name[GROUPS_NAME_BYTES_MAX], path[GROUPS_PATH_BYTES];
-    /* The pause process's exit would kill containers in its PID namespace. */
+    /* Do not signal the pause process. Its exit would kill the containers in its PID namespace. */
     if (strcmp(leaf, "_pause") == 0)
         return;
     groups_name(&purge->groups, purge->pod_id, leaf, name);
@@ -62,8 +62,8 @@ static void destroy_pod(void *user, const char *pod_id)
     purge->remaining_count += groups_destroy(&purge->groups, pod_id, NULL) != 0;
 }
 
-/* Destroys all cgroups and returns true once they are gone. The shim is last, because it enforces
- * the deadlines of pods that hold a lease. */
+/* Destroys all cgroups and returns true once they are gone. Kills the shim last, because it
+ * enforces the kill deadlines of pods that hold a lease. */
 static bool destroy_all(struct purge *purge)
 {
     char name[GROUPS_NAME_BYTES_MAX], path[GROUPS_PATH_BYTES];

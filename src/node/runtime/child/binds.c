@@ -31,7 +31,7 @@ static int open_source(const struct launch_bind *bind, struct step_failure *fail
     if (sub_fd < 0 && errno == ENOENT && fstat(fd, &volume) == 0)
         sub_fd = root_create_dir(fd, bind->sub_path, volume.st_mode & 07777);
     if (sub_fd < 0 && errno == EROFS)
-        errno = ENOENT; /* The path is missing from a read-only image volume. */
+        errno = ENOENT; /* A read-only volume lacks the path; report it as missing. */
     if (sub_fd < 0)
         return step_fail(failure, STEP_VOLUME, errno, "cannot open subPath %s of %s",
                          bind->sub_path, bind->source);
@@ -47,10 +47,10 @@ static bool shares_any(const struct launch_container *launch)
     return false;
 }
 
-/* Returns true if the source should be cloned just before it is attached. Mount events do not
- * propagate to detached clones, so an early clone of a directory would miss submounts created in
- * between. Pods with a user namespace clone early, because the clone must be ID-mapped while
- * detached and later submounts would have the wrong IDs anyway. */
+/* Returns true if the source mount should be cloned just before it is attached. A clone made
+ * earlier would miss submounts created in between, because mount events do not reach detached
+ * clones. Pods with a user namespace still clone early: the clone must be ID-mapped while detached,
+ * and later submounts would have the wrong IDs anyway. */
 static bool is_copied_late(const struct launch_container *launch, const struct launch_bind *bind,
                            int fd)
 {
@@ -110,8 +110,8 @@ static bool is_proc(int fd)
     return fstatfs(fd, &status) == 0 && status.f_type == PROC_SUPER_MAGIC;
 }
 
-/* Bind-mounts the source temporarily on the overlayfs work directory, which nothing opens by path
- * at this point. The mount is moved to its target later. */
+/* Clones a mount by bind-mounting it on the overlayfs work directory, whose path is no longer
+ * needed. The clone is moved to its target later. */
 static int clone_in_place(const struct launch_container *launch, int source_fd)
 {
     char path[FD_PATH_BYTES_MAX];
@@ -155,7 +155,8 @@ static int attach(const struct launch_container *launch, const struct setup_bind
     return result;
 }
 
-/* Excludes the container's root from later recursive clones, because a volume may contain it. */
+/* If `is_hidden` is set, excludes the container's root from recursive bind mounts. A volume may
+ * contain that directory. */
 static int hide_root(int root_fd, bool is_hidden)
 {
     char path[FD_PATH_BYTES_MAX];
@@ -166,7 +167,8 @@ int setup_attach_binds(const struct launch_container *launch, int root_fd,
                        const struct setup_binds *binds, struct step_failure *failure)
 {
     if (hide_root(root_fd, true) < 0)
-        return step_fail(failure, STEP_MOUNT, errno, "cannot make the root unbindable");
+        return step_fail(failure, STEP_MOUNT, errno,
+                         "cannot make the container's root mount unbindable");
     const bool shares = shares_any(launch);
     for (size_t i = 0; i < launch->binds_count; i++) {
         const struct launch_bind *bind = &launch->binds[i];
@@ -189,6 +191,7 @@ int setup_attach_binds(const struct launch_container *launch, int root_fd,
         close(target_fd);
     }
     if (hide_root(root_fd, false) < 0)
-        return step_fail(failure, STEP_MOUNT, errno, "cannot make the root private");
+        return step_fail(failure, STEP_MOUNT, errno,
+                         "cannot make the container's root mount private");
     return 0;
 }

@@ -51,8 +51,8 @@ static int set_stdio(const struct child_fds *fds, struct step_failure *failure)
     return 0;
 }
 
-/* Sets up the streams of an attachable container. Its process is already the session leader, unless
- * it runs under our init (child/pause.c). */
+/* Sets up the streams of an attachable container. Also sets the controlling terminal, unless the
+ * container runs under our init (child/pause.c). */
 static int set_streams(const struct runtime_container *container, const struct child_fds *fds,
                        struct step_failure *failure)
 {
@@ -64,8 +64,8 @@ static int set_streams(const struct runtime_container *container, const struct c
     return 0;
 }
 
-/* Gives the streams to host user `uid`, because programs reopen the terminal by name and their log
- * as /dev/stdout. */
+/* Changes the owner of the standard streams to host user `uid`, because programs reopen them by
+ * name, such as /dev/stdout. */
 static int chown_streams(uint32_t uid, struct step_failure *failure)
 {
     if (isatty(STDIN_FILENO) && fchown(STDIN_FILENO, uid, (gid_t)-1) < 0)
@@ -149,10 +149,11 @@ static int enter_pod(const struct launch_container *launch, int pidfd, struct se
     if (unshare(CLONE_NEWNS | CLONE_NEWCGROUP) < 0)
         return step_fail(failure, STEP_NAMESPACES, errno,
                          "cannot create mount and cgroup namespaces");
-    /* Receive unmounts from the host, but propagate nothing back except through volumes that are
-     * already open. */
+    /* Let the host's unmounts propagate into this namespace. Nothing propagates back, except
+     * through the volumes that were opened earlier. */
     if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0)
-        return step_fail(failure, STEP_NAMESPACES, errno, "cannot set mount propagation");
+        return step_fail(failure, STEP_NAMESPACES, errno,
+                         "cannot set mount propagation for the build");
     return 0;
 }
 
@@ -163,7 +164,7 @@ static int create_root(const struct launch_container *launch, int users_fd,
     if (setup_open_binds(launch, RUNTIME_PROPAGATION_NONE, users_fd, binds, failure) < 0 ||
         setup_rootfs(launch, users_fd, &root_fd, failure) < 0)
         return -1;
-    /* Files created in the root from here on belong to the pod's root user. */
+    /* From here on, new files in the root filesystem belong to the pod's root user. */
     if (users_set_fs_ids(launch->users_base) < 0)
         return step_fail(failure, STEP_IDENTITY, errno,
                          "cannot set the file system user and group IDs");

@@ -1,9 +1,8 @@
 /* Code that runs in a child of the shim between clone3() and execve(). These functions never
- * return.
- *
- * The child reports on `error_fd`. It writes CHILD_READY just before execve(), which closes the
- * pipe on success. On failure it writes a possibly truncated `struct step_failure`, before or after
- * that byte. If the pipe closes without the byte, the child was killed. */
+ * return. The child reports on the pipe `error_fd`. Just before execve(), it writes the byte
+ * CHILD_READY; a successful execve() then closes the pipe. On failure it writes a possibly
+ * truncated `struct step_failure`, before or after that byte. If the pipe closes with nothing
+ * written, the child was killed. */
 #ifndef SHOAL_RUNTIME_CHILD_H
 #define SHOAL_RUNTIME_CHILD_H
 
@@ -25,10 +24,10 @@ struct child_fds {
 
 _Noreturn void child_pod(const struct launch_pod *launch, const struct child_fds *fds);
 _Noreturn void child_container(const struct launch_container *launch, const struct child_fds *fds);
-/* Runs a command in a running container. This process stays outside the container's PID namespace,
- * where other processes could read its host root, memory and descriptors through /proc
- * (CVE-2016-9962). The command is forked from a memfd helper that holds no host state
- * (child/pause.c). This process waits for the command and exits with its status. */
+/* Runs a command in a running container, waits for it and exits with its status. This process stays
+ * outside the container's PID namespace. Inside, other processes could read its host root, memory
+ * and descriptors through /proc (CVE-2016-9962). The command is forked from a helper that holds no
+ * host state (child/pause.c). */
 _Noreturn void child_exec(const struct launch_exec *launch, const struct child_fds *fds);
 
 /* Converts an execve() failure reported by pause.c into a message. */

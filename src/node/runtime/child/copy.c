@@ -1,6 +1,6 @@
-/* Copies files into or out of a container. Like any exec's parent process (child.h), it stays
- * outside the container's PID namespace but has the container's user, root, limits and seccomp
- * filter. */
+/* Copies files into or out of a container. The copying process has the container's user, root,
+ * limits and seccomp filter. Like the parent of an exec (child.h), it stays outside the container's
+ * PID namespace. */
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>

@@ -101,7 +101,8 @@ static int create_nodes(int dev_fd, const struct nodes *nodes, uint32_t users_ba
     return 0;
 }
 
-/* Clones a mount of each device node. The clones outlive the first tmpfs. */
+/* Creates a detached bind mount of each device node. These stay valid after the temporary /dev is
+ * unmounted. */
 static int copy_nodes(int dev_fd, struct nodes *nodes, struct step_failure *failure)
 {
     for (size_t i = 0; i < nodes->count; i++) {

@@ -110,7 +110,7 @@ int setup_cwd(const char *cwd, struct step_failure *failure)
     int root_fd = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC);
     int fd = root_fd < 0 ? -1 : root_open_dir(root_fd, cwd, false);
     if (fd < 0 && errno == EROFS)
-        errno = ENOENT; /* The directory is missing and the root is read-only. */
+        errno = ENOENT; /* A read-only root lacks the directory; report it as missing. */
     if (fd < 0 || fchdir(fd) < 0)
         return step_fail(failure, STEP_CWD, errno, "cannot enter working directory \"%s\"", cwd);
     close(fd);

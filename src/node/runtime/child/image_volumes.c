@@ -11,13 +11,13 @@
 #include "runtime/root.h"
 #include "setup.h"
 
-#define OPTIONS_BYTES 4095 /* mount(2) accepts one page. */
+#define OPTIONS_BYTES 4095 /* mount(2) accepts at most one page of options. */
 
 /* As in Kubernetes (KEP 4639), programs in the volume are executable but setuid is ignored. */
 #define FLAGS (MS_RDONLY | MS_NOSUID | MS_NODEV)
 
-/* Mounts the layers as a read-only overlay. That needs at least two, so `empty_fd` is added below a
- * single layer. */
+/* Mounts the layers as a read-only overlay. overlayfs needs at least two layers, so `empty_fd` is
+ * added below a single one. */
 static int mount_layers(const struct launch_image *image, const struct layers *layers, int empty_fd,
                         struct step_failure *failure)
 {
@@ -43,8 +43,8 @@ static int mount_image(const struct launch_image *image, int empty_fd, int users
                        struct step_failure *failure)
 {
     struct layers layers;
-    /* The shim creates the target, not the agent. An older shim without image volumes then fails
-     * the container instead of giving it an empty directory. */
+    /* Create the mount point here in the shim, not in the agent. With an old shim that lacks image
+     * volumes, the container then fails instead of getting an empty directory. */
     if (mkdir(image->target, 0755) < 0 && errno != EEXIST)
         return step_fail(failure, STEP_VOLUME, errno, "%s", image->target);
     int place_fd = open(image->target, O_PATH | O_DIRECTORY | O_CLOEXEC);

@@ -12,9 +12,9 @@ struct layers {
     size_t count;
 };
 
-/* Opens `paths`, topmost first. Unless `users_fd` is -1, each layer is ID-mapped to that user
- * namespace and attached at `place_fd`, because overlayfs rejects detached mounts (Linux 5.14). The
- * next mount on `place_fd` hides the layers. Returns 0, or -1 and sets `failure`. */
+/* Opens the layers in `paths`, topmost first. Unless `users_fd` is -1, each layer is ID-mapped to
+ * that user namespace. It is then attached at `place_fd`, because overlayfs rejects detached mounts
+ * (Linux 5.14); the next mount there hides the layers. Returns 0, or -1 and sets `failure`. */
 int layers_open(struct layers *ret_layers, const char *const *paths, size_t count, int users_fd,
                 int place_fd, struct step_failure *failure);
 /* Appends the "lowerdir=..." option, which is valid while the layers are open. */

@@ -48,7 +48,7 @@ int tree_attach(int tree_fd, int target_fd, int flags)
     if (move_mount(tree_fd, "", target_fd, "", MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH) <
         0)
         return -1;
-    /* The descriptor still refers to the mount's root. Restricting it after the move is safe,
+    /* Apply the flags after the move; `tree_fd` still refers to the mount's root. This is safe,
      * because nothing runs in this namespace yet. */
     return tree_restrict(tree_fd, flags);
 }

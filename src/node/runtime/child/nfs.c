@@ -24,7 +24,7 @@
 /* Timeouts for connecting to one server and for mounting all of a pod's volumes. */
 #define CONNECT_MS_MAX 5000
 #define MOUNT_MS_MAX   30000
-#define OPTIONS_BYTES  4095 /* mount(2) accepts one page. */
+#define OPTIONS_BYTES  4095 /* mount(2) accepts at most one page of options. */
 
 /* ---- Mount options (nfs(5)), split into mount(2) flags and the data string */
 
@@ -178,8 +178,8 @@ static int mount_one(const struct launch_nfs *nfs, struct step_failure *failure)
     if (probe_server(nfs->nfs.address, options.port, own) < 0)
         return step_fail(failure, STEP_VOLUME, errno, "cannot connect to NFS server %s (%s)",
                          nfs->nfs.server, nfs->nfs.address);
-    /* The shim creates the target, not the agent. An older shim without NFS volumes then fails the
-     * container instead of giving it an empty directory. */
+    /* Create the mount point here in the shim, not in the agent. With an old shim that lacks NFS
+     * support, the container then fails instead of getting an empty directory. */
     if (mkdir(nfs->target, 0700) < 0 && errno != EEXIST)
         return step_fail(failure, STEP_VOLUME, errno, "%s", nfs->target);
     if (mount_newest(nfs, buf_text(&source), own, &options) < 0)
@@ -202,7 +202,7 @@ static void mount_all(const struct launch_pod *launch, int node_net_fd,
             return;
 }
 
-/* Waits for the mount process. `failure` has STEP_NONE if all volumes were mounted. */
+/* Waits for the mount process. Sets `failure->step` to STEP_NONE if all volumes were mounted. */
 static void wait_for(pid_t pid, int fd, struct step_failure *failure)
 {
     struct pollfd polled = {.fd = fd, .events = POLLIN};
@@ -220,8 +220,9 @@ static void wait_for(pid_t pid, int fd, struct step_failure *failure)
     (void)waitpid(pid, NULL, 0);
 }
 
-/* Keeps each mount open in the pause process. MNT_FORCE then interrupts pending requests but leaves
- * the mount in place, so it can be repeated (storage/nfs_abort.c). */
+/* Keeps each NFS mount busy by opening it in the pause process. A forced unmount
+ * (storage/nfs_abort.c) then aborts pending requests without removing the mount, and can be
+ * repeated. */
 static int hold_all(const struct launch_pod *launch, struct step_failure *failure)
 {
     for (size_t i = 0; i < launch->nfs_count; i++)

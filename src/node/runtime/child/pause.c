@@ -31,7 +31,7 @@
 #define NO_DIRECTORY      20
 #define BAD_LIBRARY       80
 #define FILTER_MODE       1     /* SECCOMP_SET_MODE_FILTER */
-#define FILTER_BYTES      32768 /* The kernel's maximum. */
+#define FILTER_BYTES      32768 /* The kernel's maximum size of a seccomp filter. */
 #define INSTRUCTION_BYTES 8     /* Size of one BPF instruction. */
 
 #if defined(__x86_64__)
@@ -154,7 +154,8 @@ static long number_of(const char *digit)
     return number;
 }
 
-/* Writes a truncated `struct step_failure` and exits. The reader treats missing bytes as zero. */
+/* Writes a `struct step_failure`, without the unused end of its text, and exits. The reader fills
+ * the rest with zeros. */
 static _Noreturn void fail(long error_fd, uint32_t step, int errnum, const char *text)
 {
     struct {
@@ -170,7 +171,8 @@ static _Noreturn void fail(long error_fd, uint32_t step, int errnum, const char 
     exit_process(128);
 }
 
-/* Installs the seccomp filter. The static buffer uses no memory in modes that never touch it. */
+/* Installs the seccomp filter read from `filter_fd`. The static buffer costs no memory unless this
+ * function runs. */
 static void confine(long error_fd, long filter_fd)
 {
     static char steps[FILTER_BYTES];
@@ -188,7 +190,8 @@ static void confine(long error_fd, long filter_fd)
         fail(error_fd, STEP_SECCOMP, (int)-result, "the kernel rejected the seccomp filter");
 }
 
-/* Returns `errnum`, or BAD_LIBRARY if the file exists and its interpreter is what is missing. */
+/* Refines an execve() error. Returns BAD_LIBRARY if the file exists but its interpreter does not,
+ * and otherwise `errnum`. */
 static int explain(const char *path, int errnum)
 {
     if (errnum == NO_ENTRY && call4(CALL_FACCESSAT, CURRENT_DIR, (long)path, 0, 0) == 0)
@@ -238,7 +241,7 @@ static _Noreturn void start(char *const *argv, char *const *environment, int wit
     }
     static const char name[] = "init";
     call4(CALL_PRCTL, PR_NAME, (long)name, 0, 0);
-    /* Dumpable, so that programs can log to /proc/1/fd/1. */
+    /* Make the process dumpable again, so that programs can log to /proc/1/fd/1. */
     call4(CALL_PRCTL, PR_DUMPABLE, 1, 0, 0);
     call4(CALL_CLOSE, error_fd, 0, 0, 0);
     if (filter_fd != 0)
@@ -249,8 +252,8 @@ static _Noreturn void start(char *const *argv, char *const *environment, int wit
 void pause_main(const long *stack)
 {
     char *const *argv = (char *const *)(stack + 1);
-    /* Keep other containers from inspecting this process until execve(). The pause process stays
-     * undumpable, because its root and namespaces are the host's. */
+    /* Make this process undumpable, so that other containers cannot inspect it before execve(). The
+     * pause process stays that way, because its root and namespaces are the host's. */
     call4(CALL_PRCTL, PR_DUMPABLE, 0, 0, 0);
     if (argv[0][0] != 'p')
         start(argv, argv + stack[0] + 1, argv[0][0] == 'i');

@@ -85,7 +85,8 @@ static void reset_signals(void)
     sigset_t none;
     struct sigaction action = {.sa_handler = SIG_DFL};
     for (int number = 1; number < NSIG; number++)
-        (void)sigaction(number, &action, NULL); /* Fails for SIGKILL, SIGSTOP and libc's signals. */
+        /* Harmlessly fails for SIGKILL, SIGSTOP and libc's signals. */
+        (void)sigaction(number, &action, NULL);
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
 }
@@ -172,7 +173,7 @@ int setup_exec(const struct runtime_container *container, const struct setup_pro
     for (size_t i = 0; i < container->argv_count; i++)
         argv[at++] = mem_strdup(container->argv[i]);
     reset_signals();
-    (void)fcntl(fds->error_fd, F_SETFD, 0); /* The helper inherits this descriptor. */
+    (void)fcntl(fds->error_fd, F_SETFD, 0); /* Keep `error_fd` open for the helper (pause.c). */
     sys_execveat(fds->pause_image_fd, argv, environment, AT_EMPTY_PATH);
     int errnum = errno;
     step_fail(failure, STEP_PROGRAM, 0, "%s", container->argv[0]);

@@ -11,7 +11,7 @@ bool propagation_is_on(int fd);
 
 struct propagation_pause {
     int mount_fd; /* Root of the temporarily private mount; -1 if none. */
-    int peer_fd;  /* A clone that stays in the peer group. */
+    int peer_fd;  /* A clone of that mount that stays in its peer group. */
 };
 #define PROPAGATION_PAUSE_INIT                                                                     \
     (struct propagation_pause)                                                                     \

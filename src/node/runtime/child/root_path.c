@@ -12,7 +12,9 @@
 #include "os/file.h"
 #include "sys.h"
 
-#define LINKS_MAX 40 /* The kernel's limit (path_resolution(7)). */
+#define LINKS_MAX                                                                                  \
+    40 /* Maximum symbolic links to follow, as in the kernel (path_resolution(7)).                 \
+        */
 
 static uint64_t resolve_flags(bool no_links)
 {
@@ -95,8 +97,8 @@ static int create_dir(int parent_fd, const char *name, mode_t mode)
     return result;
 }
 
-/* Opens the path up to byte `end` and creates its last component in `parent_fd` if needed. Fails
- * with ENOENT if that component is a dangling link. */
+/* Opens the directory named by the first `end` bytes of the path. Creates the last component in
+ * `parent_fd` if it is missing. Fails with ENOENT if that component is a dangling link. */
 static int step_into(int root_fd, int parent_fd, struct cursor *cursor, size_t start, size_t end,
                      bool no_links)
 {

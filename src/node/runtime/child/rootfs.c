@@ -45,7 +45,7 @@ static int mount_overlay(const struct launch_container *launch, int users_fd,
                          struct step_failure *failure)
 {
     struct buf options;
-    buf_init(&options, 4095); /* mount(2) accepts one page. */
+    buf_init(&options, 4095); /* mount(2) accepts at most one page of options. */
     if (append_layers(launch, users_fd, &options, failure) < 0 ||
         append_writable(launch, &options, failure) < 0)
         return -1;

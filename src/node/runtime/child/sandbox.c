@@ -49,7 +49,7 @@ static void relax_network(void)
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
         int fd = open(settings[i].path, O_WRONLY | O_CLOEXEC);
         if (fd < 0)
-            continue; /* Older kernels lack the setting. */
+            continue; /* Older kernels lack this sysctl. */
         ssize_t ignored = write(fd, settings[i].value, strlen(settings[i].value));
         (void)ignored;
         close(fd);
@@ -77,7 +77,8 @@ static int set_sysctls(const struct launch_pod *launch, struct step_failure *fai
 static int mount_shared(const struct launch_pod *launch, struct step_failure *failure)
 {
     if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0)
-        return step_fail(failure, STEP_NAMESPACES, errno, "cannot set mount propagation");
+        return step_fail(failure, STEP_NAMESPACES, errno,
+                         "cannot set mount propagation for the build");
     for (size_t i = 0; i < launch->tmpfs_count; i++) {
         const struct launch_tmpfs *tmpfs = &launch->tmpfs[i];
         char options[64];

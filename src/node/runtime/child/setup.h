@@ -23,13 +23,15 @@ int setup_pivot(int root_fd, struct step_failure *failure);
  * mount namespace. */
 struct setup_binds {
     int fds[LAUNCH_BINDS_MAX]; /* A cloned mount, or a directory to clone later. */
-    int namespace_fds[RUNTIME_PROPAGATION_NODE + 1]; /* Mount namespace per mode; -1 if unneeded. */
+    /* Mount namespace for each propagation mode, or -1. */
+    int namespace_fds[RUNTIME_PROPAGATION_NODE + 1];
 };
 int setup_open_binds(const struct launch_container *launch, enum runtime_propagation propagation,
                      int users_fd, struct setup_binds *binds, struct step_failure *failure);
 int setup_attach_binds(const struct launch_container *launch, int root_fd,
                        const struct setup_binds *binds, struct step_failure *failure);
-/* child/nfs.c: `node_net_fd` is -1 if the process is already in the host network. */
+/* child/nfs.c. `node_net_fd` is the host's network namespace, or -1 if the process is already in
+ * it. */
 int setup_nfs(const struct launch_pod *launch, int node_net_fd, struct step_failure *failure);
 /* child/image_volumes.c: `users_fd` is as for setup_rootfs(). */
 int setup_images(const struct launch_pod *launch, int users_fd, struct step_failure *failure);
@@ -60,7 +62,7 @@ _Noreturn void child_copy(const struct launch_exec *launch);
 
 struct setup_program {
     const char *hostname, *home;
-    bool with_init; /* Run under an init process that reaps and forwards signals. */
+    bool with_init; /* Run under an init process that reaps zombies and forwards signals. */
     /* A seccomp filter to install just before the command starts; may be NULL. */
     const uint8_t *bpf;
     size_t bpf_bytes;

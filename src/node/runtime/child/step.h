@@ -32,8 +32,8 @@ enum step {
     STEP_IDENTITY,
     STEP_EXEC,
     STEP_LOG,
-    /* Sent only from pause.c to the shim, with the program name as the text. program_explain()
-     * converts it to STEP_EXEC. */
+    /* execve() failed in pause.c; the text is the program name. The shim converts this to STEP_EXEC
+     * with program_explain(). */
     STEP_PROGRAM,
     STEP_COUNT,
 };
@@ -42,7 +42,7 @@ enum step {
 const char *step_name(uint32_t step);
 
 struct step_failure {
-    uint32_t step; /* An `enum step`. */
+    uint32_t step; /* The setup step that failed (`enum step`). */
     int32_t errnum;
     char text[STEP_TEXT_BYTES_MAX]; /* The complete error message. */
 };

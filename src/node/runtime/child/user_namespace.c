@@ -75,8 +75,8 @@ int users_create(uint32_t base, uint64_t namespaces)
     return users_fd;
 }
 
-/* A nonzero fsuid clears file capabilities only from the effective set (capabilities(7)), so this
- * function can raise them again. */
+/* setfsuid() to a nonzero ID drops the file-related capabilities from the effective set
+ * (capabilities(7)). They stay permitted, so this function raises them again. */
 int users_set_fs_ids(uint32_t base)
 {
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};

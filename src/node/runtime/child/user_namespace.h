@@ -6,8 +6,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Creates a user namespace that maps RUNTIME_USERS_COUNT IDs from 0 to host IDs from `base`, and
- * returns its descriptor. The caller enters new `namespaces` (such as CLONE_NEWNET) owned by it. */
+/* Creates a user namespace and returns its descriptor. Its RUNTIME_USERS_COUNT IDs map to the host
+ * IDs that start at `base`. The caller also enters new `namespaces` (such as CLONE_NEWNET), which
+ * the user namespace owns. */
 int users_create(uint32_t base, uint64_t namespaces);
 /* Makes new files belong to host ID `base`, the pod's root, while keeping all capabilities. Does
  * nothing if `base` is 0. */

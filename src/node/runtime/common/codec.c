@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "wire/scan.h"
 
-#define FIELDS_MAX 64 /* Enforced by the generator. */
+#define FIELDS_MAX 64 /* The table generator enforces this limit. */
 
 /* Access the member of C type `type` at `offset`. The generated tables check the types. */
 #define GET(type, base, offset) (*(type const *)(const void *)((const char *)(base) + (offset)))
@@ -214,7 +214,7 @@ static bool decode_value(const struct codec_field *field, struct bytes in, struc
     }
 }
 
-/* Decodes a list. `in` is empty if the field is absent; the list pointer is still set. */
+/* Decodes a list. If the field is absent, `in` is empty, but the list pointer is still set. */
 static bool decode_list(const struct codec_field *field, struct bytes in, struct arena *arena,
                         void *owner)
 {

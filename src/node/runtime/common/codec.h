@@ -29,7 +29,7 @@ enum codec_condition { CODEC_ALWAYS, CODEC_FLAG, CODEC_WHEN, CODEC_UNLESS };
 struct codec_field {
     uint16_t key;
     enum codec_kind kind;
-    const struct codec_type *type; /* For CODEC_STRUCT. */
+    const struct codec_type *type; /* The nested type, for CODEC_STRUCT. */
     size_t offset;
     size_t size_bytes;   /* Size of the member, or of one element of a list. */
     size_t count_offset; /* Offset of the length of a list or of CODEC_BYTES. */

@@ -30,7 +30,8 @@ static void on_timer(uv_timer_t *timer)
 {
     struct deadlines *deadlines = timer->data;
     uint64_t now_ms = uv_now(timer->loop);
-    /* A deadline that a callback sets now waits for the next iteration, even if it is due. */
+    /* Deadlines set by the callbacks below wait for the next iteration, even if they are already
+     * due. */
     uint64_t order_end = deadlines->order;
     struct deadline *first;
     while ((first = RB_MIN(deadline_tree, &deadlines->tree)) != NULL && first->at_ms <= now_ms &&

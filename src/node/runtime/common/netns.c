@@ -41,7 +41,7 @@ int netns_socket(int netns_fd, int family, struct error *error)
     } else {
         fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
         if (fd < 0)
-            error_set_errno(error, errno, "socket");
+            error_set_errno(error, errno, "cannot create a socket");
         /* The thread must never stay in the pod's namespace. */
         ASSERT(setns(own_fd, CLONE_NEWNET) == 0);
     }

@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-#define UNIX_SOCKET_FDS_MAX 3 /* Per message. */
+#define UNIX_SOCKET_FDS_MAX 3 /* Maximum descriptors per message. */
 
 /* Returns a connected blocking socket, or -1 with errno set. */
 int unix_socket_connect(int dir_fd, const char *name);

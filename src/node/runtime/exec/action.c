@@ -91,8 +91,8 @@ static struct action_run *new_run(struct managed_container *container, const cha
     return run;
 }
 
-/* Placeholder argv[0] for file copies. A shim that is too old to copy tries to run it and reports
- * it as not found. */
+/* Placeholder argv[0] for file copies. An old shim without copy support tries to run this name and
+ * reports "not found". */
 static const char no_program[] = "copy-of-a-newer-shoal";
 
 struct action_run *action_start_session(struct managed_container *container,

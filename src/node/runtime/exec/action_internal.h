@@ -6,7 +6,7 @@
 #include "runtime/exec.h"
 #include "runtime_internal.h"
 
-#define ACTION_OUTPUT_BYTES_MAX 1024 /* Exec output kept for the result message. */
+#define ACTION_OUTPUT_BYTES_MAX 1024 /* Maximum exec output kept for the result message. */
 
 struct socket_run;
 
@@ -19,16 +19,18 @@ struct action_run {
     action_done_fn *done;
     void *user;
     struct deadline deadline;
-    uint64_t exec_call_id;     /* 0 until the call is sent. */
-    bool exec_preparing;       /* The worker is using the run; exec_prepared() frees it. */
-    bool cancelled;            /* Canceled during `exec_preparing`. */
+    uint64_t exec_call_id; /* 0 until the call is sent. */
+    bool exec_preparing;   /* The worker thread is using this struct; exec_prepared() frees it. */
+    bool cancelled;        /* Canceled while `exec_preparing` was set. */
     struct socket_run *socket; /* May be NULL. */
     struct error failure;      /* A start error that has not been reported yet. */
-    enum runtime_copy copy;    /* Sessions only. */
+    enum runtime_copy copy;    /* Used only by exec sessions. */
     /* `streams.wanted` is set for interactive sessions (session.c). */
     struct launch_streams streams;
-    struct runtime_action session_action; /* Sessions only: `action` points here. Owns its argv. */
-    int channel_fd; /* Sessions only: the shim's end until it is sent; otherwise -1. */
+    /* For exec sessions, the target of `action`. Owns its argv. */
+    struct runtime_action session_action;
+    /* For exec sessions, the shim's end of the socket, until it is sent. Otherwise -1. */
+    int channel_fd;
 };
 
 /* Starts an interactive exec, whose streams arrive on the peer of `channel_fd`. Takes ownership of

@@ -99,7 +99,7 @@ static void done_exec(struct worker_job *worker_job, bool closing)
     else if (job->run->cancelled)
         action_free(job->run);
     else
-        job->run->exec_preparing = false; /* The owner cancels the run next. */
+        job->run->exec_preparing = false; /* The runtime is closing and will cancel the action. */
     buf_fini(&job->launch);
     mem_free(job);
 }

@@ -36,7 +36,8 @@ static void stop_after_failure(struct managed_container *container, uint32_t gra
     container_stop(container, grace_ms);
 }
 
-/* Starts a probe. With `passed`, keeps the previous agent's verdict and skips the initial delay. */
+/* Starts a probe. If `passed` is set, the probe already passed under the previous agent, so it
+ * starts as passing and without the initial delay. */
 static void begin_probe(struct probe_state *probe, bool passed)
 {
     probe->count = (struct probe_count){.verdict = passed ? PROBE_PASSED : PROBE_UNKNOWN};
@@ -44,7 +45,7 @@ static void begin_probe(struct probe_state *probe, bool passed)
                  passed ? 0 : spec_of(probe)->initial_delay_ms);
 }
 
-/* Stores a verdict, so that an agent restart does not remove the pod from its Services. */
+/* Saves a probe result, so that an agent restart does not remove the pod from its Services. */
 static void keep_verdict(struct managed_container *container, bool *kept, bool passed)
 {
     *kept = passed;
@@ -63,14 +64,14 @@ static void begin_service(struct managed_container *container)
         begin_probe(&container->probes[PROBE_READINESS], container->ready);
     if (spec->liveness_probe.action.kind != RUNTIME_ACTION_NONE)
         begin_probe(&container->probes[PROBE_LIVENESS], false);
-    /* Start the next container, which waits for this sidecar. */
+    /* The next container may be waiting for this sidecar, so let it start. */
     if (spec->sidecar && !container->pod->adopting)
         managed_pod_check(container->pod);
     managed_pod_mark_dirty(container->pod);
 }
 
-/* Records a probe failure in the container's status. It is reported again only if the text before
- * the first colon changes, because command output follows it. */
+/* Records a probe failure in the container's status. A repeated failure is reported only if it
+ * differs before the first colon. The text after that is command output, which may vary. */
 static void report_failure(struct probe_state *probe, const char *response)
 {
     struct managed_container *container = probe->container;

@@ -38,7 +38,7 @@ struct runtime_exec {
     int channel_fd;
     struct stream streams[STREAMS_COUNT];
     unsigned handles_count;
-    struct buf early;    /* Input written before the streams arrived. */
+    struct buf early;    /* Input buffered until the stream descriptors arrive. */
     struct winsize size; /* The latest terminal size. Zero rows until the client has sent one. */
     bool terminal, connected, paused;
     bool attached; /* Attached to the container's main process. */
@@ -82,7 +82,7 @@ static void close_stream(struct stream *stream)
     stream->is_open = stream->reads = false;
 }
 
-/* The shim sees EOF on the channel, and the process sees EOF on its streams. */
+/* Closing the descriptors signals EOF to both the shim and the process. */
 void runtime_exec_close(struct runtime_exec *exec)
 {
     ASSERT(!exec->closed);
@@ -362,7 +362,7 @@ int runtime_exec_start(struct runtime *runtime, const char *pod_id,
     if (find_running(runtime, pod_id, options->container, &container, error) < 0)
         return -1;
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) < 0)
-        return error_set_errno(error, errno, "socketpair");
+        return error_set_errno(error, errno, "cannot create a socket pair");
     struct runtime_exec *exec = new_exec(container->pod, options->terminal, fds[0]);
     exec->callbacks = *callbacks;
     exec->run = action_start_session(container, options, fds[1], on_process_exited, exec);
@@ -381,7 +381,7 @@ int runtime_exec_attach(struct runtime *runtime, const char *pod_id, const char 
     if (runtime->client == NULL)
         return error_set(error, ERROR_UNAVAILABLE, "lost the connection to the shim");
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) < 0)
-        return error_set_errno(error, errno, "socketpair");
+        return error_set_errno(error, errno, "cannot create a socket pair");
     struct runtime_exec *exec =
         new_exec(container->pod, container_spec(container)->terminal, fds[0]);
     exec->attached = true;

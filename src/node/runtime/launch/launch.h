@@ -59,7 +59,7 @@ struct launch_pod {
     /* Paths of the volumes with RUNTIME_PROPAGATION_POD. */
     const char *const *shared;
     size_t shared_count;
-    const char *empty_dir; /* The root of the pause process. */
+    const char *empty_dir; /* Root directory for the pause process. */
     struct launch_cgroups cgroups;
 };
 
@@ -90,7 +90,7 @@ struct launch_container {
     /* Directories of the overlay mount. */
     const char *upper_dir;
     const char *work_dir;
-    const char *root_dir;            /* The mount point. */
+    const char *root_dir;            /* Mount point of the container's root filesystem. */
     const struct launch_bind *binds; /* In mount order. */
     size_t binds_count;
     struct launch_cgroups cgroups;
@@ -123,17 +123,18 @@ struct launch_exec {
     struct runtime_container container;
     const char *hostname;
     struct launch_cgroups cgroups;
-    /* The exec's own entry in `cgroups`, whose processes are all killed on timeout. If NULL, only
-     * the command itself is killed. */
+    /* The exec's own cgroup, one of `cgroups`. On timeout, all processes in it are killed. If NULL,
+     * only the command itself is killed. */
     const char *own_cgroup;
     uint64_t caps_mask;
     const uint8_t *bpf;
     size_t bpf_bytes;
     bool bpf_last;
-    const char *copy_out, *copy_in; /* Path to copy instead of running argv; may be NULL. */
-    uint32_t timeout_ms;            /* 0 for no timeout. */
-    uint32_t output_bytes_max;      /* Limit on captured stdout plus stderr. */
-    /* With `streams.wanted`, the call carries a socket for returning the streams. */
+    /* Paths to copy out or in instead of running argv; may be NULL. */
+    const char *copy_out, *copy_in;
+    uint32_t timeout_ms;       /* 0 for no timeout. */
+    uint32_t output_bytes_max; /* Limit on captured stdout plus stderr. */
+    /* If `streams.wanted` is set, the agent passes a socket on which it receives the streams. */
     struct launch_streams streams;
 };
 
@@ -141,7 +142,7 @@ struct launch_exec {
 struct launch_ingress_proxy {
     const char *exe;                /* Absolute path of the executable. */
     const char *build;              /* Build ID of `exe`. */
-    const char *dir;                /* Directory for its socket. */
+    const char *dir;                /* Directory for the proxy's socket. */
     uint32_t dns_ip;                /* IPv4 in host byte order; 0 disables DNS. */
     uint16_t http_port, https_port; /* 0 disables the listener. */
 };

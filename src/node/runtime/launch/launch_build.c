@@ -7,7 +7,7 @@
 #include "common/ip.h"
 
 #define HOSTNAME_CHARS_MAX 63
-#define SHM_BYTES          (UINT64_C(64) << 20) /* The default of Docker and Kubernetes. */
+#define SHM_BYTES          (UINT64_C(64) << 20) /* Default size of /dev/shm in Docker and Kubernetes. */
 
 static const char *path_in_pod(const struct managed_pod *pod, struct arena *arena, const char *rest)
 {
@@ -58,7 +58,7 @@ static void build_nfs(const struct managed_pod *pod, struct arena *arena, struct
     launch->nfs_count = count;
 }
 
-/* Returns true if any container mounts `volume` with pod-wide propagation. */
+/* Returns true if any container mounts `volume` with RUNTIME_PROPAGATION_POD. */
 static bool is_shared(const struct runtime_pod *spec, const char *volume)
 {
     for (size_t i = 0; i < spec->containers_count; i++)
@@ -175,7 +175,8 @@ static const char *with_address(struct arena *arena, const char *text, const cha
 static void set_source(const struct managed_pod *pod, struct arena *arena, const char *name,
                        struct launch_bind *bind)
 {
-    /* Always overwritten: runtime_pod_validate() ensures that the volume exists. */
+    /* The loop always replaces this default, because runtime_pod_validate() ensures that the volume
+     * exists. */
     bind->source = "/";
     for (size_t i = 0; i < pod->spec.volumes_count; i++) {
         const struct runtime_volume *volume = &pod->spec.volumes[i];
@@ -236,7 +237,7 @@ static void build_binds(const struct managed_pod *pod, const struct runtime_cont
                                               .has_node_ids = true};
     /* Mount parents before their children. */
     qsort(binds, count, sizeof(*binds), compare_binds);
-    /* Mount the /etc files last, because in many images /etc/resolv.conf links into /run, which may
+    /* Mount the /etc files last. In many images /etc/resolv.conf is a link into /run, and /run may
      * be a volume. */
     for (size_t i = 0; i < files_count; i++)
         if (!is_target(container, files[i].target))

@@ -51,7 +51,7 @@ static int read_spec(struct runtime *runtime, const char *pod_id, struct managed
     struct arena arena;
     struct runtime_pod spec;
     buf_init(&bytes, RUNTIME_POD_BYTES_MAX);
-    arena_init(&arena, SIZE_MAX); /* Bounded by the file size. */
+    arena_init(&arena, SIZE_MAX); /* No limit is needed: the file size is limited. */
     int result = pod_store_read(runtime->data_dir, pod_id, "pod", &bytes, error);
     if (result == 0)
         decrypt_spec(runtime, pod_id, &bytes);
@@ -77,7 +77,7 @@ static int read_record(struct managed_pod *pod, struct error *error)
     return result;
 }
 
-/* Returns the stage that a record implies, before the shim has been consulted. */
+/* Returns the container stage according to the stored record alone, without asking the shim. */
 static enum container_stage stage_of(const struct container_record *record)
 {
     if (record->final)
@@ -170,7 +170,7 @@ static void adopt_pod(struct managed_pod *pod, const struct shim_pod_entry *from
     pod->pause_started = true;
     pod->network_done = true;
     pod->stage = POD_UP;
-    if (pod->until_boot_ms == 0) /* Keep the previous agent's deadline. */
+    if (pod->until_boot_ms == 0) /* Keep the kill deadline that the previous agent set. */
         pod->until_boot_ms = from->until_boot_ms;
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
         const struct shim_container_entry *entry = NULL;
@@ -200,7 +200,7 @@ static void reconcile(struct managed_pod *pod, const struct shim_pod_entry *from
     case POD_REST:
         return;
     case POD_CLEAR:
-        return; /* The pending clear job kills the processes through the cgroup. */
+        return; /* The pending job_clear_pod() kills the pod's cgroup. */
     case POD_PAUSE:
         managed_pod_on_exited(pod, "the shim exited");
         return;
@@ -248,8 +248,8 @@ static void stop_unknown_pods(struct runtime *runtime, const struct shim_message
     }
 }
 
-/* Adopts a stored pod that the shim does not have. If `on_adopted` stops the pod, the stop is only
- * recorded while `adopting` is set. */
+/* Adopts a stored pod that the shim does not have. If `on_adopted` stops the pod, the stop request
+ * is recorded but deferred until `adopting` is cleared. */
 static void adopt_missing(struct managed_pod *pod)
 {
     bool finished = is_finished(pod);
@@ -323,7 +323,7 @@ void adopt_lost_shim(void *user)
         return;
     }
     if (runtime->pods_count == 0 && !runtime->ingress_proxy_wanted)
-        return; /* The next pod starts a new shim. */
+        return; /* A new shim is started when the next pod needs one. */
     error_set(&error, ERROR_UNAVAILABLE,
               "lost the connection to the shim; its pods will be restarted");
     runtime_problem(runtime, NULL, &error);

@@ -87,8 +87,8 @@ static void run_finish(struct worker_job *worker_job)
     char leaf[RUNTIME_NAME_CHARS_MAX + 16];
     groups_leaf_name(leaf, sizeof(leaf), container_spec(job->container)->name, job->attempt);
     job->had_oom_kills = groups_oom_kills(groups, pod->spec.id, leaf) > 0;
-    /* This kills leftover processes in a shared PID namespace. A cgroup that is still busy is
-     * removed with the pod, and the next attempt gets a new one. */
+    /* Destroying the cgroup kills processes left behind in a shared PID namespace. If it is still
+     * busy, it is removed later with the pod; a restarted container gets a new cgroup. */
     (void)groups_destroy(groups, pod->spec.id, leaf);
     offer_layer(pod, container_spec(job->container)->name);
     volumes_discard_layer(pod, container_spec(job->container)->name);

@@ -40,7 +40,7 @@ static int copy(struct arena *arena, const struct runtime_container *from,
     buf_init(&bytes, RUNTIME_POD_BYTES_MAX);
     runtime_container_encode(from, &bytes);
     if (bytes.overflowed)
-        result = error_set(error, ERROR_LIMIT, "the container is too large");
+        result = error_set(error, ERROR_LIMIT, "the container spec is too large");
     else if (runtime_container_decode((struct bytes){bytes.data, bytes.size_bytes}, arena, to) !=
              CODEC_OK)
         result = error_set(error, ERROR_INVALID, "the container spec is invalid");
@@ -48,8 +48,8 @@ static int copy(struct arena *arena, const struct runtime_container *from,
     return result;
 }
 
-/* Validates the pod with the container added. Call before copying the container, because the pod's
- * arena is not freed until the pod is gone. */
+/* Validates the pod as it would be with `container` added. Call this before copying the container
+ * into the pod's arena, where a rejected copy could not be freed. */
 static int check_extended(const struct runtime_pod *pod, const struct runtime_container *container,
                           struct error *error)
 {
@@ -87,7 +87,7 @@ int runtime_add_container(struct runtime *runtime, const char *pod_id,
     memcpy(list, pod->spec.containers, count * sizeof(*list));
     if (copy(&pod->arena, container, &list[count], error) < 0)
         return -1;
-    /* Like a sidecar, the container stops after the main containers. */
+    /* Mark it as a sidecar, so that it stops after the main containers. */
     list[count].sidecar = true;
     pod->spec.containers = list;
     pod->spec.containers_count = pod->record.containers_count = count + 1;

@@ -14,7 +14,7 @@
  * until it stops. */
 #define EVICTION_GRACE_MS        1000
 #define ACTIVE_DEADLINE_RETRY_MS 1000
-/* How often a pod killed at its deadline checks for an extension. */
+/* How often to check whether an expired kill deadline has been extended. */
 #define EXPIRED_RETRY_MS 500
 /* Minimum grace period for sidecars after the pod's grace period has run out, as in the kubelet. */
 #define SIDECAR_GRACE_MS_MIN 2000
@@ -36,7 +36,7 @@ struct managed_pod *managed_pod_new(struct runtime *runtime, const struct runtim
     struct buf bytes;
     struct error error;
     buf_init(&bytes, RUNTIME_POD_BYTES_MAX);
-    arena_init(&managed->arena, SIZE_MAX); /* Bounded by the encoded size. */
+    arena_init(&managed->arena, SIZE_MAX); /* No limit is needed: the encoded size is limited. */
     runtime_pod_encode(pod, &bytes);
     int result =
         bytes.overflowed ? -1 : pod_spec_decode(&bytes, &managed->arena, &managed->spec, &error);
@@ -125,10 +125,9 @@ void managed_pod_prepared(struct managed_pod *pod, uint32_t epoch, const struct 
     call_start_pod(pod);
 }
 
-/* Returns true if the network can be attached as soon as the pause process is cloned. That is too
- * early with a user namespace, where the process enters its network namespace later. It is also too
- * early without cgroup v2, where the process has not yet joined the cgroup that netns_open()
- * checks. */
+/* Returns true if the network can be attached as soon as the pause process is cloned. With a user
+ * namespace it cannot, because the process enters its network namespace later. Without cgroup v2 it
+ * cannot either, because the process has not yet joined the cgroup that netns_open() checks. */
 static bool has_network_at_clone(const struct managed_pod *pod)
 {
     return pod->runtime->groups.unified[0] != 0 && pod->spec.users_base == 0;
@@ -172,7 +171,7 @@ void managed_pod_attached(struct managed_pod *pod, uint32_t epoch, const struct 
                           const struct error *error)
 {
     if (pod->epoch != epoch)
-        return; /* The clear job releases the address. */
+        return; /* job_clear_pod() releases the address. */
     if (error != NULL) {
         sandbox_failed(pod, error);
         return;
@@ -256,8 +255,8 @@ static void stop_sidecars(struct managed_pod *pod, uint32_t grace_ms)
     }
 }
 
-/* Returns the grace period that remains for sidecars: at least SIDECAR_GRACE_MS_MIN, unless the
- * whole period is shorter. */
+/* Returns the grace period that remains for sidecars. They get at least SIDECAR_GRACE_MS_MIN, or
+ * the pod's whole grace period if that is shorter. */
 static uint32_t grace_left(const struct managed_pod *pod)
 {
     uint64_t passed_ms = uv_now(pod->runtime->loop) - pod->stop_began_ms;
@@ -360,7 +359,7 @@ static void on_timer(void *user)
     struct managed_pod *pod = user;
     if (pod->stage == POD_CLEAR)
         job_clear_pod(pod, pod->record.stopping);
-    /* The shim killed the pod at its deadline. */
+    /* After the kill deadline, do not restart the pod until the deadline is extended. */
     else if (pod->stage == POD_RETRY && managed_pod_is_expired(pod))
         deadline_set(&pod->runtime->deadlines, &pod->timer, EXPIRED_RETRY_MS);
     else if (pod->stage == POD_RETRY)
@@ -453,8 +452,8 @@ void managed_pod_stop(struct managed_pod *pod, uint32_t grace_ms, const char *re
         pod->stop_began_ms = uv_now(pod->runtime->loop);
     if (pod->adopting)
         return;
-    /* Save only on the first call. Later calls only shorten the grace period, and the record may
-     * already be discarded. */
+    /* Save the record only on the first stop request. Later ones just shorten the grace period, and
+     * by then the record may have been discarded. */
     if (first && pod->stored)
         job_save_record(pod, NULL);
     managed_pod_mark_dirty(pod);

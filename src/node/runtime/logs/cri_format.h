@@ -10,8 +10,9 @@
 
 #include "base/buf.h"
 
-#define LOG_PIECE_BYTES_MAX  16384 /* Same as containerd. Keeps a record under 17 KiB. */
-#define LOG_STAMP_CHARS      30    /* "2026-07-25T10:11:12.123456789Z" */
+/* Maximum text per record, as in containerd. Keeps a record under 17 KiB. */
+#define LOG_PIECE_BYTES_MAX  16384
+#define LOG_STAMP_CHARS      30 /* Length of "2026-07-25T10:11:12.123456789Z". */
 #define LOG_RECORD_EXTRA_MAX (LOG_STAMP_CHARS + sizeof(" stdout F \n"))
 
 enum log_stream { LOG_STDOUT = 0, LOG_STDERR = 1 };

@@ -88,7 +88,7 @@ int log_files_open_next(const char *path, int fd)
             number < 0 ? log_files_open_oldest(path) : open_number(path, (unsigned)number - 1);
         if (next < 0)
             continue;
-        /* The two files are consecutive unless a rotation happened in between. */
+        /* `next` follows `fd` only if no rotation happened while it was being opened. */
         if (number < 0 || number_of(path, fd) == number)
             return next;
         close(next);
@@ -97,8 +97,8 @@ int log_files_open_next(const char *path, int fd)
     return -1;
 }
 
-/* Scans backward for the start of the last `*lines` lines. If the file has fewer, subtracts them
- * from `*lines` and returns false. */
+/* Scans backward for the start of the last `*lines` lines. If the file has fewer, subtracts its
+ * line count from `*lines` and returns false. */
 static bool seek_lines(int fd, uint64_t *lines, off_t *ret_offset)
 {
     char block[BLOCK_BYTES];
@@ -124,7 +124,7 @@ static bool seek_lines(int fd, uint64_t *lines, off_t *ret_offset)
         end = start;
     }
     if (status.st_size > 0)
-        --*lines; /* The first line has no newline before it. */
+        --*lines; /* Count the file's first line, which follows no newline. */
     *ret_offset = 0;
     return *lines == 0;
 }
@@ -156,7 +156,7 @@ int log_files_open_tail(const char *path, uint64_t lines)
     return log_files_open_oldest(path);
 }
 
-/* Copies the record's text unless it is blank. */
+/* Copies the text of the log record in `line` to `ret_line`, unless the text is blank. */
 static void take_line(const char *line, size_t line_bytes, char *ret_line)
 {
     struct log_record record;

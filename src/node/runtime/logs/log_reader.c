@@ -23,7 +23,7 @@ struct runtime_log {
     LIST_ENTRY(runtime_log) in_runtime;
     struct runtime *runtime;
     char pod_id[RUNTIME_POD_ID_CHARS + 1];
-    size_t container; /* Index in the pod spec. */
+    size_t container; /* The container's index in the pod spec. */
     char directory[RUNTIME_PATH_BYTES_MAX - 64];
     uint32_t attempt;
     int fd; /* -1 until a file is open. */
@@ -113,7 +113,7 @@ static int open_first(struct runtime_log *log)
     log->fd = log->options.tail_lines < 0
                   ? log_files_open_oldest(path)
                   : log_files_open_tail(path, (uint64_t)log->options.tail_lines);
-    /* Later files are read from the beginning. */
+    /* `tail_lines` applies only to the first file. */
     if (log->fd >= 0)
         log->options.tail_lines = -1;
     return log->fd;
@@ -150,7 +150,7 @@ int runtime_log_open(struct runtime *runtime, const char *pod_id,
     *log = (struct runtime_log){
         .runtime = runtime, .fd = -1, .options = *options, .on_more = on_more, .user = user};
     snprintf(log->pod_id, sizeof(log->pod_id), "%s", pod_id);
-    log->options.container = NULL; /* The string belongs to the caller. */
+    log->options.container = NULL; /* Do not keep a pointer to the caller's string. */
     LIST_INSERT_HEAD(&runtime->logs, log, in_runtime);
     if (choose_container(pod, options->container, &log->container, error) < 0 ||
         open_log(log, pod, error) < 0) {

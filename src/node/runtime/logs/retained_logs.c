@@ -16,11 +16,11 @@
 #include "os/file.h"
 #include "pod/pod_store.h"
 
-/* Maximum entries to list. It exceeds RETAINED_PODS_MAX, because pods accumulate between
- * prunings. */
+/* Maximum number of entries to list. It exceeds RETAINED_PODS_MAX, because logs accumulate until
+ * the next pruning. */
 #define ENTRIES_MAX     (4 * RETAINED_PODS_MAX)
 #define MEASURE_MS_MAX  20
-#define ABOUT_BYTES_MAX 1024 /* Namespace, pod name and container name. */
+#define ABOUT_BYTES_MAX 1024 /* Fits a namespace, pod name and container name. */
 
 struct entry {
     char id[RUNTIME_POD_ID_CHARS + 1];

@@ -4,7 +4,7 @@
 #include "base/integer.h"
 #include "base/memory.h"
 
-/* Returns the rate per second. A counter that decreased was reset. */
+/* Returns a counter's rate per second. A decrease means that the counter was reset. */
 static uint32_t rate(uint64_t now, uint64_t before, uint64_t window_ms)
 {
     uint64_t grown = now >= before ? now - before : now;

@@ -13,12 +13,13 @@
 struct history {
     struct usage_point *points;
     size_t count, capacity, next;
-    uint64_t last_ms, last_received_bytes, last_sent_bytes; /* The previous sample. */
+    /* Time and counters of the previous sample. */
+    uint64_t last_ms, last_received_bytes, last_sent_bytes;
 };
 
 struct history_reading {
     uint64_t cpu_milli, memory_kib;
-    uint64_t received_bytes, sent_bytes; /* Cumulative. */
+    uint64_t received_bytes, sent_bytes; /* Cumulative byte counts. */
 };
 
 void history_add(struct history *history, uint64_t now_ms, const struct history_reading *reading);

@@ -12,7 +12,7 @@
 #define METER_POINTS_MAX 240
 
 struct meter_reading {
-    uint64_t cpu_ns; /* Cumulative. */
+    uint64_t cpu_ns; /* Cumulative CPU time. */
     uint64_t memory_bytes;
     uint64_t processes_count;
 };
@@ -33,8 +33,8 @@ struct meter {
     size_t points_count, points_capacity, next;
 };
 
-/* Adds a sample. The first rate is computed from `started_ms`, when the counters started (on the
- * same clock). */
+/* Adds a sample. `started_ms` is when the counters were zero, and is used for the first rate. Both
+ * times use the same clock. */
 void meter_add(struct meter *meter, uint64_t now_ms, uint64_t started_ms,
                const struct meter_reading *reading);
 /* Resets the counters but keeps the history. */

@@ -152,10 +152,11 @@ static uint64_t read_node_memory_bytes(void)
 
 /* ---- Sampling */
 
-/* Pods sampled per event loop iteration. */
+/* Maximum pods sampled per event loop iteration. */
 #define PODS_AT_ONCE 8
 
-/* Samples the pod's running containers or, with `unread`, only those that have no rate yet. */
+/* Samples the pod's running containers. If `unread` is set, samples only those without a CPU rate
+ * yet. */
 static void read_pod(struct managed_pod *pod, bool unread)
 {
     for (size_t i = 0; i < pod->spec.containers_count; i++) {
@@ -245,7 +246,7 @@ void usage_on_timer(void *user)
         snprintf(runtime->metered_id, sizeof(runtime->metered_id), "%s", pod->spec.id);
     }
     if (pod == NULL)
-        runtime->metered_id[0] = '\0'; /* Start a new pass. */
+        runtime->metered_id[0] = '\0'; /* Start again from the first pod. */
     deadline_set(&runtime->deadlines, &runtime->usage_timer,
                  runtime->usage_interval_ms / batches_count);
 }

@@ -109,7 +109,7 @@ int pod_store_read(const char *data_dir, const char *pod_id, const char *name,
         get_number(file.data + 12, 4) != size_bytes ||
         get_number(file.data + 16, 8) !=
             hash64(file.data + HEADER_BYTES, size_bytes, FORMAT_VERSION))
-        result = error_set(error, ERROR_CORRUPT, "%s is corrupt", path);
+        result = error_set(error, ERROR_CORRUPT, "blob %s is corrupt", path);
     else if (get_number(file.data + 8, 4) != FORMAT_VERSION)
         result = error_set(error, ERROR_UNSUPPORTED, "%s was written by a newer version", path);
     else
@@ -232,7 +232,8 @@ int pod_record_restore(const struct buf *contents, struct pod_record *record, st
     struct arena arena;
     struct pod_record stored;
     arena_init(&arena, 0);
-    /* The spec may have gained an ephemeral container since the record was written. */
+    /* The record may have fewer containers than the spec, if an ephemeral container was added
+     * since. */
     bool is_valid = pod_record_decode((struct bytes){contents->data, contents->size_bytes}, &arena,
                                       &stored) == CODEC_OK &&
                     stored.containers_count <= record->containers_count;

@@ -213,7 +213,8 @@ static int validate_container(const struct runtime_pod *pod, size_t index, struc
     if ((container->sidecar && !container->init_container && container->ephemeral == NULL) ||
         (container->message_path != NULL && !podrules_is_mount_path(container->message_path)))
         return error_set(error, ERROR_INVALID,
-                         "container %s: invalid sidecar setting or terminationMessagePath",
+                         "container %s: a sidecar must be an init container, and "
+                         "terminationMessagePath must be a valid absolute path",
                          container->name);
     if (validate_layers(container->layers, container->layers_count, error) < 0 ||
         validate_process(container, error) < 0 || validate_mounts(pod, container, error) < 0 ||

@@ -14,7 +14,7 @@
  * implies `ended`, unless the container will never start. */
 struct container_record {
     uint32_t attempt; /* The current or last attempt, counted from 0. */
-    bool begun;       /* The shim may have been asked to start this attempt. */
+    bool begun;       /* A request to start this attempt may have reached the shim. */
     bool ended;       /* This attempt has exited; see `last`. */
     bool final;       /* The container will not run again. */
     /* Probe results for this attempt; false if the probe is not configured. */
@@ -32,7 +32,7 @@ struct pod_record {
     uint32_t stop_grace_ms;
     char stop_reason[RUNTIME_REASON_BYTES_MAX];
     char evicted[RUNTIME_MESSAGE_BYTES_MAX]; /* The eviction message, or "" if not evicted. */
-    bool active_deadline;                    /* The eviction was for `active_ms_max`. */
+    bool active_deadline;                    /* Evicted for exceeding `active_ms_max`. */
     struct container_record *containers;     /* Freed by the record's owner. */
     size_t containers_count;
 };

@@ -35,8 +35,8 @@ static int mask_of(const char *name, uint64_t *ret_mask, struct error *error)
     return error_set(error, ERROR_INVALID, "unknown capability \"%s\"", name);
 }
 
-/* Sets or clears the named capabilities. With `all`, applies only "ALL" entries; without it, only
- * the other entries. */
+/* Sets or clears the named capabilities in `mask`. If `all` is set, handles only the name "ALL".
+ * Otherwise handles every other name. */
 static int apply(const char *const *names, size_t count, bool all, bool set, uint64_t *mask,
                  struct error *error)
 {

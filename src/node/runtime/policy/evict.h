@@ -31,7 +31,7 @@ struct evict_pod {
 struct evict_disk {
     uint64_t total_bytes, free_bytes;
     uint64_t total_files, free_files;  /* `total_files` is 0 if unlimited. */
-    uint64_t trash_bytes, trash_files; /* Pending deletion. */
+    uint64_t trash_bytes, trash_files; /* Space and files in the trash. */
 };
 
 bool evict_is_low(const struct evict_disk *disk);

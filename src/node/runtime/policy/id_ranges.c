@@ -39,7 +39,7 @@ void id_ranges_take_named(struct id_ranges *ranges, const char *text)
 {
     for (const char *line = text; line != NULL; line = next_line(line)) {
         uint64_t id = 0;
-        /* The second field may be empty. */
+        /* The second field, the password, may be empty. */
         if (sscanf(line, "%*[^:\n]:%*[^:\n]:%" SCNu64, &id) == 1 ||
             sscanf(line, "%*[^:\n]::%" SCNu64, &id) == 1)
             id_ranges_take(ranges, id, 1);

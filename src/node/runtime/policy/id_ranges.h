@@ -5,8 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* The pool of host IDs: those that systemd leaves unused (UIDS-GIDS) and that fit in a signed
- * 32-bit integer. */
+/* Host IDs for user namespaces. They are unused by systemd (see its UIDS-GIDS document) and fit in
+ * a signed 32-bit integer. */
 #define ID_RANGES_FIRST 0x70000000u
 #define ID_RANGES_MAX   0x0ffeu
 
@@ -17,9 +17,9 @@ struct id_ranges {
 
 /* Marks every range that overlaps [first, first + count) as taken. */
 void id_ranges_take(struct id_ranges *ranges, uint64_t first, uint64_t count);
-/* Marks the IDs in the "name:first:count" lines of /etc/subuid or /etc/subgid. */
+/* Marks as taken the IDs in the "name:first:count" lines of /etc/subuid or /etc/subgid. */
 void id_ranges_take_delegated(struct id_ranges *ranges, const char *text);
-/* Marks the IDs in the contents of /etc/passwd or /etc/group. */
+/* Marks as taken the IDs listed in `text`, the contents of /etc/passwd or /etc/group. */
 void id_ranges_take_named(struct id_ranges *ranges, const char *text);
 /* Returns the first ID of a free range, or 0 if there is none. `seed` picks where the search
  * starts, so that agents on one host rarely collide. */

@@ -4,8 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#define FIELDS_MAX 7                    /* passwd(5): name:password:uid:gid:gecos:home:shell */
-#define ID_MAX     UINT32_C(0xfffffffe) /* The kernel treats -1 as "no change". */
+#define FIELDS_MAX 7 /* passwd(5): name:password:uid:gid:gecos:home:shell */
+#define ID_MAX                                                                                     \
+    UINT32_C(0xfffffffe) /* The largest valid ID; the kernel treats -1 as "no change".             \
+                          */
 
 struct field {
     const char *text;

@@ -22,14 +22,14 @@ struct passwd_files {
 struct passwd_identity {
     uint32_t uid;
     uint32_t gid;
-    uint32_t groups[RUNTIME_GROUPS_MAX]; /* Supplementary groups, those from the spec first. */
+    uint32_t groups[RUNTIME_GROUPS_MAX]; /* Supplementary groups. The spec's groups come first. */
     size_t groups_count;
     char home[PASSWD_HOME_BYTES_MAX]; /* "/" if unknown. */
 };
 
-/* Resolves the image's user ("", "uid", "uid:gid", "name", "name:group" or a mix), which `run_as_*`
- * override. The group defaults to the user's primary group, or 0. Fails with ERROR_INVALID for an
- * unknown name or a runAsNonRoot violation. */
+/* Resolves the image's user ("", "uid", "uid:gid", "name", "name:group" or a mix). The `run_as_*`
+ * fields override it. The group defaults to the user's primary group, or 0. Fails with
+ * ERROR_INVALID for an unknown name or a runAsNonRoot violation. */
 int passwd_resolve(const struct passwd_files *files, const struct runtime_container *container,
                    struct passwd_identity *ret_identity, struct error *error);
 

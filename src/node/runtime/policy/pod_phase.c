@@ -59,8 +59,8 @@ void decide_termination(int wait_status, bool had_oom_kills, bool killed_by_us,
     end->exit_code = end->signal ? 128 + end->signal : WEXITSTATUS(wait_status);
     const char *reason = end->exit_code == 0 ? "Completed" : "Error";
     end->message[0] = 0;
-    /* Processes in a PID namespace cannot send SIGKILL to its PID 1 (pid_namespaces(7)), so the
-     * signal came from the kernel. */
+    /* Treat the SIGKILL as the OOM killer's. No process in the container can send SIGKILL to its
+     * PID 1 (pid_namespaces(7)). */
     if (had_oom_kills && end->signal == SIGKILL && !killed_by_us) {
         reason = "OOMKilled";
         snprintf(end->message, sizeof(end->message), "the memory limit was exceeded");

@@ -12,7 +12,7 @@ int seccomp_program_export(scmp_filter_ctx context, struct buf *out, struct erro
 {
     int fd = memfd_create("seccomp", MFD_CLOEXEC);
     if (fd < 0)
-        return error_set_errno(error, errno, "memfd_create");
+        return error_set_errno(error, errno, "cannot create an in-memory file");
     int result = seccomp_export_bpf(context, fd);
     uint8_t chunk[4096];
     ssize_t count = 0;
@@ -21,10 +21,10 @@ int seccomp_program_export(scmp_filter_ctx context, struct buf *out, struct erro
         buf_append(out, chunk, (size_t)count);
         offset += count;
     }
+    int errnum = count < 0 ? errno : -result;
     close(fd);
-    if (result < 0 || count < 0)
-        return error_set(error, ERROR_INTERNAL,
-                         "cannot export the seccomp profile (libseccomp result %d)", result);
+    if (errnum != 0)
+        return error_set_errno(error, errnum, "cannot export the seccomp profile");
     if (out->size_bytes > SECCOMP_BPF_BYTES_MAX)
         return error_set(error, ERROR_LIMIT,
                          "the seccomp filter has %zu instructions; the kernel's limit is %zu",

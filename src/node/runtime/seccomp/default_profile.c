@@ -28,8 +28,8 @@
     (CLONE_NEWNS | CLONE_NEWCGROUP | CLONE_NEWUTS | CLONE_NEWIPC | CLONE_NEWUSER | CLONE_NEWPID |  \
      CLONE_NEWNET)
 
-/* Harmless personality(2) values: PER_LINUX and PER_LINUX32, each with or without UNAME26, and the
- * query. */
+/* Harmless personality(2) values: PER_LINUX and PER_LINUX32, each with or without UNAME26, and
+ * 0xffffffff, which only reads the current value. */
 static const uint64_t personalities[] = {0x0, 0x8, 0x20000, 0x20008, 0xffffffff};
 
 uint64_t seccomp_profile_key(uint64_t caps_mask)
@@ -69,7 +69,7 @@ static int allow_if(scmp_filter_ctx context, int call, enum scmp_compare compare
     return seccomp_rule_add_array(context, SCMP_ACT_ALLOW, call, 1, &condition);
 }
 
-/* Allows the calls that depend on their arguments. */
+/* Allows the system calls that are safe only with certain arguments. */
 static int allow_conditional(scmp_filter_ctx context, uint64_t caps_mask)
 {
     int result = 0;
@@ -136,14 +136,13 @@ static const uint32_t families_rejected[] = {AF_DECnet, AF_ECONET, AF_ATMSVC, AF
 #define FAMILY_STEPS_COUNT      (FAMILIES_REJECTED_COUNT + 3)
 
 #if defined(__x86_64__)
-/* arch/x86/entry/syscalls/syscall_32.tbl; linux/net.h */
+/* Numbers from arch/x86/entry/syscalls/syscall_32.tbl and linux/net.h. */
 #define I386_SOCKETCALL 102
 #define I386_SOCKET     359
-#define CALL_SOCKET     1 /* First argument of socketcall(2). */
+#define CALL_SOCKET     1 /* SYS_SOCKET in linux/net.h. */
 #endif
 
-/* Appends code that jumps to the address family check for socket(2), and past it for other
- * calls. */
+/* Appends BPF code that sends socket(2) to the address family check. Other calls skip the check. */
 static void append_dispatch(struct buf *out)
 {
     const uint32_t newest_call = newest_known_call();

@@ -15,7 +15,8 @@
 #include "base/buf.h"
 #include "base/error.h"
 
-#define SECCOMP_BPF_BYTES_MAX (4096 * 8) /* BPF_MAXINSNS instructions. */
+/* Size of the largest filter (BPF_MAXINSNS instructions). */
+#define SECCOMP_BPF_BYTES_MAX (4096 * 8)
 
 /* Appends the program (an array of `struct sock_filter`) for `caps_mask`. Takes about 10 ms, so
  * cache the result. */

@@ -14,8 +14,8 @@
 #include "policy/capabilities.h"
 #include "runtime/root.h"
 
-/* The file next to the writable layer that keeps the compiled profile for later execs, because the
- * profile's source may change. */
+/* Name of the file that stores a container's compiled profile, next to its writable layer. Later
+ * execs use it, because the profile's source may have changed. */
 #define KEPT_NAME "seccomp"
 
 static void name_kept(const struct managed_pod *pod, const struct runtime_container *container,
@@ -95,8 +95,9 @@ static int choose_localhost(const struct managed_pod *pod,
         return error_prefix(error, "seccomp profile %s", container->seccomp_profile);
     filter->bpf = filter->own.data;
     filter->bpf_bytes = filter->own.size_bytes;
-    /* Install the filter last if possible, so that it need not allow the setup calls. This requires
-     * no_new_privs, and no init process, which must be filtered too. */
+    /* If possible, install the filter just before the command, so that it need not allow the setup
+     * calls. This requires no_new_privs. It is not done with an init process, which must also be
+     * filtered. */
     filter->bpf_last = container->no_new_privs && !container->init_process;
     return 0;
 }

@@ -5,9 +5,9 @@
 #include "runtime_internal.h"
 
 enum filter_use {
-    FILTER_START, /* Container start: reload any Localhost profile. */
-    FILTER_ENTER, /* Exec: reuse the running container's filter. */
-    FILTER_COPY,  /* File copy: ignore a Localhost profile, which may block copying. */
+    FILTER_START, /* For a container start: reload any Localhost profile. */
+    FILTER_ENTER, /* For an exec: reuse the running container's filter. */
+    FILTER_COPY,  /* For a file copy: ignore any Localhost profile, which could block it. */
 };
 
 struct filter {
@@ -18,8 +18,8 @@ struct filter {
     struct buf own;
 };
 
-/* Selects the filter, whose program is valid until the next call or filter_fini(). Worker thread
- * only. */
+/* Selects the container's seccomp filter. Its BPF program is valid until the next call or
+ * filter_fini(). Worker thread only. */
 int filter_choose(const struct managed_pod *pod, const struct runtime_container *container,
                   enum filter_use use, struct filter *ret_filter, struct error *error);
 void filter_fini(struct filter *filter); /* Call even after a failure. */

@@ -13,7 +13,7 @@
 /* A client that reads nothing for this long is detached. Detecting a dead connection could take
  * much longer. */
 #define STALL_TIMEOUT_MS 10000
-/* Output kept for the first client; a few screens. */
+/* Maximum output kept for the first client to attach. */
 #define EARLY_BYTES_MAX ((size_t)16 << 10)
 
 #define CHANNEL_OWNER(watch)                                                                       \
@@ -34,7 +34,7 @@ void attach_take_streams(struct shim *shim, struct instance *instance)
     if (count < 0 && (errno == EAGAIN || errno == EINTR))
         return;
     watch_close(shim, &instance->channel);
-    if (count <= 0) /* The start failed; the error pipe reports why. */
+    if (count <= 0) /* The container failed to start; the error pipe reports why. */
         return;
     for (int i = 0; i < count; i++)
         (void)fcntl(fds[i], F_SETFL, O_NONBLOCK);
@@ -132,7 +132,8 @@ static void push(struct shim *shim, struct attachment *attachment)
         update_backpressure(shim, attachment->instance);
 }
 
-/* Flushes buffered output. If there is none, the event can only be a hangup. */
+/* Flushes buffered output. If nothing is buffered, the event is a hangup, so drops the
+ * attachment. */
 static void on_writable(struct shim *shim, struct attachment *attachment, int stream)
 {
     if (attachment->left[stream].size_bytes > 0)
@@ -244,7 +245,7 @@ static void close_all(int fds[static 3])
             close(fds[i]);
 }
 
-/* Creates the pipes and sends the agent its ends. */
+/* Creates the pipes and sends one end of each to the agent. */
 static int connect_streams(struct shim *shim, struct attachment *attachment, bool input)
 {
     static void (*const handlers[2])(struct shim *, struct watch *) = {stdout_writable,

@@ -92,7 +92,8 @@ static int create_pause_image(void)
     return fd;
 }
 
-/* Returns a signalfd for SIGCHLD. Ignores the signals that target an agent or its terminal. */
+/* Returns a signalfd for SIGCHLD. Also ignores signals such as SIGINT and SIGTERM, which are meant
+ * for the agent. */
 static int open_signals(void)
 {
     sigset_t set;

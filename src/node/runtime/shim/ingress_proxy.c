@@ -61,7 +61,8 @@ static int bind_socket(int type, uint32_t ip, uint16_t port)
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &zero, sizeof(zero));
     else /* IP_FREEBIND allows binding while the gateway interface is being recreated. */
         (void)setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &one, sizeof(one));
-    /* For UDP, this allows binding one address while another resolver is bound to the wildcard. */
+    /* For UDP, SO_REUSEADDR allows binding one address while another DNS server listens on all
+     * addresses. */
     (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
     int bound = both ? bind(fd, (struct sockaddr *)&any, sizeof(any))
                      : bind(fd, (struct sockaddr *)&address, sizeof(address));

@@ -8,7 +8,7 @@
 #define BYTES_PER_MS ((uint64_t)8 << 10)
 /* Burst size, for startup output and stack traces. */
 #define BURST_BYTES ((uint64_t)16 << 20)
-/* Reading resumes once this much of the burst is available again. */
+/* A throttled container resumes once it has regained this much of BURST_BYTES. */
 #define PAUSE_BYTES ((uint64_t)1 << 20)
 
 void throttle_charge(struct shim *shim, struct instance *instance, uint64_t size_bytes)

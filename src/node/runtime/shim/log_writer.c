@@ -11,8 +11,8 @@
 #include "base/memory.h"
 #include "shim_internal.h"
 
-/* Buffer size for one full pipe's output as records. All loggers share the buffer, since there is
- * only one thread. */
+/* Fits the log records made from one full pipe. All loggers share the buffer, since there is only
+ * one thread. */
 #define BATCH_BYTES ((size_t)256 << 10)
 #define PATH_BYTES  4096
 
@@ -51,7 +51,7 @@ static void rotate(struct logger *logger)
             snprintf(from, sizeof(from), "%s", logger->path);
         else
             snprintf(from, sizeof(from), "%s.%u", logger->path, i - 1);
-        (void)rename(from, to); /* A missing file only leaves a gap. */
+        (void)rename(from, to); /* Ignore errors; older files may not exist. */
     }
     if (kept_max == 0)
         (void)unlink(logger->path);

@@ -94,7 +94,8 @@ void instance_free(struct shim *shim, struct instance *instance)
     mem_free(instance);
 }
 
-/* Kills the pod's processes and frees it. The pause process is later reaped as an unknown child. */
+/* Kills the pod's processes and frees the pod. Its pause process is reaped later, as an untracked
+ * child. */
 void shim_pod_free(struct shim *shim, struct pod *pod)
 {
     while (!LIST_EMPTY(&pod->instances)) {

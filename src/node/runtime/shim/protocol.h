@@ -20,35 +20,40 @@
  * LIST. */
 #define SHIM_QUEUE_BYTES_MAX ((size_t)16 << 20)
 
-/* The comments list the fields of each message, and after "->" those of its reply. */
+/* Each comment lists the message's fields. Fields after "->" belong to the reply. */
 enum shim_message_type {
-    SHIM_HELLO = 1,       /* -> protocol, build, pid, in_use_count */
-    SHIM_LIST,            /* -> pods */
-    SHIM_START_POD,       /* body (launch_pod) -> pid, wall_ms; then POD_STARTED or POD_EXITED */
-    SHIM_START_CONTAINER, /* body (launch_container) -> pid, wall_ms; then STARTED, EXITED */
-    SHIM_EXEC,            /* body (launch_exec) -> pid; then EXEC_EXITED */
-    SHIM_SIGNAL,          /* pod_id, name, signal */
-    SHIM_STOP_POD,        /* pod_id. Kills and forgets the pod. */
-    SHIM_FORGET,          /* pod_id, name, attempt. The exit status is now on disk. */
-    SHIM_QUIT,            /* Rejected while the shim has pods. */
-    SHIM_INGRESS_PROXY,   /* body (launch_ingress_proxy) -> pid, failure.text (listen errors) */
-    /* pod_id, name, attempt, input, plus a socket for returning the streams; then EXEC_EXITED */
+    SHIM_HELLO = 1, /* Replies with protocol, build, pid, in_use_count. */
+    SHIM_LIST,      /* Replies with pods. */
+    SHIM_START_POD, /* body (launch_pod) -> pid, wall_ms. POD_STARTED or POD_EXITED follows. */
+    /* body (launch_container) -> pid, wall_ms. The events STARTED and EXITED follow. */
+    SHIM_START_CONTAINER,
+    SHIM_EXEC,          /* body (launch_exec) -> pid. EXEC_EXITED follows. */
+    SHIM_SIGNAL,        /* Fields: pod_id, name, signal. */
+    SHIM_STOP_POD,      /* pod_id. Kills and forgets the pod. */
+    SHIM_FORGET,        /* pod_id, name, attempt. Sent once the exit status is saved. */
+    SHIM_QUIT,          /* Rejected while the shim has pods. */
+    SHIM_INGRESS_PROXY, /* body (launch_ingress_proxy) -> pid. Listen errors are in failure.text. */
+    /* Fields: pod_id, name, attempt, input. Passes a socket on which the shim returns the streams.
+     * EXEC_EXITED follows. */
     SHIM_ATTACH,
     SHIM_LIMIT, /* pod_id, until_boot_ms. Sets or extends the pod's kill deadline. */
-    /* START_POD with a user namespace. A separate number makes older shims reject the pod. */
+    /* Like START_POD, but with a user namespace. It is a separate type so that older shims reject
+     * it. */
     SHIM_START_USERNS_POD,
 
-    SHIM_REPLY = 100, /* error_code and failure, if the call failed */
-    SHIM_EXITED,      /* pod_id, name, attempt, wait_status, wall_ms, failure */
-    SHIM_POD_EXITED,  /* pod_id, failure. The pause process exited unexpectedly. */
-    SHIM_EXEC_EXITED, /* call_id, wait_status, timed_out, output, failure */
+    SHIM_REPLY = 100, /* Sets error_code and failure if the call failed. */
+    /* A container exited. Fields: pod_id, name, attempt, wait_status, wall_ms, failure. */
+    SHIM_EXITED,
+    SHIM_POD_EXITED, /* pod_id, failure. The pause process exited unexpectedly. */
+    /* An exec exited. Fields: call_id, wait_status, timed_out, output, failure. */
+    SHIM_EXEC_EXITED,
     SHIM_STARTED,     /* pod_id, name, attempt. The container reached execve(). */
     SHIM_POD_STARTED, /* pod_id. The sandbox is ready. */
 };
 
 /* Why a call failed, or why a process exited before execve(). All zero if neither happened. */
 struct shim_failure {
-    uint32_t step; /* An `enum step`. */
+    uint32_t step; /* The setup step that failed (`enum step`). */
     int errnum;
     const char *text;
 };
@@ -86,7 +91,7 @@ struct shim_message {
     pid_t pid;
     int signal;
     int wait_status;        /* A waitpid(2) status. */
-    uint64_t wall_ms;       /* The start time in a reply, the exit time in an event. */
+    uint64_t wall_ms;       /* In a reply, the start time. In an event, the exit time. */
     uint64_t until_boot_ms; /* The kill deadline, in CLOCK_BOOTTIME. */
     bool input;             /* The attaching client wants stdin. */
     bool timed_out;

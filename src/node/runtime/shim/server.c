@@ -18,7 +18,7 @@ void serve_send(struct shim *shim, const struct shim_message *message)
     if (shim->connection.fd < 0)
         return;
     shim_frame_encode(message, &frame);
-    /* If this overflows, serve_flush() disconnects the agent later, when no handler is running. */
+    /* If the buffer overflows, serve_flush() disconnects the agent later, outside any handler. */
     buf_append(&shim->output, frame.data, frame.size_bytes);
     buf_fini(&frame);
 }
@@ -47,7 +47,8 @@ static void reply_done(struct shim *shim, uint64_t id)
 
 static void call_hello(struct shim *shim, uint64_t id)
 {
-    /* Count a proxy that serves HTTP as a pod, so that a newer agent does not replace this shim. */
+    /* If the ingress proxy serves HTTP, count it like a pod, so that a newer agent does not replace
+     * this shim. */
     unsigned count = shim->pods_count + (ingress_proxy_is_needed(&shim->ingress_proxy) ? 1u : 0u);
     serve_send(shim, &(struct shim_message){.type = SHIM_REPLY,
                                             .id = id,
@@ -245,8 +246,8 @@ static void drop_passed(struct shim *shim)
     shim->passed_fd = -1;
 }
 
-/* Reads from the agent. A call's first byte may carry a descriptor. One read never returns two
- * descriptors (unix(7)), so the descriptor belongs to the first call that completes. */
+/* Reads from the agent. A file descriptor may arrive with the first byte of a call. One read
+ * returns at most one (unix(7)), so it belongs to the next call that is fully received. */
 static ssize_t receive(struct shim *shim, uint8_t *bytes, size_t size_bytes)
 {
     union {

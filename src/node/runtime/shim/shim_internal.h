@@ -60,7 +60,7 @@ struct logger {
     uint64_t bytes_max;
     uint32_t files_max;
     uint64_t lost_bytes;
-    uint64_t written_bytes;           /* Total across rotations. */
+    uint64_t written_bytes;           /* Bytes written, including rotated files. */
     struct log_splitter splitters[2]; /* Indexed by `enum log_stream`. */
 };
 
@@ -96,7 +96,7 @@ struct pod {
     RB_ENTRY(pod) by_id;
     char id[RUNTIME_POD_ID_CHARS + 1];
     struct instance_list instances;
-    uint64_t until_ms; /* Kill deadline in boot time; UINT64_MAX if none. */
+    uint64_t until_ms; /* Kill deadline, in boot clock time; UINT64_MAX if none. */
     bool is_expired;   /* The pod was killed at `until_ms`. */
 };
 
@@ -107,12 +107,12 @@ struct exec {
     struct process process;
     LIST_ENTRY(exec) in_shim;
     uint64_t call_id;
-    uint64_t deadline_ms; /* Boot time; UINT64_MAX if none. */
+    uint64_t deadline_ms; /* Timeout, in boot clock time; UINT64_MAX if none. */
     bool timed_out;
-    char *cgroup;            /* Contains the exec and its descendants; may be NULL. */
+    char *cgroup;            /* The cgroup of the exec and its descendants; may be NULL. */
     const char *cgroup_name; /* The suffix of `cgroup` that starts at the pod ID. */
-    struct watch channel;    /* Interactive execs only; the agent closes it to hang up. */
-    struct watch output[2];  /* Both streams are collected in `text`. */
+    struct watch channel; /* Interactive execs only. The agent closes this socket to disconnect. */
+    struct watch output[2]; /* Both streams are collected in `text`. */
     struct buf text;
     size_t text_bytes_max;
 };
@@ -127,7 +127,8 @@ struct attachment {
     uint64_t call_id;
     struct watch output[2]; /* Indexed by `enum log_stream`. */
     struct buf left[2];     /* Output that did not fit in the pipes. */
-    uint64_t detach_at_ms;  /* Boot time at which to detach; UINT64_MAX if nothing is buffered. */
+    /* When to detach this stalled client, in boot clock time; UINT64_MAX if nothing is buffered. */
+    uint64_t detach_at_ms;
 };
 
 LIST_HEAD(attachment_list, attachment);
@@ -170,7 +171,7 @@ struct shim {
     struct shim_pods pods;
     unsigned pods_count;
     struct shim_processes processes;
-    uint64_t limit_ms; /* No pod's `until_ms` is earlier than this. */
+    uint64_t limit_ms; /* No pod's kill deadline is earlier than this. */
     struct exec_list execs;
     unsigned execs_count;
     struct attachment_list attachments;
@@ -200,7 +201,8 @@ struct pod *shim_find_pod(struct shim *shim, const char *id);
 struct instance *shim_find_instance(struct pod *pod, const char *name);
 void shim_pod_free(struct shim *shim, struct pod *pod);
 void instance_free(struct shim *shim, struct instance *instance);
-/* Pauses or resumes reading the instance's output according to its flags. */
+/* Pauses or resumes reading a container's output, as log throttling and attached clients
+ * require. */
 void instance_update_reading(struct shim *shim, struct instance *instance);
 void exec_free(struct shim *shim, struct exec *exec);
 /* Kills the exec and all its descendants, even those that left its session (containerd#4594). */
@@ -220,8 +222,8 @@ void shim_start_exec(struct shim *shim, uint64_t call_id, struct bytes body, str
 void shim_read_output(struct shim *shim, struct instance *instance, const int fds[static 2]);
 /* Drains the error pipe of a process that has exited. */
 void shim_finish_start(struct shim *shim, struct process *process);
-/* If the process exited before execve(), returns the failure that it reported, or else its exit
- * status. The string points into `process`. */
+/* Explains why a process exited before execve(): returns the failure that it reported, or its exit
+ * status if it reported none. The result's text points into `process`. */
 struct shim_failure shim_explain_start(struct process *process);
 /* Returns the `type` object that embeds `process`. */
 #define PROCESS_OWNER(process, type) ((type *)(void *)((char *)(process)-offsetof(type, process)))
@@ -230,7 +232,7 @@ struct shim_failure shim_explain_start(struct process *process);
 struct spawn_fds {
     int error_fd;      /* Read end of the error pipe. */
     int output_fds[2]; /* stdout and stderr; -1 if unused. */
-    int channel_fd;    /* Receives the streams of an attachable container; otherwise -1. */
+    int channel_fd;    /* Socket that delivers an attachable container's streams, or -1. */
 };
 struct launch_pod;
 struct launch_container;
@@ -255,7 +257,7 @@ void logger_feed(struct logger *logger, enum log_stream stream, const char *data
 void logger_close(struct logger *logger);
 
 /* shim/kill_deadline.c */
-/* Sets or extends the boot time at which the pod is killed. */
+/* Sets or extends the pod's kill deadline, given in boot clock time. */
 void limit_pod(struct shim *shim, struct pod *pod, uint64_t until_ms);
 /* Kills pods whose deadline has passed. Returns the next time to check, or UINT64_MAX. */
 uint64_t limit_enforce(struct shim *shim, uint64_t now_ms);
@@ -272,7 +274,7 @@ void throttle_forget(struct instance *instance);
  * descriptor. */
 void attach_expect(struct shim *shim, struct instance *instance, int channel_fd,
                    const struct runtime_container *container);
-/* Receives the streams if they have arrived. */
+/* Receives the container's stream descriptors, if they have arrived. */
 void attach_take_streams(struct shim *shim, struct instance *instance);
 /* Handles SHIM_ATTACH. */
 void attach_begin(struct shim *shim, const struct shim_message *call);

@@ -15,11 +15,11 @@
 #include "shim_internal.h"
 
 #define NAMESPACES_OF_POD (CLONE_NEWNS | CLONE_NEWIPC | CLONE_NEWUTS | CLONE_NEWPID)
-/* For a pod with a user namespace. child/sandbox.c creates the remaining namespaces, so that the
- * user namespace owns them. */
+/* Namespaces created first for a pod with a user namespace. child/sandbox.c creates the rest, so
+ * that the user namespace owns them. */
 #define NAMESPACES_OF_NODE (CLONE_NEWNS | CLONE_NEWPID)
 
-/* Index 0 of each pair is the shim's end. */
+/* In each descriptor pair, index 0 is the shim's end. */
 struct pipes {
     int error[2];
     int output[2][2];

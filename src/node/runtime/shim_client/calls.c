@@ -101,7 +101,7 @@ void call_signal(struct managed_container *container, int signal)
 static void on_stop_reply(void *user, const struct shim_message *reply, const struct error *error)
 {
     (void)reply;
-    (void)error; /* If the shim is gone, the clear job kills through the cgroup. */
+    (void)error; /* If the shim is gone, job_clear_pod() kills the pod's cgroup. */
     managed_pod_on_stopped(user);
 }
 

@@ -27,7 +27,7 @@ struct shim_client {
     struct buf input;
     bool lost;
     bool closed;
-    size_t passing_count; /* Descriptor handles that are still being sent. */
+    size_t passing_count; /* Number of file descriptors still being sent. */
     char read_bytes[READ_BYTES];
 };
 
@@ -35,7 +35,7 @@ struct write_request {
     uv_write_t request;
     struct shim_client *client;
     uint8_t *data;
-    uv_pipe_t passed; /* Sent with the data if `has_passed` is set. */
+    uv_pipe_t passed; /* A descriptor to send with the data, if `has_passed` is set. */
     bool has_passed;
 };
 
@@ -45,7 +45,7 @@ static void deliver(struct pending *pending, const struct shim_message *reply,
                     const struct error *error)
 {
     shim_reply_fn *on_reply = pending->on_reply;
-    /* Cast away const, which exists only for shim_client_forget(). */
+    /* Cast away const. The stored pointer is const only to suit shim_client_forget(). */
     void *user;
     memcpy(&user, &pending->user, sizeof(user));
     LIST_REMOVE(pending, next);

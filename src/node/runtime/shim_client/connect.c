@@ -21,7 +21,7 @@
 
 #define RESPONSE_MS_MAX 5000
 /* Maximum connection attempts. Replacing an old shim takes up to three, because it may accept one
- * more connection after QUIT. The fourth covers a shim that was about to exit anyway. */
+ * more connection after QUIT. A fourth is needed if a shim happens to be exiting already. */
 #define CONNECT_TRIES 4
 #define SOCKET_NAME   "socket"
 
@@ -177,8 +177,8 @@ static int start_shim(const struct link_config *config, int dir_fd, const struct
     return fd < 0 ? error_set_errno(error, errno, "cannot connect to the shim") : fd;
 }
 
-/* Performs the handshake on `fd`, or starts a shim if `fd` is -1. A shim that disconnects was
- * exiting, so the function tries again. */
+/* Performs the handshake on `fd`, or with a new shim if `fd` is -1. Retries if the shim
+ * disconnects, which means that it was exiting. */
 static int handshake(const struct link_config *config, int dir_fd, int fd,
                      const struct shim_image *image, struct link *link, struct error *error)
 {
@@ -210,7 +210,7 @@ static int handshake(const struct link_config *config, int dir_fd, int fd,
         return 0;
     }
     return error_set(error, ERROR_INTERNAL,
-                     "cannot replace the shim: its replacement is also from another build");
+                     "cannot replace the shim: the newly started shim is also from another build");
 }
 
 bool shim_link_was_used(const char *run_dir)

@@ -10,7 +10,7 @@
 #include "common/unix_socket.h"
 #include "runtime_internal.h"
 
-/* Retry interval, for example when another program is using the port. */
+/* Retry interval after the proxy fails to listen, for example because its port is in use. */
 #define RETRY_MS 30000
 
 static void on_reply(void *user, const struct shim_message *reply, const struct error *error)

@@ -37,20 +37,22 @@ static int copy_exe(int from_fd, int to_fd, size_t size_bytes, struct error *err
     while ((size_t)offset < size_bytes) {
         ssize_t count = sendfile(to_fd, from_fd, &offset, size_bytes - (size_t)offset);
         if (count <= 0)
-            return error_set_errno(error, count < 0 ? errno : EIO, "cannot copy the executable");
+            return error_set_errno(error, count < 0 ? errno : EIO,
+                                   "cannot copy the shim's executable into memory");
     }
     if (fcntl(to_fd, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK | F_SEAL_SEAL) < 0)
-        return error_set_errno(error, errno, "cannot seal the executable");
+        return error_set_errno(error, errno,
+                               "cannot seal the in-memory copy of the shim's executable");
     return 0;
 }
 
 static int hash_image(int fd, size_t size_bytes, char build[static LINK_BUILD_CHARS + 1],
                       struct error *error)
 {
-    /* Prefault all pages, since 2,000 separate faults cost more than the copy. */
+    /* MAP_POPULATE avoids about 2,000 slow page faults. */
     void *data = mmap(NULL, size_bytes, PROT_READ, MAP_SHARED | MAP_POPULATE, fd, 0);
     if (data == MAP_FAILED)
-        return error_set_errno(error, errno, "cannot map the executable");
+        return error_set_errno(error, errno, "cannot map the shim's executable into memory");
     snprintf(build, LINK_BUILD_CHARS + 1, "%016llx",
              (unsigned long long)hash64(data, size_bytes, 0));
     munmap(data, size_bytes);
@@ -71,7 +73,7 @@ int shim_image_open(const char *exe, struct shim_image *ret_image, struct error 
     int result = -1;
     struct shim_image image = {.fd = memfd_create("shoal", MFD_CLOEXEC | MFD_ALLOW_SEALING)};
     if (image.fd < 0)
-        error_set_errno(error, errno, "memfd_create");
+        error_set_errno(error, errno, "cannot create an in-memory file");
     else if (copy_exe(exe_fd, image.fd, size_bytes, error) == 0 &&
              hash_image(image.fd, size_bytes, image.build, error) == 0)
         result = 0;
@@ -108,7 +110,7 @@ static int starter_open(struct starter *starter, const struct shim_image *image,
         (struct starter){.image_fd = image->fd, .listen_fd = -1, .null_fd = -1, .log_fd = -1};
     snprintf(starter->build, sizeof(starter->build), "%s", image->build);
     snprintf(starter->idle, sizeof(starter->idle), "%u", idle_ms);
-    /* Keep the descriptor clear of SHIM_LISTEN_FD until dup2(). */
+    /* Copy the socket above SHIM_LISTEN_FD, so that it cannot collide with the later dup2(). */
     starter->listen_fd = fcntl(listen_fd, F_DUPFD_CLOEXEC, SHIM_LISTEN_FD + 1);
     starter->null_fd = open("/dev/null", O_RDWR | O_CLOEXEC);
     starter->log_fd =
@@ -175,7 +177,7 @@ int shim_start(const struct shim_image *image, int listen_fd, int dir_fd,
         if (errno != EINTR)
             return error_set_errno(error, errno, "cannot wait for the shim to start");
     if (!WIFEXITED(wait_status) || WEXITSTATUS(wait_status) != 0)
-        return error_set(error, ERROR_IO, "the shim did not start (status 0x%x)",
+        return error_set(error, ERROR_IO, "the shim did not start (wait status 0x%x)",
                          (unsigned)wait_status);
     return 0;
 }

@@ -12,7 +12,7 @@
  * CVE-2019-5736) nor an upgrade can modify. */
 struct shim_image {
     int fd;
-    char build[LINK_BUILD_CHARS + 1]; /* Hash of the contents. */
+    char build[LINK_BUILD_CHARS + 1]; /* Hash of the executable. */
 };
 
 int shim_image_open(const char *exe, struct shim_image *ret_image, struct error *error);

@@ -17,19 +17,19 @@
 /* Measure at least this often while usage changes, because space freed elsewhere can hide a pod's
  * growth. */
 #define MEASURE_MS_MAX 60000
-/* Time budget for measuring, divided among all pods. */
+/* Time budget for measuring disk usage, divided among all pods. */
 #define WALK_MS_MAX 10000
 #define WALK_MS_MIN 100
-/* A pod's etc directory counts as usage only above this size, because the runtime itself writes
- * those files. */
+/* The runtime writes a pod's etc directory itself, so the directory counts as disk usage only above
+ * this size. */
 #define ETC_BYTES_FREE ((uint64_t)1 << 20)
-/* Consecutive good checks needed to clear disk pressure. */
+/* Disk pressure clears after this many consecutive checks find enough space. */
 #define ENOUGH_COUNT 3
 
 struct eviction_job {
     struct worker_job job;
     struct runtime *runtime;
-    struct arena arena; /* Backs `pods`. */
+    struct arena arena; /* Holds the memory of `pods`. */
     struct evict_disk disk;
     bool failed;
     /* Used only when the job measures pods. */
@@ -211,7 +211,8 @@ static void add_pod(struct eviction_job *job, const struct managed_pod *pod)
                            .is_terminating = managed_pod_is_terminating(pod)};
 }
 
-/* Reposts `job` to measure all pods, or only those with limits. */
+/* Posts `job` again to measure disk usage: of all pods if `all` is set, otherwise only of pods with
+ * limits. */
 static void measure(struct eviction_job *job, bool all)
 {
     struct runtime *runtime = job->runtime;

@@ -15,7 +15,8 @@
 #include "policy/resolv_conf.h"
 
 #define RESOLV_CONF_BYTES_MAX ((size_t)64 << 10)
-#define HOSTS_BYTES_MAX       ((size_t)8 << 20) /* Fits ad-blocking lists of 100,000 lines. */
+/* Fits a hosts file with a 100,000-line ad-blocking list. */
+#define HOSTS_BYTES_MAX ((size_t)8 << 20)
 
 static int create_empty_dir(const struct managed_pod *pod, const struct runtime_volume *volume,
                             struct error *error)
@@ -101,8 +102,8 @@ static int write_etc(const struct managed_pod *pod, const char *name, const char
     return 0;
 }
 
-/* Copies the host's /etc/hosts for a host-network pod (Kubernetes, hostAliases). Returns false if
- * the default contents apply, as when the file is missing or too large. */
+/* Copies the host's /etc/hosts for a host-network pod, as Kubernetes does. Returns false for other
+ * pods, or if the file is empty, missing or too large. */
 static bool copy_host_names(const struct managed_pod *pod, struct buf *text)
 {
     struct error ignored;

@@ -16,18 +16,19 @@ enum sim_fault {
     SIM_FAULT_DUPLICATE, /* Duplicated datagrams. */
     SIM_FAULT_REORDER,   /* Delayed datagrams. */
     SIM_FAULT_PARTITION, /* A partition into two or three sides. */
-    SIM_FAULT_ONE_WAY,   /* A partition that drops only one direction. */
-    SIM_FAULT_BRIDGE,    /* Two sides, and one node that reaches both. */
+    SIM_FAULT_ONE_WAY,   /* A partition that drops traffic in only one direction. */
+    SIM_FAULT_BRIDGE,    /* A partition in which one node reaches both sides. */
     SIM_FAULT_FLAP,      /* A partition that heals and recurs. */
     SIM_FAULT_STALL,     /* An agent is paused (SIGSTOP, swapping, a paused VM). */
     SIM_FAULT_CLOCK,     /* Wall clocks jump. */
-    SIM_FAULT_DRIFT,     /* Clocks run at different speeds throughout. */
-    SIM_FAULT_SLOW_DISK, /* Commits are slow. */
-    SIM_FAULT_FULL_DISK, /* Commits wait for free space. */
-    SIM_FAULT_CRASH, /* An agent crashes and restarts seconds later, possibly losing a commit. */
-    SIM_FAULT_POWER, /* A node and its pods lose power, and it reboots. */
+    SIM_FAULT_DRIFT,     /* Clocks run at different speeds for the whole run. */
+    SIM_FAULT_SLOW_DISK, /* Disk writes are slow. */
+    SIM_FAULT_FULL_DISK, /* Disk writes wait for free space. */
+    /* An agent crashes, may lose its last disk write, and restarts seconds later. */
+    SIM_FAULT_CRASH,
+    SIM_FAULT_POWER,       /* A node and its pods lose power, and it reboots. */
     SIM_FAULT_LOST_DISK,   /* A node loses its disk and rejoins with a new identity. */
-    SIM_FAULT_RESTART,     /* An agent restarts before peers can notice. */
+    SIM_FAULT_RESTART,     /* An agent restarts too quickly for peers to notice. */
     SIM_FAULT_ALL_RESTART, /* Many agents restart at once. */
     SIM_FAULT_MASS_START,  /* All nodes start in the same millisecond. */
     SIM_FAULT_VERSIONS,    /* Some nodes send fields and messages from a newer version. */
@@ -48,12 +49,12 @@ struct sim_options {
     uint64_t seed;
     uint32_t duration_ms;  /* Length of the phase with faults and writes. */
     uint32_t loss_ppm;     /* Constant datagram loss. */
-    uint32_t faults;       /* 1 << enum sim_fault */
+    uint32_t faults;       /* Bit mask of `enum sim_fault` values. */
     uint32_t writes_max;   /* The limit on user writes. */
     bool liar;             /* The last node is malicious. Needs at least three nodes. */
     bool run_once;         /* Users create only work that must not run twice. */
-    uint32_t cron_runs;    /* If nonzero, only run one CronJob this many times. */
-    bool cron_forbids;     /* That CronJob has concurrencyPolicy: Forbid. */
+    uint32_t cron_runs;    /* If nonzero, the only workload is a CronJob with this many runs. */
+    bool cron_forbids;     /* The CronJob of `cron_runs` has concurrencyPolicy: Forbid. */
     bool trace;            /* Print all trace lines and faults to stdout. */
     struct script *script; /* A scenario that replaces random users and faults, or NULL. */
     FILE *csv, *svg;       /* Outputs for measurements; may be NULL. */
@@ -79,8 +80,8 @@ void sim_run_in_child(const struct sim_options *options, struct sim_result *ret_
  */
 bool sim_same_kind(const char *a, const char *b);
 
-/* Searches, in about 200 runs at most, for a smaller run that violates the same invariant: fewer
- * fault kinds, nodes, seconds or writes, or a nearby seed. Updates `*options`. */
+/* Searches for a smaller run that violates the same invariant, and updates `*options`. Tries fewer
+ * fault kinds, nodes, seconds or writes, and nearby seeds. Makes at most about 200 runs. */
 void sim_shrink(struct sim_options *options, struct sim_result *result);
 
 /* Runs `shoal sim`; `argv[0]` is "sim". Returns 0 on success, 1 on a violation, or 2 on a usage

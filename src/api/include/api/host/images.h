@@ -12,15 +12,15 @@ struct api_blob_request {
     const char *image;
     const char *secrets; /* Pull secrets for `image`, as "NAMESPACE/NAME,...", or NULL. */
     uint64_t size_bytes; /* Expected size; used with `image`. */
-    /* Serve the blob only if it is fully downloaded. Otherwise, nodes that fetch the same blob from
-     * each other would deadlock. */
+    /* Serve the blob only if it is fully downloaded. This prevents a deadlock between nodes that
+     * fetch the same blob from each other. */
     bool complete;
 };
 
 struct api_image {
     const char *id; /* "sha256:..." */
     const char *manifest_digest;
-    const char *references; /* Space-separated; "" if there are none. */
+    const char *references; /* The image's names, separated by spaces; "" if it has none. */
     uint64_t size_bytes;
     uint64_t loaded_wall_ms;
     uint32_t containers_count; /* Containers on this node that run the image. */
@@ -58,8 +58,8 @@ struct api_host_images {
                    void (*done)(void *user, const char *names, uint64_t freed_bytes,
                                 const struct error *error),
                    void *user);
-    /* Opens an image blob for a peer; it is read like a log. Fails with ERROR_NOT_FOUND if this
-     * node does not have the blob. */
+    /* Opens an image blob for a peer. The blob is read in the same way as a log. Fails with
+     * ERROR_NOT_FOUND if this node does not have it. */
     int (*blob_open)(void *context, const struct api_blob_request *request,
                      void (*on_more)(void *user), void *user, void **ret_blob, struct error *error);
     int (*blob_read)(void *context, void *blob, struct buf *out, size_t size_bytes_max,

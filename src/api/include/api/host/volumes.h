@@ -22,9 +22,9 @@ struct api_host_volumes {
      * "size", "bytes", "incomplete", "state", "reason", "reclaimPolicy"}], "discarded": [...
      * "since"], "availableBytes"}. */
     void (*measure)(void *context, void (*done)(void *user, json_t *volumes), void *user);
-    /* Opens the data of a PVC that is moving to node `to` as a directory tree stream, which is read
-     * like a log. Fails with ERROR_UNAVAILABLE while a pod uses the volume or this node does not
-     * know about the move yet. */
+    /* Opens the data of a PVC that is moving to node `to`. The data is a directory tree stream, and
+     * is read in the same way as a log. Fails with ERROR_UNAVAILABLE if a pod uses the volume or
+     * this node does not know about the move yet. */
     int (*open)(void *context, const char *pvc, uint64_t to, void (*on_more)(void *user),
                 void *user, void **ret_volume, struct error *error);
     int (*read)(void *context, void *volume, struct buf *out, size_t size_bytes_max,

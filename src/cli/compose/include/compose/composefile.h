@@ -12,7 +12,8 @@
 #include "base/error.h"
 #include "model/encoding/yaml_reader.h"
 
-/* Maximum total size of the files in one ConfigMap or Secret, which may hold 1 MiB. */
+/* Maximum total size of the files embedded in one ConfigMap or Secret: half of the 1 MiB object
+ * limit. */
 #define COMPOSEFILE_EMBEDDED_BYTES_MAX ((size_t)512 << 10)
 
 /* Callbacks for the variables and files that a Compose file refers to. Paths are passed as

@@ -32,10 +32,11 @@ struct control_config {
 struct control_member {
     uint64_t node;
     const struct wire_member *record;
-    struct wire_resources allocated; /* Zero until known. Does not include devices. */
+    struct wire_resources allocated; /* Allocated resources, without devices; zero until known. */
 };
 
-/* Since this schema version, a run-once Pod starts only with a permit (docs/adr/0067). */
+/* Agents with this schema version or later start a run-once Pod only with a permit
+ * (docs/adr/0067). */
 #define CONTROL_SCHEMA_PERMITS 10
 
 /* The membership state of any node, whether or not it is a candidate. */
@@ -48,7 +49,7 @@ enum control_presence {
 struct control_node {
     enum control_presence presence;
     boot_ms_t since_boot_ms;
-    struct bytes name; /* Valid during the call; empty if unknown. */
+    struct bytes name; /* The node's name, or empty if unknown. Valid during the call. */
 };
 
 /* The cluster state, valid for one call. */
@@ -57,7 +58,7 @@ struct control_view {
     const struct store *store;
     const struct control_member *members; /* Sorted by node ID; includes this node. */
     size_t members_count;
-    /* When the disk counts as stuck, unless a write completes first; BOOT_MS_NEVER if no write is
+    /* The disk counts as stuck if no write completes by this time. BOOT_MS_NEVER if no write is
      * pending. */
     boot_ms_t disk_late_boot_ms;
     const char *pressure; /* Why this node accepts no new pods; NULL if it accepts them. */
@@ -65,12 +66,15 @@ struct control_view {
      * and is not held back by the isolation guard. */
     bool may_heal;
     bool leaving;
-    /* Set by `control_plan`: PVCs that a controller would create count as new PVCs. */
+    /* Set by `control_plan`. Missing PVCs that a controller would create are then treated as
+     * unbound PVCs. */
     bool is_plan;
-    bool repelled;        /* Some member has a NoExecute taint, which may evict pods. */
-    bool lacks_majority;  /* A majority of the voters has been unreachable for a few seconds. */
-    bool is_minority;     /* Fewer than half of the members are reachable. */
-    bool has_old_members; /* Some member starts run-once Pods without a permit (pods/run_once.c). */
+    bool repelled;       /* Some member has a NoExecute taint, which may evict pods. */
+    bool lacks_majority; /* A majority of the voters has been unreachable for a few seconds. */
+    bool is_minority;    /* Fewer than half of the members are reachable. */
+    /* Some member runs an older agent that starts run-once Pods without a permit
+     * (pods/run_once.c). */
+    bool has_old_members;
     /* Sequence numbers of the last write before this call and of the last persisted write. */
     uint64_t disk_requested, disk_reached;
     /* Looks up any node. If NULL, only `members` are known. */
@@ -84,14 +88,14 @@ struct control_view {
 struct control_write {
     const char *key;
     struct bytes body;            /* Canonical JSON; empty to delete the object. */
-    uint8_t uid[16];              /* Used if the object is new. */
+    uint8_t uid[16];              /* The UID to use if the object is new. */
     wall_ms_t reinstated_wall_ms; /* See `struct store_request`. */
 };
 
 /* Leases on names, granted by a majority of the voters (proto/registers.md 5). */
 enum control_lease_verb { CONTROL_LEASE_ACQUIRE, CONTROL_LEASE_RENEW, CONTROL_LEASE_RELEASE };
 struct control_lease_request {
-    uint64_t ticket; /* Returned in the response; 0 if no response is wanted. */
+    uint64_t ticket; /* Request ID, returned in the response; 0 if no response is wanted. */
     enum control_lease_verb verb;
     struct bytes name, holder;
     uint64_t token; /* The token of the lease to renew or release. */
@@ -105,9 +109,9 @@ enum control_lease_outcome {
 struct control_lease_response {
     uint64_t ticket;
     enum control_lease_outcome outcome;
-    uint64_t token;          /* Set if granted. */
+    uint64_t token;          /* The lease's token, if it was granted. */
     boot_ms_t until_boot_ms; /* If granted, when the holder must consider the lease expired. */
-    struct bytes holder;     /* If taken, the name of the node whose pod holds the lease. */
+    struct bytes holder;     /* For CONTROL_LEASE_TAKEN, the name of the holder's node. */
 };
 
 /* Callbacks into the core, which stores records and sends them to peers. The core fills in `seq`,
@@ -150,9 +154,8 @@ struct control_output {
 struct control *control_new(const struct control_config *config);
 void control_free(struct control *control);
 
-/* Reports the usage of local pods and the proxy's request rates, every 15 s, with no limit on their
- * number. Forwards what each autoscaler needs to its coordinator. O(autoscalers * (pods +
- * rates)). */
+/* Reports the usage of all local pods and the proxy's request rates. Called every 15 s. Forwards
+ * the data to the coordinators of the autoscalers that need it. O(autoscalers * (pods + rates)). */
 void control_report_usage(struct control *control, const struct control_view *view,
                           const struct wire_usage *usage, const struct control_output *output);
 void control_usage_received(struct control *control, uint64_t node, const struct wire_usage *usage,
@@ -162,9 +165,9 @@ void control_capacity_freed(struct control *control, boot_ms_t now_boot_ms);
 /* Marks a workload as changed. This is cheap; the next `control_run` does the work. */
 void control_object_changed(struct control *control, const uint8_t workload_uid[static 16],
                             const char *key, boot_ms_t now_boot_ms);
-/* Marks an object of any kind as changed, for the object controllers (objects/object_controller.h).
- * `here` means that this node accepted the write and acts immediately. O(dependents), or
- * O(contents) for a deleted namespace. */
+/* Queues a changed object for the object controllers (objects/object_controller.h). If `here`, a
+ * client wrote it through this node, which then acts immediately. O(dependents), or O(contents) for
+ * a deleted namespace. */
 void control_object_written(struct control *control, const struct store *store, const char *key,
                             bool here, struct instant now);
 /* Returns true if any object names this one as its owner. O(log objects). */
@@ -175,7 +178,7 @@ void control_disown(struct control *control, const struct control_view *view, co
 /* Reports that all writes up to `sequence` are durable, so pods that waited for them may start.
  * O(log workloads) per pod, and O(workloads) once after the disk was stuck. */
 void control_persisted(struct control *control, uint64_t sequence, boot_ms_t now_boot_ms);
-/* Reconciles every workload that ever had this key, which may now belong to another workload.
+/* Reconciles all workloads that have had this key, because a different one may now own it.
  * O(workloads). */
 void control_name_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
 void control_assignments_changed(struct control *control, const uint8_t workload_uid[static 16],
@@ -188,21 +191,21 @@ void control_assignment_received(struct control *control, const struct wire_assi
  * O(assignments of the node). */
 void control_node_changed(struct control *control, const struct store *store, uint64_t node,
                           boot_ms_t now_boot_ms);
-/* Returns false if no workload has ever had pods that wait for an unreachable node. */
+/* Returns true if any workload's pods wait, or used to wait, for unreachable nodes. */
 bool control_may_await(const struct control *control);
-/* Decides which assignments of a node that just became unreachable keep their slots, so that
- * readers never see them disappear. O(assignments of the node's workloads). */
+/* Reports that `node` became unreachable. Decides at once which of its pods keep their slots, so
+ * that those pods never disappear from the API. O(assignments of the node's workloads). */
 void control_node_lost(struct control *control, const struct control_view *view, uint64_t node,
                        const struct control_output *output);
-/* Deletes a pod whose slot waits for its unreachable node: it is replaced now, and stopped if the
- * node returns. Returns false if the deletion could not be recorded. */
+/* Deletes a pod on an unreachable node. The pod is replaced now, and stopped if the node returns.
+ * Returns false if the deletion could not be recorded. */
 bool control_evict_awaited(struct control *control, const struct control_view *view, uint64_t node,
                            const uint8_t pod_uid[static 16], const struct control_output *output);
 /* Returns the key of an active CronJob whose runs need a lease, valid until the store changes; NULL
  * if there is none. O(CronJobs). */
 const char *control_leased_cronjob(const struct store *store);
-/* Reports a change of membership or of `may_heal`. Settled workloads are unaffected. The others are
- * reconciled after 1 ms per 20 slots, at least 50 ms and at most 5 s. O(workloads). */
+/* Reports a change of membership or of `may_heal`. Schedules the unsettled workloads after a delay
+ * of 1 ms per 20 slots, limited to between 50 ms and 5 s. O(workloads). */
 void control_members_changed(struct control *control, boot_ms_t now_boot_ms);
 /* The result of `write_register`. */
 enum control_register_result {
@@ -220,7 +223,8 @@ void control_on_register_response(struct control *control,
                                   const struct control_register_response *response,
                                   boot_ms_t now_boot_ms);
 
-/* Reports that this node accepted the workload's write and must offer its slots. */
+/* Reports that a client wrote the workload through this node, which must therefore offer its
+ * slots. */
 void control_submitted(struct control *control, const uint8_t workload_uid[static 16],
                        boot_ms_t now_boot_ms);
 
@@ -241,14 +245,15 @@ bool control_evict(struct control *control, const struct control_view *view,
 void control_withdrawn(struct control *control, const uint8_t pod_uid[static 16],
                        boot_ms_t now_boot_ms);
 
-/* Adopts a pod that was found running at startup. `assignment` comes from the pod's tag and
- * `status` from the runtime. `last` is the persisted assignment, or NULL; it shows how long the pod
- * has been Ready and whether it was terminating. */
+/* Adopts a pod that was found running at startup. `assignment` is the one stored with the pod, and
+ * `status` comes from the runtime. `last` is the persisted assignment, or NULL; it shows how long
+ * the pod has been Ready and whether it was terminating. */
 void control_adopt(struct control *control, const struct control_view *view,
                    const struct wire_assignment *assignment, const struct wire_assignment *last,
                    const struct wire_assignment *status, const struct control_output *output);
-/* Resumes a persisted assignment whose pod is not running. The slot is assigned again, and the pod
- * starts after `wait_ms` unless a peer holds the slot by then. Finished pods are only published. */
+/* Resumes a persisted assignment whose pod is not running. The pod restarts after `wait_ms`, unless
+ * a peer has taken the slot by then. A finished pod is not restarted; its assignment is only
+ * published again. */
 void control_resume(struct control *control, const struct control_view *view,
                     const struct wire_assignment *assignment, uint64_t wait_ms,
                     const struct control_output *output);

@@ -24,29 +24,31 @@ enum effect_kind {
     /* Write `payload` under `key` in `table`; an empty payload deletes. EVENT_PERSISTED confirms
      * `sequence`. */
     EFFECT_PERSIST,
-    /* Start `pod_uid`. `key` is "namespace/name", `payload` is the encoded assignment (the pod's
-     * tag), and `body` is the workload's JSON. */
+    /* Start `pod_uid`. `key` is "namespace/name", `payload` is the encoded assignment to store with
+     * the pod, and `body` is the workload's JSON. */
     EFFECT_POD_START,
     /* Stop `pod_uid`. `duration_ms` is the grace period, and `text` is the reason. */
     EFFECT_POD_STOP,
-    /* Kill `pod_uid` at `until_boot_ms`, even if the agent is gone, unless a later time is set
-     * first. */
+    /* Kill `pod_uid` at `until_boot_ms`, even if the agent has exited. A later effect can extend
+     * the deadline. */
     EFFECT_POD_UNTIL,
     /* Reply to `request` with `code`, the message `text`, and an optional encoded object in
      * `payload`. */
     EFFECT_REPLY,
     EFFECT_KEYS, /* Start using the encoded key_ring in `payload`, which is on disk. */
-    /* Report a `change` of `key` in `table`. For objects, `payload` is the deleted wire_object
-     * unless it is large. For assignments, `key` is the pod UID and `payload` the encoded
-     * assignment, or `key` is the 8-byte ID of a node whose status changed. For members, `key` is
+    /* Report a `change` of `key` in `table`. For a deleted object, `payload` is its wire_object,
+     * unless that is large. For an assignment, `key` is the pod UID and `payload` is the encoded
+     * assignment; an 8-byte `key` instead names a node whose status changed. For a member, `key` is
      * the node ID. */
     EFFECT_NOTIFY,
-    EFFECT_TRACK,    /* Report the finished PipelineRun `key` to its MLflow server. */
-    EFFECT_SERVICES, /* Services may have changed. Not sent again until the driver has read them. */
+    EFFECT_TRACK, /* Report the finished PipelineRun `key` to its MLflow server. */
+    /* Services may have changed. This effect is not repeated until the driver has read the
+     * Services. */
+    EFFECT_SERVICES,
     /* Exit with the error `text`, for example because a newer host runs with this node's key. */
     EFFECT_FATAL,
-    /* Log the line `text`, which is part of the trace hash. `key` ("dead", "ping"), `node` and
-     * `direction` are optional. With `fine`, it is only for `core_watch_protocol`. */
+    /* Log the line `text` and add it to the trace hash. The event name `key` (such as "ping"),
+     * `node` and `direction` are optional. If `fine` is set, only `core_watch_protocol` sees it. */
     EFFECT_TRACE,
 };
 
@@ -54,7 +56,8 @@ enum effect_table {
     /* The last known record of every member, even dead ones. Key: 8-byte big-endian node ID. */
     EFFECT_TABLE_MEMBER,
     EFFECT_TABLE_OBJECT, /* The current version of each object. Key: the object key. */
-    /* Earlier and losing versions. Key: object key, NUL, HLC, node (big-endian). */
+    /* Older object versions, and those that lost a conflict. Key: object key, NUL, HLC, node
+     * (big-endian). */
     EFFECT_TABLE_HISTORY,
     /* Local assignments, keyed by pod UID. Also slot history, as released assignments keyed by
      * workload UID and 4-byte big-endian ordinal. */
@@ -69,8 +72,8 @@ enum effect_table {
 
 enum effect_direction {
     EFFECT_HERE,
-    EFFECT_IN,  /* A message from `node`. */
-    EFFECT_OUT, /* A message to `node`. */
+    EFFECT_IN,  /* A message received from `node`. */
+    EFFECT_OUT, /* A message sent to `node`. */
 };
 
 /* The kind of change, as readers see it. */

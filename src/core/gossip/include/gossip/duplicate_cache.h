@@ -13,7 +13,8 @@
 #include "base/buf.h"
 #include "base/time.h"
 
-/* Entry lifetime: above retransmission (11 rounds of 50 ms), below any expiry. */
+/* Lifetime of a cache entry. It is longer than an update is retransmitted (11 rounds of 50 ms), and
+ * shorter than any record takes to expire. */
 #define GOSSIP_HEARD_MS 3000
 /* Messages are looked up by this prefix, which holds a record's writer and version. Shorter
  * messages are not cached. */
@@ -24,8 +25,8 @@ struct gossip_heard;
 struct gossip_heard *gossip_heard_new(uint64_t seed);
 void gossip_heard_free(struct gossip_heard *heard); /* Accepts NULL. */
 
-/* Returns the size and key of the message at the start of `in` if it is cached, otherwise 0.
- * O(size). */
+/* If the message at the start of `in` is cached, returns its size and sets `ret_key`. Otherwise
+ * returns 0. O(size). */
 size_t gossip_heard_size(const struct gossip_heard *heard, struct instant now, struct bytes in,
                          uint64_t *ret_key);
 /* Notes that `message` has been applied, so that duplicates can be skipped. O(size). */

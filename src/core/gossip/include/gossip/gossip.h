@@ -22,7 +22,7 @@
 #include "base/buf.h"
 #include "base/time.h"
 
-/* Update classes. Each is guaranteed half of every packet, so neither starves. */
+/* Update classes. Each class may use at least half of every packet, so neither starves. */
 enum gossip_class {
     GOSSIP_SYSTEM, /* Membership. */
     GOSSIP_STATE,  /* Objects, assignments and node status. */
@@ -30,21 +30,21 @@ enum gossip_class {
 #define GOSSIP_CLASS_COUNT 2
 
 #define GOSSIP_FANOUT          4
-#define GOSSIP_SMALL_BYTES_MAX 1100 /* Larger updates use a stream. */
-#define GOSSIP_PACKETS_MAX     8    /* Per target and flush. */
+#define GOSSIP_SMALL_BYTES_MAX 1100 /* Size limit for updates in datagrams. */
+#define GOSSIP_PACKETS_MAX     8    /* Maximum packets to one target in one flush. */
 
 struct gossip_config {
-    size_t updates_max; /* 0 means 8,192. */
+    size_t updates_max; /* Maximum queued updates; 0 means 8,192. */
     size_t bytes_max;   /* Total message size; 0 means 16 MiB. */
-    /* Minimum interval between flushes of new updates; 0 means 10. After a pause, a fifth of this
-     * applies. */
+    /* Minimum interval between flushes of new updates; 0 means 10 ms. After an idle period, the
+     * delay is a fifth of this. */
     uint32_t coalesce_ms;
     uint32_t round_gap_ms; /* Interval between retransmissions; 0 means 50. */
 };
 
 enum gossip_verdict {
     GOSSIP_QUEUED,
-    /* The queue is full of higher-priority updates. Anti-entropy delivers this one. */
+    /* The queue is full of higher-priority updates, so anti-entropy must deliver the update. */
     GOSSIP_DROPPED,
 };
 
@@ -61,9 +61,10 @@ struct gossip_hint {
 struct gossip_entry {
     enum gossip_class class;
     uint64_t key;
-    uint64_t variant;   /* 0 replaces all variants of the key. */
+    /* Distinguishes updates with the same key. An update with variant 0 replaces all variants. */
+    uint64_t variant;
     uint64_t origin;    /* The update's source node, for fair queuing. */
-    uint64_t high, low; /* The version. */
+    uint64_t high, low; /* The update's version. */
     bool may_hint;      /* Peers can request the update by key. */
     struct bytes message;
 };
@@ -83,12 +84,12 @@ void gossip_clear(struct gossip *gossip);
  * members. O(appended * log n), or O(n) when continuing. */
 size_t gossip_fill(struct gossip *gossip, struct buf *packet, size_t packet_bytes_max,
                    size_t members_count, bool fresh_target);
-/* Starts a new target and returns up to `hints_max` hints for it; none unless `gossip_in_storm`.
- * Each hint counts as a transmission, and `gossip_fill` skips that update for this target. */
+/* Gets up to `hints_max` hints for a new target, or none unless `gossip_in_storm`. Each hint counts
+ * as a transmission, and `gossip_fill` does not send the same update to this target. */
 size_t gossip_hints(struct gossip *gossip, struct gossip_hint *ret_hints, size_t hints_max,
                     size_t members_count);
-/* Takes the next update that is too large for a datagram, or returns false. Stream it to
- * `GOSSIP_FANOUT` members. */
+/* Dequeues the next update that is too large for a datagram, or returns false. The caller must
+ * stream it to `GOSSIP_FANOUT` members. */
 bool gossip_take_large(struct gossip *gossip, struct buf *ret_message);
 
 /* Returns true if queued updates are due to be sent. */

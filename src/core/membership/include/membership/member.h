@@ -51,15 +51,16 @@ enum member_via {
 };
 
 enum member_verdict {
-    MEMBER_OK,             /* The message changed the table or got a response. */
-    MEMBER_DUPLICATE,      /* Already known. */
-    MEMBER_STALE,          /* Older than the known state. */
-    MEMBER_NOT_FOR_US,     /* A ping for another node, or an unsolicited response. */
-    MEMBER_UNKNOWN_NODE,   /* Names an unknown node, whose record has been requested. */
+    MEMBER_OK,         /* The message changed the table or got a response. */
+    MEMBER_DUPLICATE,  /* Already known. */
+    MEMBER_STALE,      /* Older than the known state. */
+    MEMBER_NOT_FOR_US, /* A ping for another node, or an unsolicited response. */
+    /* The message names an unknown node, whose record has now been requested. */
+    MEMBER_UNKNOWN_NODE,
     MEMBER_REJECTED,       /* Invalid: has an illegal status, or appears to come from this node. */
     MEMBER_FULL,           /* `members_max` was reached. */
-    MEMBER_FORGED,         /* A record that its subject did not sign. */
-    MEMBER_NOT_MEMBERSHIP, /* Belongs to another module. */
+    MEMBER_FORGED,         /* The record is not signed by the node that it describes. */
+    MEMBER_NOT_MEMBERSHIP, /* The message is not a membership message. */
 };
 #define MEMBER_VERDICT_COUNT 9
 
@@ -82,8 +83,8 @@ void member_set_seeds(struct member_table *table, struct instant now, const stru
  * cluster. */
 struct record;
 const struct record *member_own_record(const struct member_table *table);
-/* Adds a record from a table with the same `shared` as an alive member, without copying. Call it
- * after `member_start`. Does nothing if the member is known. O(n). */
+/* Adds an alive member without copying `record`, which must come from a table with the same
+ * `shared` pool. Call this after `member_start`. Does nothing if the member is known. O(n). */
 void member_import_record(struct member_table *table, struct instant now,
                           const struct record *record);
 
@@ -110,15 +111,16 @@ void member_stream_failed(struct member_table *table, struct instant now, uint64
 void member_watch_lost(struct member_table *table, struct instant now, uint64_t node,
                        struct member_output *output);
 
-/* Reports a datagram from `address` with this node's ID and a later boot. Anyone with the cluster
- * key can forge one, so this process stops only if it has also seen the duplicate's record, signed
- * with this node's key. */
+/* Reports a datagram from `address` that claims to come from a later run of this node. Anyone with
+ * the cluster key can forge one, so this process stops only if it has also seen that run's record,
+ * signed with this node's key. */
 void member_duplicate_seen(struct member_table *table, struct instant now,
                            const struct address *address, struct member_output *output);
 
 /* Returns true if this process has stopped because another process uses its node key. */
 bool member_is_displaced(const struct member_table *table);
-/* Returns true if the record is signed by its subject, or if `signer` verifies nothing. */
+/* Returns true if the node that the record describes signed it, or if `signer` does not verify
+ * signatures. */
 bool member_record_is_authentic(const struct wire_member *record, const struct signer *signer);
 
 void member_timer(struct member_table *table, struct instant now, struct member_output *output);
@@ -150,10 +152,11 @@ struct member_view {
     enum member_status status;
     bool self;
     bool evictable;
-    boot_ms_t since_boot_ms;                /* When the status last changed. */
-    boot_ms_t last_heard_boot_ms;           /* 0 if never. */
-    uint32_t rtt_us;                        /* Smoothed; 0 if unknown. */
-    uint64_t accusers[MEMBER_ACCUSERS_MAX]; /* Set from suspicion until the member is evictable. */
+    boot_ms_t since_boot_ms;      /* When the status last changed. */
+    boot_ms_t last_heard_boot_ms; /* When its last packet arrived; 0 if never. */
+    uint32_t rtt_us;              /* Smoothed round-trip time; 0 if unknown. */
+    /* Kept from the first suspicion until the member is evictable. */
+    uint64_t accusers[MEMBER_ACCUSERS_MAX];
     size_t accusers_count;
 };
 

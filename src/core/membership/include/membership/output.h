@@ -25,8 +25,8 @@ enum member_output_kind {
     /* `node` went from `status_old` to `status_new` because of `change`. A restart is reported as
      * alive to alive. */
     MEMBER_CHANGED,
-    /* The assignments of the dead `node` may now be taken over. Repeated after each later failed
-     * contact, because its record may have a newer generation by then. */
+    /* The assignments of the dead `node` may now be taken over. Sent again whenever a later attempt
+     * to contact it fails, because it may have restarted in between. */
     MEMBER_EVICTABLE,
     /* The isolation guard paused or resumed healing, according to `paused`. */
     MEMBER_HEALING_PAUSED,

@@ -62,8 +62,8 @@ bool place_allocator_admit(struct place_allocator *allocator, const uint8_t pod_
 void place_allocator_release(struct place_allocator *allocator, const uint8_t pod_uid[static 16]);
 bool place_allocator_holds(const struct place_allocator *allocator,
                            const uint8_t pod_uid[static 16]);
-/* Returns true if all reservations fit and no other pod has this pod's host ports, so that a pod
- * admitted with `force` may start. O(pods * ports). */
+/* Returns true if a pod that was admitted with `force` may start: all reservations fit, and no
+ * other pod has its host ports. O(pods * ports). */
 bool place_allocator_is_clear(const struct place_allocator *allocator,
                               const uint8_t pod_uid[static 16]);
 void place_allocator_validate(const struct place_allocator *allocator);

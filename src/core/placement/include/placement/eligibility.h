@@ -20,11 +20,12 @@ enum place_verdict {
     PLACE_SELECTOR,         /* The node's labels do not match nodeSelector. */
     PLACE_AFFINITY,         /* The node's labels do not match nodeAffinity. */
     PLACE_TAINT,            /* A NoSchedule or NoExecute taint is not tolerated. */
-    PLACE_TOO_SMALL,        /* The pod would not fit even on the empty node. */
+    PLACE_TOO_SMALL,        /* The pod would not fit even if the node were empty. */
 };
 
-/* Expects the well-known labels kubernetes.io/hostname, kubernetes.io/os, kubernetes.io/arch and
- * topology.kubernetes.io/zone in the member record, where the agent puts them. */
+/* Checks whether the node may run the workload's pods. The member record must include the labels
+ * that the agent sets: kubernetes.io/hostname, kubernetes.io/os, kubernetes.io/arch and
+ * topology.kubernetes.io/zone. */
 enum place_verdict place_eligible(const struct model_workload *workload,
                                   const struct wire_member *member);
 

@@ -18,7 +18,7 @@ struct place_occupant {
 
 /* The cost of a preemption. Fields are compared in order, and lower is better. */
 struct place_cost {
-    int32_t highest_priority; /* Among the victims. */
+    int32_t highest_priority; /* Highest priority of any preempted pod. */
     uint32_t count;
 };
 bool place_cost_is_less(const struct place_cost *a, const struct place_cost *b);

@@ -20,7 +20,7 @@ struct place_candidate {
     int64_t points;  /* Input: how well the node matches the pod's preferences. */
     /* Input: the workload's replicas on the node and in its zone. */
     uint32_t replicas, zone_replicas;
-    uint64_t score; /* Output. */
+    uint64_t score; /* Output: the rendezvous score. */
 };
 
 /* Returns -log2((hash + 1) / 2^64) in 32.32 fixed point, at least 1. Exported for tests. */

@@ -34,7 +34,7 @@
 
 struct registers_config {
     uint64_t node;
-    uint64_t seed; /* Seeds all random choices. Must differ for each run. */
+    uint64_t seed; /* Random seed. Must be different each time the agent starts. */
     /* Maximum registers per pool on a voter; 0 means `REGISTERS_MAX_DEFAULT`. */
     size_t registers_max;
 };
@@ -50,20 +50,21 @@ enum register_pool register_pool_of(struct bytes key);
 
 enum register_verb {
     REGISTER_READ,
-    REGISTER_WRITE,   /* Takes a nonempty `body`. With `check_sequence`, a compare-and-set. */
-    REGISTER_ACQUIRE, /* Takes `holder` and `duration_ms`. */
-    REGISTER_RENEW,   /* Takes `token`. */
-    REGISTER_RELEASE, /* Takes `token`. The holder must stop relying on the lease first. */
-    /* Renews if `holder` and `duration_ms` match, otherwise acquires. An empty `holder` releases.
-     * Conflicts if there is no lease. */
+    REGISTER_WRITE, /* Requires a nonempty `body`. A compare-and-set if `check_sequence` is set. */
+    REGISTER_ACQUIRE, /* Requires `holder` and `duration_ms`. */
+    REGISTER_RENEW,   /* Requires `token`. */
+    REGISTER_RELEASE, /* Requires `token`. The holder must first stop relying on the lease. */
+    /* Renews the lease if `holder` and `duration_ms` match, and otherwise acquires it. An empty
+     * `holder` releases it. Fails with a conflict if there is no lease. */
     REGISTER_REPLACE,
-    REGISTER_DELETE, /* Also releases a lease. Conflicts if there is no value. */
+    /* Deletes the value, including any lease. Fails with a conflict if there is none. */
+    REGISTER_DELETE,
     /* Lists keys with the prefix `key`, which may be empty. Not linearizable as a whole. */
     REGISTER_LIST,
 };
 
 struct register_request {
-    uint64_t id; /* Nonzero; returned in the result. */
+    uint64_t id; /* Request ID; nonzero, and returned in the result. */
     enum register_verb verb;
     /* 1 to `REGISTER_KEY_BYTES_MAX` bytes of UTF-8, not starting with "roster#". */
     struct bytes key;
@@ -71,7 +72,8 @@ struct register_request {
     struct bytes holder;
     uint64_t token;
     uint32_t duration_ms; /* From `REGISTER_LEASE_MS_MIN` to `REGISTER_LEASE_MS_MAX`. */
-    bool check_sequence;  /* Conflict unless the value's sequence is `sequence` (0 for no value). */
+    /* Compare-and-set: the current sequence must be `sequence` (0 for no value). */
+    bool check_sequence;
     uint64_t sequence;
     uint32_t timeout_ms; /* 0 means `REGISTER_TIMEOUT_MS_DEFAULT`. */
 };
@@ -91,7 +93,7 @@ const char *register_outcome_name(enum register_outcome outcome);
 struct register_result {
     uint64_t id;
     enum register_outcome outcome;
-    bool has_value; /* False if the register has no value or it is unknown. */
+    bool has_value; /* False if the register is empty or its value is unknown. */
     struct wire_register_value value;
     uint64_t age_ms; /* A lower bound on the value's age. */
     /* After an acquire or renew, the time until which the holder may rely on the lease. */
@@ -102,13 +104,13 @@ struct register_result {
     const char *text; /* The error message; "" on success. */
 };
 
-/* A register on this voter that may be deleted, because it is not an active lease. Valid during the
- * callback. */
+/* A register that holds no active lease and is therefore a candidate for deletion. Valid only
+ * during the callback. */
 struct register_idle {
     struct bytes key;
     const struct wire_register_value *value;
     uint64_t age_ms; /* Time since the value was written, or its lease expired or was released. */
-    bool crowded;    /* Its pool is more than half full. */
+    bool crowded;    /* The register's pool is more than half full. */
 };
 
 struct register_output {
@@ -119,8 +121,8 @@ struct register_output {
      * which `registers_persisted` later confirms. */
     uint64_t (*persist)(void *context, struct bytes key, struct bytes payload);
     void (*reply)(void *context, const struct register_result *result);
-    /* Reports a new roster to broadcast. `foreign` means that a separately founded cluster's roster
-     * replaced this one and earlier writes are lost, so users must be warned (proto/registers.md
+    /* Reports a new roster to broadcast. If `foreign`, it comes from a separately founded cluster;
+     * this cluster's earlier writes are then lost, and users must be warned (proto/registers.md
      * 4.5). */
     void (*roster_changed)(void *context, const struct register_roster *roster, bool foreign);
     /* Returns a random live peer, or 0 if there is none. */
@@ -139,7 +141,8 @@ void registers_free(struct registers *registers); /* Accepts NULL. */
 /* Loads a record from disk. Returns false if it is malformed or breaks an invariant. */
 bool registers_restore(struct registers *registers, struct instant now, struct bytes key,
                        struct bytes payload);
-/* If `alone` is set and no roster was restored, creates a roster of this node. */
+/* Starts the module. If `alone` is set and no roster was restored, this node becomes the only
+ * voter. */
 void registers_start(struct registers *registers, struct instant now, bool alone,
                      struct register_output *output);
 
@@ -164,8 +167,8 @@ boot_ms_t registers_deadline(const struct registers *registers);
 void registers_reset(struct registers *registers, struct instant now,
                      struct register_output *output);
 
-/* Makes the next `registers_timer` review the roster, unless a review is already due within a
- * second. */
+/* Makes the next `registers_timer` check whether the voters must change, unless a check is already
+ * due within a second. */
 void registers_review_roster(struct registers *registers, struct instant now);
 
 const struct register_roster *registers_roster(const struct registers *registers);

@@ -14,7 +14,8 @@
 
 #define ROSTER_VOTERS_MAX WIRE_ROSTER_VOTERS_COUNT_MAX
 #define ROSTER_EPOCH_MAX  UINT64_C(4194303)
-/* Epochs that a reset skips, because the old voters may have used them unnoticed. */
+/* A reset skips this many epochs, which the lost voters may have used without this node's
+ * knowledge. */
 #define ROSTER_RESET_EPOCHS 64
 
 struct register_roster {
@@ -25,7 +26,8 @@ struct register_roster {
     size_t voters_count;
     uint64_t next[ROSTER_VOTERS_MAX];
     size_t next_count;
-    uint64_t copied; /* The last joint epoch that ended with all registers copied, or 0. */
+    /* Epoch of the last roster change that copied all registers to the new voters, or 0. */
+    uint64_t copied;
 };
 
 /* Returns false if the received roster breaks the invariant. */
@@ -70,8 +72,8 @@ struct register_member {
     uint64_t zone_hash; /* 0 if there is no roster. */
     bool outdated;      /* Has not left, and its agent is too old to support freeing registers. */
     bool live;          /* Alive in this node's view. */
-    bool stable;        /* Has been alive long enough to vote. */
-    bool gone;          /* Is leaving, has left, or has been dead long enough to lose its vote. */
+    bool stable;        /* The member has been alive long enough to vote. */
+    bool gone; /* The member is leaving, has left, or has been dead long enough to lose its vote. */
 };
 
 /* Computes the desired voters from `members`, which is in node ID order, and returns their count.

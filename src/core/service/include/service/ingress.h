@@ -34,10 +34,10 @@ uint64_t services_each_changed_ingress(const struct services *services, uint64_t
                                        void (*visit)(void *context, const char *key),
                                        void *context);
 
-/* Checks an Ingress for Shoal that is about to be written under `key` as `size_bytes` of JSON.
- * Returns false and appends the reason if it adds a host of another namespace, adds an annotation
- * that is not enforced, or exceeds the budget. Anything already in the stored version is accepted,
- * so that it can be edited. */
+/* Checks an Ingress that Shoal would serve before it is written under `key` as `size_bytes` of
+ * JSON. Returns false and appends the reason if it adds another namespace's host or an unenforced
+ * annotation, or exceeds the budget. What the stored version already has is accepted, so that the
+ * Ingress stays editable. */
 bool services_ingress_allows(const struct services *services, const char *key,
                              const struct model_ingress *ingress, size_t size_bytes,
                              struct buf *reason);

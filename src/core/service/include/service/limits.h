@@ -7,9 +7,9 @@
 
 #define SERVICES_NODE_PORTS_COUNT (MODEL_NODE_PORT_MAX - MODEL_NODE_PORT_MIN + 1)
 
-/* Returns how many ports of the node port range one port of an exposed Service uses. */
+/* Returns how many node ports a single port of an exposed Service consumes. */
 uint64_t services_node_ports_taken(bool is_balancer, int64_t port);
-/* Returns how many ports of the node port range a Service of any type uses. */
+/* Returns how many node ports a Service of any type consumes. */
 uint64_t services_node_ports_of(const struct model_service *spec);
 
 /* Sets the Service and Ingress entries of `limits`, as of the last refresh. O(Services). */

@@ -39,19 +39,20 @@ struct policy_namespace {
     struct number_set pods; /* The pods on this node. */
     const struct policy_rule *rules;
     size_t rules_count;
-    /* NULL, or why all of `pods` must be isolated. There are no rules in that case. */
+    /* The reason why all of `pods` must be isolated, or NULL. If set, there are no rules. */
     const char *problem;
-    const char *policy_name; /* The policy with `problem`, else the first policy. */
+    /* The policy that caused `problem`, or else the namespace's first policy. */
+    const char *policy_name;
 };
 
 struct policy_result {
-    /* The cluster has a policy, so a new pod must wait until its rules are known. */
+    /* True if the cluster has any policy. A new pod must then wait until its rules are known. */
     bool active;
     const struct policy_namespace *namespaces;
     size_t namespaces_count;
     const struct number_set *sets; /* None of the sets is empty. */
     size_t sets_count;
-    struct number_set pods; /* All local pods that were considered. */
+    struct number_set pods; /* All pods on this node that the compilation covered. */
     /* The highest usage of a namespace's or the node's budget; 100 if a namespace is isolated for
      * exceeding it. */
     uint32_t budget_percent;

@@ -18,7 +18,7 @@
 /* A pod, or a manual address from an Endpoints or EndpointSlice object. */
 struct service_endpoint {
     uint8_t pod_uid[16];   /* For a manual address, an arbitrary unique value. */
-    uint64_t node;         /* 0 for a manual address. */
+    uint64_t node;         /* The pod's node; 0 for a manual address. */
     uint32_t ip;           /* IPv4 in host byte order; never 0. */
     const char *pod_name;  /* In the Service's namespace; "" for a manual address. */
     const char *node_name; /* The node name given for a manual address; otherwise "". */
@@ -36,9 +36,9 @@ struct service_endpoint {
 
 /* Host ports that the agents use and no Service can have; 0 for none. */
 struct service_agent_ports {
-    uint16_t members;    /* TCP and UDP. */
-    uint16_t api;        /* TCP. */
-    uint16_t tunnels[2]; /* UDP. */
+    uint16_t members;    /* The gossip port, TCP and UDP. */
+    uint16_t api;        /* The API port, TCP. */
+    uint16_t tunnels[2]; /* The tunnel ports, UDP. */
 };
 
 struct service {
@@ -52,9 +52,9 @@ struct service {
     uint32_t cluster_ip;
     bool address_taken;
     /* The host port for each Service port, in host byte order, or 0. `balancer_ports` are for type
-     * LoadBalancer. `port_taken` means that an older Service or Ingress has one of them: a node
-     * port is then reassigned, and a balancer port is 0. A port that the agents use is also taken,
-     * and is 0. */
+     * LoadBalancer. `port_taken` is set if an older Service or Ingress, or the agent, has a
+     * requested port. Such a port is 0, except that a node port lost to a Service or Ingress is
+     * reassigned. */
     const uint16_t *node_ports, *balancer_ports;
     bool port_taken;
     const struct service_endpoint *endpoints; /* Sorted by pod UID. */
@@ -107,7 +107,8 @@ const struct service *services_at_port(const struct services *services,
 /* Returns the host ports for Ingress HTTP and HTTPS; 0 for none. A Service that is older than all
  * Ingresses may hold such a port exclusively (`services_at_port`). */
 const uint16_t *services_ingress_ports(const struct services *services);
-/* Append the requested ports that are taken: "host port 80 is used by Service a/b". */
+/* Append a message for each requested port that is taken, such as "host port 80 is used by Service
+ * a/b". */
 void service_ports_taken(const struct services *services, const struct service *service,
                          struct buf *text);
 void services_ingress_ports_taken(const struct services *services, struct buf *text);

@@ -13,7 +13,7 @@ enum request_place {
     REQUEST_NODE,        /* A node's address. */
     /* A port of this node that no host process listens on, but that a pod may use. */
     REQUEST_HOST_PORT,
-    REQUEST_RESERVED, /* A gossip port, or a node's address in the pod network. */
+    REQUEST_RESERVED, /* A node's gossip port, or its own address in the pod network. */
 };
 
 /* The pod identity (namespace and labels) under which the agent connects. */

@@ -1,6 +1,6 @@
-/* The archive of deletions that are no longer in the digest (proto/state.md 4): old tombstones, and
- * the serials of objects whose tombstones were dropped. If this node still holds an object whose
- * serial is deleted, it sets the object aside. */
+/* The archive holds deletions that are no longer in the digest (proto/state.md 4): old tombstones,
+ * and the serials of objects whose tombstones were dropped. A stored object that matches such a
+ * serial is set aside: removed, with a copy kept. */
 #ifndef SHOAL_STORE_ARCHIVE_H
 #define SHOAL_STORE_ARCHIVE_H
 
@@ -28,7 +28,7 @@ size_t store_serial_ranges_count(const struct store *store);
 
 /* ---- Objects that were set aside */
 
-/* Beyond these limits, an object whose serial is deleted is removed without a copy. */
+/* Limits on the copies kept of set-aside objects. Further objects are removed without a copy. */
 #define STORE_SET_ASIDE_MAX       4096
 #define STORE_SET_ASIDE_BYTES_MAX ((size_t)32 << 20)
 

@@ -10,7 +10,8 @@
 #include "store/store.h"
 
 /* How long released assignments and expired declines are kept. This is much longer than an update
- * needs to reach every member (about 14 anti-entropy rounds of at most 5 s at 10,000 nodes). */
+ * takes to reach every member. At 10,000 nodes, that is about 14 anti-entropy rounds of up to 5 s
+ * each. */
 #define STORE_TOMBSTONE_KEEP_MS 120000
 
 /* ---- Writing this node's records. These functions fill in the record's node, generation and
@@ -24,8 +25,8 @@ enum store_verdict store_write_decline(struct store *store, struct instant now,
 enum store_verdict store_write_node_status(struct store *store, struct instant now,
                                            struct wire_node_status *status,
                                            struct store_change *ret_change);
-/* Handles `STORE_FOREIGN_OWN` by publishing a newer, released version of `assignment`.
- * `*ret_released` is the written record and borrows from `assignment`. */
+/* Handles `STORE_FOREIGN_OWN` by publishing a newer version of `assignment` that is marked as
+ * released. `*ret_released` receives that version, which borrows from `assignment`. */
 enum store_verdict store_release_foreign(struct store *store, struct instant now,
                                          const struct wire_assignment *assignment,
                                          struct wire_assignment *ret_released,
@@ -41,12 +42,12 @@ enum store_verdict store_put_node_status(struct store *store, struct instant now
                                          const struct wire_node_status *status,
                                          enum store_origin origin, struct store_change *ret_change);
 
-/* Returns this node's status, valid until it changes, or NULL. For simulations that start with a
- * converged cluster. */
+/* Returns this node's status, or NULL. The pointer is valid until the status changes. Simulations
+ * use it to start with a converged cluster. */
 struct status;
 const struct status *store_own_status(const struct store *store);
-/* Adds a status from a store with the same `shared` table, without copying. Does nothing if the
- * node is already known. */
+/* Adds a node status from another store without copying it. Both stores must use the same `shared`
+ * table. Does nothing if the node is already known. */
 void store_import_status(struct store *store, const struct status *status);
 
 /* ---- Node liveness */
@@ -54,9 +55,9 @@ void store_import_status(struct store *store, const struct status *status);
 /* Marks the node's records up to `generation` as stale because it is dead or has left. 0 marks it
  * alive. The mark is not persisted and does not affect the digest. */
 void store_set_node_stale(struct store *store, uint64_t node, uint64_t generation);
-/* Sets whether the assignment keeps its slot while its node is stale. Readers then see it as not
- * ready, with the reason `STORE_REASON_NODE_LOST`. The setting is local. Returns true if this shows
- * or hides the assignment. */
+/* Sets whether the assignment keeps its slot while its node is stale. If so, readers see it as not
+ * ready, with the reason `STORE_REASON_NODE_LOST`. The setting is not replicated. Returns true if
+ * the assignment's visibility changed. */
 #define STORE_REASON_NODE_LOST "NodeLost"
 bool store_await_assignment(struct store *store, uint64_t node, const uint8_t pod_uid[static 16],
                             bool awaited);
@@ -91,7 +92,7 @@ void store_each_assignment_of(const struct store *store, const uint8_t workload_
 /* Visits only one slot, without scanning the others. */
 void store_each_assignment_of_slot(const struct store *store, const struct wire_slot *slot,
                                    store_assignment_visit visit, void *context);
-/* Visits the assignments of the namespace's workloads whose name is a prefix of `pod_name`.
+/* Visits the assignments of each workload in the namespace whose name is a prefix of `pod_name`.
  * O(workloads). */
 void store_each_assignment_by_name(const struct store *store, const char *namespace_name,
                                    const char *pod_name, store_assignment_visit visit,
@@ -105,7 +106,7 @@ struct store_assignment_brief {
     bool ready;
     bool replaces_stopped;
     bool wants_move;
-    bool awaited; /* The node is stale; see `store_await_assignment`. */
+    bool awaited; /* Kept although its node is stale; see `store_await_assignment`. */
     uint32_t rank;
     uint32_t node_deaths;
     uint64_t object_generation, template_hash;

@@ -19,9 +19,9 @@
 #define HLC_WALL_MAX_MS UINT64_C(7258118400000)
 /* A version this far ahead of the local clock is reported as skew. */
 #define HLC_AHEAD_REPORT_MS 500
-/* Agents before schema 10 reject versions that lead their clock by more than this. */
+/* Agents before schema 10 reject versions that are more than this far ahead of their clock. */
 #define HLC_AHEAD_MAX_MS ((uint64_t)24 * 3600 * 1000)
-/* 2150-01-01. Later clocks and versions are rejected, which keeps the version clock 50 years below
+/* 2150-01-01. Later clocks and versions are rejected, which leaves a margin of 50 years to
  * `HLC_WALL_MAX_MS`. */
 #define HLC_WALL_PLAUSIBLE_MAX_MS UINT64_C(5680281600000)
 
@@ -41,11 +41,13 @@ bool hlc_is_future(wall_ms_t stored_ms, wall_ms_t now_wall_ms);
  * clock wrote versions in the future. In that case it runs from the newest version at 15/16 of real
  * speed until the wall clock catches up, so that writes stay ordered and tombstones keep aging. */
 wall_ms_t hlc_time_ms(const struct hlc *hlc, struct instant now);
-/* Anchors version time to `latest`. Call this whenever `latest` may have increased. */
+/* Sets the point from which `hlc_time_ms` counts to `latest`. Call this whenever `latest` may have
+ * increased. */
 void hlc_anchor(struct hlc *hlc, boot_ms_t now_boot_ms);
 
 wall_ms_t hlc_wall_ms(uint64_t hlc);
-/* Returns the smallest clock value in `wall_ms`, which is clamped to `HLC_WALL_MAX_MS`. */
+/* Returns the smallest HLC value for the millisecond `wall_ms`, which is clamped to
+ * `HLC_WALL_MAX_MS`. */
 uint64_t hlc_from_wall_ms(wall_ms_t wall_ms);
 /* Returns a value larger than all values issued or observed before. */
 uint64_t hlc_next(struct hlc *hlc, wall_ms_t wall_ms);

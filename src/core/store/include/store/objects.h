@@ -10,7 +10,7 @@
 struct store_object {
     const char *key;
     uint8_t uid[16];
-    struct wire_version version; /* `hlc` is the resourceVersion. */
+    struct wire_version version; /* `version.hlc` is the resourceVersion. */
     uint64_t generation;
     wall_ms_t created_wall_ms;
     struct bytes body; /* Canonical JSON; empty for a tombstone. */
@@ -36,9 +36,10 @@ struct store_request {
     uint64_t precondition_hlc;
     const uint8_t *precondition_uid; /* 16 bytes, or NULL. */
     bool dry_run;                    /* Validates without writing. */
-    bool no_client; /* Clients never write this object, so an unverified clock is acceptable. */
-    /* If nonzero, the creation time of `new_uid`, which lost the key to a concurrent creation and
-     * now becomes current again (proto/state.md 3.7). */
+    /* Allows the write while the clock is unverified. For objects that clients never write. */
+    bool no_client;
+    /* Nonzero to reinstate `new_uid` after it lost the key to a concurrent creation. Holds its
+     * original creation time (proto/state.md 3.7). */
     wall_ms_t reinstated_wall_ms;
 };
 
@@ -48,10 +49,11 @@ struct store_request {
  * `ERROR_INVALID`, or `ERROR_UNAVAILABLE` if this node's clock is ahead. */
 int store_write(struct store *store, struct instant now, const struct store_request *request,
                 struct store_change *ret_change, struct error *error);
-/* Limits `store_write` to what every peer can hold. This node's own limits apply before the first
- * call, and always apply to records from peers. */
+/* Makes `store_write` enforce limits that every peer can meet. Until this is called, it enforces
+ * this node's own limits. Records from peers are always checked against this node's limits. */
 void store_limit_writes(struct store *store, size_t objects_max, size_t body_bytes_max);
-size_t store_objects_count(const struct store *store); /* As counted for the object limit. O(1). */
+/* Returns the number of objects that count toward the object limit. O(1). */
+size_t store_objects_count(const struct store *store);
 /* Like `store_apply`, but for a decoded object. */
 enum store_verdict store_put_object(struct store *store, struct instant now,
                                     const struct wire_object *object, enum store_origin origin,
@@ -64,8 +66,8 @@ const struct store_object *store_object(const struct store *store, const char *k
 /* Returns the object whose current version has this UID, or NULL. O(log n). */
 const struct store_object *store_object_by_uid(const struct store *store,
                                                const uint8_t uid[static 16]);
-/* Returns the key of the current object with `uid`, in O(log n). Otherwise scans the keys that
- * start with `prefix` for a tombstone or losing version. Returns NULL if there is none. */
+/* Returns the key of the object with `uid`, or NULL. O(log n) for a current object. Otherwise it
+ * scans the keys that start with `prefix` for a tombstone or losing version. */
 const char *store_key_of_uid(const struct store *store, const char *prefix,
                              const uint8_t uid[static 16]);
 /* Visits the objects whose key starts with `prefix`, in key order. The callback returns false to
@@ -89,9 +91,8 @@ void store_each_version(const struct store *store, const char *key, store_object
  * quarantined version. O(log n). */
 size_t store_live_objects(const struct store *store, const char *key,
                           const struct store_object *ret_objects[static STORE_LIVE_UIDS_MAX]);
-/* Returns true if `object`, which a read returned, lost to a concurrent write: the writer of the
- * next or current version had not seen it (proto/state.md 3.4). Identical bodies, which concurrent
- * controllers produce, are not a conflict. */
+/* Returns true if the stored version `object` lost to a concurrent write, whose writer had not seen
+ * it (proto/state.md 3.4). Writes with identical bodies do not count as a conflict. */
 bool store_has_lost(const struct store *store, const struct store_object *object);
 /* Returns the hash that identifies the object in digests, hints and `want` (proto/state.md 6.1). */
 uint64_t store_key_hash(const struct store_object *object);

@@ -12,7 +12,7 @@
 /* Replaces the set of quarantined versions, stored or not. Copies `versions`. */
 void store_set_quarantined(struct store *store, const struct wire_version *versions, size_t count);
 bool store_has_quarantines(const struct store *store);
-/* O(log quarantined versions). */
+/* Takes O(log n) in the number of quarantined versions. */
 bool store_is_quarantined(const struct store *store, const struct wire_version *version);
 /* Returns the current version of `key` if it is quarantined, otherwise NULL. */
 const struct store_object *store_quarantined_object(const struct store *store, const char *key);
@@ -28,9 +28,9 @@ void store_each_raw_object_after(const struct store *store, const char *prefix, 
 bool store_holds_version(const struct store *store, const char *key,
                          const struct wire_version *version);
 
-/* Record on the trail that the current version of `key`, if any, is being processed.
- * `store_each_object` and `store_each_version` do this for their visitors. Other code must wrap its
- * work in these two calls. */
+/* `store_enter` records in the crash trail that the current version of `key` is being processed,
+ * until `store_leave`. `store_each_object` and `store_each_version` call them around their
+ * visitors; other code must do so itself. */
 void store_enter(const struct store *store, const char *key);
 void store_leave(const struct store *store);
 /* Returns the crash trail, which lives as long as the store. */

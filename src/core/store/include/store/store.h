@@ -25,20 +25,20 @@ struct store_config {
     uint64_t node;       /* This node. */
     uint64_t generation; /* This run's generation. */
     uint64_t seed;       /* Random for each run, so that cloned nodes use different serials. */
-    /* Limits. 0 selects the default shown. */
-    size_t objects_max;     /* 100,000 */
-    size_t deletions_max;   /* 100,000 young tombstones (proto/state.md 4) */
-    size_t assignments_max; /* 200,000, including released ones */
-    size_t declines_max;    /* 65,536 */
-    size_t nodes_max;       /* 20,000 */
-    size_t history_max;     /* 10 earlier versions of an object */
-    size_t tombstones_max;  /* 65,536 old tombstones (proto/state.md 4) */
-    size_t total_bytes_max; /* 512 MiB of encoded records */
-    /* Ranges of deleted serials (proto/state.md 4.2). The default is 262,144 plus the number of
-     * objects and tombstones that can separate ranges. */
+    /* Limits. A value of 0 selects the default. */
+    size_t objects_max;     /* Default: 100,000. */
+    size_t deletions_max;   /* Recent tombstones (proto/state.md 4). Default: 100,000. */
+    size_t assignments_max; /* Includes released assignments. Default: 200,000. */
+    size_t declines_max;    /* Default: 65,536. */
+    size_t nodes_max;       /* Default: 20,000. */
+    size_t history_max;     /* Earlier versions per object. Default: 10. */
+    size_t tombstones_max;  /* Old tombstones (proto/state.md 4). Default: 65,536. */
+    size_t total_bytes_max; /* Total size of encoded records. Default: 512 MiB. */
+    /* Ranges of deleted serials (proto/state.md 4.2). Default: 262,144 plus the number of objects
+     * and tombstones, since each can split a range. */
     size_t serial_ranges_max;
-    /* 2,048. Above this many records, anti-entropy compares leaves before listing records, because
-     * 32 records per bucket take as many bytes as the bucket's leaves. */
+    /* Above this many records, anti-entropy compares leaves before listing records. Default: 2,048,
+     * at which the list and the leaves are equally large. */
     size_t listed_whole_max;
     /* Pool of encoded T2 records shared by the stores in this process. Must outlive them; may be
      * NULL. */
@@ -62,13 +62,13 @@ enum store_verdict {
     STORE_NEW,           /* The key was unknown. */
     STORE_REPLACED,      /* Replaced an older record. */
     STORE_DUPLICATE,     /* Already known. */
-    STORE_STALE,         /* Older than the stored record, whose writer had seen it. */
+    STORE_STALE,         /* Superseded by the stored record, without a conflict. */
     STORE_CONFLICT_LOST, /* Lost to a concurrent write. Kept in the history and reported. */
     STORE_DEAD,          /* Belongs to a deleted UID or to an earlier generation of a node. */
     /* A peer has an outdated record that this node wrote. The caller must supersede it. */
     STORE_FOREIGN_OWN,
     STORE_LIMIT,   /* Dropped because a limit was reached. */
-    STORE_INVALID, /* Dropped because it is inconsistent. */
+    STORE_INVALID, /* Dropped because the record is invalid. */
     STORE_AHEAD,   /* Dropped because its clock is more than `HLC_AHEAD_MAX_MS` ahead. */
 };
 #define STORE_VERDICTS_COUNT (STORE_AHEAD + 1)
@@ -88,10 +88,12 @@ struct store_object;
 struct store_change {
     enum store_verdict verdict;
     enum wire_message_type type;
-    bool spread;   /* The digest changed, so broadcast the record (`store_put_record`). */
-    bool response; /* The sender is behind. If it used a stream, respond with `store_put_record`. */
-    bool visible;  /* Readers see a change. */
-    uint64_t ahead_ms; /* The writer's clock skew, if above `HLC_AHEAD_REPORT_MS`. */
+    bool spread; /* The digest changed, so broadcast the record (`store_put_record`). */
+    /* The sender has outdated data. If it used a stream, respond with `store_put_record`. */
+    bool response;
+    bool visible; /* Readers see a change. */
+    /* How far the writer's clock is ahead; set only above `HLC_AHEAD_REPORT_MS`. */
+    uint64_t ahead_ms;
 
     /* For objects: the new and previous versions, and the loser of a conflict. Each may be NULL. */
     const char *key;
@@ -124,10 +126,12 @@ void store_put_record(const struct store *store, const struct store_change *chan
 void store_tick(struct store *store, struct instant now);
 /* Returns when `store_tick` next has work, or `BOOT_MS_NEVER`. */
 boot_ms_t store_deadline(const struct store *store);
-/* The caller's knowledge of clocks (proto/state.md 2). Initially all false. */
+/* What the caller knows about the cluster's clocks (proto/state.md 2). All fields start as
+ * false. */
 struct store_clock {
-    bool unverified;     /* The wall clock may be wrong, so versions do not use it. */
-    bool accepts_future; /* All nodes accept versions beyond `HLC_AHEAD_MAX_MS`. */
+    bool unverified; /* The wall clock may be wrong, so versions do not use it. */
+    /* All nodes accept versions that are more than `HLC_AHEAD_MAX_MS` ahead. */
+    bool accepts_future;
 };
 void store_set_clock(struct store *store, struct store_clock clock);
 /* Returns true if new versions would be too far ahead for nodes that run an older release. */
@@ -146,7 +150,7 @@ struct store_stats {
     uint64_t encoded_bytes; /* Total size of all records. */
     uint64_t conflicts_lost;
     uint64_t verdicts[STORE_VERDICTS_COUNT];
-    uint64_t exchanges, exchanges_equal; /* Digests compared. */
+    uint64_t exchanges, exchanges_equal; /* Digests compared, and how many were equal. */
     uint64_t records_sent;
     uint64_t digest_root;
 };

@@ -24,12 +24,13 @@ uint64_t store_digest(const struct store *store, uint64_t ret_buckets[STORE_BUCK
 /* Appends the digest that starts an exchange. With `wants_reply`, the peer replies even if the
  * roots are equal. */
 void store_put_digest(const struct store *store, bool wants_reply, struct buf *datagram);
-/* A hint is a `summaries` message without buckets and with at most this many items (proto/state.md
- * 6.9). `store_summary_of` returns false if the change cannot be requested by key hash. */
+/* Maximum items in a hint, which is a `summaries` message without buckets (proto/state.md 6.9).
+ * `store_summary_of` builds an item, or returns false if peers cannot request the change by key
+ * hash. */
 #define STORE_HINTS_MAX 32
 bool store_summary_of(const struct store *store, const struct store_change *change,
                       struct wire_summary *ret_summary);
-/* Maximum keys in a `want` caused by a hint, which the caller responds to with datagrams.
+/* Maximum keys in a `want` that a hint caused. The caller responds to such a `want` with datagrams.
  * `store_put_newest` appends the newest record for a key hash, if any. */
 #define STORE_REQUESTED_MAX 8
 void store_put_newest(struct store *store, uint64_t key_hash, struct buf *out);

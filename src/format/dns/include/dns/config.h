@@ -12,7 +12,7 @@ struct dns_config {
     size_t servers_count;              /* At least 1; the default is 127.0.0.1. */
     struct dns_name searches[DNS_SEARCHES_MAX];
     size_t searches_count;
-    bool rotates; /* "options rotate" */
+    bool rotates; /* Set by "options rotate". */
 };
 
 /* Parses the file. Like libc, skips unknown input, including addresses with an IPv6 zone. */

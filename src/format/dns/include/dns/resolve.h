@@ -10,9 +10,9 @@
 #include "dns/message.h"
 #include "dns/zone.h"
 
-/* TTL of names in the zone. It is short because pods change, as in Kubernetes. */
+/* TTL of names in the zone. As in Kubernetes, it is short because pods change often. */
 #define DNS_TTL_S        5
-#define DNS_SEARCHES_MAX 6 /* resolv.conf(5) */
+#define DNS_SEARCHES_MAX 6 /* Maximum search domains (resolv.conf(5)). */
 
 struct dns_domains {
     struct dns_name cluster;  /* "cluster.local". Names below it are never forwarded. */

@@ -12,7 +12,7 @@
 #include "base/buf.h"
 #include "dns/message.h"
 
-/* Limit for one name. It fits a headless Service with 5,000 pods. */
+/* Maximum size of one name's records; enough for a headless Service with 5,000 pods. */
 #define DNS_RECORDS_BYTES_MAX ((size_t)48 << 10)
 
 struct dns_zone;

@@ -7,7 +7,7 @@
 #include "http1/names.h"
 
 struct http1_client {
-    const char *address;    /* Without a port. */
+    const char *address;    /* The client's IP address, without a port. */
     bool secure;            /* The client used TLS. */
     const char *request_id; /* Used if the request has no ID. */
 };

@@ -27,7 +27,7 @@ enum http1_body {
     HTTP1_BODY_NONE,
     HTTP1_BODY_SIZED,
     HTTP1_BODY_CHUNKED,
-    HTTP1_BODY_TO_END, /* Until the connection closes; responses only. */
+    HTTP1_BODY_TO_END, /* The body ends when the connection closes; responses only. */
 };
 
 struct http1_head {
@@ -35,7 +35,7 @@ struct http1_head {
     struct bytes method, target; /* Requests only. The target starts with "/" or is "*". */
     unsigned status;             /* Responses only. */
     struct bytes reason;
-    bool is_1_0; /* HTTP/1.0 */
+    bool is_1_0; /* The message uses HTTP/1.0. */
     struct http1_field fields[HTTP1_FIELDS_MAX];
     size_t fields_count;
     struct bytes host; /* Requests only. Includes the port; empty if absent. */

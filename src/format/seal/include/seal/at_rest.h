@@ -1,6 +1,6 @@
 /* Deterministic encryption of stored values with XChaCha20-Poly1305. The nonce is a keyed hash of
- * the context and plaintext, so an unchanged write produces the same bytes. Without the key, only
- * that equality and the size are visible. */
+ * the context and plaintext, so an unchanged write produces the same bytes. Without the key, one
+ * can only see a value's size and whether it changed. */
 #ifndef SHOAL_SEAL_AT_REST_H
 #define SHOAL_SEAL_AT_REST_H
 
@@ -10,7 +10,7 @@
 #include "base/buf.h"
 
 #define SEAL_TEXT_KEY_BYTES   32
-#define SEAL_TEXT_EXTRA_BYTES (24 + 16) /* The nonce and tag. */
+#define SEAL_TEXT_EXTRA_BYTES (24 + 16) /* Size of the nonce and authentication tag. */
 
 /* Appends the encrypted `text`. Decryption needs the same `context`, which names where the value is
  * stored. */

@@ -17,7 +17,7 @@
 #define SEAL_TOKEN_TEXT_BYTES_MAX 128
 
 struct seal_key {
-    uint8_t id; /* Nonzero. */
+    uint8_t id; /* The key ID; never 0. */
     uint8_t bytes[SEAL_KEY_BYTES];
 };
 
@@ -28,7 +28,7 @@ struct seal_cluster {
     struct seal_key keys[SEAL_KEYS_MAX];
     uint8_t keys_count;
     uint8_t primary; /* Index of the key that seals. */
-    /* 0 for the cluster's real keys. For a join token, its expiry in Unix seconds; the token's
+    /* If this struct came from a join token, its expiry in Unix seconds; otherwise 0. A token's
      * secret works for streams but not for datagrams. */
     uint64_t token_expires_wall_s;
 };

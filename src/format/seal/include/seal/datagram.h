@@ -18,7 +18,7 @@
 #define SEAL_DATAGRAM_HEADER_BYTES 27
 #define SEAL_DATAGRAM_TAG_BYTES    16
 #define SEAL_DATAGRAM_EXTRA_BYTES  (SEAL_DATAGRAM_HEADER_BYTES + SEAL_DATAGRAM_TAG_BYTES)
-/* The public key and a hash under the cluster key. */
+/* Size of an introduction: the sender's public key, and a hash keyed with the cluster key. */
 #define SEAL_DATAGRAM_INTRODUCTION_BYTES 48
 /* Maximum payload. With all headers, it fits in the 1,400 bytes that common network paths carry. */
 #define SEAL_DATAGRAM_PAYLOAD_BYTES_MAX 1200
@@ -62,7 +62,9 @@ struct seal_opened {
     uint64_t boot_nonce;
     uint64_t counter;
     uint8_t key_id;
-    bool to_anyone; /* Has no destination, so respond only to requests that any node may send. */
+    /* The datagram names no destination node, so respond only to requests that any node may
+     * send. */
+    bool to_anyone;
     struct bytes payload; /* Points into the caller's buffer. */
 };
 

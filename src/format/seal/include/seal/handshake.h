@@ -16,15 +16,15 @@
 #include "seal/verdict.h"
 
 #define SEAL_HANDSHAKE_VERSION        1
-#define SEAL_HANDSHAKE_HELLO_BYTES    60  /* initiator -> responder */
-#define SEAL_HANDSHAKE_RESPONSE_BYTES 145 /* responder -> initiator */
-#define SEAL_HANDSHAKE_PROOF_BYTES    112 /* initiator -> responder; data may follow immediately */
+#define SEAL_HANDSHAKE_HELLO_BYTES    60  /* Sent by the initiator. */
+#define SEAL_HANDSHAKE_RESPONSE_BYTES 145 /* Sent by the responder. */
+#define SEAL_HANDSHAKE_PROOF_BYTES    112 /* Sent by the initiator; data may follow immediately. */
 #define SEAL_HANDSHAKE_OUT_BYTES_MAX  SEAL_HANDSHAKE_RESPONSE_BYTES
 
 enum seal_purpose {
     SEAL_PURPOSE_GOSSIP = 1, /* Messages between cores. */
     SEAL_PURPOSE_HTTP = 2,   /* An HTTP/1.1 tunnel. */
-    SEAL_PURPOSE_WATCH = 3,  /* No data; closes when either agent exits. */
+    SEAL_PURPOSE_WATCH = 3,  /* Carries no data; its closing shows that an agent has exited. */
 };
 
 /* The authenticated peer. */
@@ -54,7 +54,8 @@ struct seal_handshake {
     uint64_t expected_id;
     struct seal_peer peer;
     uint64_t now_wall_s;
-    uint8_t key[SEAL_KEY_BYTES]; /* K: the cluster key or the token's secret. */
+    /* The cluster key or the token's secret (K in proto/envelope.md). */
+    uint8_t key[SEAL_KEY_BYTES];
     uint8_t in_bytes;
     uint8_t in[SEAL_HANDSHAKE_OUT_BYTES_MAX];
     uint8_t hello[SEAL_HANDSHAKE_HELLO_BYTES];

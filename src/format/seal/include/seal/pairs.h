@@ -16,7 +16,7 @@
 
 struct seal_pairs;
 
-/* Copies the identity. */
+/* Creates the cache, with a copy of `own`. */
 struct seal_pairs *seal_pairs_new(const struct seal_identity *own, size_t pairs_max);
 /* Wipes all secrets. Accepts NULL. */
 void seal_pairs_free(struct seal_pairs *pairs);
@@ -38,7 +38,7 @@ void seal_pairs_learn(struct seal_pairs *pairs,
  * addition. */
 const uint8_t *seal_pairs_find(struct seal_pairs *pairs, uint64_t node);
 
-/* Returns true if the node is cached and has proven that it has this node's public key. */
+/* Returns true if the peer `node` is cached and has proven that it knows this node's public key. */
 bool seal_pairs_is_introduced(const struct seal_pairs *pairs, uint64_t node);
 void seal_pairs_introduced(struct seal_pairs *pairs, uint64_t node, bool introduced);
 

@@ -29,8 +29,8 @@ struct seal_stream {
 
 void seal_stream_fini(struct seal_stream *stream); /* Wipes the keys. */
 
-/* Seals a chunk of at most `SEAL_CHUNK_PLAIN_BYTES_MAX` into `ret_frame`, which needs
- * `SEAL_CHUNK_EXTRA_BYTES` more. Returns the frame's size. Frames must be sent in order. */
+/* Seals a chunk of at most `SEAL_CHUNK_PLAIN_BYTES_MAX` into `ret_frame`, which must hold the chunk
+ * plus `SEAL_CHUNK_EXTRA_BYTES`. Returns the frame's size. Frames must be sent in order. */
 size_t seal_stream_seal(struct seal_stream *stream, enum seal_chunk chunk, struct bytes plain,
                         uint8_t *ret_frame);
 

@@ -14,12 +14,12 @@ enum seal_verdict {
     SEAL_REPLAYED, /* Already seen, or older than the replay window. */
     SEAL_STALE_BOOT, /* From an earlier run of its sender. */
     SEAL_OWN_PACKET, /* This process's own packet. */
-    SEAL_DUPLICATE,  /* Authentic, newer, and from this node's ID: another host has this node's key.
-                      */
+    SEAL_DUPLICATE, /* From a newer run with this node's ID, so another host has this node's key. */
     SEAL_WRONG_PEER, /* A stream reached the wrong node. */
     SEAL_EXPIRED,    /* A stream used an expired join token. */
-    SEAL_UNKNOWN_SENDER, /* Has no introduction, and the sender's public key is unknown. */
-    SEAL_BANNED,         /* Authentic, but from a banned node (`shoal node ban`). */
+    /* The sender's public key is neither known nor included in the datagram. */
+    SEAL_UNKNOWN_SENDER,
+    SEAL_BANNED, /* Authentic, but from a banned node (`shoal node ban`). */
     SEAL_VERDICTS_COUNT,
 };
 

@@ -13,7 +13,7 @@
 #define SPDY_HEADERS_MAX 16
 /* A longer control frame is a protocol error. */
 #define SPDY_CONTROL_BYTES_MAX ((size_t)16 << 10)
-#define SPDY_BLOCK_BYTES_MAX   ((size_t)16 << 10) /* Decompressed header block. */
+#define SPDY_BLOCK_BYTES_MAX   ((size_t)16 << 10) /* Maximum size of a decompressed header block. */
 
 enum spdy_event_kind {
     SPDY_OPEN, /* The client opened a stream, with headers. */
@@ -24,7 +24,7 @@ enum spdy_event_kind {
 };
 
 struct spdy_header {
-    const char *name, *value; /* Names are lowercase. */
+    const char *name, *value; /* `name` is lowercase. */
 };
 
 struct spdy_event {

@@ -27,8 +27,8 @@ int tarball_pack(int out_fd, const char *path, const struct tarball_notes *notes
 struct tarball_target {
     const char *path; /* Missing parent directories are created. */
     const char *name; /* Overrides the name in the stream, unless NULL. */
-    /* If `path` is a directory, true unpacks a tree into it under its own name, and false merges
-     * the contents. A file always goes into it under its name. */
+    /* Applies when a tree is unpacked to an existing directory. If true, the tree becomes a
+     * subdirectory; if false, their contents are merged. A single file always goes inside. */
     bool into;
     /* Allow links that point outside the tree. Safe in a container, whose root confines them. */
     bool all_links;

@@ -40,7 +40,7 @@ int tar_sink_fd(void *fd, const void *data, size_t size_bytes);
 void tar_writer_preload(void);
 
 struct tar_writer *tar_writer_new(tar_sink_fn *sink, void *user);
-void tar_writer_free(struct tar_writer *writer); /* Writes nothing. Accepts NULL. */
+void tar_writer_free(struct tar_writer *writer); /* Does not finish the archive. Accepts NULL. */
 
 /* Adds an extended attribute to the next member. Fails with ERROR_UNSUPPORTED if the name has a
  * space, '%', '=' or a byte that is not printable ASCII, because libarchive would alter it. */

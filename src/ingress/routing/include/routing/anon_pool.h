@@ -17,12 +17,12 @@
 
 #include <bsd/sys/queue.h>
 
-/* Maximum number of connections that may stay beyond ANON_POOL_GRACE_MS, such as health checks. */
+/* Maximum connections that may stay unauthenticated beyond ANON_POOL_GRACE_MS, for example for
+ * health checks. */
 #define ANON_POOL_SETTLED_MAX 128
 /* Time to authenticate; enough for a TLS handshake and one request over a slow link. */
 #define ANON_POOL_GRACE_MS 3000
-/* A connection weighs 1, plus 1 for each HTTP/2 stream up to the number that can be open at once.
- */
+/* Maximum weight of a connection: 1, plus 1 for each HTTP/2 stream that can be open at once. */
 #define ANON_POOL_MEMBER_WEIGHT_MAX 129
 /* Addresses are counted by hash. A collision only makes two addresses share their quota. */
 #define ANON_POOL_BUCKETS_COUNT 4096
@@ -32,7 +32,7 @@ struct anon_pool_member {
     TAILQ_ENTRY(anon_pool_member) entry;
     uint64_t since_ms;
     uint16_t bucket;
-    uint16_t weight; /* 0 if not in the pool. */
+    uint16_t weight; /* 0 if the connection is not in the pool. */
     /* Set by the caller: */
     bool sent_hello; /* The client has sent enough of the handshake to get a reply. */
     bool was_served; /* The client got a response to an unauthenticated request. */
@@ -62,8 +62,8 @@ void anon_pool_remove(struct anon_pool *pool, struct anon_pool_member *member);
  * O(members). */
 struct anon_pool_member *anon_pool_overflow(const struct anon_pool *pool,
                                             const struct anon_pool_member *spared);
-/* Returns the member to close if more than ANON_POOL_SETTLED_MAX are past their grace period, or
- * NULL. O(members). */
+/* Returns a member to close if more than ANON_POOL_SETTLED_MAX members are past their grace period;
+ * otherwise NULL. O(members). */
 struct anon_pool_member *anon_pool_surplus(const struct anon_pool *pool, uint64_t now_ms);
 
 #endif

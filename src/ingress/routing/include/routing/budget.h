@@ -23,11 +23,13 @@ struct budget {
 
 struct budget_usage {
     size_t bytes[BUDGET_KINDS_COUNT];
-    uint64_t stalled_ms;   /* Time since it last transferred part of a request or response. */
+    /* Time since the connection last transferred part of a request or response. */
+    uint64_t stalled_ms;
     uint64_t address_hash; /* Hash of the client's address. */
-    bool is_preferred;     /* Authenticated; closed last when a total is exceeded. */
-    void *connection;      /* Opaque; belongs to the caller. */
-    double score;          /* Used internally. */
+    /* The client is authenticated, so it is closed last when a total limit is exceeded. */
+    bool is_preferred;
+    void *connection; /* Opaque; belongs to the caller. */
+    double score;     /* Used internally. */
 };
 
 /* Moves the connections to close to the front of `usages` and returns their number. A total that

@@ -11,7 +11,7 @@ struct canary {
     /* Selects requests whose header has this value; others fall through to the next rules. */
     const char *header_value;
     const char *cookie;
-    /* Selects `weight` out of `weight_total` requests; the total is positive. */
+    /* The canary gets `weight` out of every `weight_total` requests. `weight_total` is positive. */
     uint32_t weight, weight_total;
     bool mirrors; /* The canary gets only copies, and the main version responds. */
 };

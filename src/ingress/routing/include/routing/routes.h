@@ -13,12 +13,13 @@ struct route {
     const char *host;
     const char *path; /* Starts with "/", or is "" for a default route. */
     bool exact;       /* If false, matches by prefix: "/a" matches "/a/b" but not "/ab". */
-    uint64_t order;   /* Among equal routes, the lowest order wins. */
+    /* If several routes match equally well, the one with the lowest value is used. */
+    uint64_t order;
     void *target;
     /* The route's namespace. The route never matches hosts that another namespace owns. */
     const char *owner;
-    /* For a canary, selects the requests that it takes over from the route with the same host and
-     * path. NULL for an ordinary route. */
+    /* For a canary route, selects the requests that it gets instead of the ordinary route with the
+     * same host and path. NULL for an ordinary route. */
     const struct canary *rules;
     const struct route *canary; /* This route's canary, or NULL. Set by `routes_sort`. */
 };

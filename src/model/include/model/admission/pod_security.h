@@ -32,13 +32,13 @@ void model_pod_security_format(const struct model_pod_security *security, struct
 size_t model_pod_security_check(struct bytes canonical, const struct model_pod_security *security,
                                 bool warning, struct model_issues *issues);
 
-/* ---- privileges reserved for cluster administrators */
+/* ---- Privileges reserved for cluster administrators */
 
 /* Returns true if the object's pods would have node or system privileges, and appends the offending
  * field and an alternative to `reason`. */
 bool model_needs_administrator(struct bytes canonical, struct buf *reason);
 
-/* ---- privileges that a node can deny with `shoal agent --forbid NAME,...` */
+/* ---- Privileges that a node can deny with `shoal agent --forbid NAME,...` */
 
 /* Returns the privilege with this name, such as "hostPath", every privilege for "all", or 0 if the
  * name is unknown. */

@@ -1,5 +1,5 @@
 /* Computes an object's ResourceQuota usage, in thousandths. Kubernetes counts pods as they are
- * created. Shoal counts all pods that an object may have, so that a write over quota fails
+ * created. Shoal instead counts all pods that an object may have, so that a write over quota fails
  * immediately. */
 #ifndef SHOAL_MODEL_ADMISSION_QUOTA_H
 #define SHOAL_MODEL_ADMISSION_QUOTA_H
@@ -13,8 +13,9 @@
 
 struct model_quota_object {
     const struct model_kind_info *info;
-    json_t *json;        /* Canonical; NULL unless `model_quota_reads` is true. */
-    uint32_t pods_count; /* Pods that it has or may have; 0 if they count toward another object. */
+    json_t *json; /* The canonical object; NULL unless `model_quota_reads` is true for its kind. */
+    /* Pods that the object has or may have; 0 if they count toward another object. */
+    uint32_t pods_count;
 };
 
 /* Returns true if usage depends on the contents of objects of this kind, not only on their

@@ -20,7 +20,7 @@ struct model_budget {
 /* The pods that a budget selects. */
 struct model_budget_pods {
     uint32_t count;
-    uint32_t wanted; /* Desired replicas of their workloads. */
+    uint32_t wanted; /* Total desired replicas of the pods' workloads. */
     uint32_t healthy_count;
 };
 

@@ -20,7 +20,7 @@
 
 /* Which requests without TLS are redirected to HTTPS. */
 enum model_ingress_redirect {
-    /* Requests for hosts in spec.tls of any Ingress in the namespace. */
+    /* Redirect only hosts that an Ingress in the namespace lists in spec.tls. */
     MODEL_INGRESS_REDIRECT_TLS_HOSTS,
     MODEL_INGRESS_REDIRECT_NONE,
     MODEL_INGRESS_REDIRECT_ALL,
@@ -29,14 +29,15 @@ enum model_ingress_redirect {
 /* A host that appears in the routes. */
 struct model_ingress_host {
     const char *name; /* Same format as a route's host. */
-    /* True if `name` is "" only because an Ingress for other hosts has a default backend. */
+    /* This is the catch-all host "", added only because the Ingress has a default backend besides
+     * its named hosts. */
     bool is_fallback;
 };
 
 struct model_ingress_route {
     const char *host; /* "*.example.com" matches one label; "" matches every host. */
     const char *path; /* Starts with "/"; "" for the default backend. */
-    bool exact;       /* False for a prefix match. */
+    bool exact;       /* True for an exact match, false for a prefix match. */
     const char *service, *port;
     /* Replaces the matched prefix, or the whole path if `replaces_all`. "" leaves the path
      * unchanged. */
@@ -47,19 +48,20 @@ struct model_ingress_route {
 struct model_ingress_certificate {
     const char *secret; /* "" if there is none. */
     const char *const *hosts;
-    size_t hosts_count; /* 0 means the hosts of the routes. */
-    bool requires_tls;  /* Has a Secret, or ssl-redirect is "true". */
+    size_t hosts_count; /* If 0, the certificate applies to the hosts of the routes. */
+    bool requires_tls;  /* True if it names a Secret, or if ssl-redirect is "true". */
 };
 
-/* Selects the requests that go to a canary's Services instead of those of another Ingress with the
- * same host and path. Unset rules are "" (routing/canary.h). */
+/* Canary settings: which requests go to this Ingress instead of the primary one with the same host
+ * and path (routing/canary.h). `header`, `header_value` and `cookie` are "" if unset. */
 struct model_ingress_canary {
     const char *header, *header_value, *cookie;
     uint32_t weight, weight_total; /* `weight_total` is 0 unless the Ingress is a canary. */
     bool mirrors;                  /* Receives copies of requests; its responses are dropped. */
     uint32_t errors_max_percent;   /* Stop the canary above this error rate; 100 means never. */
     const char *stopped;           /* Why the canary was stopped (its weight is then 0), or "". */
-    /* With steps, `weight` is 0 and the CanaryProgress has the weight. */
+    /* If the canary has steps, `weight` is 0 and the CanaryProgress object holds the current
+     * weight. */
     struct model_canary_steps steps;
 };
 
@@ -93,9 +95,9 @@ void model_ingress_fini(struct model_ingress *ingress); /* Accepts a zeroed stru
  * of the literal prefix, and `ret_rest` to the group that captures the rest of the path (2 here),
  * or 0. Returns false for an unsupported regular expression. */
 bool model_ingress_pattern(const char *path, size_t *ret_path_bytes, int *ret_rest);
-/* Parses a rewrite-target. Sets `ret_bytes` to the length of its literal prefix, and `ret_all` if
- * it replaces the whole path. Returns false if it is inconsistent with `rest`, the pattern's
- * capture group. */
+/* Parses a rewrite-target annotation. Sets `ret_bytes` to the length of its literal prefix, and
+ * sets `ret_all` if it replaces the whole path. Returns false if it does not fit `rest`, the
+ * capture group from `model_ingress_pattern`. */
 bool model_ingress_rewrite(const char *target, int rest, size_t *ret_bytes, bool *ret_all);
 /* Parses a percentage such as "5%", up to "100%". */
 bool model_ingress_percent(const char *text, uint32_t *ret_percent);
@@ -110,7 +112,7 @@ bool model_ingress_size(const char *text, uint64_t *ret_bytes);
  * canary. */
 #define MODEL_ANNOTATION_CANARY_ERRORS  "shoal.dev/canary-max-errors"
 #define MODEL_ANNOTATION_CANARY_STOPPED "shoal.dev/canary-stopped"
-#define MODEL_ANNOTATION_CANARY_MIRROR  "shoal.dev/canary-mirror" /* true, false */
+#define MODEL_ANNOTATION_CANARY_MIRROR  "shoal.dev/canary-mirror" /* "true" or "false". */
 
 #define MODEL_INGRESS_ANNOTATION "nginx.ingress.kubernetes.io/"
 

@@ -25,18 +25,20 @@ struct model_policy_peer {
     const struct model_subnet *except; /* Excluded parts of `block`. */
     size_t except_count;
     struct model_selector pods;
-    bool selects_namespaces; /* False means the policy's own namespace. */
+    bool selects_namespaces; /* If false, only pods in the policy's own namespace match. */
     struct model_selector namespaces;
 };
 
 struct model_policy_port {
     enum model_protocol protocol;
     const char *name;     /* Named port of the destination pod; "" if numeric. */
-    uint16_t first, last; /* 0 to 65535 means all ports. */
+    uint16_t first, last; /* The range from 0 to 65535 means all ports. */
 };
 
 struct model_policy_rule {
-    bool all_peers; /* True if the rule lists no peers. False if it lists only IPv6 blocks. */
+    /* The rule lists no peers, and so matches all. A rule with only IPv6 blocks also has no
+     * `peers`, but this is false. */
+    bool all_peers;
     const struct model_policy_peer *peers;
     size_t peers_count;
     const struct model_policy_port *ports; /* Empty means all ports and protocols. */
@@ -50,7 +52,7 @@ struct model_network_policy {
     const char *name;
     struct model_selector pods;
     struct model_policy_side {
-        bool enabled; /* Listed in policyTypes. */
+        bool enabled; /* The direction is listed in policyTypes. */
         const struct model_policy_rule *rules;
         size_t rules_count;
     } sides[MODEL_POLICY_DIRECTIONS];

@@ -23,10 +23,10 @@ enum model_value_source {
     MODEL_VALUE_POD_NAME,        /* metadata.name */
     MODEL_VALUE_POD_NAMESPACE,   /* metadata.namespace */
     MODEL_VALUE_POD_UID,         /* metadata.uid */
-    MODEL_VALUE_POD_LABEL,       /* metadata.labels['text'] */
-    MODEL_VALUE_POD_ANNOTATION,  /* metadata.annotations['text'] */
-    MODEL_VALUE_POD_LABELS,      /* All labels; files only. */
-    MODEL_VALUE_POD_ANNOTATIONS, /* All annotations; files only. */
+    MODEL_VALUE_POD_LABEL,       /* The pod label whose key is `text`. */
+    MODEL_VALUE_POD_ANNOTATION,  /* The pod annotation whose key is `text`. */
+    MODEL_VALUE_POD_LABELS,      /* All labels; only for volume files. */
+    MODEL_VALUE_POD_ANNOTATIONS, /* All annotations; only for volume files. */
     MODEL_VALUE_NODE_NAME,       /* spec.nodeName */
     MODEL_VALUE_SERVICE_ACCOUNT, /* spec.serviceAccountName */
     MODEL_VALUE_HOST_IP,         /* status.hostIP, also status.hostIPs */
@@ -54,7 +54,7 @@ struct model_value {
     const char *object; /* For KEY, the object as named in model/pod/config_refs.h: "secrets/db". */
     bool optional;      /* For KEY, omit the variable or file if the key is missing. */
     enum model_amount_name amount;
-    uint64_t divisor; /* For AMOUNT, the unit of the value (in millicores for CPU). */
+    uint64_t divisor; /* For AMOUNT, the value is divided by this (in millicores for CPU). */
 };
 
 struct model_env {
@@ -65,7 +65,7 @@ struct model_env {
 /* An envFrom entry, which turns every key of an object into a variable. */
 struct model_env_from {
     const char *prefix; /* Prepended to the names; may be "". */
-    const char *object; /* As in `model_value`. */
+    const char *object; /* The ConfigMap or Secret, such as "secrets/db". */
     bool optional;
 };
 
@@ -102,7 +102,8 @@ enum model_volume_kind {
 };
 
 struct model_volume_item {
-    const char *path; /* Relative. If NULL, each key of `value.object` becomes a file. */
+    /* Relative to the volume. If NULL, each key of `value.object` becomes a file. */
+    const char *path;
     uint32_t mode;
     struct model_value value;
 };
@@ -171,13 +172,15 @@ struct model_probe {
 };
 
 struct model_security {
-    int64_t run_as_user;  /* MODEL_ID_NONE for the image's user. */
-    int64_t run_as_group; /* MODEL_ID_NONE for the image's or the user's primary group. */
+    int64_t run_as_user; /* MODEL_ID_NONE selects the image's user. */
+    /* MODEL_ID_NONE selects the image's group, or the user's primary group. */
+    int64_t run_as_group;
     bool run_as_non_root; /* Fail to start if the UID is 0. */
     bool read_only_root;
     bool no_new_privileges; /* allowPrivilegeEscalation: false */
     bool privileged;
-    bool seccomp_unconfined;               /* If false, `seccomp_profile` or the default applies. */
+    /* No seccomp filter. If false, `seccomp_profile` or the default applies. */
+    bool seccomp_unconfined;
     const char *seccomp_profile;           /* A file on the node, or "". */
     struct model_strings capabilities_add; /* Uppercase, without CAP_: "NET_ADMIN", "ALL". */
     struct model_strings capabilities_drop;
@@ -200,16 +203,17 @@ struct model_container {
     bool input, input_once;   /* stdin and stdinOnce. */
     bool terminal;            /* Its standard streams are a TTY. */
     const char *message_path; /* terminationMessagePath */
-    struct model_strings command;  /* Empty for the image's entrypoint. */
-    struct model_strings args;     /* Empty for the image's arguments, unless `command` is set. */
-    const char *working_directory; /* "" for the image's default. */
+    struct model_strings command; /* If empty, the image's entrypoint is used. */
+    /* If this and `command` are both empty, the image's arguments are used. */
+    struct model_strings args;
+    const char *working_directory;         /* "" for the image's default. */
     const struct model_env_from *env_from; /* Applied before `env`. */
     size_t env_from_count;
     const struct model_env *env;
     size_t env_count;
     const struct model_port *ports;
     size_t ports_count;
-    const struct model_mount *mounts; /* Parents come before children. */
+    const struct model_mount *mounts; /* Sorted so that parent directories come first. */
     size_t mounts_count;
     struct model_container_resources resources;
     struct model_security security; /* Includes the pod-level settings. */
@@ -227,7 +231,7 @@ enum model_dns_policy {
 struct model_dns {
     enum model_dns_policy policy;
     struct model_strings servers, searches;
-    const char *options; /* "ndots:2 edns0" */
+    const char *options; /* Resolver options, such as "ndots:2 edns0". */
 };
 
 /* automountServiceAccountToken: whether containers get a service account token. */
@@ -257,11 +261,12 @@ struct model_pod {
     size_t sysctls_count;
     const char *hostname;        /* "" for the pod's name. */
     const char *subdomain;       /* The Service under which the pod has a DNS name, or "". */
-    const char *service_account; /* Such as "default". */
+    const char *service_account; /* The ServiceAccount's name, such as "default". */
     enum model_token_mount token_mount;
     bool no_service_links;             /* enableServiceLinks: false */
     struct model_strings pull_secrets; /* Names of Secrets with registry credentials. */
-    int64_t fs_group; /* Group of the volumes and all containers, or MODEL_ID_NONE. */
+    /* The group that owns the volumes and is added to all containers, or MODEL_ID_NONE. */
+    int64_t fs_group;
     const int64_t *supplemental_groups;
     size_t supplemental_groups_count;
     const char *hosts; /* Lines for /etc/hosts from hostAliases, or "". */
@@ -271,8 +276,8 @@ struct model_pod {
 };
 
 int model_pod_decode(struct bytes canonical, struct model_pod *ret_pod, struct error *error);
-/* Appends the object with the per-pod fields of the pod at `place` set in its template. Returns
- * false and appends nothing if all of its pods are identical. */
+/* Appends a copy of the workload whose template has the per-pod fields filled in for the pod at
+ * `place`. Returns false and appends nothing if all of its pods are identical. */
 bool model_pod_individualize(struct bytes canonical, const struct model_pod_identity *place,
                              struct buf *ret_canonical);
 void model_pod_fini(struct model_pod *pod); /* Accepts a zeroed struct. */

@@ -4,7 +4,8 @@
 
 #include "base/buf.h"
 
-#define MODEL_PRIORITY_USER_MAX 1000000000 /* As in Kubernetes, higher values are reserved. */
+/* Highest priority that users may set. As in Kubernetes, higher values are reserved. */
+#define MODEL_PRIORITY_USER_MAX 1000000000
 
 struct model_priority {
     int32_t value;

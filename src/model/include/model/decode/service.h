@@ -18,8 +18,8 @@
 #define MODEL_NODE_PORT_MAX       32767
 #define MODEL_SERVICE_PORTS_MAX   100
 
-/* The built-in Service for the API. Pods send their tokens to it, so no stored Service may use its
- * name or address. Most Kubernetes clusters use the same address. */
+/* The built-in Service for the API, at the address that most Kubernetes clusters use. No stored
+ * Service may use its name or address, because pods send their tokens there. */
 #define MODEL_API_SERVICE_NAMESPACE "default"
 #define MODEL_API_SERVICE_NAME      "kubernetes"
 #define MODEL_API_SERVICE_IP        (MODEL_SERVICE_NETWORK + 1)
@@ -36,7 +36,7 @@ enum model_service_type {
 };
 
 struct model_service_port {
-    const char *name; /* "" if unnamed; allowed only if the Service has one port. */
+    const char *name; /* May be "" only if this is the Service's only port. */
     enum model_protocol protocol;
     uint16_t port;
     uint16_t node_port;       /* 0 if there is none. */
@@ -57,7 +57,8 @@ struct model_service {
     size_t ports_count;
     bool client_affinity; /* sessionAffinity: ClientIP */
     bool publish_not_ready;
-    bool external_local, internal_local; /* The traffic policy is Local. */
+    /* externalTrafficPolicy or internalTrafficPolicy is Local. */
+    bool external_local, internal_local;
 
     void *memory;
 };
@@ -72,9 +73,10 @@ struct model_pod_template {
     struct model_pairs labels;
     /* Keys of the labels that hold the pod's name and slot number, or NULL. */
     const char *name_label, *index_label;
-    const char *hostname;    /* "" for the pod's name. */
-    const char *host_prefix; /* Precedes the slot number in an Indexed Job's hostnames, or "". */
-    const char *subdomain;   /* The headless Service under which the pod has a DNS name, or "". */
+    const char *hostname; /* If "", the hostname is the pod's name. */
+    /* For an Indexed Job, the part of the hostname before the pod's index; otherwise "". */
+    const char *host_prefix;
+    const char *subdomain; /* The headless Service under which the pod has a DNS name, or "". */
     struct model_pod_template_port {
         const char *name; /* Never "". */
         enum model_protocol protocol;

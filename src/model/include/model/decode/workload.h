@@ -11,10 +11,10 @@
 #include "model/types.h"
 
 /* Workload annotations that control placement. */
-#define MODEL_ANNOTATION_PLACEMENT "shoal.dev/placement" /* spread, pack */
-#define MODEL_ANNOTATION_REBALANCE "shoal.dev/rebalance" /* always, never */
+#define MODEL_ANNOTATION_PLACEMENT "shoal.dev/placement" /* Values: "spread" or "pack". */
+#define MODEL_ANNOTATION_REBALANCE "shoal.dev/rebalance" /* Values: "always" or "never". */
 
-/* Maximum replicas of a workload. A larger count is assumed to be a typo. */
+/* Maximum replicas of a workload. A larger count is rejected as a likely typo. */
 #define MODEL_REPLICAS_MAX 100000
 
 /* maxSurge and maxUnavailable: a count, or a percentage of the replicas. */
@@ -24,9 +24,9 @@ struct model_int_or_percent {
 };
 
 struct model_strategy {
-    bool recreate;      /* False for RollingUpdate. */
-    bool on_delete;     /* DaemonSet or StatefulSet: users delete the old pods. */
-    uint32_t partition; /* StatefulSet: lower slots keep their current template. */
+    bool recreate;  /* True for the Recreate strategy, false for RollingUpdate. */
+    bool on_delete; /* DaemonSet or StatefulSet: a pod is updated only when a user deletes it. */
+    uint32_t partition; /* StatefulSet: pods with a lower ordinal keep their current template. */
     struct model_int_or_percent surge;
     struct model_int_or_percent unavailable;
 };
@@ -55,7 +55,7 @@ struct model_node_requirement {
     enum model_node_operator operator;
     const char *const *values;
     size_t values_count;
-    int64_t number; /* The operand of GREATER and LESS. */
+    int64_t number; /* The operand of MODEL_NODE_GREATER and MODEL_NODE_LESS. */
 };
 
 /* All requirements must match. An empty term matches no node. */
@@ -67,7 +67,7 @@ struct model_node_term {
 /* Adds `weight` to the score of matching nodes. */
 struct model_node_preference {
     struct model_node_term term;
-    uint32_t weight; /* 1 to 100 */
+    uint32_t weight;
 };
 
 /* A podAffinity, podAntiAffinity or topologySpreadConstraints rule. A topology domain is the set of
@@ -80,28 +80,30 @@ enum model_pod_rule_kind {
 struct model_pod_rule {
     enum model_pod_rule_kind kind;
     bool required;
-    uint32_t weight; /* 1 to 100, for preferences. */
+    uint32_t weight; /* 1 to 100. Used only if `required` is false. */
     const char *topology_key;
-    /* The pods that the rule matches. */
+    /* The following fields select the pods that the rule matches. */
     bool counts_none;     /* No labelSelector, so no pod matches. */
-    bool same_template;   /* Only pods of the same workload revision. */
-    bool other_templates; /* Only pods of other revisions or workloads. */
+    bool same_template;   /* Match only pods of the same workload revision. */
+    bool other_templates; /* Match only pods of other revisions or workloads. */
     struct model_selector selector;
-    /* The namespaces to search. If neither a list nor a selector is set, the pod's own. */
+    /* The namespaces to search. If neither this list nor `namespace_selector` is set, only the
+     * pod's namespace is searched. */
     const char *const *namespaces;
     size_t namespaces_count;
     bool selects_namespaces;
     struct model_selector namespace_selector;
-    /* For spread rules: */
+    /* The remaining fields apply only to spread rules. */
     uint32_t skew_max;
-    uint32_t domains_min; /* minDomains: with fewer domains, skew is measured from 0 pods. */
-    bool all_nodes;       /* Include nodes that nodeSelector or nodeAffinity excludes. */
-    bool honors_taints;   /* Exclude nodes whose taints are not tolerated. */
+    /* minDomains. If there are fewer domains, the smallest domain counts as having 0 pods. */
+    uint32_t domains_min;
+    bool all_nodes;     /* Include nodes that nodeSelector or nodeAffinity excludes. */
+    bool honors_taints; /* Exclude nodes whose taints are not tolerated. */
 };
 
 /* A Job's podFailurePolicy. The first matching rule decides the action for a failed pod. */
 enum model_failure_action {
-    MODEL_FAILURE_COUNT, /* The default. */
+    MODEL_FAILURE_COUNT, /* Count the failure. This is the default. */
     MODEL_FAILURE_IGNORE,
     MODEL_FAILURE_FAIL_INDEX,
     MODEL_FAILURE_FAIL_JOB,
@@ -109,8 +111,8 @@ enum model_failure_action {
 struct model_failure_rule {
     enum model_failure_action action;
     bool on_disruption;    /* Matches disrupted pods instead of exit codes. */
-    const char *container; /* "" for any container. */
-    bool others;           /* Matches every nonzero code that is not listed. */
+    const char *container; /* Container name, or "" for any container. */
+    bool others;           /* Match the nonzero exit codes that are not in `codes`. */
     const int32_t *codes;
     size_t codes_count;
 };
@@ -119,14 +121,14 @@ struct model_failure_rule {
 struct model_job {
     uint32_t parallelism;
     uint32_t completions; /* Unused if `any_completes` is set. */
-    bool any_completes;   /* Work queue: the first successful pod completes the Job. */
+    bool any_completes;   /* The Job is a work queue: it completes as soon as one pod succeeds. */
     bool indexed;
     bool gang;        /* All pods start together or not at all. */
-    bool has_results; /* Keep each index's termination message (grid.h). */
+    bool has_results; /* Keep the termination message of each completion index (grid.h). */
     bool suspended;
     uint32_t retries, retries_per_index, failed_indexes_max; /* UINT32_MAX if unlimited. */
     uint32_t deadline_seconds;                               /* 0 if there is none. */
-    int64_t ttl_seconds;                                     /* -1 to keep the Job. */
+    int64_t ttl_seconds; /* ttlSecondsAfterFinished, or -1 to keep the Job. */
     const struct model_failure_rule *rules;
     size_t rules_count;
 };
@@ -134,8 +136,8 @@ struct model_job {
 /* A PersistentVolumeClaim that each pod uses. Lists of these are sorted by name. */
 struct model_claim_use {
     const char *name;
-    /* Each slot has its own PVC from the template `name`. For example, "data" becomes "data-db-0"
-     * for the first pod of "db". */
+    /* Each pod has its own PVC, created from the template `name`. For example, "data" becomes
+     * "data-db-0" for the first pod of "db". */
     bool per_slot;
 };
 
@@ -144,8 +146,8 @@ struct model_workload {
     const char *namespace_name;
     const char *name;
     struct model_pairs labels; /* The workload's own labels. */
-    uint32_t replicas;         /* 1 for a Pod. */
-    uint32_t first_ordinal;    /* StatefulSet only. */
+    uint32_t replicas;         /* Always 1 for a Pod. */
+    uint32_t first_ordinal;    /* Ordinal of a StatefulSet's first pod. */
     bool in_order;             /* StatefulSet: pods start and stop one at a time. */
     bool paused;
     bool terminating; /* Deleted and waiting for its pods to stop (model/object/finalizers.h). */
@@ -160,11 +162,12 @@ struct model_workload {
     /* `hash64` of the pod template (labels, annotations and spec), or of a Pod's spec. */
     uint64_t template_hash;
     struct model_pairs template_labels;
-    struct model_requests requests; /* Per pod. */
+    struct model_requests requests; /* Resource requests of one pod. */
     const struct model_host_port *host_ports;
     size_t host_ports_count;
     struct model_pairs node_selector;
-    const struct model_node_term *node_terms; /* One term must match; NULL allows any node. */
+    /* At least one term must match. NULL allows any node. */
+    const struct model_node_term *node_terms;
     size_t node_terms_count;
     const struct model_node_preference *node_preferences;
     size_t node_preferences_count;
@@ -172,7 +175,7 @@ struct model_workload {
     size_t pod_rules_count;
     const struct model_toleration *tolerations;
     size_t tolerations_count;
-    const char *node_name;      /* "" for any node. */
+    const char *node_name;      /* Name of the required node, or "" for any. */
     const char *priority_class; /* "" for the default class. */
     const struct model_claim_use *claims;
     size_t claims_count;

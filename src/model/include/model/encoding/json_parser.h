@@ -1,5 +1,5 @@
-/* A fast JSON parser for stored objects. An object is parsed about twenty times before its pod
- * runs, and jansson's parser takes 20 ns per string byte (docs/adr/0059). */
+/* A fast JSON parser for stored objects. jansson's parser is too slow (20 ns per string byte),
+ * because an object is parsed about twenty times before its pod runs (docs/adr/0059). */
 #ifndef SHOAL_MODEL_ENCODING_JSON_PARSER_H
 #define SHOAL_MODEL_ENCODING_JSON_PARSER_H
 
@@ -7,8 +7,8 @@
 
 #include "base/buf.h"
 
-/* Returns the same as json_loadb() with JSON_REJECT_DUPLICATES for any input: a new reference, or
- * NULL. Compact JSON, which is how objects are stored, is parsed 2 to 20 times faster. */
+/* Returns a new reference or NULL, exactly as json_loadb() with JSON_REJECT_DUPLICATES would. It is
+ * 2 to 20 times faster for compact JSON, the format of stored objects. */
 json_t *model_stored_parse(const void *text, size_t size_bytes);
 
 static inline json_t *model_body_parse(struct bytes body)

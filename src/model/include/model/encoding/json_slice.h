@@ -14,7 +14,7 @@
 
 /* Returns a member of an object. `key` must not need JSON escaping. */
 struct bytes slice_member(struct bytes object, const char *key);
-/* Returns an annotation of a whole Kubernetes object. */
+/* Returns the value of the annotation `name`. `canonical` is a whole Kubernetes object. */
 struct bytes slice_annotation(struct bytes canonical, const char *name);
 /* Returns item `index` of a list. */
 struct bytes slice_item(struct bytes list, size_t index);

@@ -18,10 +18,10 @@
 
 struct model_limits {
     size_t size_bytes_max;
-    uint32_t depth_max;     /* Nested maps and lists. */
-    uint32_t documents_max; /* After Lists are flattened. */
-    uint32_t nodes_max;     /* Values in the file; an alias counts each time it is used. */
-    uint32_t keys_max;      /* Per map. */
+    uint32_t depth_max;     /* Maximum nesting of maps and lists. */
+    uint32_t documents_max; /* Maximum documents, counting each item of a List. */
+    uint32_t nodes_max;     /* Maximum values in the file. An alias counts each time it is used. */
+    uint32_t keys_max;      /* Maximum keys per map. */
 };
 
 #define MODEL_LIMITS_DEFAULT                                                                       \
@@ -63,9 +63,11 @@ void model_path_format(const struct model_path *path, struct buf *text);
 struct model_positions; /* The position of every value in a file. */
 
 struct model_document {
-    json_t *json;       /* Owned by the list. */
-    uint32_t root;      /* Index into the positions. */
-    uint32_t list_item; /* 1 + its index in the enclosing List, or 0. */
+    json_t *json;  /* Owned by the list. */
+    uint32_t root; /* Index of the document's root in `struct model_positions`. */
+    /* The document's position in the enclosing List, counted from 1, or 0 if it is not in a
+     * List. */
+    uint32_t list_item;
 };
 
 struct model_documents {

@@ -12,10 +12,10 @@
 struct model_binding_keys {
     char subject[MODEL_KEY_TEXT_BYTES_MAX]; /* Store key of the PVC or volume. */
     bool is_claim;
-    /* The register's key: its name or, if too long, a prefix of the name, "#" and a hash. It always
-     * contains the whole namespace, so keys of different namespaces never collide. */
+    /* The register's key, which is its name. A name that is too long is shortened and gets "#" and
+     * a hash. The whole namespace is always kept, so keys of different namespaces never collide. */
     char current[MODEL_BINDING_KEY_CHARS_MAX + 1];
-    /* The key used before schema 10: a non-cryptographic hash. */
+    /* The register's key before schema version 10, which was a non-cryptographic hash. */
     char legacy[MODEL_BINDING_KEY_CHARS_MAX + 1];
 };
 
@@ -25,12 +25,13 @@ bool model_binding_keys(struct bytes name, struct model_binding_keys *ret_keys);
 /* The PVC that holds a binding register. */
 struct model_binding_holder {
     uint8_t uid[16];
-    bool in_claim_register;                    /* False if this is the register of a volume. */
-    char key_prefix[MODEL_KEY_TEXT_BYTES_MAX]; /* The known prefix of the PVC's key. */
+    bool in_claim_register; /* True for a PVC's register, false for a PersistentVolume's. */
+    /* As much of the PVC's store key as the register reveals. */
+    char key_prefix[MODEL_KEY_TEXT_BYTES_MAX];
 };
 
-/* Finds the holder from a current or legacy `key`. Returns false if the key is not a binding
- * register's or the value is invalid. */
+/* Decodes which PVC holds the binding register with this `key` (current or legacy) and `value`.
+ * Returns false if it is not a binding register or the value is invalid. */
 bool model_binding_holder(struct bytes key, struct bytes value,
                           struct model_binding_holder *ret_holder);
 

@@ -13,9 +13,9 @@
 #define MODEL_FINALIZER_FOREGROUND "foregroundDeletion"
 
 struct model_deletion {
-    bool marked;         /* Has a deletionTimestamp. */
-    bool has_finalizers; /* Still has finalizers. */
-    bool foreground;     /* Has MODEL_FINALIZER_FOREGROUND. */
+    bool marked; /* Has a deletionTimestamp. */
+    bool has_finalizers;
+    bool foreground; /* Has MODEL_FINALIZER_FOREGROUND. */
 };
 
 struct model_deletion model_deletion_of_metadata(const json_t *metadata);
@@ -24,8 +24,8 @@ struct model_deletion model_deletion_of(struct bytes body);
 /* Appends the object with a deletionTimestamp. `foreground` also adds the foreground finalizer. */
 void model_deletion_mark(struct bytes body, bool foreground, wall_ms_t now_wall_ms,
                          struct buf *ret_body);
-/* Appends `after`, an update of the terminating object `before`, with the same deletion mark. Fails
- * with ERROR_INVALID if the update adds a finalizer. */
+/* Appends `after` with the deletionTimestamp of `before`, the terminating object that it updates.
+ * Fails with ERROR_INVALID if the update adds a finalizer. */
 int model_deletion_keep(struct bytes before, struct bytes after, struct buf *ret_body,
                         struct error *error);
 /* Appends the object without `finalizer`. */

@@ -1,5 +1,5 @@
-/* Detects a new generation of an object. As in Kubernetes, any change outside of metadata
- * counts. */
+/* Detects whether an update increments metadata.generation. As in Kubernetes, any change outside of
+ * metadata does. */
 #ifndef SHOAL_MODEL_OBJECT_GENERATION_H
 #define SHOAL_MODEL_OBJECT_GENERATION_H
 

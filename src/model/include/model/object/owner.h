@@ -28,8 +28,8 @@ struct model_owner {
     char key[MODEL_KEY_TEXT_BYTES_MAX]; /* "" if the owner's kind is unknown. */
 };
 
-/* Converts an object's key to the key of the object in which controllers record its progress. That
- * object has the kind `progress` and a name like "train.ddbf5a0e-...". */
+/* Changes `key` from an object's key to the key of its progress object, which has the kind
+ * `progress` and a name like "train.ddbf5a0e-...". */
 void model_progress_key(struct model_key *key, enum model_kind progress,
                         const uint8_t uid[static 16]);
 

@@ -19,8 +19,8 @@
 #define MODEL_ANNOTATION_ROLLOUT "shoal.dev/rollout"
 /* On a Deployment, "true" rolls back to the last working template after a failed rollout. */
 #define MODEL_ANNOTATION_UNDO "shoal.dev/undo-on-failure"
-/* On a Deployment that was rolled back: the hash of the restored template, a space and the
- * reason. */
+/* Annotation on a Deployment that was rolled back. Its value is "HASH REASON", where HASH
+ * identifies the restored template. */
 #define MODEL_ANNOTATION_UNDONE "shoal.dev/undone"
 
 /* Buffer size for a template hash as it appears in names and labels, such as "7d4b9c6f5". */
@@ -40,8 +40,8 @@ void model_revision_name(const struct model_kind_info *workload, const char *wor
 bool model_revision_key(const struct model_key *workload, uint64_t template_hash,
                         struct model_key *ret_key);
 
-/* Returns true if the object is a revision owned by a workload. Controllers write revisions, which
- * create no pods themselves. */
+/* Returns true if the object is a revision owned by a workload. Such an object only records history
+ * and creates no pods. */
 bool model_is_revision(const char *key, struct bytes canonical);
 /* Returns the revision number of a ReplicaSet or ControllerRevision, or 0 if it has none. */
 long model_revision_of(const json_t *object);

@@ -1,6 +1,6 @@
 /* An autoscaler stores its replica count in a separate ScaleDecision object, so that controllers
- * never modify what users write. The decision overrides the target's replicas unless a user has
- * scaled the target to 0. */
+ * never modify user-written objects. The decision overrides the target's `replicas`, unless a user
+ * has scaled the target to 0. */
 #ifndef SHOAL_MODEL_OBJECT_SCALE_DECISION_H
 #define SHOAL_MODEL_OBJECT_SCALE_DECISION_H
 

@@ -13,7 +13,7 @@
 
 struct model_query_term {
     char *key;    /* A label key or field path. */
-    bool negated; /* For !=, notin and !. */
+    bool negated; /* True for the operators "!=", "notin" and "!". */
     bool exists;  /* Tests only whether the label exists. */
     char **values;
     size_t values_count;

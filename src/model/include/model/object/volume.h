@@ -1,7 +1,6 @@
-/* Binds PersistentVolumeClaims to their data. A PVC is bound either to the node of its first pod,
- * until it is moved, or to a network volume that every node can reach. A strong register decides
- * the binding. Its value is copied to a VolumeBinding object so that every node can read it along
- * with the PVC. */
+/* Binds PersistentVolumeClaims to their data. A PVC is bound either to a network volume, or to the
+ * node of its first pod until it is moved. A strongly consistent register decides the binding. Its
+ * value is copied to a VolumeBinding object, so that every node can read it along with the PVC. */
 #ifndef SHOAL_MODEL_OBJECT_VOLUME_H
 #define SHOAL_MODEL_OBJECT_VOLUME_H
 
@@ -17,7 +16,8 @@
 /* The CSI driver name of volumes that Shoal provisions. */
 #define MODEL_VOLUME_DRIVER "disk.shoal.dev"
 
-/* Label on a PVC created by `shoal volume snapshot`: the source PVC's name, if it fits. */
+/* Label on a PVC created by `shoal volume snapshot`. Its value is the source PVC's name, unless
+ * that is too long for a label. */
 #define MODEL_LABEL_SNAPSHOT_OF "shoal.dev/snapshot-of"
 
 /* A PVC with this annotation gets no volume until it adopts one (`shoal volume adopt`). */
@@ -25,33 +25,36 @@
 
 struct model_binding {
     uint8_t claim_uid[16];
-    wall_ms_t claim_created_wall_ms; /* Of two PVCs with the same name, the newer one wins. */
+    /* The PVC's creation time. If two PVCs have the same name, the newer one wins. */
+    wall_ms_t claim_created_wall_ms;
     uint64_t node;
     char node_name[MODEL_NAMESPACE_CHARS_MAX + 1]; /* For display; may be truncated. */
     char volume[MODEL_NAME_CHARS_MAX + 1];         /* Name of the PersistentVolume. */
     /* The destination of a move in progress, or 0. No pod uses the PVC during a move. */
     uint64_t moving_to;
     char moving_to_name[MODEL_NAMESPACE_CHARS_MAX + 1];
-    bool anywhere; /* A network volume; `node` is only the node that created the binding. */
+    /* The PVC is bound to a network volume. `node` is then just the node that created the
+     * binding. */
+    bool anywhere;
     /* Increases with each phase of a move, so that stale copies can be detected. */
     uint32_t revision;
-    /* The last completed move: its source node, and the digest (dirtree/stream.h) that `node`
-     * computed from its own copy of the data. Both are 0 if there was no move. */
+    /* The last completed move: the source node, and the digest (dirtree/stream.h) of the data that
+     * arrived on `node`. Both are 0 if there was no move. */
     uint64_t moved_from, moved_digest;
 };
 
 /* Returns true if `stored`, the value of the PVC's register, is at least as new as the
- * VolumeBinding `known`. Otherwise the register lost writes in a voter reset (proto/registers.md
- * 4.6) and must be restored from `known`. */
+ * VolumeBinding `known`. False means that the register lost writes in a voter reset
+ * (proto/registers.md 4.6) and must be restored from `known`. */
 bool model_binding_is_current(const struct model_binding *stored,
                               const struct model_binding *known);
-/* Returns true if the binding confirms the move that `node` sent with `digest` at `revision`, and
- * the data is not being moved back. */
+/* Returns true if the binding confirms that the data arrived, and is not being moved back. `node`
+ * sent the data at `revision`, with `digest`. */
 bool model_binding_confirms_move(const struct model_binding *binding, uint64_t node,
                                  uint32_t revision, uint64_t digest);
 
-/* A binding register is named "volume/" followed by the namespace and name from the key of the PVC
- * or volume (model/object/binding_register.h). */
+/* Builds the name of the binding register for a PVC or volume `key`: "volume/" followed by the
+ * namespace and name (model/object/binding_register.h). */
 #define MODEL_BINDING_REGISTER_BYTES MODEL_KEY_TEXT_BYTES_MAX
 const char *model_binding_register(const char *key, char text[static MODEL_BINDING_REGISTER_BYTES]);
 /* Builds the key of a PVC's VolumeBinding. Returns false if the name is too long. */
@@ -74,7 +77,7 @@ bool model_binding_read(struct bytes canonical, struct model_binding *ret_bindin
 
 /* ---- PVCs and PersistentVolumes */
 
-/* A bitmask of access modes, in schema order. */
+/* A bitmask of access modes. The bits follow the order in the schema. */
 typedef uint32_t model_access_modes_t;
 #define MODEL_ACCESS_MANY     (UINT32_C(1) << 2) /* ReadWriteMany */
 #define MODEL_ACCESS_ONCE_POD (UINT32_C(1) << 3) /* ReadWriteOncePod */
@@ -86,10 +89,10 @@ struct model_claim {
     uint64_t size_bytes;
     model_access_modes_t modes;
     const char *class;
-    bool class_is_empty; /* An explicit "" disables provisioning. */
-    const char *volume;  /* "" for any volume. */
+    bool class_is_empty; /* storageClassName is explicitly "", which disables provisioning. */
+    const char *volume;  /* Name of the requested volume, or "" for any. */
     const char *source;  /* The PVC in the same namespace to clone, or "". */
-    bool adopts;         /* Has MODEL_ANNOTATION_ADOPTING. */
+    bool adopts;         /* The PVC has MODEL_ANNOTATION_ADOPTING. */
     bool selects;
     struct model_selector selector;
     void *memory;
@@ -101,11 +104,12 @@ struct model_pv {
     model_access_modes_t modes;
     const char *class;
     struct model_pairs labels;
-    bool is_provisioned; /* Its data is in a directory that Shoal manages. */
+    bool is_provisioned; /* The volume's data is in a directory that Shoal manages. */
     bool is_remote;      /* A network volume that all nodes can reach. */
     /* The PVC that the volume is reserved for, or "". */
     const char *claim_namespace, *claim_name, *claim_uid;
-    struct model_workload where; /* `node_terms` selects the nodes that have the volume. */
+    /* Only `node_terms` is used: it selects the nodes that have the volume. */
+    struct model_workload where;
     void *memory;
 };
 /* The decoders take canonical objects and return false for invalid ones. The _fini functions accept

@@ -1,8 +1,7 @@
-/* Server-side apply and metadata.managedFields, as in Kubernetes.
- *
- * To keep objects small, fields written by `shoal apply` are not listed. While no entry has the
- * operation Apply, the original applier owns all unlisted fields. When another manager first
- * applies, those fields move to a "before-first-apply" entry. */
+/* Server-side apply and metadata.managedFields, as in Kubernetes. To keep objects small, the fields
+ * that `shoal apply` writes are not listed. Until there is an Apply entry, all unlisted fields
+ * belong to the original applier. The first apply by another manager moves them to a
+ * "before-first-apply" entry. */
 #ifndef SHOAL_MODEL_PATCH_MANAGED_FIELDS_H
 #define SHOAL_MODEL_PATCH_MANAGED_FIELDS_H
 
@@ -18,7 +17,7 @@
 #define MODEL_MANAGER_CHARS_MAX 128
 
 struct model_writer {
-    const char *manager;     /* "kubectl-edit" */
+    const char *manager;     /* Manager name, such as "kubectl-edit". */
     const char *subresource; /* "" if there is none. */
     const char *time;        /* RFC 3339 */
 };
@@ -40,8 +39,8 @@ json_t *model_apply_managed(json_t *live, json_t *config, json_t *after,
                             const struct model_kind_info *kind, const struct model_writer *writer,
                             bool force, model_conflict conflict, void *context);
 
-/* Computes managedFields after any other write. `given` holds the entries that the client sent, or
- * NULL. */
+/* Computes managedFields after a write that is not an apply. `given` holds the entries that the
+ * client sent, or NULL. */
 json_t *model_update_managed(json_t *live, json_t *after, const json_t *given,
                              const struct model_kind_info *kind, const struct model_writer *writer);
 

@@ -31,8 +31,8 @@ int model_patch_merge(json_t *document, json_t *patch, struct error *error);
 int model_patch_strategic(json_t *document, json_t *patch, const struct model_schema_object *schema,
                           struct error *error);
 
-/* Returns -1 with ERROR_LIMIT if `config` has more list items than any valid object. Call it before
- * an apply, which merges first and validates afterward. */
+/* Returns -1 with ERROR_LIMIT if `config` has more list items than a valid object can have. Call it
+ * before a server-side apply, which validates only after merging. */
 int model_patch_apply_fits(json_t *config, const struct model_schema_object *schema,
                            struct error *error);
 

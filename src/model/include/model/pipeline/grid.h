@@ -14,27 +14,28 @@
 #define MODEL_GRID_VALUES_MAX     1024
 #define MODEL_GRID_PARAMETERS_MAX 8
 #define MODEL_GRID_MAX            256 /* Maximum combinations. */
-/* Output limit per combination, so that all outputs fit in one object. */
+/* Maximum size of one combination's outputs, so that all outputs fit in one object. */
 #define MODEL_GRID_OUTPUTS_BYTES_MAX 512
 /* Annotation on a Job's pod template that holds the grid as JSON. */
 #define MODEL_ANNOTATION_GRID "shoal.dev/grid"
 
-/* Returns the number of combinations. Any result above MODEL_GRID_MAX means too many. */
+/* Returns the number of combinations. A result above MODEL_GRID_MAX is not exact; it only means
+ * that there are too many. */
 uint32_t model_grid_size(const json_t *grid);
-/* Returns the value of parameter number `at` in combination `index`, or NULL. */
+/* Returns the value that the parameter at position `at` has in combination `index`, or NULL. */
 const char *model_grid_value(const json_t *grid, size_t at, uint32_t index);
 
 /* Substitutes the values of a combination for $(params.NAME) in a Job's pod template. Does nothing
  * if the template lacks the annotation. */
 void model_grid_individualize(json_t *template, uint32_t index);
-/* Returns false if the values of the grid could make the template too large. */
+/* Returns false if substituting the grid's values could make the template too large. */
 bool model_grid_fits(const json_t *template);
 
 /* Returns a new list with the parameters and outputs of each combination. `messages` maps each
  * index, as a string, to its pod's termination message. */
 json_t *model_grid_results(const json_t *grid, const json_t *messages);
-/* Returns the borrowed result with the highest or lowest output, as selected by `best` ({max: NAME}
- * or {min: NAME}). Returns NULL with ERROR_INVALID if no result has that numeric output. */
+/* Returns the result (borrowed) with the highest or lowest value of an output. `best` is {max:
+ * NAME} or {min: NAME}. Returns NULL with ERROR_INVALID if no result has a numeric output NAME. */
 json_t *model_grid_best(const json_t *best, const json_t *results, struct error *error);
 
 #endif

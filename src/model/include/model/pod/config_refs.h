@@ -11,8 +11,8 @@
 
 /* Returns a new JSON object that maps the name of each referenced object to null. */
 json_t *model_config_names(const struct model_pod *pod);
-/* Finds the key of the object `name` in the pod's namespace. Returns false if the name does not
- * refer to a stored object, as for a token. */
+/* Builds the store key of the ConfigMap or Secret `name` in the pod's namespace. Returns false if
+ * `name` is not a stored object, such as a token. */
 bool model_config_object(const struct model_pod *pod, const char *name, struct model_key *ret_key);
 
 /* Adds a ConfigMap or an unsealed Secret to `configs`. */
@@ -21,13 +21,13 @@ void model_config_put(json_t *configs, const char *name, const json_t *object);
 /* Records that the object exists but is unreadable. Pods that need it report `why`. */
 void model_config_put_broken(json_t *configs, const char *name, const char *why);
 
-/* A service account token is passed as a synthetic object that the caller creates. It is named
+/* The caller passes a service account token in `configs` as a synthetic object. The object is named
  * "tokens/SECONDS/AUDIENCE" and has one key. */
 #define MODEL_CONFIG_TOKENS    "tokens/"
 #define MODEL_CONFIG_TOKEN_KEY "token"
 struct model_config_token {
     uint64_t ttl_s;
-    const char *audience; /* Points into the name; "" means the API. */
+    const char *audience; /* Points into the object's name. "" means the API server. */
 };
 struct model_config_token model_config_token(const char *name);
 /* Adds an object with a single key. */
@@ -48,7 +48,8 @@ bool model_config_key(const json_t *configs, const char *name, const char *key, 
 /* Returns the keys and string values available to envFrom, or NULL. */
 json_t *model_config_strings(const json_t *configs, const char *name);
 
-/* Maximum total size of the files in one volume. Several files may repeat the same key. */
+/* Maximum total size of the files in one volume. A key that is mounted as several files counts each
+ * time. */
 #define MODEL_CONFIG_VOLUME_BYTES_MAX ((size_t)4 << 20)
 
 struct model_file {

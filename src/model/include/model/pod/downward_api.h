@@ -13,7 +13,7 @@ struct model_pod_facts {
     const char *pod_uid;
     const char *node_name;
     const char *host_ip;
-    const char *pod_ip; /* May be a placeholder that the runtime replaces later. */
+    const char *pod_ip; /* The pod's IP, or a placeholder that the runtime replaces later. */
     /* The node's allocatable resources, used for containers without a limit. */
     uint64_t cpu_milli, memory_bytes, ephemeral_bytes;
     const json_t *configs; /* See model/pod/config_refs.h. If NULL, lookups find nothing. */

@@ -1,6 +1,6 @@
 /* Builds a container's arguments and environment from the pod, image and node, as Kubernetes does.
- * Validation runs the same code with the longest possible runtime values, so an accepted pod is
- * never too large for execve(2) and never lacks a command. */
+ * Validation runs the same code, assuming the maximum length for run-time values. An accepted pod
+ * is therefore never too large for execve(2) and never lacks a command. */
 #ifndef SHOAL_MODEL_POD_PROCESS_H
 #define SHOAL_MODEL_POD_PROCESS_H
 
@@ -28,13 +28,13 @@ struct model_process {
     struct model_strings startup, readiness, liveness, post_start, pre_stop;
     /* The `sub_path` of each mount, with $(NAME) expanded. */
     const char *const *sub_paths;
-    size_t size_bytes; /* Bytes that the pod adds to the image's configuration. */
+    size_t size_bytes; /* Size of the strings that the pod adds to those of the image. */
 };
 
 /* The field that caused an error. */
 struct model_process_fault {
     const char *field; /* "env", "command", "args", "volumeMounts", ... */
-    size_t index;      /* SIZE_MAX for the field as a whole. */
+    size_t index;      /* Index of the list item, or SIZE_MAX for the field as a whole. */
 };
 
 /* Returns 0, or -1 with `ret_fault` set. Fails with ERROR_LIMIT if a string exceeds

@@ -1,5 +1,5 @@
-/* Limits on the number of values in a JSON document and on its depth (docs/adr/0059). These
- * determine time and stack use more than the byte size does, so they are checked first. */
+/* Limits on a JSON document's depth and number of values (docs/adr/0059). They are checked first,
+ * because they affect CPU time and stack usage more than the byte size does. */
 #ifndef SHOAL_MODEL_SCHEMA_LIMITS_H
 #define SHOAL_MODEL_SCHEMA_LIMITS_H
 
@@ -13,8 +13,9 @@
 #define MODEL_DEPTH_MAX 64
 /* Maximum JSON values in a user-written object. A large real workload has about 2,000. */
 #define MODEL_OBJECT_VALUES_MAX 32768
-/* Maximum items in all of an object's lists with a merge key (variables, ports, mounts and so on).
- * Each item has its own managedFields entry, so it costs several times as much as other values. */
+/* Maximum total items in an object's lists that have a merge key (variables, ports, mounts and so
+ * on). Each item has its own managedFields entry, so it costs several times as much as other
+ * values. */
 #define MODEL_NAMED_ITEMS_MAX 4096
 /* Maximum JSON values in a request, including any managedFields and status that the client
  * sends. */

@@ -13,7 +13,7 @@
 #include "model/kind.h"
 
 enum model_type {
-    MODEL_TYPE_ANY = 0, /* Not validated; only for unsupported fields. */
+    MODEL_TYPE_ANY = 0, /* Any value is accepted. Used only for unsupported fields. */
     MODEL_TYPE_STRING,
     MODEL_TYPE_BOOL,
     MODEL_TYPE_INT,
@@ -30,8 +30,8 @@ enum model_shape {
 
 enum model_support {
     MODEL_SUPPORTED = 0,
-    MODEL_IGNORED,  /* Has no effect; kept with a warning. */
-    MODEL_REJECTED, /* Shoal cannot honor it; rejected with a reason. */
+    MODEL_IGNORED,  /* The field has no effect. It is kept, with a warning. */
+    MODEL_REJECTED, /* Shoal cannot honor the field, and rejects it with a reason. */
     MODEL_SERVER,   /* Server-managed; dropped from user input. */
 };
 
@@ -42,7 +42,7 @@ enum model_format {
     MODEL_FORMAT_SUBDOMAIN,  /* RFC 1123 subdomain */
     MODEL_FORMAT_DNS_NAME,   /* A subdomain with an optional trailing dot. */
     MODEL_FORMAT_QUALIFIED,  /* Label key: [domain/]name. */
-    MODEL_FORMAT_ANNOTATION, /* A label key in any letter case. */
+    MODEL_FORMAT_ANNOTATION, /* Like a label key, but uppercase letters are allowed anywhere. */
     MODEL_FORMAT_LABEL_VALUE,
     MODEL_FORMAT_PORT_NAME,
     MODEL_FORMAT_ENV_NAME,
@@ -71,26 +71,29 @@ struct model_schema_field {
     enum model_type type;
     enum model_shape shape;
     enum model_support support;
-    enum model_format format;     /* For strings. */
-    enum model_format key_format; /* For map keys. */
+    enum model_format format;     /* Required format of a string. */
+    enum model_format key_format; /* Required format of a map's keys. */
     const struct model_schema_object *object;
     bool required;
     /* Keep a zero value (0, false, "", {}), because it differs from unset. */
     bool keep_zero;
-    /* Allow thousandths in the quantity. If false, that depends on the resource name. */
+    /* The quantity may have thousandths. If false, the resource name decides whether it may. */
     bool milli;
-    int64_t min, max;          /* For numbers. If both are 0, the type's range applies. */
-    uint32_t items_max;        /* For lists and maps; 0 for the default limit. */
-    uint32_t bytes_max;        /* For strings; 0 for the default limit. */
+    int64_t min, max;   /* Allowed range of a number. If both are 0, the type's range applies. */
+    uint32_t items_max; /* Maximum items in a list or map; 0 for the default limit. */
+    uint32_t bytes_max; /* Maximum length of a string; 0 for the default limit. */
     const char *const *values; /* The allowed strings, NULL-terminated. */
-    /* The default, in manifest syntax. For unsupported fields, the value that omission implies. */
+    /* The default, in manifest syntax. For an unsupported field, the value that applies when the
+     * field is omitted. */
     const char *default_value;
-    const char *harmless; /* For unsupported fields, a value that matches Shoal's behavior. */
-    /* The field that identifies an item when lists are merged. "" means a set of strings, and NULL
-     * means that the list is replaced. Server-side apply also compares `merge_also`. */
+    /* For an unsupported field: a value that is accepted because Shoal already behaves that way. */
+    const char *harmless;
+    /* The field that identifies a list item during merges. "" means that the list is a set of
+     * strings, and NULL that it is replaced as a whole. Server-side apply also compares the field
+     * `merge_also`. */
     const char *merge_key, *merge_also;
-    bool retain_keys;   /* Strategic merge patches use $retainKeys. */
-    bool atomic;        /* Server-side apply gives the whole map one owner. */
+    bool retain_keys;   /* Strategic merge patches of this field use $retainKeys. */
+    bool atomic;        /* Server-side apply treats the map as one value with a single owner. */
     const char *reason; /* Why the field is not supported. */
 };
 

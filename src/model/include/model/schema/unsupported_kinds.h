@@ -1,5 +1,5 @@
 /* Kubernetes kinds that Shoal does not support, so that errors can say "not supported" instead of
- * "unknown". Lookups skip any entry whose kind is supported. */
+ * "unknown". Lookups ignore an entry if Shoal has a kind of that name. */
 #ifndef SHOAL_MODEL_SCHEMA_UNSUPPORTED_KINDS_H
 #define SHOAL_MODEL_SCHEMA_UNSUPPORTED_KINDS_H
 

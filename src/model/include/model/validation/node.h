@@ -6,7 +6,7 @@
 
 #include "base/error.h"
 
-#define MODEL_NODE_LABELS_MAX 64 /* As in proto/gossip.toml, member. */
+#define MODEL_NODE_LABELS_MAX 64 /* Matches the member record in proto/gossip.toml. */
 #define MODEL_NODE_TAINTS_MAX 32
 
 /* Validates a Node's labels and taints by the Kubernetes rules. Fails with ERROR_INVALID, naming

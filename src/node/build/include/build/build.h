@@ -11,11 +11,12 @@
 #include "base/error.h"
 
 struct build_options {
-    const char *directory;        /* The build context. */
-    const char *file;             /* NULL means the Dockerfile in `directory`. */
-    const char *name;             /* The image name; may be NULL. */
-    const char *target;           /* The stage to build; NULL for the last one. */
-    const char *const *arguments; /* "NAME=VALUE", or "NAME" to read the environment. */
+    const char *directory; /* The build context. */
+    const char *file;      /* NULL means the Dockerfile in `directory`. */
+    const char *name;      /* The image name; may be NULL. */
+    const char *target;    /* The stage to build; NULL for the last one. */
+    /* "NAME=VALUE", or just "NAME" to take the value from the environment. */
+    const char *const *arguments;
     size_t arguments_count;
     bool without_cache;
     bool quiet; /* Print only the image ID. */
@@ -26,7 +27,7 @@ struct build_options {
     void *context;
     /* Asks the local agent to pull an image. */
     int (*pull)(void *context, const char *image, struct error *error);
-    /* Sends the agent the archive in `fd`, from its beginning. */
+    /* Sends the whole archive in `fd` to the agent. */
     int (*load)(void *context, int fd, struct error *error);
 };
 

@@ -14,9 +14,9 @@
 #include "base/arena.h"
 #include "base/buf.h"
 
-#define DEVICE_KINDS_MAX      32  /* Maximum kinds that a node record can hold. */
-#define DEVICE_ITEMS_MAX      256 /* Devices per kind. */
-#define DEVICE_EDITS_MAX      128 /* Device nodes, files or variables per device. */
+#define DEVICE_KINDS_MAX      32  /* Maximum device kinds, as many as a node's record can hold. */
+#define DEVICE_ITEMS_MAX      256 /* Maximum devices per kind. */
+#define DEVICE_EDITS_MAX      128 /* Maximum device nodes, files or variables per device. */
 #define DEVICE_KIND_CHARS_MAX 253
 
 /* A device file for the container's /dev. */
@@ -69,18 +69,18 @@ struct device_table {
     struct arena arena; /* Backs all strings. */
     struct device_kind kinds[DEVICE_KINDS_MAX];
     size_t kinds_count;
-    struct buf problems; /* One line per problem, with advice for the user. */
+    struct buf problems; /* One line per discovery problem, with advice for the user. */
 };
 
 /* Scans the host under `root` ("" except in tests). Takes a few milliseconds. Free the result with
  * device_table_fini(). */
 void device_table_find(const char *root, struct device_table *ret_table);
 void device_table_fini(struct device_table *table);
-/* Returns NULL if the host has no such kind. */
+/* Returns the device kind `name`, or NULL if the host has none. */
 const struct device_kind *device_table_get(const struct device_table *table, const char *name);
 
-/* Returns a directory that the image's loader searches without ldconfig (ld.so(8), "default path").
- * `layers` are the image's layer directories, topmost first. */
+/* Returns a directory in which the image's dynamic loader finds libraries without ldconfig
+ * (ld.so(8), "default path"). `layers` are the image's layer directories, topmost first. */
 const char *device_library_dir(const char *const *layers, size_t count);
 
 #endif

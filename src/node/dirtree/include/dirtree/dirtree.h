@@ -11,30 +11,32 @@
 #include <sys/types.h>
 
 /* Removes `name` in `dir_fd` recursively; it need not exist. Clears immutable and append-only
- * flags. Continues after a failure and then returns -1 with errno, such as EBUSY for a mount point.
- * Nothing else may write to the tree meanwhile. */
+ * flags. If an entry cannot be removed, removes the rest and returns -1 with errno, such as EBUSY
+ * for a mount point. Nothing else may write to the tree meanwhile. */
 int dirtree_remove(int dir_fd, const char *name);
 
-/* Removes everything in `dir_fd`, which may gain entries meanwhile. Returns 0 when it is empty.
- * Returns 1 after about `time_ms_max` (0 for no limit); call it again to continue. */
+/* Removes everything in `dir_fd`, including entries added during the call. Returns 0 once it is
+ * empty. Returns 1 after about `time_ms_max` (0 for no limit); call it again to continue. */
 int dirtree_remove_contents(int dir_fd, uint32_t time_ms_max);
 
 /* The disk usage of a tree. */
 struct dirtree_size {
     uint64_t bytes; /* Allocated blocks. Excludes holes, and counts hard-linked files once. */
-    uint64_t apparent_bytes; /* Total length of regular files, including holes. Saturates. */
-    uint64_t files_count;    /* Inodes. */
-    bool is_incomplete;      /* Time ran out, or the tree was too deep or moved. */
+    /* Total length of regular files, including holes. Stops at UINT64_MAX. */
+    uint64_t apparent_bytes;
+    uint64_t files_count; /* Number of inodes. */
+    /* The size is incomplete: time ran out, or the tree was too deep or was moved. */
+    bool is_incomplete;
 };
 
 /* Adds the size of `name` in `dir_fd`, if it exists, to `size`. May run while a container modifies
  * the tree. Stops after about `time_ms_max`. Uses 24 bytes per level. */
 void dirtree_measure(int dir_fd, const char *name, uint32_t time_ms_max, struct dirtree_size *size);
 
-/* Applies Kubernetes' fsGroup to `dir_fd` recursively: sets the group, and grants it rw on files,
- * and rwx and setgid on directories. The top directory is changed last, so if it is already
- * correct, so is the whole tree. Ignores symbolic links. Returns -1 with errno if anything could
- * not be changed. */
+/* Applies Kubernetes' fsGroup to `dir_fd` recursively. Sets the group, and gives it rw on files and
+ * rwx plus setgid on directories. The top directory is changed last, so its state shows whether the
+ * whole tree is done. Ignores symbolic links. Returns -1 with errno if anything could not be
+ * changed. */
 int dirtree_set_group(int dir_fd, gid_t group);
 
 /* Sets the access and modification times of the directory `name` in `dir_fd`, and of everything
@@ -42,10 +44,11 @@ int dirtree_set_group(int dir_fd, gid_t group);
 int dirtree_reset_times(int dir_fd, const char *name);
 
 struct dirtree_copy_options {
-    int from_fd;                  /* The source directory, which may change meanwhile. */
-    int to_fd;                    /* An empty directory that nothing else writes to. */
-    int links_fd;                 /* An empty scratch directory next to `to_fd`, for hard links. */
-    uint32_t free_percent_min;    /* Minimum free disk space; ENOSPC below it. */
+    int from_fd;  /* The source directory, which may change meanwhile. */
+    int to_fd;    /* An empty directory that nothing else writes to. */
+    int links_fd; /* An empty scratch directory next to `to_fd`, for hard links. */
+    /* Fail with ENOSPC if less than this percentage of the disk is free. */
+    uint32_t free_percent_min;
     const atomic_bool *cancelled; /* Aborts the copy with ECANCELED. May be NULL. */
 };
 

@@ -20,8 +20,8 @@
 /* Maximum number of hard-linked files in a tree. The sender needs up to 48 bytes for each. */
 #define DIRTREE_LINKED_FILES_MAX ((size_t)1 << 22)
 
-/* Writes the directory `dir_fd` with everything below it to `out_fd`. Fails if anything cannot be
- * read; the stream then ends with the error. `ret_digest` is never 0. */
+/* Writes the directory `dir_fd` and everything below it to `out_fd`. If anything cannot be read,
+ * ends the stream with an error record and fails. `ret_digest` is never 0. */
 int dirtree_send(int dir_fd, int out_fd, uint64_t *ret_digest, struct error *error);
 
 /* Computes only the digest. Drops each file from the page cache first, so that after a sync it
@@ -36,7 +36,8 @@ struct dirtree_receive_options {
     void *context;
     int to_fd;    /* An empty directory. */
     int links_fd; /* A scratch directory on the same file system; the caller removes it. */
-    uint32_t free_percent_min; /* Minimum free disk space; ERROR_NO_SPACE below it. */
+    /* Fail with ERROR_NO_SPACE if less than this percentage of the disk is free. */
+    uint32_t free_percent_min;
 };
 
 /* Creates the tree in `to_fd` and returns the sender's digest. Does not sync. Touches nothing

@@ -18,18 +18,20 @@
 
 #define DISK_KEY_BYTES_MAX   500 /* Slightly below LMDB's limit of 511. */
 #define DISK_VALUE_BYTES_MAX ((size_t)16 << 20)
-/* Maximum batch size. After a join or a full disk, one batch may hold the entire state. */
+/* Maximum batch size. One batch may hold the entire state, after the node joins a cluster or after
+ * its disk was full. */
 #define DISK_BATCH_BYTES_MAX    ((size_t)2 << 30)
 #define DISK_FILE_BYTES_DEFAULT ((uint64_t)8 << 30)
 
 enum disk_table {
-    DISK_META,        /* Node key seed, generation, cluster keyring, roster and more. */
+    /* This node's key seed and generation, the cluster keyring, the roster and other metadata. */
+    DISK_META,
     DISK_OBJECTS,     /* Replicated objects. */
     DISK_ASSIGNMENTS, /* This node's assignments and status. */
     DISK_MEMBERS,     /* Known peers, including dead ones. */
     DISK_PODS,        /* Desired and runtime state of local pods. */
     DISK_HISTORY,     /* Earlier versions of objects. */
-    DISK_REGISTERS,   /* The voter's promises and accepted values, and the roster. */
+    DISK_REGISTERS,   /* The roster, and this node's promises and accepted values as a voter. */
     DISK_TABLES_COUNT,
 };
 
@@ -65,16 +67,16 @@ void disk_batch_delete(struct disk_batch *batch, enum disk_table table,
 
 /* Moves the changes of `later` to the end of `batch`, and clears `later`. */
 void disk_batch_absorb(struct disk_batch *batch, struct disk_batch *later);
-/* Drops changes that have no effect on `disk`: all but the last one for each key, and deletions of
- * missing keys. This keeps a batch that waits for disk space smaller than the state itself. O(n log
- * n). */
+/* Drops changes that would have no effect on `disk`: changes that a later one overwrites, and
+ * deletions of missing keys. This keeps a batch from outgrowing the state while it waits for disk
+ * space. O(n log n). */
 void disk_batch_compact(struct disk_batch *batch, struct disk *disk);
 
 /* Applies the batch in one synced transaction, or not at all. Fails with ERROR_NO_SPACE if the disk
  * is full or `file_bytes_max` is reached, or with ERROR_IO. */
 int disk_commit(struct disk *disk, const struct disk_batch *batch, struct error *error);
-/* Returns true if the disk is full and commits are using the file's reserve of a few MiB. Only
- * changes that free space should be written then. */
+/* Returns true if the disk is full and commits are using the few MiB reserved in the state file.
+ * The caller should then write only changes that free space. */
 bool disk_is_low(const struct disk *disk);
 
 /* Replaces the contents of `ret_value` with the value. Fails with ERROR_NOT_FOUND or
@@ -92,7 +94,7 @@ size_t disk_count(struct disk *disk, enum disk_table table);
 
 struct disk_usage {
     uint64_t file_bytes;     /* Size of the file. */
-    uint64_t used_bytes;     /* The part that holds live data. */
+    uint64_t used_bytes;     /* Bytes of the file that hold live data. */
     uint64_t file_bytes_max; /* The configured limit. */
     uint64_t commits;        /* Commits since the file was created. */
 };
@@ -105,7 +107,7 @@ int disk_open_backup(const char *path, struct disk **ret_disk, struct error *err
 
 /* Changes to apply to a copy of the state during backup or restore. */
 struct disk_edit {
-    uint32_t tables_emptied;          /* Bit i empties table i. */
+    uint32_t tables_emptied;          /* If bit i is set, table i is emptied. */
     const struct disk_batch *changes; /* May be NULL. */
 };
 /* Writes a consistent, compacted snapshot to the new file `path`, or fails with ERROR_EXISTS.
@@ -121,9 +123,9 @@ struct disk_restore {
 };
 
 /* Verifies a backup and atomically installs it in the data directory, which is created if needed.
- * Fails with ERROR_EXISTS if the directory is in use, or has a state and `force` is not set. Other
- * errors are ERROR_NOT_FOUND, ERROR_NO_SPACE, and ERROR_CORRUPT or ERROR_UNSUPPORTED like
- * `disk_open`. */
+ * Fails with ERROR_EXISTS if the directory is in use, or if it has a state file and `force` is not
+ * set. Also fails with ERROR_NOT_FOUND, ERROR_NO_SPACE, or like `disk_open` with ERROR_CORRUPT or
+ * ERROR_UNSUPPORTED. */
 int disk_restore_backup(const char *directory, const struct disk_restore *restore,
                         struct error *error);
 

@@ -28,11 +28,13 @@ struct http_request {
     const char *form;      /* The POST body, or NULL for a GET. */
     const char *form_type; /* Defaults to application/x-www-form-urlencoded. */
     const struct http_tls *tls;
-    unsigned int scopes;           /* Bitmask of allowed address scopes. */
-    const struct address *address; /* Connects here instead of resolving the URL's host, if set. */
-    int connected_fd;              /* Connected socket to use and close, or 0. */
-    uint32_t idle_timeout_ms;      /* 0 selects HTTP_IDLE_TIMEOUT_MS. */
-    const atomic_bool *cancelled;  /* May be NULL. */
+    unsigned int scopes; /* Bitmask of allowed address scopes. */
+    /* If set, the client connects here instead of resolving the URL's host. */
+    const struct address *address;
+    /* An already connected socket, which the client uses and then closes, or 0. */
+    int connected_fd;
+    uint32_t idle_timeout_ms;     /* 0 selects HTTP_IDLE_TIMEOUT_MS. */
+    const atomic_bool *cancelled; /* May be NULL. */
 };
 #define HTTP_IDLE_TIMEOUT_MS 30000
 

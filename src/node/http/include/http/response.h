@@ -9,7 +9,7 @@
 #include "base/error.h"
 #include "http1/framing.h"
 
-#define HTTP_HEADERS_MAX 96 /* Further headers are ignored. */
+#define HTTP_HEADERS_MAX 96 /* Maximum headers kept; the rest are ignored. */
 
 struct http_header {
     char *name;
@@ -17,7 +17,8 @@ struct http_header {
 };
 
 struct http_response {
-    struct buf head; /* Buffers the head; at most HTTP1_HEAD_BYTES_MAX plus one piece. */
+    /* Buffer for the status line and headers; at most HTTP1_HEAD_BYTES_MAX plus one read. */
+    struct buf head;
     struct http1_framing body;
     /* These fields are set as the response arrives. */
     int status;
@@ -25,8 +26,8 @@ struct http_response {
     size_t headers_count;
     bool head_complete;
     bool complete;
-    bool keep_alive; /* Valid once `complete` is set. */
-    /* Receives the body, including that of an error response. Check `status`. */
+    bool keep_alive; /* Valid only after `complete` is set. */
+    /* Receives the body, even for an error response, so check `status`. */
     void (*on_body)(void *context, struct bytes data);
     void *context;
     /* The caller sets `may_upgrade` if the request asked for an upgrade. A 101 response then sets
@@ -45,8 +46,8 @@ const char *http_response_header(const struct http_response *response, const cha
 /* Parses more input. Fails with ERROR_CORRUPT for invalid HTTP or data after the end of the
  * response. */
 int http_response_feed(struct http_response *response, struct bytes data, struct error *error);
-/* Signals the end of the stream. This completes a response without a length. Any other incomplete
- * response fails with ERROR_UNAVAILABLE. */
+/* Tells the parser that the connection has closed. This completes a response that has no declared
+ * length. Any other incomplete response fails with ERROR_UNAVAILABLE. */
 int http_response_eof(struct http_response *response, struct error *error);
 
 #endif

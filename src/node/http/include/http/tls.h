@@ -8,16 +8,16 @@
 
 struct http_tls;
 
-/* A zeroed struct uses no client certificate and the host's roots: those in SSL_CERT_FILE, or else
- * the distribution's, or else the embedded ones. */
+/* With a zeroed struct, there is no client certificate, and the CA roots come from SSL_CERT_FILE,
+ * or else the distribution, or else the embedded list. */
 struct http_tls_options {
     const char *ca_file; /* PEM; trusted in addition to the host's roots. */
     const char *cert_file, *key_file;
     bool skip_verify; /* Disables verification of the server. */
 };
 
-/* Loads the certificates, which takes 10 ms for a typical 140 roots. An SSL_CERT_FILE without
- * certificates fails on the first connection, not here. */
+/* Loads the certificates, which takes 10 ms for a typical 140 roots. If SSL_CERT_FILE has no
+ * certificates, the first connection fails, not this call. */
 int http_tls_new(const struct http_tls_options *options, struct http_tls **ret_tls,
                  struct error *error);
 void http_tls_free(struct http_tls *tls); /* Accepts NULL. No exchange may still be using it. */

@@ -8,8 +8,9 @@
 
 #include "base/error.h"
 
-#define HTTP_HOST_BYTES_MAX      254  /* RFC 1035 2.3.4, plus the NUL. */
-#define HTTP_TARGET_BYTES_MAX    8192 /* Signed object store URLs need about 2,000. */
+#define HTTP_HOST_BYTES_MAX 254 /* Maximum hostname length (RFC 1035 2.3.4), plus the NUL. */
+/* Maximum path and query. Signed object store URLs need about 2,000 bytes. */
+#define HTTP_TARGET_BYTES_MAX    8192
 #define HTTP_AUTHORITY_BYTES_MAX (HTTP_HOST_BYTES_MAX + 8)
 
 /* Invariant: no field contains a space, a control character or a byte above 0x7e. */

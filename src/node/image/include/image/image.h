@@ -56,8 +56,8 @@ struct image {
     /* Absolute, distinct, read-only directories, topmost first as overlayfs's `lowerdir=` expects.
      * An image without layers has one empty directory. */
     struct image_strings lowerdirs;
-    /* Parent of the layers: every lowerdir is "<layers_dir>/<name>/fs". Paths relative to it keep
-     * the mount(2) options for 60 layers under the 4,096-byte limit. */
+    /* Directory that holds the layers: every lowerdir is "<layers_dir>/<name>/fs". Mount options
+     * use paths relative to it, so that 60 layers fit in the 4,096-byte limit of mount(2). */
     char *layers_dir;
     uint64_t size_bytes; /* Unpacked size. */
     bool is_pulled;      /* Pulled from a registry or peer, not loaded manually. */

@@ -38,10 +38,10 @@ struct image_source {
                 uint64_t size_bytes, uint64_t offset_bytes, const struct image_sink *sink,
                 struct error *error);
     /* Reports that a blob failed verification. Returns true, at most once per digest, if a retry
-     * will use another origin. NULL if there is no other origin. */
+     * will download from another server. The callback is NULL if the source has only one server. */
     bool (*report_corrupt)(void *context, const char *digest);
-    /* True if the source controls access to the image. Every manifest is then requested from it,
-     * even if the store already has that digest. */
+    /* True if the source controls access to the image. The store then requests every manifest from
+     * the source, even one that it already has. */
     bool authorizes;
 };
 
@@ -65,8 +65,8 @@ int image_store_pull(struct image_store *store, const char *reference,
                      struct image_progress *progress,
                      char ret_digest[static IMAGE_DIGEST_BYTES_MAX], struct error *error);
 
-/* Downloads a single blob in order to serve it to others. The next image_store_clean() deletes it
- * unless an image needs it. SLOW, like a pull. */
+/* Downloads one blob so that this node can serve it to peers. The next image_store_clean() deletes
+ * it unless an image needs it. SLOW, like a pull. */
 int image_store_fetch(struct image_store *store, const char *reference, const char *digest,
                       uint64_t size_bytes, const struct image_source *source,
                       struct image_progress *progress, struct error *error);

@@ -29,18 +29,21 @@
 
 struct image_store;
 
-/* A field of 0 selects the default shown. */
+/* A field that is 0 selects its default. */
 struct image_limits {
-    uint64_t archive_bytes_max;     /* Archive size, compressed and decompressed; 32 GiB. */
-    uint64_t unpacked_bytes_max;    /* Total file size of all layers of one load; 64 GiB. */
-    uint64_t file_bytes_max;        /* Apparent size of one file in a layer; 16 GiB. */
-    uint32_t archive_entries_max;   /* Files in the outer archive; 16,384. */
-    uint32_t layer_entries_max;     /* Files in one layer; 2,000,000. */
-    uint32_t compression_ratio_max; /* Maximum output/input, after 64 MiB of output; 1,000. */
-    uint32_t path_bytes_max;        /* Path length in a layer; 4,095. */
-    uint32_t path_depth_max;        /* Path components in a layer; 256. */
-    uint32_t layers_max;            /* Layers per image; 256. */
-    uint32_t images_max;            /* Images per archive; 64. */
+    /* Archive size, both compressed and decompressed. Default: 32 GiB. */
+    uint64_t archive_bytes_max;
+    uint64_t unpacked_bytes_max;  /* Total file size of all layers of one load. Default: 64 GiB. */
+    uint64_t file_bytes_max;      /* Apparent size of one file in a layer. Default: 16 GiB. */
+    uint32_t archive_entries_max; /* Files in the outer archive. Default: 16,384. */
+    uint32_t layer_entries_max;   /* Files in one layer. Default: 2,000,000. */
+    /* Decompressed size divided by compressed size, checked after 64 MiB of output. Default:
+     * 1,000. */
+    uint32_t compression_ratio_max;
+    uint32_t path_bytes_max; /* Path length in a layer. Default: 4,095. */
+    uint32_t path_depth_max; /* Path components in a layer. Default: 256. */
+    uint32_t layers_max;     /* Layers per image. Default: 256. */
+    uint32_t images_max;     /* Images per archive. Default: 64. */
 };
 
 /* A zeroed struct or a NULL pointer selects the defaults. */
@@ -49,7 +52,9 @@ struct image_load_options {
     const char *architecture; /* OCI name ("amd64", "arm64"); NULL for the host's. */
     /* Name for untagged images, such as "web" or "shoal.example/web:1"; may be NULL. */
     const char *name;
-    bool discard_layer_blobs; /* Saves space, but peers cannot fetch the image from this node. */
+    /* Do not keep the layer blobs. This saves space, but peers cannot fetch the image from this
+     * node. */
+    bool discard_layer_blobs;
 };
 
 struct image_load_result {
@@ -92,7 +97,8 @@ int image_store_load_fd(struct image_store *store, int fd, const struct image_lo
 struct image_load;
 int image_load_begin(struct image_store *store, const struct image_load_options *options,
                      struct image_load **ret_load, struct error *error);
-/* Fails with ERROR_LIMIT beyond `archive_bytes_max`, or ERROR_NO_SPACE. Abort after a failure. */
+/* Fails with ERROR_LIMIT if the archive exceeds `archive_bytes_max`, or with ERROR_NO_SPACE. After
+ * a failure, call image_load_abort(). */
 int image_load_write(struct image_load *load, const void *data, size_t size_bytes,
                      struct error *error);
 /* Always frees `load`. */
@@ -112,7 +118,7 @@ struct image_known {
     char manifest_digest[IMAGE_DIGEST_BYTES_MAX];
     /* The multi-platform index that the image was selected from, or "". */
     char index_digest[IMAGE_DIGEST_BYTES_MAX];
-    bool is_pulled;      /* See `struct image`. */
+    bool is_pulled;      /* Pulled from a registry or peer, not loaded manually. */
     uint32_t pins_count; /* Number of containers that use the image. */
 };
 
@@ -125,7 +131,7 @@ struct image_summary {
     char *manifest_digest;
     struct image_strings references;
     uint64_t size_bytes;    /* Unpacked size. */
-    uint64_t loaded_wall_s; /* Seconds since the Unix epoch. */
+    uint64_t loaded_wall_s; /* When the image was loaded, in seconds since the Unix epoch. */
     uint32_t pins_count;
 };
 
@@ -160,9 +166,9 @@ void image_store_pins(struct image_store *store, struct image_strings *ret_names
  * `ret_freed_bytes` may be NULL. SLOW. */
 int image_store_gc(struct image_store *store, uint64_t *ret_freed_bytes, struct error *error);
 
-/* Deletes the unpinned images that were added before `before_wall_s` and have no name or digest in
- * `wanted` (canonical and sorted), then collects garbage like image_store_gc(). `ret_removed`, if
- * not NULL, receives their names or IDs. SLOW. */
+/* Deletes each unpinned image that was added before `before_wall_s`, unless `wanted` (canonical and
+ * sorted) lists its name or digest. Then collects garbage like image_store_gc(). `ret_removed`, if
+ * not NULL, receives the names or IDs of the deleted images. SLOW. */
 int image_store_prune(struct image_store *store, const struct image_strings *wanted,
                       uint64_t before_wall_s, struct image_strings *ret_removed,
                       uint64_t *ret_freed_bytes, struct error *error);

@@ -27,7 +27,7 @@
 #define PODNET_KEY_BYTES         32   /* A WireGuard (Curve25519) key. */
 #define PODNET_GOSSIP_PORT       7600 /* The agent's default port, TCP and UDP. */
 #define PODNET_TUNNEL_PORT       7601 /* VXLAN, over UDP. */
-#define PODNET_WIREGUARD_PORT    7602 /* UDP */
+#define PODNET_WIREGUARD_PORT    7602 /* WireGuard, over UDP. */
 
 struct podnet;
 
@@ -61,8 +61,8 @@ int podnet_open(const struct podnet_config *config, struct podnet **ret_podnet,
  * milliseconds with thousands of routes. */
 bool podnet_is_routed(const struct address *subnet, uint8_t prefix_bits);
 /* Checks a user-specified pod subnet. Fails with ERROR_CONFLICT, naming the route, if the subnet
- * overlaps a directly connected network or a route leads to all or part of it. A wider route
- * through a router, such as 10.0.0.0/8, is allowed. Costs as much as podnet_is_routed(). */
+ * overlaps a directly connected network or contains a route's destination. A wider route through a
+ * router, such as 10.0.0.0/8, is allowed. Takes as long as podnet_is_routed(). */
 int podnet_check_subnet(const struct address *subnet, uint8_t prefix_bits, struct error *error);
 /* Switches to another pod subnet. Fails with ERROR_CONFLICT if any pod is attached. */
 int podnet_move(struct podnet *podnet, const struct address *subnet, uint8_t prefix_bits,
@@ -80,7 +80,7 @@ struct podnet_port {
     /* IPv4 address and port. An unset IP or 0.0.0.0 means all host addresses. */
     struct address host;
     uint16_t pod_port;
-    uint8_t protocol; /* IPPROTO_TCP, _UDP, _SCTP */
+    uint8_t protocol; /* IPPROTO_TCP, IPPROTO_UDP or IPPROTO_SCTP. */
 };
 
 struct podnet_pod {
@@ -120,14 +120,14 @@ struct podnet_changes {
 int podnet_reconcile(struct podnet *podnet, struct podnet_changes *ret_changes,
                      struct error *error);
 
-/* A peer node. The peer and its pods may reach every port of local pods, while hosts outside the
- * cluster reach only published ports. */
+/* A peer node. It and its pods may reach every port of this node's pods. Hosts outside the cluster
+ * can reach only published ports. */
 struct podnet_node {
     struct address node;   /* IP and gossip port. Port 0 means the same as this agent's. */
     struct address subnet; /* The node's pod subnet; may be unset. */
     uint8_t prefix_bits;
     bool may_tunnel; /* Unencrypted VXLAN is allowed if the node is not on the same link. */
-    bool encrypts;   /* The node's `podnet_config.encrypts`. */
+    bool encrypts;   /* The node requires WireGuard for pod traffic. */
     uint8_t key[PODNET_KEY_BYTES]; /* The node's WireGuard public key; all zeros if it has none. */
 };
 /* Replaces the list of nodes. If subnets overlap, the node listed first wins. Takes about 50 us per
@@ -139,7 +139,7 @@ int podnet_set_nodes(struct podnet *podnet, const struct podnet_node *nodes, siz
 bool podnet_key(struct podnet *podnet, uint8_t ret_key[static PODNET_KEY_BYTES]);
 
 enum podnet_path {
-    PODNET_PATH_NONE, /* There is no route, or only a tunnel that is not allowed. */
+    PODNET_PATH_NONE, /* No route exists, or the only route needs a tunnel that is not allowed. */
     PODNET_PATH_LINK,
     PODNET_PATH_WIREGUARD,
     PODNET_PATH_VXLAN,
@@ -154,12 +154,14 @@ struct podnet_backend {
 };
 /* A Service address and port that is load-balanced across backends. */
 struct podnet_frontend {
-    /* Host byte order. 0 means every host address except loopback and, for port 53, the gateway. */
+    /* In host byte order. 0 means every host address except loopback. For port 53, the gateway IP
+     * is excluded too. */
     uint32_t ip;
     uint8_t protocol;
     uint16_t port;
-    bool inside_only; /* With `ip` 0, serve only this host and its pods. */
-    bool sticky;      /* Pick the backend by client IP, until the backends change. */
+    bool inside_only; /* If `ip` is 0, accept connections only from this host and its pods. */
+    /* Send each client IP to the same backend, as long as the backends do not change. */
+    bool sticky;
     /* Masquerade the client. Required for backends that are not pods, whose replies would take
      * another route. */
     bool masqueraded;
@@ -170,32 +172,33 @@ struct podnet_frontend {
 /* A group of frontends that are updated together, such as those of one Service. */
 struct podnet_owner {
     uint8_t id[16];
-    struct podnet_frontend *frontends; /* Replaces the previous list; at most one per port. */
+    /* Replaces the owner's previous frontends. At most one frontend per port. */
+    struct podnet_frontend *frontends;
     size_t frontends_count;
 };
-/* Updates all `owners` atomically. Afterward, no two owners may share an address and port. Existing
- * connections continue, and UDP clients of a removed backend get a new one. Takes 0.2 ms per
- * changed backend, regardless of the total number. */
+/* Replaces the frontends of all `owners` atomically. The result must not give two owners the same
+ * address and port. Existing connections continue, and UDP clients of a removed backend get a new
+ * backend. Takes 0.2 ms per changed backend, however many there are in total. */
 int podnet_set_frontends(struct podnet *podnet, const struct podnet_owner *owners,
                          size_t owners_count, struct error *error);
 /* Forgets all owners, as after podnet_open(). The kernel's rules stay unchanged until
  * podnet_sync_frontends(). */
 void podnet_begin_frontends(struct podnet *podnet);
-/* Installs the frontends once all owners have been set. Later calls do nothing. Fails with
+/* Installs the frontends. Call it after setting all owners; further calls do nothing. Fails with
  * ERROR_UNSUPPORTED if the kernel lacks a required nf_tables feature. */
 int podnet_sync_frontends(struct podnet *podnet, struct error *error);
 
 /* A set index that matches everything. */
 #define PODNET_ANY UINT32_MAX
 
-/* Allows connections with `peers` on `ports`, both of which index `podnet_policies.sets`. */
+/* Allows connections with `peers` on `ports`. Both are indexes into `podnet_policies.sets`. */
 struct podnet_grant {
     uint32_t peers;
     uint32_t ports;   /* PODNET_ANY allows all ports and protocols. */
-    uint8_t protocol; /* IPPROTO_TCP, _UDP, _SCTP */
+    uint8_t protocol; /* IPPROTO_TCP, IPPROTO_UDP or IPPROTO_SCTP. */
 };
-/* A policy rule, which limits the outbound or inbound connections of local pods to those that a
- * grant allows. */
+/* A policy rule. It blocks the outbound or inbound connections of local pods, except those that one
+ * of its grants allows. */
 struct podnet_policy_rule {
     bool outbound;
     struct number_set pods; /* Single addresses in host byte order. */
@@ -225,8 +228,8 @@ struct podnet_policies {
 int podnet_set_policies(struct podnet *podnet, const struct podnet_policies *policies,
                         struct error *error);
 
-/* Returns a short reason why pods cannot reach other hosts, or NULL if they can or have not tried
- * since the last call. */
+/* Returns a short reason why pods cannot reach other hosts. Returns NULL if they can, or if they
+ * have not tried since the last call. */
 const char *podnet_problem(struct podnet *podnet);
 
 /* Returns the gateway IP, which is the node's address as seen from its pods. */

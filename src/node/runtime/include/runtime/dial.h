@@ -22,7 +22,7 @@ struct runtime_dial_callbacks {
     void *user;
     void (*on_data)(void *user, struct bytes data);
     void (*on_writable)(void *user); /* The write queue has drained. */
-    /* The last callback; the dial is freed. `error` is NULL if the pod closed the connection. */
+    /* The final callback; `dial` is freed. `error` is NULL if the pod closed the connection. */
     void (*on_ended)(void *user, const struct error *error);
 };
 

@@ -18,8 +18,8 @@ struct runtime_exec;
  * image does not need tar. */
 enum runtime_copy {
     RUNTIME_COPY_NONE = 0,
-    RUNTIME_COPY_OUT, /* Archives the path argv[0] to stdout. */
-    RUNTIME_COPY_IN,  /* Extracts stdin to the path argv[0]. */
+    RUNTIME_COPY_OUT, /* Writes the path in argv[0] to stdout as a tar archive. */
+    RUNTIME_COPY_IN,  /* Extracts a tar archive from stdin to the path in argv[0]. */
 };
 
 struct runtime_exec_options {

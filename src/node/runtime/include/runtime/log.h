@@ -17,8 +17,8 @@ struct runtime_log;
 struct runtime_log_options {
     const char
         *container; /* NULL selects the only main container (ERROR_INVALID if there are several). */
-    bool previous;  /* Read the previous attempt. */
-    bool follow;    /* Return WAIT instead of END while the pod exists. */
+    bool previous;  /* Read the log of the container's previous run. */
+    bool follow;    /* At the end of the log, wait for more while the pod exists. */
     bool timestamps;         /* Prefix each line with its timestamp. */
     int64_t tail_lines;      /* -1 for all lines. */
     wall_ms_t since_wall_ms; /* 0 for all lines. */

@@ -18,27 +18,29 @@
 #define RUNTIME_NAME_CHARS_MAX    253
 #define RUNTIME_TAG_BYTES_MAX     4096
 #define RUNTIME_CONTAINERS_MAX    POD_CONTAINERS_MAX
-#define RUNTIME_SERVICE_LINKS_MAX 500 /* Service link environment variables. */
-#define RUNTIME_EPHEMERAL_MAX     8   /* Ephemeral containers per pod. */
-/* Internal limits: the user-facing limits, plus the volume, mount and variables that give each pod
- * API access. */
+#define RUNTIME_SERVICE_LINKS_MAX 500 /* Maximum environment variables for Service links. */
+#define RUNTIME_EPHEMERAL_MAX     8   /* Maximum ephemeral containers per pod. */
+/* The runtime's limits exceed the user-facing ones, to fit the volume, mount and variables that
+ * give each pod API access. */
 #define RUNTIME_VOLUMES_MAX   (POD_VOLUMES_MAX + 1)
 #define RUNTIME_MOUNTS_MAX    (POD_MOUNTS_MAX + 1)
-#define RUNTIME_PORTS_MAX     (POD_CONTAINERS_MAX * POD_PORTS_MAX) /* Host ports. */
+#define RUNTIME_PORTS_MAX     (POD_CONTAINERS_MAX * POD_PORTS_MAX) /* Maximum host ports. */
 #define RUNTIME_ENV_MAX       (POD_ENV_MAX + POD_IMAGE_STRINGS_MAX + 3 + RUNTIME_SERVICE_LINKS_MAX)
 #define RUNTIME_ARGUMENTS_MAX (2 * POD_ARGUMENTS_MAX + POD_IMAGE_STRINGS_MAX)
 #define RUNTIME_LAYERS_MAX    128
 #define RUNTIME_GROUPS_MAX    (POD_GROUPS_MAX + 1) /* One extra for fsGroup. */
 #define RUNTIME_CAPS_MAX      POD_CAPS_MAX
 #define RUNTIME_HEADERS_MAX   POD_HEADERS_MAX
-#define RUNTIME_DEVICES_MAX   64     /* Maximum device files, and maximum device names. */
-#define RUNTIME_FILES_MAX     256    /* Host files per container. */
-#define RUNTIME_USERS_COUNT   65536u /* IDs in a pod's user namespace. */
+#define RUNTIME_DEVICES_MAX   64  /* Limits both the device files and the allocated device names. */
+#define RUNTIME_FILES_MAX     256 /* Maximum host files per container. */
+#define RUNTIME_USERS_COUNT   65536u /* Number of IDs in a pod's user namespace. */
 /* Maximum encoded size of a pod: POD_PROCESSES_BYTES_MAX plus image metadata and layer paths. */
-#define RUNTIME_POD_BYTES_MAX         ((size_t)8 << 20)
-#define RUNTIME_REASON_BYTES_MAX      64
-#define RUNTIME_MESSAGE_BYTES_MAX     512
-#define RUNTIME_TERMINATION_BYTES_MAX 4096 /* Same as Kubernetes. */
+#define RUNTIME_POD_BYTES_MAX     ((size_t)8 << 20)
+#define RUNTIME_REASON_BYTES_MAX  64
+#define RUNTIME_MESSAGE_BYTES_MAX 512
+#define RUNTIME_TERMINATION_BYTES_MAX                                                              \
+    4096 /* Maximum termination message size, as in Kubernetes.                                    \
+          */
 /* Status reason of a pod that was evicted for disk usage. */
 #define RUNTIME_EVICTED "Evicted"
 /* Status reason of a pod that exceeded `active_ms_max`. */
@@ -72,7 +74,8 @@ struct runtime_action {
     enum runtime_action_kind kind;
     const char *const *argv;
     size_t argv_count;
-    /* IP to connect to from inside the pod. If NULL, the host connects to the pod IP. */
+    /* IP to connect to from the pod's network namespace. If NULL, the agent connects to the pod IP
+     * from the host's namespace. */
     const char *host;
     uint16_t port;
     const char *path; /* HTTP path (default "/") or gRPC service (default: the whole server). */
@@ -160,7 +163,8 @@ struct runtime_mount {
     const char *target;   /* Absolute path in the container. */
     const char *sub_path; /* Relative path in the volume; NULL for its root. */
     bool read_only;
-    enum runtime_propagation propagation; /* Requires a privileged container and host users. */
+    /* Propagation requires a privileged container and hostUsers. */
+    enum runtime_propagation propagation;
 };
 
 /* A device file to add to the default ones in a container's /dev. */
@@ -196,12 +200,12 @@ enum runtime_seccomp {
 
 struct runtime_container {
     const char *name;    /* Unique in the pod, including init containers. */
-    bool init_container; /* An init container: must succeed before the next starts. */
+    bool init_container; /* Must succeed before the next container starts. */
     /* Marks an init container that keeps running. The next container starts once the sidecar's
      * startup probe passes. Sidecars stop after the main containers. */
     bool sidecar;
-    /* Non-NULL for an ephemeral container (runtime_add_container()), which runs once and does not
-     * delay other containers. The string is opaque and is returned in the status. */
+    /* Non-NULL marks an ephemeral container (runtime_add_container()), which runs once and does not
+     * delay other containers. The value is caller data, returned unchanged in the status. */
     const char *ephemeral;
     const char *target;       /* Container whose PID namespace to join; NULL to use `pids`. */
     const char *message_path; /* Absolute terminationMessagePath; may be NULL. */
@@ -227,7 +231,7 @@ struct runtime_container {
     bool privileged;   /* All capabilities and devices, no masked paths, no seccomp. */
     bool no_new_privs; /* Set by allowPrivilegeEscalation: false. */
     enum runtime_pids pids;
-    bool init_process; /* Run a minimal init as PID 1 to reap and forward signals. */
+    bool init_process; /* Run a minimal init as PID 1, which reaps zombies and forwards signals. */
     enum runtime_seccomp seccomp;
     const char *seccomp_profile; /* Path under RUNTIME_PROFILES_NAME, without "..". */
     const char *const *caps_add; /* "NET_ADMIN", "CAP_NET_ADMIN" or "ALL" */
@@ -294,7 +298,7 @@ struct runtime_pod {
     /* Grace period for stops that the runtime initiates, such as after a failed liveness probe. 0
      * sends SIGKILL immediately. */
     uint32_t grace_ms;
-    /* The pod is stopped and fails this long after it started on this node. 0 for no limit. */
+    /* Stop and fail the pod this long after it started on this node; 0 for no limit. */
     uint64_t active_ms_max;
     /* Contents of /etc/resolv.conf (NULL to use the host's), and extra lines for /etc/hosts (may be
      * NULL). */
@@ -314,7 +318,7 @@ int runtime_pod_validate(const struct runtime_pod *pod, struct error *error);
 /* ---- Pod status */
 
 enum runtime_phase {
-    RUNTIME_PHASE_PENDING = 0, /* Some main container has never started. */
+    RUNTIME_PHASE_PENDING = 0, /* At least one main container has not started yet. */
     RUNTIME_PHASE_RUNNING,     /* Some container is running, starting or will restart. */
     RUNTIME_PHASE_SUCCEEDED,   /* All containers exited with 0 and will not restart. */
     RUNTIME_PHASE_FAILED,      /* Evicted, or all containers are done and at least one failed. */
@@ -353,8 +357,9 @@ struct runtime_container_status {
     uint32_t restart_count;
     bool has_terminated;             /* `last` is valid, even if the container has restarted. */
     struct runtime_termination last; /* The most recent termination. */
-    /* What the container wrote to `message_path` (at most RUNTIME_TERMINATION_BYTES_MAX) if it is
-     * TERMINATED with exit code 0, otherwise "". `last.message` holds a prefix of it. */
+    /* The text that the container wrote to `message_path`, at most RUNTIME_TERMINATION_BYTES_MAX
+     * bytes. It is "" unless the container is TERMINATED with exit code 0. `last.message` holds a
+     * prefix of it. */
     const char *termination_message;
 };
 

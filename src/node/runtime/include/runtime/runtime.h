@@ -69,8 +69,9 @@ struct runtime_config {
     void (*keep_volumes)(void *user, const char *pod_id, const char *directory);
     void *keep_volumes_user;
     uint64_t log_file_bytes_max; /* 0 means 10 MiB. */
-    uint32_t log_files_max;      /* Per container attempt, including the current file. 0 means 5. */
-    const char *shim_exe;        /* Run as `<argv0> keeper`. NULL means /proc/self/exe. */
+    /* Log files per container attempt, including the current one. Default: 5. */
+    uint32_t log_files_max;
+    const char *shim_exe; /* Run as `<argv0> keeper`. NULL means /proc/self/exe. */
     /* Overrides for tests. 0 selects the Kubernetes defaults (10 s, 300 s, 10 min). */
     uint32_t backoff_initial_ms;
     uint32_t backoff_max_ms;

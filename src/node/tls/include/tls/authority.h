@@ -20,8 +20,8 @@
 
 struct tls_authority;
 
-/* Returns the time to pass to tls_authority_new: the key's creation time, unless that came from a
- * wrong clock and would make the CA certificate invalid now. */
+/* Returns the creation time to pass to tls_authority_new(). This is `created_wall_s`, unless that
+ * came from a wrong clock and would make the CA certificate invalid now. */
 uint64_t tls_authority_begin_s(uint64_t created_wall_s, uint64_t now_wall_s);
 /* Derives the CA. The same seed and time always give the same key, name and validity period. */
 struct tls_authority *tls_authority_new(const uint8_t seed[static TLS_SEED_BYTES],
@@ -35,7 +35,7 @@ void tls_authority_text(const struct tls_authority *authority, struct buf *text)
 struct tls_names {
     const char *const *names; /* DNS names; the first is the subject. */
     size_t names_count;
-    const struct address *addresses; /* Ports are ignored. */
+    const struct address *addresses; /* Only the IPs are used, not the ports. */
     size_t addresses_count;
 };
 

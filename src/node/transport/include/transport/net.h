@@ -22,7 +22,8 @@
 #define NET_PORT_DEFAULT       7600
 #define NET_DATAGRAM_BYTES_MAX SEAL_DATAGRAM_PAYLOAD_BYTES_MAX /* 1,200 bytes of payload. */
 #define NET_MESSAGE_BYTES_MAX  ((size_t)4 << 20)
-#define NET_QUEUE_BYTES_MAX    ((size_t)16 << 20) /* Queued messages per connection. */
+/* Maximum total size of a connection's queued messages. */
+#define NET_QUEUE_BYTES_MAX    ((size_t)16 << 20)
 #define NET_QUEUE_MESSAGES_MAX 256
 #define NET_CONNECTIONS_MAX    1024 /* Inbound and outbound, for all purposes. */
 /* Limits for accepted connections that have not sent a valid hello yet. Beyond a limit, the oldest
@@ -33,23 +34,24 @@
 struct net;
 struct net_tunnel;
 
-/* A zero field selects the default in brackets. `identity` and `cluster` are copied. */
+/* A zero field selects the default. `identity` and `cluster` are copied. */
 struct net_config {
     struct address listen; /* "::" includes IPv4. Port 0 picks any; see `net_address`. */
     const struct seal_identity *identity;
     const struct seal_cluster *cluster;
-    uint64_t generation;           /* Must be persisted first; see `seal_random_boot_nonce`. */
-    uint32_t connect_timeout_ms;   /* [3000] */
-    uint32_t handshake_timeout_ms; /* [3000] */
-    uint32_t idle_timeout_ms;      /* [10000] Closes an idle gossip connection. */
-    uint32_t send_timeout_ms; /* [15000] Closes a gossip connection whose peer stops reading. */
-    uint32_t connections_max; /* [NET_CONNECTIONS_MAX] */
+    uint64_t generation;           /* Persist it before use; see `seal_random_boot_nonce`. */
+    uint32_t connect_timeout_ms;   /* Default: 3000. */
+    uint32_t handshake_timeout_ms; /* Default: 3000. */
+    uint32_t idle_timeout_ms;      /* Closes an idle gossip connection. Default: 10000. */
+    /* Closes a gossip connection whose peer stops reading. Default: 15000. */
+    uint32_t send_timeout_ms;
+    uint32_t connections_max; /* Default: NET_CONNECTIONS_MAX. */
 };
 
 /* The sender of an authenticated datagram or message. */
 struct net_origin {
     uint64_t id;
-    struct address address; /* Has an ephemeral port for accepted streams, so reply by ID. */
+    struct address address; /* For an incoming stream the port is ephemeral, so reply by node ID. */
     uint8_t key_id;         /* The cluster key that the sender used. */
     bool to_anyone;         /* A datagram from a joining node that does not know our ID. */
     bool by_token;          /* A stream from a node that has a join token but no cluster key. */
@@ -62,8 +64,8 @@ struct net_callbacks {
     /* Returns false to reject authenticated traffic from this node, which is counted as
      * SEAL_BANNED. */
     bool (*admits)(void *context, uint64_t id);
-    /* Looks up the public key of a known node. Datagrams to unknown nodes fail with ENOKEY.
-     * Datagrams from unknown nodes are accepted only if they introduce their sender. */
+    /* Looks up the public key of a known node. Sending a datagram to an unknown node fails with
+     * ENOKEY. A datagram from an unknown node is accepted only if it introduces its sender. */
     bool (*find_key)(void *context, uint64_t id, uint8_t ret_public_key[SEAL_PUBLIC_KEY_BYTES]);
     /* Receives an authenticated datagram that is not a replay. */
     void (*on_datagram)(void *context, const struct net_origin *from, struct bytes payload);
@@ -96,9 +98,10 @@ struct net_stats {
     uint64_t datagram_bytes_in, datagram_bytes_out; /* UDP payload, including rejected datagrams. */
     uint64_t datagrams_rejected[SEAL_VERDICTS_COUNT];
     uint64_t datagrams_send_failed;
-    uint64_t unreachable;            /* Errors reported to `on_unreachable`. */
-    uint64_t unreachable_unverified; /* Ignored ICMP errors that quote none of our datagrams. */
-    uint64_t streams_opened, streams_accepted; /* Counted after the handshake. */
+    uint64_t unreachable; /* Errors reported to `on_unreachable`. */
+    /* ICMP errors ignored because they match no datagram we sent. */
+    uint64_t unreachable_unverified;
+    uint64_t streams_opened, streams_accepted; /* Connections that completed the handshake. */
     uint64_t streams_failed; /* Outgoing streams that failed to connect or broke. */
     /* Handshakes and frames that failed verification. */
     uint64_t streams_rejected[SEAL_VERDICTS_COUNT];
@@ -106,8 +109,8 @@ struct net_stats {
     uint64_t streams_over_limit; /* Closed because of `connections_max` or NET_HANDSHAKES_MAX. */
     uint64_t stream_bytes_in, stream_bytes_out;
     uint64_t messages_in, messages_out;
-    uint32_t connections_count, tunnels_count; /* Currently open. */
-    uint32_t senders_count;                    /* Replay windows currently held. */
+    uint32_t connections_count, tunnels_count; /* Numbers of open connections and tunnels. */
+    uint32_t senders_count;                    /* Senders for which a replay window is kept. */
 };
 
 /* Binds the UDP and TCP sockets. Fails with ERROR_EXISTS if the address is in use. */
@@ -156,9 +159,9 @@ int net_send_stream_message(struct net *net, uint64_t to_id, const struct addres
  * This is for peers that may lack the primary key. 0 selects the primary key. */
 int net_send_stream_message_under(struct net *net, uint64_t to_id, const struct address *address,
                                   uint8_t key_id, struct bytes message, struct error *error);
-/* Keeps an idle connection open to node `id` and reports its loss through `on_watch_lost`. Closes
- * the previous watch connection; with `id` 0, does nothing else. Fails with ERROR_LIMIT at the
- * connection limit, and then no node is watched. */
+/* Keeps an idle connection open to node `id` and reports its loss through `on_watch_lost`. The
+ * previous watch connection is closed first; an `id` of 0 only closes it. At the connection limit,
+ * fails with ERROR_LIMIT and watches no node. */
 int net_watch(struct net *net, uint64_t id, const struct address *address, struct error *error);
 /* Fails all connections whose local address is `address`, which this host no longer has. Their
  * failure callbacks run. */

@@ -15,14 +15,15 @@
 
 /* Maximum size of the write queue; a write beyond it is rejected. Callers should stop earlier, when
  * `net_tunnel_is_writable` returns false. */
-#define NET_TUNNEL_QUEUE_BYTES_MAX ((size_t)32 << 20) /* Fits a 24 MB list of 12,000 pods. */
+#define NET_TUNNEL_QUEUE_BYTES_MAX ((size_t)32 << 20) /* Fits a list of 12,000 pods (24 MB). */
 /* A tunnel is writable below this queue size. */
 #define NET_TUNNEL_WRITABLE_BYTES ((size_t)256 << 10)
 
 /* Only `on_closed` is required. A callback may call `net_tunnel_close` on its own tunnel. */
 struct net_tunnel_callbacks {
     void *context;
-    /* The peer is authenticated. Earlier writes are buffered. Not called for accepted tunnels. */
+    /* Called once the peer is authenticated; data written before then is buffered. Not called for
+     * incoming tunnels. */
     void (*on_open)(void *context, struct net_tunnel *tunnel, const struct seal_peer *peer);
     void (*on_data)(void *context, struct net_tunnel *tunnel, struct bytes data);
     /* The peer has finished writing. This side can write until it is shut down or closed. */

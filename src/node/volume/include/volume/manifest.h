@@ -10,7 +10,7 @@
 #include "base/error.h"
 
 #define VOLUME_PVC_BYTES_MAX 384
-/* Maximum node IDs in a manifest. A node gets a new ID each time it loses its state. */
+/* Maximum number of node IDs in a manifest. A node gets a new ID each time it loses its state. */
 #define VOLUME_NODES_MAX 8
 
 /* Earlier versions of Shoal wrote only "claim", "uid" and "retain". Missing fields are zero. */
@@ -20,12 +20,12 @@ struct volume_manifest {
     char size[32];                  /* The PVC's storage request. */
     bool retain;                    /* The reclaim policy is Retain. */
     uint64_t policy_version;        /* Last seen version of the PersistentVolume. */
-    /* The node IDs under which this disk has held the PVC's data, oldest first. */
+    /* The IDs that this node has had while holding the PVC's data, oldest first. */
     uint64_t nodes[VOLUME_NODES_MAX];
     uint64_t inode;        /* Inode of the data directory, to detect copies. */
-    uint64_t moved_digest; /* Digest of the move that brought the data here. */
-    /* The PVC has used other data since this copy was current. Only an administrator can bind or
-     * delete a stale copy. */
+    uint64_t moved_digest; /* Checksum of the data when it was moved to this node. */
+    /* This copy is outdated, because the PVC has since used other data. Only an administrator can
+     * bind or delete it. */
     bool stale;
 };
 

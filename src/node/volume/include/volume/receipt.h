@@ -1,7 +1,6 @@
-/* A node writes a receipt, DATA_DIR/volumes/NAME/receipt, after it sends a volume to another node.
- * The receipt states that the data has not been used since it was read with this digest. Together
- * with a binding that shows the move as complete, it proves that the local copy is no longer
- * needed. */
+/* After sending a volume to another node, a node writes a receipt to DATA_DIR/volumes/NAME/receipt.
+ * The receipt holds the digest of the sent data, and exists only while that data stays unused. Once
+ * the binding shows the move as complete, the receipt proves that the local copy can be deleted. */
 #ifndef SHOAL_VOLUME_RECEIPT_H
 #define SHOAL_VOLUME_RECEIPT_H
 
@@ -11,7 +10,7 @@
 #include "base/error.h"
 
 struct volume_receipt {
-    uint64_t digest;   /* See dirtree/stream.h. */
+    uint64_t digest;   /* Digest of the sent data (dirtree/stream.h). */
     uint32_t revision; /* Revision of the binding that requested the move. */
 };
 

@@ -7,12 +7,12 @@
 
 enum volume_presence {
     VOLUME_NODE_UNSURE, /* This node joined too recently to know whether the bound node is up. */
-    VOLUME_NODE_UP,     /* The bound node has run at the same time as this node. */
+    VOLUME_NODE_UP,     /* The bound node has been seen running while this node ran. */
     VOLUME_NODE_GONE,
 };
 
-/* What the node knows about a volume. The PVC is the one bound to the volume on this node, or else
- * the one in the manifest. A zeroed struct means that nothing is known, which never permits a
+/* What this node knows about a volume. `pvc` describes the PVC bound to the volume, or else the PVC
+ * named in its manifest. A zeroed struct means that nothing is known, and never permits
  * deletion. */
 struct volume_facts {
     uint64_t self;  /* This node's ID. */
@@ -26,17 +26,17 @@ struct volume_facts {
     struct {
         uint64_t node; /* 0 if the PVC is not bound. */
         bool names_volume;
-        bool names_host;               /* `node` had the same name as this node. */
-        enum volume_presence presence; /* Presence of `node`. */
+        bool names_host;               /* The bound node had the same name as this node. */
+        enum volume_presence presence; /* Liveness of `node`. */
         uint64_t moving_to;
         uint64_t moved_digest; /* Digest of the last completed move. */
-        bool confirms_receipt; /* The binding shows the move in the local receipt as verified. */
+        bool confirms_receipt; /* The move named in this node's receipt was verified. */
     } binding;
     struct {
         uint64_t version; /* 0 if there is no PersistentVolume. */
         bool retains;
-        bool edited;              /* Its spec has changed since it was created. */
-        uint64_t deleted_version; /* The version that its tombstone replaced, or 0. */
+        bool edited;              /* The spec was modified after creation. */
+        uint64_t deleted_version; /* The last version before its deletion, or 0 if not deleted. */
     } pv;
 };
 
@@ -44,10 +44,10 @@ enum volume_state {
     VOLUME_BOUND,     /* A PVC has its data here. */
     VOLUME_INCOMING,  /* A complete copy that is about to be bound. */
     VOLUME_RELEASED,  /* The PVC is deleted, but its PersistentVolume or a pod remains. */
-    VOLUME_UNDECIDED, /* Bound to a former node ID of this disk that may still be running. */
-    VOLUME_RECOVERED, /* Bound to a former node ID that is gone; this node rebinds it. */
-    VOLUME_DELETED,   /* `volume_proof_of_tombstone` succeeds. */
-    VOLUME_MOVED,     /* `volume_proof_of_move` succeeds. */
+    VOLUME_UNDECIDED, /* Bound to a former ID of this node, which may still be in use elsewhere. */
+    VOLUME_RECOVERED, /* Bound to a former, dead ID of this node, and will be rebound. */
+    VOLUME_DELETED,   /* Deletable, because its PVC was deleted (`volume_proof_of_tombstone`). */
+    VOLUME_MOVED,     /* Deletable, because it moved to another node (`volume_proof_of_move`). */
     VOLUME_ORPHANED,  /* Any other case. */
 };
 

@@ -10,8 +10,8 @@
 
 #define VOLUME_TRASH_SECONDS 86400
 
-/* Permission to delete a volume. Only the next two functions create a proof. They return NULL if
- * the evidence is insufficient. */
+/* Permission to delete a volume. Only the two volume_proof_of_*() functions create one. They return
+ * NULL if deletion is not known to be safe. */
 struct volume_proof;
 
 /* Proves that this node has the tombstone of the volume's PVC and that the reclaim policy is
@@ -28,11 +28,11 @@ struct volume_proof *volume_proof_of_move(const char *name, const struct volume_
 int volume_delete(const char *data_dir, struct volume_proof *proof, uint64_t now_seconds,
                   struct error *error);
 
-/* Adds `elapsed_seconds` of boot clock time to the age of each trash entry, and removes those that
- * are old enough. The wall clock is never used. May take minutes. */
+/* Ages each trash entry by `elapsed_seconds` and removes expired entries. The time comes from the
+ * boot clock, never the wall clock. May take minutes. */
 int volume_age_trash(const char *data_dir, uint64_t elapsed_seconds, struct error *error);
-/* Restores trash entries that have no proof, newest first. Earlier versions of Shoal left such
- * entries. A volume is renamed if its name is taken. */
+/* Moves volumes that were trashed without a deletion proof back out of the trash, newest first.
+ * Earlier versions of Shoal left such entries. A volume is renamed if its name is taken. */
 int volume_rescue_trash(const char *data_dir, struct error *error);
 
 #endif

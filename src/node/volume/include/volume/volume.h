@@ -23,7 +23,7 @@
 
 #define VOLUME_NAME_BYTES_MAX  256
 #define VOLUME_ABOUT_BYTES_MAX 4096
-/* Format string that takes the volume name. */
+/* A format string; %s is the volume name. */
 #define VOLUME_MISSING "the data of volume %s is missing from this node; see `shoal status`"
 /* A copy or move must leave this percentage of the disk free. Below 10%, a node evicts pods
  * (node/runtime/policy/evict.h). */
@@ -52,15 +52,17 @@ bool volume_is_name(const char *name);
  * volume. */
 bool volume_was_created(const char *data_dir, const char *name);
 int volume_note_created(const char *data_dir, const char *name, struct error *error);
-/* Returns true if the data directory has creation records. Without them, as after a restore onto an
- * empty disk, `volume_was_created` is unreliable. With `create`, starts keeping records. */
+/* Returns true if the data directory records which volumes were created. Otherwise, as after a
+ * restore onto an empty disk, `volume_was_created` is unreliable. If `create` is set, starts
+ * keeping such records. */
 bool volume_records_exist(const char *data_dir, bool create);
-/* Makes `volume_records_exist` return false until it is called with `create`. Used after a restore,
- * because the backup may have PVCs whose volumes and records were deleted later. */
+/* Marks the volume creation records as incomplete, until `volume_records_exist` is called with
+ * `create`. Used after a restore, because the backup may have PVCs whose volumes and records were
+ * later deleted. */
 int volume_distrust_records(const char *data_dir, struct error *error);
 
-/* Appends the staging path for a volume that comes from another node. Nothing exists at that path
- * yet. */
+/* Appends to `path` the location for receiving a volume from another node. That location does not
+ * exist yet. */
 int volume_receive(const char *data_dir, const char *name, struct buf *path, struct error *error);
 /* Durably turns the staged data into the volume. Existing data is kept as "NAME-old-NUMBER". */
 int volume_accept(const char *data_dir, const char *name, struct bytes about, struct error *error);
