@@ -1,5 +1,4 @@
 /* shoal token: prints a join token. */
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>

@@ -1,5 +1,4 @@
 /* The transport to the local agent, over its Unix socket. */
-#include <errno.h>
 #include <string.h>
 #include <sys/un.h>
 

@@ -1,7 +1,6 @@
 #include "sim/sim.h"
 
 #include <inttypes.h>
-#include <string.h>
 
 #include "base/assert.h"
 #include "base/hash.h"

@@ -7,7 +7,6 @@
 
 #include "agent_internal.h"
 #include "base/ascii.h"
-#include "base/assert.h"
 #include "base/bytes.h"
 #include "cluster_internal.h"
 #include "key_ring_file.h"

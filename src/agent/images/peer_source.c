@@ -2,7 +2,6 @@
 
 #include <jansson.h>
 #include <pthread.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "agent_internal.h"

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "agent_internal.h"
-#include "base/memory.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
 #include "model/object/revision.h"

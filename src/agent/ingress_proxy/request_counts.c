@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "api/api.h"
-#include "base/assert.h"
 #include "base/memory.h"
 #include "base/tree.h"
 #include "ingress/feed.h"

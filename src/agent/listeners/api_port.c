@@ -1,7 +1,6 @@
 #include "api_port.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 

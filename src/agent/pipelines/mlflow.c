@@ -1,6 +1,5 @@
 #include "mlflow.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -9,7 +9,6 @@
 
 #include "agent_internal.h"
 #include "base/ascii.h"
-#include "base/assert.h"
 #include "base/memory.h"
 #include "dirtree/dirtree.h"
 #include "image/archive.h"

@@ -1,11 +1,9 @@
 #include "devices.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "agent_internal.h"
-#include "base/assert.h"
 #include "base/memory.h"
 #include "cluster/labels.h"
 #include "pods_internal.h"

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "agent_internal.h"
-#include "base/memory.h"
 #include "configs.h"
 #include "devices.h"
 #include "host_info.h"

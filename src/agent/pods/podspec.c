@@ -6,7 +6,6 @@
 
 #include <netinet/in.h>
 
-#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/json_text.h"
 #include "base/memory.h"

@@ -9,7 +9,6 @@
 #include "base/base64.h"
 #include "cluster/purpose_keys.h"
 #include "listeners/api_port.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/kind.h"
 #include "model/pod/config_refs.h"

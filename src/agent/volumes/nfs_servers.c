@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "agent_internal.h"
-#include "base/assert.h"
 #include "base/memory.h"
 #include "ingress_proxy/service_entries.h"
 #include "model/encoding/json_field.h"

@@ -8,7 +8,6 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "jobs.h"
-#include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "model/validation/canonical.h"
 #include "pvc.h"

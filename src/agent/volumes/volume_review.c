@@ -7,7 +7,6 @@
 #include "agent_internal.h"
 #include "api/adopt.h"
 #include "base/assert.h"
-#include "base/json_text.h"
 #include "base/memory.h"
 #include "jobs.h"
 #include "model/encoding/json_field.h"

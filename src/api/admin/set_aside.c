@@ -4,7 +4,6 @@
 #include "auth/authorize.h"
 #include "kinds/kinds.h"
 #include "server/pending.h"
-#include "server/route.h"
 #include "set_aside.h"
 
 /* Returns true for kinds that users can write. Objects of other kinds are recreated by controllers

@@ -11,7 +11,6 @@
 #include "base/json_text.h"
 #include "kinds.h"
 #include "model/decode/ingress.h"
-#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "service/ingress.h"
 

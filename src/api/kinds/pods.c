@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/memory.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"

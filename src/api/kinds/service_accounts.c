@@ -2,7 +2,6 @@
  * their tokens (`kubectl create token`). */
 #include <string.h>
 
-#include "api/host/keys.h"
 #include "api/token.h"
 #include "auth/authorize.h"
 #include "kinds.h"

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "auth/authorize.h"
-#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "events/recorder.h"

@@ -1,5 +1,4 @@
 /* Parses a request body into one object, fills in fields from the URL and validates the result. */
-#include <inttypes.h>
 #include <string.h>
 
 #include "base/hash.h"

@@ -1,7 +1,5 @@
 #include "gather.h"
 
-#include <string.h>
-
 #include "api/host/peers.h"
 #include "base/memory.h"
 #include "peer_request.h"

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "auth/authorize.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"

@@ -13,7 +13,6 @@
 #include <string.h>
 
 #include "api/host/volumes.h"
-#include "base/bytes.h"
 #include "base/memory.h"
 #include "bindings.h"
 #include "kinds/kinds.h"

@@ -1,6 +1,5 @@
 /* Deletes all objects of a kind that match the selectors. Works in batches so that other clients
  * are served in between. */
-#include <string.h>
 
 #include "base/memory.h"
 #include "delete.h"

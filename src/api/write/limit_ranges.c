@@ -2,8 +2,6 @@
  */
 #include "model/admission/limit_range.h"
 
-#include <string.h>
-
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "read/read.h"

@@ -1,5 +1,4 @@
 /* The scale subresource (autoscaling/v1), which reads and sets a workload's replica count. */
-#include <string.h>
 
 #include "model/encoding/json_field.h"
 #include "write.h"

@@ -5,7 +5,6 @@
 #include "backup_objects.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
-#include "output/output.h"
 
 /* Order in which objects are restored. A failure stops the restore at the end of its stage, so that
  * no pod starts without its Secret or NetworkPolicy. */

@@ -8,7 +8,6 @@
 #include "model/decode/disruption_budget.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
-#include "output/output.h"
 #include "volumes/volume_move.h"
 
 #define POLL_MS      250

@@ -5,7 +5,6 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "dashboard.h"
-#include "output/output.h"
 
 /* Maximum output queued for the browser. Above it, the connection is closed. */
 #define QUEUED_BYTES_MAX ((size_t)64 << 20)

@@ -4,7 +4,6 @@
 #include "base/json_text.h"
 #include "describe.h"
 #include "model/encoding/json_field.h"
-#include "model/table/column.h"
 #include "model/units/timestamp.h"
 #include "output/table.h"
 #include "workloads/pipeline.h"

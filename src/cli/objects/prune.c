@@ -6,7 +6,6 @@
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
-#include "output/output.h"
 
 static bool is_named(const struct manifests *manifests, const struct model_kind_info *kind,
                      const json_t *object)

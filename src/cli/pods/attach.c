@@ -1,6 +1,5 @@
 /* shoal attach: connects to the standard streams of a container's main process. */
 #include "client/resource.h"
-#include "output/output.h"
 #include "pod_select.h"
 #include "session.h"
 

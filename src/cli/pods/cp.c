@@ -9,7 +9,6 @@
 
 #include "base/memory.h"
 #include "client/resource.h"
-#include "output/output.h"
 #include "session.h"
 #include "tar/tarball.h"
 

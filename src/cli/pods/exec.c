@@ -1,6 +1,5 @@
 /* shoal exec: runs a command in a running container. */
 #include "client/resource.h"
-#include "output/output.h"
 #include "pod_select.h"
 #include "session.h"
 

@@ -9,7 +9,6 @@
 #include "client/resource.h"
 #include "http/response.h"
 #include "model/encoding/json_field.h"
-#include "output/output.h"
 
 /* Length of "2026-07-25T10:11:12.123456789Z" (node/runtime/logs/cri_format.h). */
 #define STAMP_CHARS 30

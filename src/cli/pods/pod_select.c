@@ -7,7 +7,6 @@
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
-#include "output/output.h"
 
 bool pod_select_supports(const struct model_kind_info *kind)
 {

@@ -1,5 +1,4 @@
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,7 +12,6 @@
 #include "client/client.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
-#include "output/output.h"
 #include "session.h"
 #include "websocket/websocket.h"
 

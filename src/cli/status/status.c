@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/memory.h"
 #include "client/client.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"

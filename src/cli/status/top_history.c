@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
 #include "output/table.h"
 

@@ -1,5 +1,4 @@
 /* shoal volume list: shows PVCs, orphaned volumes and deleted data. */
-#include <inttypes.h>
 #include <string.h>
 
 #include "base/json_text.h"

@@ -9,7 +9,6 @@
 #include "model/encoding/json_field.h"
 #include "model/object/volume.h"
 #include "model/units/timestamp.h"
-#include "volume.h"
 
 #define POLL_MS      250
 #define TIMEOUT_TEXT "1h"

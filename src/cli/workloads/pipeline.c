@@ -9,7 +9,6 @@
 #include "model/encoding/json_field.h"
 #include "model/pipeline/pipeline.h"
 #include "model/units/timestamp.h"
-#include "output/output.h"
 #include "output/table.h"
 #include "pods/logs_selection.h"
 

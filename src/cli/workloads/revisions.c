@@ -3,14 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/client.h"
 #include "client/patch.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/yaml_writer.h"
 #include "model/object/revision.h"
 #include "model/units/timestamp.h"
-#include "output/output.h"
 #include "output/table.h"
 
 static const struct cli_option history_options[] = {

@@ -1,7 +1,6 @@
 #include "controllers/control.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "base/assert.h"
 #include "base/memory.h"

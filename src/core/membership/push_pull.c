@@ -3,8 +3,6 @@
  * and acks carry the hash, so a lost update is noticed within about two periods. */
 #include "table.h"
 
-#include <string.h>
-
 /* Maximum size of an exchange, safely below the stream message limit. A larger list takes several
  * exchanges. */
 #define EXCHANGE_BYTES_MAX ((size_t)3 << 20)

@@ -2,8 +2,6 @@
 #include "base/assert.h"
 #include "table.h"
 
-#include <string.h>
-
 /* ---- Liveness evidence */
 
 /* Tells a member that is marked dead but still sending that it is considered dead, so that it can

@@ -1,6 +1,5 @@
 #include "placement/allocator.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 

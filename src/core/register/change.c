@@ -1,5 +1,3 @@
-#include <string.h>
-
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "register_internal.h"

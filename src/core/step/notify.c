@@ -1,5 +1,4 @@
 /* Notifies readers of changes to objects, pods and nodes. */
-#include <string.h>
 
 #include "base/bytes.h"
 #include "core_internal.h"

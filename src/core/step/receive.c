@@ -1,5 +1,3 @@
-#include <string.h>
-
 #include "core_internal.h"
 
 /* Handles a membership message. Returns false if the rest of the payload must be dropped. */

@@ -1,7 +1,5 @@
 #include "store/store.h"
 
-#include <string.h>
-
 #include "base/assert.h"
 #include "base/memory.h"
 #include "objects/entries.h"

@@ -1,7 +1,6 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "base/memory.h"
 #include "dockerfile/expand.h"
 #include "parser.h"
 

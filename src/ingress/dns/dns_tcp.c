@@ -6,7 +6,6 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "dns/message.h"
 
 /* Maximum TCP clients. At the limit, the least recently active client is closed. */
 #define CLIENTS_MAX 256

@@ -1,7 +1,6 @@
 /* Forwards a request to a pod and relays the response. If a pod rejects the connection, the request
  * is retried on another pod. If it closes the connection without a response, only a GET, HEAD or
  * OPTIONS request is retried, because the pod may have acted on it. */
-#include <string.h>
 
 #include "api_dispatch.h"
 #include "base/assert.h"

@@ -10,7 +10,6 @@
 #include "model/encoding/json_field.h"
 #include "resource_amounts.h"
 #include "validation/checker.h"
-#include "validation/formats.h"
 
 static const char *const lists[] = {"initContainers", "containers"};
 

@@ -5,7 +5,6 @@
 
 #include "base/json_text.h"
 #include "decode/decoder.h"
-#include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "resource_amounts.h"
 #include "schema/tables.h"

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "encoding/json/json.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "encoding/json/json.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_parser.h"
 

@@ -1,5 +1,4 @@
 /* JSON patch (RFC 6902) with JSON pointers (RFC 6901). */
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/buf.h"

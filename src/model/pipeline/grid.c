@@ -9,7 +9,6 @@
 #include "model/encoding/json_field.h"
 #include "model/pipeline/pipeline.h"
 #include "references.h"
-#include "validation/checker.h"
 
 static uint32_t values_count(const json_t *grid, size_t at)
 {

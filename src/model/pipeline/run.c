@@ -12,7 +12,6 @@
 #include "model/pipeline/grid.h"
 #include "model/validation/suggest.h"
 #include "references.h"
-#include "validation/checker.h"
 
 /* The default terminationMessagePath. */
 #define MESSAGE_PATH "/dev/termination-log"

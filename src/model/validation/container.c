@@ -1,5 +1,4 @@
 /* Cross-field validation of containers, following the Kubernetes rules. */
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "checker.h"
-#include "decode/decoder.h"
 #include "encoding/json/json.h"
 #include "formats.h"
 

@@ -5,7 +5,6 @@
 #include "base/pod_rules.h"
 #include "checker.h"
 #include "encoding/json/json.h"
-#include "formats.h"
 #include "model/encoding/json_field.h"
 #include "model/schema/limits.h"
 #include "pod/pvc_templates.h"

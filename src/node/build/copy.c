@@ -6,7 +6,6 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "base/memory.h"
 #include "build_internal.h"
 #include "dirtree/dirtree.h"
 #include "os/file.h"

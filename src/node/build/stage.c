@@ -7,7 +7,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/memory.h"
 #include "build_internal.h"
 #include "runtime/root.h"
 

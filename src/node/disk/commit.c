@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <sys/statvfs.h>
 
-#include "base/assert.h"
 #include "disk_internal.h"
 
 static int apply(struct disk *disk, MDB_txn *txn, const struct change *change)

@@ -1,12 +1,9 @@
 /* Blocking name resolution with c-ares, because libc's resolver cannot be linked statically. */
 #include <ares.h>
-#include <errno.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <string.h>
-#include <time.h>
 
-#include "base/memory.h"
 #include "connection.h"
 
 #define LOOKUP_MS_MAX 10000

@@ -1,7 +1,6 @@
 /* Deletes stale UDP conntrack entries. A flow keeps the NAT of its first packet, so a client that
  * keeps sending would never reach a new pod on that port. */
 #include <errno.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 

@@ -39,7 +39,6 @@
 #include <linux/netfilter/nf_conntrack_common.h>
 #include <linux/netfilter_ipv4.h>
 
-#include "base/assert.h"
 #include "base/memory.h"
 #include "nft.h"
 #include "podnet_internal.h"

@@ -10,7 +10,6 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "common/fs.h"
 #include "common/ip.h"
 #include "pod/pod_store.h"
 #include "policy/capabilities.h"

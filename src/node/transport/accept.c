@@ -8,7 +8,6 @@
 
 #include <netinet/tcp.h>
 
-#include "base/assert.h"
 #include "connection_internal.h"
 #include "net_internal.h"
 #include "sockaddr.h"

@@ -4,7 +4,6 @@
 #include <time.h>
 
 #include "base/assert.h"
-#include "base/memory.h"
 #include "connection_internal.h"
 #include "net_internal.h"
 

@@ -2,7 +2,6 @@
 #include "transport/resolve.h"
 
 #include <ares.h>
-#include <errno.h>
 #include <netinet/in.h>
 #include <string.h>
 #include <sys/queue.h>

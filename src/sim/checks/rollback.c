@@ -1,8 +1,6 @@
 /* Checks that a workload with automatic rollback enabled reverts a broken template, even if a node
  * dies meanwhile. */
 #include <jansson.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "base/bytes.h"
 #include "base/hash.h"

@@ -1,6 +1,5 @@
 /* Draws a run's fault kinds and intensities from the seed. All values are always drawn, so that
  * disabling one kind does not change the others. */
-#include <string.h>
 
 #include "base/assert.h"
 #include "base/hash.h"

@@ -2,7 +2,6 @@
  * Never starts at most once, and terminates. Invariant 46: with concurrencyPolicy Forbid, a
  * CronJob's runs never overlap, and neither do two pods of one slot. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"

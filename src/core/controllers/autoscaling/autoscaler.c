@@ -1,6 +1,5 @@
 /* The HorizontalPodAutoscaler controller. Each node reports its pods' usage to the autoscaler's
  * coordinator, which decides the replica count (proto/placement.md 8). */
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 

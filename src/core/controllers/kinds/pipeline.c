@@ -3,7 +3,6 @@
 
 #include "batch/cron.h"
 #include "model/encoding/json_field.h"
-#include "model/object/owner.h"
 #include "model/pipeline/pipeline.h"
 #include "model/units/timestamp.h"
 

@@ -15,7 +15,6 @@
 #include "model/object/owner.h"
 #include "model/object/volume.h"
 #include "model/validation/canonical.h"
-#include "objects/object_controller.h"
 #include "scheduling/scheduling.h"
 
 /* Maximum register requests that are pending or have an unread response. This is well below a

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "control_internal.h"
 #include "duplicates.h"
 #include "matching.h"
 #include "model/object/volume.h"

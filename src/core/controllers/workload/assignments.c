@@ -1,5 +1,4 @@
 /* Summarizes the assignments of a workload's slots for its controller. */
-#include <string.h>
 
 #include "base/hash.h"
 #include "base/memory.h"

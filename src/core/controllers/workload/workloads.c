@@ -6,7 +6,6 @@
 #include "model/object/owner.h"
 #include "model/object/scale_decision.h"
 #include "scheduling/scheduling.h"
-#include "volumes/constraints.h"
 
 /* Delay per unit of the UID's first byte, which staggers the workloads with affinity rules over one
  * second. */

@@ -2,8 +2,6 @@
  * The newest (generation, seq) wins. Node statuses are in status_merge.c. */
 #include "incoming.h"
 
-#include <string.h>
-
 #include "base/memory.h"
 
 int incoming_compare(const struct incoming *incoming, uint64_t generation, uint64_t seq)

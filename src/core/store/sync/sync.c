@@ -1,12 +1,10 @@
 /* The anti-entropy exchange (proto/state.md 6). Responses are bounded. A truncated response ends
  * with a digest that has `more` set, and the peer continues as long as it makes progress. */
-#include <string.h>
 
 #include "base/memory.h"
 #include "exchange.h"
 #include "hints.h"
 #include "items.h"
-#include "records/records.h"
 #include "store/archive.h"
 
 /* Maximum summaries per message, about 900 kB. */

@@ -6,7 +6,6 @@
 #include "kinds/common.h"
 #include "model/decode/service.h"
 #include "validation/foreign_annotations.h"
-#include "validation/formats.h"
 
 /* ---- cross-field validation */
 

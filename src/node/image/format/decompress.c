@@ -8,7 +8,6 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "files.h"
 #include "os/file.h"
 
 #define INPUT_BYTES  ((size_t)128 << 10)

@@ -7,7 +7,6 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "base/memory.h"
 #include "files.h"
 #include "layer_internal.h"
 

@@ -14,7 +14,6 @@
 #include "format/tar_reader.h"
 #include "image/digest.h"
 #include "os/file.h"
-#include "string_list.h"
 
 #define COPY_BYTES ((size_t)128 << 10)
 /* Maximum directory depth in an image layout: three levels for blobs/sha256/<hex>, plus one for a

@@ -15,7 +15,6 @@
 #include "store/layer_fixup.h"
 #include "store/store_internal.h"
 #include "store/unpacked.h"
-#include "string_list.h"
 
 /* A distinct layer of the load. */
 struct commit_layer {

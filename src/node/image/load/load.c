@@ -10,7 +10,6 @@
 #include "files.h"
 #include "os/file.h"
 #include "store/store_internal.h"
-#include "string_list.h"
 
 void image_load_result_fini(struct image_load_result *result)
 {

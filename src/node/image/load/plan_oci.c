@@ -3,11 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/memory.h"
 #include "format/manifest.h"
 #include "format/platform.h"
-#include "image/digest.h"
 #include "plan_internal.h"
 #include "string_list.h"
 

@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "files.h"
 #include "image/digest.h"
 #include "os/file.h"
 

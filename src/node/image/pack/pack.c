@@ -15,7 +15,6 @@
 #include "base/tree.h"
 #include "compressor.h"
 #include "files.h"
-#include "image/digest.h"
 #include "layer/layer_internal.h"
 #include "store/store_internal.h"
 #include "tar/writer.h"

@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "base/ascii.h"
-#include "base/memory.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
 #include "image/digest.h"

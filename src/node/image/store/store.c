@@ -14,11 +14,8 @@
 #include "base/memory.h"
 #include "dirtree/dirtree.h"
 #include "files.h"
-#include "format/config.h"
 #include "format/json.h"
-#include "image/digest.h"
 #include "store_internal.h"
-#include "string_list.h"
 
 #define RESERVE_FILE "reserve"
 /* Space to reserve in addition to the index size. It covers rounding up to whole blocks, and one

@@ -7,7 +7,6 @@
 
 #include <libcgroup.h>
 
-#include "common/fs.h"
 #include "groups_internal.h"
 #include "kill.h"
 #include "os/file.h"

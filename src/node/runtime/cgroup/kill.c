@@ -10,7 +10,6 @@
 #include <sys/pidfd.h>
 #include <sys/types.h>
 
-#include "common/fs.h"
 #include "os/file.h"
 
 #define PROCS_MAX 65536

@@ -2,7 +2,6 @@
  * limits and seccomp filter. Like the parent of an exec (child.h), it stays outside the container's
  * PID namespace. */
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include <sys/syscall.h>

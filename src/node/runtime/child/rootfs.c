@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include <sys/mount.h>
-#include <sys/stat.h>
 
 #include "base/buf.h"
 #include "layers.h"

@@ -10,7 +10,6 @@
 #include <sys/socket.h>
 
 #include "base/assert.h"
-#include "fs.h"
 #include "os/file.h"
 
 /* Guards against PID reuse by checking that the process is in the pod's cgroup. */

@@ -6,7 +6,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/assert.h"
 #include "base/memory.h"
 #include "codecs.h"
 #include "os/clock.h"

@@ -4,7 +4,6 @@
 
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "common/fs.h"
 #include "common/ip.h"
 #include "logs/log_files.h"
 #include "logs/retained_logs.h"

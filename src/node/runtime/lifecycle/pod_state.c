@@ -7,7 +7,6 @@
 #include "base/memory.h"
 #include "codecs.h"
 #include "pod/pod_store.h"
-#include "policy/pod_phase.h"
 #include "runtime_internal.h"
 
 /* Grace period of an evicted pod. Short, as in the kubelet, because the pod keeps filling the disk

@@ -1,9 +1,7 @@
 /* Stops a container: runs preStop, sends the stop signal, and sends SIGKILL after the grace
  * period. */
 #include <signal.h>
-#include <stdio.h>
 
-#include "base/memory.h"
 #include "runtime_internal.h"
 #include "storage/nfs_abort.h"
 

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include <sys/utsname.h>
 
@@ -11,7 +10,6 @@
 #include "base/memory.h"
 #include "child/mount_tree.h"
 #include "child/user_namespace.h"
-#include "common/fs.h"
 #include "os/file.h"
 #include "policy/id_ranges.h"
 #include "runtime_internal.h"

@@ -6,7 +6,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/fs.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "runtime_internal.h"

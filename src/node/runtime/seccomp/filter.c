@@ -7,7 +7,6 @@
 
 #include <sys/stat.h>
 
-#include "common/fs.h"
 #include "default_profile.h"
 #include "localhost_profile.h"
 #include "os/file.h"

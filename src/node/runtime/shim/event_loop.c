@@ -1,5 +1,4 @@
 /* The shim's main(): startup, event loop and shutdown. */
-#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>

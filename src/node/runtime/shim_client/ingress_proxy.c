@@ -2,11 +2,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "codecs.h"
-#include "common/ip.h"
 #include "common/unix_socket.h"
 #include "runtime_internal.h"
 
