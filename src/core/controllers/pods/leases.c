@@ -169,7 +169,7 @@ void control_on_lease_response(struct control *control,
     (void)snprintf(lease->holder, sizeof(lease->holder), "%.*s", (int)response->holder.size_bytes,
                    (const char *)response->holder.data);
     if (response->outcome == CONTROL_LEASE_GRANTED) {
-        /* The lease's previous holder may have completed the Job. Delay the start until that news
+        /* The lease's previous holder may have completed the Job. Delay the start until that result
          * can arrive. */
         if (lease->again_ms != 0 && lease->pod != NULL && lease->pod->workload->cron_lease != NULL)
             lease->start_boot_ms = now_boot_ms + RENEW_MS;

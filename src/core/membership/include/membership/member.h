@@ -111,7 +111,7 @@ void member_stream_failed(struct member_table *table, struct instant now, uint64
 void member_watch_lost(struct member_table *table, struct instant now, uint64_t node,
                        struct member_output *output);
 
-/* Reports a datagram from `address` that claims to come from a later run of this node. Anyone with
+/* Reports a datagram from `address` that appears to come from a later run of this node. Anyone with
  * the cluster key can forge one, so this process stops only if it has also seen that run's record,
  * signed with this node's key. */
 void member_duplicate_seen(struct member_table *table, struct instant now,
