@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "admin.h"
+#include "api/host/keys.h"
 #include "api/host/metrics.h"
 #include "kinds/kinds.h"
 #include "metrics/core_stats.h"

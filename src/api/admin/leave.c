@@ -3,6 +3,9 @@
 #include <stdlib.h>
 
 #include "admin.h"
+#include "api/host/ingress.h"
+#include "api/host/node.h"
+#include "api/host/volumes.h"
 #include "base/memory.h"
 #include "server/pending.h"
 #include "volumes/stranded.h"

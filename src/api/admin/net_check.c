@@ -1,5 +1,6 @@
 /* /shoal/v1/nodes/NAME/net: runs a network connectivity check on the named node. */
 #include "admin.h"
+#include "api/host/node.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
 #include "server/pending.h"

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "admin.h"
+#include "api/host/keys.h"
 #include "api/vault.h"
 #include "base/bytes.h"
 #include "base/memory.h"

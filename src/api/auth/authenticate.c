@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "api/host/keys.h"
 #include "api/token.h"
 #include "authorize.h"
 #include "base/bytes.h"

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/host/node.h"
 #include "authorize.h"
 #include "base/ascii.h"
 #include "base/bytes.h"

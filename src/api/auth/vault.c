@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/host/keys.h"
 #include "base/base64.h"
 #include "model/encoding/json_parser.h"
 #include "seal/at_rest.h"

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/host/node.h"
 #include "auth/authorize.h"
 #include "kinds.h"
 #include "model/encoding/json_field.h"

@@ -2,6 +2,8 @@
  * token for the named account, for use outside the cluster. */
 #include <string.h>
 
+#include "api/host/keys.h"
+#include "api/host/node.h"
 #include "api/token.h"
 #include "auth/authorize.h"
 #include "base/base64.h"

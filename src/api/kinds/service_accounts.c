@@ -2,6 +2,7 @@
  * their tokens (`kubectl create token`). */
 #include <string.h>
 
+#include "api/host/keys.h"
 #include "api/token.h"
 #include "auth/authorize.h"
 #include "kinds.h"

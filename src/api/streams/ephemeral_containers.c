@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/host/exec.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"

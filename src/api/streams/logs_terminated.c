@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/host/logs.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
 #include "server/gather.h"

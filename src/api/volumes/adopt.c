@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "api/adopt.h"
+#include "api/host/volumes.h"
 #include "base/memory.h"
 #include "bindings.h"
 #include "kinds/kinds.h"

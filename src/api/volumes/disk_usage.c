@@ -1,6 +1,7 @@
 /* /shoal/v1/volumes: the disk usage of PVC volumes on each node, including discarded volumes.
  * /shoal/v1/volumes/here covers only this node. */
 #include "disk_usage.h"
+#include "api/host/volumes.h"
 #include "base/memory.h"
 #include "server/gather.h"
 #include "server/pending.h"
