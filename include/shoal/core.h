@@ -121,7 +121,9 @@ enum event_kind {
     EVENT_NETWORK_PROBLEM,
     /* `payload` describes a host route that overlaps a cluster subnet; empty if none does. */
     EVENT_OVERLAP,
-    EVENT_USAGE, /* Sent every 15 s. `usage` holds this node's pod usage and proxy request rates. */
+    /* Sent every 15 s if there is anything to report. `usage` holds this node's pod usage and proxy
+     * request rates. */
+    EVENT_USAGE,
     EVENT_PERSISTED, /* All writes up to `sequence` are on disk. */
 };
 
@@ -344,7 +346,8 @@ struct core_member {
     uint32_t rtt_us;              /* Smoothed; 0 if unknown. */
     uint32_t distance_us;         /* Estimated from network coordinates; 0 if unknown. */
     bool name_shared;             /* Another live member has the same name. */
-    /* The nodes that suspect this member. Set only while it is suspect. */
+    /* The nodes that suspect this member. Set while it is suspect, and for a time after it is
+     * declared dead. */
     uint64_t accusers[CORE_ACCUSERS_MAX];
     size_t accusers_count;
     const struct wire_resources *allocated; /* NULL until known. */

@@ -69,7 +69,7 @@ static int copy_file(const char *from, const char *to, mode_t mode, struct error
     struct stat source, target;
     int source_fd = open(from, O_RDONLY | O_CLOEXEC);
     if (source_fd < 0 || fstat(source_fd, &source) < 0)
-        return error_set_errno(error, errno, "cannot read blob %s", from);
+        return error_set_errno(error, errno, "cannot read %s", from);
     bool same =
         stat(to, &target) == 0 && target.st_dev == source.st_dev && target.st_ino == source.st_ino;
     int fd = same ? -1 : begin_file(to, mode, temporary, error);

@@ -30,7 +30,7 @@ static void copy_in_worker(uv_work_t *work)
         return;
     backup->fd = open(backup->path, O_RDONLY | O_CLOEXEC);
     if (backup->fd < 0)
-        (void)error_set_errno(&backup->error, errno, "cannot read blob %s", backup->path);
+        (void)error_set_errno(&backup->error, errno, "cannot read %s", backup->path);
     (void)unlink(backup->path);
 }
 

@@ -50,7 +50,7 @@ enum access_rule {
     RULE_OWNER_OR_NODE,  /* Cluster administrators and anonymous peer tunnels. */
     RULE_ADMIN,          /* Any administrator; the handler restricts them to their namespace. */
     RULE_CLUSTER_VIEWER, /* For responses that cover all namespaces. */
-    RULE_CLUSTER_VIEWER_OR_NODE, /* Cluster administrators and anonymous peer tunnels. */
+    RULE_CLUSTER_VIEWER_OR_NODE, /* Cluster viewers and anonymous peer tunnels. */
     RULE_VIEWER,                 /* A user who can view at least one namespace. */
     RULE_AUTHENTICATED,
     RULE_PUBLIC,

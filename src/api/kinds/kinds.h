@@ -76,7 +76,7 @@ struct api_kind {
     void (*warn)(struct api_connection *connection, const char *namespace_name);
     /* Handles every GET, for kinds that must query other nodes. */
     void (*read)(struct api_connection *connection, const struct resource_path *path);
-    /* Handles all methods except GET, for kinds that are not in the store. */
+    /* Handles all methods except GET and HEAD, for kinds that are not in the store. */
     void (*write)(struct api_connection *connection, const struct resource_path *path);
     /* Returns the status as a new reference. The hook is NULL if the kind has no status. */
     json_t *(*status)(struct api *api, const struct core_object *object);

@@ -15,7 +15,7 @@ int file_read(int dir_fd, const char *path, int flags, size_t limit_bytes, struc
             buf_append(out, chunk, (size_t)count);
     fd_close(fd);
     if (fd < 0 || count < 0)
-        return error_set_errno(error, errno, "cannot read blob %s", path);
+        return error_set_errno(error, errno, "cannot read %s", path);
     if (out->size_bytes > limit_bytes || out->overflowed)
         return error_set(error, ERROR_LIMIT, "%s is larger than %zu bytes", path, limit_bytes);
     return 0;

@@ -47,7 +47,7 @@ static int add_directory(struct manifests *manifests, const char *directory, str
     struct dirent **entries = NULL;
     int count = scandir(directory, &entries, choose, alphasort);
     if (count < 0)
-        return error_set_errno(error, errno, "cannot read blob %s", directory);
+        return error_set_errno(error, errno, "cannot read %s", directory);
     int result = 0;
     if (count == 0)
         result = error_set(error, ERROR_NOT_FOUND,
@@ -104,7 +104,7 @@ static int read_stream(FILE *stream, const char *name, struct buf *text, struct 
         if (text->size_bytes > MODEL_LIMITS_DEFAULT.size_bytes_max || text->overflowed)
             return reject_size(name, 0, error);
     }
-    return ferror(stream) != 0 ? error_set_errno(error, errno, "cannot read blob %s", name) : 0;
+    return ferror(stream) != 0 ? error_set_errno(error, errno, "cannot read %s", name) : 0;
 }
 
 static int read_manifest(const char *path, struct buf *text, struct error *error)
@@ -112,10 +112,10 @@ static int read_manifest(const char *path, struct buf *text, struct error *error
     struct stat info;
     FILE *file = fopen(path, "rbe");
     if (file == NULL)
-        return error_set_errno(error, errno, "cannot read blob %s", path);
+        return error_set_errno(error, errno, "cannot read %s", path);
     int result = 0;
     if (fstat(fileno(file), &info) < 0)
-        result = error_set_errno(error, errno, "cannot read blob %s", path);
+        result = error_set_errno(error, errno, "cannot read %s", path);
     else if (S_ISDIR(info.st_mode))
         result = error_set(error, ERROR_INVALID, "%s is a directory", path);
     else if (info.st_size > 0 && (uint64_t)info.st_size > MODEL_LIMITS_DEFAULT.size_bytes_max)

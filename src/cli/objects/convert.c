@@ -75,7 +75,7 @@ static int add_directory(const char *directory, json_t *files, struct error *err
     struct stat info;
     size_t sum_bytes = 0;
     int count = scandir(directory, &entries, choose, alphasort);
-    int result = count < 0 ? error_set_errno(error, errno, "cannot read blob %s", directory) : 0;
+    int result = count < 0 ? error_set_errno(error, errno, "cannot read %s", directory) : 0;
     if (result == 0 && (count == 0 || count > FILES_IN_DIRECTORY_MAX))
         result = error_set(error, ERROR_LIMIT,
                            "cannot embed %s: the directory is empty or has too many files (%d)",
@@ -126,7 +126,7 @@ static int read_files(void *context, const char *path, bool *ret_directory, json
     int result = 0;
     resolve(context, path, &full);
     if (stat(buf_text(&full), &info) < 0)
-        result = error_set_errno(error, errno, "cannot read blob %s", buf_text(&full));
+        result = error_set_errno(error, errno, "cannot read %s", buf_text(&full));
     else if (S_ISDIR(info.st_mode))
         result = add_directory(buf_text(&full), files, error);
     else if (S_ISREG(info.st_mode))

@@ -50,7 +50,7 @@ static int read_without_comments(const struct edit *edit, struct buf *text, stru
     size_t capacity = 0;
     FILE *file = fopen(edit->file, "r");
     if (file == NULL)
-        return error_set_errno(error, errno, "cannot read blob %s", edit->file);
+        return error_set_errno(error, errno, "cannot read %s", edit->file);
     buf_init(text, FILE_BYTES_MAX);
     for (ssize_t length = 0; (length = getline(&line, &capacity, file)) > 0;)
         if (line[0] != '#')

@@ -39,7 +39,7 @@ static const struct cli_option options[] = {
     {.name = "detach", .letter = 'd', .help = "Print the pod's name and leave it running"},
     {.name = "rm", .help = "Delete the pod after it exits (default: true)"},
     {.name = "interactive", .letter = 'i', .help = "Pass stdin to the container"},
-    {.name = "tty", .letter = 't', .help = "Allocate a TTY for the debug container"},
+    {.name = "tty", .letter = 't', .help = "Allocate a TTY for the container"},
     {.name = NULL},
 };
 

@@ -281,7 +281,8 @@ void proposer_accepted(struct registers *registers, uint64_t from,
 void proposer_rejected(struct registers *registers, uint64_t from,
                        const struct wire_register_reject *reject);
 void proposer_timer(struct registers *registers);
-/* Restarts the operations in progress after a roster change. */
+/* After a roster change, fails the operations that belong to the old epoch and restarts the
+ * rest. */
 void proposer_restart(struct registers *registers);
 
 /* ---- result.c */

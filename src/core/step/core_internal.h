@@ -337,7 +337,7 @@ void records_mark_node(struct core *core, uint64_t node);
 int deletion_apply_finalizers(const struct core *core, const struct store_object *current,
                               bool foreground, struct store_request *write, struct buf *body,
                               struct error *error);
-bool is_workload(const struct store_object *object); /* `record` may be NULL, which yields false. */
+bool is_workload(const struct store_object *object); /* Returns false if `object` is NULL. */
 /* Sends a payload as a datagram if it fits, else over a stream. Does nothing for this node or an
  * unknown one. */
 void send_to_node(struct core *core, uint64_t node, struct bytes payload);
@@ -503,7 +503,7 @@ boot_ms_t deferred_deadline(const struct core *core);
 void deferred_fini(struct core *core);
 
 /* ---- cluster/endpoint_withdrawal.c: removing terminating pods from the endpoints on all nodes */
-/* Implements `control_output.write_register`. */
+/* Implements `control_output.withdraw`. */
 void withdrawals_begin(void *context, const uint8_t pod_uid[static 16], boot_ms_t until_boot_ms);
 /* Queries members, and notifies the controllers once all have confirmed. Runs after every step. */
 void withdrawals_settle(struct core *core);

@@ -14,7 +14,7 @@
 #define HELLO_EXPIRES   36 /* Offset of the expiry time in a hello. */
 #define HELLO_MAC       44 /* Offset of the MAC, which covers all earlier bytes. */
 #define MAC_BYTES       16
-#define RESPONSE_SEALED 33 /* Offset of the expiry time in a hello. */
+#define RESPONSE_SEALED 33 /* Offset of the sealed part in a response. */
 #define SEALED_BYTES    112
 #define PLAIN_BYTES     (SEAL_PUBLIC_KEY_BYTES + SEAL_SIGNATURE_BYTES)
 

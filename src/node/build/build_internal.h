@@ -75,7 +75,7 @@ struct step {
     json_t *env;                  /* RUN: "NAME=VALUE" strings; the last duplicate wins. */
     json_t *mounts;               /* RUN: one JSON object of options per --mount. */
     char *directory;              /* The working directory. */
-    char *user;                   /* RUN: the command and its arguments. */
+    char *user;                   /* RUN: the user to run as. */
     bool no_network;              /* RUN --network=none */
     struct image_strings sources; /* COPY: source patterns. */
     char *target;                 /* COPY: absolute destination. */

@@ -125,7 +125,7 @@ static int walk_file(const char *state_path, struct error *error)
     struct walk walk = {.path = state_path, .error = error};
     struct stat info;
     if (stat(state_path, &info) != 0)
-        return error_set_errno(error, errno, "cannot read blob %s", state_path);
+        return error_set_errno(error, errno, "cannot read %s", state_path);
     /* LMDB treats an empty file as new, but here it means that the contents were lost. */
     if (info.st_size == 0)
         return record_corrupt(state_path, "it is empty", error);

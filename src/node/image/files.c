@@ -44,7 +44,7 @@ static int read_open_file(int fd, const char *path, size_t size_bytes_max, struc
         buf_append(contents, data, (size_t)done);
     mem_free(data);
     if (done < 0)
-        return error_set_errno(error, errno, "cannot read blob %s", path);
+        return error_set_errno(error, errno, "cannot read %s", path);
     return 0;
 }
 

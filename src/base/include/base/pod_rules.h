@@ -11,7 +11,7 @@
 /* Maximum volumes and mounts. Each mount holds a file descriptor while its container starts. */
 #define POD_VOLUMES_MAX            512
 #define POD_MOUNTS_MAX             512  /* Maximum mounts per container. */
-#define POD_PORTS_MAX              1000 /* Maximum mounts per container. */
+#define POD_PORTS_MAX              1000 /* Maximum ports per container. */
 #define POD_GROUPS_MAX             256 /* Supplementary groups. Three stack arrays have this size. */
 #define POD_CAPS_MAX               64 /* Maximum entries in `capabilities.add`, and in `capabilities.drop`. */
 #define POD_HEADERS_MAX            64   /* Maximum headers per HTTP probe. */

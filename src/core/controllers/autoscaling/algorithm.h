@@ -58,7 +58,7 @@ struct scaling_history {
     struct {
         boot_ms_t boot_ms;
         int64_t by;                 /* The change in replicas. */
-    } changes[SCALING_CHANGES_MAX]; /* Ring buffer of recent replica counts. */
+    } changes[SCALING_CHANGES_MAX]; /* Ring buffer of recent scaling changes. */
     size_t changes_count, changes_next;
 };
 

@@ -308,7 +308,7 @@ static void reinstate(struct binder *binder, const struct store_object *pvc,
 
 /* Asks peers for the PVC that a volume's register names but this node has never seen. That PVC may
  * still be in transit, or may have been deleted long ago. Returns false after FETCHES_MAX
- * unanswered queries. */
+ * unanswered queries, but only if `may_heal` is set. */
 static bool seek_holder(struct binder *binder, const struct store_object *pvc,
                         const struct model_binding *binding, const struct store_object *pv)
 {

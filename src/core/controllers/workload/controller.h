@@ -68,7 +68,7 @@ struct slot_assignments {
     uint64_t idle_first, idle_last;
     /* The node of the non-terminating pod of the current template; 0 if none. */
     uint64_t current_node;
-    bool stop_first; /* The predecessor of the current pod was stopped first. */
+    bool stop_first; /* The slot's previous pod was stopped before the current one started. */
     bool old;        /* Some pod has an old template. */
     bool current;    /* Some pod has the current template and is not terminating. */
     bool started;    /* Some pod, of any template, has started and is not terminating. */
@@ -81,7 +81,7 @@ struct slot_assignments {
 struct pod_counts {
     uint32_t active;    /* Pods that have not finished. */
     uint32_t ready;     /* Active pods that are Ready. */
-    uint32_t available; /* Active pods that are Ready. */
+    uint32_t available; /* Active pods that are available. */
     uint32_t updated;   /* Active pods that run the current template. */
     uint32_t succeeded;
     /* Container restarts in active pods; only for run-to-completion workloads. */

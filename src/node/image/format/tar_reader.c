@@ -88,7 +88,7 @@ static int fail(struct tar *tar, struct error *error)
     if (text == NULL)
         text = "unknown reason";
     if (strstr(text, "runcated") != NULL)
-        return error_set(error, ERROR_CORRUPT, "the compressed data is truncated");
+        return error_set(error, ERROR_CORRUPT, "the archive is truncated");
     return error_set(error, ERROR_CORRUPT, "the tar archive is damaged: %s", text);
 }
 

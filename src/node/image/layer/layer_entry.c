@@ -75,7 +75,7 @@ static int check_size(struct unpack *unpack, struct archive_entry *entry, uint64
     if (size < 0)
         return error_set(error, ERROR_CORRUPT, "the entry's size is negative");
     if ((uint64_t)size > unpack->limits->file_bytes_max)
-        return error_set(error, ERROR_LIMIT, "the input is larger than %llu bytes",
+        return error_set(error, ERROR_LIMIT, "it is larger than %llu bytes",
                          (unsigned long long)unpack->limits->file_bytes_max);
     if ((uint64_t)size > *unpack->bytes_left)
         return error_set(error, ERROR_LIMIT, "the image unpacks to more than %llu bytes",

@@ -166,7 +166,7 @@ static int start_again(struct resolution *resolution, struct error *error)
 {
     /* Add 1, because the first call is not caused by a link. */
     if (++resolution->restarts > SYMLINKS_MAX + 1)
-        return error_set(error, ERROR_INVALID, "the entry's path has too many symbolic links");
+        return error_set(error, ERROR_INVALID, "the path has too many symbolic links");
     memcpy(resolution->walk.layer_fds, resolution->all_fds,
            resolution->all_count * sizeof(resolution->all_fds[0]));
     resolution->walk.layers_count = resolution->all_count;

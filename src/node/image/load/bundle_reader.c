@@ -206,7 +206,7 @@ static int copy_file(struct bundle *bundle, int fd, const char *name, struct err
     while (result == 0 && size > 0) {
         size = fd_read_full(fd, data, COPY_BYTES);
         if (size < 0)
-            result = error_set_errno(error, errno, "cannot read blob %s", name);
+            result = error_set_errno(error, errno, "cannot read %s", name);
         else
             result = copy_add(bundle, &copy, data, (size_t)size, error);
     }

@@ -279,9 +279,8 @@ static int add_tree(struct packer *packer, int dir_fd, struct error *error)
         size_t free_bytes = sizeof(packer->path) - level->path_bytes;
         int added = snprintf(packer->path + level->path_bytes, free_bytes, "%s%s",
                              level->path_bytes > 0 ? "/" : "", name);
-        result = (size_t)added >= free_bytes
-                     ? error_set(error, ERROR_LIMIT, "the path is too long after resolving links")
-                     : add_one(packer, level->fd, name, error);
+        result = (size_t)added >= free_bytes ? error_set(error, ERROR_LIMIT, "the path is too long")
+                                             : add_one(packer, level->fd, name, error);
     }
     return result;
 }

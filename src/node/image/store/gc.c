@@ -125,7 +125,7 @@ static int sweep(struct image_store *store, bool layers, uint64_t *freed_bytes, 
                         : sweep_blob(store, name, freed_bytes, error);
     }
     if (result == 0 && errno != 0)
-        result = error_set_errno(error, errno, "cannot read blob %s", store->root_path);
+        result = error_set_errno(error, errno, "cannot read %s", store->root_path);
     (void)closedir(dir);
     image_strings_fini(&marked);
     return result;

@@ -56,7 +56,7 @@ static int create_unmanaged(const struct groups *groups, const char *name, bool 
             continue;
         snprintf(path, sizeof(path), "%s/%s", hierarchy->mount, name);
         if (fs_create_dirs(path, 0755) < 0)
-            return error_set_errno(error, errno, "cgroup %s", path);
+            return error_set_errno(error, errno, "cannot set up cgroup %s", path);
     }
     return 0;
 }

@@ -151,8 +151,7 @@ static int enter_pod(const struct launch_container *launch, int pidfd, struct se
     /* Let the host's unmounts propagate into this namespace. Nothing propagates back, except
      * through the volumes that were opened earlier. */
     if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0)
-        return step_fail(failure, STEP_NAMESPACES, errno,
-                         "cannot set mount propagation for the build");
+        return step_fail(failure, STEP_NAMESPACES, errno, "cannot set mount propagation");
     return 0;
 }
 

@@ -253,7 +253,7 @@ void pause_main(const long *stack)
 {
     char *const *argv = (char *const *)(stack + 1);
     /* Make this process undumpable, so that other containers cannot inspect it before execve(). The
-     * pause process stays that way, because its root and namespaces are the host's. */
+     * pause process stays that way, so that containers cannot reach it through /proc. */
     call4(CALL_PRCTL, PR_DUMPABLE, 0, 0, 0);
     if (argv[0][0] != 'p')
         start(argv, argv + stack[0] + 1, argv[0][0] == 'i');

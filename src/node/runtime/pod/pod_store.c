@@ -109,7 +109,7 @@ int pod_store_read(const char *data_dir, const char *pod_id, const char *name,
         get_number(file.data + 12, 4) != size_bytes ||
         get_number(file.data + 16, 8) !=
             hash64(file.data + HEADER_BYTES, size_bytes, FORMAT_VERSION))
-        result = error_set(error, ERROR_CORRUPT, "blob %s is corrupt", path);
+        result = error_set(error, ERROR_CORRUPT, "%s is corrupt", path);
     else if (get_number(file.data + 8, 4) != FORMAT_VERSION)
         result = error_set(error, ERROR_UNSUPPORTED, "%s was written by a newer version", path);
     else

@@ -17,7 +17,8 @@
 enum effect_kind {
     /* Send `payload`, at most DATAGRAM_BYTES_MAX, to `address` (`node`, or 0 if unknown). */
     EFFECT_DATAGRAM,
-    EFFECT_STREAM, /* Send `payload` reliably to `address` (`node`, or 0 if unknown). */
+    /* Send `payload` reliably to `address`. `node` is the recipient's ID, or 0 if unknown. */
+    EFFECT_STREAM,
     /* Keep a single connection open, to `node` (0 for none) at `address`. EVENT_WATCH_LOST reports
      * when it closes. */
     EFFECT_WATCH,

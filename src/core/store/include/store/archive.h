@@ -42,8 +42,8 @@ size_t store_set_aside_count(const struct store *store);
 const struct store_object *store_set_aside_at(const struct store *store, size_t index);
 /* Returns NULL if no object with this key was set aside. */
 const struct store_object *store_set_aside_find(const struct store *store, const char *key);
-/* Discards the copy of `key`, or all copies if `key` is "". Sets only the `persists` of
- * `ret_change`. */
+/* Discards the copy of `key`, or all copies if `key` is "". Sets only `ret_change->persists`, the
+ * disk writes to make. */
 void store_set_aside_discard(struct store *store, const char *key, struct store_change *ret_change);
 
 #endif
