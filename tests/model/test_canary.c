@@ -30,7 +30,7 @@ START_TEST(wrong_steps_are_rejected)
         {"5%:1m, 20%", "such as"},
         {"4294967297", "such as"},
         {"5:1s1s1s1s1s1s1s1s1s1s1s1s1s1s1s1s1s, 9", "such as"},
-        {"5:1m, 5", "rise"},
+        {"5:1m, 5", "increasing"},
         {"5:1m, 101", "at most 100"},
         {"1:1s,2:1s,3:1s,4:1s,5:1s,6:1s,7:1s,8:1s,9:1s,10:1s,11:1s,12:1s,13:1s,14:1s,15:1s,"
          "16:1s,17:1s,18:1s,19:1s,20:1s,21",
