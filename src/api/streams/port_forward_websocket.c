@@ -121,7 +121,9 @@ static void on_message(struct ports *ports, const struct websocket_part *part)
         data.size_bytes--;
     }
     bool closes = ports->channel == CHANNEL_CLOSE;
-    size_t index = (size_t)(closes && data.size_bytes > 0 ? data.data[0] : ports->channel) / 2;
+    if (closes && data.size_bytes == 0)
+        return;
+    size_t index = (size_t)(closes ? data.data[0] : ports->channel) / 2;
     void *dial = index < ports->count ? ports->items[index].dial : NULL;
     if (dial == NULL)
         return;
