@@ -12,5 +12,6 @@ features_types = custom_target('features_types',
 features_vectors = custom_target('features_vectors',
   input: '../features.toml',
   output: 'vectors.txt',
+  build_by_default: true,
   command: [generate_wire, '--root', meson.project_source_root(), '--vectors', '@OUTPUT@', '@INPUT@'],
   depend_files: wire_generator_files)
