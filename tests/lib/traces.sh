@@ -29,6 +29,9 @@ traces_of_pods() {
     shoal_processes_count "$1"
     container_pids "$1"
     find "${_cgroup_roots[@]/%//shoal/$MACHINES_RUN/$1}" -type d
-    machine_exec "$1" sh -c 'cut -d " " -f 5 /proc/self/mountinfo; find /run /tmp /dev/shm /var/lib/shoal ! -path "/var/lib/shoal/ended/*"' | sort
+    { # The source tree may be mounted below /tmp, and a build may be writing to it.
+        machine_exec "$1" cut -d ' ' -f 5 /proc/self/mountinfo
+        machine_exec "$1" find /run /tmp /dev/shm /var/lib/shoal -path "$SHOAL_ROOT" -prune -o ! -path '/var/lib/shoal/ended/*' -print
+    } | sort
     network_of "$1"
 }
