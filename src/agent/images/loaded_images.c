@@ -60,11 +60,14 @@ bool loaded_find(struct agent *agent, const struct image_reference *reference,
     struct core_object object;
     char name[IMAGE_REFERENCE_BYTES_MAX];
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    if (reference->digest[0] != '\0')
-        return false; /* An image that is named by digest can come from any source. */
-    format_key(image_reference_format(reference, name), key);
+    struct image_reference tagged = *reference;
+    tagged.digest[0] = '\0';
+    if (tagged.tag[0] == '\0')
+        (void)snprintf(tagged.tag, sizeof(tagged.tag), "latest");
+    format_key(image_reference_format(&tagged, name), key);
     return core_object(agent->core, key, &object) && loaded_parse(&object, ret_image) &&
-           strcmp(ret_image->name, name) == 0;
+           strcmp(ret_image->name, name) == 0 &&
+           (reference->digest[0] == '\0' || strcmp(reference->digest, ret_image->digest) == 0);
 }
 
 /* ---- Announcing images */

@@ -1,11 +1,15 @@
 /* shoal image build: parses the options, pulls base images through the local agent, and loads the
  * result into it. The build itself is `cli_program.image_build`. */
+#include "images_build.h"
+
 #include <errno.h>
+#include <sodium.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "client/resource.h"
 #include "images.h"
 #include "model/encoding/json_field.h"
 
@@ -87,13 +91,69 @@ static int find_data_dir(const struct building *building, char **ret_path, struc
     return result;
 }
 
+/* Appends "TAG@DIGEST", with the digest of the tag's manifest. */
+static int add_reference(const struct building *building, const char *tag, struct buf *reference,
+                         struct error *error)
+{
+    struct client *client = NULL;
+    struct client_response response;
+    struct buf path = BUF_INIT;
+    uint8_t hash[crypto_hash_sha256_BYTES];
+    char hex[2 * sizeof(hash) + 1];
+    buf_append_text(&path, "/shoal/v1/blobs/manifest?of=");
+    resource_escape(&path, tag);
+    const struct client_request request = {.method = "GET", .path = buf_text(&path)};
+    int result = reconnect(building, &client, error) < 0
+                     ? -1
+                     : client_request(client, &request, &response, error);
+    buf_fini(&path);
+    if (result < 0)
+        return -1;
+    result = client_response_check(&response, error);
+    (void)crypto_hash_sha256(hash, response.body.data, response.body.size_bytes);
+    if (result == 0)
+        buf_printf(reference, "%s@sha256:%s", tag,
+                   sodium_bin2hex(hex, sizeof(hex), hash, sizeof(hash)));
+    client_response_fini(&response);
+    return result;
+}
+
+int cli_build_image(struct cli *cli, const struct cli_arguments *arguments,
+                    const struct build_request *request, struct buf *ret_reference,
+                    struct error *error)
+{
+    struct building building = {.cli = cli, .arguments = arguments};
+    char *data_dir = NULL;
+    if (find_data_dir(&building, &data_dir, error) < 0)
+        return -1;
+    const struct cli_build build = {
+        .directory = request->directory,
+        .file = request->file,
+        .name = request->tags_count > 0 ? request->tags[0] : NULL,
+        .target = request->target,
+        .arguments = request->arguments,
+        .arguments_count = request->arguments_count,
+        .no_cache = request->no_cache,
+        .quiet = request->quiet,
+        .data_dir = data_dir,
+        .out = cli->io.out,
+        .context = &building,
+        .pull = pull,
+        .load = load,
+    };
+    int result = cli->program->image_build(&build, error);
+    mem_free(data_dir);
+    if (result < 0 || ret_reference == NULL || request->tags_count == 0)
+        return result;
+    return add_reference(&building, request->tags[0], ret_reference, error);
+}
+
 static int run_build(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
-    struct building building = {.cli = cli, .arguments = arguments};
     const char *server = cli_value(arguments, "server");
     const char *progress = cli_value(arguments, "progress");
-    char *data_dir = NULL;
+    const char *tag = cli_value(arguments, "tag");
     if (server == NULL)
         server = cli->io.environment("SHOAL_SERVER");
     if (cli_operands_count(arguments) != 1)
@@ -104,30 +164,23 @@ static int run_build(struct cli *cli, const struct cli_arguments *arguments)
     if (progress != NULL && strcmp(progress, "plain") != 0 && strcmp(progress, "quiet") != 0)
         return cli_usage_error(cli, arguments, "--progress must be plain or quiet, not '%s'",
                                progress);
-    if (find_data_dir(&building, &data_dir, &error) < 0)
-        return cli_fail(cli, &error);
     size_t count = cli_values_count(arguments, "build-arg");
     const char **given = MEM_NEW_ARRAY(const char *, count + 1);
     for (size_t i = 0; i < count; i++)
         given[i] = cli_value_at(arguments, "build-arg", i);
-    const struct cli_build build = {
+    const struct build_request request = {
         .directory = cli_operand(arguments, 0),
         .file = cli_value(arguments, "file"),
-        .name = cli_value(arguments, "tag"),
         .target = cli_value(arguments, "target"),
+        .tags = &tag,
+        .tags_count = tag != NULL,
         .arguments = given,
         .arguments_count = count,
         .no_cache = cli_flag(arguments, "no-cache", false),
         .quiet = progress != NULL && strcmp(progress, "quiet") == 0,
-        .data_dir = data_dir,
-        .out = cli->io.out,
-        .context = &building,
-        .pull = pull,
-        .load = load,
     };
-    int result = cli->program->image_build(&build, &error);
+    int result = cli_build_image(cli, arguments, &request, NULL, &error);
     mem_free(given);
-    mem_free(data_dir);
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;
 }
 

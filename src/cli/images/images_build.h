@@ -1,0 +1,38 @@
+/* Builds an image in the cluster, for `shoal image build` and `shoal up`.
+ *
+ * An image that is built in a namespace belongs to it (docs/adr/0095). In that namespace, and in no
+ * other, each of its names takes precedence over a cluster-wide or registry image of that name. */
+#ifndef SHOAL_CLI_IMAGES_BUILD_H
+#define SHOAL_CLI_IMAGES_BUILD_H
+
+#include "base/buf.h"
+#include "cli_internal.h"
+
+/* All strings are borrowed. */
+struct build_request {
+    const char *namespace_name;
+    const char *directory; /* The build context. */
+    const char *file;      /* Path of the Dockerfile; NULL for DIRECTORY/Dockerfile. */
+    const char *target;    /* The stage to build; NULL for the last one. */
+    const char *const *tags;
+    size_t tags_count;
+    /* "NAME=VALUE", or "NAME" to take the value from the environment. */
+    const char *const *arguments;
+    size_t arguments_count;
+    const char *const *secrets; /* As for --secret: "id=ID,src=FILE" or "id=ID,env=NAME". */
+    size_t secrets_count;
+    const char *const *labels; /* "NAME=VALUE" */
+    size_t labels_count;
+    bool no_cache;
+    bool quiet; /* Print only the image ID. */
+};
+
+/* Builds the image and prints the progress. Appends to `ret_reference` the reference that pods of
+ * the namespace should use, which changes exactly when the image changes; this needs at least one
+ * tag. `ret_reference` may be NULL. `arguments` selects the server. May replace `cli->client`, so
+ * call cli_connect() again afterward. */
+int cli_build_image(struct cli *cli, const struct cli_arguments *arguments,
+                    const struct build_request *request, struct buf *ret_reference,
+                    struct error *error);
+
+#endif
