@@ -1,12 +1,14 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "compose/project.h"
 #include "convert.h"
 
 json_t *convert_object(const struct conversion *conversion, const char *api_version,
                        const char *kind, const char *name, const char *app, json_t *body)
 {
-    json_t *labels = json_pack("{s:s}", "app.kubernetes.io/part-of", conversion->project);
+    json_t *labels = json_pack("{s:s, s:s}", "app.kubernetes.io/part-of", conversion->project,
+                               COMPOSE_LABEL_PROJECT, conversion->project);
     if (app != NULL)
         (void)json_object_set_new(labels, "app", json_string(app));
     json_t *object = json_pack("{s:s, s:s, s:{s:s, s:o}}", "apiVersion", api_version, "kind", kind,
@@ -117,6 +119,8 @@ int composefile_convert(const void *text, size_t size_bytes,
     json_decref(conversion.data);
     json_decref(conversion.workloads);
     json_decref(conversion.claims);
+    if (options->ret_model != NULL)
+        *options->ret_model = json_incref(conversion.file);
     json_decref(conversion.file);
     model_documents_fini(&documents);
     return conversion.errors_count == 0 ? 0 : -1;

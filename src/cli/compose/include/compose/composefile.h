@@ -39,6 +39,7 @@ struct composefile_options {
     /* Active profiles. Services without a profile are always included. */
     const char *const *profiles;
     size_t profiles_count;
+    json_t **ret_model; /* If not NULL, receives the file with its variables expanded. */
 };
 
 /* Returns 0 with a new array of manifests, or -1 after reporting all errors. */

@@ -1,0 +1,108 @@
+/* Loads a Compose project (compose-spec.io) and converts it to Kubernetes manifests.
+ *
+ * Loading yields the project model, which is what `docker compose config` prints. Converting turns
+ * each service into a Deployment, DaemonSet or Job, plus the objects that it needs. Both stages
+ * read files, and print their errors and notes as "FILE:LINE:COLUMN: FIELD: MESSAGE".
+ *
+ * The project owns every string and JSON value that is reachable from it. */
+#ifndef SHOAL_COMPOSE_PROJECT_H
+#define SHOAL_COMPOSE_PROJECT_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+
+/* The label of every object of a project. Its value is `compose_project.label`. */
+#define COMPOSE_LABEL_PROJECT "shoal.dev/compose-project"
+
+struct compose_strings {
+    const char *const *items;
+    size_t count;
+};
+
+/* The options of the same names in Docker Compose. Only loading uses the strings. */
+struct compose_options {
+    struct compose_strings files; /* "-" is `in`. If empty, the usual files are searched for. */
+    struct compose_strings env_files;
+    struct compose_strings profiles;
+    const char *project_name;      /* May be NULL. */
+    const char *project_directory; /* May be NULL. */
+    const char *(*environment)(const char *name);
+    FILE *in;
+    FILE *err; /* Receives errors and notes. */
+};
+
+/* How to build the image of a service. */
+struct compose_build {
+    const char *context;           /* An absolute path. */
+    const char *dockerfile;        /* An absolute path, or NULL if `dockerfile_inline` is set. */
+    const char *dockerfile_inline; /* The contents of the Dockerfile, or NULL. */
+    const char *target;            /* NULL for the last stage. */
+    json_t *tags;                  /* Image names. The first is the one that the workload uses. */
+    json_t *args;                  /* Maps names to strings. */
+    json_t *labels;                /* Maps names to strings. */
+    json_t *secrets;               /* Maps IDs to their contents, in base64. */
+    bool no_cache, pull;
+    bool always; /* The service has `pull_policy: build`. */
+};
+
+enum compose_condition {
+    COMPOSE_STARTED,   /* Its containers have started. */
+    COMPOSE_HEALTHY,   /* Its pods are ready. */
+    COMPOSE_COMPLETED, /* Its Job has succeeded. */
+};
+
+struct compose_dependency {
+    size_t service; /* An index into `compose_project.services`, below that of the dependent. */
+    enum compose_condition condition;
+    bool required; /* If false, a dependency that fails deserves only a warning. */
+    bool restart;  /* Restart the dependent service when the dependency is updated. */
+};
+
+/* A way to reach a service from outside the cluster. */
+struct compose_endpoint {
+    const char *host; /* The host name of an Ingress, or NULL for a port on every node. */
+    uint16_t port;    /* 443 or 80 for an Ingress. */
+    uint16_t container_port;
+    bool udp;
+    bool https;
+};
+
+struct compose_service {
+    const char *name; /* As written in the Compose file. */
+    /* The Deployment, DaemonSet or Job: one of `compose_project.objects`. The pod template of a Job
+     * is immutable, so a Job must be deleted before it is applied again. */
+    json_t *workload;
+    struct compose_build *build; /* NULL if the image is not built. */
+    struct compose_dependency *dependencies;
+    size_t dependencies_count;
+    struct compose_endpoint *endpoints;
+    size_t endpoints_count;
+};
+
+struct compose_project {
+    const char *name;
+    const char *label;     /* `name` as a valid label value. */
+    const char *directory; /* An absolute path. */
+    json_t *model;
+
+    /* The results of `compose_project_convert`. */
+    json_t *objects; /* All manifests, without a namespace. Workloads follow what they use. */
+    struct compose_service *services; /* Each service follows its dependencies. */
+    size_t services_count;
+
+    struct compose_source *source; /* Private. */
+};
+
+/* Returns a new project, or NULL after printing the errors. */
+struct compose_project *compose_project_load(const struct compose_options *options);
+void compose_project_free(struct compose_project *project); /* Accepts NULL. */
+
+/* Creates the manifests. Call it once. Returns 0, or -1 after printing all errors. The manifests do
+ * not enforce `depends_on`: the caller applies the workloads in order and waits in between. */
+int compose_project_convert(struct compose_project *project);
+/* Replaces the image in the service's workload, usually with the result of its build. */
+void compose_service_set_image(struct compose_service *service, const char *reference);
+
+#endif

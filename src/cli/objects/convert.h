@@ -1,0 +1,27 @@
+/* The options that select a Compose project, shared by `convert`, `up` and `down`. */
+#ifndef SHOAL_CLI_OBJECTS_CONVERT_H
+#define SHOAL_CLI_OBJECTS_CONVERT_H
+
+#include "cli_internal.h"
+#include "compose/project.h"
+
+/* Entries for a command's option table. */
+/* clang-format off */
+#define CONVERT_PROJECT_OPTIONS                                                                    \
+    {.name = "filename", .letter = 'f', .value = "FILE", .repeatable = true,                       \
+     .help = "Compose file, or - for stdin (default: compose.yaml and its override file)"},        \
+    {.name = "env-file", .value = "FILE", .repeatable = true,                                      \
+     .help = "File with variables for interpolation (default: .env)"},                             \
+    {.name = "profile", .value = "NAME", .repeatable = true,                                       \
+     .help = "Also include the services in this profile"},                                         \
+    {.name = "project-directory", .value = "DIR",                                                  \
+     .help = "Base of relative paths (default: the directory of the first file)"},                 \
+    {.name = "project-name", .letter = 'p', .value = "NAME",                                       \
+     .help = "Name for labels and images (default: the file's `name` or directory)"}
+/* clang-format on */
+
+/* Loads the project that those options select. Returns NULL after printing the errors. */
+struct compose_project *convert_load_project(struct cli *cli,
+                                             const struct cli_arguments *arguments);
+
+#endif
