@@ -99,7 +99,8 @@ static int add_image(struct save_job *save_job, struct image_archive *archive,
                                "type", "layers", "diff_ids", layer.diff_id);
     json_t *layers = json_pack("[{s:s, s:s, s:I}]", "mediaType", IMAGE_CREATED_LAYER_TYPE, "digest",
                                layer.digest, "size", (json_int_t)layer.size_bytes);
-    int result = image_archive_add_image(archive, config, layers, name, id, error);
+    const char *const names[] = {name};
+    int result = image_archive_add_image(archive, config, layers, names, 1, id, error);
     json_decref(config);
     json_decref(layers);
     return result;

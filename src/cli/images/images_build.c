@@ -8,13 +8,19 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/arena.h"
 #include "base/memory.h"
+#include "build_inputs.h"
 #include "client/resource.h"
 #include "images.h"
 #include "model/encoding/json_field.h"
 
 static const struct cli_option options[] = {
-    {.name = "tag", .letter = 't', .value = "NAME", .help = "Name and tag of the image"},
+    {.name = "tag",
+     .letter = 't',
+     .value = "NAME",
+     .help = "Name and tag of the image",
+     .repeatable = true},
     {.name = "file",
      .letter = 'f',
      .value = "FILE",
@@ -22,6 +28,14 @@ static const struct cli_option options[] = {
     {.name = "build-arg",
      .value = "NAME=VALUE",
      .help = "Value for ARG NAME; without =VALUE, taken from the environment",
+     .repeatable = true},
+    {.name = "label",
+     .value = "NAME=VALUE",
+     .help = "Label to set on the image",
+     .repeatable = true},
+    {.name = "secret",
+     .value = "SECRET",
+     .help = "Secret for RUN --mount=type=secret: id=ID,src=FILE or id=ID,env=VARIABLE",
      .repeatable = true},
     {.name = "target", .value = "STAGE", .help = "Stage to build (default: the last)"},
     {.name = "no-cache", .help = "Do not use the build cache"},
@@ -124,15 +138,18 @@ int cli_build_image(struct cli *cli, const struct cli_arguments *arguments,
 {
     struct building building = {.cli = cli, .arguments = arguments};
     char *data_dir = NULL;
-    if (find_data_dir(&building, &data_dir, error) < 0)
+    json_t *inputs = build_inputs_read(cli, request, error);
+    if (inputs == NULL || find_data_dir(&building, &data_dir, error) < 0) {
+        json_decref(inputs);
         return -1;
+    }
     const struct cli_build build = {
         .directory = request->directory,
         .file = request->file,
-        .name = request->tags_count > 0 ? request->tags[0] : NULL,
+        .tags = request->tags,
+        .tags_count = request->tags_count,
         .target = request->target,
-        .arguments = request->arguments,
-        .arguments_count = request->arguments_count,
+        .inputs = inputs,
         .no_cache = request->no_cache,
         .quiet = request->quiet,
         .data_dir = data_dir,
@@ -143,9 +160,21 @@ int cli_build_image(struct cli *cli, const struct cli_arguments *arguments,
     };
     int result = cli->program->image_build(&build, error);
     mem_free(data_dir);
+    json_decref(inputs);
     if (result < 0 || ret_reference == NULL || request->tags_count == 0)
         return result;
     return add_reference(&building, request->tags[0], ret_reference, error);
+}
+
+/* Returns the values of a repeatable option, as an array in `arena`. */
+static const char **values_of(const struct cli_arguments *arguments, const char *name,
+                              struct arena *arena)
+{
+    size_t count = cli_values_count(arguments, name);
+    const char **values = arena_alloc(arena, count + 1, sizeof(values[0]));
+    for (size_t i = 0; i < count; i++)
+        values[i] = cli_value_at(arguments, name, i);
+    return values;
 }
 
 static int run_build(struct cli *cli, const struct cli_arguments *arguments)
@@ -153,7 +182,6 @@ static int run_build(struct cli *cli, const struct cli_arguments *arguments)
     struct error error = ERROR_INIT;
     const char *server = cli_value(arguments, "server");
     const char *progress = cli_value(arguments, "progress");
-    const char *tag = cli_value(arguments, "tag");
     if (server == NULL)
         server = cli->io.environment("SHOAL_SERVER");
     if (cli_operands_count(arguments) != 1)
@@ -164,23 +192,25 @@ static int run_build(struct cli *cli, const struct cli_arguments *arguments)
     if (progress != NULL && strcmp(progress, "plain") != 0 && strcmp(progress, "quiet") != 0)
         return cli_usage_error(cli, arguments, "--progress must be plain or quiet, not '%s'",
                                progress);
-    size_t count = cli_values_count(arguments, "build-arg");
-    const char **given = MEM_NEW_ARRAY(const char *, count + 1);
-    for (size_t i = 0; i < count; i++)
-        given[i] = cli_value_at(arguments, "build-arg", i);
+    struct arena arena;
+    arena_init(&arena, 0);
     const struct build_request request = {
         .directory = cli_operand(arguments, 0),
         .file = cli_value(arguments, "file"),
         .target = cli_value(arguments, "target"),
-        .tags = &tag,
-        .tags_count = tag != NULL,
-        .arguments = given,
-        .arguments_count = count,
+        .tags = values_of(arguments, "tag", &arena),
+        .tags_count = cli_values_count(arguments, "tag"),
+        .arguments = values_of(arguments, "build-arg", &arena),
+        .arguments_count = cli_values_count(arguments, "build-arg"),
+        .secrets = values_of(arguments, "secret", &arena),
+        .secrets_count = cli_values_count(arguments, "secret"),
+        .labels = values_of(arguments, "label", &arena),
+        .labels_count = cli_values_count(arguments, "label"),
         .no_cache = cli_flag(arguments, "no-cache", false),
         .quiet = progress != NULL && strcmp(progress, "quiet") == 0,
     };
     int result = cli_build_image(cli, arguments, &request, NULL, &error);
-    mem_free(given);
+    arena_fini(&arena);
     return result < 0 ? cli_fail(cli, &error) : CLI_OK;
 }
 

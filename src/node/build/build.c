@@ -136,34 +136,15 @@ static int open_context(struct build *build, struct error *error)
     return 0;
 }
 
-static int read_arguments(struct build *build, struct error *error)
-{
-    for (size_t i = 0; i < build->options->arguments_count; i++) {
-        const char *text = build->options->arguments[i];
-        size_t length = strcspn(text, "=");
-        char *name = mem_strndup(text, length);
-        const char *value = text[length] == '=' ? text + length + 1 : getenv(name);
-        int result =
-            length == 0 ? error_set(error, ERROR_INVALID, "--build-arg must be NAME=VALUE") : 0;
-        if (result == 0 && value != NULL &&
-            json_object_set_new(build->arguments, name, json_string(value)) < 0)
-            result = error_set(error, ERROR_INVALID, "--build-arg %s: not valid UTF-8", name);
-        mem_free(name);
-        if (result < 0)
-            return -1;
-    }
-    return 0;
-}
-
 static int prepare(struct build *build, struct error *error)
 {
     struct image_reference ignored;
-    if (build->options->name != NULL &&
-        image_reference_parse(build->options->name, &ignored, error) < 0)
-        return -1;
+    for (size_t i = 0; i < build->options->tags_count; i++)
+        if (image_reference_parse(build->options->tags[i], &ignored, error) < 0)
+            return -1;
     if (open_context(build, error) < 0 || read_dockerfile(build, error) < 0 ||
-        read_ignore(build, error) < 0 || read_arguments(build, error) < 0 ||
-        hide_mounts(error) < 0 || open_work(build, error) < 0 || plan_build(build, error) < 0)
+        read_ignore(build, error) < 0 || hide_mounts(error) < 0 || open_work(build, error) < 0 ||
+        plan_build(build, error) < 0)
         return -1;
     if (!build->options->without_cache && cache_open(&build->cache, build->images_dir, error) < 0)
         return -1;
@@ -172,12 +153,12 @@ static int prepare(struct build *build, struct error *error)
 
 /* ---- Outputs */
 
-static int add_image(struct build *build, struct stage *stage, const char *name,
+static int add_image(struct build *build, struct stage *stage, size_t tags_count,
                      char id[static IMAGE_DIGEST_BYTES_MAX], struct error *error)
 {
     json_t *document = stage_document(stage);
-    int result =
-        image_archive_add_image(&build->archive, document, stage->tree.layers, name, id, error);
+    int result = image_archive_add_image(&build->archive, document, stage->tree.layers,
+                                         build->options->tags, tags_count, id, error);
     json_decref(document);
     for (long i = stage - build->stages; i >= 0; i = build->stages[i].parent)
         build->stages[i].is_kept = true;
@@ -193,7 +174,7 @@ static int cache_other_stages(struct build *build, size_t *ret_count, struct err
         if (stage->is_kept || stage->tree.created_count == 0)
             continue;
         ++*ret_count;
-        if (add_image(build, stage, NULL, id, error) < 0)
+        if (add_image(build, stage, 0, id, error) < 0)
             return -1;
     }
     return 0;
@@ -224,7 +205,8 @@ static int build_all(struct build *build, struct error *error)
             (void)send_archive(build, &ignored);
         return -1;
     }
-    if (add_image(build, &build->stages[build->target], build->options->name, id, error) < 0 ||
+    if (add_image(build, &build->stages[build->target], build->options->tags_count, id, error) <
+            0 ||
         cache_other_stages(build, &kept_count, error) < 0 || send_archive(build, error) < 0)
         return -1;
     print_built(build, id);
@@ -245,7 +227,6 @@ static void build_fini(struct build *build)
         base_free(build->bases[i]);
     mem_free(build->bases);
     mem_free(build->stages);
-    json_decref(build->arguments);
     fd_close(build->context.fd);
     if (build->lock_fd >= 0 && remove_leftovers(build, &ignored) == 0)
         (void)dirtree_remove(build->work_fd, "run");
@@ -275,7 +256,6 @@ int build_image(const struct build_options *options, struct error *error)
         .options = options,
         .file = file,
         .context = {.fd = -1},
-        .arguments = json_object(),
         .images_dir = join(options->data_dir, "images"),
         .work_dir = join(options->data_dir, "build"),
         .work_fd = -1,

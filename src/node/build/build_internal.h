@@ -135,7 +135,6 @@ struct build {
     struct dockerfile dockerfile;
     struct dockerfile_ignore ignore;
     struct source context;
-    json_t *arguments; /* Maps --build-arg names to values. */
     struct base **bases;
     size_t bases_count, bases_capacity;
     struct stage *stages; /* One per Dockerfile stage. */

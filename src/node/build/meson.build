@@ -21,4 +21,4 @@ build_lib = static_library('build',
   ),
   include_directories: build_inc, c_args: gnu_source,
   dependencies: [base_dep, os_dep, dirtree_dep, dockerfile_dep, model_dep, image_dep, runtime_dep, uv_dep, jansson_dep])
-build_dep = declare_dependency(link_with: build_lib, include_directories: build_inc, dependencies: [base_dep])
+build_dep = declare_dependency(link_with: build_lib, include_directories: build_inc, dependencies: [base_dep, jansson_dep])

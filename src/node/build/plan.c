@@ -195,7 +195,7 @@ static int check_arguments(const struct build *build, struct error *error)
     const char *name = NULL;
     json_t *value = NULL;
     const struct dockerfile *dockerfile = &build->dockerfile;
-    json_object_foreach(build->arguments, name, value)
+    json_object_foreach(build->options->arguments, name, value)
     {
         bool found = scope_is_proxy(name) ||
                      declares(dockerfile->arguments, dockerfile->arguments_count, name);
@@ -225,6 +225,10 @@ int plan_build(struct build *build, struct error *error)
     for (size_t i = 0; result == 0 && i <= build->target; i++)
         if (build->stages[i].is_needed)
             result = plan_stage(build, &outside, i, error);
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach(result == 0 ? build->options->labels : NULL, name, value)
+        config_add_member(build->stages[build->target].config, "Labels", name, json_incref(value));
     json_decref(outside.arguments);
     return result;
 }

@@ -35,12 +35,13 @@ void print_output(struct build *build, const void *text, size_t size_bytes)
 
 void print_built(const struct build *build, const char *id)
 {
-    const char *name = build->options->name;
-    if (build->options->quiet)
-        (void)fprintf(build->options->out, "%s\n", id);
-    else
-        (void)fprintf(build->options->out, "built %s%s%s\n", name != NULL ? name : "",
-                      name != NULL ? " " : "", id);
+    const struct build_options *options = build->options;
+    if (!options->quiet) {
+        (void)fputs("built ", options->out);
+        for (size_t i = 0; i < options->tags_count; i++)
+            (void)fprintf(options->out, "%s ", options->tags[i]);
+    }
+    (void)fprintf(options->out, "%s\n", id);
 }
 
 void print_step_result(struct build *build, const char *what)

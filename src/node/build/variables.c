@@ -62,7 +62,7 @@ int scope_expand_heredoc(const struct scope *scope, const char *text, char **ret
 int scope_declare(const struct scope *scope, const char *name, const char *preset,
                   const json_t *outside, struct error *error)
 {
-    json_t *value = json_object_get(scope->build->arguments, name);
+    json_t *value = json_object_get(scope->build->options->arguments, name);
     char *text = NULL;
     if (value != NULL)
         return json_object_set(scope->arguments, name, value);
@@ -107,7 +107,7 @@ json_t *scope_proxies(const struct build *build)
 {
     json_t *env = json_array();
     for (size_t i = 0; i < sizeof(proxies) / sizeof(proxies[0]); i++) {
-        const json_t *value = json_object_get(build->arguments, proxies[i]);
+        const json_t *value = json_object_get(build->options->arguments, proxies[i]);
         if (value != NULL)
             add_env(env, proxies[i], json_text(value));
     }

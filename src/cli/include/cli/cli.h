@@ -16,9 +16,10 @@
 /* Inputs of `shoal image build`: its arguments, the local agent's data directory, and callbacks to
  * the agent. */
 struct cli_build {
-    const char *directory, *file, *name, *target; /* All but `directory` may be NULL. */
-    const char *const *arguments;                 /* "NAME=VALUE" */
-    size_t arguments_count;
+    const char *directory, *file, *target; /* All but `directory` may be NULL. */
+    const char *const *tags;
+    size_t tags_count;
+    json_t *inputs; /* See build_inputs_read(). */
     bool no_cache, quiet;
     const char *data_dir;
     FILE *out;

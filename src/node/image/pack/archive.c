@@ -84,7 +84,7 @@ int image_archive_add_layer(struct image_archive *archive, const char *directory
 }
 
 int image_archive_add_image(struct image_archive *archive, const json_t *config,
-                            const json_t *layers, const char *name,
+                            const json_t *layers, const char *const *names, size_t names_count,
                             char ret_id[static IMAGE_DIGEST_BYTES_MAX], struct error *error)
 {
     json_t *descriptor = NULL;
@@ -101,10 +101,16 @@ int image_archive_add_image(struct image_archive *archive, const json_t *config,
     json_decref(manifest);
     if (result < 0)
         return -1;
-    if (name != NULL)
-        (void)json_object_set_new(descriptor, "annotations",
-                                  json_pack("{s:s}", "io.containerd.image.name", name));
-    return json_array_append_new(archive->manifests, descriptor);
+    if (names_count == 0)
+        (void)json_array_append(archive->manifests, descriptor);
+    for (size_t i = 0; i < names_count; i++) {
+        json_t *named = json_copy(descriptor);
+        (void)json_object_set_new(named, "annotations",
+                                  json_pack("{s:s}", "io.containerd.image.name", names[i]));
+        (void)json_array_append_new(archive->manifests, named);
+    }
+    json_decref(descriptor);
+    return 0;
 }
 
 int image_archive_finish(struct image_archive *archive, struct error *error)

@@ -4,6 +4,7 @@
 #ifndef SHOAL_BUILD_H
 #define SHOAL_BUILD_H
 
+#include <jansson.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -13,11 +14,11 @@
 struct build_options {
     const char *directory; /* The build context. */
     const char *file;      /* NULL means the Dockerfile in `directory`. */
-    const char *name;      /* The image name; may be NULL. */
     const char *target;    /* The stage to build; NULL for the last one. */
-    /* "NAME=VALUE", or just "NAME" to take the value from the environment. */
-    const char *const *arguments;
-    size_t arguments_count;
+    const char *const *tags;
+    size_t tags_count;
+    /* JSON objects of strings, each of which may be NULL. Secrets are encoded in base64. */
+    json_t *arguments, *labels, *secrets;
     bool without_cache;
     bool quiet; /* Print only the image ID. */
     /* The agent's data directory. The builder reads DATA_DIR/images and works in DATA_DIR/build. */

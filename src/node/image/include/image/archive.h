@@ -23,9 +23,9 @@ void image_archive_close(struct image_archive *archive);
 /* Adds a directory as a layer; see image_create_layer(). */
 int image_archive_add_layer(struct image_archive *archive, const char *directory,
                             struct image_created_layer *ret_layer, struct error *error);
-/* Adds an image with these layers. `name` may be NULL. */
+/* Adds an image with these layers, under any number of names. */
 int image_archive_add_image(struct image_archive *archive, const json_t *config,
-                            const json_t *layers, const char *name,
+                            const json_t *layers, const char *const *names, size_t names_count,
                             char ret_id[static IMAGE_DIGEST_BYTES_MAX], struct error *error);
 /* Completes the archive and rewinds its descriptor. */
 int image_archive_finish(struct image_archive *archive, struct error *error);
