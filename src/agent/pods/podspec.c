@@ -6,6 +6,7 @@
 
 #include <netinet/in.h>
 
+#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -13,6 +14,7 @@
 #include "model/encoding/json_field.h"
 #include "model/kind.h"
 #include "model/pod/process.h"
+#include "model/pod/seed_volumes.h"
 #include "pod_table.h"
 #include "resolv_conf.h"
 #include "secret_dir.h"
@@ -352,10 +354,19 @@ static void build_image(const struct image *image, struct runtime_volume *volume
     volume->layers_count = image != NULL ? image->lowerdirs.count : 0;
 }
 
+/* The directory of a static PersistentVolume is a host path, which is never seeded. */
+static bool can_be_seeded(const struct runtime_volume *volume, const char *data_dir)
+{
+    return volume->kind == RUNTIME_VOLUME_EMPTY_DIR ||
+           (volume->persistent && string_has_prefix(volume->host_path, data_dir) &&
+            string_has_prefix(volume->host_path + strlen(data_dir), "/volumes/"));
+}
+
 static int build_volumes(struct podspec *podspec, const struct podspec_place *place,
                          struct error *error)
 {
     const struct model_pod *spec = &podspec->spec;
+    const char *seeded = model_pairs_get(&spec->annotations, MODEL_ANNOTATION_SEED_VOLUMES);
     struct runtime_volume *volumes =
         arena_alloc(&podspec->arena, spec->volumes_count + 1, sizeof(*volumes));
     for (size_t i = 0; i < spec->volumes_count; i++) {
@@ -390,6 +401,8 @@ static int build_volumes(struct podspec *podspec, const struct podspec_place *pl
         } else {
             volumes[i].kind = volume->memory ? RUNTIME_VOLUME_MEMORY : RUNTIME_VOLUME_EMPTY_DIR;
         }
+        volumes[i].is_seeded = model_seed_volumes_has(seeded, volume->name) &&
+                               can_be_seeded(&volumes[i], place->data_dir);
         if (check_size(podspec, error) < 0)
             return -1;
     }

@@ -342,6 +342,7 @@ static void check_template(struct model_checker *checker, json_t *object,
                                MODEL_REASON_NOT_SUPPORTED,
                                "is supported only in a Pod: nodes place the pods of a workload "
                                "themselves");
+    model_check_seed_volumes(checker, object, path);
 }
 
 /* A workload's pod template. */

@@ -74,6 +74,9 @@ void model_check_storage(struct model_checker *checker, const json_t *map,
 
 /* Defined in validation/pod.c. */
 void model_check_pod(struct model_checker *checker, json_t *object, const struct model_path *path);
+/* pod/seed_volumes.c: warns about volumes that cannot be seeded. `pod` may be a pod template. */
+void model_check_seed_volumes(struct model_checker *checker, const json_t *pod,
+                              const struct model_path *path);
 void model_check_pod_spec(struct model_checker *checker, json_t *object,
                           const struct model_path *path);
 void model_check_toleration(struct model_checker *checker, json_t *object,

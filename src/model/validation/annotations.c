@@ -19,6 +19,7 @@
 #include "model/object/volume_policy.h"
 #include "model/pipeline/grid.h"
 #include "model/pipeline/pipeline.h"
+#include "model/pod/seed_volumes.h"
 #include "model/pod/snapshot_hooks.h"
 #include "model/schema/limits.h"
 #include "model/units/timestamp.h"
@@ -186,6 +187,7 @@ static const struct known table[] = {
     {MODEL_ANNOTATION_CANARY_STEPS, .fits = is_canary_steps,
      .expected = "at most 20 increasing weights, each but the last with a pause, such as \"5:10m, "
                  "25:30m, 100\""},
+    {.name = MODEL_ANNOTATION_SEED_VOLUMES},
     {MODEL_HOOK_PRE, COMMAND},
     {MODEL_HOOK_POST, COMMAND},
     {.name = MODEL_HOOK_CONTAINER},

@@ -468,4 +468,5 @@ void model_check_pod(struct model_checker *checker, json_t *object, const struct
                 open_host_ports(json_array_get(list, i));
         }
     }
+    model_check_seed_volumes(checker, object, path);
 }

@@ -321,7 +321,7 @@ static void init_parts(struct runtime *runtime, uv_loop_t *loop)
     deadlines_init(&runtime->deadlines, loop);
     worker_init(&runtime->worker, loop, 0);
     worker_init(&runtime->background, loop, BACKGROUND_NICENESS);
-    worker_init(&runtime->fs_group_worker, loop, 0);
+    worker_init(&runtime->volume_worker, loop, 0);
     runtime->open_handles = 4;
     deadline_init(&runtime->dirty_timer, status_flush, runtime);
     deadline_init(&runtime->link_retry, on_link_retry, runtime);
@@ -396,8 +396,10 @@ void runtime_close(struct runtime *runtime)
     runtime->client = NULL;
     worker_close(&runtime->worker, on_handle_closed, runtime);
     worker_close(&runtime->background, on_handle_closed, runtime);
-    worker_close(&runtime->fs_group_worker, on_handle_closed, runtime);
     struct managed_pod *pod;
+    RB_FOREACH (pod, pod_tree, &runtime->pods)
+        volume_job_cancel(pod);
+    worker_close(&runtime->volume_worker, on_handle_closed, runtime);
     while ((pod = RB_ROOT(&runtime->pods)) != NULL)
         managed_pod_free(pod);
     deadline_cancel(&runtime->deadlines, &runtime->dirty_timer);

@@ -123,15 +123,15 @@ struct managed_pod {
     struct pod_record record;
     enum pod_stage stage;
     uint32_t epoch;
-    uint64_t begun_number; /* `pods_begun_count` when the sandbox was last started. */
-    bool stored;           /* The spec is on disk. */
-    bool adopting;         /* Found at startup and not yet reported. */
+    bool stored;   /* The spec is on disk. */
+    bool adopting; /* Found at startup and not yet reported. */
     bool is_frozen;
     bool pause_started;
     bool network_done;
     /* The IP to release once the network namespace is destroyed. After the pod's first worker job,
      * only the worker thread may access it. */
     struct address worker_address;
+    struct volume_job *volume_job; /* Posted and not yet done; may be NULL. */
     pid_t pause_pid;
     struct deadline timer;
     uint32_t retry_ms;
@@ -202,7 +202,7 @@ struct runtime {
     struct deadline dirty_timer;
     struct seccomp_cache *seccomp;
     struct worker background; /* Runs slow disk work that nothing waits for. */
-    struct worker fs_group_worker;
+    struct worker volume_worker;
     struct deadline eviction_timer;
     uint32_t disk_interval_ms;
     struct eviction eviction;
@@ -401,12 +401,14 @@ void usage_on_timer(void *user);
 /* edge.c: sends the ingress proxy settings to the shim. `user` is the runtime. */
 void ingress_proxy_send_config(void *user);
 
-/* storage/fs_group.c: appends the NUL-terminated paths of the pod's persistent volumes that its
- * fsGroup does not own yet. Worker thread only. */
-void fs_group_find(const struct managed_pod *pod, struct buf *paths);
-/* Changes the group of `paths` on another thread, then calls managed_pod_prepared() if the pod is
- * still waiting. */
-void fs_group_change(const struct managed_pod *pod, const struct buf *paths);
+/* storage/volume_job.c: returns a job that seeds the pod's volumes and applies its fsGroup, or NULL
+ * if there is nothing to do. Worker thread only. */
+struct volume_job *volume_job_new(struct managed_pod *pod);
+void volume_job_free(struct volume_job *job); /* Accepts NULL. */
+/* Takes ownership of the job and runs it on another thread. Then calls managed_pod_prepared(),
+ * unless the job was canceled. */
+void volume_job_post(struct volume_job *job);
+void volume_job_cancel(struct managed_pod *pod);
 
 /* storage/trash.c: deletes discarded directories in the background. */
 void runtime_empty_trash(struct runtime *runtime);

@@ -367,6 +367,106 @@ START_TEST(a_mount_during_a_start_is_propagated)
 }
 END_TEST
 
+/* ---- Seeding */
+
+static char volume_dir[256];
+
+static void create_volume(void)
+{
+    snprintf(volume_dir, sizeof(volume_dir), "%s/volume", rig.dir);
+    ck_assert_int_eq(mkdir(volume_dir, 0755), 0);
+}
+
+/* The pod's image has the two layers above BusyBox. It mounts a seeded volume at `target`. */
+static void start_seeded(unsigned number, const char *target, bool is_empty_dir, const char *script)
+{
+    struct rig_spec spec;
+    const char *const image[] = {top, bottom, rig.layers[0]};
+    const struct runtime_mount mount = {.volume = "data", .target = target};
+    const struct runtime_volume volume = {.name = "data",
+                                          .kind = is_empty_dir ? RUNTIME_VOLUME_EMPTY_DIR
+                                                               : RUNTIME_VOLUME_HOST_PATH,
+                                          .host_path = is_empty_dir ? NULL : volume_dir,
+                                          .persistent = !is_empty_dir,
+                                          .is_seeded = true};
+    rig_script(&rig, &spec, number, script);
+    spec.pod.volumes = &volume;
+    spec.pod.volumes_count = 1;
+    spec.containers[0].layers = image;
+    spec.containers[0].layers_count = 3;
+    spec.containers[0].mounts = &mount;
+    spec.containers[0].mounts_count = 1;
+    rig_start(&rig, &spec);
+}
+
+START_TEST(an_empty_volume_gets_the_files_of_the_image)
+{
+    char path[300];
+    create_volume();
+    write_file(bottom, "model/deleted", "x", 0644);
+    snprintf(path, sizeof(path), "%s/model/deleted", top);
+    ck_assert_int_eq(mknod(path, S_IFCHR, makedev(0, 0)), 0);
+    snprintf(path, sizeof(path), "%s/model/link", top);
+    ck_assert_int_eq(symlink("/etc", path), 0);
+    snprintf(path, sizeof(path), "%s/model", top);
+    ck_assert_int_eq(chown(path, 70, 71) | chmod(path, 02750), 0);
+    start_seeded(1, "/model", _i, "cd /model; cat weights; stat -c '%n %u:%g %A' . *");
+    expect_log("new\n. 70:71 drwxr-s---\nlink 0:0 lrwxrwxrwx\nsize 0:0 -rw-------\n"
+               "weights 0:0 -rw-r--r--\n");
+    ck_assert_uint_eq(count_mounts("/empty "), 0);
+}
+END_TEST
+
+START_TEST(a_volume_with_data_is_not_seeded)
+{
+    create_volume();
+    write_file(volume_dir, "mine", "x", 0644);
+    /* The copy of a seed that crashed before its commit. */
+    write_file(rig.dir, "volume.seed/data/weights", "half", 0644);
+    start_seeded(1, "/model", false, "ls /model");
+    expect_log("mine\n");
+    char path[300];
+    snprintf(path, sizeof(path), "%s.seed", volume_dir);
+    ck_assert_int_lt(access(path, F_OK), 0);
+}
+END_TEST
+
+START_TEST(a_committed_seed_is_finished_and_replaces_nothing)
+{
+    create_volume();
+    write_file(volume_dir, "a", "mine\n", 0644);
+    write_file(rig.dir, "volume.seed/ready/a", "seed\n", 0644);
+    write_file(rig.dir, "volume.seed/ready/b", "rest\n", 0644);
+    start_seeded(1, "/model", false, "cat /model/*");
+    expect_log("mine\nrest\n");
+}
+END_TEST
+
+START_TEST(a_link_in_the_image_does_not_lead_to_the_host)
+{
+    char path[300];
+    create_volume();
+    snprintf(path, sizeof(path), "%s/link", top);
+    ck_assert_int_eq(symlink(bottom, path), 0);
+    start_seeded(1, "/link", false, "ls /link/; echo done");
+    expect_log("done\n");
+}
+END_TEST
+
+START_TEST(pods_that_share_a_volume_see_one_seed)
+{
+    create_volume();
+    start_seeded(1, "/new", false,
+                 "until test -e /new/size -a -e /new/weights; do sleep 0.1; done; ls /new");
+    rig_wait_running(&rig, 1);
+    for (unsigned i = 2; i < 6; i++)
+        start_seeded(i, "/model", false, "cat /model/size /model/weights");
+    for (unsigned i = 2; i < 6; i++)
+        rig_wait_log(&rig, i, "7\nnew\n");
+    expect_log("size\nweights\n");
+}
+END_TEST
+
 static Suite *suite(void)
 {
     Suite *s = suite_create("node/runtime/volumes");
@@ -383,6 +483,11 @@ static Suite *suite(void)
     tcase_add_loop_test(c, a_pod_sees_mounts_from_its_container, RUNTIME_VOLUME_EMPTY_DIR,
                         RUNTIME_VOLUME_HOST_PATH + 1);
     tcase_add_test(c, a_mount_during_a_start_is_propagated);
+    tcase_add_loop_test(c, an_empty_volume_gets_the_files_of_the_image, 0, 2);
+    tcase_add_test(c, a_volume_with_data_is_not_seeded);
+    tcase_add_test(c, a_committed_seed_is_finished_and_replaces_nothing);
+    tcase_add_test(c, a_link_in_the_image_does_not_lead_to_the_host);
+    tcase_add_test(c, pods_that_share_a_volume_see_one_seed);
     suite_add_tcase(s, c);
     return s;
 }

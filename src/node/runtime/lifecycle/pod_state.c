@@ -66,6 +66,7 @@ void managed_pod_free(struct managed_pod *pod)
 {
     struct runtime *runtime = pod->runtime;
     sessions_pod_gone(pod);
+    volume_job_cancel(pod);
     for (size_t i = 0; i < pod->spec.containers_count; i++)
         container_fini(&pod->containers[i]);
     deadline_cancel(&runtime->deadlines, &pod->timer);
@@ -95,7 +96,7 @@ void managed_pod_begin(struct managed_pod *pod)
     pod->pause_pid = 0;
     managed_pod_mark_dirty(pod);
     runtime_warm_up(pod->runtime);
-    pod->begun_number = ++pod->runtime->pods_begun_count;
+    pod->runtime->pods_begun_count++;
     eviction_begin(pod->runtime);
     job_prepare_pod(pod);
 }
@@ -298,6 +299,7 @@ void managed_pod_clear(struct managed_pod *pod)
 {
     pod->stage = POD_CLEAR;
     pod->epoch++;
+    volume_job_cancel(pod);
     deadline_cancel(&pod->runtime->deadlines, &pod->timer);
     managed_pod_mark_dirty(pod);
     if (pod->runtime->client != NULL)

@@ -24,7 +24,7 @@ struct prepare_pod_job {
     uint32_t epoch;
     struct buf encoded_spec; /* Empty if the spec is already stored. */
     struct buf record;
-    struct buf fs_group_paths;
+    struct volume_job *volume_job;
     struct error error;
     bool failed;
 };
@@ -74,17 +74,19 @@ static void run_prepare_pod(struct worker_job *worker_job)
                           &job->error) < 0 ||
         groups_create_pod(&pod->runtime->groups, pod->spec.id, &job->error) < 0;
     if (!job->failed)
-        fs_group_find(pod, &job->fs_group_paths);
+        job->volume_job = volume_job_new(pod);
 }
 
 static void done_prepare_pod(struct worker_job *worker_job, bool closing)
 {
     struct prepare_pod_job *job = WORKER_JOB_OWNER(worker_job, struct prepare_pod_job);
-    if (!closing && job->fs_group_paths.size_bytes > 0 && job->pod->epoch == job->epoch)
-        fs_group_change(job->pod, &job->fs_group_paths);
-    else if (!closing)
-        managed_pod_prepared(job->pod, job->epoch, job->failed ? &job->error : NULL);
-    buf_fini(&job->fs_group_paths);
+    if (!closing && job->volume_job != NULL && job->pod->epoch == job->epoch) {
+        volume_job_post(job->volume_job);
+    } else {
+        volume_job_free(job->volume_job);
+        if (!closing)
+            managed_pod_prepared(job->pod, job->epoch, job->failed ? &job->error : NULL);
+    }
     buf_fini(&job->encoded_spec);
     buf_fini(&job->record);
     mem_free(job);

@@ -25,8 +25,11 @@ static int create_empty_dir(const struct managed_pod *pod, const struct runtime_
     char path[RUNTIME_PATH_BYTES_MAX];
     snprintf(text, sizeof(text), "volumes/%s", volume->name);
     managed_pod_path(pod, path, text);
-    if (mkdir(path, 0777) < 0 && errno != EEXIST)
+    bool is_new = mkdir(path, 0777) == 0;
+    if (!is_new && errno != EEXIST)
         return error_set_errno(error, errno, "volume %s", volume->name);
+    if (!is_new && volume->is_seeded)
+        return 0; /* It keeps the owner and mode from the image. */
     /* An emptyDir is writable by every user, as in Kubernetes. With an fsGroup, new files inherit
      * that group. */
     if ((pod->spec.has_fs_group && chown(path, (uid_t)-1, pod->spec.fs_group) < 0) ||

@@ -142,6 +142,9 @@ struct runtime_volume {
     uint64_t size_limit_bytes;
     const char *host_path; /* HOST_PATH only; absolute. */
     bool persistent;       /* HOST_PATH only: a persistent volume, to which fsGroup applies. */
+    /* If the volume is empty, first copy the image's files at the mount path to it. Only for an
+     * EMPTY_DIR, or a persistent volume whose parent directory belongs to Shoal. */
+    bool is_seeded;
     /* HOST_PATH only: the files already have host IDs shifted by `users_base`. */
     bool has_node_ids;
     enum runtime_host_path_kind host_path_kind;

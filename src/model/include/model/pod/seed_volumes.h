@@ -1,0 +1,13 @@
+/* The pod annotation that lists, separated by commas, the volumes that start with the image's files
+ * at their mount path, like Docker's volumes (docs/adr/0092). */
+#ifndef SHOAL_MODEL_POD_SEED_VOLUMES_H
+#define SHOAL_MODEL_POD_SEED_VOLUMES_H
+
+#include <stdbool.h>
+
+#define MODEL_ANNOTATION_SEED_VOLUMES "shoal.dev/seed-volumes"
+
+/* Returns true if the annotation's value lists `volume`. `list` may be NULL. */
+bool model_seed_volumes_has(const char *list, const char *volume);
+
+#endif

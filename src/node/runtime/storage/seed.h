@@ -1,0 +1,28 @@
+/* Fills an empty volume with the files that an image has at the volume's mount path, as Docker does
+ * (docs/adr/0092). These functions block. */
+#ifndef SHOAL_RUNTIME_STORAGE_SEED_H
+#define SHOAL_RUNTIME_STORAGE_SEED_H
+
+#include <stdatomic.h>
+
+#include "launch/launch.h"
+
+struct seed {
+    /* The copy is staged in "<volume_dir>.seed", so only Shoal may write to the parent. */
+    const char *volume_dir;
+    const char *image_path;    /* Absolute. Symbolic links are resolved inside the image. */
+    struct launch_image image; /* `target` is unused. */
+    const char *empty_dir;     /* Any empty directory. */
+    /* Must be set before the layers are removed, so that a partial copy is never used. */
+    const atomic_bool *is_canceled;
+};
+
+/* Returns true if the volume is empty, or if seeding it has begun and not finished. */
+bool seed_is_needed(const char *volume_dir);
+
+/* Finishes an interrupted call. Then, if the volume is empty and `image_path` is a directory, gives
+ * the volume that directory's owner, mode and contents. Never replaces a file, although other pods
+ * may write to the volume meanwhile. Calls for one volume must not overlap. */
+int seed_volume(const struct seed *seed, struct error *error);
+
+#endif

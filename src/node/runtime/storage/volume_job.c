@@ -1,0 +1,163 @@
+/* Seeds a pod's volumes from its images, and applies its fsGroup to them. Both visit an unbounded
+ * number of files, so they have their own thread. On the main worker they would delay the starts
+ * and exec probes of all other pods. The single thread also keeps two pods from seeding one volume
+ * at once. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <sys/stat.h>
+
+#include "base/memory.h"
+#include "common/arena.h"
+#include "dirtree/dirtree.h"
+#include "os/file.h"
+#include "runtime_internal.h"
+#include "seed.h"
+
+/* Has its own copy of everything, because the pod may be freed before the job completes. */
+struct volume_job {
+    struct worker_job job;
+    struct managed_pod *pod; /* NULL once canceled. */
+    uint32_t epoch;
+    atomic_bool is_canceled;
+    struct arena arena;
+    struct seed *seeds;
+    size_t seeds_count, seeds_capacity;
+    gid_t group;
+    const char *group_paths[RUNTIME_VOLUMES_MAX];
+    size_t group_paths_count;
+    struct error error;
+};
+
+/* Returns true if the volume's root already has the group. New files inherit it, so the rest is not
+ * checked (Kubernetes, fsGroupChangePolicy: OnRootMismatch). */
+static bool has_group(const char *path, gid_t group)
+{
+    struct stat status;
+    return stat(path, &status) == 0 && status.st_gid == group && (status.st_mode & S_ISGID) != 0;
+}
+
+static const char *copy_pod_path(struct volume_job *job, const char *rest)
+{
+    char path[RUNTIME_PATH_BYTES_MAX];
+    managed_pod_path(job->pod, path, rest);
+    return arena_text(&job->arena, path);
+}
+
+static const char *copy_volume_path(struct volume_job *job, const struct runtime_volume *volume)
+{
+    char rest[RUNTIME_NAME_CHARS_MAX + 16];
+    snprintf(rest, sizeof(rest), "volumes/%s", volume->name);
+    return volume->persistent ? arena_text(&job->arena, volume->host_path)
+                              : copy_pod_path(job, rest);
+}
+
+/* Adds a seed for the container's first mount of the whole volume, if it has one. */
+static void add_seed(struct volume_job *job, const struct runtime_container *container,
+                     const char *volume, const char *path)
+{
+    const struct runtime_mount *mount = container->mounts, *end = mount + container->mounts_count;
+    while (mount < end && (mount->sub_path != NULL || strcmp(mount->volume, volume) != 0))
+        mount++;
+    if (mount == end)
+        return;
+    const char **layers = ARENA_NEW_ARRAY(&job->arena, const char *, container->layers_count);
+    for (size_t i = 0; i < container->layers_count; i++)
+        layers[i] = arena_text(&job->arena, container->layers[i]);
+    MEM_GROW(job->seeds, job->seeds_count, job->seeds_capacity);
+    job->seeds[job->seeds_count++] =
+        (struct seed){.volume_dir = path,
+                      .image_path = arena_text(&job->arena, mount->target),
+                      .image = {.layers = layers, .layers_count = container->layers_count},
+                      .empty_dir = copy_pod_path(job, "empty"),
+                      .is_canceled = &job->is_canceled};
+}
+
+static void add_volume(struct volume_job *job, const struct runtime_volume *volume)
+{
+    const struct runtime_pod *spec = &job->pod->spec;
+    if (!volume->persistent && !volume->is_seeded)
+        return;
+    const char *path = copy_volume_path(job, volume);
+    bool needs_seed = volume->is_seeded && seed_is_needed(path);
+    for (size_t i = 0; i < spec->containers_count && needs_seed; i++)
+        add_seed(job, &spec->containers[i], volume->name, path);
+    if (spec->has_fs_group && (needs_seed || !has_group(path, spec->fs_group)))
+        job->group_paths[job->group_paths_count++] = path;
+}
+
+static int apply_group(const char *path, gid_t group, struct error *error)
+{
+    if (has_group(path, group))
+        return 0; /* An earlier job handled this volume. */
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int result =
+        fd < 0 || dirtree_set_group(fd, group) < 0
+            ? error_set_errno(error, errno, "volume %s: cannot apply fsGroup %u", path, group)
+            : 0;
+    fd_close(fd);
+    return result;
+}
+
+static void run(struct worker_job *worker_job)
+{
+    struct volume_job *job = WORKER_JOB_OWNER(worker_job, struct volume_job);
+    int result = 0;
+    for (size_t i = 0; i < job->seeds_count && result == 0; i++)
+        result = seed_volume(&job->seeds[i], &job->error);
+    for (size_t i = 0; i < job->group_paths_count && result == 0; i++)
+        result = apply_group(job->group_paths[i], job->group, &job->error);
+}
+
+static void done(struct worker_job *worker_job, bool closing)
+{
+    struct volume_job *job = WORKER_JOB_OWNER(worker_job, struct volume_job);
+    if (job->pod != NULL)
+        job->pod->volume_job = NULL;
+    if (job->pod != NULL && !closing)
+        managed_pod_prepared(job->pod, job->epoch,
+                             job->error.code != ERROR_NONE ? &job->error : NULL);
+    volume_job_free(job);
+}
+
+struct volume_job *volume_job_new(struct managed_pod *pod)
+{
+    struct volume_job *job = MEM_NEW(struct volume_job);
+    job->job = (struct worker_job){.run = run, .done = done};
+    job->pod = pod;
+    job->group = pod->spec.fs_group;
+    arena_init(&job->arena, SIZE_MAX); /* The size of the pod limits it. */
+    for (size_t i = 0; i < pod->spec.volumes_count; i++)
+        add_volume(job, &pod->spec.volumes[i]);
+    if (job->seeds_count > 0 || job->group_paths_count > 0)
+        return job;
+    volume_job_free(job);
+    return NULL;
+}
+
+void volume_job_free(struct volume_job *job)
+{
+    if (job == NULL)
+        return;
+    arena_fini(&job->arena);
+    mem_free(job->seeds);
+    mem_free(job);
+}
+
+void volume_job_post(struct volume_job *job)
+{
+    job->epoch = job->pod->epoch;
+    job->pod->volume_job = job;
+    worker_post(&job->pod->runtime->volume_worker, &job->job);
+}
+
+void volume_job_cancel(struct managed_pod *pod)
+{
+    if (pod->volume_job == NULL)
+        return;
+    atomic_store(&pod->volume_job->is_canceled, true);
+    pod->volume_job->pod = NULL;
+    pod->volume_job = NULL;
+}
