@@ -29,11 +29,14 @@ static int send_request(struct http_exchange *exchange, const struct http_reques
     char authority[HTTP_AUTHORITY_BYTES_MAX];
     struct buf text = BUF_INIT;
     const char *method = request->form != NULL ? "POST" : "GET";
+    (void)http_url_authority(request->url, authority);
+    buf_printf(&text, "%s ", request->method != NULL ? request->method : method);
+    if (exchange->conn.is_forwarded)
+        buf_printf(&text, "http://%s", authority);
     buf_printf(&text,
-               "%s %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: shoal/" SHOAL_VERSION
-               "\r\nAccept-Encoding: identity\r\nConnection: close\r\n%s",
-               request->method != NULL ? request->method : method, request->url->target,
-               http_url_authority(request->url, authority),
+               "%s HTTP/1.1\r\nHost: %s\r\nUser-Agent: shoal/" SHOAL_VERSION
+               "\r\nAccept-Encoding: identity\r\nConnection: close\r\n%s%s",
+               request->url->target, authority, exchange->conn.proxy_authorization,
                request->headers != NULL ? request->headers : "");
     if (request->form != NULL)
         buf_printf(&text, "Content-Type: %s\r\nContent-Length: %zu\r\n",
@@ -120,7 +123,7 @@ const char *http_header(const struct http_exchange *exchange, const char *name, 
 
 enum address_scope http_scope(const struct http_exchange *exchange)
 {
-    return address_scope_of(&exchange->conn.address);
+    return exchange->conn.scope;
 }
 
 /* Reads until `piece` has data or the body is complete. */

@@ -6,11 +6,14 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "http/response.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/sockaddr.h"
@@ -107,6 +110,16 @@ int http_resolve(const struct http_url *url, const atomic_bool *cancelled,
     return 0;
 }
 
+static int check_scope(const struct address *address, unsigned int scopes, struct error *error)
+{
+    char text[ADDRESS_TEXT_BYTES_MAX];
+    if (address_is_allowed(address, scopes))
+        return 0;
+    return error_set(error, ERROR_DENIED,
+                     "connecting to %s is not allowed: it is a loopback or link-local address",
+                     address_format(address, text));
+}
+
 static int connect_any(const struct http_request *request, struct conn *conn, struct error *error)
 {
     struct address addresses[LOOKUP_ADDRESSES_MAX];
@@ -119,21 +132,85 @@ static int connect_any(const struct http_request *request, struct conn *conn, st
     for (size_t i = 0; i < count; i++) {
         char text[ADDRESS_TEXT_BYTES_MAX];
         addresses[i].port = port;
-        (void)address_format(&addresses[i], text);
-        if (!address_is_allowed(&addresses[i], request->scopes)) {
-            (void)error_set(
-                error, ERROR_DENIED,
-                "connecting to %s is not allowed: it is a loopback or link-local address", text);
-        } else if (dial(conn, &addresses[i], port, error) == 0) {
-            conn->address = addresses[i];
+        if (check_scope(&addresses[i], request->scopes, error) < 0)
+            continue;
+        if (dial(conn, &addresses[i], port, error) == 0) {
+            conn->scope = address_scope_of(&addresses[i]);
             return 0;
-        } else {
-            (void)error_prefix(error, "%s", text);
-            if (conn->wait_limits.cancelled != NULL && atomic_load(conn->wait_limits.cancelled))
-                return -1;
         }
+        (void)error_prefix(error, "%s", address_format(&addresses[i], text));
+        if (conn->wait_limits.cancelled != NULL && atomic_load(conn->wait_limits.cancelled))
+            return -1;
     }
     return -1;
+}
+
+/* ---- Proxies */
+
+static const char *environment(const char *name)
+{
+    return getenv(name);
+}
+
+/* Asks the proxy for a tunnel (RFC 9110 9.3.6). Reads single bytes, to leave the tunnel's own. */
+static int open_tunnel(struct conn *conn, const struct http_url *url, const struct proxy *proxy,
+                       struct error *error)
+{
+    char target[HTTP_AUTHORITY_BYTES_MAX];
+    struct buf head = BUF_INIT;
+    struct http_response response;
+    (void)snprintf(target, sizeof(target), strchr(url->host, ':') != NULL ? "[%s]:%u" : "%s:%u",
+                   url->host, url->port);
+    buf_printf(&head, "CONNECT %s HTTP/1.1\r\nHost: %s\r\n%s\r\n", target, target,
+               proxy->authorization);
+    int result = conn_write(conn, head.data, head.size_bytes, error);
+    buf_fini(&head);
+    http_response_init(&response);
+    while (result == 0 && !response.head_complete) {
+        uint8_t byte = 0;
+        ssize_t size = conn_read(conn, &byte, 1, error);
+        if (size == 0)
+            (void)error_set(error, ERROR_UNAVAILABLE, "the connection was closed");
+        result = size > 0 ? http_response_feed(&response, (struct bytes){&byte, 1}, error) : -1;
+    }
+    if (result == 0 && response.status / 100 != 2)
+        result = error_set(error, ERROR_UNAVAILABLE, "CONNECT failed with HTTP status %d%s",
+                           response.status,
+                           response.status == 407 ? "; check the user and password in HTTPS_PROXY"
+                                                  : "; to bypass the proxy, set NO_PROXY");
+    http_response_fini(&response);
+    return result;
+}
+
+static int connect_proxy(const struct http_request *request, const struct proxy *proxy,
+                         struct conn *conn, struct error *error)
+{
+    const struct http_request to_proxy = {.url = &proxy->url, .scopes = ADDRESS_SCOPES_ALL};
+    char authority[HTTP_AUTHORITY_BYTES_MAX];
+    struct error ignored = ERROR_INIT;
+    struct address literal;
+    if (address_parse(request->url->host, request->url->port, &literal, &ignored) == 0 &&
+        check_scope(&literal, request->scopes, error) < 0)
+        return -1;
+    if (connect_any(&to_proxy, conn, error) < 0 ||
+        (request->url->tls && open_tunnel(conn, request->url, proxy, error) < 0))
+        return error_prefix(error, "proxy %s", http_url_authority(&proxy->url, authority));
+    /* A proxy on this host must not entitle the server to redirect to this host. */
+    conn->scope = ADDRESS_SCOPE_GLOBAL;
+    conn->is_forwarded = !request->url->tls;
+    if (conn->is_forwarded)
+        memcpy(conn->proxy_authorization, proxy->authorization, sizeof(proxy->authorization));
+    return 0;
+}
+
+static int connect_server(const struct http_request *request, struct conn *conn,
+                          struct error *error)
+{
+    struct proxy proxy = {.is_used = false};
+    if (request->address == NULL && proxy_choose(request->url, environment, &proxy, error) < 0)
+        return -1;
+    return proxy.is_used ? connect_proxy(request, &proxy, conn, error)
+                         : connect_any(request, conn, error);
 }
 
 /* ---- TLS */
@@ -179,10 +256,10 @@ static int start_tls(const struct http_request *request, struct conn *conn, stru
                          "cannot verify the certificate: SSL_CERT_FILE contains no CA roots");
     conn->ssl = SSL_new(request->tls->context);
     ASSERT(conn->ssl != NULL && SSL_set_fd(conn->ssl, conn->fd) == 1);
-    if (set_name(conn, request->url->host) != 1)
+    const char *name = request->tls_name != NULL ? request->tls_name : request->url->host;
+    if (set_name(conn, name) != 1)
         return error_set(error, ERROR_INVALID,
-                         "cannot set up TLS verification for the host name \"%s\"",
-                         request->url->host);
+                         "cannot set up TLS verification for the host name \"%s\"", name);
     int result = 0;
     while ((result = SSL_connect(conn->ssl)) != 1)
         if (tls_wait(conn, result, error) < 0)
@@ -208,8 +285,10 @@ int conn_open(const struct http_request *request, struct conn *ret_conn, struct 
         *ret_conn = conn;
         return 0;
     }
-    if (connect_any(request, &conn, error) < 0)
+    if (connect_server(request, &conn, error) < 0) {
+        conn_close(&conn);
         return -1;
+    }
     (void)setsockopt(conn.fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof(yes));
     if (request->url->tls && start_tls(request, &conn, error) < 0) {
         conn_close(&conn);

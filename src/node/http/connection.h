@@ -7,6 +7,7 @@
 #include <sys/types.h>
 
 #include "http/client.h"
+#include "proxy.h"
 
 #define LOOKUP_ADDRESSES_MAX 16
 
@@ -31,7 +32,10 @@ struct conn {
     int fd;
     SSL *ssl;
     struct wait_limits wait_limits;
-    struct address address;
+    enum address_scope scope;
+    /* Plain HTTP through a proxy, which needs the whole URL in the request line and this header. */
+    bool is_forwarded;
+    char proxy_authorization[PROXY_AUTHORIZATION_BYTES_MAX];
     uint32_t bytes_per_ms_min; /* 0 for no minimum. */
     uint64_t opened_ms, transferred_bytes;
 };

@@ -4,7 +4,9 @@
  *
  * A server can point to other hosts, through redirects or token services. `scopes` limits which
  * loopback and link-local addresses may be contacted. Otherwise, a hostile registry could direct
- * the agent to a cloud's metadata service. */
+ * the agent to a cloud's metadata service.
+ *
+ * Requests go through the proxy in HTTPS_PROXY or HTTP_PROXY, unless NO_PROXY lists the host. */
 #ifndef SHOAL_HTTP_CLIENT_H
 #define SHOAL_HTTP_CLIENT_H
 
@@ -30,8 +32,9 @@ struct http_request {
     const char *method;    /* Overrides GET or POST. May be NULL. HEAD is not supported. */
     struct bytes body;     /* A binary body, for a request with `method` and without `form`. */
     const struct http_tls *tls;
-    unsigned int scopes; /* Bitmask of allowed address scopes. */
-    /* If set, the client connects here instead of resolving the URL's host. */
+    const char *tls_name; /* The name that the certificate must have. NULL for the URL's host. */
+    unsigned int scopes;  /* Bitmask of allowed address scopes. */
+    /* If set, the client connects here instead of resolving the URL's host or using a proxy. */
     const struct address *address;
     /* An already connected socket, which the client uses and then closes, or 0. */
     int connected_fd;
@@ -61,7 +64,7 @@ int http_status(const struct http_exchange *exchange);
 void http_set_idle_timeout(struct http_exchange *exchange, uint32_t idle_timeout_ms);
 /* See `http_response_header`. */
 const char *http_header(const struct http_exchange *exchange, const char *name, size_t nth);
-/* Scope of the server's address. */
+/* Scope of the server's address. It is global if the request went through a proxy. */
 enum address_scope http_scope(const struct http_exchange *exchange);
 /* Reads the next piece of the body, which is valid until the next call and empty at the end. Fails
  * with ERROR_UNAVAILABLE if the response is truncated. */

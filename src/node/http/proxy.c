@@ -1,0 +1,131 @@
+#include "proxy.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/address_scope.h"
+#include "base/base64.h"
+#include "base/cidr.h"
+
+#define SEPARATORS ", \t"
+
+static const char *variable(const char *(*environment)(const char *name), const char *upper,
+                            const char *lower)
+{
+    const char *value = environment(upper);
+    if (value == NULL || value[0] == '\0')
+        value = environment(lower);
+    return value != NULL ? value : "";
+}
+
+/* ---- NO_PROXY */
+
+/* "example.com" matches that name and its subdomains. ".example.com" and "*.example.com" match only
+ * the subdomains. */
+static bool matches_domain(const char *host, const char *domain)
+{
+    domain += strncmp(domain, "*.", 2) == 0;
+    size_t host_bytes = strlen(host), domain_bytes = strlen(domain);
+    if (domain_bytes == 0 || host_bytes < domain_bytes)
+        return false;
+    const char *tail = host + host_bytes - domain_bytes;
+    return strcasecmp(tail, domain) == 0 && (tail == host || domain[0] == '.' || tail[-1] == '.');
+}
+
+/* `ip` is NULL unless the URL's host is an IP address. Modifies `entry`. */
+static bool matches_entry(const struct http_url *url, const struct address *ip, char *entry)
+{
+    struct error ignored = ERROR_INIT;
+    struct cidr range;
+    struct address listed;
+    if (strcmp(entry, "*") == 0)
+        return true;
+    if (strchr(entry, '/') != NULL)
+        return ip != NULL && cidr_parse(entry, &range, &ignored) == 0 &&
+               cidr_contains(&range, ip->ip);
+    if (address_parse(entry, url->port, &listed, &ignored) == 0)
+        return ip != NULL && address_equal(ip, &listed);
+    char *port = strchr(entry, ':');
+    if (port != NULL)
+        *port++ = '\0';
+    return ip == NULL && (port == NULL || strtoul(port, NULL, 10) == url->port) &&
+           matches_domain(url->host, entry);
+}
+
+static bool is_exempt(const struct http_url *url, const char *list)
+{
+    struct error ignored = ERROR_INIT;
+    struct address address;
+    const struct address *ip =
+        address_parse(url->host, url->port, &address, &ignored) == 0 ? &address : NULL;
+    if (ip != NULL ? address_scope_of(ip) == ADDRESS_SCOPE_LOOPBACK
+                   : strcmp(url->host, "localhost") == 0)
+        return true;
+    while (*(list += strspn(list, SEPARATORS)) != '\0') {
+        char entry[HTTP_AUTHORITY_BYTES_MAX];
+        size_t size_bytes = strcspn(list, SEPARATORS);
+        (void)snprintf(entry, sizeof(entry), "%.*s", (int)size_bytes, list);
+        if (size_bytes < sizeof(entry) && matches_entry(url, ip, entry))
+            return true;
+        list += size_bytes;
+    }
+    return false;
+}
+
+/* ---- The proxy's URL */
+
+/* Formats Basic credentials (RFC 7617) from a URL's percent-encoded "user[:password]". */
+static int set_authorization(struct proxy *proxy, const char *user, const char *end,
+                             struct error *error)
+{
+    struct buf plain = BUF_INIT, encoded = BUF_INIT;
+    for (const char *c = user; c < end; c++) {
+        bool is_escape = c[0] == '%' && end - c > 2 && isxdigit((unsigned char)c[1]) &&
+                         isxdigit((unsigned char)c[2]);
+        buf_append_byte(&plain, is_escape ? (uint8_t)strtoul((char[]){c[1], c[2], '\0'}, NULL, 16)
+                                          : (uint8_t)*c);
+        c += is_escape ? 2 : 0;
+    }
+    if (memchr(user, ':', (size_t)(end - user)) == NULL)
+        buf_append_byte(&plain, ':');
+    base64_encode((struct bytes){plain.data, plain.size_bytes}, &encoded);
+    int size = snprintf(proxy->authorization, sizeof(proxy->authorization),
+                        "Proxy-Authorization: Basic %s\r\n", buf_text(&encoded));
+    buf_fini(&plain);
+    buf_fini(&encoded);
+    return (size_t)size < sizeof(proxy->authorization)
+               ? 0
+               : error_set(error, ERROR_INVALID, "the user name and password are too long");
+}
+
+static int parse(const char *text, struct proxy *proxy, struct error *error)
+{
+    struct buf url = BUF_INIT;
+    if (strncasecmp(text, "http://", 7) == 0)
+        text += 7;
+    else if (strstr(text, "://") != NULL)
+        return error_set(error, ERROR_INVALID, "only http:// proxies are supported");
+    const char *at = strrchr(text, '@');
+    if (at != NULL && set_authorization(proxy, text, at, error) < 0)
+        return -1;
+    buf_printf(&url, "http://%s", at != NULL ? at + 1 : text);
+    int result = http_url_parse(buf_text(&url), &proxy->url, error);
+    buf_fini(&url);
+    return result;
+}
+
+int proxy_choose(const struct http_url *url, const char *(*environment)(const char *name),
+                 struct proxy *ret_proxy, struct error *error)
+{
+    const char *name = url->tls ? "HTTPS_PROXY" : "HTTP_PROXY";
+    const char *text = variable(environment, name, url->tls ? "https_proxy" : "http_proxy");
+    ret_proxy->authorization[0] = '\0';
+    ret_proxy->is_used =
+        text[0] != '\0' && !is_exempt(url, variable(environment, "NO_PROXY", "no_proxy"));
+    if (ret_proxy->is_used && parse(text, ret_proxy, error) < 0)
+        return error_prefix(error, "%s", name);
+    return 0;
+}
