@@ -21,6 +21,7 @@ struct cli_arguments {
     size_t given_count;
     char **operands;
     size_t operands_count;
+    const char *context_namespace; /* The namespace of the kubeconfig's context, or NULL. */
 };
 
 void arguments_init(struct cli_arguments *arguments, const struct cli_command *command);

@@ -9,15 +9,18 @@
 
 #include "arguments.h"
 #include "base/buf.h"
-#include "client/client.h"
 #include "model/validation/suggest.h"
 #include "os/clock.h"
 #include "output/output.h"
 
 const struct cli_option cli_options_remote[] = {
+    {.name = "kubeconfig",
+     .value = "FILE",
+     .help = "Kubeconfig (default: $KUBECONFIG, the local agent or ~/.kube/config)"},
+    {.name = "context", .value = "NAME", .help = "Kubeconfig context (default: the current one)"},
     {.name = "server",
      .value = "ADDRESS",
-     .help = "Agent address, unix:PATH or HOST[:PORT] (default: $SHOAL_SERVER or local)"},
+     .help = "Agent address, unix:PATH or HOST[:PORT] (default: $SHOAL_SERVER)"},
     {.name = "token-file",
      .value = "FILE",
      .help = "Cluster token file, required for HOST (default: $SHOAL_TOKEN_FILE)"},
@@ -123,6 +126,7 @@ static const struct {
         &command_restore}},
     {"Access and keys", {
         &command_kubeconfig,
+        &command_kubeconfig_merge,
         &command_access_create,
         &command_access_list,
         &command_access_revoke,
@@ -281,41 +285,6 @@ static const struct cli_command *find_command(struct cli *cli, const struct cli_
     return search.best;
 }
 
-/* ---- Connecting to the agent */
-
-static const char *environment(const struct cli *cli, const char *name)
-{
-    const char *value = cli->io.environment(name);
-    return value != NULL && value[0] != '\0' ? value : NULL;
-}
-
-static void report_wait(void *context, const char *reason)
-{
-    const struct cli *cli = context;
-    (void)fprintf(cli->io.err, "Waiting: %s\n", reason);
-}
-
-int cli_connect(struct cli *cli, const struct cli_arguments *arguments, struct client **ret_client,
-                struct error *error)
-{
-    struct cli_server server = {
-        .address = cli_value(arguments, "server"),
-        .token_file = cli_value(arguments, "token-file"),
-    };
-    if (server.address == NULL)
-        server.address = environment(cli, "SHOAL_SERVER");
-    if (server.address == NULL)
-        server.address = CLI_SERVER_DEFAULT;
-    if (server.token_file == NULL)
-        server.token_file = environment(cli, "SHOAL_TOKEN_FILE");
-    if (cli->client == NULL)
-        cli->client = client_new(cli->program->transport_factory, &server, error);
-    if (cli->client != NULL)
-        client_on_wait(cli->client, report_wait, cli);
-    *ret_client = cli->client;
-    return cli->client != NULL ? 0 : -1;
-}
-
 /* ---- Dispatch */
 
 static int check_operands(struct cli *cli, const struct cli_arguments *arguments)
@@ -362,6 +331,8 @@ static int run_command(struct cli *cli, const struct cli_command *command,
         help_command(cli, command, cli->io.out);
         return CLI_OK;
     }
+    if (command->remote)
+        cli_choose_target(cli, &arguments);
     int code = check_operands(cli, &arguments);
     return code == CLI_OK ? command->run(cli, &arguments) : code;
 }
@@ -406,7 +377,7 @@ int cli_main(const struct cli_program *program, const struct cli_io *io, int arg
     struct cli cli = {.program = program, .io = *io};
     (void)signal(SIGPIPE, SIG_IGN); /* Report a lost connection as an error. */
     int code = run(&cli, argc, argv);
-    client_free(cli.client);
+    cli_disconnect(&cli);
     return output_finish(&cli, code);
 }
 

@@ -4,13 +4,16 @@
 
 #include "cli/cli.h"
 
+struct buf;
+struct cli_target;
 struct client;
 
 /* The state of one invocation. */
 struct cli {
     const struct cli_program *program;
     struct cli_io io;
-    struct client *client; /* Created on first use. */
+    struct cli_target *target; /* The agent to talk to. NULL unless the command is remote. */
+    struct client *client;     /* Created on first use. */
 };
 
 /* ---- cli.c */
@@ -21,16 +24,25 @@ typedef bool (*cli_command_visit)(void *context, const char *heading,
                                   const struct cli_command *command);
 /* Visits all commands in the order of `shoal help`. The callback returns false to stop. */
 void cli_each_command(const struct cli *cli, cli_command_visit visit, void *context);
-/* Gets the client for the server named by the arguments or the environment. Returns -1 if no
- * transport can be created. */
-int cli_connect(struct cli *cli, const struct cli_arguments *arguments, struct client **ret_client,
-                struct error *error);
 
 /* Reports an unknown command and returns CLI_USAGE. */
 int cli_unknown_command(struct cli *cli, const char *name);
 
 /* Returns a hint about the Shoal equivalent of another tool's command, or NULL if there is none. */
 const char *cli_command_hint(const char *word);
+
+/* ---- connect.c */
+/* Chooses the agent from the arguments, the environment and kubeconfig files, and sets the
+ * arguments' default namespace. cli_connect() reports any error. */
+void cli_choose_target(struct cli *cli, struct cli_arguments *arguments);
+/* Returns true if the chosen agent is reached through its Unix socket. */
+bool cli_target_is_local(const struct cli *cli);
+/* Gets the client for the chosen agent. The first request opens the connection. */
+int cli_connect(struct cli *cli, const struct cli_arguments *arguments, struct client **ret_client,
+                struct error *error);
+void cli_disconnect(struct cli *cli);
+/* Appends $KUBECONFIG, or else ~/.kube/config. Returns false if neither variable is set. */
+bool cli_default_kubeconfig(const struct cli *cli, struct buf *paths);
 
 /* ---- help.c */
 void help_overview(const struct cli *cli, FILE *out);
@@ -92,6 +104,7 @@ extern const struct cli_command command_key_list;
 extern const struct cli_command command_key_revoke;
 extern const struct cli_command command_key_rotate;
 extern const struct cli_command command_kubeconfig;
+extern const struct cli_command command_kubeconfig_merge;
 extern const struct cli_command command_label;
 extern const struct cli_command command_lease_list;
 extern const struct cli_command command_lease_reset;

@@ -12,18 +12,22 @@ extern const struct cli_command command_agent, command_token, command_sim;
 /* Returns true if a local agent accepts connections on its socket in `run_dir`. */
 bool agent_is_listening(const char *run_dir);
 
+/* Implements `cli_program.runs_on_node`. The agent may be stopped. */
+bool agent_is_installed(void);
+
 /* Implements `cli_program.print_build`. */
 void build_info_print(FILE *out);
 
 /* Implements `cli_program.image_build`. */
 int image_build(const struct cli_build *build, struct error *error);
 
-/* Implementations of `cli_transport_factory`. The first dispatches on the address, which is
- * "unix:PATH" or "HOST[:PORT]". */
+/* Implementations of `cli_transport_factory`. The first dispatches to the others. */
 int transport_create(uv_loop_t *loop, const struct cli_server *server,
                      struct cli_transport *ret_transport, struct error *error);
 int transport_unix_create(uv_loop_t *loop, const struct cli_server *server,
                           struct cli_transport *ret_transport, struct error *error);
+int transport_https_create(uv_loop_t *loop, const struct cli_server *server,
+                           struct cli_transport *ret_transport, struct error *error);
 int transport_tunnel_create(uv_loop_t *loop, const struct cli_server *server,
                             struct cli_transport *ret_transport, struct error *error);
 

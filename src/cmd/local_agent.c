@@ -1,9 +1,17 @@
 #include <stdio.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "agent/agent.h"
 #include "cmd_internal.h"
+
+bool agent_is_installed(void)
+{
+    return access(CLI_SERVER_DEFAULT + strlen("unix:"), W_OK) == 0 ||
+           access(AGENT_DATA_DIR_DEFAULT, W_OK) == 0;
+}
 
 bool agent_is_listening(const char *run_dir)
 {

@@ -20,6 +20,7 @@ int main(int argc, char **argv)
         .print_build = build_info_print,
         .commands = commands,
         .transport_factory = transport_create,
+        .runs_on_node = agent_is_installed,
         .backup_offline = backup_offline,
         .restore_offline = restore_offline,
         .backup_each_object = backup_each_object,

@@ -15,6 +15,7 @@ cmd_lib = static_library('cmd', service, files(
     'sim.c',
     'token.c',
     'transport.c',
+    'transport_https.c',
     'transport_tunnel.c',
     'transport_unix.c',
     'uninstall.c',

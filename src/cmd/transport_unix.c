@@ -53,12 +53,13 @@ static void close_stream(struct stream *stream, const struct error *error)
 static int explain_connect(const char *path, int status, struct error *error)
 {
     if (status == UV_EACCES || status == UV_EPERM)
-        return error_set(error, ERROR_DENIED,
-                         "connecting to the agent at unix:%s requires root: use sudo", path);
+        return error_set(
+            error, ERROR_DENIED,
+            "connecting to the agent at unix:%s requires root: use sudo, or a kubeconfig", path);
     if (status == UV_ENOENT || status == UV_ECONNREFUSED)
         return error_set(error, ERROR_UNAVAILABLE,
                          "no agent is listening at unix:%s: is `shoal agent` running? For a remote "
-                         "agent, use --server HOST --token-file FILE",
+                         "cluster, see `shoal help kubeconfig merge`",
                          path);
     return error_set(error, ERROR_UNAVAILABLE, "cannot connect to unix:%s: %s", path,
                      uv_strerror(status));

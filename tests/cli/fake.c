@@ -18,6 +18,8 @@ const char *fake_input;
 bool fake_terminal;
 const char *fake_server_variable;
 const char *fake_editor;
+const char *fake_kubeconfig_variable;
+char fake_server[512];
 
 /* The fake agent. All connections share one script. */
 static struct {
@@ -207,16 +209,38 @@ static void fake_fini(void *context)
     (void)context;
 }
 
+static bool fake_fail_over(void *context)
+{
+    (void)context;
+    return true;
+}
+
+static void describe_server(const struct cli_server *server)
+{
+    struct buf text = BUF_INIT;
+    buf_append_text(&text, server->address);
+    for (size_t i = 1; i < server->urls_count; i++)
+        buf_printf(&text, " %s", server->urls[i]);
+    if (server->token != NULL)
+        buf_printf(&text, " token=%s", server->token);
+    if (server->tls_name != NULL)
+        buf_printf(&text, " name=%s", server->tls_name);
+    (void)snprintf(fake_server, sizeof(fake_server), "%s", buf_text(&text));
+    buf_fini(&text);
+}
+
 int fake_transport_make(uv_loop_t *loop, const struct cli_server *server,
                         struct cli_transport *ret_transport, struct error *error)
 {
     if (strcmp(server->address, "nowhere") == 0)
         return error_set(error, ERROR_UNAVAILABLE, "no agent answers at nowhere");
     agent.loop = loop;
+    describe_server(server);
     *ret_transport = (struct cli_transport){
         .open = fake_open,
         .write = fake_write,
         .is_writable = fake_is_writable,
+        .fail_over = server->urls_count > 1 ? fake_fail_over : NULL,
         .close = fake_close,
         .fini = fake_fini,
     };
@@ -247,6 +271,7 @@ static const char *fake_environment(const char *name)
 {
     return strcmp(name, "SHOAL_SERVER") == 0 ? fake_server_variable
            : strcmp(name, "EDITOR") == 0     ? fake_editor
+           : strcmp(name, "KUBECONFIG") == 0 ? fake_kubeconfig_variable
                                              : NULL;
 }
 

@@ -36,10 +36,13 @@ struct fake_run {
 
 /* Number of response bytes delivered at a time; 0 means all. */
 extern size_t fake_pieces;
-extern const char *fake_input;           /* Contents of stdin; NULL means empty. */
-extern bool fake_terminal;               /* Whether stdout and stderr are terminals. */
-extern const char *fake_server_variable; /* $SHOAL_SERVER */
-extern const char *fake_editor;          /* $EDITOR */
+extern const char *fake_input;               /* Contents of stdin; NULL means empty. */
+extern bool fake_terminal;                   /* Whether stdout and stderr are terminals. */
+extern const char *fake_server_variable;     /* $SHOAL_SERVER */
+extern const char *fake_editor;              /* $EDITOR */
+extern const char *fake_kubeconfig_variable; /* $KUBECONFIG */
+/* The addresses, token and TLS name that the last transport was created with. */
+extern char fake_server[512];
 
 /* The program under test. Tests may set its hooks. */
 extern struct cli_program fake_program;

@@ -120,7 +120,8 @@ static int run_restore(struct cli *cli, const struct cli_arguments *arguments)
             "objects, use --overwrite");
     if (!selects &&
         (cli_flag(arguments, "dry-run", false) || cli_flag(arguments, "overwrite", false) ||
-         cli_value(arguments, "server") != NULL))
+         cli_value(arguments, "server") != NULL || cli_value(arguments, "kubeconfig") != NULL ||
+         cli_value(arguments, "context") != NULL))
         return cli_usage_error(cli, arguments,
                                "select objects: KIND/NAME, KIND, -n NAMESPACE or -A");
     if (is_offsite)

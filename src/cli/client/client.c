@@ -28,6 +28,7 @@ struct client {
     uv_signal_t signals[2];
     bool interrupted;
     char *address; /* The agent's address, for error messages. */
+    char *token;   /* The bearer token, or NULL. */
     struct cli_transport transport;
     void *stream; /* NULL when not connected. */
     struct http_response http;
@@ -70,7 +71,8 @@ static void on_idle_timeout(uv_timer_t *timer)
     struct client *client = timer->data;
     struct error error = ERROR_INIT;
     (void)error_set(&error, ERROR_TIMEOUT,
-                    "the agent at %s has not responded for %u s; try another one with --server",
+                    "the agent at %s has not responded for %u s; try another one with --server or "
+                    "--context",
                     client->address,
                     (client->request->idle_timeout_ms ? client->request->idle_timeout_ms
                                                       : CLIENT_IDLE_TIMEOUT_MS) /
@@ -168,10 +170,18 @@ void client_format_upgrade(const char *protocol, struct buf *head)
                protocol);
 }
 
+void client_format_headers(const struct client *client, struct buf *head)
+{
+    buf_append_text(head, "Host: shoal\r\n");
+    if (client->token != NULL)
+        buf_printf(head, "Authorization: Bearer %s\r\n", client->token);
+}
+
 static void write_head(struct client *client, const struct client_request *request)
 {
     struct buf head = BUF_INIT;
-    buf_printf(&head, "%s %s HTTP/1.1\r\nHost: shoal\r\n", request->method, request->path);
+    buf_printf(&head, "%s %s HTTP/1.1\r\n", request->method, request->path);
+    client_format_headers(client, &head);
     buf_append_text(&head, "Accept: application/json;shoal=diagnostics\r\n");
     if (request->content_type != NULL)
         buf_printf(&head, "Content-Type: %s\r\n", request->content_type);
@@ -324,16 +334,35 @@ static void take_response(struct client *client, struct client_response *respons
         response->warnings[response->warnings_count++] = warning_text(warning);
 }
 
+/* Leaves the current node if the transport knows another. */
+static bool fail_over(struct client *client)
+{
+    if (client->transport.fail_over == NULL ||
+        !client->transport.fail_over(client->transport.context))
+        return false;
+    drop_stream(client);
+    return true;
+}
+
+/* Decides whether to repeat a request that failed on an open connection. Only a GET is safe to
+ * repeat, and only if none of the response has been passed on. */
+static bool should_repeat(struct client *client, const struct client_request *request,
+                          bool was_reused, const struct error *error)
+{
+    if (!client->failed || client->interrupted || client->received ||
+        strcmp(request->method, "GET") != 0)
+        return false;
+    return (was_reused && error->code != ERROR_TIMEOUT) || fail_over(client);
+}
+
 static int request_once(struct client *client, const struct client_request *request,
                         struct client_response *ret_response, struct error *error)
 {
-    bool again = client->stream != NULL && strcmp(request->method, "GET") == 0;
-    if (exchange(client, request, error) < 0) {
-        if (!again || client->received || error->code == ERROR_TIMEOUT)
-            return -1;
-        if (exchange(client, request, error) < 0)
-            return -1;
-    }
+    bool was_reused = client->stream != NULL;
+    if (exchange(client, request, error) < 0 &&
+        (!should_repeat(client, request, was_reused, error) ||
+         exchange(client, request, error) < 0))
+        return -1;
     take_response(client, ret_response);
     return 0;
 }
@@ -360,6 +389,7 @@ int client_request(struct client *client, const struct client_request *request,
         if (first && client->on_wait != NULL && client_response_check(ret_response, &reason) < 0)
             client->on_wait(client->on_wait_context, reason.message);
         client_response_fini(ret_response);
+        (void)fail_over(client);
         client_sleep(client, RETRY_PAUSE_MS);
     }
 }
@@ -387,10 +417,11 @@ static enum error_code code_of(int status, const char *reason)
         int status;
         enum error_code code;
     } table[] = {
-        {400, ERROR_INVALID},     {403, ERROR_DENIED},   {404, ERROR_NOT_FOUND},
-        {405, ERROR_UNSUPPORTED}, {409, ERROR_CONFLICT}, {413, ERROR_LIMIT},
-        {422, ERROR_INVALID},     {429, ERROR_LIMIT},    {502, ERROR_UNAVAILABLE},
-        {503, ERROR_UNAVAILABLE}, {504, ERROR_TIMEOUT},  {507, ERROR_NO_SPACE},
+        {400, ERROR_INVALID},     {401, ERROR_DENIED},      {403, ERROR_DENIED},
+        {404, ERROR_NOT_FOUND},   {405, ERROR_UNSUPPORTED}, {409, ERROR_CONFLICT},
+        {413, ERROR_LIMIT},       {422, ERROR_INVALID},     {429, ERROR_LIMIT},
+        {502, ERROR_UNAVAILABLE}, {503, ERROR_UNAVAILABLE}, {504, ERROR_TIMEOUT},
+        {507, ERROR_NO_SPACE},
     };
     if (status == 409 && strcmp(reason, "AlreadyExists") == 0)
         return ERROR_EXISTS;
@@ -408,7 +439,11 @@ int client_response_check(const struct client_response *response, struct error *
     const char *message = json_string_value(json_object_get(json, "message"));
     const char *reason = json_string_value(json_object_get(json, "reason"));
     enum error_code code = code_of(response->status, reason != NULL ? reason : "");
-    if (message != NULL)
+    if (response->status == 401)
+        (void)error_set(error, code,
+                        "the token has expired or was revoked; get a new one with `shoal "
+                        "kubeconfig`");
+    else if (message != NULL)
         (void)error_set(error, code, "%s", message);
     else
         (void)error_set(error, code, "the agent responded with HTTP status %d and no message",
@@ -504,6 +539,7 @@ struct client *client_new(cli_transport_factory factory, const struct cli_server
     }
     client->idle_timeout.data = client;
     client->address = mem_strdup(server->address);
+    client->token = server->token != NULL ? mem_strdup(server->token) : NULL;
     http_response_init(&client->http);
     client->http.on_body = on_body;
     client->http.context = client;
@@ -532,5 +568,6 @@ void client_free(struct client *client)
     http_response_fini(&client->http);
     buf_fini(&client->body);
     mem_free(client->address);
+    mem_free(client->token);
     mem_free(client);
 }

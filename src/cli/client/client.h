@@ -53,8 +53,8 @@ struct client *client_new(cli_transport_factory create, const struct cli_server 
 void client_free(struct client *client);
 
 /* Returns 0 if a response arrived, whatever its status; free it with client_response_fini(). A GET
- * is retried once if the connection had been closed. After a 503 with Retry-After, any request is
- * retried for up to five minutes. */
+ * is retried once if the connection had been closed or another node is known. After a 503 with
+ * Retry-After, any request is retried for up to five minutes, at each known node in turn. */
 int client_request(struct client *client, const struct client_request *request,
                    struct client_response *ret_response, struct error *error);
 /* Sets the function to call when a request starts retrying after a 503. */
@@ -79,6 +79,8 @@ uv_loop_t *client_loop(struct client *client);
 
 /* Returns the transport, for opening additional streams on the client's event loop. */
 const struct cli_transport *client_transport(const struct client *client);
+/* Appends the headers that every request needs, including its credentials. */
+void client_format_headers(const struct client *client, struct buf *head);
 /* Appends the headers that request a WebSocket with this subprotocol. */
 void client_format_upgrade(const char *protocol, struct buf *head);
 

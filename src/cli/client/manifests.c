@@ -223,7 +223,7 @@ static bool take_objects(struct cli *cli, struct manifests *manifests,
 }
 
 static bool load_file(struct cli *cli, struct manifests *manifests, const char *file,
-                      const char *namespace_wanted)
+                      const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
     struct buf text = BUF_INIT;
@@ -236,11 +236,11 @@ static bool load_file(struct cli *cli, struct manifests *manifests, const char *
         (void)cli_fail(cli, &error);
         return false;
     }
-    bool good = model_load(buf_text(&text), text.size_bytes, namespace_wanted, NULL, &objects,
-                           &issues) == 0;
+    bool good = model_load(buf_text(&text), text.size_bytes, resource_namespace(arguments), NULL,
+                           &objects, &issues) == 0;
     print_issues(cli, manifests, &issues, standard ? "stdin" : file);
     if (good)
-        good = take_objects(cli, manifests, &objects, file, namespace_wanted);
+        good = take_objects(cli, manifests, &objects, file, cli_value(arguments, "namespace"));
     model_objects_fini(&objects);
     model_issues_fini(&issues);
     buf_fini(&text);
@@ -270,9 +270,7 @@ int manifests_load(struct cli *cli, const struct cli_arguments *arguments,
     if (find_files(arguments, ret_manifests, &error) < 0)
         return cli_fail(cli, &error);
     for (size_t i = 0; i < ret_manifests->files_count; i++)
-        good = load_file(cli, ret_manifests, ret_manifests->files[i],
-                         cli_value(arguments, "namespace")) &&
-               good;
+        good = load_file(cli, ret_manifests, ret_manifests->files[i], arguments) && good;
     if (good && ret_manifests->count == 0) {
         (void)error_set(&error, ERROR_INVALID, "no objects found in the files passed to -f");
         return cli_fail(cli, &error);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "arguments.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/object/adoption.h"
@@ -147,6 +148,8 @@ void resources_fini(struct resources *resources)
 const char *resource_namespace(const struct cli_arguments *arguments)
 {
     const char *name = cli_value(arguments, "namespace");
+    if (name == NULL)
+        name = arguments->context_namespace;
     return name != NULL ? name : MODEL_NAMESPACE_DEFAULT;
 }
 

@@ -1,28 +1,39 @@
-/* shoal kubeconfig: generates a kubeconfig for kubectl and Kubernetes client libraries. */
+/* shoal kubeconfig: generates a kubeconfig for shoal, kubectl and Kubernetes client libraries, and
+ * merges it into an existing file. */
+#include <errno.h>
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "access.h"
+#include "client/kubeconfig_file.h"
 #include "client/renamed.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/yaml_writer.h"
+#include "os/file.h"
 #include "output/output.h"
 
 /* The credential used when --access is not given. */
-#define ACCESS_DEFAULT "admin"
-#define SHARED_NAME    "shoal"
-#define PORT_DEFAULT   "6443"
+#define ACCESS_DEFAULT  "admin"
+#define SHARED_NAME     KUBECONFIG_SHARED_CONTEXT
+#define PORT_DEFAULT    "6443"
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_@"
 
-static const struct cli_option options[] = {
-    {.name = "access",
-     .value = "NAME",
-     .help = "Credential to use (default: " ACCESS_DEFAULT ", created if missing)"},
-    {.name = "dns-name",
-     .value = "NAME[:PORT]",
-     .help =
-         "DNS name for the context \"" SHARED_NAME "\" (default: shoal.internal:" PORT_DEFAULT ")"},
-    {.name = NULL},
-};
+#define OPTION_ACCESS                                                                              \
+    {                                                                                              \
+        .name = "access", .value = "NAME",                                                         \
+        .help = "Credential to use (default: " ACCESS_DEFAULT ", created if missing)"              \
+    }
+#define OPTION_DNS_NAME                                                                            \
+    {                                                                                              \
+        .name = "dns-name", .value = "NAME[:PORT]",                                                \
+        .help = "DNS name for the context \"" SHARED_NAME                                          \
+                "\" (default: shoal.internal:" PORT_DEFAULT ")"                                    \
+    }
 
 /* Gets a new token for the credential, creating the default credential if necessary. */
 static int get_token(struct client *client, const char *name, json_t **ret_access,
@@ -97,39 +108,50 @@ static json_t *compose(const json_t *access, const json_t *servers, const char *
                      field_text(access, "token"));
 }
 
-static int run_kubeconfig(struct cli *cli, const struct cli_arguments *arguments)
+/* Asks the cluster for a new token. `ret_config` receives a new reference. */
+static int generate(struct cli *cli, const struct cli_arguments *arguments, json_t **ret_config,
+                    struct error *error)
 {
-    struct error error = ERROR_INIT;
     struct client *client = NULL;
-    json_t *access = NULL, *servers = NULL, *config = NULL;
-    int result = cli_connect(cli, arguments, &client, &error);
+    json_t *access = NULL, *servers = NULL;
+    int result = cli_connect(cli, arguments, &client, error);
     if (result == 0)
-        result = client_get(client, "/shoal/v1/servers", &servers, &error);
+        result = client_get(client, "/shoal/v1/servers", &servers, error);
     if (result == 0 && json_array_size(field_at(servers, "items")) == 0)
-        result = error_set(&error, ERROR_UNAVAILABLE,
+        result = error_set(error, ERROR_UNAVAILABLE,
                            "no node serves the Kubernetes API: all run with --api-port none");
     if (result == 0)
-        result = get_token(client, cli_value(arguments, "access"), &access, &error);
+        result = get_token(client, cli_value(arguments, "access"), &access, error);
     if (result == 0) {
-        config = compose(access, servers, cli_value(arguments, "dns-name"));
-        result = output_document(cli, config, true, &error);
-    }
-    if (result == 0)
+        *ret_config = compose(access, servers, cli_value(arguments, "dns-name"));
         (void)fprintf(cli->io.err,
                       "Credential %s (%s) expires %s. To revoke it now: shoal access revoke %s\n",
                       field_text(access, "name"), field_text(access, "role"),
                       field_text(access, renamed_key(access, "expires")),
                       field_text(access, "name"));
-    json_decref(config);
+    }
     json_decref(access);
     json_decref(servers);
+    return result;
+}
+
+static int run_kubeconfig(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    json_t *config = NULL;
+    int result = generate(cli, arguments, &config, &error);
+    if (result == 0)
+        result = output_document(cli, config, true, &error);
+    json_decref(config);
     return result == 0 ? CLI_OK : cli_fail(cli, &error);
 }
+
+static const struct cli_option options[] = {OPTION_ACCESS, OPTION_DNS_NAME, {.name = NULL}};
 
 const struct cli_command command_kubeconfig = {
     .name = "kubeconfig",
     .synopsis = "",
-    .summary = "Print a kubeconfig file for kubectl",
+    .summary = "Print a kubeconfig file for shoal and kubectl",
     .description =
         "The file has a new token and one context per node, named after the node. Any node serves\n"
         "the whole cluster. The context \"" SHARED_NAME
@@ -143,4 +165,146 @@ const struct cli_command command_kubeconfig = {
     .options = options,
     .remote = true,
     .run = run_kubeconfig,
+};
+
+/* ---- kubeconfig merge */
+
+static int read_input(struct cli *cli, const char *file, json_t **ret_config, struct error *error)
+{
+    struct buf text;
+    char piece[4096];
+    int result = 0;
+    buf_init(&text, KUBECONFIG_BYTES_MAX);
+    if (strcmp(file, "-") != 0)
+        result = file_read(AT_FDCWD, file, 0, KUBECONFIG_BYTES_MAX, &text, error);
+    else
+        for (size_t size_bytes;
+             !text.overflowed && (size_bytes = fread(piece, 1, sizeof(piece), cli->io.in)) > 0;)
+            buf_append(&text, piece, size_bytes);
+    if (result == 0)
+        result = kubeconfig_parse(&text, ret_config, error);
+    buf_fini(&text);
+    return result;
+}
+
+/* Finds the file to change, following symbolic links, and creates its directory if necessary. */
+static int find_destination(struct cli *cli, const struct cli_arguments *arguments,
+                            struct buf *path, struct error *error)
+{
+    char resolved[PATH_MAX];
+    struct buf paths = BUF_INIT;
+    if (cli_value(arguments, "into") != NULL) {
+        buf_append_text(path, cli_value(arguments, "into"));
+    } else if (cli_default_kubeconfig(cli, &paths)) {
+        const char *first = buf_text(&paths) + strspn(buf_text(&paths), ":");
+        buf_append(path, first, strcspn(first, ":"));
+    }
+    buf_fini(&paths);
+    if (path->size_bytes == 0)
+        return error_set(error, ERROR_INVALID, "$HOME is not set; name the file with --into");
+    const char *slash = strrchr(buf_text(path), '/');
+    if (realpath(buf_text(path), resolved) != NULL) {
+        buf_clear(path);
+        buf_append_text(path, resolved);
+    } else if (slash != NULL) {
+        (void)snprintf(resolved, sizeof(resolved), "%.*s", (int)(slash - buf_text(path)),
+                       buf_text(path));
+        (void)mkdir(resolved, 0700);
+    }
+    return 0;
+}
+
+/* Writes the merged kubeconfig to `fd`. */
+static int write_merged(const struct cli_arguments *arguments, const char *path, const char *name,
+                        const json_t *added, int fd, struct error *error)
+{
+    struct buf text = BUF_INIT;
+    json_t *config = NULL;
+    int result = kubeconfig_read(path, &config, error);
+    if (result == 0)
+        result =
+            kubeconfig_merge(config, added, name, cli_flag(arguments, "replace", false), error);
+    if (result == 0)
+        result = model_yaml_write(config, &text, error);
+    if (result == 0 && (fd_write_all(fd, text.data, text.size_bytes) < 0 || fsync(fd) < 0))
+        result = error_set_errno(error, errno, "cannot write %s", path);
+    json_decref(config);
+    buf_fini(&text);
+    return result;
+}
+
+/* kubectl holds PATH.lock while it changes a file. Writing the new content to that file and
+ * renaming it both replaces the kubeconfig atomically and releases the lock. */
+static int merge_into(const struct cli_arguments *arguments, const char *path, const char *name,
+                      const json_t *added, struct error *error)
+{
+    struct buf lock = BUF_INIT;
+    buf_printf(&lock, "%s.lock", path);
+    int fd = open(buf_text(&lock), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    int result = fd < 0 ? error_set_errno(error, errno, "cannot create %s", buf_text(&lock))
+                        : write_merged(arguments, path, name, added, fd, error);
+    if (result == 0 && rename(buf_text(&lock), path) < 0)
+        result = error_set_errno(error, errno, "cannot replace %s", path);
+    if (result < 0 && fd >= 0)
+        (void)unlink(buf_text(&lock));
+    fd_close(fd);
+    buf_fini(&lock);
+    return result;
+}
+
+static int run_merge(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct buf path = BUF_INIT;
+    json_t *added = NULL;
+    const char *name =
+        cli_value(arguments, "name") != NULL ? cli_value(arguments, "name") : SHARED_NAME;
+    bool has_file = cli_operands_count(arguments) > 0;
+    if (cli_operands_count(arguments) > 1)
+        return cli_usage_error(cli, arguments, "specify at most one file");
+    if (has_file &&
+        (cli_value(arguments, "access") != NULL || cli_value(arguments, "dns-name") != NULL))
+        return cli_usage_error(cli, arguments, "--access and --dns-name do not apply to a file");
+    if (name[0] == '\0' || name[strspn(name, NAME_CHARACTERS)] != '\0')
+        return cli_usage_error(cli, arguments, "--name may contain only letters, digits and .-_@");
+    int result = find_destination(cli, arguments, &path, &error);
+    if (result == 0)
+        result = has_file ? read_input(cli, cli_operand(arguments, 0), &added, &error)
+                          : generate(cli, arguments, &added, &error);
+    if (result == 0)
+        result = merge_into(arguments, buf_text(&path), name, added, &error);
+    if (result == 0)
+        (void)fprintf(cli->io.out, "The current context of %s is now \"%s\".\n", buf_text(&path),
+                      name);
+    json_decref(added);
+    buf_fini(&path);
+    return result == 0 ? CLI_OK : cli_fail(cli, &error);
+}
+
+static const struct cli_option merge_options[] = {
+    {.name = "name", .value = "NAME", .help = "Name of the context (default: " SHARED_NAME ")"},
+    {.name = "into",
+     .value = "FILE",
+     .help = "File to change (default: the first of $KUBECONFIG, or ~/.kube/config)"},
+    {.name = "replace", .help = "Replace another cluster that has the same name"},
+    OPTION_ACCESS,
+    OPTION_DNS_NAME,
+    {.name = NULL},
+};
+
+const struct cli_command command_kubeconfig_merge = {
+    .name = "kubeconfig merge",
+    .synopsis = "[FILE]",
+    .summary = "Add a cluster to your kubeconfig file",
+    .description = "Reads the output of `shoal kubeconfig` from FILE, or from stdin if FILE is -. "
+                   "Without FILE,\n"
+                   "asks the cluster for a new token. Adds the context NAME, makes it the current "
+                   "one, and adds\n"
+                   "a context NAME/NODE for each node. Other entries are kept; comments are not.",
+    .examples = "ssh host1 sudo shoal kubeconfig | shoal kubeconfig merge -\n"
+                "shoal kubeconfig merge alice.kubeconfig --name staging",
+    .options = merge_options,
+    .operands = CLI_OPERANDS_FILES,
+    .remote = true,
+    .run = run_merge,
 };

@@ -172,5 +172,6 @@ const struct cli_command command_leave = {
                 "shoal leave --timeout 10m",
     .options = options,
     .remote = true,
+    .acts_on_one_node = true,
     .run = run_leave,
 };

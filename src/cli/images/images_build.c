@@ -180,13 +180,10 @@ static const char **values_of(const struct cli_arguments *arguments, const char 
 static int run_build(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
-    const char *server = cli_value(arguments, "server");
     const char *progress = cli_value(arguments, "progress");
-    if (server == NULL)
-        server = cli->io.environment("SHOAL_SERVER");
     if (cli_operands_count(arguments) != 1)
         return cli_usage_error(cli, arguments, "specify one build context directory, such as .");
-    if (server != NULL && strncmp(server, "unix:", 5) != 0)
+    if (!cli_target_is_local(cli))
         return cli_usage_error(cli, arguments,
                                "building requires a local agent; run this command on a node");
     if (progress != NULL && strcmp(progress, "plain") != 0 && strcmp(progress, "quiet") != 0)

@@ -240,7 +240,9 @@ static void open_source(struct source *source)
     /* `sinceTime` is rounded down to a second, so write_line() skips the repeated lines. */
     if (source->skip[0] != '\0')
         buf_printf(&head, "&sinceTime=%.19sZ", source->skip);
-    buf_append_text(&head, " HTTP/1.1\r\nHost: shoal\r\nConnection: close\r\n\r\n");
+    buf_append_text(&head, " HTTP/1.1\r\n");
+    client_format_headers(merge->client, &head);
+    buf_append_text(&head, "Connection: close\r\n\r\n");
     transport->write(source->stream, (struct bytes){head.data, head.size_bytes});
     buf_fini(&head);
 }

@@ -244,7 +244,8 @@ static void send_request(struct relay *relay)
     buf_append_text(&head, "GET ");
     resource_path(model_kind_info(MODEL_KIND_POD), port->forward->namespace_name,
                   buf_text(&port->forward->pod), &head);
-    buf_printf(&head, "/portforward?ports=%u HTTP/1.1\r\nHost: shoal\r\n", port->remote);
+    buf_printf(&head, "/portforward?ports=%u HTTP/1.1\r\n", port->remote);
+    client_format_headers(port->forward->client, &head);
     client_format_upgrade("v4.channel.k8s.io", &head);
     buf_append_text(&head, "\r\n");
     relay->http.may_upgrade = true;

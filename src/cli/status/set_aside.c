@@ -107,6 +107,7 @@ const struct cli_command command_set_aside_list = {
         "cluster has already dropped. It removes them and keeps a copy of each. The copies\n"
         "have no effect, and exist only on that node.",
     .remote = true,
+    .acts_on_one_node = true,
     .run = run_list,
 };
 
@@ -119,6 +120,7 @@ const struct cli_command command_set_aside_restore = {
         "`shoal volume list` shows the old one as orphaned.",
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,
+    .acts_on_one_node = true,
     .run = run_restore,
 };
 
@@ -130,5 +132,6 @@ const struct cli_command command_set_aside_discard = {
     .options = discard_options,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,
+    .acts_on_one_node = true,
     .run = run_discard,
 };

@@ -33,6 +33,7 @@ struct cli_program {
     void (*print_build)(FILE *out); /* Prints build details for `shoal version`; may be NULL. */
     const struct cli_command *const *commands; /* Added to the client commands; NULL-terminated. */
     cli_transport_factory transport_factory;
+    bool (*runs_on_node)(void); /* Whether this user administers an agent on this machine. */
     /* Implements `shoal backup --data-dir`: writes the state of a stopped agent to a new file. */
     int (*backup_offline)(const char *data_dir, const char *file, bool with_keys,
                           struct error *error);

@@ -30,7 +30,7 @@ struct cli_option {
 
 /* Options that several commands share. */
 /* clang-format off */
-#define CLI_OPTION_NAMESPACE {"namespace", "NAME", "Namespace (default: default)", 'n', false}
+#define CLI_OPTION_NAMESPACE {"namespace", "NAME", "Namespace (default: the context's, or default)", 'n', false}
 #define CLI_OPTION_CONTAINER \
     {"container", "NAME", "Container name, if the pod has several", 'c', false}
 #define CLI_OPTION_MANIFESTS \
@@ -60,7 +60,9 @@ struct cli_command {
     const struct cli_option *options; /* NULL if the command has no options of its own. */
     enum cli_operands operands;
     unsigned own_operands; /* If 1 or 2, option parsing stops after this many operands. */
-    bool remote;           /* Connects to an agent, so also accepts --server and --token-file. */
+    bool remote;           /* Connects to an agent, so also accepts --server and --kubeconfig. */
+    /* Changes the node that it talks to, so that node is never chosen implicitly. */
+    bool acts_on_one_node;
     int (*run)(struct cli *cli, const struct cli_arguments *arguments); /* Returns an exit code. */
     /* Alternative to `run` that receives the unparsed arguments (argv[0] is the command). */
     int (*main)(int argc, char **argv);

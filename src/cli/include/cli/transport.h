@@ -1,5 +1,5 @@
 /* The client's network interface: a byte stream to an agent's API. The cmd module implements it for
- * the local socket and for sealed tunnels; tests implement it in memory. */
+ * the local socket, sealed tunnels and HTTPS; tests implement it in memory. */
 #ifndef SHOAL_CLI_TRANSPORT_H
 #define SHOAL_CLI_TRANSPORT_H
 
@@ -9,10 +9,19 @@
 #include "base/buf.h"
 #include "base/error.h"
 
-/* The agent's address as the user gave it. */
+#define CLI_SERVER_URLS_MAX 8
+
+/* The agent's address as the user or a kubeconfig gave it. */
 struct cli_server {
-    const char *address;    /* "unix:PATH" or "HOST[:PORT]" */
-    const char *token_file; /* NULL if not given. Required for a remote agent. */
+    const char *address;    /* "unix:PATH", "HOST[:PORT]", or the first of `urls`. */
+    const char *token_file; /* The cluster token, which "HOST[:PORT]" requires. May be NULL. */
+    /* The remaining members come from a kubeconfig. Each pointer may be NULL. */
+    const char *urls[CLI_SERVER_URLS_MAX]; /* Nodes of one cluster, in order of preference. */
+    size_t urls_count;
+    const char *token;    /* The bearer token. */
+    const char *ca_pem;   /* Trusted instead of the host's roots. */
+    const char *tls_name; /* Verified instead of the URL's host. */
+    bool skip_verify;
 };
 
 /* Called from the event loop, never from inside a `cli_transport` function. Every callback except
@@ -38,6 +47,9 @@ struct cli_transport {
     bool (*is_writable)(void *stream);
     /* Suspends `on_data`, except for data already read. NULL if the transport cannot pause. */
     void (*pause)(void *stream, bool paused);
+    /* Makes new streams start with the next node. Returns false if there is only one. NULL if the
+     * transport has no choice of nodes. */
+    bool (*fail_over)(void *context);
     /* Closes the stream. No callbacks follow. */
     void (*close)(void *stream);
     /* Frees the transport. Close all streams first, and run the event loop to completion

@@ -1,0 +1,313 @@
+#include "kubeconfig_file.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "base/ascii.h"
+#include "base/base64.h"
+#include "base/memory.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/yaml_reader.h"
+#include "os/file.h"
+
+#define CA_DATA "certificate-authority-data"
+#define CA_FILE "certificate-authority"
+
+static const char *const lists[] = {"clusters", "contexts", "users"};
+#define LISTS_COUNT (sizeof(lists) / sizeof(lists[0]))
+
+/* Returns the part `part` of the first entry with this name, or NULL. */
+static json_t *find(const json_t *config, const char *list, const char *name, const char *part)
+{
+    return json_object_get(field_find(json_object_get(config, list), "name", name), part);
+}
+
+/* ---- Reading */
+
+int kubeconfig_parse(const struct buf *text, json_t **ret_config, struct error *error)
+{
+    struct model_documents documents;
+    if (model_documents_parse(buf_text(text), text->size_bytes, &MODEL_LIMITS_DEFAULT, &documents,
+                              error) < 0)
+        return -1;
+    json_t *config = documents.count > 0
+                         ? json_incref(documents.items[0].json)
+                         : json_pack("{s:s, s:s}", "apiVersion", "v1", "kind", "Config");
+    const char *kind = field_text(config, "kind");
+    bool is_valid = documents.count <= 1 && json_is_object(config) &&
+                    (kind[0] == '\0' || strcmp(kind, "Config") == 0);
+    model_documents_fini(&documents);
+    for (size_t i = 0; is_valid && i < LISTS_COUNT; i++) {
+        const json_t *list = json_object_get(config, lists[i]);
+        if (list == NULL || json_is_null(list))
+            (void)json_object_set_new(config, lists[i], json_array());
+        else
+            is_valid = json_is_array(list);
+    }
+    if (!is_valid) {
+        json_decref(config);
+        return error_set(error, ERROR_INVALID, "not a kubeconfig file");
+    }
+    *ret_config = config;
+    return 0;
+}
+
+int kubeconfig_read(const char *path, json_t **ret_config, struct error *error)
+{
+    struct buf text = BUF_INIT;
+    int result = file_read_optional(path, KUBECONFIG_BYTES_MAX, &text, error);
+    if (result == 0 && kubeconfig_parse(&text, ret_config, error) < 0)
+        result = error_prefix(error, "%s", path);
+    buf_fini(&text);
+    return result;
+}
+
+static void resolve_path(json_t *object, const char *key, const char *file)
+{
+    const char *path = field_text(object, key), *slash = strrchr(file, '/');
+    if (path[0] != '\0' && path[0] != '/' && slash != NULL)
+        (void)json_object_set_new(object, key,
+                                  json_sprintf("%.*s/%s", (int)(slash - file), file, path));
+}
+
+static int append_file(json_t *config, const char *path, struct error *error)
+{
+    json_t *added = NULL, *entry = NULL;
+    size_t index = 0;
+    if (kubeconfig_read(path, &added, error) < 0)
+        return -1;
+    for (size_t i = 0; i < LISTS_COUNT; i++)
+        json_array_foreach(json_object_get(added, lists[i]), index, entry)
+        {
+            resolve_path(json_object_get(entry, "cluster"), CA_FILE, path);
+            resolve_path(json_object_get(entry, "user"), "tokenFile", path);
+            (void)json_array_append(json_object_get(config, lists[i]), entry);
+        }
+    if (field_text(config, "current-context")[0] == '\0')
+        (void)json_object_set_new(config, "current-context",
+                                  json_string(field_text(added, "current-context")));
+    json_decref(added);
+    return 0;
+}
+
+int kubeconfig_read_list(const char *paths, json_t **ret_config, struct error *error)
+{
+    json_t *config = json_pack("{s:[], s:[], s:[]}", "clusters", "contexts", "users");
+    char *copy = mem_strdup(paths), *rest = NULL;
+    int result = 0;
+    for (char *path = strtok_r(copy, ":", &rest); path != NULL && result == 0;
+         path = strtok_r(NULL, ":", &rest))
+        result = append_file(config, path, error);
+    mem_free(copy);
+    if (result == 0)
+        *ret_config = config;
+    else
+        json_decref(config);
+    return result;
+}
+
+/* ---- Selecting a context */
+
+static const char *optional_text(const json_t *json, const char *key)
+{
+    const char *text = field_text(json, key);
+    return text[0] != '\0' ? text : NULL;
+}
+
+static int read_token(const json_t *user, struct buf *token, struct error *error)
+{
+    const char *file = optional_text(user, "tokenFile");
+    struct buf text = BUF_INIT;
+    if (file == NULL)
+        buf_append_text(&text, field_text(user, "token"));
+    int result =
+        file != NULL ? file_read(AT_FDCWD, file, 0, KUBECONFIG_BYTES_MAX, &text, error) : 0;
+    size_t size_bytes = 0;
+    while (size_bytes < text.size_bytes && isgraph(text.data[size_bytes]))
+        size_bytes++;
+    buf_append(token, text.data, size_bytes);
+    buf_fini(&text);
+    if (result == 0 && size_bytes == 0)
+        return error_set(error, ERROR_INVALID,
+                         "its user has no token, so it is not a Shoal cluster; choose another "
+                         "context with --context");
+    return result;
+}
+
+static int read_authority(const json_t *cluster, struct buf *pem, struct error *error)
+{
+    const char *data = optional_text(cluster, CA_DATA), *file = optional_text(cluster, CA_FILE);
+    if (data == NULL)
+        return file != NULL ? file_read(AT_FDCWD, file, 0, KUBECONFIG_BYTES_MAX, pem, error) : 0;
+    if (!base64_is_valid(data))
+        return error_set(error, ERROR_INVALID, CA_DATA " is not valid base64");
+    base64_decode(data, pem);
+    return 0;
+}
+
+static bool has_same_authority(const json_t *a, const json_t *b)
+{
+    return optional_text(a, CA_DATA) != NULL &&
+           strcmp(field_text(a, CA_DATA), field_text(b, CA_DATA)) == 0;
+}
+
+static void add_url(struct cli_server *server, const char *url)
+{
+    for (size_t i = 0; i < server->urls_count; i++)
+        if (strcmp(server->urls[i], url) == 0)
+            return;
+    if (server->urls_count < CLI_SERVER_URLS_MAX)
+        server->urls[server->urls_count++] = url;
+}
+
+static int select_cluster(const json_t *config, const json_t *cluster,
+                          struct kubeconfig_context *context, struct error *error)
+{
+    struct cli_server *server = &context->server;
+    const json_t *entry = NULL;
+    size_t index = 0;
+    if (read_authority(cluster, &context->ca_pem, error) < 0)
+        return -1;
+    server->address = field_text(cluster, "server");
+    server->ca_pem = context->ca_pem.size_bytes > 0 ? buf_text(&context->ca_pem) : NULL;
+    server->tls_name = optional_text(cluster, "tls-server-name");
+    server->skip_verify = field_true(cluster, "insecure-skip-tls-verify");
+    add_url(server, server->address);
+    json_array_foreach(json_object_get(config, "clusters"), index, entry)
+    {
+        const json_t *other = json_object_get(entry, "cluster");
+        const char *url = field_text(other, "server");
+        if (!server->skip_verify && has_same_authority(cluster, other) &&
+            string_has_prefix(url, "https://"))
+            add_url(server, url);
+    }
+    return 0;
+}
+
+static bool is_node_context(const json_t *config, const char *name)
+{
+    const json_t *entry = NULL;
+    size_t index = 0;
+    json_array_foreach(json_object_get(config, "contexts"), index, entry)
+    {
+        const char *other = field_text(entry, "name");
+        if (string_has_prefix(other, name) && other[strlen(name)] == '/')
+            return false;
+    }
+    return strcmp(name, KUBECONFIG_SHARED_CONTEXT) != 0;
+}
+
+int kubeconfig_select(const json_t *config, const char *name,
+                      struct kubeconfig_context *ret_context, struct error *error)
+{
+    *ret_context = (struct kubeconfig_context){.namespace_name = NULL};
+    if (name == NULL && (name = optional_text(config, "current-context")) == NULL)
+        return error_set(error, ERROR_NOT_FOUND,
+                         "there is no current context; choose one with --context, or add one with "
+                         "`shoal kubeconfig merge`");
+    const json_t *context = find(config, "contexts", name, "context");
+    const json_t *cluster = find(config, "clusters", field_text(context, "cluster"), "cluster");
+    if (context == NULL || cluster == NULL)
+        return error_set(error, ERROR_NOT_FOUND, "%scontext \"%.200s\" does not exist",
+                         context != NULL ? "the cluster of " : "", name);
+    ret_context->is_node = is_node_context(config, name);
+    ret_context->namespace_name = optional_text(context, "namespace");
+    if (read_token(find(config, "users", field_text(context, "user"), "user"), &ret_context->token,
+                   error) < 0 ||
+        select_cluster(config, cluster, ret_context, error) < 0)
+        return error_prefix(error, "context \"%.200s\"", name);
+    ret_context->server.token = buf_text(&ret_context->token);
+    return 0;
+}
+
+void kubeconfig_context_fini(struct kubeconfig_context *context)
+{
+    buf_fini(&context->ca_pem);
+    buf_fini(&context->token);
+}
+
+/* ---- Merging */
+
+static void remove_entries(json_t *list, const char *name)
+{
+    size_t size_bytes = strlen(name);
+    for (size_t i = json_array_size(list); i-- > 0;) {
+        const char *other = field_text(json_array_get(list, i), "name");
+        if (strncmp(other, name, size_bytes) == 0 &&
+            (other[size_bytes] == '\0' || other[size_bytes] == '/'))
+            (void)json_array_remove(list, i);
+    }
+}
+
+/* Copies only the listed fields, so that a file from elsewhere cannot make kubectl run a program or
+ * read a local file. */
+static json_t *copy_fields(const json_t *from, const char *const *keys)
+{
+    json_t *copy = json_object();
+    for (; *keys != NULL; keys++)
+        if (optional_text(from, *keys) != NULL)
+            (void)json_object_set(copy, *keys, json_object_get(from, *keys));
+    return copy;
+}
+
+/* Takes ownership of `name`. */
+static void add_context(json_t *config, json_t *name, const json_t *cluster, const char *user,
+                        const char *namespace_name)
+{
+    static const char *const keys[] = {"server", CA_DATA, "tls-server-name", NULL};
+    (void)json_array_append_new(
+        json_object_get(config, "clusters"),
+        json_pack("{s:O, s:o}", "name", name, "cluster", copy_fields(cluster, keys)));
+    (void)json_array_append_new(json_object_get(config, "contexts"),
+                                json_pack("{s:O, s:{s:O, s:s, s:s*}}", "name", name, "context",
+                                          "cluster", name, "user", user, "namespace",
+                                          namespace_name));
+    json_decref(name);
+}
+
+static bool is_taken(const json_t *config, const char *name, const json_t *cluster)
+{
+    bool is_used = false;
+    for (size_t i = 0; i < LISTS_COUNT; i++)
+        is_used = is_used || field_find(json_object_get(config, lists[i]), "name", name) != NULL;
+    return is_used && !has_same_authority(cluster, find(config, "clusters", name, "cluster"));
+}
+
+int kubeconfig_merge(json_t *config, const json_t *added, const char *name, bool replace,
+                     struct error *error)
+{
+    const json_t *context =
+        find(added, "contexts", field_text(added, "current-context"), "context");
+    const json_t *cluster = find(added, "clusters", field_text(context, "cluster"), "cluster");
+    const json_t *user = find(added, "users", field_text(context, "user"), "user");
+    const json_t *entry = NULL;
+    size_t index = 0;
+    if (optional_text(cluster, CA_DATA) == NULL || optional_text(user, "token") == NULL)
+        return error_set(error, ERROR_INVALID, "the input is not the output of `shoal kubeconfig`");
+    if (!replace && is_taken(config, name, cluster))
+        return error_set(error, ERROR_EXISTS,
+                         "the name \"%s\" belongs to another cluster; choose another with --name, "
+                         "or use --replace",
+                         name);
+    /* A namespace that the user chose survives a new token. */
+    json_t *previous = json_incref(find(config, "contexts", name, "context"));
+    const char *namespace_name = optional_text(context, "namespace");
+    if (namespace_name == NULL && !replace)
+        namespace_name = optional_text(previous, "namespace");
+    for (size_t i = 0; i < LISTS_COUNT; i++)
+        remove_entries(json_object_get(config, lists[i]), name);
+    add_context(config, json_string(name), cluster, name, namespace_name);
+    json_array_foreach(json_object_get(added, "clusters"), index, entry)
+    {
+        const json_t *node = json_object_get(entry, "cluster");
+        if (strcmp(field_text(entry, "name"), KUBECONFIG_SHARED_CONTEXT) != 0)
+            add_context(config, json_sprintf("%s/%s", name, field_text(entry, "name")), node, name,
+                        namespace_name);
+    }
+    (void)json_array_append_new(
+        json_object_get(config, "users"),
+        json_pack("{s:s, s:{s:s}}", "name", name, "user", "token", field_text(user, "token")));
+    (void)json_object_set_new(config, "current-context", json_string(name));
+    json_decref(previous);
+    return 0;
+}

@@ -1,0 +1,46 @@
+/* Reads and merges kubeconfig files, with the rules of client-go's tools/clientcmd. */
+#ifndef SHOAL_CLI_CLIENT_KUBECONFIG_FILE_H
+#define SHOAL_CLI_CLIENT_KUBECONFIG_FILE_H
+
+#include <jansson.h>
+
+#include "base/buf.h"
+#include "base/error.h"
+#include "cli/transport.h"
+
+#define KUBECONFIG_BYTES_MAX ((size_t)8 << 20)
+/* The context in the output of `shoal kubeconfig` that is not a particular node. */
+#define KUBECONFIG_SHARED_CONTEXT "shoal"
+
+/* Parses one file's text. Empty text is an empty kubeconfig. `ret_config` receives a new reference
+ * in which "clusters", "contexts" and "users" are arrays. Fails with ERROR_INVALID. */
+int kubeconfig_parse(const struct buf *text, json_t **ret_config, struct error *error);
+/* Like kubeconfig_parse(), for a file. A missing file is an empty kubeconfig. */
+int kubeconfig_read(const char *path, json_t **ret_config, struct error *error);
+/* Reads a colon-separated list of files as one kubeconfig. The first file that defines a name wins.
+ * Relative paths in a file are resolved against its directory. */
+int kubeconfig_read_list(const char *paths, json_t **ret_config, struct error *error);
+
+/* What a client needs of one context. The strings point into the buffers or into the kubeconfig. */
+struct kubeconfig_context {
+    struct cli_server server;
+    const char *namespace_name; /* NULL if the context has none. */
+    bool is_node;               /* False for a context that stands for the whole cluster. */
+    struct buf ca_pem, token;
+};
+
+/* Resolves the context `name`, or the current context if it is NULL. The context's own server comes
+ * first. The other servers with the same certificate authority follow, because they belong to the
+ * same cluster. Free `ret_context` with kubeconfig_context_fini(), even after a failure. */
+int kubeconfig_select(const json_t *config, const char *name,
+                      struct kubeconfig_context *ret_context, struct error *error);
+void kubeconfig_context_fini(struct kubeconfig_context *context);
+
+/* Adds the output of `shoal kubeconfig` to `config`, as the context `name` and one context
+ * "NAME/NODE" per node, and makes `name` the current context. Earlier entries with these names are
+ * removed. Fails with ERROR_EXISTS, changing nothing, if they describe another cluster and
+ * `replace` is false. */
+int kubeconfig_merge(json_t *config, const json_t *added, const char *name, bool replace,
+                     struct error *error);
+
+#endif

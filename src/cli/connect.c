@@ -1,0 +1,144 @@
+/* Decides which agent a command talks to, and connects to it. The first of these applies:
+ *
+ * 1. --server, --kubeconfig or --context
+ * 2. $SHOAL_SERVER
+ * 3. $KUBECONFIG
+ * 4. the local agent, for root on a node
+ * 5. ~/.kube/config
+ *
+ * A kubeconfig often lists other clusters too. If the command line did not choose it, its server
+ * must prove that it is a Shoal node before it receives a request. */
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "arguments.h"
+#include "base/memory.h"
+#include "cli_internal.h"
+#include "client/client.h"
+#include "client/kubeconfig_file.h"
+
+/* The name that the certificate of every node contains; see API_COMMON_NAME. */
+#define COMMON_NAME "shoal.internal"
+
+struct cli_target {
+    json_t *config; /* NULL unless the agent comes from a kubeconfig. */
+    struct kubeconfig_context context;
+    struct error error; /* Reported only if the command connects. */
+};
+
+static const char *environment(const struct cli *cli, const char *name)
+{
+    const char *value = cli->io.environment(name);
+    return value != NULL && value[0] != '\0' ? value : NULL;
+}
+
+bool cli_default_kubeconfig(const struct cli *cli, struct buf *paths)
+{
+    if (environment(cli, "KUBECONFIG") != NULL)
+        buf_append_text(paths, environment(cli, "KUBECONFIG"));
+    else if (environment(cli, "HOME") != NULL)
+        buf_printf(paths, "%s/.kube/config", environment(cli, "HOME"));
+    return paths->size_bytes > 0;
+}
+
+static bool prefers_kubeconfig(const struct cli *cli, const struct cli_arguments *arguments,
+                               const char *default_paths)
+{
+    if (cli_value(arguments, "server") != NULL || environment(cli, "SHOAL_SERVER") != NULL ||
+        arguments->command->acts_on_one_node)
+        return false;
+    return environment(cli, "KUBECONFIG") != NULL ||
+           (access(default_paths, R_OK) == 0 && !cli->program->runs_on_node());
+}
+
+static int use_kubeconfig(struct cli_target *target, const char *paths, const char *context)
+{
+    if (kubeconfig_read_list(paths, &target->config, &target->error) < 0)
+        return -1;
+    if (kubeconfig_select(target->config, context, &target->context, &target->error) < 0)
+        return error_prefix(&target->error, "%s", paths);
+    return 0;
+}
+
+static void choose(const struct cli *cli, const struct cli_arguments *arguments,
+                   struct cli_target *target)
+{
+    struct cli_server *server = &target->context.server;
+    struct buf paths = BUF_INIT;
+    const char *file = cli_value(arguments, "kubeconfig");
+    const char *context = cli_value(arguments, "context");
+    (void)cli_default_kubeconfig(cli, &paths);
+    if ((file != NULL || context != NULL) && cli_value(arguments, "server") != NULL) {
+        (void)error_set(&target->error, ERROR_INVALID,
+                        "--server cannot be combined with --kubeconfig or --context");
+    } else if (file != NULL && access(file, R_OK) < 0) {
+        (void)error_set_errno(&target->error, errno, "cannot read %s", file);
+    } else if (file != NULL || context != NULL) {
+        if (use_kubeconfig(target, file != NULL ? file : buf_text(&paths), context) == 0 &&
+            arguments->command->acts_on_one_node)
+            server->urls_count = 1;
+    } else if (prefers_kubeconfig(cli, arguments, buf_text(&paths))) {
+        (void)use_kubeconfig(target, buf_text(&paths), NULL);
+        server->tls_name = COMMON_NAME;
+        server->skip_verify = false;
+    } else {
+        const char *address = cli_value(arguments, "server");
+        const char *token_file = cli_value(arguments, "token-file");
+        address = address != NULL ? address : environment(cli, "SHOAL_SERVER");
+        server->address = address != NULL ? address : CLI_SERVER_DEFAULT;
+        server->token_file = token_file != NULL ? token_file : environment(cli, "SHOAL_TOKEN_FILE");
+    }
+    buf_fini(&paths);
+}
+
+void cli_choose_target(struct cli *cli, struct cli_arguments *arguments)
+{
+    cli->target = MEM_NEW(struct cli_target);
+    choose(cli, arguments, cli->target);
+    arguments->context_namespace = cli->target->context.namespace_name;
+}
+
+bool cli_target_is_local(const struct cli *cli)
+{
+    const char *address = cli->target->context.server.address;
+    return cli->target->config == NULL && address != NULL && strncmp(address, "unix:", 5) == 0;
+}
+
+static void report_wait(void *context, const char *reason)
+{
+    const struct cli *cli = context;
+    (void)fprintf(cli->io.err, "Waiting: %s\n", reason);
+}
+
+int cli_connect(struct cli *cli, const struct cli_arguments *arguments, struct client **ret_client,
+                struct error *error)
+{
+    const struct cli_target *target = cli->target;
+    *ret_client = NULL;
+    if (target->error.code != ERROR_NONE) {
+        *error = target->error;
+        return -1;
+    }
+    if (arguments->command->acts_on_one_node && target->config != NULL &&
+        (cli_value(arguments, "context") == NULL || !target->context.is_node))
+        return error_set(error, ERROR_INVALID,
+                         "`shoal %s` acts on one node: choose that node's context with --context",
+                         arguments->command->name);
+    if (cli->client == NULL)
+        cli->client = client_new(cli->program->transport_factory, &target->context.server, error);
+    if (cli->client != NULL)
+        client_on_wait(cli->client, report_wait, cli);
+    *ret_client = cli->client;
+    return cli->client != NULL ? 0 : -1;
+}
+
+void cli_disconnect(struct cli *cli)
+{
+    client_free(cli->client);
+    if (cli->target == NULL)
+        return;
+    kubeconfig_context_fini(&cli->target->context);
+    json_decref(cli->target->config);
+    mem_free(cli->target);
+}

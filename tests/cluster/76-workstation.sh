@@ -1,0 +1,49 @@
+# shellcheck shell=bash
+# Runs `shoal` as an unprivileged user on m6, which has no agent, with a kubeconfig.
+# shellcheck source=tests/lib/kubectl.sh
+source "$SHOAL_ROOT/tests/lib/kubectl.sh"
+
+_as_user=(setpriv --reuid=65534 --regid=65534 --clear-groups env HOME=/tmp/user)
+_user() { machine_exec m6 "${_as_user[@]}" "$@"; }
+
+case_a_workstation_works_through_a_kubeconfig_and_fails_over() {
+    local bytes=$MACHINES_DIR/shared/bytes
+    given_cluster
+    kubectl_start
+    machine_exec m1 shoal create namespace desk
+    machine_exec m6 install -d -o 65534 /tmp/user
+    kubeconfig_make desk --role edit --namespace desk
+    _user shoal kubeconfig merge - <"$MACHINES_DIR/shared/desk.conf"
+    machine_exec m6 cp "$MACHINES_DIR/shared/kubectl" /tmp/user/
+    _user shoal apply -f - <<'YAML'
+apiVersion: v1
+kind: Pod
+metadata: {name: box, labels: {app: box}}
+spec:
+  nodeName: m3
+  terminationGracePeriodSeconds: 0
+  containers:
+  - {name: main, image: shoal.example/busybox:1, command: [/bin/sh, -c, 'echo hello; mkdir -p /tmp; exec httpd -f -h /tmp']}
+YAML
+    _user shoal wait pod/box --for=condition=Ready --timeout=60s
+    expect_equal "kubectl reads the merged file" pod/box "$(_user /tmp/user/kubectl --context shoal/m2 get pods -o name)"
+    expect_soon 20 "logs of several pods" eval '_user shoal logs -l app=box | grep hello'
+    head -c 10000000 /dev/urandom >"$bytes"
+    expect_equal "exec" "$(sha256sum <"$bytes")" "$(_user shoal exec -i box tee /tmp/bytes <"$bytes" | sha256sum)"
+    machine_spawn m6 forward "${_as_user[@]}" shoal port-forward box 8080:80
+    expect_soon 20 "port-forward listens" grep -q "127.0.0.1:8080" "$(machine_log m6 forward)"
+    expect_equal "port-forward" "$(sha256sum <"$bytes")" "$(machine_exec m6 curl -s http://127.0.0.1:8080/bytes | sha256sum)"
+    machine_signal m6 forward TERM
+    expect_fail 1 _user shoal get pods -n default
+    expect_match "another namespace" 'User "desk" cannot list' "$output"
+
+    # The context's own node stops responding, without refusing the connection.
+    machine_exec m6 nft -f - <<<"table ip desk { chain out { type filter hook output priority 0; ip daddr $(machine_address m1) drop; }; }"
+    expect_match "failover" "box.* deleted" "$(_user shoal delete pod box)"
+    machine_exec m6 nft delete table ip desk
+
+    machine_exec m1 shoal access revoke desk
+    expect_soon 20 "a revoked token is explained" eval '{ _user shoal get pods 2>&1 || true; } | grep "was revoked"'
+    machine_exec m1 shoal delete namespace desk
+    machine_exec m6 rm -r /tmp/user
+}
