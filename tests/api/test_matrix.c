@@ -107,6 +107,7 @@ static const struct {
     {"GET /shoal/v1/nodes/{name}/net", OWNER},
     {"PUT /shoal/v1/nodes/{name}/ban", OWNER},
     {"DELETE /shoal/v1/nodes/{name}/ban", OWNER},
+    {"GET /shoal/v1/problems", AUTHENTICATED},
     {"GET /shoal/v1/quarantines", CLUSTER},
     {"DELETE /shoal/v1/quarantines/{name}", OWNER},
     {"GET /shoal/v1/requests", CLUSTER},

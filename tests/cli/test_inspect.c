@@ -150,221 +150,166 @@ START_TEST(test_describe_deployment_and_node)
 }
 END_TEST
 
-#define INGRESS(name, addresses, problems)                                                         \
-    "{\"metadata\":{\"name\":\"" name "\"},\"status\":{\"loadBalancer\":{\"ingress\":[" addresses  \
-    "]},\"shoal\":{\"problems\":[" problems "]}}}"
-#define AT_M1   "{\"ip\":\"10.0.0.1\"}"
-#define WELL    INGRESS("well", AT_M1, "")
-#define LOST    INGRESS("shop", AT_M1, "\"there is no Service wbe\",\"there is no Secret tls\"")
-#define STOPPED INGRESS("next", AT_M1, "\"this canary is stopped: too many errors\"")
-#define FOREIGN INGRESS("other", "", "\"its IngressClass x belongs to another controller\"")
-
-#define SERVICE(name, reason, message)                                                             \
-    "{\"metadata\":{\"name\":\"" name "\",\"namespace\":\"n\"},\"status\":{\"conditions\":[{"      \
-    "\"status\":\"False\",\"reason\":\"" reason "\",\"message\":\"" message "\"}]}}"
-
-#define QUARANTINE(name, current)                                                                  \
-    "{\"object\":{\"resource\":\"job\",\"namespace\":\"lab\",\"name\":\"" name                     \
-    "\"},\"current\":" current "}"
+#define REPORT(namespace_name, items)                                                              \
+    "{\"node\":\"m1\",\"namespace\":\"" namespace_name "\",\"items\":[" items "]}"
+#define PROBLEM(severity, message, count, label)                                                   \
+    "{\"severity\":\"" severity "\",\"details\":[{\"message\":\"" message "\",\"count\":" #count   \
+    ",\"objects\":[{\"label\":\"" label "\"}]}]}"
+#define EMPTY                                                                                      \
+    {                                                                                              \
+        .status = 200, .body = LIST("")                                                            \
+    }
+#define FORBIDDEN                                                                                  \
+    {                                                                                              \
+        .status = 403, .body = "{\"message\":\"forbidden\"}"                                       \
+    }
+#define PULLS(label) PROBLEM("error", "no such image", 1, label)
+#define FAILURES                                                                                   \
+    PROBLEM("error", "back-off\\u001b[2J", 1, "pod/eater on m3")                                   \
+    "," PULLS("pod/a") "," PULLS("pod/b") "," PULLS("pod/c") "," PULLS("pod/d")
 
 START_TEST(test_status)
 {
     static const struct fake_exchange script[] = {
+        {.request = "GET /shoal/v1/problems", .status = 200, .body = REPORT("", FAILURES)},
         {.request = "GET /shoal/v1/gossip", .status = 200, .body = GOSSIP},
         {.request = "GET /api/v1/nodes",
          .status = 200,
          .body = LIST(NODE("m2", "suspect", "Unknown") "," NODE("m1", "alive", "True"))},
+        {.request = "GET /shoal/v1/quarantines", .status = 200, .body = LIST("")},
         {.request = "GET /apis/apps/v1/deployments", .status = 200, .body = LIST(DEPLOYMENT)},
         {.request = "GET /apis/apps/v1/statefulsets", .status = 200, .body = LIST("")},
         {.request = "GET /apis/apps/v1/daemonsets", .status = 200, .body = LIST(DAEMONSET)},
         {.request = "GET /apis/apps/v1/replicasets", .status = 200, .body = LIST("")},
         {.request = "GET /api/v1/replicationcontrollers", .status = 200, .body = LIST("")},
-        {.request = "GET /apis/batch/v1/jobs", .status = 200, .body = LIST("")},
         {.request = "GET /api/v1/persistentvolumeclaims", .status = 200, .body = LIST("")},
-        {.request = "GET /apis/networking.k8s.io/v1/ingresses",
-         .status = 200,
-         .body = LIST(WELL "," LOST "," STOPPED "," FOREIGN)},
-        {.request = "GET /api/v1/services",
-         .status = 200,
-         .body = LIST(SERVICE("idle", "NoEndpoints", "no pod matches") "," SERVICE(
-             "front", "PortTaken", "port 80 is taken"))},
         {.request = "GET /api/v1/pods",
          .status = 200,
-         .body = LIST(RUNNING("web-0", "m1") "," RUNNING("web-1", "m2") "," KILLED)},
-        {.request = "GET /shoal/v1/quarantines",
-         .status = 200,
-         .body = LIST(QUARANTINE("bad", "true") "," QUARANTINE("edited", "false"))},
+         .body = LIST(RUNNING("web-0", "m2") "," RUNNING("web-1", "m1") "," KILLED)},
     };
     struct fake_run run = FAKE_RUN(script, "status");
     ck_assert_int_eq(run.code, 0);
-    ck_assert_str_eq(
-        run.out, "Cluster 01234567: 2 nodes, 1 alive, as seen by m1\n"
-                 "\n"
-                 "NODE   STATE     FOR   ADDRESS         CPU          MEMORY        PODS\n"
-                 "m1     alive     61s   10.0.0.1:7600   0.25/2 12%   64Mi/8Gi 0%   3/110\n"
-                 "m2     suspect   61s   10.0.0.2:7600   0.25/2 12%   64Mi/8Gi 0%   3/110\n"
-                 "\n"
-                 "NAMESPACE   WORKLOAD               READY   WHERE\n"
-                 "default     deployment.apps/web    2/3     m1:1 m2:1\n"
-                 "default     daemonset.apps/watch   1/2     \n"
-                 "default     pod/eater              0/1     m3\n"
-                 "\n"
-                 "Problems\n"
-                 "  job/bad in lab: quarantined because it crashed an agent; edit or delete it\n"
-                 "  node m2: suspect for 61s\n"
-                 "  deployment.apps/web slot 2: no node has enough cpu\n"
-                 "  daemonset.apps/watch: m2: not enough memory\n"
-                 "  pod/eater on m3: CrashLoopBackOff: back-off 20s?[2J\n"
-                 "  ingress/next: this canary is stopped: too many errors\n"
-                 "  ingress/shop: there is no Service wbe\n"
-                 "  ingress/shop: there is no Secret tls\n"
-                 "  service/front in n: port 80 is taken\n");
+    ck_assert_str_eq(run.out,
+                     "Cluster 01234567: 2 nodes, 1 alive, as seen by m1\n"
+                     "\n"
+                     "NODE   STATE     FOR   ADDRESS         CPU          MEMORY        PODS\n"
+                     "m1     alive     61s   10.0.0.1:7600   0.25/2 12%   64Mi/8Gi 0%   3/110\n"
+                     "m2     suspect   61s   10.0.0.2:7600   0.25/2 12%   64Mi/8Gi 0%   3/110\n"
+                     "\n"
+                     "NAMESPACE   WORKLOAD               READY   WHERE\n"
+                     "default     deployment.apps/web    2/3     m1:1 m2:1\n"
+                     "default     daemonset.apps/watch   1/2     \n"
+                     "default     pod/eater              0/1     m3\n"
+                     "\n"
+                     "Problems\n"
+                     "  pod/eater on m3: back-off?[2J\n"
+                     "  pod/a, pod/b, pod/c and 1 more: no such image\n");
     fake_run_fini(&run);
 }
 END_TEST
 
-#define PULLING(name, node, pause)                                                                 \
-    "{\"metadata\":{\"name\":\"" name "\"},\"spec\":{\"nodeName\":\"" node                         \
-    "\",\"containers\":[{\"name\":\"c\"}]},\"status\":{\"phase\":\"Pending\","                     \
-    "\"containerStatuses\":[{\"name\":\"c\",\"state\":{\"waiting\":{\"reason\":"                   \
-    "\"ImagePullBackOff\",\"message\":\"back-off " pause " s: no such image\"}}}]}}"
-
-/* Failures with the same cause share one line. A slot is not listed again if its pod is listed. */
-START_TEST(test_status_groups_by_cause)
+START_TEST(test_status_of_a_user_with_one_namespace)
 {
     static const struct fake_exchange script[] = {
+        {.status = 200, .body = REPORT("default", "")},
+        {.request = "GET " DEPLOYMENTS, .status = 200, .body = LIST(DEPLOYMENT)},
+        EMPTY,
+        EMPTY,
+        EMPTY,
+        EMPTY,
+        EMPTY,
+        {.request = "GET " PODS, .status = 200, .body = LIST(RUNNING("web-0", "m2"))},
+    };
+    struct fake_run run = FAKE_RUN(script, "status");
+    ck_assert_str_eq(run.out, "Namespace default, as seen by m1\n"
+                              "\n"
+                              "NAMESPACE   WORKLOAD              READY   WHERE\n"
+                              "default     deployment.apps/web   2/3     m2:1\n"
+                              "\n"
+                              "All is well.\n");
+    fake_run_fini(&run);
+}
+END_TEST
+
+/* A RoleBinding grants only Deployments, in the default namespace. */
+START_TEST(test_status_of_a_user_with_a_binding)
+{
+    static const struct fake_exchange script[] = {
+        {.status = 200, .body = REPORT("", "")},
+        FORBIDDEN,
+        FORBIDDEN,
+        FORBIDDEN,
+        FORBIDDEN,
+        {.request = "GET " DEPLOYMENTS, .status = 200, .body = LIST(DEPLOYMENT)},
+        FORBIDDEN,
+        FORBIDDEN,
+        FORBIDDEN,
+        FORBIDDEN,
+        FORBIDDEN,
+        FORBIDDEN,
+        FORBIDDEN,
+        FORBIDDEN,
+        FORBIDDEN,
+        FORBIDDEN,
+        FORBIDDEN,
+        FORBIDDEN,
+    };
+    struct fake_run run = FAKE_RUN(script, "status");
+    ck_assert_int_eq(run.code, 0);
+    EXPECT_HAS(run.out, "deployment.apps/web   2/3");
+    EXPECT_HAS(run.out, "No problems that you may see.");
+    EXPECT_HAS_NOT(run.out, "node");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(test_status_of_an_older_agent)
+{
+    static const struct fake_exchange script[] = {
+        {.status = 404, .body = "{}"},
         {.status = 200, .body = GOSSIP},
-        {.status = 200, .body = LIST(NODE("m1", "alive", "True"))},
-        {.status = 200,
-         .body =
-             LIST("{\"metadata\":{\"name\":\"web\",\"uid\":\"d1\"},\"status\":{\"pendingSlots\":[{"
-                  "\"ordinal\":0,\"reason\":\"waiting on m1\"},{\"ordinal\":1,\"reason\":"
-                  "\"no room\"}]}}")},
-        {.status = 200, .body = LIST("")},
-        {.status = 200, .body = LIST("")},
-        {.status = 200, .body = LIST("")},
-        {.status = 200, .body = LIST("")},
-        {.status = 200, .body = LIST("")},
-        {.status = 200, .body = LIST("")},
-        {.status = 200, .body = LIST("")},
-        {.status = 200, .body = LIST("")},
-        {.status = 200,
-         .body = LIST(PULLING("a", "m1", "10") "," PULLING("b", "m2", "20") "," PULLING(
-             "c", "m1",
-             "40") "," PULLING("d", "m1",
-                               "80") ","
-                                     "{\"metadata\":{\"name\":\"web-0\",\"annotations\":{\"shoal."
-                                     "dev/slot\":\"0\"},"
-                                     "\"ownerReferences\":[{\"uid\":\"d1\"}]},\"spec\":{"
-                                     "\"nodeName\":\"m1\","
-                                     "\"containers\":[{\"name\":\"c\"}]},\"status\":{\"phase\":"
-                                     "\"Running\","
-                                     "\"conditions\":[{\"type\":\"Ready\",\"status\":\"False\","
-                                     "\"message\":"
-                                     "\"HTTP status "
-                                     "503\"}],\"containerStatuses\":[{\"name\":\"c\",\"ready\":"
-                                     "false,\"state\":{\"running\":{}}}]}}")},
-        {.status = 200, .body = LIST("")},
+        {.status = 200, .body = LIST(NODE("m2", "dead", "False"))},
+        {.status = 404, .body = "{}"},
+        {.status = 200, .body = LIST(DEPLOYMENT)},
+        EMPTY,
+        EMPTY,
+        EMPTY,
+        EMPTY,
+        EMPTY,
+        EMPTY,
     };
-    struct fake_run run = FAKE_RUN(script, "status");
-    EXPECT_HAS(run.out, "Problems\n"
-                        "  deployment.apps/web slot 1: no room\n"
-                        "  pod/a on m1, pod/b on m2, pod/c on m1 and 1 more: ImagePullBackOff: "
-                        "back-off 10 s: no such image\n"
-                        "  pod/web-0 on m1: not ready: HTTP status 503\n");
+    struct fake_run run = FAKE_RUN(script, "status", "--check");
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.out, "  node m2: dead\n  deployment.apps/web: not all pods are ready");
+    EXPECT_HAS(run.out, "Notes\n  this node: its agent is too old");
     fake_run_fini(&run);
 }
 END_TEST
 
-START_TEST(test_status_of_an_empty_cluster)
-{
-    static const struct fake_exchange script[] = {
-        {.status = 200, .body = "{\"node\":\"m1\"}"},
-        {.status = 200, .body = LIST(NODE("m1", "alive", "True"))},
-        {.status = 200, .body = LIST("")},
-        {.status = 200, .body = LIST("")},
-        {.status = 200, .body = LIST("")},
-        {.status = 200, .body = LIST("")},
-        {.status = 200, .body = LIST("")},
-        {.status = 200, .body = LIST("")},
-        {.status = 200, .body = LIST("")},
-        {.status = 200, .body = LIST("")},
-        {.status = 200, .body = LIST("")},
-        {.status = 200, .body = LIST("")},
-        {.status = 404, .body = "{}"}, /* An older agent has no quarantine endpoint. */
-    };
-    struct fake_run run = FAKE_RUN(script, "status");
-    EXPECT_HAS(run.out, "1 node, 1 alive");
-    EXPECT_HAS(run.out, "No workloads: shoal apply -f FILE\n\nAll is well.\n");
-    fake_run_fini(&run);
-}
-END_TEST
-
-#define SICK_NODE(reason)                                                                          \
-    "{\"metadata\":{\"name\":\"m2\"},\"status\":{\"shoal\":{\"state\":\"alive\"},\"conditions\":[" \
-    "{\"type\":\"Unheard\",\"status\":\"True\",\"reason\":\"" reason                               \
-    "\",\"message\":\"it is odd\"}]}}"
-
-#define TWO_NODES LIST(NODE("m1", "alive", "True") "," NODE("m2", "alive", "True"))
-#define PVC(replication)                                                                           \
-    LIST("{\"metadata\":{\"name\":\"p\",\"namespace\":\"n\"},\"spec\":{\"volumeName\":\"pvc-1\"}," \
-         "\"status\":{\"shoal\":{\"node\":\"m1\"" replication "}}}")
-/* A replica that is 40 s old. */
-#define REPLICATED(interval_ms)                                                                    \
-    PVC(",\"replication\":{\"wanted\":1,\"failover\":\"manual\",\"intervalMs\":" interval_ms       \
-        ",\"replicas\":[{\"node\":\"m2\",\"nodeIsUp\":true,\"instantMs\":1769860760000,"           \
-        "\"error\":\"no space\"}]}")
-
-/* Each case has one fault: in a node, a Deployment, a Job or a PVC. */
 static const struct {
-    const char *nodes, *deployments, *jobs, *pvcs, *expected;
+    const char *report, *expected;
+    int code;
 } checks[] = {
-    {LIST(SICK_NODE("Error")), LIST(""), LIST(""), LIST(""), "Problems\n  node m2: it is odd\n"},
-    {LIST(SICK_NODE("Warning")), LIST(""), LIST(""), LIST(""), "Warnings\n  node m2: it is odd\n"},
-    {LIST(""), LIST("{\"metadata\":{\"name\":\"db\"},\"status\":{}}"), LIST(""), LIST(""),
-     "deployment.apps/db: not all pods are ready"},
-    {LIST(""), LIST(""),
-     LIST(
-         "{\"metadata\":{\"name\":\"j\"},\"status\":{\"pendingSlots\":[{\"reason\":\"no GPU\"}]}}"),
-     LIST(""), "job.batch/j slot 0: no GPU"},
-    {LIST(""), LIST(""), LIST(""),
-     LIST("{\"metadata\":{\"name\":\"p\",\"namespace\":\"n\"},\"status\":{\"phase\":\"Lost\"}}"),
-     "pvc/p in n: its volume is lost"},
-    {TWO_NODES, LIST(""), LIST(""), PVC(""), "Warnings\n  pvc/p in n: its data has no replica"},
-    {LIST(""), LIST(""), LIST(""), PVC(""),
-     "All is well.\n\nNotes\n  pvc/p in n: its data has no replica"},
-    {TWO_NODES, LIST(""), LIST(""), REPLICATED("30000"),
-     "its replica on m2 is 40s old, but should be at most 30s old: no space"},
-    {TWO_NODES, LIST(""), LIST(""), REPLICATED("60000"),
-     "m1     manual     m2:40s\n\nStored objects: 7 of 9\n\nAll is well.\n"},
-    {LIST(""), LIST(""), LIST(""), LIST(""), "Stored objects: 7 of 9\n\nAll is well.\n"},
+    {REPORT("n", PROBLEM("error", "it is odd", 1, "a")), "Problems\n  a: it is odd\n", 1},
+    {REPORT("n", PROBLEM("warning", "it is odd", 1, "a")), "Warnings\n  a: it is odd\n", 1},
+    {REPORT("n", PROBLEM("note", "it is odd", 1, "a")), "is well.\n\nNotes\n  a: it is odd\n", 0},
 };
 
 START_TEST(test_status_check)
 {
-    const struct fake_exchange none = {.status = 200, .body = LIST("")};
     const struct fake_exchange script[] = {
-        {.status = 200, .body = "{\"limits\":{\"objects\":{\"used\":7,\"max\":9}}}"},
-        {.status = 200, .body = checks[_i].nodes},
-        {.status = 200, .body = checks[_i].deployments},
-        none,
-        none,
-        none,
-        none,
-        {.status = 200, .body = checks[_i].jobs},
-        {.status = 200, .body = checks[_i].pvcs},
-        none,
-        {.status = 200, .body = LIST(SERVICE("idle", "NoEndpoints", "no pod matches"))},
-        none,
-        none,
+        {.request = "GET /shoal/v1/problems?namespace=n", .status = 200, .body = checks[_i].report},
+        EMPTY,
+        EMPTY,
+        EMPTY,
+        EMPTY,
+        EMPTY,
+        EMPTY,
+        EMPTY,
     };
-    bool is_well = strstr(checks[_i].expected, "All is well") != NULL;
-    struct fake_run run = FAKE_RUN(script, "status", "--check");
+    struct fake_run run = FAKE_RUN(script, "status", "--check", "-n", "n");
     EXPECT_HAS(run.out, checks[_i].expected);
-    ck_assert_int_eq(strstr(run.out, "All is well") != NULL, is_well);
-    ck_assert_int_eq(run.code, is_well ? 0 : 1);
-    if (is_well)
-        EXPECT_HAS(run.out, "\n  service/idle in n: no pod matches\n");
+    ck_assert_int_eq(run.code, checks[_i].code);
     fake_run_fini(&run);
 }
 END_TEST
@@ -679,8 +624,9 @@ int main(void)
     tcase_add_test(tcase, test_debug_of_a_program_that_exits_immediately);
     tcase_add_test(tcase, test_describe_deployment_and_node);
     tcase_add_test(tcase, test_status);
-    tcase_add_test(tcase, test_status_groups_by_cause);
-    tcase_add_test(tcase, test_status_of_an_empty_cluster);
+    tcase_add_test(tcase, test_status_of_a_user_with_one_namespace);
+    tcase_add_test(tcase, test_status_of_a_user_with_a_binding);
+    tcase_add_test(tcase, test_status_of_an_older_agent);
     tcase_add_loop_test(tcase, test_status_check, 0, sizeof(checks) / sizeof(checks[0]));
     tcase_add_test(tcase, test_gossip_status);
     tcase_add_test(tcase, test_gossip_trace);

@@ -16,6 +16,7 @@
 #include "metrics/metrics.h"
 #include "model/schema/unsupported_kinds.h"
 #include "model/validation/name.h"
+#include "problems/problems.h"
 #include "proxy/proxy.h"
 #include "route.h"
 #include "status/status.h"
@@ -93,6 +94,7 @@ static const struct route routes[] = {
     {HTTP1_GET, "/shoal/v1/nodes/{name}/net", net_handle, NULL, RULE_OWNER},
     {HTTP1_PUT, "/shoal/v1/nodes/{name}/ban", bans_put, NULL, RULE_OWNER},
     {HTTP1_DELETE, "/shoal/v1/nodes/{name}/ban", bans_delete, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/problems", problems_handle, NULL, RULE_AUTHENTICATED},
     {HTTP1_GET, "/shoal/v1/quarantines", quarantines_list, NULL, RULE_CLUSTER_VIEWER},
     {HTTP1_DELETE, "/shoal/v1/quarantines/{name}", quarantines_release, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/requests", requests_list, NULL, RULE_CLUSTER_VIEWER},

@@ -1,38 +1,18 @@
 #include "problems.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ascii.h"
 #include "model/encoding/json_field.h"
 #include "output/output.h"
 
 /* Subjects listed per line; the rest are counted. */
 #define SUBJECTS_SHOWN_MAX 3
-/* Precedes the delay in a crash loop message. Comparisons ignore the delay, because it grows. */
-#define PAUSE "back-off "
-
-/* Returns true if the strings differ only in the backoff delay. */
-static bool is_same_cause(const char *a, const char *b)
-{
-    while (*a != '\0' && *a == *b) {
-        bool pause = string_has_prefix(a, PAUSE) && string_has_prefix(b, PAUSE);
-        size_t step = pause ? strlen(PAUSE) : 1;
-        a += step;
-        b += step;
-        if (pause) {
-            a += strspn(a, "0123456789");
-            b += strspn(b, "0123456789");
-        }
-    }
-    return *a == *b;
-}
 
 static struct problem *find(struct problems *problems, const char *cause)
 {
     for (size_t i = 0; i < problems->count; i++)
-        if (is_same_cause(buf_text(&problems->items[i].cause), cause))
+        if (strcmp(buf_text(&problems->items[i].cause), cause) == 0)
             return &problems->items[i];
     if (problems->count == PROBLEMS_MAX)
         return NULL;
@@ -42,22 +22,23 @@ static struct problem *find(struct problems *problems, const char *cause)
     return problem;
 }
 
-void problems_add(struct problems *problems, const json_t *object, const char *subject,
-                  const char *cause)
+void problems_add(struct problems *problems, const json_t *detail)
 {
-    struct problem *problem = find(problems, cause);
+    struct problem *problem = find(problems, field_text(detail, "message"));
+    const json_t *objects = json_object_get(detail, "objects");
+    size_t count = (size_t)field_number(detail, "count", 1);
     if (problem == NULL) {
-        problems->more_count++;
+        problems->more_count += count;
         return;
     }
-    if (problem->subjects_count++ >= SUBJECTS_SHOWN_MAX)
-        return;
-    buf_printf(&problem->subjects, "%s%s", problem->subjects.size_bytes > 0 ? ", " : "", subject);
-    (void)json_array_append_new(problem->objects,
-                                json_pack("{s:s, s:O*, s:O*, s:O*}", "label", subject, "kind",
-                                          field_at(object, "kind"), "namespace",
-                                          field_at(object, "metadata.namespace"), "name",
-                                          field_at(object, "metadata.name")));
+    problem->subjects_count += count;
+    for (size_t i = 0;
+         i < json_array_size(objects) && json_array_size(problem->objects) < SUBJECTS_SHOWN_MAX;
+         i++) {
+        buf_printf(&problem->subjects, "%s%s", problem->subjects.size_bytes > 0 ? ", " : "",
+                   field_text(json_array_get(objects, i), "label"));
+        (void)json_array_append(problem->objects, json_array_get(objects, i));
+    }
 }
 
 void problems_print(const struct problems *problems, const struct cli *cli)

@@ -23,10 +23,8 @@ struct problems {
     size_t more_count;
 };
 
-/* Records that `subject` is affected by `cause`. `object` is the API object that `subject` names,
- * or NULL. */
-void problems_add(struct problems *problems, const json_t *object, const char *subject,
-                  const char *cause);
+/* Adds one of the `details` of a problem (docs/reference/problems.md). */
+void problems_add(struct problems *problems, const json_t *detail);
 void problems_print(const struct problems *problems, const struct cli *cli);
 /* Returns a new array of {"subjects", "objects", "count", "cause"}. */
 json_t *problems_json(const struct problems *problems);

@@ -1,8 +1,6 @@
 /* shoal quarantine list and release: manage objects that crashed an agent. */
 #include "quarantine.h"
 
-#include <string.h>
-
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/units/timestamp.h"
@@ -22,38 +20,6 @@ int quarantine_read(struct client *client, json_t **ret_items, struct error *err
     *ret_items = json_is_array(items) ? json_incref(items) : json_array();
     json_decref(list);
     return 0;
-}
-
-static bool is_first_of_namespace(const json_t *items, size_t index)
-{
-    const char *name = field_text(json_array_get(items, index), "object.namespace");
-    for (size_t i = 0; i < index; i++)
-        if (strcmp(field_text(json_array_get(items, i), "object.namespace"), name) == 0)
-            return false;
-    return true;
-}
-
-void quarantine_add_problems(const json_t *items, struct problems *problems)
-{
-    struct buf subject = BUF_INIT;
-    for (size_t i = 0; i < json_array_size(items); i++) {
-        const json_t *item = json_array_get(items, i);
-        const char *namespace_name = field_text(item, "object.namespace");
-        buf_clear(&subject);
-        buf_printf(&subject, "%s/%s%s%s", field_text(item, "object.resource"),
-                   field_text(item, "object.name"), namespace_name[0] != '\0' ? " in " : "",
-                   namespace_name);
-        if (field_true(item, "current"))
-            problems_add(problems, NULL, buf_text(&subject),
-                         "quarantined because it crashed an agent; edit or delete it");
-        buf_clear(&subject);
-        buf_printf(&subject, "namespace %s", namespace_name);
-        if (field_true(item, "blocksNamespace") && is_first_of_namespace(items, i))
-            problems_add(problems, NULL, buf_text(&subject),
-                         "blocked because its objects crashed agents repeatedly; see `shoal "
-                         "quarantine list`");
-    }
-    buf_fini(&subject);
 }
 
 static void show(struct cli *cli, const json_t *items)

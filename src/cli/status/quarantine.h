@@ -3,12 +3,9 @@
 #define SHOAL_CLI_STATUS_QUARANTINE_H
 
 #include "client/client.h"
-#include "problems.h"
 
 /* Gets a new reference to the array of quarantine records, which is empty if the agent is too old
  * to have any. Fails like client_get(). */
 int quarantine_read(struct client *client, json_t **ret_items, struct error *error);
-/* Adds a problem for each quarantined object and each blocked namespace. */
-void quarantine_add_problems(const json_t *items, struct problems *problems);
 
 #endif

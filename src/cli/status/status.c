@@ -4,19 +4,24 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/memory.h"
 #include "client/client.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
+#include "model/pod/identity.h"
 #include "model/pod/status.h"
 #include "model/units/display.h"
 #include "model/units/timestamp.h"
 #include "output/table.h"
-#include "quarantine.h"
 
 /* Allocation at or above this percentage is highlighted. */
 #define FULL_PERCENT 90
 
 static const struct cli_option options[] = {
+    {.name = "namespace",
+     .letter = 'n',
+     .value = "NAME",
+     .help = "Show only this namespace (default: all that you may see)"},
     {.name = "check", .help = "Exit with status 1 if there is a problem or a warning"},
     {.name = "problems", .help = "Show only problems, warnings and notes"},
     {.name = "output",
@@ -25,17 +30,6 @@ static const struct cli_option options[] = {
      .help = "Output format; JSON includes the underlying objects"},
     {.name = NULL},
 };
-
-const struct model_kind_info *const status_kinds[STATUS_KINDS_COUNT] = {
-    &model_kind_deployment,
-    &model_kind_statefulset,
-    &model_kind_daemonset,
-    &model_kind_replicaset,
-    &model_kind_replicationcontroller,
-    &model_kind_job,
-    &model_kind_persistentvolumeclaim,
-    &model_kind_ingress,
-    &model_kind_service};
 
 /* ---- Nodes */
 
@@ -90,25 +84,37 @@ static void show_nodes(struct status *status)
 
 /* ---- Workloads */
 
+/* Returns the pod's node, or "" unless it belongs to the workload and is neither terminating nor
+ * failed. */
+static const char *node_of(const json_t *pod, const char *workload_uid)
+{
+    bool serves = model_pod_belongs_to(pod, workload_uid) &&
+                  field_at(pod, "metadata.deletionTimestamp") == NULL &&
+                  strcmp(field_text(pod, "status.phase"), "Failed") != 0;
+    return serves ? field_text(pod, "spec.nodeName") : "";
+}
+
+static int compare_names(const void *left, const void *right)
+{
+    return strcmp(*(const char *const *)left, *(const char *const *)right);
+}
+
 /* Appends the workload's pod count per node, such as "m1:2 m2:3". */
 static void describe_placement(const struct status *status, const char *uid, struct buf *text)
 {
-    size_t nodes_count = json_array_size(status->nodes);
-    for (size_t i = 0; i < nodes_count; i++) {
-        size_t count = 0;
-        const char *node = field_text(json_array_get(status->nodes, i), "metadata.name");
-        /* Count nodes with the same name once. */
-        if (i > 0 &&
-            strcmp(node, field_text(json_array_get(status->nodes, i - 1), "metadata.name")) == 0)
-            continue;
-        for (size_t j = 0; j < json_array_size(status->pods); j++) {
-            const json_t *pod = json_array_get(status->pods, j);
-            count +=
-                status_pod_serves(pod, uid) && strcmp(field_text(pod, "spec.nodeName"), node) == 0;
-        }
-        if (count > 0)
-            buf_printf(text, "%s%s:%zu", text->size_bytes > 0 ? " " : "", node, count);
+    const char **nodes = MEM_NEW_ARRAY(const char *, json_array_size(status->pods) + 1);
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(status->pods); i++) {
+        nodes[count] = node_of(json_array_get(status->pods, i), uid);
+        count += nodes[count][0] != '\0';
     }
+    qsort(nodes, count, sizeof(nodes[0]), compare_names);
+    for (size_t first = 0, i = 1; i <= count; i++)
+        if (i == count || strcmp(nodes[i], nodes[first]) != 0) {
+            buf_printf(text, "%s%s:%zu", first > 0 ? " " : "", nodes[first], i - first);
+            first = i;
+        }
+    mem_free(nodes);
 }
 
 static void add_workload(struct status *status, const struct model_kind_info *kind,
@@ -170,9 +176,10 @@ static void show_workloads(struct status *status)
         if (json_array_size(field_at(pod, "metadata.ownerReferences")) == 0)
             add_pod(status, pod, &table);
     }
-    (void)fputc('\n', status->cli->io.out);
     if (table_is_empty(&table))
-        (void)fputs("No workloads: shoal apply -f FILE\n", status->cli->io.out);
+        (void)fputs(status->is_partial ? "No workloads that you may see.\n"
+                                       : "No workloads: shoal apply -f FILE\n",
+                    status->cli->io.out);
     else
         table_print(&table, status->cli, true);
     table_fini(&table);
@@ -199,6 +206,17 @@ static void show_headline(struct status *status)
     buf_fini(&cluster);
 }
 
+static void show_namespace(const struct status *status)
+{
+    struct buf line = BUF_INIT;
+    buf_printf(&line, "Namespace %s", status->namespace_name);
+    if (status->report != NULL)
+        buf_printf(&line, ", as seen by %s", field_text(status->report, "node"));
+    cli_print(status->cli, buf_text(&line));
+    (void)fputc('\n', status->cli->io.out);
+    buf_fini(&line);
+}
+
 static bool is_healthy(const struct status *status)
 {
     return status->problems.count == 0 && status->warnings.count == 0;
@@ -215,8 +233,15 @@ static void show_section(const struct status *status, enum tone tone, const char
 static void show_cluster(struct status *status)
 {
     const json_t *objects = field_at(status->gossip, "limits.objects");
-    show_headline(status);
-    show_nodes(status);
+    if (status->namespace_name[0] != '\0') {
+        show_namespace(status);
+    } else if (status->gossip != NULL && status->nodes != NULL) {
+        show_headline(status);
+    }
+    if (status->nodes != NULL) {
+        show_nodes(status);
+        (void)fputc('\n', status->cli->io.out);
+    }
     show_workloads(status);
     status_show_replicas(status);
     if (objects != NULL) /* Older agents do not report this. */
@@ -235,7 +260,9 @@ static void show(struct status *status, bool problems_only)
     if (status->warnings.count > 0)
         show_section(status, TONE_WARN, "Warnings", &status->warnings);
     if (is_healthy(status))
-        show_section(status, TONE_GOOD, "All is well.", &status->problems);
+        show_section(status, TONE_GOOD,
+                     status->is_partial ? "No problems that you may see." : "All is well.",
+                     &status->problems);
     if (status->notes.count > 0)
         show_section(status, TONE_NONE, "Notes", &status->notes);
 }
@@ -248,7 +275,7 @@ static int show_json(const struct status *status, bool problems_only)
                   "notes", problems_json(&status->notes));
     if (!problems_only) {
         (void)json_object_update_new(json,
-                                     json_pack("{s:O, s:O, s:O, s:O}", "gossip", status->gossip,
+                                     json_pack("{s:O*, s:O*, s:O*, s:O*}", "gossip", status->gossip,
                                                "nodes", status->nodes, "pods", status->pods,
                                                "quarantines", status->quarantines));
         (void)json_object_update(json, status->lists);
@@ -261,38 +288,10 @@ static int show_json(const struct status *status, bool problems_only)
     return text != NULL ? CLI_OK : CLI_FAILURE;
 }
 
-/* Lists a kind. Returns an empty list if the node has not received the cluster state yet, because
- * the request would block instead of showing that problem. */
-static int read_objects(struct client *client, const struct status *status,
-                        const struct model_kind_info *kind, json_t **ret_list, struct error *error)
-{
-    if (!json_is_false(json_object_get(status->gossip, "hasState")))
-        return resource_list(client, kind, NULL, ret_list, error);
-    *ret_list = json_pack("{s:[]}", "items");
-    return 0;
-}
-
-static int read_cluster(struct client *client, struct status *status, struct error *error)
-{
-    if (client_get(client, "/shoal/v1/gossip", &status->gossip, error) < 0 ||
-        resource_list(client, &model_kind_node, NULL, &status->nodes, error) < 0)
-        return -1;
-    for (size_t i = 0; i < STATUS_KINDS_COUNT; i++) {
-        json_t *list = NULL;
-        if (read_objects(client, status, status_kinds[i], &list, error) < 0)
-            return -1;
-        (void)json_object_set_new(status->lists, status_kinds[i]->plural, list);
-    }
-    if (read_objects(client, status, &model_kind_pod, &status->pods, error) < 0)
-        return -1;
-    return quarantine_read(client, &status->quarantines, error);
-}
-
 static int report(struct status *status, const struct cli_arguments *arguments)
 {
     int code = CLI_OK;
     bool problems_only = cli_flag(arguments, "problems", false);
-    status_diagnose(status);
     if (cli_value(arguments, "output") != NULL)
         code = show_json(status, problems_only);
     else
@@ -307,16 +306,9 @@ static int run_status(struct cli *cli, const struct cli_arguments *arguments)
     struct status status = {
         .cli = cli, .now_wall_ms = cli->io.now_wall_ms(), .lists = json_object()};
     bool failed = cli_connect(cli, arguments, &client, &error) < 0 ||
-                  read_cluster(client, &status, &error) < 0;
+                  status_read(&status, client, arguments, &error) < 0;
     int code = failed ? cli_fail(cli, &error) : report(&status, arguments);
-    json_decref(status.gossip);
-    json_decref(status.nodes);
-    json_decref(status.lists);
-    json_decref(status.pods);
-    json_decref(status.quarantines);
-    problems_fini(&status.problems);
-    problems_fini(&status.warnings);
-    problems_fini(&status.notes);
+    status_fini(&status);
     return code;
 }
 
@@ -328,7 +320,7 @@ const struct cli_command command_status = {
         "Shows each node's allocated and total resources, each workload's ready pods and their "
         "nodes,\n"
         "and all problems grouped by cause. Warnings are problems that break nothing yet, such as\n"
-        "a limit that is 80% used.",
+        "a limit that is 80% used. The report covers only what your role lets you read.",
     .examples = "shoal status\n"
                 "shoal status --check >report || mail -s shoal ops <report\n"
                 "shoal status --server host2 --token-file token   # as another node sees it",

@@ -76,6 +76,7 @@ static int query(struct client *client, const struct cli_arguments *arguments,
 static int query_by_name(struct client *client, const struct cli_arguments *arguments,
                          const char *name, json_t **ret_response, struct error *error)
 {
+    struct error denial = ERROR_INIT;
     int result = -1;
     for (int i = 0; i < MODEL_KINDS_COUNT && result < 0; i++) {
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
@@ -83,12 +84,16 @@ static int query_by_name(struct client *client, const struct cli_arguments *argu
             continue;
         *error = (struct error)ERROR_INIT;
         result = query(client, arguments, kind, name, ret_response, error);
-        if (result < 0 && error->code != ERROR_NOT_FOUND)
+        if (result < 0 && error->code == ERROR_DENIED)
+            denial = *error; /* A Role may cover only some kinds. */
+        else if (result < 0 && error->code != ERROR_NOT_FOUND)
             return result;
     }
     if (result == 0)
         return 0;
-    *error = (struct error)ERROR_INIT;
+    *error = denial;
+    if (denial.code != ERROR_NONE)
+        return -1;
     return error_set(error, ERROR_NOT_FOUND, "namespace %s has no pod or workload named %s",
                      resource_namespace(arguments), name);
 }

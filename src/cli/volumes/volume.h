@@ -26,8 +26,6 @@ json_t *volume_orphans(const json_t *nodes, const char *namespace_name);
 const json_t *volume_replicas(const json_t *claim);
 /* Returns -1 if the replica has no data. */
 int64_t volume_replica_age_ms(const json_t *replica, wall_ms_t now_wall_ms);
-/* Returns true if the replica is older than the PVC's replication interval. */
-bool volume_replica_is_late(const json_t *claim, const json_t *replica, wall_ms_t now_wall_ms);
 /* Returns the node that is up and has the PVC's newest replica, or NULL. */
 const char *volume_replica_node(const json_t *claim);
 /* Appends each replica's node and age, such as "m2:12s,m3:pending". */

@@ -3,9 +3,6 @@
 #include "model/units/timestamp.h"
 #include "volume.h"
 
-/* Allows for the time that an update takes to spread, and for small differences between clocks. */
-#define SLACK_MS 2000
-
 const json_t *volume_replicas(const json_t *claim)
 {
     return field_at(claim, "status.shoal.replication.replicas");
@@ -17,12 +14,6 @@ int64_t volume_replica_age_ms(const json_t *replica, wall_ms_t now_wall_ms)
     if (instant_ms <= 0)
         return -1;
     return (int64_t)now_wall_ms > instant_ms ? (int64_t)now_wall_ms - instant_ms : 0;
-}
-
-bool volume_replica_is_late(const json_t *claim, const json_t *replica, wall_ms_t now_wall_ms)
-{
-    return volume_replica_age_ms(replica, now_wall_ms) - SLACK_MS >
-           field_number(claim, "status.shoal.replication.intervalMs", 0);
 }
 
 const char *volume_replica_node(const json_t *claim)

@@ -1,0 +1,221 @@
+/* The problems of nodes and of the cluster as a whole. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/ascii.h"
+#include "base/bytes.h"
+#include "kinds/kinds.h"
+#include "model/units/timestamp.h"
+#include "scan.h"
+#include "shoal/quarantine.h"
+
+const struct problem_type problem_node_down = {
+    "NodeDown", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
+    "Restart the node or its agent. If it is gone for good, run `shoal node ban`."};
+static const struct problem_type disk_pressure = {
+    "DiskPressure", PROBLEM_SEVERITY_ERROR, HOLD_SHORT_S,
+    "Free disk space on the node, for example with `shoal image prune`."};
+static const struct problem_type safe_mode = {"SafeMode", PROBLEM_SEVERITY_ERROR, HOLD_SHORT_S,
+                                              "Restart the agent without --safe-mode."};
+static const struct problem_type network_unavailable = {
+    "NetworkUnavailable", PROBLEM_SEVERITY_ERROR, HOLD_SHORT_S, "Run `shoal net check`."};
+static const struct problem_type route_overlap = {"RouteOverlap", PROBLEM_SEVERITY_NOTE, 0,
+                                                  "Remove the route if pods need those addresses."};
+static const struct problem_type failover_paused = {
+    "FailoverPaused", PROBLEM_SEVERITY_ERROR, HOLD_SHORT_S, "Check the network between the nodes."};
+static const struct problem_type incomplete = {"Incomplete", PROBLEM_SEVERITY_WARNING, HOLD_LONG_S,
+                                               "Query another node."};
+static const struct problem_type quarantined = {"Quarantined", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
+                                                "See `shoal quarantine list`."};
+static const struct problem_type blocked = {"Blocked", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
+                                            "Release its records with `shoal quarantine release`."};
+
+/* ---- Nodes that are down */
+
+static bool is_down(const struct core_member *member)
+{
+    return member->status != CORE_MEMBER_ALIVE && member->status != CORE_MEMBER_LEFT &&
+           !member->banned;
+}
+
+bool node_is_down(struct api *api, uint64_t node)
+{
+    struct core_member member;
+    return core_member(api->host.core, node, &member) && is_down(&member);
+}
+
+static void add_down_node(struct problem_scan *scan, const struct core_member *member,
+                          struct finding finding)
+{
+    const struct instant now = scan->api->host.now(scan->api->host.context);
+    const uint64_t for_ms = now.boot_ms - member->since_boot_ms;
+    char duration[TIMESTAMP_TEXT_BYTES_MAX], message[64];
+    struct buf prefix = BUF_INIT;
+    if (scan->down_node == 0 || now.wall_ms - for_ms > scan->down_wall_ms) {
+        scan->down_node = member->node;
+        scan->down_wall_ms = now.wall_ms - for_ms;
+    }
+    (void)snprintf(message, sizeof(message), "%s for %s", core_member_status_name(member->status),
+                   duration_format(for_ms, duration));
+    finding_key_prefix(&finding, &prefix);
+    finding.type = &problem_node_down;
+    finding.message = message;
+    finding.hides = buf_text(&prefix);
+    scan_add(scan, &finding);
+    buf_fini(&prefix);
+}
+
+static bool visit_member(void *context, const struct core_member *member)
+{
+    struct problem_scan *scan = context;
+    char name[256], label[264];
+    uint64_t successor = 0;
+    scan->nodes_count += member->status != CORE_MEMBER_LEFT && !member->banned;
+    if (!is_down(member))
+        return true;
+    (void)snprintf(label, sizeof(label), "node %s", nodes_name(scan->api, member->node, name));
+    /* A live node with the same name means that the host was reinstalled. The new node reports
+     * anything that it lacks, such as a volume. */
+    if (member->status != CORE_MEMBER_DEAD ||
+        nodes_count_named(scan->api, name, true, &successor) == 0)
+        add_down_node(scan, member,
+                      (struct finding){.kind = &model_kind_node, .name = name, .label = label});
+    return true;
+}
+
+/* Returns why this node's report may lack problems, or NULL. */
+static const char *explain_gaps(const struct core *core)
+{
+    if (core_is_in_safe_mode(core))
+        return "it is in safe mode, so this report omits the problems of workloads";
+    if (!core_synced(core) || !core_has_synchronized(core))
+        return "it is still catching up with its peers, so this report may be incomplete";
+    return NULL;
+}
+
+void diagnose_membership(struct problem_scan *scan)
+{
+    const struct core *core = scan->api->host.core;
+    struct core_stats stats;
+    core_each_member(core, visit_member, scan);
+    core_stats(core, &stats);
+    if (stats.holding)
+        scan_add(scan,
+                 &(struct finding){
+                     .type = &failover_paused,
+                     .label = "failover is paused",
+                     .message = "many nodes disappeared at once, which may be a network partition",
+                     .down_node = scan->down_node});
+    if (explain_gaps(core) != NULL)
+        scan_add(scan, &(struct finding){.type = &incomplete,
+                                         .label = "this node",
+                                         .message = explain_gaps(core),
+                                         .hides = "namespace/",
+                                         .is_routine = true,
+                                         .is_public = true});
+}
+
+/* ---- What live nodes report about themselves (docs/adr/0069) */
+
+static void add_condition(struct problem_scan *scan, struct finding finding,
+                          const struct problem_type *type, const char *effect, struct bytes detail)
+{
+    /* The reasons that other nodes report when a node fails. */
+    static const char *const consequences[] = {"NoMajority", "CronJobsBlocked", NULL};
+    struct buf message = BUF_INIT;
+    if (detail.size_bytes == 0)
+        return;
+    buf_append_text(&message, effect);
+    buf_append_bytes(&message, detail);
+    finding.type = type;
+    finding.message = buf_text(&message);
+    finding.down_node = string_in_list(type->reason, consequences) ? scan->down_node : 0;
+    scan_add(scan, &finding);
+    buf_fini(&message);
+}
+
+static void add_conditions(struct problem_scan *scan, const struct core_member *member)
+{
+    char name[256], label[264], reason[WIRE_PROBLEM_REASON_BYTES_MAX + 1];
+    const struct finding node = {.kind = &model_kind_node, .name = name, .label = label};
+    (void)snprintf(label, sizeof(label), "node %s", nodes_name(scan->api, member->node, name));
+    if (bytes_equal_string(member->pressure, CORE_SAFE_MODE_PRESSURE))
+        add_condition(scan, node, &safe_mode, "manages no pods: ", member->pressure);
+    else
+        add_condition(scan, node, &disk_pressure, "takes no new pods: ", member->pressure);
+    add_condition(scan, node, &network_unavailable,
+                  "its pods cannot reach other nodes: ", member->network_problem);
+    add_condition(scan, node, &route_overlap,
+                  "some addresses may be unreachable: ", member->overlap);
+    for (size_t i = 0; i < member->problems_count; i++) {
+        const struct wire_problem *problem = &member->problems[i];
+        const struct problem_type type = {
+            reason, problem->warning ? PROBLEM_SEVERITY_WARNING : PROBLEM_SEVERITY_ERROR,
+            HOLD_SHORT_S, "See `shoal describe node`, and the log of the node's agent."};
+        (void)snprintf(reason, sizeof(reason), "%.*s", (int)problem->reason.size_bytes,
+                       (const char *)problem->reason.data);
+        add_condition(scan, node, &type, "", problem->message);
+    }
+}
+
+static bool visit_live_member(void *context, const struct core_member *member)
+{
+    struct problem_scan *scan = context;
+    if (member->status != CORE_MEMBER_ALIVE || member->node <= strtoull(scan->after, NULL, 10))
+        return true;
+    if (!scan_may_continue(scan))
+        return false;
+    (void)snprintf(scan->after, sizeof(scan->after), "%" PRIu64, member->node);
+    add_conditions(scan, member);
+    return true;
+}
+
+void diagnose_nodes(struct problem_scan *scan)
+{
+    if (scan->namespace_name[0] == '\0')
+        core_each_member(scan->api->host.core, visit_live_member, scan);
+}
+
+/* ---- Quarantines */
+
+static bool visit_quarantine(void *context, const struct core_quarantine *quarantine,
+                             bool is_current)
+{
+    struct problem_scan *scan = context;
+    struct model_key key;
+    struct buf label = BUF_INIT, prefix = BUF_INIT;
+    if (!model_key_parse(quarantine->key, &key))
+        return true;
+    struct finding finding = {.type = &quarantined,
+                              .kind = model_kind_info(key.kind),
+                              .namespace_name = key.namespace_name,
+                              .name = key.name,
+                              .message =
+                                  "quarantined because it crashed an agent; edit or delete it"};
+    buf_printf(&label, "%s/%s%s%s", finding.kind->singular, key.name,
+               key.namespace_name[0] != '\0' ? " in " : "", key.namespace_name);
+    finding_key_prefix(&finding, &prefix);
+    finding.label = buf_text(&label);
+    finding.hides = buf_text(&prefix);
+    if (is_current)
+        scan_add(scan, &finding);
+    buf_clear(&label);
+    buf_printf(&label, "namespace %s", key.namespace_name);
+    finding = (struct finding){.type = &blocked,
+                               .namespace_name = key.namespace_name,
+                               .label = buf_text(&label),
+                               .message = "blocked because its objects crashed agents repeatedly; "
+                                          "see `shoal quarantine list`"};
+    if (scan_find(scan, &finding) == NULL &&
+        core_namespace_is_blocked(scan->api->host.core, key.namespace_name))
+        scan_add(scan, &finding);
+    buf_fini(&label);
+    buf_fini(&prefix);
+    return true;
+}
+
+void diagnose_quarantines(struct problem_scan *scan)
+{
+    core_each_quarantine(scan->api->host.core, visit_quarantine, scan);
+}

@@ -1,0 +1,272 @@
+/* Combines findings into problems, within limits. */
+#include <string.h>
+
+#include "base/ascii.h"
+#include "base/memory.h"
+#include "base/utf8.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "scan.h"
+
+#define DETAILS_MAX       8
+#define SUBJECTS_MAX      3 /* Per detail. Further subjects are only counted. */
+#define MESSAGE_BYTES_MAX 600
+
+static const struct problem_type truncated = {
+    "Truncated", PROBLEM_SEVERITY_NOTE, 0, "Fix the problems that are listed to see the others."};
+
+const char *problem_severity_name(enum problem_severity severity)
+{
+    static const char *const names[] = {[PROBLEM_SEVERITY_ERROR] = "error",
+                                        [PROBLEM_SEVERITY_WARNING] = "warning",
+                                        [PROBLEM_SEVERITY_NOTE] = "note"};
+    return names[severity];
+}
+
+void problem_list_init(struct problem_list *list)
+{
+    *list = (struct problem_list){.indexes = json_object(), .counts = json_object()};
+}
+
+void problem_list_fini(struct problem_list *list)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        struct problem *problem = &list->items[i];
+        mem_free(problem->key);
+        mem_free(problem->reason);
+        mem_free(problem->namespace_name);
+        mem_free(problem->name);
+        mem_free(problem->cause);
+        mem_free(problem->hides);
+        json_decref(problem->details);
+    }
+    mem_free(list->items);
+    json_decref(list->indexes);
+    json_decref(list->counts);
+}
+
+void problem_summarize(const struct problem *problem, struct buf *text)
+{
+    const json_t *detail = json_array_get(problem->details, 0);
+    const json_t *objects = json_object_get(detail, "objects");
+    int64_t more_count = field_number(detail, "count", 1) - 1;
+    buf_append_text(text, field_text(json_array_get(objects, 0), "label"));
+    if (more_count > 0)
+        buf_printf(text, " and %lld more", (long long)more_count);
+    buf_printf(text, ": %s", field_text(detail, "message"));
+}
+
+/* ---- Keys */
+
+static char *copy_text(const char *text)
+{
+    char *copy = mem_strdup(text != NULL ? text : "");
+    utf8_repair(copy);
+    return copy;
+}
+
+static bool is_namespaced(const struct finding *finding)
+{
+    return finding->namespace_name != NULL && finding->namespace_name[0] != '\0';
+}
+
+void finding_key_prefix(const struct finding *finding, struct buf *key)
+{
+    if (is_namespaced(finding))
+        buf_printf(key, "namespace/%s/", finding->namespace_name);
+    else
+        buf_append_text(key, "cluster/");
+    if (finding->kind != NULL)
+        buf_printf(key, "%s/", finding->kind->singular);
+    if (finding->name != NULL)
+        buf_printf(key, "%s/", finding->name);
+}
+
+static char *key_of(const struct finding *finding)
+{
+    struct buf text = BUF_INIT;
+    finding_key_prefix(finding, &text);
+    buf_append_text(&text, finding->type->reason);
+    char *key = copy_text(buf_text(&text));
+    buf_fini(&text);
+    return key;
+}
+
+static struct problem *find(const struct problem_list *list, const struct finding *finding)
+{
+    char *key = key_of(finding);
+    const json_t *index = json_object_get(list->indexes, key);
+    mem_free(key);
+    return index != NULL ? &list->items[json_integer_value(index)] : NULL;
+}
+
+const struct problem *scan_find(const struct problem_scan *scan, const struct finding *finding)
+{
+    return find(&scan->list, finding);
+}
+
+static char *cause_of(struct problem_scan *scan, const struct finding *finding)
+{
+    char name[256];
+    if (finding->down_node == 0)
+        return copy_text(finding->cause);
+    return key_of(&(struct finding){.type = &problem_node_down,
+                                    .kind = &model_kind_node,
+                                    .name = nodes_name(scan->api, finding->down_node, name)});
+}
+
+/* ---- Details */
+
+/* Returns true if the messages differ only in the delay of a backoff, which keeps growing. */
+static bool is_same_message(const char *a, const char *b)
+{
+    static const char pause[] = "back-off ";
+    while (*a != '\0' && *a == *b) {
+        bool is_pause = string_has_prefix(a, pause) && string_has_prefix(b, pause);
+        size_t step = is_pause ? strlen(pause) : 1;
+        a += step;
+        b += step;
+        if (is_pause) {
+            a += strspn(a, "0123456789");
+            b += strspn(b, "0123456789");
+        }
+    }
+    return *a == *b;
+}
+
+/* Returns the detail with this message, after adding it if necessary. Returns NULL at the limit. */
+static json_t *detail_of(json_t *details, const char *message, bool comes_first)
+{
+    for (size_t i = 0; i < json_array_size(details); i++)
+        if (is_same_message(field_text(json_array_get(details, i), "message"), message))
+            return json_array_get(details, i);
+    if (json_array_size(details) >= DETAILS_MAX && !comes_first)
+        return NULL;
+    json_t *detail = json_pack("{s:s, s:i, s:[]}", "message", message, "count", 0, "objects");
+    (void)json_array_insert_new(details, comes_first ? 0 : json_array_size(details), detail);
+    return detail;
+}
+
+static void add_detail(struct problem *problem, const struct finding *finding, bool comes_first)
+{
+    char *message = copy_text(finding->message), *label = copy_text(finding->label);
+    message[utf8_prefix(message, MESSAGE_BYTES_MAX).size_bytes] = '\0';
+    json_t *detail = detail_of(problem->details, message, comes_first);
+    json_t *objects = json_object_get(detail, "objects"), *count = json_object_get(detail, "count");
+    const struct model_kind_info *kind = finding->pod != NULL ? &model_kind_pod : problem->kind;
+    const char *name = finding->pod != NULL ? finding->pod : problem->name;
+    (void)json_integer_set(count, json_integer_value(count) + 1);
+    if (detail != NULL && json_array_size(objects) < SUBJECTS_MAX)
+        (void)json_array_append_new(
+            objects, json_pack("{s:s, s:s*, s:s*, s:s*}", "label", label, "kind",
+                               kind != NULL ? kind->name : NULL, "namespace",
+                               is_namespaced(finding) ? problem->namespace_name : NULL, "name",
+                               kind != NULL ? name : NULL));
+    mem_free(message);
+    mem_free(label);
+}
+
+/* ---- Problems */
+
+static const struct model_kind_info *revealed_kind(const struct finding *finding)
+{
+    if (finding->is_public)
+        return NULL;
+    if (finding->pod != NULL)
+        return &model_kind_pod;
+    if (finding->kind != NULL)
+        return finding->kind;
+    return is_namespaced(finding) ? &model_kind_pod : &model_kind_node;
+}
+
+/* Takes the properties that all findings of a problem need not agree on. */
+static void take_properties(struct problem_scan *scan, struct problem *problem,
+                            const struct finding *finding)
+{
+    mem_free(problem->cause);
+    problem->cause = cause_of(scan, finding);
+    problem->is_routine = finding->is_routine;
+    problem->hint = finding->hint != NULL ? finding->hint : finding->type->hint;
+    problem->severity = finding->type->severity;
+}
+
+static void create(struct problem_scan *scan, const struct finding *finding)
+{
+    struct problem_list *list = &scan->list;
+    MEM_GROW(list->items, list->count, list->capacity);
+    struct problem *problem = &list->items[list->count];
+    *problem = (struct problem){.key = key_of(finding),
+                                .reason = copy_text(finding->type->reason),
+                                .kind = finding->kind,
+                                .namespace_name = copy_text(finding->namespace_name),
+                                .name = copy_text(finding->name),
+                                .reveals = revealed_kind(finding),
+                                .hides = copy_text(finding->hides),
+                                .hold_s = finding->type->hold_s,
+                                .progress = finding->progress,
+                                .details = json_array()};
+    take_properties(scan, problem, finding);
+    add_detail(problem, finding, false);
+    const char *namespace_name = problem->namespace_name;
+    json_int_t count = json_integer_value(json_object_get(list->counts, namespace_name));
+    (void)json_object_set_new(list->counts, namespace_name, json_integer(count + 1));
+    (void)json_object_set_new(list->indexes, problem->key, json_integer((json_int_t)list->count++));
+    list->namespaced_count += is_namespaced(finding);
+    if (problem->kind != NULL && model_kind_is_workload(problem->kind) &&
+        json_object_get(scan->workload_problems, namespace_name) == NULL)
+        (void)json_object_set_new(scan->workload_problems, namespace_name,
+                                  json_string(problem->key));
+}
+
+/* Adds a finding to its problem. One that needs attention by itself outranks those that are routine
+ * or follow from another problem. */
+static void merge(struct problem_scan *scan, struct problem *problem, const struct finding *finding)
+{
+    bool was_explained = problem->is_routine || problem->cause[0] != '\0';
+    bool is_explained = finding->is_routine || finding->down_node != 0 || finding->cause != NULL;
+    if (was_explained && !is_explained)
+        take_properties(scan, problem, finding);
+    add_detail(problem, finding, was_explained && !is_explained);
+}
+
+/* Returns true, after recording the fact, if a limit excludes the finding's problem. */
+static bool is_over_limit(struct problem_scan *scan, const struct finding *finding)
+{
+    const struct problem_list *list = &scan->list;
+    struct finding note = {.type = &truncated, .message = "more problems exist than are listed"};
+    struct buf prefix = BUF_INIT;
+    if (!is_namespaced(finding)) {
+        if (list->count - list->namespaced_count < PROBLEMS_OF_CLUSTER_MAX)
+            return false;
+        note.label = note.name = "nodes";
+        note.hides = "cluster/";
+    } else if (list->namespaced_count >= PROBLEMS_OF_NAMESPACES_MAX) {
+        note.label = note.name = "namespaces";
+        note.hides = "namespace/";
+        note.is_public = true;
+    } else if (json_integer_value(json_object_get(list->counts, finding->namespace_name)) >=
+               PROBLEMS_PER_NAMESPACE_MAX) {
+        note.label = note.namespace_name = finding->namespace_name;
+        finding_key_prefix(&note, &prefix);
+        note.hides = buf_text(&prefix);
+    } else {
+        return false;
+    }
+    if (find(list, &note) == NULL)
+        create(scan, &note);
+    buf_fini(&prefix);
+    return true;
+}
+
+void scan_add(struct problem_scan *scan, const struct finding *finding)
+{
+    const char *namespace_name = is_namespaced(finding) ? finding->namespace_name : "";
+    if (scan->namespace_name[0] != '\0' && strcmp(scan->namespace_name, namespace_name) != 0 &&
+        !finding->is_public)
+        return;
+    struct problem *problem = find(&scan->list, finding);
+    if (problem != NULL)
+        merge(scan, problem, finding);
+    else if (!is_over_limit(scan, finding))
+        create(scan, finding);
+}

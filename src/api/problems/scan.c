@@ -1,0 +1,126 @@
+/* Runs the stages of a scan in slices. Causes come before their consequences. */
+#include "scan.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "shoal/quarantine.h"
+
+/* The Services to refresh between two checks of the budget. */
+#define SERVICES_MAX 50
+/* A failure is detected within this time. */
+#define DETECTION_MS 10000
+
+static void refresh_services(struct problem_scan *scan)
+{
+    while (scan_may_continue(scan) && !core_refresh_services(scan->api->host.core, SERVICES_MAX))
+        continue;
+}
+
+static const struct stage {
+    /* Either `run` is set, or `diagnose` for each stored object of `kind`. */
+    void (*run)(struct problem_scan *scan);
+    const struct model_kind_info *kind;
+    void (*diagnose)(struct problem_scan *scan, const struct core_object *object,
+                     struct finding base);
+    bool works_without_objects;
+} stages[] = {
+    {.run = diagnose_quarantines, .works_without_objects = true},
+    {.run = diagnose_membership, .works_without_objects = true},
+    {.run = diagnose_nodes, .works_without_objects = true},
+    {.run = diagnose_assignments},
+    {.kind = &model_kind_pod, .diagnose = diagnose_pod},
+    {.kind = &model_kind_deployment, .diagnose = diagnose_workload},
+    {.kind = &model_kind_statefulset, .diagnose = diagnose_workload},
+    {.kind = &model_kind_daemonset, .diagnose = diagnose_workload},
+    {.kind = &model_kind_replicaset, .diagnose = diagnose_workload},
+    {.kind = &model_kind_replicationcontroller, .diagnose = diagnose_workload},
+    {.kind = &model_kind_job, .diagnose = diagnose_workload},
+    {.kind = &model_kind_persistentvolumeclaim, .diagnose = diagnose_pvc},
+    {.run = refresh_services},
+    {.kind = &model_kind_ingress, .diagnose = diagnose_ingress},
+    {.kind = &model_kind_service, .diagnose = diagnose_service},
+};
+#define STAGES_COUNT (sizeof(stages) / sizeof(stages[0]))
+
+bool scan_may_continue(struct problem_scan *scan)
+{
+    scan->is_paused = !work_has_budget(scan->api) && scan->has_advanced;
+    scan->has_advanced = true;
+    return !scan->is_paused;
+}
+
+wall_ms_t scan_now_wall_ms(const struct problem_scan *scan)
+{
+    return scan->api->host.now(scan->api->host.context).wall_ms;
+}
+
+uint64_t scan_outage_after(const struct problem_scan *scan, const struct core_object *object)
+{
+    return object->version.hlc >> 16 <= scan->down_wall_ms + DETECTION_MS ? scan->down_node : 0;
+}
+
+static bool visit_object(void *context, const struct core_object *object)
+{
+    struct problem_scan *scan = context;
+    const struct stage *stage = &stages[scan->stage];
+    struct model_key key;
+    if (!scan_may_continue(scan))
+        return false;
+    (void)snprintf(scan->after, sizeof(scan->after), "%s", object->key);
+    if (model_key_parse(object->key, &key))
+        stage->diagnose(scan, object,
+                        (struct finding){.kind = stage->kind,
+                                         .namespace_name = key.namespace_name,
+                                         .name = key.name});
+    return true;
+}
+
+static void run_stage(struct problem_scan *scan, const struct stage *stage)
+{
+    const struct core *core = scan->api->host.core;
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!stage->works_without_objects &&
+        (core_is_in_safe_mode(core) || !core_has_synchronized(core)))
+        return;
+    if (stage->run != NULL) {
+        stage->run(scan);
+        return;
+    }
+    memcpy(after, scan->after, sizeof(after));
+    (void)model_key_prefix(stage->kind,
+                           scan->namespace_name[0] != '\0' ? scan->namespace_name : NULL, prefix);
+    core_each_object_after(core, prefix, after, visit_object, scan);
+}
+
+const struct problem_list *problem_scan_continue(struct problem_scan *scan)
+{
+    scan->has_advanced = scan->is_paused = false;
+    for (; scan->stage < STAGES_COUNT; scan->stage++) {
+        run_stage(scan, &stages[scan->stage]);
+        if (scan->is_paused)
+            return NULL;
+        scan->after[0] = '\0';
+    }
+    return &scan->list;
+}
+
+struct problem_scan *problem_scan_new(struct api *api, const char *namespace_name)
+{
+    struct problem_scan *scan = MEM_NEW(struct problem_scan);
+    scan->api = api;
+    (void)snprintf(scan->namespace_name, sizeof(scan->namespace_name), "%s", namespace_name);
+    problem_list_init(&scan->list);
+    scan->workload_problems = json_object();
+    return scan;
+}
+
+void problem_scan_free(struct problem_scan *scan)
+{
+    if (scan == NULL)
+        return;
+    problem_list_fini(&scan->list);
+    json_decref(scan->workload_problems);
+    mem_free(scan);
+}

@@ -1,0 +1,94 @@
+/* What the parts of a scan share. */
+#ifndef SHOAL_API_PROBLEMS_SCAN_H
+#define SHOAL_API_PROBLEMS_SCAN_H
+
+#include "problems.h"
+
+/* Hold times. A pod that fails for a minute has used its first restarts, and five minutes cover the
+ * ordinary delays of replication, certificates and image pulls. */
+#define HOLD_NODE_S  15
+#define HOLD_SHORT_S 60
+#define HOLD_LONG_S  300
+
+struct problem_scan {
+    struct api *api;
+    char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
+    struct problem_list list;
+    size_t stage;
+    bool has_advanced, is_paused; /* In the current call. */
+    char after[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_assignment_cursor assignment;
+    size_t nodes_count;
+    /* The node that went down last, among those that are still down; 0 if there is none. */
+    uint64_t down_node;
+    wall_ms_t down_wall_ms;
+    /* For each namespace, the key of the first problem of a workload. */
+    json_t *workload_problems;
+};
+
+struct problem_type {
+    const char *reason;
+    enum problem_severity severity;
+    uint32_t hold_s;
+    const char *hint;
+};
+
+/* One observation. Those with the same object and reason form one problem. Strings are copied, and
+ * may be NULL if they do not apply. */
+struct finding {
+    const struct problem_type *type;
+    const struct model_kind_info *kind;
+    const char *namespace_name, *name;
+    const char *pod;   /* The pod of that object in which the problem shows. */
+    const char *label; /* Names the subject in a report, such as "pod/web-0 on m1". */
+    const char *message;
+    const char *hint;   /* Replaces that of the type. Not copied. */
+    uint64_t down_node; /* The problem follows from the failure of this node. */
+    const char *cause;  /* Or from the problem with this key. */
+    const char *hides;
+    bool is_routine, is_public;
+    uint64_t progress;
+};
+
+/* ---- list.c */
+void scan_add(struct problem_scan *scan, const struct finding *finding);
+/* Returns the object's problem, valid until the next `scan_add`, or NULL. */
+const struct problem *scan_find(const struct problem_scan *scan, const struct finding *finding);
+/* Appends the start of the keys of the object's problems. */
+void finding_key_prefix(const struct finding *finding, struct buf *key);
+void problem_list_init(struct problem_list *list);
+void problem_list_fini(struct problem_list *list);
+
+/* ---- scan.c */
+/* Returns false, and pauses the scan, if the next item must wait for another iteration. */
+bool scan_may_continue(struct problem_scan *scan);
+wall_ms_t scan_now_wall_ms(const struct problem_scan *scan);
+/* Returns the node that is down if the object has not been written since that node failed, and
+ * otherwise 0. A lack of capacity for such an object is attributed to the failure. */
+uint64_t scan_outage_after(const struct problem_scan *scan, const struct core_object *object);
+
+/* ---- cluster.c */
+extern const struct problem_type problem_node_down;
+bool node_is_down(struct api *api, uint64_t node);
+void diagnose_membership(struct problem_scan *scan);
+void diagnose_nodes(struct problem_scan *scan);
+void diagnose_quarantines(struct problem_scan *scan);
+
+/* Each of the following gets a stored object, and a finding with its kind, namespace and name. */
+
+/* ---- workloads.c */
+void diagnose_assignments(struct problem_scan *scan);
+void diagnose_pod(struct problem_scan *scan, const struct core_object *object, struct finding base);
+void diagnose_workload(struct problem_scan *scan, const struct core_object *object,
+                       struct finding base);
+
+/* ---- volumes.c */
+void diagnose_pvc(struct problem_scan *scan, const struct core_object *object, struct finding base);
+
+/* ---- network.c */
+void diagnose_ingress(struct problem_scan *scan, const struct core_object *object,
+                      struct finding base);
+void diagnose_service(struct problem_scan *scan, const struct core_object *object,
+                      struct finding base);
+
+#endif

@@ -1,0 +1,109 @@
+/* Serves GET /shoal/v1/problems[?namespace=NAME]. */
+#include <stdio.h>
+
+#include "auth/authorize.h"
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "model/encoding/json_writer.h"
+#include "model/validation/name.h"
+#include "problems.h"
+
+struct problems_response {
+    struct work work;
+    struct api_connection *connection;
+    struct problem_scan *scan;
+    size_t next, written_count;
+    struct buf text;
+};
+
+static void response_free(void *state)
+{
+    struct problems_response *response = state;
+    work_cancel(response->connection->api, &response->work);
+    problem_scan_free(response->scan);
+    buf_fini(&response->text);
+    mem_free(response);
+}
+
+static bool may_see(struct api_connection *connection, const struct problem *problem)
+{
+    const struct model_kind_info *kind = problem->reveals;
+    return kind == NULL ||
+           access_may(connection->api, &connection->user,
+                      &(struct access_attrs){.verb = "list",
+                                             .group = kind->group,
+                                             .resource = kind->plural,
+                                             .subresource = "",
+                                             .namespace_name = problem->namespace_name,
+                                             .name = ""});
+}
+
+static const char *unless_empty(const char *text)
+{
+    return text[0] != '\0' ? text : NULL;
+}
+
+static void write_problem(const struct problem *problem, struct buf *text)
+{
+    struct buf summary = BUF_INIT;
+    json_t *object = problem->kind != NULL ? json_pack("{s:s, s:s}", "kind", problem->kind->name,
+                                                       "name", problem->name)
+                                           : NULL;
+    problem_summarize(problem, &summary);
+    json_t *json = json_pack("{s:s, s:s, s:s, s:s, s:o*, s:s, s:s, s:s*, s:O}", "key", problem->key,
+                             "severity", problem_severity_name(problem->severity), "reason",
+                             problem->reason, "namespace", problem->namespace_name, "object",
+                             object, "summary", buf_text(&summary), "hint", problem->hint,
+                             "causedBy", unless_empty(problem->cause), "details", problem->details);
+    model_json_write(json, text);
+    json_decref(json);
+    buf_fini(&summary);
+}
+
+static void pump(void *state)
+{
+    struct problems_response *response = state;
+    struct api_connection *connection = response->connection;
+    const struct problem_list *list = problem_scan_continue(response->scan);
+    while (list != NULL && response->next < list->count) {
+        const struct problem *problem = &list->items[response->next++];
+        if (may_see(connection, problem)) {
+            buf_append_text(&response->text, response->written_count++ > 0 ? "," : "");
+            write_problem(problem, &response->text);
+        }
+        if (!work_has_budget(connection->api))
+            break;
+    }
+    if (list == NULL || response->next < list->count) {
+        work_later(connection->api, &response->work);
+        return;
+    }
+    struct buf text = response->text;
+    response->text = BUF_INIT;
+    connection->pending = (struct pending){.state = NULL};
+    response_free(response);
+    buf_append_text(&text, "]}\n");
+    respond(connection, 200, "application/json", bytes_of_buf(&text));
+    buf_fini(&text);
+}
+
+void problems_handle(struct api_connection *connection)
+{
+    const char *namespace_name = request_query(&connection->request, "namespace");
+    if (namespace_name == NULL || namespace_name[0] == '\0') {
+        namespace_name = connection->user.namespace_name;
+    } else if (!model_is_namespace_name(namespace_name)) {
+        respond_failure(connection, 400, "BadRequest", NULL, "the namespace name is invalid");
+        return;
+    }
+    struct problems_response *response = MEM_NEW(struct problems_response);
+    *response =
+        (struct problems_response){.work = {.run = pump, .state = response},
+                                   .connection = connection,
+                                   .scan = problem_scan_new(connection->api, namespace_name)};
+    buf_append_text(&response->text, "{\"kind\":\"ProblemList\",\"node\":");
+    model_json_write_string(bytes_of_string(connection->api->host.node_name), &response->text);
+    buf_printf(&response->text, ",\"namespace\":\"%s\",\"items\":[", namespace_name);
+    connection->pending = (struct pending){.state = response, .cancel = response_free};
+    pump(response);
+}

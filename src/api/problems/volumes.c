@@ -1,0 +1,113 @@
+/* The problems of the replicas of volumes, and of volumes without one. */
+#include <stdio.h>
+
+#include "base/ascii.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/object/volume.h"
+#include "model/object/volume_policy.h"
+#include "model/units/timestamp.h"
+#include "scan.h"
+
+/* Allows for the time that an update takes to spread, and for small differences between clocks. */
+#define SLACK_MS 2000
+
+static const struct problem_type replication_failing = {
+    "ReplicationFailing", PROBLEM_SEVERITY_WARNING, HOLD_LONG_S, "See `shoal volume list`."};
+static const struct problem_type not_replicated = {
+    "NotReplicated", PROBLEM_SEVERITY_WARNING, HOLD_LONG_S,
+    "Set the annotation " MODEL_VOLUME_REPLICAS " of the PVC."};
+/* Nothing can be done about a missing copy in a cluster of one node. */
+static const struct problem_type single_node = {"NotReplicated", PROBLEM_SEVERITY_NOTE, 0,
+                                                "Add a node, or configure off-site backups."};
+
+/* Appends what is wrong with the replica, if anything. */
+static void describe_replica(const json_t *replication, const json_t *replica,
+                             wall_ms_t now_wall_ms, struct buf *text)
+{
+    const char *node = field_text(replica, "node"), *error = field_text(replica, "error");
+    const int64_t instant_ms = field_number(replica, "instantMs", 0);
+    const int64_t age_ms = (int64_t)now_wall_ms - instant_ms;
+    const int64_t interval_ms = field_number(replication, "intervalMs", 0);
+    char age[TIMESTAMP_TEXT_BYTES_MAX], interval[TIMESTAMP_TEXT_BYTES_MAX];
+    if (field_true(replica, "surplus"))
+        return;
+    if (instant_ms > 0 && age_ms - SLACK_MS > interval_ms)
+        buf_printf(text, "its replica on %s is %s old, but should be at most %s old", node,
+                   duration_format((uint64_t)age_ms, age),
+                   duration_format((uint64_t)interval_ms, interval));
+    else if (instant_ms <= 0 && error[0] != '\0')
+        buf_printf(text, "its replica on %s has no usable data", node);
+    if (text->size_bytes > 0 && (error[0] != '\0' || !field_true(replica, "nodeIsUp")))
+        buf_printf(text, ": %s", field_true(replica, "nodeIsUp") ? error : "that node is down");
+}
+
+/* Returns the node with this name if it is down, and otherwise 0. */
+static uint64_t find_down_node(struct problem_scan *scan, const char *name)
+{
+    uint64_t node = 0;
+    if (scan->down_node == 0 || nodes_count_named(scan->api, name, false, &node) == 0)
+        return 0;
+    return node_is_down(scan->api, node) ? node : 0;
+}
+
+/* Returns true if a replica has data or a problem. */
+static bool diagnose_replicas(struct problem_scan *scan, const json_t *status,
+                              struct finding finding)
+{
+    const json_t *replication = json_object_get(status, "replication");
+    const json_t *replicas = json_object_get(replication, "replicas");
+    const uint64_t down_source = find_down_node(scan, field_text(status, "node"));
+    bool is_settled = false;
+    for (size_t i = 0; i < json_array_size(replicas); i++) {
+        const json_t *replica = json_array_get(replicas, i);
+        struct buf message = BUF_INIT;
+        describe_replica(replication, replica, scan_now_wall_ms(scan), &message);
+        finding.message = buf_text(&message);
+        finding.down_node =
+            down_source != 0 ? down_source : find_down_node(scan, field_text(replica, "node"));
+        if (message.size_bytes > 0)
+            scan_add(scan, &finding);
+        is_settled = is_settled || message.size_bytes > 0 || field_at(replica, "instantMs") != NULL;
+        buf_fini(&message);
+    }
+    return is_settled;
+}
+
+/* Returns true for a volume that Shoal could replicate, and that is not itself a snapshot. */
+static bool needs_copy(const json_t *pvc)
+{
+    return field_text(pvc, "status.shoal.node")[0] != '\0' &&
+           string_has_prefix(field_text(pvc, "spec.volumeName"), "pvc-") &&
+           json_object_get(field_at(pvc, "metadata.annotations"), MODEL_VOLUME_REPLICAS) == NULL &&
+           json_object_get(field_at(pvc, "metadata.labels"), MODEL_LABEL_SNAPSHOT_OF) == NULL;
+}
+
+void diagnose_pvc(struct problem_scan *scan, const struct core_object *object, struct finding base)
+{
+    json_t *pvc = present_object(scan->api, object, base.kind);
+    const json_t *replication = field_at(pvc, "status.shoal.replication");
+    const bool is_alone = scan->nodes_count < 2;
+    char label[MODEL_KEY_TEXT_BYTES_MAX];
+    (void)snprintf(label, sizeof(label), "pvc/%s in %s", base.name, base.namespace_name);
+    base.label = label;
+    base.type = &replication_failing;
+    bool is_settled = diagnose_replicas(scan, field_at(pvc, "status.shoal"), base);
+    if (field_at(replication, "problem") != NULL) {
+        base.message = field_text(replication, "problem");
+        base.down_node = scan_outage_after(scan, object);
+    } else if (!is_settled && field_number(replication, "wanted", 0) > 0) {
+        base.message = "its first replica is not complete yet";
+        base.is_routine = true;
+    } else if (replication == NULL && needs_copy(pvc)) {
+        base.type = &not_replicated;
+        base.message = is_alone ? "its data has no replica, because the cluster has one node"
+                                : "its data has no replica on another node; annotate the PVC "
+                                  "with " MODEL_VOLUME_REPLICAS "=1, or with 0 if it needs none";
+    }
+    if (is_alone)
+        base.type = &single_node;
+    if (base.message != NULL)
+        scan_add(scan, &base);
+    json_decref(pvc);
+}

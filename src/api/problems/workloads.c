@@ -1,0 +1,256 @@
+/* The problems of pods and workloads. A pod's problem belongs to its workload, so that it keeps its
+ * key when the pod is replaced. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/bytes.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/pod/mirror.h"
+#include "model/pod/status.h"
+#include "model/units/timestamp.h"
+#include "scan.h"
+
+/* How long a new pod may take to pull its image and become Ready. */
+#define STARTUP_MS (HOLD_LONG_S * 1000)
+/* A Job that fails this soon after a node has failed is assumed to have lost a pod there. */
+#define JOB_OUTAGE_MS 120000
+
+static const struct problem_type pods_not_ready = {"PodsNotReady", PROBLEM_SEVERITY_ERROR,
+                                                   HOLD_SHORT_S, "See `shoal describe pod`."};
+static const struct problem_type pod_failed = {"PodFailed", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
+                                               "See `shoal logs`, and then delete the pod."};
+static const struct problem_type unschedulable = {"Unschedulable", PROBLEM_SEVERITY_ERROR,
+                                                  HOLD_SHORT_S,
+                                                  "See `shoal why` for the verdict of each node."};
+static const struct problem_type pods_missing = {"PodsMissing", PROBLEM_SEVERITY_ERROR, HOLD_LONG_S,
+                                                 "See `shoal why`."};
+static const struct problem_type rollout_failed = {
+    "RolloutFailed", PROBLEM_SEVERITY_ERROR, HOLD_SHORT_S,
+    "Fix the pod template, or run `shoal rollout undo`."};
+static const struct problem_type job_failed = {"JobFailed", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
+                                               "See `shoal logs`, and then delete the Job."};
+
+/* ---- Pods */
+
+static const char *hint_of(const char *status)
+{
+    static const char image[] = "Check the image name, and that the nodes may pull the image.";
+    static const char logs[] = "See `shoal logs --previous` for why the container exits.";
+    static const struct {
+        const char *part, *hint;
+    } hints[] = {
+        {"Image", image},
+        {"CrashLoopBackOff", logs},
+        {"OOMKilled", "Raise the container's memory limit."},
+        {"Pending", "See `shoal why` for the verdict of each node."},
+    };
+    for (size_t i = 0; i < sizeof(hints) / sizeof(hints[0]); i++)
+        if (strstr(status, hints[i].part) != NULL)
+            return hints[i].hint;
+    return NULL;
+}
+
+/* Returns true for a new pod that has not failed yet. */
+static bool is_starting(const json_t *pod, const struct pod_state *state, wall_ms_t now_wall_ms)
+{
+    wall_ms_t created_wall_ms = 0;
+    return state->tone == TONE_WARN && state->restarts == 0 &&
+           field_text(pod, "spec.nodeName")[0] != '\0' &&
+           timestamp_parse(field_text(pod, "metadata.creationTimestamp"), &created_wall_ms) &&
+           now_wall_ms < created_wall_ms + STARTUP_MS;
+}
+
+/* Takes ownership of `pod`, which may be NULL. */
+static void add_pod(struct problem_scan *scan, json_t *pod, struct finding finding)
+{
+    const char *node = field_text(pod, "spec.nodeName"), *detail = pod_state_message(pod);
+    struct buf label = BUF_INIT, message = BUF_INIT;
+    struct pod_state state;
+    pod_state_of(pod, scan_now_wall_ms(scan), &state);
+    finding.pod = field_text(pod, "metadata.name");
+    buf_printf(&label, "pod/%s%s%s", finding.pod, node[0] != '\0' ? " on " : "", node);
+    buf_printf(&message, "%s%s%s",
+               strcmp(state.status, "Running") == 0 ? "not ready" : state.status,
+               detail[0] != '\0' ? ": " : "", detail);
+    finding.type = state.done ? &pod_failed : &pods_not_ready;
+    finding.label = buf_text(&label);
+    finding.message = buf_text(&message);
+    finding.hint = hint_of(state.status);
+    /* A workload replaces a failed pod, and has a problem of its own if that does not help. */
+    finding.is_routine =
+        state.done ? !finding.kind->standalone : is_starting(pod, &state, scan_now_wall_ms(scan));
+    if (pod != NULL && !state.healthy && field_at(pod, "metadata.deletionTimestamp") == NULL)
+        scan_add(scan, &finding);
+    buf_fini(&label);
+    buf_fini(&message);
+    json_decref(pod);
+}
+
+/* Recognizes nearly all pods without rendering them. */
+static bool is_healthy(const struct wire_assignment *assignment)
+{
+    return assignment->state == WIRE_ASSIGNMENT_STATE_SUCCEEDED ||
+           assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING ||
+           assignment->state == WIRE_ASSIGNMENT_STATE_RELEASED ||
+           (assignment->state == WIRE_ASSIGNMENT_STATE_RUNNING && assignment->ready &&
+            assignment->reason.size_bytes == 0);
+}
+
+static bool visit_assignment(void *context, const struct wire_assignment *visited)
+{
+    struct problem_scan *scan = context;
+    const struct wire_assignment assignment = *visited; /* Rendering reads the store. */
+    struct core_assignment_cursor *at = &scan->assignment;
+    struct model_key key;
+    if (!scan_may_continue(scan))
+        return false;
+    *at = (struct core_assignment_cursor){.ordinal = assignment.slot.ordinal,
+                                          .node = assignment.node};
+    memcpy(at->workload_uid, assignment.slot.workload_uid, sizeof(at->workload_uid));
+    memcpy(at->pod_uid, assignment.pod_uid, sizeof(at->pod_uid));
+    if (is_healthy(&assignment) || !pods_workload_key(&assignment, &key) ||
+        (scan->namespace_name[0] != '\0' && strcmp(scan->namespace_name, key.namespace_name) != 0))
+        return true;
+    add_pod(scan, pods_present(scan->api, &assignment),
+            (struct finding){.kind = model_kind_info(key.kind),
+                             .namespace_name = key.namespace_name,
+                             .name = key.name,
+                             .down_node =
+                                 node_is_down(scan->api, assignment.node) ? assignment.node : 0});
+    return true;
+}
+
+void diagnose_assignments(struct problem_scan *scan)
+{
+    const struct core_assignment_cursor after = scan->assignment;
+    core_each_assignment_after(scan->api->host.core, &after, visit_assignment, scan);
+}
+
+static bool note_assignment(void *context, const struct wire_assignment *assignment)
+{
+    (void)assignment;
+    *(bool *)context = true;
+    return false;
+}
+
+/* Diagnoses a standalone Pod that is on no node. */
+void diagnose_pod(struct problem_scan *scan, const struct core_object *object, struct finding base)
+{
+    bool is_assigned = false;
+    core_each_assignment_of(scan->api->host.core, object->uid, note_assignment, &is_assigned);
+    if (is_assigned || model_pod_is_mirror(object->body))
+        return;
+    base.down_node = scan_outage_after(scan, object);
+    add_pod(scan, pods_find(scan->api, base.namespace_name, base.name), base);
+}
+
+/* ---- Workloads */
+
+/* Reports the slots that are on no node, grouped by reason, as in "deployment.apps/web slot 1,2".
+ */
+static void add_vacancies(struct problem_scan *scan, const json_t *slots, struct finding finding)
+{
+    const char *title = finding.label;
+    finding.type = &unschedulable;
+    for (size_t i = 0; i < json_array_size(slots); i++) {
+        struct buf label = BUF_INIT;
+        size_t count = 0, first = 0;
+        finding.message = field_text(json_array_get(slots, i), "reason");
+        buf_append_text(&label, title);
+        for (size_t j = 0; j < json_array_size(slots); j++) {
+            const json_t *slot = json_array_get(slots, j);
+            if (field_true(slot, "placed") ||
+                strcmp(field_text(slot, "reason"), finding.message) != 0)
+                continue;
+            first = count++ == 0 ? j : first;
+            if (!finding.kind->runs_per_node)
+                buf_printf(&label, "%s%lld", count == 1 ? " slot " : ",",
+                           (long long)field_number(slot, "ordinal", 0));
+        }
+        finding.label = buf_text(&label);
+        if (count > 0 && first == i)
+            scan_add(scan, &finding);
+        buf_fini(&label);
+    }
+}
+
+/* Returns the problem that explains why the workload lacks Ready pods, or NULL. */
+static const struct problem *find_explanation(const struct problem_scan *scan,
+                                              struct finding finding)
+{
+    finding.type = &unschedulable;
+    const struct problem *problem = scan_find(scan, &finding);
+    finding.type = &pods_not_ready;
+    return problem != NULL ? problem : scan_find(scan, &finding);
+}
+
+static void add_failure(struct problem_scan *scan, struct finding finding, const char *what,
+                        const json_t *condition)
+{
+    struct buf message = BUF_INIT;
+    buf_printf(&message, "%s failed: %s", what, field_text(condition, "message"));
+    finding.message = buf_text(&message);
+    scan_add(scan, &finding);
+    buf_fini(&message);
+}
+
+static void diagnose_job(struct problem_scan *scan, const json_t *job, struct finding finding)
+{
+    const json_t *failure = field_find(field_at(job, "status.conditions"), "type", "Failed");
+    wall_ms_t failed_wall_ms = 0;
+    if (strcmp(field_text(failure, "status"), "True") == 0) {
+        (void)timestamp_parse(field_text(failure, "lastTransitionTime"), &failed_wall_ms);
+        if (failed_wall_ms > scan->down_wall_ms + JOB_OUTAGE_MS)
+            finding.down_node = 0;
+        finding.type = &job_failed;
+        add_failure(scan, finding, "the Job", failure);
+    } else if (strcmp(field_condition(job, "Complete"), "True") != 0 &&
+               !field_true(job, "spec.suspend")) {
+        finding.progress = (uint64_t)field_number(job, "status.succeeded", 0);
+        add_vacancies(scan, field_at(job, "status.pendingSlots"), finding);
+    }
+}
+
+static void diagnose_replicas(struct problem_scan *scan, const json_t *workload,
+                              struct finding finding)
+{
+    const json_t *status = json_object_get(workload, "status");
+    const json_t *rollout = field_find(field_at(status, "conditions"), "type", "Progressing");
+    const bool per_node = finding.kind->runs_per_node;
+    finding.progress =
+        (uint64_t)field_number(status, per_node ? "updatedNumberScheduled" : "updatedReplicas", 0);
+    add_vacancies(scan, field_at(status, "pendingSlots"), finding);
+    const struct problem *explanation = find_explanation(scan, finding);
+    if (strcmp(field_text(rollout, "reason"), "ProgressDeadlineExceeded") == 0) {
+        finding.type = &rollout_failed;
+        finding.cause = explanation != NULL ? explanation->key : NULL;
+        add_failure(scan, finding, "the rollout", rollout);
+    } else if (explanation == NULL &&
+               field_number(status, per_node ? "numberReady" : "readyReplicas", 0) <
+                   field_number(workload,
+                                per_node ? "status.desiredNumberScheduled" : "spec.replicas", 1)) {
+        /* The reason is unknown, but the workload must not appear healthy. */
+        finding.type = &pods_missing;
+        finding.message = "not all pods are ready; see `shoal why`";
+        scan_add(scan, &finding);
+    }
+}
+
+void diagnose_workload(struct problem_scan *scan, const struct core_object *object,
+                       struct finding base)
+{
+    const struct model_kind_info *kind = base.kind;
+    char title[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    if (kind->revision_label != NULL && model_owners_of(object->body, owners) > 0)
+        return; /* The revision of a Deployment. */
+    json_t *workload = present_object(scan->api, object, kind);
+    (void)snprintf(title, sizeof(title), "%s%s%s/%s", kind->singular,
+                   kind->group[0] != '\0' ? "." : "", kind->group, base.name);
+    base.label = title;
+    base.down_node = scan_outage_after(scan, object);
+    if (field_at(workload, "metadata.deletionTimestamp") == NULL)
+        (kind->runs_to_completion ? diagnose_job : diagnose_replicas)(scan, workload, base);
+    json_decref(workload);
+}

@@ -1,0 +1,180 @@
+/* Reads the problems that the agent has found, and as much of the cluster as the user may see. */
+#include <string.h>
+
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "quarantine.h"
+#include "status.h"
+
+const struct model_kind_info *const status_kinds[STATUS_KINDS_COUNT] = {
+    &model_kind_deployment, &model_kind_statefulset,           &model_kind_daemonset,
+    &model_kind_replicaset, &model_kind_replicationcontroller, &model_kind_persistentvolumeclaim};
+
+bool status_is_revision(const struct model_kind_info *kind, const json_t *workload)
+{
+    return kind->revision_label != NULL && field_at(workload, "metadata.ownerReferences") != NULL;
+}
+
+long long status_desired_count(const struct model_kind_info *kind, const json_t *workload)
+{
+    const char *path = kind->runs_per_node ? "status.desiredNumberScheduled" : "spec.replicas";
+    return (long long)field_number(workload, path, 1);
+}
+
+long long status_ready_count(const struct model_kind_info *kind, const json_t *workload)
+{
+    const char *path = kind->runs_per_node ? "status.numberReady" : "status.readyReplicas";
+    return (long long)field_number(workload, path, 0);
+}
+
+/* ---- Requests */
+
+/* Turns the denial of a request into a success. A credential that is not valid at all has already
+ * failed the first request. */
+static int unless_denied(struct status *status, int result, struct error *error)
+{
+    if (result == 0 || error->code != ERROR_DENIED)
+        return result;
+    status->is_partial = true;
+    *error = ERROR_INIT;
+    return 0;
+}
+
+/* Leaves `report` NULL if the agent is too old to find problems. */
+static int read_report(struct status *status, struct client *client, const char *namespace_name,
+                       struct error *error)
+{
+    struct buf path = BUF_INIT;
+    buf_append_text(&path, "/shoal/v1/problems");
+    if (namespace_name != NULL) {
+        buf_append_text(&path, "?namespace=");
+        resource_escape(&path, namespace_name);
+    }
+    int result = client_get(client, buf_text(&path), &status->report, error);
+    buf_fini(&path);
+    if (result < 0 && error->code != ERROR_NOT_FOUND)
+        return -1;
+    *error = ERROR_INIT;
+    status->namespace_name =
+        namespace_name != NULL ? namespace_name : field_text(status->report, "namespace");
+    return 0;
+}
+
+static int read_nodes(struct status *status, struct client *client, struct error *error)
+{
+    int result = client_get(client, "/shoal/v1/gossip", &status->gossip, error);
+    if (unless_denied(status, result, error) < 0)
+        return -1;
+    result = resource_list(client, &model_kind_node, NULL, &status->nodes, error);
+    if (unless_denied(status, result, error) < 0)
+        return -1;
+    return unless_denied(status, quarantine_read(client, &status->quarantines, error), error);
+}
+
+/* Lists a kind. A user who may not list it in all namespaces may still have a binding in
+ * `fallback`. */
+static int read_objects(struct status *status, struct client *client,
+                        const struct model_kind_info *kind, const char *fallback, json_t **ret_list,
+                        struct error *error)
+{
+    const char *namespace_name = status->namespace_name[0] != '\0' ? status->namespace_name : NULL;
+    /* The request would block instead of showing that the node has no state yet. */
+    if (json_is_false(json_object_get(status->gossip, "hasState"))) {
+        *ret_list = json_array();
+        return 0;
+    }
+    int result = resource_list(client, kind, namespace_name, ret_list, error);
+    if (result < 0 && namespace_name == NULL && unless_denied(status, result, error) == 0)
+        result = resource_list(client, kind, fallback, ret_list, error);
+    return unless_denied(status, result, error);
+}
+
+/* ---- Problems */
+
+static void take_report(struct status *status)
+{
+    const json_t *items = json_object_get(status->report, "items");
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        const json_t *details = json_object_get(json_array_get(items, i), "details");
+        const char *severity = field_text(json_array_get(items, i), "severity");
+        struct problems *section = strcmp(severity, "note") == 0      ? &status->notes
+                                   : strcmp(severity, "warning") == 0 ? &status->warnings
+                                                                      : &status->problems;
+        for (size_t j = 0; j < json_array_size(details); j++)
+            problems_add(section, json_array_get(details, j));
+    }
+}
+
+static void add_line(struct problems *section, struct buf *label, const char *message)
+{
+    json_t *detail =
+        json_pack("{s:s, s:[{s:s}]}", "message", message, "objects", "label", buf_text(label));
+    problems_add(section, detail);
+    json_decref(detail);
+    buf_clear(label);
+}
+
+/* Reports what the tables show, so that `--check` remains useful during an upgrade from 0.1.0. */
+static void take_tables(struct status *status)
+{
+    struct buf label = BUF_INIT;
+    for (size_t i = 0; i < json_array_size(status->nodes); i++) {
+        const json_t *node = json_array_get(status->nodes, i);
+        const char *state = field_text(node, "status.shoal.state");
+        if (strcmp(state, "alive") == 0 || strcmp(state, "left") == 0)
+            continue;
+        buf_printf(&label, "node %s", field_text(node, "metadata.name"));
+        add_line(&status->problems, &label, state);
+    }
+    for (size_t i = 0; i < STATUS_WORKLOAD_KINDS_COUNT; i++) {
+        const struct model_kind_info *kind = status_kinds[i];
+        const json_t *list = json_object_get(status->lists, kind->plural);
+        for (size_t j = 0; j < json_array_size(list); j++) {
+            const json_t *workload = json_array_get(list, j);
+            if (status_is_revision(kind, workload) ||
+                status_ready_count(kind, workload) >= status_desired_count(kind, workload))
+                continue;
+            resource_title(kind, field_text(workload, "metadata.name"), &label);
+            add_line(&status->problems, &label, "not all pods are ready; see `shoal why`");
+        }
+    }
+    buf_append_text(&label, "this node");
+    add_line(&status->notes, &label,
+             "its agent is too old to report problems; query an upgraded node for a full report");
+    buf_fini(&label);
+}
+
+int status_read(struct status *status, struct client *client, const struct cli_arguments *arguments,
+                struct error *error)
+{
+    const char *fallback = resource_namespace(arguments);
+    if (read_report(status, client, cli_value(arguments, "namespace"), error) < 0 ||
+        (status->namespace_name[0] == '\0' && read_nodes(status, client, error) < 0))
+        return -1;
+    for (size_t i = 0; i < STATUS_KINDS_COUNT; i++) {
+        json_t *list = NULL;
+        if (read_objects(status, client, status_kinds[i], fallback, &list, error) < 0)
+            return -1;
+        (void)json_object_set_new(status->lists, status_kinds[i]->plural, list);
+    }
+    if (read_objects(status, client, &model_kind_pod, fallback, &status->pods, error) < 0)
+        return -1;
+    if (status->report != NULL)
+        take_report(status);
+    else
+        take_tables(status);
+    return 0;
+}
+
+void status_fini(struct status *status)
+{
+    json_decref(status->report);
+    json_decref(status->gossip);
+    json_decref(status->nodes);
+    json_decref(status->lists);
+    json_decref(status->pods);
+    json_decref(status->quarantines);
+    problems_fini(&status->problems);
+    problems_fini(&status->warnings);
+    problems_fini(&status->notes);
+}
