@@ -162,8 +162,10 @@ START_TEST(test_delete_waits_for_the_pods)
 {
     static const struct fake_exchange script[] = {
         {.request = "DELETE " DEPLOYMENTS "/web", .status = 200, .body = DEPLOYMENT},
-        {.request = "GET /api/v1/pods", .status = 200, .body = LIST(RUNNING("web-0", "m1"))},
-        {.request = "GET /api/v1/pods", .status = 200, .body = LIST(KILLED)},
+        {.request = "GET /api/v1/namespaces/default/pods",
+         .status = 200,
+         .body = LIST(RUNNING("web-0", "m1"))},
+        {.request = "GET /api/v1/namespaces/default/pods", .status = 200, .body = LIST(KILLED)},
     };
     struct fake_run run = FAKE_RUN(script, "delete", "deployment", "web");
     ck_assert_int_eq(run.code, 0);
@@ -181,7 +183,9 @@ START_TEST(test_delete_does_not_wait_forever)
 {
     static const struct fake_exchange script[] = {
         {.request = "DELETE " DEPLOYMENTS "/web", .status = 200, .body = DEPLOYMENT},
-        {.request = "GET /api/v1/pods", .status = 200, .body = LIST(RUNNING("web-0", "m1"))},
+        {.request = "GET /api/v1/namespaces/default/pods",
+         .status = 200,
+         .body = LIST(RUNNING("web-0", "m1"))},
     };
     struct fake_run run = FAKE_RUN(script, "delete", "deploy/web", "--timeout", "0s");
     ck_assert_int_eq(run.code, 1);
@@ -217,7 +221,7 @@ START_TEST(test_delete_honors_its_timeout)
 {
     static const struct fake_exchange script[] = {
         {.request = "DELETE " DEPLOYMENTS "/web", .status = 200, .body = DEPLOYMENT},
-        {.request = "GET /api/v1/pods",
+        {.request = "GET /api/v1/namespaces/default/pods",
          .status = 200,
          .body = LIST(RUNNING("web-0", "m1")),
          .takes_ms = 1100},
@@ -260,7 +264,9 @@ START_TEST(test_delete_files)
          .status = 200,
          .body = "{\"kind\":\"Status\"}"},
         {.request = "DELETE /api/v1/namespaces/prod", .status = 200, .body = "{}"},
-        {.request = "GET /api/v1/pods", .status = 200, .body = LIST(RUNNING("web-0b", "m1"))},
+        {.request = "GET /api/v1/namespaces/prod/pods",
+         .status = 200,
+         .body = LIST(RUNNING("web-0b", "m1"))},
     };
     fake_input = "apiVersion: v1\nkind: Namespace\nmetadata: {name: prod}\n---\n"
                  "apiVersion: v1\nkind: Pod\nmetadata: {name: web-0, namespace: prod}\n"

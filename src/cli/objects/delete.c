@@ -157,16 +157,33 @@ static size_t count_left(const struct deletion *deletion, const json_t *pods, st
     return count;
 }
 
+static bool is_first_of_namespace(const struct deletion *deletion, size_t index)
+{
+    for (size_t i = 0; i < index; i++)
+        if (strcmp(deletion->deleted[i].namespace_name, deletion->deleted[index].namespace_name) ==
+            0)
+            return false;
+    return true;
+}
+
+/* Lists each namespace by itself, because the user may not be allowed to list all of them. */
 static int poll_pods(struct deletion *deletion, size_t *ret_left, struct buf *names,
                      struct error *error)
 {
-    json_t *pods = NULL;
-    if (resource_list(deletion->client, model_kind_info(MODEL_KIND_POD), NULL, &pods, error) < 0)
-        return -1;
+    json_t *pods = json_array();
+    int result = 0;
+    for (size_t i = 0; result == 0 && i < deletion->deleted_count; i++) {
+        json_t *more = NULL;
+        if (is_first_of_namespace(deletion, i))
+            result = resource_list(deletion->client, &model_kind_pod,
+                                   deletion->deleted[i].namespace_name, &more, error);
+        (void)json_array_extend(pods, more);
+        json_decref(more);
+    }
     buf_clear(names);
     *ret_left = count_left(deletion, pods, names);
     json_decref(pods);
-    return 0;
+    return result;
 }
 
 /* Waits until a terminating Namespace is gone, so that the next command can create it again. */
