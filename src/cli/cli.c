@@ -98,6 +98,7 @@ static const struct {
         &command_image_load,
         &command_image_list,
         &command_image_pull,
+        &command_image_push,
         &command_image_rm,
         &command_image_prune,
         &command_image_save,

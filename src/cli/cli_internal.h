@@ -98,6 +98,7 @@ extern const struct cli_command command_image_list;
 extern const struct cli_command command_image_load;
 extern const struct cli_command command_image_prune;
 extern const struct cli_command command_image_pull;
+extern const struct cli_command command_image_push;
 extern const struct cli_command command_image_rm;
 extern const struct cli_command command_image_save;
 extern const struct cli_command command_key_list;

@@ -4,7 +4,7 @@
 #include "base/buf.h"
 #include "output/output.h"
 
-#define SUMMARY_COLUMN 18
+#define SUMMARY_COLUMN 20
 #define OPTION_COLUMN  28
 
 static void heading(const struct cli *cli, FILE *out, const char *text)

@@ -21,6 +21,9 @@ void build_info_print(FILE *out);
 /* Implements `cli_program.image_build`. */
 int image_build(const struct cli_build *build, struct error *error);
 
+/* Implements `cli_program.image_push`. */
+int image_push(const struct cli_push *push, struct buf *digest, struct error *error);
+
 /* Implementations of `cli_transport_factory`. The first dispatches to the others. */
 int transport_create(uv_loop_t *loop, const struct cli_server *server,
                      struct cli_transport *ret_transport, struct error *error);

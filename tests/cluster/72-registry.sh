@@ -34,6 +34,30 @@ case_an_image_comes_from_a_registry_or_says_why_not() {
     then_clean
 }
 
+# skopeo judges what was pushed. The registry is reachable only through the proxy, which requires a password.
+case_an_image_is_pushed_through_a_proxy() {
+    local pushed proxy
+    given_cluster
+    registry_start m6
+    proxy=$(machine_address m6):3128
+    cp -- "$SHOAL_ROOT/tests/lib/connect_proxy.py" "$MACHINES_DIR/shared/"
+    machine_spawn m6 proxy python3 -u "$MACHINES_DIR/shared/connect_proxy.py" 3128 user:p@ss
+    expect_soon 20 "the proxy listens" grep -q listening "$(machine_log m6 proxy)"
+    machine_exec m2 sed -i /registry.lan/d /etc/hosts
+    local -a push=(shoal image push shoal.example/web:1 "$REGISTRY_HOST/pushed/web:1")
+    expect_fail 1 machine_exec m2 env HTTPS_PROXY="$proxy" "${push[@]}"
+    expect_match "no password for the proxy" "HTTP status 407" "$output"
+    push=(machine_exec m2 env HTTPS_PROXY="http://user:p%40ss@$proxy" "${push[@]}")
+    expect_fail 1 "${push[@]}" --username shoal --password-stdin <<<guessed
+    expect_match "a wrong password" "rejected the credentials" "$output"
+    pushed=$("${push[@]}" --username shoal --password-stdin <<<secret)
+    expect_equal "the second push uploads no layer" "$pushed" "$("${push[@]}" 2>&1)"
+    machine_exec m6 skopeo --insecure-policy copy -q --src-tls-verify=false --src-creds shoal:secret \
+        "docker://$REGISTRY_HOST/pushed/web@${pushed#*@}" "dir:$MACHINES_DIR/shared/pushed"
+    machine_signal m6 proxy KILL
+    registry_remove m6
+}
+
 # login_secret NAME PASSWORD: a Secret in the format of `kubectl create secret docker-registry`.
 login_secret() {
     local auth config

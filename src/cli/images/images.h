@@ -14,4 +14,8 @@ int cli_pull_image(struct cli *cli, struct client *client, const char *image, st
 int cli_send_images(struct cli *cli, struct client *client, FILE *file, uint64_t size_bytes,
                     struct error *error);
 
+/* These append the API path of an image's manifest, and of one of its blobs. */
+void images_manifest_path(const char *image, struct buf *path);
+void images_blob_path(const char *image, const char *digest, uint64_t size_bytes, struct buf *path);
+
 #endif

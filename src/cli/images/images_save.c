@@ -8,8 +8,21 @@
 #include "cli_internal.h"
 #include "client/client.h"
 #include "client/resource.h"
+#include "images.h"
 #include "model/encoding/json_field.h"
 #include "tar/writer.h"
+
+void images_manifest_path(const char *image, struct buf *path)
+{
+    buf_append_text(path, "/shoal/v1/blobs/manifest?of=");
+    resource_escape(path, image);
+}
+
+void images_blob_path(const char *image, const char *digest, uint64_t size_bytes, struct buf *path)
+{
+    buf_printf(path, "/shoal/v1/blobs/%s?size=%" PRIu64 "&image=", digest, size_bytes);
+    resource_escape(path, image); /* With the image name, the agent can pull a missing blob. */
+}
 
 struct archive {
     FILE *file;
@@ -56,10 +69,7 @@ static int save_blob(struct client *client, const char *image, const json_t *des
     if (tar_writer_begin(archive->writer, &member, error) < 0)
         return -1;
     archive->left_bytes = member.size_bytes;
-    buf_printf(&path,
-               "/shoal/v1/blobs/%s?size=%" PRId64 "&image=", field_text(descriptor, "digest"),
-               size_bytes);
-    resource_escape(&path, image); /* With the image name, the agent can pull a missing blob. */
+    images_blob_path(image, field_text(descriptor, "digest"), member.size_bytes, &path);
     const struct client_request request = {
         .method = "GET", .path = buf_text(&path), .on_body = on_blob, .context = archive};
     int result = client_call(client, &request, NULL, error);
@@ -99,8 +109,7 @@ static int save(struct client *client, const char *image, struct archive *archiv
 {
     struct buf path = BUF_INIT;
     json_t *manifest = NULL;
-    buf_append_text(&path, "/shoal/v1/blobs/manifest?of=");
-    resource_escape(&path, image);
+    images_manifest_path(image, &path);
     int result = client_get(client, buf_text(&path), &manifest, error);
     buf_fini(&path);
     if (result < 0)

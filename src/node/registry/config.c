@@ -211,6 +211,23 @@ int config_endpoints(const struct config *config, const char *host,
     return 0;
 }
 
+int config_push_endpoint(const struct config *config, const char *host, struct http_url *ret_url,
+                         struct error *error)
+{
+    char authority[HTTP_AUTHORITY_BYTES_MAX];
+    struct http_url *urls = MEM_NEW_ARRAY(struct http_url, CONFIG_ENDPOINTS_MAX);
+    size_t count = 0, listed_count = 0, own = 0;
+    int result = config_endpoints(config, host, urls, &count, &listed_count, error);
+    while (own + 1 < count && strcmp(http_url_authority(&urls[own], authority), host) != 0)
+        own++;
+    if (result == 0) {
+        *ret_url = urls[own];
+        ret_url->tls = ret_url->tls && (own < listed_count || !is_localhost(host));
+    }
+    mem_free(urls);
+    return result;
+}
+
 /* ---- Credentials and TLS */
 
 void config_credentials(const struct config *config, const char *authority, const char *repository,

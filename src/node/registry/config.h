@@ -37,6 +37,10 @@ int config_endpoints(const struct config *config, const char *host,
                      struct http_url endpoints[static CONFIG_ENDPOINTS_MAX], size_t *ret_count,
                      size_t *ret_listed_count, struct error *error);
 
+/* Returns the endpoint of the registry `host` itself. As in Docker, localhost has no TLS. */
+int config_push_endpoint(const struct config *config, const char *host, struct http_url *ret_url,
+                         struct error *error);
+
 /* Returns the credentials for `repository` at `authority`, from the pod's Secrets first and then
  * from this node's files. The list may be empty. Free each item with `credentials_fini`. */
 void config_credentials(const struct config *config, const char *authority, const char *repository,

@@ -122,12 +122,11 @@ static bool next_address(const struct http_exchange *exchange, struct http_url *
 
 /* Sends a request and follows redirects. Only the registry's own origin gets the Authorization
  * header: other hosts must not see it, and object stores reject requests with two credentials. */
-static int request_over_redirects(struct endpoint *endpoint, const struct http_url *first,
-                                  const char *headers, const char *authorization,
-                                  struct http_exchange **ret_exchange, bool *ret_cross_origin,
-                                  struct error *error)
+static int request_over_redirects(struct endpoint *endpoint, const struct endpoint_request *first,
+                                  const char *authorization, struct http_exchange **ret_exchange,
+                                  bool *ret_cross_origin, struct error *error)
 {
-    struct http_url url = *first;
+    struct http_url url = *first->url;
     const unsigned int origin_scopes =
         endpoint->listed ? ADDRESS_SCOPES_ALL : ADDRESS_SCOPES_TENANT;
     unsigned int scopes = origin_scopes;
@@ -135,9 +134,11 @@ static int request_over_redirects(struct endpoint *endpoint, const struct http_u
         struct http_exchange *exchange = NULL;
         struct buf text = BUF_INIT;
         bool same_origin = http_url_same_origin(&url, &endpoint->url);
-        buf_printf(&text, "%s%s", headers,
+        buf_printf(&text, "%s%s", first->headers,
                    same_origin && authorization != NULL ? authorization : "");
         const struct http_request request = {.url = &url,
+                                             .method = first->method,
+                                             .body = first->body,
                                              .headers = buf_text(&text),
                                              .tls = endpoint->tls,
                                              .scopes = same_origin ? origin_scopes : scopes,
@@ -217,8 +218,8 @@ static bool wait_for_server(const struct endpoint *endpoint, const struct http_e
     return true;
 }
 
-static int get(struct endpoint *endpoint, const struct http_url *url, const char *headers,
-               struct http_exchange **ret_exchange, struct error *error)
+int endpoint_send(struct endpoint *endpoint, const struct endpoint_request *request,
+                  struct http_exchange **ret_exchange, struct error *error)
 {
     unsigned int authorizations = 0;
     unsigned int busy_tries = 0;
@@ -227,13 +228,14 @@ static int get(struct endpoint *endpoint, const struct http_url *url, const char
         unsigned int number = 0;
         bool cross_origin = false;
         char *authorization = current_authorization(endpoint, &number);
-        int result = request_over_redirects(endpoint, url, headers, authorization, &exchange,
+        int result = request_over_redirects(endpoint, request, authorization, &exchange,
                                             &cross_origin, error);
         mem_free(authorization);
         if (result < 0)
             return -1;
         int status = http_status(exchange);
-        if (status == 200 || status == 206) {
+        if (strcmp(request->method, "GET") == 0 ? status == 200 || status == 206
+                                                : status / 100 == 2) {
             *ret_exchange = exchange;
             return 0;
         }
@@ -252,14 +254,25 @@ static int get(struct endpoint *endpoint, const struct http_url *url, const char
     }
 }
 
+int endpoint_url(const struct endpoint *endpoint, const char *path, struct http_url *ret_url,
+                 struct error *error)
+{
+    *ret_url = endpoint->url;
+    size_t prefix_bytes = strlen(ret_url->target),
+           room_bytes = sizeof(ret_url->target) - prefix_bytes;
+    int size =
+        snprintf(ret_url->target + prefix_bytes, room_bytes, "/%s/%s", endpoint->repository, path);
+    if (size < 0 || (size_t)size >= room_bytes)
+        return error_set(error, ERROR_LIMIT, "the image URL is too long");
+    return 0;
+}
+
 int endpoint_get(struct endpoint *endpoint, const char *path, const char *headers,
                  struct http_exchange **ret_exchange, struct error *error)
 {
-    struct http_url url = endpoint->url;
-    size_t prefix_bytes = strlen(url.target);
-    int size = snprintf(url.target + prefix_bytes, sizeof(url.target) - prefix_bytes, "/%s/%s",
-                        endpoint->repository, path);
-    if (size < 0 || (size_t)size >= sizeof(url.target) - prefix_bytes)
-        return error_set(error, ERROR_LIMIT, "the image URL is too long");
-    return get(endpoint, &url, headers, ret_exchange, error);
+    struct http_url url;
+    const struct endpoint_request request = {.method = "GET", .url = &url, .headers = headers};
+    if (endpoint_url(endpoint, path, &url, error) < 0)
+        return -1;
+    return endpoint_send(endpoint, &request, ret_exchange, error);
 }

@@ -12,6 +12,7 @@ struct endpoint {
     struct http_url url; /* Its path is the API prefix, such as "/v2". */
     char authority[HTTP_AUTHORITY_BYTES_MAX];
     bool listed;      /* Listed in registries.yaml, so its address may be loopback or link-local. */
+    bool pushes;      /* Tokens need the permission to push. */
     char *repository; /* Such as "library/nginx". */
     struct http_tls *tls;
     struct credentials credentials;
@@ -28,9 +29,22 @@ int endpoint_init(struct endpoint *endpoint, const struct http_url *url, const c
                   const atomic_bool *cancelled, struct error *error);
 void endpoint_fini(struct endpoint *endpoint);
 
-/* Sends a GET for "<prefix>/<repository>/<path>" with these header lines. Only status 200 or 206 is
- * a success. Fails with ERROR_NOT_FOUND, ERROR_DENIED (unauthorized), ERROR_UNAVAILABLE (server
- * error or overload), ERROR_CORRUPT (unexpected response), or like `http_begin`. */
+struct endpoint_request {
+    const char *method;
+    const struct http_url *url;
+    const char *headers; /* CRLF-terminated lines. */
+    struct bytes body;
+};
+
+/* Formats the URL "<prefix>/<repository>/<path>". Fails with ERROR_LIMIT. */
+int endpoint_url(const struct endpoint *endpoint, const char *path, struct http_url *ret_url,
+                 struct error *error);
+/* Sends a request. Only status 200 or 206 is a success for a GET, and 2xx for other methods. Fails
+ * with ERROR_NOT_FOUND, ERROR_DENIED (unauthorized), ERROR_UNAVAILABLE (server error or overload),
+ * ERROR_CORRUPT (unexpected response), or like `http_begin`. */
+int endpoint_send(struct endpoint *endpoint, const struct endpoint_request *request,
+                  struct http_exchange **ret_exchange, struct error *error);
+/* Sends a GET for endpoint_url(). */
 int endpoint_get(struct endpoint *endpoint, const char *path, const char *headers,
                  struct http_exchange **ret_exchange, struct error *error);
 

@@ -46,7 +46,7 @@ static void append_parameters(const struct endpoint *endpoint, const struct chal
     } else {
         buf_append_text(out, "repository%3A");
         append_encoded(out, endpoint->repository);
-        buf_append_text(out, "%3Apull");
+        buf_append_text(out, endpoint->pushes ? "%3Apull%2Cpush" : "%3Apull");
     }
 }
 
@@ -148,9 +148,9 @@ int token_authorize(const struct endpoint *endpoint, const struct http_exchange 
         return error_set(error, ERROR_DENIED, "%s requires an unsupported authentication scheme",
                          endpoint->authority);
     if (endpoint->credentials.user == NULL)
-        return error_set(error, ERROR_DENIED,
-                         "%s requires a user name and password: add them to registries.yaml",
-                         endpoint->authority);
+        return error_set(error, ERROR_DENIED, "%s requires a user name and password: %s",
+                         endpoint->authority,
+                         endpoint->pushes ? "use --username" : "add them to registries.yaml");
     *ret_authorization = basic_header(&endpoint->credentials);
     return 0;
 }

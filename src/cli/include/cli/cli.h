@@ -28,12 +28,25 @@ struct cli_build {
     int (*load)(void *context, int fd, struct error *error);
 };
 
+/* Inputs of `shoal image push`; see `struct registry_push`. */
+struct cli_push {
+    const char *reference, *temporary_dir;
+    const char *docker_config_file; /* May be NULL. */
+    struct bytes manifest;
+    json_t *login;
+    void *context;
+    int (*write_blob)(void *context, const char *digest, uint64_t size_bytes, int fd,
+                      struct error *error);
+};
+
 struct cli_program {
     const char *version;
     void (*print_build)(FILE *out); /* Prints build details for `shoal version`; may be NULL. */
     const struct cli_command *const *commands; /* Added to the client commands; NULL-terminated. */
     cli_transport_factory transport_factory;
     bool (*runs_on_node)(void); /* Whether this user administers an agent on this machine. */
+    /* Implements `shoal image push`, and appends the manifest's digest. */
+    int (*image_push)(const struct cli_push *push, struct buf *digest, struct error *error);
     /* Implements `shoal backup --data-dir`: writes the state of a stopped agent to a new file. */
     int (*backup_offline)(const char *data_dir, const char *file, bool with_keys,
                           struct error *error);

@@ -32,4 +32,21 @@ void registry_free(struct registry *registry);
 /* Returns an image source that is valid as long as the registry. */
 const struct image_source *registry_source(struct registry *registry);
 
+struct registry_push {
+    const char *reference; /* The destination, NAME[:TAG]. */
+    struct bytes manifest; /* The manifest of one platform's image. It is sent unchanged. */
+    json_t *login;         /* {"username", "password"}, used instead of the files. May be NULL. */
+    const char *temporary_dir; /* Holds one blob at a time. */
+    void *context;
+    /* Writes a blob that the registry lacks to the empty file `fd`. */
+    int (*write_blob)(void *context, const char *digest, uint64_t size_bytes, int fd,
+                      struct error *error);
+};
+
+/* Pushes an image to its registry, never to a mirror, and returns the manifest's digest. Fails with
+ * ERROR_INVALID for the reference or configuration, ERROR_DENIED, ERROR_UNAVAILABLE, ERROR_CORRUPT
+ * for an unexpected response, or the error of `write_blob`. A failure leaves the tag unchanged. */
+int registry_push(const struct registry_options *options, const struct registry_push *push,
+                  char ret_digest[static IMAGE_DIGEST_BYTES_MAX], struct error *error);
+
 #endif
