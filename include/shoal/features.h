@@ -24,6 +24,8 @@
 /* The node decodes values that Kubernetes accepts although they cannot work, and fails their pods
  * (`dubious_count` in model/load.h). */
 #define CORE_FEATURE_DUBIOUS_VALUES 11
+/* lifecycle.stopSignal can be any signal. */
+#define CORE_FEATURE_STOP_SIGNALS 11
 /* A Job can have a manual selector, and a deadline of 0 seconds. */
 #define CORE_FEATURE_MORE_JOB_VALUES 11
 /* The ingress proxy enforces passwords, address lists and rate limits (docs/adr/0089). */

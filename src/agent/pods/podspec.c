@@ -247,6 +247,23 @@ static void build_devices(struct podspec *podspec, const struct podspec_grant *g
     container->allocated_devices_count = grant->held_count;
 }
 
+/* containerd mounts a copy of each VOLUME, which therefore stays writable on a read-only root. */
+static int build_writable_dirs(const struct image *image, struct runtime_container *container,
+                               struct error *error)
+{
+    const struct model_strings volumes = texts_of(&image->config.volumes);
+    if (!container->read_only_rootfs)
+        return 0;
+    if (volumes.count > RUNTIME_WRITABLE_DIRS_MAX)
+        return error_set(
+            error, ERROR_LIMIT,
+            "container %s: with readOnlyRootFilesystem, an image is limited to %d VOLUMEs",
+            container->name, RUNTIME_WRITABLE_DIRS_MAX);
+    container->writable_dirs = volumes.items;
+    container->writable_dirs_count = volumes.count;
+    return 0;
+}
+
 static int build_container(struct podspec *podspec, const struct podspec_place *place, size_t index,
                            struct runtime_container *container, struct error *error)
 {
@@ -291,7 +308,7 @@ static int build_container(struct podspec *podspec, const struct podspec_place *
     build_probe(podspec, &spec->liveness, &process.liveness, &container->liveness_probe);
     build_action(podspec, &spec->post_start, &process.post_start, &container->post_start);
     build_action(podspec, &spec->pre_stop, &process.pre_stop, &container->pre_stop);
-    return 0;
+    return build_writable_dirs(image, container, error);
 }
 
 /* ---- The pod */
@@ -386,6 +403,7 @@ static int build_volumes(struct podspec *podspec, const struct podspec_place *pl
             volumes[i].host_path = podspec_strdup(podspec, buf_text(&path));
             volumes[i].host_path_kind = RUNTIME_HOST_PATH_DIRECTORY;
             volumes[i].has_node_ids = volume->secret;
+            volumes[i].is_generated = true;
             buf_fini(&path);
         } else if (volume->kind == MODEL_VOLUME_CLAIM) {
             build_claim(podspec, volume->claim, &volumes[i]);

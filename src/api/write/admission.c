@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "auth/authorize.h"
+#include "base/ascii.h"
 #include "kinds/kinds.h"
 #include "later_pods.h"
 #include "model/admission/pod_security.h"
@@ -195,6 +196,23 @@ static void warn_of_priority(struct api_connection *connection, const struct mod
     priorityclasses_check(connection, name);
 }
 
+/* Returns true if a container has a stop signal that agents before schema 11 reject. */
+static bool has_new_stop_signal(const char *canonical)
+{
+    static const char field[] = "\"stopSignal\":\"SIG";
+    static const char *const old[] = {"TERM\"", "INT\"",   "QUIT\"", "HUP\"", "KILL\"",   "USR1\"",
+                                      "USR2\"", "WINCH\"", "ABRT\"", "PWR\"", "RTMIN+3\""};
+    for (const char *at = canonical; (at = strstr(at, field)) != NULL;) {
+        bool is_old = false;
+        at += strlen(field);
+        for (size_t i = 0; i < sizeof(old) / sizeof(old[0]); i++)
+            is_old = is_old || string_has_prefix(at, old[i]);
+        if (!is_old)
+            return true;
+    }
+    return false;
+}
+
 /* Rejects the values that an older node would ignore, while there is such a node. Quotes inside of
  * strings are escaped, so the text can only match a field. */
 static bool values_are_supported(struct api_connection *connection,
@@ -220,7 +238,8 @@ static bool values_are_supported(struct api_connection *connection,
         if (strstr(object->canonical, values[i].text) != NULL &&
             !admission_has_feature(connection, values[i].feature, values[i].name))
             return false;
-    return true;
+    return !has_new_stop_signal(object->canonical) ||
+           admission_has_feature(connection, CORE_FEATURE_STOP_SIGNALS, "this stopSignal");
 }
 
 /* Admits each embedded Job as if the user had written it. Sends an error response and returns false

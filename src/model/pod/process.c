@@ -228,6 +228,15 @@ static int build_argv(struct builder *builder, const struct model_container *con
     return 0;
 }
 
+static int check_program(struct builder *builder, const char *field,
+                         const struct model_strings *command)
+{
+    if (command->count == 0 || command->items[0][0] != '\0')
+        return 0;
+    *builder->fault = (struct model_process_fault){.field = field, .index = SIZE_MAX};
+    return error_set(builder->error, ERROR_INVALID, "the command is empty");
+}
+
 static int build_action(struct builder *builder, const char *field,
                         const struct model_action *action, struct model_strings *ret_command)
 {
@@ -235,10 +244,16 @@ static int build_action(struct builder *builder, const char *field,
     ret_command->items = argv;
     if (append(builder, field, &action->command, argv, &ret_command->count) < 0)
         return -1;
-    if (ret_command->count == 0 || argv[0][0] != '\0')
-        return 0;
-    *builder->fault = (struct model_process_fault){.field = field, .index = SIZE_MAX};
-    return error_set(builder->error, ERROR_INVALID, "the command is empty");
+    return check_program(builder, field, ret_command);
+}
+
+/* The kubelet does not expand $(NAME) in hooks, so "$$" reaches their shell unchanged. */
+static int check_hook(struct builder *builder, const struct model_strings *command)
+{
+    for (size_t i = 0; i < command->count; i++)
+        if (charge(builder, "lifecycle", i, strlen(command->items[i])) < 0)
+            return -1;
+    return check_program(builder, "lifecycle", command);
 }
 
 static int build_actions(struct builder *builder, const struct model_container *container,
@@ -252,13 +267,14 @@ static int build_actions(struct builder *builder, const struct model_container *
         {"startupProbe", &container->startup.action, &process->startup},
         {"readinessProbe", &container->readiness.action, &process->readiness},
         {"livenessProbe", &container->liveness.action, &process->liveness},
-        {"lifecycle", &container->post_start, &process->post_start},
-        {"lifecycle", &container->pre_stop, &process->pre_stop},
     };
     for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++)
         if (build_action(builder, actions[i].field, actions[i].action, actions[i].ret_command) < 0)
             return -1;
-    return 0;
+    process->post_start = container->post_start.command;
+    process->pre_stop = container->pre_stop.command;
+    return check_hook(builder, &process->post_start) < 0 ? -1
+                                                         : check_hook(builder, &process->pre_stop);
 }
 
 /* ---- The mounts */

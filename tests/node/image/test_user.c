@@ -228,6 +228,21 @@ START_TEST(huge_files_and_lines_are_bounded)
 }
 END_TEST
 
+START_TEST(stop_signals_resolve_as_in_docker)
+{
+    static const struct {
+        const char *text;
+        int number;
+    } signals[] = {
+        {"SIGTERM", 15},    {"sigusr1", 10},  {"alrm", 14},       {"18", 18},    {"SIGRTMIN", 34},
+        {"SIGRTMIN+4", 38}, {"rtmax-1", 63},  {"64", 64},         {"", 0},       {"65", 0},
+        {"9x", 0},          {"SIGRTMIN+", 0}, {"SIGRTMIN+31", 0}, {"SIGNONE", 0}};
+    for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
+        ck_assert_msg(image_stop_signal(signals[i].text) == signals[i].number, "%s",
+                      signals[i].text);
+}
+END_TEST
+
 int main(void)
 {
     TCase *cases = tcase_create("user");
@@ -236,5 +251,6 @@ int main(void)
     tcase_add_test(cases, numeric_users_work_without_passwd);
     tcase_add_test(cases, files_resolve_as_in_overlayfs);
     tcase_add_test(cases, huge_files_and_lines_are_bounded);
+    tcase_add_test(cases, stop_signals_resolve_as_in_docker);
     return fixture_run(cases, "node/image/user");
 }

@@ -263,7 +263,11 @@ static const struct {
     const char *path;
     const char *message; /* NULL if the pod starts. */
 } host_paths[] = {
-    {RUNTIME_HOST_PATH_ANY, "/nonexistent/thing", "hostPath /nonexistent/thing: No such file"},
+    {RUNTIME_HOST_PATH_ANY, "NEW/deep/dir", NULL},
+    {RUNTIME_HOST_PATH_DIRECTORY_OR_CREATE, "/etc/passwd", "is not a directory"},
+    {RUNTIME_HOST_PATH_FILE_OR_CREATE, "/nonexistent/thing", "No such file"},
+    {RUNTIME_HOST_PATH_DIRECTORY, "/nonexistent/thing",
+     "hostPath /nonexistent/thing: No such file"},
     {RUNTIME_HOST_PATH_DIRECTORY, "/etc/passwd", "is not a directory"},
     {RUNTIME_HOST_PATH_FILE, "/etc", "is not a file"},
     {RUNTIME_HOST_PATH_SOCKET, "/etc", "is not a socket"},

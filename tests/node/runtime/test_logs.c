@@ -183,6 +183,23 @@ START_TEST(timestamps_prefix_lines)
 }
 END_TEST
 
+/* The lines span several records, and some span two files. */
+START_TEST(a_tail_has_whole_lines)
+{
+    struct rig_spec spec;
+    struct follower follower;
+    rig_script(&rig, &spec, 1,
+               "for i in 1 2 3 4; do printf $i; head -c 40000 /dev/zero | tr '\\0' x; echo; done");
+    rig_start(&rig, &spec);
+    rig_wait_terminated(&rig, 1);
+    open_log(&follower, 1, (struct runtime_log_options){.tail_lines = _i});
+    drain(&follower);
+    ck_assert_uint_eq(follower.text.size_bytes, (size_t)_i * 40002);
+    ck_assert_int_eq(follower.text.data[0], '5' - _i);
+    close_log(&follower);
+}
+END_TEST
+
 START_TEST(invalid_requests)
 {
     static const struct {
@@ -258,6 +275,7 @@ static Suite *suite(void)
     tcase_add_test(c, following_ends_with_the_pod);
     tcase_add_loop_test(c, partial_reads, 0, COUNT(selections));
     tcase_add_test(c, timestamps_prefix_lines);
+    tcase_add_loop_test(c, a_tail_has_whole_lines, 1, 5);
     tcase_add_test(c, invalid_requests);
     tcase_add_test(c, a_flood_is_rotated);
     suite_add_tcase(s, c);

@@ -217,7 +217,7 @@ static const struct {
     {"1234", -1, -1, false, 0, 1234, 0, "/", 0},
     {"1234:5", -1, -1, false, 0, 1234, 5, "/", 0},
     {"www:root", -1, -1, false, 0, 33, 0, "/srv/www", 2},
-    {"www:extra", -1, -1, false, 0, 33, 55, "/srv/www", 2},
+    {"www:extra", -1, -1, false, 0, 33, 55, "/srv/www", 1},
     {"nohome", -1, -1, false, 0, 50, 51, "/", 0},
     {"last", -1, -1, false, 0, 99, 99, "/last", 0},
     {"7up", -1, -1, false, 0, 70, 70, "/seven", 0},
@@ -248,7 +248,8 @@ START_TEST(users_are_looked_up)
     ck_assert_uint_eq(identity.uid, users[_i].want_uid);
     ck_assert_uint_eq(identity.gid, users[_i].want_gid);
     ck_assert_str_eq(identity.home, users[_i].home);
-    ck_assert_uint_eq(identity.groups_count, users[_i].groups);
+    ck_assert_uint_eq(identity.groups[0], identity.gid);
+    ck_assert_uint_eq(identity.groups_count, 1 + users[_i].groups);
 }
 END_TEST
 
@@ -282,7 +283,7 @@ START_TEST(hostile_user_files_do_no_harm)
     if (passwd_resolve(&files, &container, &identity, &error) == 0) {
         ck_assert_uint_ne(identity.uid, UINT32_MAX);
         ck_assert_uint_ne(identity.gid, UINT32_MAX);
-        ck_assert_uint_le(identity.groups_count, RUNTIME_GROUPS_MAX);
+        ck_assert_uint_le(identity.groups_count, PASSWD_GROUPS_MAX);
     }
 }
 END_TEST

@@ -89,8 +89,61 @@ START_TEST(environment_directory_and_user)
     ck_assert_ptr_nonnull(strstr(text, "HOSTNAME=pod\n"));
     ck_assert_ptr_nonnull(strstr(text, "PATH=/usr/local/sbin:"));
     ck_assert_ptr_nonnull(strstr(text, "/made/on/the/way\n"));
-    ck_assert_ptr_nonnull(strstr(text, "uid=33(www) gid=44(www) groups=55(extra)"));
+    ck_assert_ptr_nonnull(strstr(text, "uid=33(www) gid=44(www) groups=44(www),55(extra)"));
     mem_free(text);
+}
+END_TEST
+
+START_TEST(a_read_only_root_has_its_directories)
+{
+    static const char *const volumes[] = {"/tmp", "/new/volume", "/", "/etc/passwd"};
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "pwd; touch /tmp/a /new/volume/a && ! touch a /a 2>/dev/null");
+    spec.containers[0].cwd = "/srv/app";
+    spec.containers[0].read_only_rootfs = true;
+    spec.containers[0].writable_dirs = volumes;
+    spec.containers[0].writable_dirs_count = 4;
+    ck_assert_int_eq(run_spec(&spec, 1)->exit_code, 0);
+    char *text = rig_log(&rig, 1, NULL);
+    ck_assert_str_eq(text, "/srv/app\n");
+    mem_free(text);
+}
+END_TEST
+
+START_TEST(host_devices_are_subject_to_the_cgroup)
+{
+    static const struct runtime_volume volumes[] = {
+        {.name = "zero", .kind = RUNTIME_VOLUME_HOST_PATH, .host_path = "/dev/zero"},
+        {.name = "kmsg", .kind = RUNTIME_VOLUME_HOST_PATH, .host_path = "/dev/kmsg"}};
+    static const struct runtime_mount mounts[] = {{.volume = "zero", .target = "/dev/random"},
+                                                  {.volume = "kmsg", .target = "/kmsg"}};
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "head -c 1 /dev/random && test -c /kmsg && ! true >/kmsg");
+    spec.pod.volumes = volumes;
+    spec.pod.volumes_count = 2;
+    spec.containers[0].mounts = mounts;
+    spec.containers[0].mounts_count = 2;
+    ck_assert_int_eq(run_spec(&spec, 1)->exit_code, 0);
+}
+END_TEST
+
+START_TEST(volumes_nest_in_generated_files)
+{
+    const struct runtime_volume volumes[] = {{.name = "config",
+                                              .kind = RUNTIME_VOLUME_HOST_PATH,
+                                              .host_path = rig.run_dir,
+                                              .is_generated = true},
+                                             {.name = "data"}};
+    static const struct runtime_mount mounts[] = {
+        {.volume = "data", .target = "/config/data"},
+        {.volume = "config", .target = "/config", .read_only = true}};
+    struct rig_spec spec;
+    rig_script(&rig, &spec, 1, "touch /config/data/a && ! touch /config/a");
+    spec.pod.volumes = volumes;
+    spec.pod.volumes_count = 2;
+    spec.containers[0].mounts = mounts;
+    spec.containers[0].mounts_count = 2;
+    ck_assert_int_eq(run_spec(&spec, 1)->exit_code, 0);
 }
 END_TEST
 
@@ -464,6 +517,9 @@ static Suite *suite(void)
     tcase_add_loop_test(c, exit_codes, 0, (int)(sizeof(ends) / sizeof(ends[0])));
     tcase_add_test(c, output_is_kept);
     tcase_add_test(c, environment_directory_and_user);
+    tcase_add_test(c, a_read_only_root_has_its_directories);
+    tcase_add_test(c, host_devices_are_subject_to_the_cgroup);
+    tcase_add_test(c, volumes_nest_in_generated_files);
     tcase_add_test(c, user_by_number);
     tcase_add_test(c, namespaces_and_names);
     tcase_add_test(c, containers_of_a_pod);

@@ -1,8 +1,9 @@
 #include "config.h"
 
 #include <signal.h>
-#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/memory.h"
 #include "image/reference.h"
@@ -14,6 +15,7 @@ void config_fini(struct image_config *config)
     image_strings_fini(&config->entrypoint);
     image_strings_fini(&config->command);
     image_strings_fini(&config->env);
+    image_strings_fini(&config->volumes);
     mem_free(config->working_dir);
     mem_free(config->user);
     mem_free(config->stop_signal);
@@ -30,7 +32,6 @@ static int check_unused(const json_t *settings, struct error *error)
     const char *key = NULL;
     json_t *value = NULL;
     if (json_get_object(settings, "ExposedPorts", &ignored, error) < 0 ||
-        json_get_object(settings, "Volumes", &ignored, error) < 0 ||
         json_get_object(settings, "Labels", &labels, error) < 0)
         return -1;
     json_object_foreach(labels, key, value)
@@ -42,6 +43,16 @@ static int check_unused(const json_t *settings, struct error *error)
     return 0;
 }
 
+static int parse_volumes(const json_t *settings, struct image_strings *paths, struct error *error)
+{
+    json_t *volumes = NULL, *value = NULL;
+    const char *path = NULL;
+    if (json_get_object(settings, "Volumes", &volumes, error) < 0)
+        return -1;
+    json_object_foreach(volumes, path, value) image_strings_add(paths, path);
+    return 0;
+}
+
 static int parse_settings(const json_t *root, struct image_config *config, struct error *error)
 {
     json_t *settings = NULL;
@@ -49,6 +60,7 @@ static int parse_settings(const json_t *root, struct image_config *config, struc
         json_get_strings(settings, "Entrypoint", &config->entrypoint, error) < 0 ||
         json_get_strings(settings, "Cmd", &config->command, error) < 0 ||
         json_get_strings(settings, "Env", &config->env, error) < 0 ||
+        parse_volumes(settings, &config->volumes, error) < 0 ||
         json_copy_text(settings, "WorkingDir", &config->working_dir, error) < 0 ||
         json_copy_text(settings, "User", &config->user, error) < 0 ||
         json_copy_text(settings, "StopSignal", &config->stop_signal, error) < 0)
@@ -112,19 +124,68 @@ int config_parse(const char *text, size_t size_bytes, struct image_config *ret_c
     return 0;
 }
 
+/* The C library reserves signals 32 and 33, so programs see this range (signal(7)). */
+#define REALTIME_FIRST 34
+#define REALTIME_LAST  64
+
+/* Returns 0 unless `text` is a decimal number from 1 to `number_max`. */
+static int parse_number(const char *text, int number_max)
+{
+    size_t digits = strspn(text, "0123456789");
+    long number = digits <= 2 && text[digits] == '\0' ? strtol(text, NULL, 10) : 0;
+    return number <= number_max ? (int)number : 0;
+}
+
 int image_stop_signal(const char *text)
 {
     static const struct {
         const char *name;
         int number;
-    } signals[] = {{"TERM", SIGTERM}, {"INT", SIGINT},   {"QUIT", SIGQUIT},   {"HUP", SIGHUP},
-                   {"KILL", SIGKILL}, {"USR1", SIGUSR1}, {"USR2", SIGUSR2},   {"WINCH", SIGWINCH},
-                   {"STOP", SIGSTOP}, {"ABRT", SIGABRT}, {"RTMIN+3", 34 + 3}, {"PWR", SIGPWR}};
-    if (strncmp(text, "SIG", 3) == 0)
-        text += 3;
+    } signals[] = {
+        {"ABRT", SIGABRT},
+        {"ALRM", SIGALRM},
+        {"BUS", SIGBUS},
+        {"CHLD", SIGCHLD},
+        {"CLD", SIGCHLD},
+        {"CONT", SIGCONT},
+        {"FPE", SIGFPE},
+        {"HUP", SIGHUP},
+        {"ILL", SIGILL},
+        {"INT", SIGINT},
+        {"IO", SIGIO},
+        {"IOT", SIGABRT},
+        {"KILL", SIGKILL},
+        {"PIPE", SIGPIPE},
+        {"POLL", SIGPOLL},
+        {"PROF", SIGPROF},
+        {"PWR", SIGPWR},
+        {"QUIT", SIGQUIT},
+        {"SEGV", SIGSEGV},
+        {"STKFLT", SIGSTKFLT},
+        {"STOP", SIGSTOP},
+        {"SYS", SIGSYS},
+        {"TERM", SIGTERM},
+        {"TRAP", SIGTRAP},
+        {"TSTP", SIGTSTP},
+        {"TTIN", SIGTTIN},
+        {"TTOU", SIGTTOU},
+        {"URG", SIGURG},
+        {"USR1", SIGUSR1},
+        {"USR2", SIGUSR2},
+        {"VTALRM", SIGVTALRM},
+        {"WINCH", SIGWINCH},
+        {"XCPU", SIGXCPU},
+        {"XFSZ", SIGXFSZ},
+        {"RTMIN", REALTIME_FIRST},
+        {"RTMAX", REALTIME_LAST},
+    };
+    const char *name = strncasecmp(text, "SIG", 3) == 0 ? text + 3 : text;
     for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
-        if (strcmp(text, signals[i].name) == 0)
+        if (strcasecmp(name, signals[i].name) == 0)
             return signals[i].number;
-    int number = 0;
-    return sscanf(text, "%d", &number) == 1 && number > 0 && number < 65 ? number : 0;
+    bool counts_up = strncasecmp(name, "RTMIN+", 6) == 0;
+    if (!counts_up && strncasecmp(name, "RTMAX-", 6) != 0)
+        return parse_number(text, REALTIME_LAST);
+    int offset = parse_number(name + 6, REALTIME_LAST - REALTIME_FIRST);
+    return offset == 0 ? 0 : counts_up ? REALTIME_FIRST + offset : REALTIME_LAST - offset;
 }

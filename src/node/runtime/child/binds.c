@@ -10,6 +10,7 @@
 #include <sys/statfs.h>
 
 #include "mount_tree.h"
+#include "os/file.h"
 #include "propagation.h"
 #include "runtime/root.h"
 #include "setup.h"
@@ -136,24 +137,41 @@ static int clone_in_source_namespace(const struct setup_binds *binds,
     return tree_fd;
 }
 
-static int attach(const struct launch_container *launch, const struct setup_binds *binds,
-                  size_t index, int target_fd)
+static bool is_restricted_late(const struct launch_bind *bind)
+{
+    return bind->read_only && bind->allows_mount_points;
+}
+
+/* Attaches a bind, and replaces its descriptor with that of the new mount. */
+static int attach(const struct launch_container *launch, struct setup_binds *binds, size_t index,
+                  int target_fd)
 {
     const struct launch_bind *bind = &launch->binds[index];
-    int flags = (bind->read_only ? TREE_READ_ONLY : 0) | (bind->recursive ? TREE_RECURSIVE : 0) |
-                (launch->container.privileged ? 0 : TREE_NO_DEVICES);
+    int flags = (bind->read_only && !is_restricted_late(bind) ? TREE_READ_ONLY : 0) |
+                (bind->recursive ? TREE_RECURSIVE : 0) |
+                (launch->container.privileged || bind->allows_devices ? 0 : TREE_NO_DEVICES);
     int fd = binds->fds[index];
-    int tree_fd = !is_copied_late(launch, bind, fd) ? fd
-                  : bind->propagation == RUNTIME_PROPAGATION_NONE
-                      ? clone_in_place(launch, fd)
-                      : clone_in_source_namespace(binds, bind->propagation, fd);
-    int result = tree_fd < 0 ? -1 : tree_attach(tree_fd, target_fd, flags);
-    int errnum = errno;
-    if (tree_fd >= 0 && tree_fd != fd)
-        close(tree_fd);
-    close(fd);
-    errno = errnum;
-    return result;
+    if (is_copied_late(launch, bind, fd)) {
+        binds->fds[index] = bind->propagation == RUNTIME_PROPAGATION_NONE
+                                ? clone_in_place(launch, fd)
+                                : clone_in_source_namespace(binds, bind->propagation, fd);
+        fd_close(fd);
+    }
+    return binds->fds[index] < 0 ? -1 : tree_attach(binds->fds[index], target_fd, flags);
+}
+
+/* Makes the remaining mounts read-only, but not the mounts inside them. Closes all descriptors. */
+static int finish_binds(const struct launch_container *launch, const struct setup_binds *binds,
+                        struct step_failure *failure)
+{
+    for (size_t i = 0; i < launch->binds_count; i++) {
+        if (is_restricted_late(&launch->binds[i]) &&
+            tree_restrict(binds->fds[i], TREE_READ_ONLY | TREE_NO_DEVICES) < 0)
+            return step_fail(failure, STEP_MOUNT, errno, "cannot make %s read-only",
+                             launch->binds[i].target);
+        close(binds->fds[i]);
+    }
+    return 0;
 }
 
 /* If `is_hidden` is set, excludes the container's root from recursive bind mounts. A volume may
@@ -165,7 +183,7 @@ static int hide_root(int root_fd, bool is_hidden)
 }
 
 int setup_attach_binds(const struct launch_container *launch, int root_fd,
-                       const struct setup_binds *binds, struct step_failure *failure)
+                       struct setup_binds *binds, struct step_failure *failure)
 {
     if (hide_root(root_fd, true) < 0)
         return step_fail(failure, STEP_MOUNT, errno,
@@ -194,5 +212,5 @@ int setup_attach_binds(const struct launch_container *launch, int root_fd,
     if (hide_root(root_fd, false) < 0)
         return step_fail(failure, STEP_MOUNT, errno,
                          "cannot make the container's root mount private");
-    return 0;
+    return finish_binds(launch, binds, failure);
 }

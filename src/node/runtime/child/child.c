@@ -108,7 +108,6 @@ static int confine(const struct runtime_container *container, const struct confi
     if (setup_user(container, &identity, failure) < 0 ||
         chown_streams(confinement->users_base + identity.uid, failure) < 0 ||
         setup_limits(failure) < 0 || setup_keyring(confinement->pod_id, failure) < 0 ||
-        setup_cwd(container->cwd, failure) < 0 ||
         enter_users(confinement, fds->users_fd, failure) < 0)
         return -1;
     /* Install seccomp before dropping capabilities, because it needs CAP_SYS_ADMIN unless
@@ -166,7 +165,8 @@ static int create_root(const struct launch_container *launch, int users_fd,
     if (users_set_fs_ids(launch->users_base) < 0)
         return step_fail(failure, STEP_IDENTITY, errno,
                          "cannot set the file system user and group IDs");
-    if (setup_proc(root_fd, failure) < 0 || setup_sys(launch, root_fd, failure) < 0 ||
+    if (setup_writable_dirs(&launch->container, root_fd, failure) < 0 ||
+        setup_proc(root_fd, failure) < 0 || setup_sys(launch, root_fd, failure) < 0 ||
         setup_dev(launch, root_fd, failure) < 0 ||
         setup_attach_binds(launch, root_fd, binds, failure) < 0)
         return -1;
@@ -175,8 +175,8 @@ static int create_root(const struct launch_container *launch, int users_fd,
     return launch->container.privileged ? 0 : setup_masks(failure);
 }
 
-/* Makes the root read-only if requested. Must be the last mount step, after all mount points have
- * been created. */
+/* Makes the root read-only if requested. Must be the last mount step, after all mount points and
+ * the working directory have been created. */
 static int freeze_root(bool read_only, struct step_failure *failure)
 {
     unsigned long flags = MS_REMOUNT | MS_BIND | MS_RDONLY | MS_NODEV;
@@ -203,6 +203,7 @@ void child_container(const struct launch_container *launch, const struct child_f
         setup_oom_score(container->oom_score_adj, &failure) == 0 &&
         enter_pod(launch, fds->target_pidfd, &binds, &failure) == 0 &&
         create_root(launch, fds->users_fd, &binds, &failure) == 0 &&
+        setup_cwd(container->cwd, &failure) == 0 &&
         freeze_root(container->read_only_rootfs, &failure) == 0 &&
         (fds->channel_fd >= 0 ? set_streams(container, fds, &failure) : set_stdio(fds, &failure)) ==
             0 &&
@@ -244,7 +245,8 @@ void child_exec(const struct launch_exec *launch, const struct child_fds *fds)
     if ((launch->streams.wanted ? setup_streams(fds->channel_fd, &launch->streams, &failure)
                                 : set_stdio(fds, &failure)) < 0)
         exit_with_failure(fds->error_fd, &failure);
-    if (confine(&launch->container, &confinement, fds, &identity, &failure) < 0)
+    if (setup_cwd(launch->container.cwd, &failure) < 0 ||
+        confine(&launch->container, &confinement, fds, &identity, &failure) < 0)
         exit_with_failure(fds->error_fd, &failure);
     if (launch->copy_out != NULL || launch->copy_in != NULL)
         child_copy(launch);

@@ -109,7 +109,7 @@ int setup_cwd(const char *cwd, struct step_failure *failure)
     int root_fd = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC);
     int fd = root_fd < 0 ? -1 : root_open_dir(root_fd, cwd, false);
     if (fd < 0 && errno == EROFS)
-        errno = ENOENT; /* A read-only root lacks the directory; report it as missing. */
+        errno = ENOENT; /* A read-only volume lacks the directory; report it as missing. */
     if (fd < 0 || fchdir(fd) < 0)
         return step_fail(failure, STEP_CWD, errno, "cannot enter working directory \"%s\"", cwd);
     close(fd);
@@ -173,7 +173,7 @@ static int drop_bounding(uint64_t mask)
 
 static int set_ids(const struct passwd_identity *identity)
 {
-    gid_t groups[RUNTIME_GROUPS_MAX];
+    gid_t groups[PASSWD_GROUPS_MAX];
     for (size_t i = 0; i < identity->groups_count; i++)
         groups[i] = identity->groups[i];
     if (setgroups(identity->groups_count, groups) < 0 ||

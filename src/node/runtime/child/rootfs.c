@@ -3,9 +3,11 @@
 #include <unistd.h>
 
 #include <sys/mount.h>
+#include <sys/stat.h>
 
 #include "base/buf.h"
 #include "layers.h"
+#include "mount_tree.h"
 #include "runtime/root.h"
 #include "setup.h"
 #include "sys.h"
@@ -65,6 +67,36 @@ static int mount_overlay(const struct launch_container *launch, int users_fd,
                              launch->container.layers_count);
     }
     buf_fini(&options);
+    return 0;
+}
+
+/* Mounts a directory on itself, so that it stays writable when the root becomes read-only. Skips
+ * the root itself, and paths that are not directories. */
+static int keep_writable(int root_fd, const char *path, struct step_failure *failure)
+{
+    struct stat root, status;
+    int fd = root_open_dir(root_fd, path, false);
+    if (fd < 0 && errno == ENOTDIR)
+        return 0;
+    if (fd < 0 || fstat(fd, &status) < 0 || fstat(root_fd, &root) < 0)
+        return step_fail(failure, STEP_ROOTFS, errno, "cannot create the image's VOLUME %s", path);
+    if (status.st_ino != root.st_ino || status.st_dev != root.st_dev) {
+        int tree_fd = tree_copy(fd, 0);
+        if (tree_fd < 0 || tree_attach(tree_fd, fd, 0) < 0)
+            return step_fail(failure, STEP_ROOTFS, errno, "cannot mount the image's VOLUME %s",
+                             path);
+        close(tree_fd);
+    }
+    close(fd);
+    return 0;
+}
+
+int setup_writable_dirs(const struct runtime_container *container, int root_fd,
+                        struct step_failure *failure)
+{
+    for (size_t i = 0; i < container->writable_dirs_count; i++)
+        if (keep_writable(root_fd, container->writable_dirs[i], failure) < 0)
+            return -1;
     return 0;
 }
 

@@ -17,6 +17,9 @@ void setup_close_others(const struct child_fds *fds);
  * user namespace to ID-map the layers to, or -1. */
 int setup_rootfs(const struct launch_container *launch, int users_fd, int *ret_root_fd,
                  struct step_failure *failure);
+/* Call before anything else is mounted on the root, so that volumes cover these directories. */
+int setup_writable_dirs(const struct runtime_container *container, int root_fd,
+                        struct step_failure *failure);
 int setup_pivot(int root_fd, struct step_failure *failure);
 /* child/binds.c: bind sources are opened while they are still visible, and attached later. Each
  * setup_open_binds() call handles one propagation mode, in the host's, the pod's or the container's
@@ -29,7 +32,7 @@ struct setup_binds {
 int setup_open_binds(const struct launch_container *launch, enum runtime_propagation propagation,
                      int users_fd, struct setup_binds *binds, struct step_failure *failure);
 int setup_attach_binds(const struct launch_container *launch, int root_fd,
-                       const struct setup_binds *binds, struct step_failure *failure);
+                       struct setup_binds *binds, struct step_failure *failure);
 /* child/nfs.c. `node_net_fd` is the host's network namespace, or -1 if the process is already in
  * it. */
 int setup_nfs(const struct launch_pod *launch, int node_net_fd, struct step_failure *failure);

@@ -22,19 +22,6 @@ struct exec_job {
     bool failed;
 };
 
-/* Sets TERM=xterm unless the container defines TERM. */
-static void add_term(struct arena *arena, struct runtime_container *container)
-{
-    for (size_t i = 0; i < container->env_count; i++)
-        if (strcmp(container->env[i].name, "TERM") == 0)
-            return;
-    struct runtime_env *env = ARENA_NEW_ARRAY(arena, struct runtime_env, container->env_count + 1);
-    if (container->env_count > 0)
-        memcpy(env, container->env, container->env_count * sizeof(*env));
-    env[container->env_count++] = (struct runtime_env){.name = "TERM", .value = "xterm"};
-    container->env = env;
-}
-
 static void run_exec(struct worker_job *worker_job)
 {
     struct exec_job *job = WORKER_JOB_OWNER(worker_job, struct exec_job);
@@ -72,7 +59,7 @@ static void run_exec(struct worker_job *worker_job)
     launch_substitute_pod_ip(job->pod, &arena, &launch.container);
     launch_clear_seccomp(&launch.container);
     if (launch.streams.terminal)
-        add_term(&arena, &launch.container);
+        launch_add_term(&arena, &launch.container);
     launch.container.layers_count = 0;
     launch.hostname = launch_hostname(job->pod, &arena);
     groups_leaf_name(leaf, sizeof(leaf), job->container->name, job->attempt);

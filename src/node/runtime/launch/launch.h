@@ -72,6 +72,8 @@ struct launch_bind {
     /* Skip ID mapping, because the files already have shifted IDs or their owner does not
      * matter. */
     bool has_node_ids;
+    bool allows_devices; /* Omit nodev. The container's cgroup restricts device access instead. */
+    bool allows_mount_points; /* Apply `read_only` only after all other binds are attached. */
     enum runtime_propagation propagation;
 };
 

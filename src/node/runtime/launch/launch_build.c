@@ -1,7 +1,6 @@
 #include "launch_build.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/ip.h"
@@ -186,15 +185,38 @@ static void set_source(const struct managed_pod *pod, struct arena *arena, const
             volume->kind == RUNTIME_VOLUME_HOST_PATH || is_shared(&pod->spec, volume->name);
         bind->has_node_ids = volume->has_node_ids || volume->kind == RUNTIME_VOLUME_MEMORY ||
                              volume->kind == RUNTIME_VOLUME_IMAGE;
+        bind->allows_devices = volume->kind == RUNTIME_VOLUME_HOST_PATH && !volume->persistent &&
+                               !volume->is_generated &&
+                               pod->runtime->groups.no_device_filter.code == ERROR_NONE;
+        bind->allows_mount_points = volume->is_generated;
     }
 }
 
-static int compare_binds(const void *a, const void *b)
+static size_t depth_of(const char *path)
 {
-    const struct launch_bind *left = a;
-    const struct launch_bind *right = b;
-    int order = strcmp(left->target, right->target);
-    return order != 0 ? order : strcmp(left->source, right->source);
+    size_t depth = 0;
+    for (path += strspn(path, "/"); *path != '\0'; path += strspn(path, "/")) {
+        path += strcspn(path, "/");
+        depth++;
+    }
+    return depth;
+}
+
+/* Puts parents before their children, and otherwise keeps the order, as containerd does. Comparing
+ * depths also works for most paths that pass through a symbolic link, such as /var/run. */
+static void sort_binds(struct launch_bind *binds, size_t count)
+{
+    size_t depths[LAUNCH_BINDS_MAX];
+    for (size_t i = 0; i < count; i++) {
+        struct launch_bind bind = binds[i];
+        size_t depth = depth_of(bind.target), at = i;
+        for (; at > 0 && depths[at - 1] > depth; at--) {
+            binds[at] = binds[at - 1];
+            depths[at] = depths[at - 1];
+        }
+        binds[at] = bind;
+        depths[at] = depth;
+    }
 }
 
 static void build_binds(const struct managed_pod *pod, const struct runtime_container *container,
@@ -234,8 +256,7 @@ static void build_binds(const struct managed_pod *pod, const struct runtime_cont
                                               .target = container->files[i].target,
                                               .read_only = !container->files[i].writable,
                                               .has_node_ids = true};
-    /* Mount parents before their children. */
-    qsort(binds, count, sizeof(*binds), compare_binds);
+    sort_binds(binds, count);
     /* Mount the /etc files last. In many images /etc/resolv.conf is a link into /run, and /run may
      * be a volume. */
     for (size_t i = 0; i < files_count; i++)
@@ -266,6 +287,18 @@ void launch_substitute_pod_ip(const struct managed_pod *pod, struct arena *arena
         argv[i] = with_address(arena, container->argv[i], text);
     container->env = env;
     container->argv = argv;
+}
+
+void launch_add_term(struct arena *arena, struct runtime_container *container)
+{
+    for (size_t i = 0; i < container->env_count; i++)
+        if (strcmp(container->env[i].name, "TERM") == 0)
+            return;
+    struct runtime_env *env = ARENA_NEW_ARRAY(arena, struct runtime_env, container->env_count + 1);
+    if (container->env_count > 0)
+        memcpy(env, container->env, container->env_count * sizeof(*env));
+    env[container->env_count++] = (struct runtime_env){.name = "TERM", .value = "xterm"};
+    container->env = env;
 }
 
 void launch_clear_seccomp(struct runtime_container *container)
@@ -314,6 +347,8 @@ void launch_build_container(const struct managed_pod *pod, size_t index, uint32_
     build_binds(pod, container, arena, &launch);
     launch_substitute_pod_ip(pod, arena, &launch.container);
     launch_clear_seccomp(&launch.container);
+    if (container->terminal)
+        launch_add_term(arena, &launch.container);
     /* The agent runs probes and hooks, so the shim does not need them. */
     launch.container.startup_probe.action.kind = RUNTIME_ACTION_NONE;
     launch.container.readiness_probe.action.kind = RUNTIME_ACTION_NONE;

@@ -20,6 +20,9 @@ void launch_build_container(const struct managed_pod *pod, size_t index, uint32_
 void launch_substitute_pod_ip(const struct managed_pod *pod, struct arena *arena,
                               struct runtime_container *container);
 
+/* Sets TERM=xterm unless the container defines TERM. */
+void launch_add_term(struct arena *arena, struct runtime_container *container);
+
 /* Removes the Localhost profile from the spec. It is already compiled, and older shims would reject
  * it. */
 void launch_clear_seccomp(struct runtime_container *container);

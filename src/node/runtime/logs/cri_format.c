@@ -164,6 +164,12 @@ void log_record_append(struct buf *out, uint64_t wall_ns, enum log_stream stream
     buf_append(out, "\n", 1);
 }
 
+bool log_record_is_partial(const char *data, size_t size_bytes)
+{
+    const size_t tag_at = LOG_STAMP_CHARS + sizeof(" stdout") - 1;
+    return size_bytes >= tag_at + 3 && memcmp(data + tag_at, " P ", 3) == 0;
+}
+
 bool log_record_parse(const char *line, size_t line_bytes, struct log_record *ret_record)
 {
     const size_t text_at = LOG_STAMP_CHARS + sizeof(" stdout F ") - 1;

@@ -55,6 +55,8 @@ struct log_record {
     size_t text_bytes;
 };
 
+/* Returns true if `data` starts with a P record. Checks only the tag. */
+bool log_record_is_partial(const char *data, size_t size_bytes);
 /* Parses a line without its newline. Returns false if it is not a valid record. */
 bool log_record_parse(const char *line, size_t line_bytes, struct log_record *ret_record);
 

@@ -97,36 +97,46 @@ int log_files_open_next(const char *path, int fd)
     return -1;
 }
 
-/* Scans backward for the start of the last `*lines` lines. If the file has fewer, subtracts its
- * line count from `*lines` and returns false. */
-static bool seek_lines(int fd, uint64_t *lines, off_t *ret_offset)
+/* A backward search for the start of the last lines. A line consists of any number of partial
+ * records and a full one; the last line of a log may lack the full one. */
+struct tail {
+    uint64_t lines; /* Line starts that remain to be passed. */
+    bool has_record;
+    off_t record_end; /* Of the record that is examined next. */
+};
+
+/* Examines the record that starts at `offset`. Returns true if the tail begins right after it. */
+static bool precedes_tail(struct tail *tail, const char *record, size_t size_bytes, off_t offset)
 {
-    char block[BLOCK_BYTES];
-    struct stat status;
-    if (fstat(fd, &status) < 0)
-        return false;
-    off_t end = status.st_size;
-    /* The final newline does not start another line. */
-    off_t last = end - 1;
-    while (end > 0) {
-        off_t start = end > BLOCK_BYTES ? end - BLOCK_BYTES : 0;
-        ssize_t count = pread(fd, block, (size_t)(end - start), start);
-        if (count <= 0)
+    if (tail->has_record && !log_record_is_partial(record, size_bytes) && --tail->lines == 0)
+        return true;
+    tail->has_record = true;
+    tail->record_end = offset;
+    return false;
+}
+
+/* Returns true if the tail begins in this file, at `tail->record_end`. */
+static bool find_tail(int fd, struct tail *tail)
+{
+    char block[BLOCK_BYTES + LOG_RECORD_EXTRA_MAX]; /* With the head of the last record. */
+    off_t end = tail->record_end = lseek(fd, 0, SEEK_END);
+    for (off_t start = 0; end > 0; end = start) {
+        start = end > BLOCK_BYTES ? end - BLOCK_BYTES : 0;
+        size_t left = (size_t)(end - start);
+        ssize_t count = pread(fd, block, left + LOG_RECORD_EXTRA_MAX, start);
+        if (count < (ssize_t)left)
             return false;
-        for (ssize_t i = count - 1; i >= 0; i--) {
-            if (block[i] != '\n' || start + i == last)
-                continue;
-            if (--*lines == 0) {
-                *ret_offset = start + i + 1;
+        for (const char *newline = block; newline != NULL;) {
+            newline = memrchr(block, '\n', left);
+            left = newline != NULL ? (size_t)(newline - block) : 0;
+            size_t at = newline != NULL ? left + 1 : 0;
+            bool is_record =
+                (newline != NULL || start == 0) && start + (off_t)at < tail->record_end;
+            if (is_record && precedes_tail(tail, block + at, (size_t)count - at, start + (off_t)at))
                 return true;
-            }
         }
-        end = start;
     }
-    if (status.st_size > 0)
-        --*lines; /* Count the file's first line, which follows no newline. */
-    *ret_offset = 0;
-    return *lines == 0;
+    return false;
 }
 
 int log_files_open_tail(const char *path, uint64_t lines)
@@ -142,13 +152,13 @@ int log_files_open_tail(const char *path, uint64_t lines)
             (void)lseek(fd, 0, SEEK_END);
         return fd;
     }
+    struct tail tail = {.lines = lines};
     for (int number = 0; number <= oldest; number++) {
-        off_t offset = 0;
         int fd = open_number(path, (unsigned)number);
         if (fd < 0)
             continue;
-        if (seek_lines(fd, &lines, &offset) || number == oldest) {
-            (void)lseek(fd, offset, SEEK_SET);
+        if (find_tail(fd, &tail)) {
+            (void)lseek(fd, tail.record_end, SEEK_SET);
             return fd;
         }
         close(fd);

@@ -33,6 +33,7 @@ struct runtime_log {
     uv_fs_event_t *watch; /* NULL if not following, or until the directory exists. */
     struct buf partial;   /* An incomplete record. */
     bool mid_line;        /* The last record was a partial line. */
+    bool skips_line;      /* The current line began before `since_wall_ms`. */
     bool pod_gone;
     uint64_t written_bytes;
 };
@@ -244,16 +245,19 @@ static void put_record(struct runtime_log *log, struct buf *out, const char *lin
     struct log_record record;
     if (!log_record_parse(line, line_bytes, &record))
         return; /* Skip lines that are not CRI records. */
-    if (log->options.since_wall_ms > 0 && record.wall_ns / 1000000 < log->options.since_wall_ms)
+    bool starts_line = !log->mid_line;
+    log->mid_line = !record.full;
+    if (starts_line)
+        log->skips_line = record.wall_ns / 1000000 < log->options.since_wall_ms;
+    if (log->skips_line)
         return;
-    if (log->options.timestamps && !log->mid_line) {
+    if (log->options.timestamps && starts_line) {
         put(log, out, record.stamp, LOG_STAMP_CHARS);
         put(log, out, " ", 1);
     }
     put(log, out, record.text, record.text_bytes);
     if (record.full)
         put(log, out, "\n", 1);
-    log->mid_line = !record.full;
 }
 
 static void take(struct runtime_log *log, struct buf *out, const char *data, size_t size_bytes)

@@ -100,7 +100,7 @@ static void add_group(struct passwd_identity *identity, uint32_t gid)
     for (size_t i = 0; i < identity->groups_count; i++)
         if (identity->groups[i] == gid)
             return;
-    if (identity->groups_count < RUNTIME_GROUPS_MAX)
+    if (identity->groups_count < PASSWD_GROUPS_MAX)
         identity->groups[identity->groups_count++] = gid;
 }
 
@@ -180,6 +180,8 @@ int passwd_resolve(const struct passwd_files *files, const struct runtime_contai
                          group);
     if (container->must_not_be_root && identity.uid == 0)
         return error_set(error, ERROR_INVALID, "runAsNonRoot is set, but the user is root");
+    /* Otherwise a setgid program could drop a group that is denied access (CVE-2023-25173). */
+    add_group(&identity, identity.gid);
     for (size_t i = 0; i < container->groups_count; i++)
         add_group(&identity, container->groups[i]);
     if (name[0] != 0)

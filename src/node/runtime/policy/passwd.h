@@ -11,6 +11,7 @@
 
 #define PASSWD_FILE_BYTES_MAX ((size_t)1 << 20)
 #define PASSWD_HOME_BYTES_MAX 256
+#define PASSWD_GROUPS_MAX     (RUNTIME_GROUPS_MAX + 256)
 
 struct passwd_files {
     const char *passwd; /* File contents; NULL if the file is missing. */
@@ -22,7 +23,8 @@ struct passwd_files {
 struct passwd_identity {
     uint32_t uid;
     uint32_t gid;
-    uint32_t groups[RUNTIME_GROUPS_MAX]; /* Supplementary groups. The spec's groups come first. */
+    /* Supplementary groups: `gid`, the spec's groups, and then those of the image. */
+    uint32_t groups[PASSWD_GROUPS_MAX];
     size_t groups_count;
     char home[PASSWD_HOME_BYTES_MAX]; /* "/" if unknown. */
 };

@@ -38,13 +38,20 @@ static int create_empty_dir(const struct managed_pod *pod, const struct runtime_
     return 0;
 }
 
-static int create_host_file(const char *path)
+/* Creates a missing hostPath if its type allows that. The kubelet does not check a path without a
+ * type, and containerd then creates a directory. */
+static int create_host_path(const struct runtime_volume *volume)
 {
-    int fd = open(path, O_RDONLY | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0644);
-    if (fd < 0)
+    switch (volume->host_path_kind) {
+    case RUNTIME_HOST_PATH_ANY:
+    case RUNTIME_HOST_PATH_DIRECTORY_OR_CREATE:
+        return fs_create_dirs(volume->host_path, 0755);
+    case RUNTIME_HOST_PATH_FILE_OR_CREATE:
+        return mknod(volume->host_path, S_IFREG | 0644, 0) < 0 && errno != EEXIST ? -1 : 0;
+    default:
+        errno = ENOENT;
         return -1;
-    close(fd);
-    return 0;
+    }
 }
 
 static int check_host_path(const struct runtime_volume *volume, struct error *error)
@@ -64,18 +71,23 @@ static int check_host_path(const struct runtime_volume *volume, struct error *er
     };
     const char *path = volume->host_path;
     struct stat status;
-    if (volume->host_path_kind == RUNTIME_HOST_PATH_DIRECTORY_OR_CREATE &&
-        fs_create_dirs(path, 0755) < 0)
-        return error_set_errno(error, errno, "cannot use hostPath %s", path);
-    if (volume->host_path_kind == RUNTIME_HOST_PATH_FILE_OR_CREATE && create_host_file(path) < 0)
-        return error_set_errno(error, errno, "cannot use hostPath %s", path);
-    if (stat(path, &status) < 0)
+    if (stat(path, &status) < 0 &&
+        (errno != ENOENT || create_host_path(volume) < 0 || stat(path, &status) < 0))
         return error_set_errno(error, errno, "cannot use hostPath %s", path);
     if (kinds[volume->host_path_kind].name == NULL ||
         (status.st_mode & S_IFMT) == kinds[volume->host_path_kind].mode)
         return 0;
     return error_set(error, ERROR_INVALID, "hostPath %s is not %s", path,
                      kinds[volume->host_path_kind].name);
+}
+
+static bool is_mounted(const struct runtime_pod *spec, const char *volume)
+{
+    for (size_t i = 0; i < spec->containers_count; i++)
+        for (size_t j = 0; j < spec->containers[i].mounts_count; j++)
+            if (strcmp(spec->containers[i].mounts[j].volume, volume) == 0)
+                return true;
+    return false;
 }
 
 int volumes_create(const struct managed_pod *pod, struct error *error)
@@ -85,6 +97,9 @@ int volumes_create(const struct managed_pod *pod, struct error *error)
         /* The pause process mounts these (child/nfs.c, child/image_volumes.c). The agent never
          * touches an NFS volume, because its server may be down. */
         if (volume->kind == RUNTIME_VOLUME_NFS || volume->kind == RUNTIME_VOLUME_IMAGE)
+            continue;
+        /* Like the kubelet, neither require nor create a host path that no container mounts. */
+        if (volume->kind == RUNTIME_VOLUME_HOST_PATH && !is_mounted(&pod->spec, volume->name))
             continue;
         int result = volume->kind == RUNTIME_VOLUME_HOST_PATH
                          ? check_host_path(volume, error)

@@ -24,6 +24,7 @@ struct image_config {
     struct image_strings entrypoint;
     struct image_strings command; /* `Cmd` */
     struct image_strings env;     /* "KEY=value" */
+    struct image_strings volumes; /* The paths of VOLUME instructions. */
     char *working_dir;            /* "" means "/" */
     char *user;                   /* "user[:group]", as names or numbers */
     char *stop_signal;            /* "SIGTERM", "15" or "" */
@@ -49,7 +50,8 @@ struct image {
 
 void image_free(struct image *image); /* Accepts NULL. */
 
-/* Returns the signal number for "SIGTERM", "TERM" or "15", or 0 if `text` is empty or unknown. */
+/* Returns the signal number for "SIGTERM", "term", "SIGRTMIN+3" or "15", or 0 if `text` is empty or
+ * unknown. */
 int image_stop_signal(const char *text);
 
 struct image_user {

@@ -22,18 +22,19 @@
 #define RUNTIME_EPHEMERAL_MAX     8   /* Maximum ephemeral containers per pod. */
 /* The runtime's limits exceed the user-facing ones, to fit the volume, mount and variables that
  * give each pod API access. */
-#define RUNTIME_VOLUMES_MAX   (POD_VOLUMES_MAX + 1)
-#define RUNTIME_MOUNTS_MAX    (POD_MOUNTS_MAX + 1)
-#define RUNTIME_PORTS_MAX     (POD_CONTAINERS_MAX * POD_PORTS_MAX) /* Maximum host ports. */
-#define RUNTIME_ENV_MAX       (POD_ENV_MAX + POD_IMAGE_STRINGS_MAX + 3 + RUNTIME_SERVICE_LINKS_MAX)
-#define RUNTIME_ARGUMENTS_MAX (2 * POD_ARGUMENTS_MAX + POD_IMAGE_STRINGS_MAX)
-#define RUNTIME_LAYERS_MAX    128
-#define RUNTIME_GROUPS_MAX    (POD_GROUPS_MAX + 1) /* One extra for fsGroup. */
-#define RUNTIME_CAPS_MAX      POD_CAPS_MAX
-#define RUNTIME_HEADERS_MAX   POD_HEADERS_MAX
-#define RUNTIME_DEVICES_MAX   64  /* Limits both the device files and the allocated device names. */
-#define RUNTIME_FILES_MAX     256 /* Maximum host files per container. */
-#define RUNTIME_USERS_COUNT   65536u /* Number of IDs in a pod's user namespace. */
+#define RUNTIME_VOLUMES_MAX       (POD_VOLUMES_MAX + 1)
+#define RUNTIME_MOUNTS_MAX        (POD_MOUNTS_MAX + 1)
+#define RUNTIME_PORTS_MAX         (POD_CONTAINERS_MAX * POD_PORTS_MAX) /* Maximum host ports. */
+#define RUNTIME_ENV_MAX           (POD_ENV_MAX + POD_IMAGE_STRINGS_MAX + 3 + RUNTIME_SERVICE_LINKS_MAX)
+#define RUNTIME_ARGUMENTS_MAX     (2 * POD_ARGUMENTS_MAX + POD_IMAGE_STRINGS_MAX)
+#define RUNTIME_LAYERS_MAX        128
+#define RUNTIME_GROUPS_MAX        (POD_GROUPS_MAX + 1) /* One extra for fsGroup. */
+#define RUNTIME_CAPS_MAX          POD_CAPS_MAX
+#define RUNTIME_HEADERS_MAX       POD_HEADERS_MAX
+#define RUNTIME_DEVICES_MAX       64 /* Limits both the device files and the allocated device names. */
+#define RUNTIME_FILES_MAX         256 /* Maximum host files per container. */
+#define RUNTIME_WRITABLE_DIRS_MAX 64
+#define RUNTIME_USERS_COUNT       65536u /* Number of IDs in a pod's user namespace. */
 /* Maximum encoded size of a pod: POD_PROCESSES_BYTES_MAX plus image metadata and layer paths. */
 #define RUNTIME_POD_BYTES_MAX     ((size_t)8 << 20)
 #define RUNTIME_REASON_BYTES_MAX  64
@@ -124,7 +125,7 @@ struct runtime_nfs {
 };
 
 enum runtime_host_path_kind {
-    RUNTIME_HOST_PATH_ANY = 0,
+    RUNTIME_HOST_PATH_ANY = 0, /* A missing path is created as a directory. */
     RUNTIME_HOST_PATH_DIRECTORY,
     RUNTIME_HOST_PATH_DIRECTORY_OR_CREATE,
     RUNTIME_HOST_PATH_FILE,
@@ -147,6 +148,9 @@ struct runtime_volume {
     bool is_seeded;
     /* HOST_PATH only: the files already have host IDs shifted by `users_base`. */
     bool has_node_ids;
+    /* HOST_PATH only: the caller generates the files. Mount points can be created among them even
+     * if the mount is read-only. */
+    bool is_generated;
     enum runtime_host_path_kind host_path_kind;
     struct runtime_nfs nfs;
     /* IMAGE only: layer directories, as in `runtime_container`. */
@@ -231,6 +235,8 @@ struct runtime_container {
     size_t groups_count;
     bool must_not_be_root; /* runAsNonRoot: fail instead of starting as UID 0. */
     bool read_only_rootfs;
+    const char *const *writable_dirs; /* Exceptions to `read_only_rootfs`: the image's VOLUMEs. */
+    size_t writable_dirs_count;
     bool privileged;   /* All capabilities and devices, no masked paths, no seccomp. */
     bool no_new_privs; /* Set by allowPrivilegeEscalation: false. */
     enum runtime_pids pids;
@@ -282,9 +288,10 @@ struct runtime_pod {
     const char *id; /* The pod's key: RUNTIME_POD_ID_CHARS hex digits. */
     const char *name;
     const char *namespace_name;
-    const char *uid;      /* For display; may equal `id`. */
-    const char *hostname; /* NULL means `name`, truncated to 63 bytes. */
-    const char *domain;   /* Domain part of the FQDN; may be NULL. */
+    const char *uid;        /* As the API shows it; may equal `id`. */
+    const char *log_origin; /* See `struct log_source`. May be NULL. */
+    const char *hostname;   /* NULL means `name`, truncated to 63 bytes. */
+    const char *domain;     /* Domain part of the FQDN; may be NULL. */
     /* Opaque bytes that are stored with the pod and returned after an agent restart. */
     const uint8_t *tag;
     size_t tag_bytes;
