@@ -217,7 +217,9 @@ static int build_argv(struct builder *builder, const struct model_container *con
     size_t count = 0;
     if (append(builder, "command", &container->command, argv, &count) < 0)
         return -1;
-    for (size_t i = 0; i < image->entrypoint.count && !own_command; i++)
+    /* ENTRYPOINT [""] clears the entrypoint of a base image. */
+    bool is_cleared = image->entrypoint.count == 1 && image->entrypoint.items[0][0] == '\0';
+    for (size_t i = 0; i < image->entrypoint.count && !own_command && !is_cleared; i++)
         argv[count++] = image->entrypoint.items[i];
     if (append(builder, "args", &container->args, argv, &count) < 0)
         return -1;

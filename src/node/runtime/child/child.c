@@ -11,6 +11,9 @@
 #include <sys/prctl.h>
 #include <sys/stat.h>
 
+#include "mount_tree.h"
+#include "os/file.h"
+#include "runtime/root.h"
 #include "setup.h"
 #include "tar/writer.h"
 #include "user_namespace.h"
@@ -48,6 +51,20 @@ static int set_stdio(const struct child_fds *fds, struct step_failure *failure)
     return 0;
 }
 
+/* Makes the terminal available as /dev/console, to which init systems write. This is not possible
+ * if a read-only volume covers /dev. */
+static void mount_console(void)
+{
+    int root_fd = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int target_fd = root_open_file(root_fd, "/dev/console");
+    int tree_fd = tree_copy(STDIN_FILENO, 0);
+    if (target_fd >= 0 && tree_fd >= 0)
+        (void)tree_attach(tree_fd, target_fd, 0);
+    fd_close(tree_fd);
+    fd_close(target_fd);
+    fd_close(root_fd);
+}
+
 /* Sets up the streams of an attachable container. Also sets the controlling terminal, unless the
  * container runs under our init (child/pause.c). */
 static int set_streams(const struct runtime_container *container, const struct child_fds *fds,
@@ -56,6 +73,8 @@ static int set_streams(const struct runtime_container *container, const struct c
     const struct launch_streams streams = {.wanted = true, .terminal = container->terminal};
     if (setup_streams(fds->channel_fd, &streams, failure) < 0)
         return -1;
+    if (container->terminal)
+        mount_console();
     if (container->terminal && !container->init_process && ioctl(STDIN_FILENO, TIOCSCTTY, 0) < 0)
         return step_fail(failure, STEP_EXEC, errno,
                          "cannot set the container's controlling terminal");

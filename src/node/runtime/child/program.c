@@ -66,14 +66,16 @@ static char **build_environment(const struct runtime_container *container, const
 {
     char **environment = MEM_NEW_ARRAY(char *, container->env_count + 4);
     bool *shadowed = find_shadowed(container);
+    const char *own_home = value_of(container, "HOME");
+    bool has_home = own_home != NULL && own_home[0] != '\0'; /* runc replaces an empty HOME. */
     size_t count = 0;
     for (size_t i = 0; i < container->env_count; i++)
-        if (!shadowed[i])
+        if (!shadowed[i] && (has_home || strcmp(container->env[i].name, "HOME") != 0))
             environment[count++] = joined(container->env[i].name, container->env[i].value);
     mem_free(shadowed);
     if (value_of(container, "PATH") == NULL)
         environment[count++] = joined("PATH", PATH_DEFAULT);
-    if (value_of(container, "HOME") == NULL)
+    if (!has_home)
         environment[count++] = joined("HOME", home);
     if (value_of(container, "HOSTNAME") == NULL)
         environment[count++] = joined("HOSTNAME", hostname);

@@ -5,6 +5,10 @@
 #include "runtime_internal.h"
 #include "storage/nfs_abort.h"
 
+/* As with the kubelet, a container gets this long to exit even if preStop used up its grace period.
+ */
+#define AFTER_HOOK_MS_MIN 2000
+
 static uint64_t now_ms(const struct managed_container *container)
 {
     return uv_now(container->pod->runtime->loop);
@@ -42,13 +46,22 @@ static void send_term(struct managed_container *container)
     arm(container);
 }
 
+static void stop_after_hook(struct managed_container *container)
+{
+    action_cancel(container->hook);
+    container->hook = NULL;
+    if (container->stop_deadline_ms < now_ms(container) + AFTER_HOOK_MS_MIN)
+        container->stop_deadline_ms = now_ms(container) + AFTER_HOOK_MS_MIN;
+    send_term(container);
+}
+
 static void on_hook_done(void *user, const struct action_result *result)
 {
     struct managed_container *container = user;
     /* A failed preStop hook does not prevent the stop (Kubernetes, container lifecycle hooks). */
     (void)result;
     container->hook = NULL;
-    send_term(container);
+    stop_after_hook(container);
 }
 
 static void begin(struct managed_container *container, uint32_t grace_ms)
@@ -90,6 +103,8 @@ void container_stop(struct managed_container *container, uint32_t grace_ms)
     case CONTAINER_RUN:
         if (container->stop == STOP_NOT) {
             begin(container, grace_ms);
+        } else if (grace_ms == 0 && container->stop == STOP_HOOK) {
+            send_kill(container);
         } else if (now_ms(container) + grace_ms < container->stop_deadline_ms) {
             container->stop_deadline_ms = now_ms(container) + grace_ms;
             if (container->stop != STOP_KILL)
@@ -104,7 +119,9 @@ void container_stop(struct managed_container *container, uint32_t grace_ms)
 
 void container_stop_expired(struct managed_container *container)
 {
-    if (container->stop != STOP_NOT)
+    if (container->stop == STOP_HOOK)
+        stop_after_hook(container);
+    else if (container->stop != STOP_NOT)
         send_kill(container);
 }
 

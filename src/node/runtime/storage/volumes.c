@@ -146,7 +146,9 @@ static int write_hosts(const struct managed_pod *pod, const struct address *addr
                buf_text(&copied));
     buf_fini(&copied);
     if (!is_copied)
-        buf_append_text(&text, "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n");
+        buf_append_text(&text, "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n"
+                               "fe00::0\tip6-localnet\nfe00::0\tip6-mcastprefix\n"
+                               "fe00::1\tip6-allnodes\nfe00::2\tip6-allrouters\n");
     if (!is_copied && address_is_set(address)) {
         char ip[IP_TEXT_BYTES_MAX];
         buf_printf(&text, "%s\t", ip_format(address, ip));
@@ -155,7 +157,7 @@ static int write_hosts(const struct managed_pod *pod, const struct address *addr
         buf_printf(&text, "%s\n", hostname);
     }
     if (pod->spec.hosts_extra != NULL)
-        buf_append_text(&text, pod->spec.hosts_extra);
+        buf_printf(&text, "\n# Entries added by HostAliases.\n%s", pod->spec.hosts_extra);
     int result = write_etc(pod, "etc/hosts", buf_text(&text), error);
     buf_fini(&text);
     return result;
