@@ -16,7 +16,7 @@ while read -r _ point type _; do
     fi
 done </proc/self/mounts
 
-mkdir -p "$root"/{usr,etc/shoal,dev,proc,sys,run,tmp,root,var/lib/shoal,var/tmp,opt/shoal/bin,mnt}
+mkdir -p "$root"/{usr,etc/shoal,dev,proc,sys,run,tmp,root,var/lib/shoal,var/log,var/tmp,opt/shoal/bin,mnt}
 for dir in bin sbin lib lib32 lib64 libx32; do
     [[ ! -L /$dir ]] || ln -s "usr/$dir" "$root/$dir"
 done
@@ -36,6 +36,7 @@ printf '%s\n' "$MACHINE_NAME" >"$root/etc/hostname"
 
 # Mount the persistent directories and the binary.
 mount --bind "$MACHINE_DIR/disk/var-lib-shoal" "$root/var/lib/shoal"
+mount --bind "$MACHINE_DIR/disk/var-log" "$root/var/log"
 mount --bind "$MACHINE_DIR/disk/etc-shoal" "$root/etc/shoal"
 mount --bind "$MACHINE_RUN_DIR/bin" "$root/opt/shoal/bin"
 mount -o remount,bind,ro "$root/opt/shoal/bin"

@@ -4,7 +4,7 @@
 #
 # A machine is an init process with its own mount, network, PID, UTS, IPC and cgroup namespaces:
 #   - Its root is a tmpfs with the host's /usr (read-only), a small /etc, and new /dev, /proc, /sys, /run and /tmp.
-#     Only /var/lib/shoal and /etc/shoal are stored in the run's directory and survive a power failure.
+#     Only /var/lib/shoal, /var/log and /etc/shoal are stored in the run's directory and survive a power failure.
 #   - Its cgroup root is shoal/<run>/<machine> in every hierarchy of the host (v1, v2 or both).
 #   - Its eth0 is 10.77.0.(10 + number)/24, connected to the switch: a bridge in a separate network namespace.
 # A run is one set of machines. It creates no mounts, links or routes in the host's namespaces, so runs cannot interfere
@@ -154,7 +154,7 @@ _switch_ip() { nsenter -t "$(<"$MACHINES_DIR/switch.pid")" -n ip -batch -; }
 _machine_spawn_init() {
     local name=$1 dir
     dir=$(machine_dir "$name")
-    mkdir -p "$dir/disk/var-lib-shoal" "$dir/disk/etc-shoal" "$dir/log"
+    mkdir -p "$dir/disk/var-lib-shoal" "$dir/disk/var-log" "$dir/disk/etc-shoal" "$dir/log"
     rm -f "$dir/ready"
     mkfifo "$dir/ready"
     _cgroups_locked _cgroups_make "$name"

@@ -1,6 +1,7 @@
 #include "agent/agent.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
@@ -447,6 +448,11 @@ int agent_run(const struct agent_options *options, struct error *error)
         filled.data_dir = AGENT_DATA_DIR_DEFAULT;
     if (filled.run_dir == NULL)
         filled.run_dir = AGENT_RUN_DIR_DEFAULT;
+    char log_dir[PATH_MAX];
+    (void)snprintf(log_dir, sizeof(log_dir), "%s/log", filled.data_dir);
+    if (filled.log_dir == NULL)
+        filled.log_dir =
+            strcmp(filled.data_dir, AGENT_DATA_DIR_DEFAULT) == 0 ? AGENT_LOG_DIR_DEFAULT : log_dir;
     if (filled.registries_file == NULL)
         filled.registries_file = AGENT_REGISTRIES_FILE_DEFAULT;
     if (filled.cgroup_parent == NULL)

@@ -7,6 +7,11 @@
 #include "base/memory.h"
 #include "cmd_internal.h"
 #include "model/units/quantity.h"
+#include "model/units/timestamp.h"
+
+#define LOG_RETENTION_DEFAULT "7d"
+#define LOG_BUDGET_DEFAULT    "1Gi"
+#define LOG_FILE_SIZE_DEFAULT "10Mi"
 
 const struct cli_option agent_command_options[] = {
     {.name = "name", .value = "NAME", .help = "Name of this node (default: the host name)"},
@@ -42,6 +47,20 @@ const struct cli_option agent_command_options[] = {
     {.name = "run-dir",
      .value = "DIR",
      .help = "Directory for the client socket (default: " AGENT_RUN_DIR_DEFAULT ")"},
+    {.name = "log-dir",
+     .value = "DIR",
+     .help = "Directory for container logs (default: " AGENT_LOG_DIR_DEFAULT
+             ", or DIR/log with --data-dir DIR)"},
+    {.name = "log-retention",
+     .value = "DURATION",
+     .help = "How long to keep the logs of deleted pods and earlier restarts "
+             "(default: " LOG_RETENTION_DEFAULT ")"},
+    {.name = "log-budget",
+     .value = "SIZE",
+     .help = "Disk space for those logs, or 0 to keep none (default: " LOG_BUDGET_DEFAULT ")"},
+    {.name = "log-file-size",
+     .value = "SIZE",
+     .help = "Size of each of a container's five log files (default: " LOG_FILE_SIZE_DEFAULT ")"},
     {.name = "cgroup-parent",
      .value = "NAME",
      .help = "Parent cgroup of all pods (default: shoal)"},
@@ -212,6 +231,36 @@ static int parse_prefetch_budget(const char *text, struct agent_options *agent, 
     return 0;
 }
 
+static int parse_size(const struct cli_arguments *arguments, const char *option,
+                      const char *fallback, uint64_t *ret_bytes, struct error *error)
+{
+    const char *text = cli_value(arguments, option);
+    if (model_quantity_parse_whole(text != NULL ? text : fallback, ret_bytes) == MODEL_QUANTITY_OK)
+        return 0;
+    return error_set(error, ERROR_INVALID, "--%s must be a size such as %s, not '%.40s'", option,
+                     fallback, text);
+}
+
+static int parse_logs(const struct cli_arguments *arguments, struct agent_options *agent,
+                      struct error *error)
+{
+    const char *retention = cli_value(arguments, "log-retention");
+    agent->log_dir = cli_value(arguments, "log-dir");
+    if (agent->log_dir != NULL && agent->log_dir[0] != '/')
+        return error_set(error, ERROR_INVALID, "--log-dir must be an absolute path");
+    if (duration_parse(retention != NULL ? retention : LOG_RETENTION_DEFAULT,
+                       &agent->log_retention_ms, error) < 0)
+        return error_prefix(error, "--log-retention");
+    if (parse_size(arguments, "log-budget", LOG_BUDGET_DEFAULT, &agent->log_budget_bytes, error) <
+            0 ||
+        parse_size(arguments, "log-file-size", LOG_FILE_SIZE_DEFAULT, &agent->log_file_bytes,
+                   error) < 0)
+        return -1;
+    return agent->log_file_bytes < (32 << 10)
+               ? error_set(error, ERROR_INVALID, "--log-file-size must be at least 32Ki")
+               : 0;
+}
+
 static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
@@ -247,6 +296,7 @@ static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
         parse_port(arguments, "https-port", AGENT_HTTPS_PORT_DEFAULT, &agent.https_port, &error) <
             0 ||
         parse_objects_max(cli_value(arguments, "max-objects"), &agent.objects_max, &error) < 0 ||
+        parse_logs(arguments, &agent, &error) < 0 ||
         parse_prefetch_budget(cli_value(arguments, "prefetch-budget"), &agent, &error) < 0 ||
         add_each(arguments, "join", AGENT_JOIN_MAX, add_join, &agent, &pieces, &error) < 0 ||
         add_each(arguments, "trusted-proxies", AGENT_TRUSTED_PROXIES_MAX, add_trusted_proxies,

@@ -159,22 +159,28 @@ struct rig_log {
     bool follow;
 };
 
-static int log_open_ended(void *context, const char *namespace_name, const char *name,
-                          const struct api_log_options *options, void **ret_log,
-                          struct error *error)
+static int log_open_archive(void *context, const char *namespace_name, const char *archive,
+                            const struct api_log_options *options, void **ret_log,
+                            struct error *error)
 {
     (void)context;
     (void)options;
     (void)ret_log;
-    return error_set(error, ERROR_NOT_FOUND, "%s/%s left none", namespace_name, name);
+    return error_set(error, ERROR_NOT_FOUND, "cannot open %s/%s", namespace_name, archive);
 }
 
-static wall_ms_t log_ended_when(void *context, const char *namespace_name, const char *name)
+static bool log_each(void *context, const char *namespace_name, const char *after,
+                     log_source_visit visit, void *user)
 {
-    (void)context;
-    (void)namespace_name;
-    (void)name;
-    return 0;
+    const struct rig *rig = context;
+    bool is_after = after == NULL;
+    for (size_t i = 0; i < rig->log_sources_count; i++) {
+        const struct log_source *source = &rig->log_sources[i];
+        if (is_after && strcmp(source->namespace_name, namespace_name) == 0 && !visit(user, source))
+            break;
+        is_after = is_after || strcmp(source->archive, after) == 0;
+    }
+    return true;
 }
 
 static int log_open(void *context, const uint8_t pod_uid[static 16],
@@ -560,8 +566,8 @@ static const struct rig_host fakes = {
     .peers = {.open = peer_open, .write = peer_write, .pause = peer_pause, .close = peer_close},
     .keys = {.generate = key_make, .find = rig_key_secret, .each = key_each},
     .logs = {.open = log_open,
-             .open_terminated = log_open_ended,
-             .terminated_at = log_ended_when,
+             .open_archive = log_open_archive,
+             .each = log_each,
              .read = log_read,
              .close = log_close},
     .usage = {.each_pod = usage_each, .node = usage_node, .history = usage_hour},

@@ -71,6 +71,8 @@ struct rig {
     struct rig_load *load; /* A finished load that has not been reported yet. */
     size_t loads_open_count, logs_open_count;
     size_t log_stop_at; /* Number of lines after which a log follower must wait. */
+    const struct log_source *log_sources; /* The logs that the node lists. */
+    size_t log_sources_count;
     bool log_is_empty;
     void (*on_more)(void *user);
     void *on_more_user;

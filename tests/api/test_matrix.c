@@ -104,6 +104,8 @@ static const struct {
     {"POST /shoal/v1/keys", OWNER},
     {"GET /shoal/v1/leave", OWNER},
     {"POST /shoal/v1/leave", OWNER},
+    {"GET /shoal/v1/logs", CLUSTER}, /* Without a namespace parameter. */
+    {"GET /shoal/v1/logs/here", CLUSTER "p"},
     {"GET /shoal/v1/nodes/{name}/net", OWNER},
     {"PUT /shoal/v1/nodes/{name}/ban", OWNER},
     {"DELETE /shoal/v1/nodes/{name}/ban", OWNER},

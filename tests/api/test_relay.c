@@ -98,8 +98,11 @@ static void get_logs(const char *query, const char *headers, const char *body)
     char url[200];
     (void)snprintf(url, sizeof(url), PODS "/%%77eb/log%s", query);
     get(url, headers, body);
-    ck_assert_str_eq(buf_text(&sent), "GET /shoal/v1/ended?namespace=default&name=web HTTP/1.1\r\n"
-                                      "Host: shoal\r\nConnection: close\r\n\r\n");
+    (void)snprintf(url, sizeof(url),
+                   "GET /shoal/v1/ended?namespace=default&name=web&scope=%s HTTP/1.1\r\n"
+                   "Host: shoal\r\nConnection: close\r\n\r\n",
+                   rig.api->host.cluster_id);
+    ck_assert_str_eq(buf_text(&sent), url);
     peer_sends("HTTP/1.1 200 OK\r\n\r\n{\"node\":\"22\",\"ended\":5}");
     peer.on_closed(peer.context, NULL);
 }

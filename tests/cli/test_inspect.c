@@ -465,6 +465,43 @@ START_TEST(test_logs)
 }
 END_TEST
 
+#define LOG_LIST                                                                                   \
+    "GET "                                                                                         \
+    "/shoal/v1/"                                                                                   \
+    "logs?sinceSeconds=60&restarts=true&namespace=default&owner=deployments.apps%2Fdefault%2Fweb&"
+#define LOG_ARCHIVE(pod, started)                                                                  \
+    "{\"pod\":\"" pod "\",\"archive\":\"1\",\"startedMs\":" started ",\"containers\":[\"c\"]}"
+#define LOG_QUERY                                                                                  \
+    "/log?archive=1&node=f&scope=s&sinceSeconds=60&restarts=true&timestamps=true&follow=false&"    \
+    "container=c"
+
+START_TEST(test_logs_of_a_deleted_workload)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET " DEPLOYMENTS "/web", .status = 404, .body = "{}"},
+        {.request = LOG_LIST,
+         .status = 200,
+         .body = "{\"scope\":\"s\",\"unavailable\":[\"m3\"],\"pages\":[{\"node\":\"f\","
+                 "\"continue\":\"1\",\"items\":[" LOG_ARCHIVE("new", "2") "]}]}"},
+        {.request = LOG_LIST "node=f&scope=s&continue=1&",
+         .status = 200,
+         .body = "{\"node\":\"f\",\"items\":[" LOG_ARCHIVE("old", "1") "]}"},
+        {.request = "GET " PODS "/old" LOG_QUERY,
+         .status = 200,
+         .body = "2026-01-31T11:59:01.000000000Z one\n"},
+        {.request = "GET " PODS "/new" LOG_QUERY,
+         .status = 200,
+         .body = "2026-01-31T11:59:02.000000000Z two"},
+    };
+    struct fake_run run =
+        FAKE_RUN(script, "logs", "deployment/web", "--since", "1m", "--max-log-requests", "1");
+    ck_assert_str_eq(run.err, "shoal: node m3 did not respond, so its logs may be missing\n");
+    ck_assert_str_eq(run.out, "[pod/old/c] one\n[pod/new/c] two\n");
+    ck_assert_int_eq(run.code, 0);
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(test_image_load)
 {
     static const struct fake_exchange script[] = {
@@ -632,6 +669,7 @@ int main(void)
     tcase_add_test(tcase, test_gossip_trace);
     tcase_add_test(tcase, test_top_of_the_last_hour);
     tcase_add_test(tcase, test_logs);
+    tcase_add_test(tcase, test_logs_of_a_deleted_workload);
     tcase_add_test(tcase, test_image_load);
     tcase_add_test(tcase, test_image_list);
     tcase_add_test(tcase, test_image_pull);

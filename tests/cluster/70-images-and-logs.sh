@@ -100,6 +100,7 @@ YAML
     machine_exec m1 shoal delete pod "$pod"
     expect_soon 30 "a new one joins" eval '[[ $(grep -c "low voice" "$(machine_log m5 follow)") == 4 ]]'
     expect_equal "the log of one that is gone" "line 300" "$(machine_exec m2 shoal logs "$pod" -c main --tail 1)"
+    expect_soon 20 "its lines are in the history" eval '[[ $(machine_exec m3 shoal logs deployment/choir -c other --since 1h) == *"$pod/other] low voice"* ]]'
     kubectl_start "${KUBECTL:-}"
     expect_equal "and by the API" "low voice" "$(k m3 get --raw "/api/v1/namespaces/default/pods/$pod/log?container=other")"
     expect_equal "kubectl, all pods" "3" "$(k m4 logs -l app=choir -c other --prefix | grep -c 'low voice')"

@@ -1,7 +1,11 @@
 #include "pod_logs.h"
 
 #include "agent_internal.h"
+#include "api/log_origin.h"
+#include "pod_object.h"
+#include "pod_status.h"
 #include "pod_table.h"
+#include "podspec.h"
 #include "runtime/log.h"
 
 static struct runtime_log_options convert(const struct api_log_options *options)
@@ -9,6 +13,7 @@ static struct runtime_log_options convert(const struct api_log_options *options)
     return (struct runtime_log_options){
         .container = options->container,
         .previous = options->previous,
+        .all_attempts = options->all_attempts,
         .follow = options->follow,
         .timestamps = options->timestamps,
         .tail_lines = options->tail_lines,
@@ -32,23 +37,26 @@ static int pod_logs_open(void *context, const uint8_t pod_uid[static 16],
     return 0;
 }
 
-static int pod_logs_open_ended(void *context, const char *namespace_name, const char *name,
-                               const struct api_log_options *options, void **ret_log,
-                               struct error *error)
+static int pod_logs_open_archive(void *context, const char *namespace_name, const char *archive,
+                                 const struct api_log_options *options, void **ret_log,
+                                 struct error *error)
 {
     const struct agent *agent = context;
     struct runtime_log *log = NULL;
     const struct runtime_log_options converted = convert(options);
-    if (runtime_log_open_removed(agent->runtime, namespace_name, name, &converted, &log, error) < 0)
+    if (runtime_log_open_archive(agent->runtime, namespace_name, archive, &converted, &log, error) <
+        0)
         return -1;
     *ret_log = log;
     return 0;
 }
 
-static wall_ms_t pod_logs_ended_when(void *context, const char *namespace_name, const char *name)
+static bool pod_logs_each(void *context, const char *namespace_name, const char *after,
+                          log_source_visit visit, void *user)
 {
     const struct agent *agent = context;
-    return runtime_log_removed_at(agent->runtime, namespace_name, name);
+    return agent->runtime != NULL &&
+           runtime_each_log(agent->runtime, namespace_name, after, visit, user);
 }
 
 static int pod_logs_read(void *context, void *log, struct buf *out, size_t size_bytes_max,
@@ -75,8 +83,33 @@ static void pod_logs_close(void *context, void *log)
 
 const struct api_host_logs host_logs = {
     .open = pod_logs_open,
-    .open_terminated = pod_logs_open_ended,
-    .terminated_at = pod_logs_ended_when,
+    .open_archive = pod_logs_open_archive,
+    .each = pod_logs_each,
     .read = pod_logs_read,
     .close = pod_logs_close,
 };
+
+void pod_logs_set_origin(struct agent *agent, const uint8_t uid[static 16], struct podspec *podspec)
+{
+    struct buf origin = BUF_INIT;
+    api_log_origin(agent->api, podspec->spec.namespace_name, uid, &podspec->spec.labels, &origin);
+    podspec->pod.log_origin = podspec_strdup(podspec, buf_text(&origin));
+    buf_fini(&origin);
+}
+
+static void describe_adopted(void *context, const struct runtime_pod *pod, struct buf *origin)
+{
+    struct agent *agent = context;
+    uint8_t uid[16];
+    pod_id_parse(pod->id, uid);
+    /* Without an assignment, the pod may belong to an earlier namespace with the same name. */
+    struct podspec *podspec = pod_object_describe(agent, pod);
+    if (podspec != NULL)
+        api_log_origin(agent->api, pod->namespace_name, uid, &podspec->spec.labels, origin);
+    podspec_free(podspec);
+}
+
+void pod_logs_complete_adopted(struct agent *agent)
+{
+    runtime_complete_logs(agent->runtime, describe_adopted, agent);
+}

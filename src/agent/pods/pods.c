@@ -21,6 +21,7 @@
 #include "network/podnet.h"
 #include "pipelines/step_files.h"
 #include "pod_images.h"
+#include "pod_logs.h"
 #include "pod_object.h"
 #include "pod_status.h"
 #include "pod_table.h"
@@ -116,6 +117,7 @@ static void build_and_start(struct agent *agent, struct agent_pod *pod)
         return;
     }
     pulls_leave(pod);
+    pod_logs_set_origin(agent, pod->uid, podspec);
     if (writers_admit(agent, podspec, &error) < 0) {
         report_waiting(agent, pod, WRITERS_REASON, error.message);
     } else if (runtime_start_pod(agent->runtime, &podspec->pod, &error) < 0) {
@@ -362,6 +364,7 @@ static void on_adoption_done(void *user)
     configs_refresh(agent); /* Tokens may have expired while the agent was down. */
     agent_step(agent, &(struct event){.kind = EVENT_ADOPTION_DONE});
     pod_object_apply_all(agent);
+    pod_logs_complete_adopted(agent);
     volume_review_open(agent);
     replica_tasks_open(agent);
     captures_open(agent);
@@ -428,6 +431,10 @@ int pods_open(struct agent *agent, struct error *error)
         .loop = agent->loop,
         .data_dir = agent->options->data_dir,
         .run_dir = agent->options->run_dir,
+        .log_dir = agent->options->log_dir,
+        .log_retention_ms = agent->options->log_retention_ms,
+        .log_budget_bytes = agent->options->log_budget_bytes,
+        .log_file_bytes_max = agent->options->log_file_bytes,
         .cgroup_parent = agent->options->cgroup_parent,
         .node_name = agent->name,
         .host_address = agent->advertise,

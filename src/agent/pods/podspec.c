@@ -459,7 +459,7 @@ static void build_pod(struct podspec *podspec, const struct podspec_place *place
         .id = podspec->id,
         .name = podspec->facts.pod_name,
         .namespace_name = spec->namespace_name,
-        .uid = podspec->uid,
+        .uid = podspec->facts.pod_uid,
         .hostname = spec->hostname[0] != '\0' ? spec->hostname : NULL,
         .domain = domain_of(podspec),
         .tag = place->tag.data,

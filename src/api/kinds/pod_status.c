@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/hash.h"
+#include "base/container_id.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "kinds.h"
@@ -32,11 +32,9 @@ const char *pod_container_id(const struct wire_assignment *assignment, struct by
     uint64_t halves[2] = {0, 0};
     for (size_t i = 0; i < sizeof(assignment->pod_uid); i++)
         halves[i / 8] = halves[i / 8] << 8 | assignment->pod_uid[i];
-    /* The hash comes first, because tools abbreviate IDs. */
-    (void)snprintf(text, POD_CONTAINER_ID_BYTES,
-                   "shoal://%016" PRIx64 "%016" PRIx64 "%016" PRIx64 "%016" PRIx32,
-                   hash64(name.data, name.size_bytes, (halves[0] ^ halves[1]) + run), halves[0],
-                   halves[1], run);
+    char id[CONTAINER_ID_CHARS + 1];
+    container_id_format(halves, name, run, id);
+    (void)snprintf(text, POD_CONTAINER_ID_BYTES, "shoal://%s", id);
     return text;
 }
 

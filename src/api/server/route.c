@@ -91,6 +91,8 @@ static const struct route routes[] = {
     {HTTP1_POST, "/shoal/v1/keys", keys_step, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/leave", leave_check, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/leave", leave_handle, NULL, RULE_OWNER},
+    {HTTP1_GET, "/shoal/v1/logs", logs_history_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/shoal/v1/logs/here", logs_history_local, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
     {HTTP1_GET, "/shoal/v1/nodes/{name}/net", net_handle, NULL, RULE_OWNER},
     {HTTP1_PUT, "/shoal/v1/nodes/{name}/ban", bans_put, NULL, RULE_OWNER},
     {HTTP1_DELETE, "/shoal/v1/nodes/{name}/ban", bans_delete, NULL, RULE_OWNER},

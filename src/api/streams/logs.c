@@ -17,6 +17,7 @@
 struct local_log {
     struct api_connection *connection;
     void *log;
+    struct work work;
     struct buf why_none;             /* The error to return if the log is empty. May be empty. */
     const char *protocol;            /* The WebSocket subprotocol; NULL for a plain response. */
     struct websocket_reader *reader; /* Set once the connection has been upgraded. */
@@ -26,6 +27,7 @@ static void local_cancel(void *state)
 {
     struct local_log *local = state;
     struct api *api = local->connection->api;
+    work_cancel(api, &local->work);
     api->host.logs->close(api->host.context, local->log);
     buf_fini(&local->why_none);
     mem_free(local->reader);
@@ -105,8 +107,14 @@ static void pump(struct local_log *local)
     enum api_log_state state = API_LOG_MORE;
     struct error error = ERROR_INIT;
     struct buf text = BUF_INIT;
+    bool has_read = false;
     while (state == API_LOG_MORE &&
            connection->transport.queued_bytes(connection->transport.context) < WRITE_AHEAD_BYTES) {
+        if (has_read && !work_has_budget(api)) {
+            work_later(api, &local->work);
+            break;
+        }
+        has_read = true;
         buf_clear(&text);
         if (api->host.logs->read(api->host.context, local->log, &text, READ_BYTES, &state, &error) <
             0) {
@@ -201,24 +209,36 @@ static const char *protocol_of(const struct request *request)
                : NULL;
 }
 
-/* Parses the log options. Sends an error response and returns false if they are invalid. */
-static bool read_options(struct api_connection *connection, struct api_log_options *ret_options)
+bool logs_read_since(struct api_connection *connection, wall_ms_t *ret_wall_ms)
 {
-    struct api *api = connection->api;
-    const struct request *request = &connection->request;
-    const char *since = request_query(request, "sinceTime");
-    wall_ms_t since_wall_ms = 0;
-    if (since != NULL && !timestamp_parse(since, &since_wall_ms)) {
+    const struct api_host *host = &connection->api->host;
+    const char *since = request_query(&connection->request, "sinceTime");
+    int64_t since_s = number(&connection->request, "sinceSeconds", 0);
+    wall_ms_t now_ms = host->now(host->context).wall_ms;
+    *ret_wall_ms = 0;
+    if (since != NULL && !timestamp_parse(since, ret_wall_ms)) {
         respond_failure(connection, 400, "BadRequest", NULL,
                         "sinceTime must be a time such as 2026-01-31T12:00:00Z, not %s", since);
         return false;
     }
+    if (since_s > 0 && (uint64_t)since_s < now_ms / 1000 &&
+        now_ms - (uint64_t)since_s * 1000 > *ret_wall_ms)
+        *ret_wall_ms = now_ms - (uint64_t)since_s * 1000;
+    return true;
+}
+
+/* Parses the log options. Sends an error response and returns false if they are invalid. */
+static bool read_options(struct api_connection *connection, struct api_log_options *ret_options)
+{
+    const struct request *request = &connection->request;
+    wall_ms_t since_wall_ms = 0;
+    if (!logs_read_since(connection, &since_wall_ms))
+        return false;
     if (upgrade_kind(request) == UPGRADE_WEBSOCKET && protocol_of(request) == NULL) {
         respond_failure(connection, 400, "BadRequest", NULL,
                         "the WebSocket subprotocol must be binary.k8s.io or base64.binary.k8s.io");
         return false;
     }
-    int64_t since_s = number(request, "sinceSeconds", 0);
     int64_t limit_bytes = number(request, "limitBytes", 0);
     *ret_options = (struct api_log_options){
         .container = request_query(request, "container"),
@@ -226,9 +246,8 @@ static bool read_options(struct api_connection *connection, struct api_log_optio
         .previous = request_flag(request, "previous"),
         .timestamps = request_flag(request, "timestamps"),
         .tail_lines = number(request, "tailLines", -1),
-        .since_wall_ms = since_s > 0
-                             ? api->host.now(api->host.context).wall_ms - (uint64_t)since_s * 1000
-                             : since_wall_ms,
+        .all_attempts = request_flag(request, "restarts"),
+        .since_wall_ms = since_wall_ms,
         .limit_bytes = limit_bytes > 0 ? (uint64_t)limit_bytes : 0,
     };
     return true;
@@ -236,6 +255,7 @@ static bool read_options(struct api_connection *connection, struct api_log_optio
 
 static void begin(struct local_log *local)
 {
+    local->work = (struct work){.run = local_more, .state = local};
     local->protocol = protocol_of(&local->connection->request);
     local->connection->pending =
         (struct pending){.state = local, .cancel = local_cancel, .writable = local_writable};
@@ -266,7 +286,8 @@ static void serve_local(struct api_connection *connection, const struct wire_ass
     begin(local);
 }
 
-void logs_serve_terminated(struct api_connection *connection, const struct resource_path *path)
+void logs_serve_archive(struct api_connection *connection, const char *namespace_name,
+                        const char *archive)
 {
     struct api *api = connection->api;
     struct error error = ERROR_INIT;
@@ -274,8 +295,8 @@ void logs_serve_terminated(struct api_connection *connection, const struct resou
     void *log = NULL;
     if (!read_options(connection, &options))
         return;
-    if (api->host.logs->open_terminated(api->host.context, path->namespace_name, path->name,
-                                        &options, &log, &error) < 0) {
+    if (api->host.logs->open_archive(api->host.context, namespace_name, archive, &options, &log,
+                                     &error) < 0) {
         respond_error(connection, error.code, error.message);
         return;
     }
@@ -305,7 +326,9 @@ void pods_reject_unscheduled(struct api_connection *connection, const struct res
 void logs_handle(struct api_connection *connection, const struct resource_path *path)
 {
     struct wire_assignment assignment;
-    if (!pods_assignment(connection->api, path->namespace_name, path->name, &assignment))
+    if (request_query(&connection->request, "archive") != NULL)
+        logs_find_archive(connection, path);
+    else if (!pods_assignment(connection->api, path->namespace_name, path->name, &assignment))
         logs_find_terminated(connection, path);
     else if (assignment.node == relay_self(connection->api))
         serve_local(connection, &assignment);

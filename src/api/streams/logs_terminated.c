@@ -1,5 +1,4 @@
-/* Finds the logs of deleted pods by querying all nodes. Each node keeps the logs of its recent
- * pods. */
+/* Finds archived logs. Those of a deleted pod are found by its name, by querying all nodes. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,8 +6,84 @@
 #include "api/host/logs.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
+#include "log_origin.h"
 #include "server/gather.h"
 #include "streams.h"
+
+/* ---- This node's archives */
+
+struct lookup {
+    struct log_filter filter;
+    const char *wanted; /* An archive's ID, or NULL for the last pod with that name. */
+    char archive[256];
+    wall_ms_t archived_wall_ms; /* 0 if nothing was found. */
+};
+
+static bool consider(void *context, const struct log_source *source)
+{
+    struct lookup *lookup = context;
+    bool is_wanted =
+        lookup->wanted != NULL ? strcmp(lookup->wanted, source->archive) == 0 : source->is_removed;
+    if (!is_wanted || source->archive[0] == '\0')
+        return true;
+    if (strcmp(lookup->filter.pod_name, source->pod_name) != 0)
+        return true;
+    /* Look no further if the scope differs. Older archives cannot belong to a newer namespace. */
+    if (log_filter_matches(&lookup->filter, source)) {
+        (void)snprintf(lookup->archive, sizeof(lookup->archive), "%s", source->archive);
+        lookup->archived_wall_ms = source->archived_wall_ms;
+    }
+    return false;
+}
+
+static struct lookup look_up(struct api_connection *connection, const char *namespace_name,
+                             const char *name)
+{
+    const struct api_host *host = &connection->api->host;
+    struct lookup lookup = {
+        .filter = {.scope = log_scope_of_query(connection, namespace_name), .pod_name = name},
+        .wanted = request_query(&connection->request, "archive")};
+    (void)host->logs->each(host->context, namespace_name, NULL, consider, &lookup);
+    return lookup;
+}
+
+static void serve_here(struct api_connection *connection, const struct resource_path *path)
+{
+    const struct lookup lookup = look_up(connection, path->namespace_name, path->name);
+    if (lookup.archived_wall_ms != 0)
+        logs_serve_archive(connection, path->namespace_name, lookup.archive);
+    else if (lookup.wanted != NULL)
+        respond_failure(connection, 404, "NotFound", NULL,
+                        "this log of pod %s is no longer retained", path->name);
+    else
+        respond_not_found(connection, &model_kind_pod, path->name);
+}
+
+bool logs_relay_to_node(struct api_connection *connection, const char *namespace_name)
+{
+    const char *text = request_query(&connection->request, "node");
+    const char *scope = request_query(&connection->request, "scope");
+    uint64_t node = text != NULL ? strtoull(text, NULL, 16) : 0;
+    if (text == NULL || node == relay_self(connection->api))
+        return false;
+    /* The other node may still know only an earlier namespace with this name. */
+    const struct log_scope own = log_scope_of(connection->api, namespace_name);
+    if (scope == NULL || strcmp(scope, own.id) != 0)
+        respond_failure(connection, 404, "NotFound", NULL,
+                        "the scope parameter does not match namespace %s; list its logs again",
+                        namespace_name);
+    else
+        relay(connection, node, "the node with the log");
+    return true;
+}
+
+void logs_find_archive(struct api_connection *connection, const struct resource_path *path)
+{
+    if (!logs_relay_to_node(connection, path->namespace_name))
+        serve_here(connection, path);
+}
+
+/* ---- Deleted pods */
 
 struct search {
     uint64_t node;
@@ -17,13 +92,13 @@ struct search {
 
 /* Returns {"node": "0123456789abcdef", "ended": MILLISECONDS}. The time is 0 if the logs are not
  * here. */
-static json_t *local_result(struct api *api, const char *namespace_name, const char *name)
+static json_t *local_result(struct api_connection *connection, const char *namespace_name,
+                            const char *name)
 {
     char node[20];
-    (void)snprintf(node, sizeof(node), "%016" PRIx64, relay_self(api));
-    return json_pack(
-        "{s:s, s:I}", "node", node, "ended",
-        (json_int_t)api->host.logs->terminated_at(api->host.context, namespace_name, name));
+    (void)snprintf(node, sizeof(node), "%016" PRIx64, relay_self(connection->api));
+    return json_pack("{s:s, s:I}", "node", node, "ended",
+                     (json_int_t)look_up(connection, namespace_name, name).archived_wall_ms);
 }
 
 void logs_terminated_handle(struct api_connection *connection)
@@ -34,7 +109,7 @@ void logs_terminated_handle(struct api_connection *connection)
         respond_failure(connection, 400, "BadRequest", NULL,
                         "the name and namespace parameters are required");
     else
-        respond_json(connection, 200, local_result(connection->api, namespace_name, name));
+        respond_json(connection, 200, local_result(connection, namespace_name, name));
 }
 
 static void take(void *state, const json_t *local_result)
@@ -55,7 +130,7 @@ static void finish(void *state, struct api_connection *connection)
     if (search->ended == 0)
         pods_reject_unscheduled(connection, path, "it has no logs");
     else if (search->node == relay_self(connection->api))
-        logs_serve_terminated(connection, path);
+        serve_here(connection, path);
     else
         relay(connection, search->node, "the pod's node");
 }
@@ -71,12 +146,14 @@ void logs_find_terminated(struct api_connection *connection, const struct resour
         return;
     }
     if (connection->from_peer) {
-        logs_serve_terminated(connection, path);
+        serve_here(connection, path);
         return;
     }
+    const struct log_scope scope = log_scope_of(connection->api, path->namespace_name);
     struct peer_target target = PEER_TARGET("/shoal/v1/ended");
     peer_target_query(&target, "namespace", path->namespace_name);
     peer_target_query(&target, "name", path->name);
-    gather(connection, target, local_result(connection->api, path->namespace_name, path->name),
-           &handler, MEM_NEW(struct search));
+    peer_target_query(&target, "scope", scope.id);
+    gather(connection, target, local_result(connection, path->namespace_name, path->name), &handler,
+           MEM_NEW(struct search));
 }

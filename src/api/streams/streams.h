@@ -6,8 +6,12 @@
 
 /* ---- logs.c */
 void logs_handle(struct api_connection *connection, const struct resource_path *path);
-/* Serves the logs of a deleted pod that ran on this node. */
-void logs_serve_terminated(struct api_connection *connection, const struct resource_path *path);
+/* Serves a log from one of this node's archives. */
+void logs_serve_archive(struct api_connection *connection, const char *namespace_name,
+                        const char *archive);
+/* Parses sinceSeconds and sinceTime; 0 means neither. Sends an error response and returns false if
+ * they are invalid. */
+bool logs_read_since(struct api_connection *connection, wall_ms_t *ret_wall_ms);
 /* Sends the error response for a pod that does not exist or is not assigned to a node. */
 void pods_reject_unscheduled(struct api_connection *connection, const struct resource_path *path,
                              const char *consequence);
@@ -17,6 +21,14 @@ void pods_reject_unscheduled(struct api_connection *connection, const struct res
  * serves them. */
 void logs_find_terminated(struct api_connection *connection, const struct resource_path *path);
 void logs_terminated_handle(struct api_connection *connection);
+/* Serves the log that the parameters `archive`, `node` and `scope` name. */
+void logs_find_archive(struct api_connection *connection, const struct resource_path *path);
+/* Handles the request and returns true if its parameter `node` names another node. */
+bool logs_relay_to_node(struct api_connection *connection, const char *namespace_name);
+
+/* ---- log_history.c */
+void logs_history_handle(struct api_connection *connection);
+void logs_history_local(struct api_connection *connection);
 
 /* ---- exec.c */
 void exec_handle(struct api_connection *connection, const struct resource_path *path);

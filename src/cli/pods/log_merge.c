@@ -21,7 +21,7 @@
 struct source {
     TAILQ_ENTRY(source) link;
     struct log_merge *merge;
-    char *pod, *container;
+    char *pod, *uid, *container, *archive; /* As in `struct logs_item`. */
     unsigned number;
     void *stream; /* NULL once closed. */
     struct http_response http;
@@ -31,7 +31,7 @@ struct source {
     char last[STAMP_CHARS + 1]; /* Timestamp of the last line, or "". */
     /* After a reconnect, lines up to this timestamp were already printed. */
     char skip[STAMP_CHARS + 1];
-    bool is_paused, is_broken, has_responded;
+    bool is_paused, is_broken;
 };
 
 TAILQ_HEAD(sources, source);
@@ -41,9 +41,17 @@ struct log_merge {
     struct client *client;
     struct log_merge_options options;
     struct sources sources;
+    struct sources queued; /* Archived logs that have not been opened. */
+    size_t archives_count; /* Archived logs in `sources`. */
+    bool has_responded;
     unsigned count;
     uv_timer_t timer;
 };
+
+static bool is_archived(const struct source *source)
+{
+    return source->archive[0] != '\0';
+}
 
 /* ---- Lines */
 
@@ -134,12 +142,27 @@ static struct source *find_oldest(struct log_merge *merge, struct bytes *ret_lin
     return oldest;
 }
 
+/* Returns true if an archived log may yet have an older line than any that has arrived. Unlike a
+ * followed log, it will either deliver its next line or end. */
+static bool awaits_archive(const struct log_merge *merge)
+{
+    const struct source *source = NULL;
+    struct bytes line;
+    if (merge->archives_count == 0)
+        return !TAILQ_EMPTY(&merge->queued);
+    TAILQ_FOREACH (source, &merge->sources, link)
+        if (is_archived(source) && !next_line(source, &line) &&
+            (source->stream != NULL || !TAILQ_EMPTY(&merge->queued)))
+            return true;
+    return false;
+}
+
 static void write_lines(struct log_merge *merge)
 {
     struct bytes line = {.data = NULL};
     struct source *source = NULL;
     bool waits = false;
-    while ((source = find_oldest(merge, &line, &waits)) != NULL) {
+    while (!awaits_archive(merge) && (source = find_oldest(merge, &line, &waits)) != NULL) {
         if (waits && !(merge->options.follow && source->at < source->ready_at))
             break;
         write_line(source, line);
@@ -194,7 +217,7 @@ static void on_data(void *context, struct bytes data)
     if (result == 0 && source->http.complete && source->http.status != 200)
         report_status(source);
     if (source->http.status == 200) {
-        source->has_responded = true;
+        source->merge->has_responded = true;
         source->is_broken = false;
     }
     if (result < 0 || source->http.complete)
@@ -234,8 +257,8 @@ static void open_source(struct source *source)
     buf_append_text(&head, "GET ");
     resource_path(model_kind_info(MODEL_KIND_POD), merge->options.namespace_name, source->pod,
                   &head);
-    buf_printf(&head, "/log?%stimestamps=true&follow=%s&container=", merge->options.query,
-               merge->options.follow ? "true" : "false");
+    buf_printf(&head, "/log?%s%stimestamps=true&follow=%s&container=", source->archive,
+               merge->options.query, merge->options.follow ? "true" : "false");
     resource_escape(&head, source->container);
     /* `sinceTime` is rounded down to a second, so write_line() skips the repeated lines. */
     if (source->skip[0] != '\0')
@@ -247,27 +270,81 @@ static void open_source(struct source *source)
     buf_fini(&head);
 }
 
-void log_merge_add(struct log_merge *merge, const char *pod, const char *container)
+static struct source *source_new(struct log_merge *merge, const struct logs_item *item)
+{
+    struct source *source = MEM_NEW(struct source);
+    source->merge = merge;
+    source->pod = mem_strdup(item->pod);
+    source->uid = mem_strdup(item->uid);
+    source->container = mem_strdup(item->container);
+    source->archive = mem_strdup(item->archive);
+    source->number = merge->count++;
+    http_response_init(&source->http);
+    source->http.on_body = on_text;
+    source->http.context = source;
+    return source;
+}
+
+static void source_free(struct sources *sources, struct source *source)
+{
+    if (source->stream != NULL)
+        client_transport(source->merge->client)->close(source->stream);
+    TAILQ_REMOVE(sources, source, link);
+    http_response_fini(&source->http);
+    buf_fini(&source->text);
+    mem_free(source->pod);
+    mem_free(source->uid);
+    mem_free(source->container);
+    mem_free(source->archive);
+    mem_free(source);
+}
+
+void log_merge_add(struct log_merge *merge, const struct logs_item *item)
 {
     struct source *source = NULL;
+    if (item->archive[0] != '\0') {
+        source = source_new(merge, item);
+        TAILQ_INSERT_TAIL(&merge->queued, source, link);
+        return;
+    }
     TAILQ_FOREACH (source, &merge->sources, link)
-        if (strcmp(source->pod, pod) == 0 && strcmp(source->container, container) == 0)
+        if (!is_archived(source) && strcmp(source->pod, item->pod) == 0 &&
+            strcmp(source->uid, item->uid) == 0 && strcmp(source->container, item->container) == 0)
             break;
     if (source == NULL) {
-        source = MEM_NEW(struct source);
-        source->merge = merge;
-        source->pod = mem_strdup(pod);
-        source->container = mem_strdup(container);
-        source->number = merge->count++;
-        http_response_init(&source->http);
-        source->http.on_body = on_text;
-        source->http.context = source;
+        source = source_new(merge, item);
         TAILQ_INSERT_TAIL(&merge->sources, source, link);
     } else if (!source->is_broken || source->stream != NULL) {
         return;
     }
     memcpy(source->skip, source->last, sizeof(source->skip));
     open_source(source);
+}
+
+/* Replaces the archived logs that have been printed with queued ones. Returns true if there were
+ * any. Must not be called from a stream's callback. */
+static bool replace_archives(struct log_merge *merge)
+{
+    struct source *source = NULL, *next = NULL;
+    struct bytes line;
+    bool has_changed = false;
+    TAILQ_FOREACH_SAFE(source, &merge->sources, link, next)
+    {
+        if (!is_archived(source) || source->stream != NULL || next_line(source, &line))
+            continue;
+        source_free(&merge->sources, source);
+        merge->archives_count--;
+        has_changed = true;
+    }
+    while (merge->archives_count < merge->options.archives_max &&
+           (source = TAILQ_FIRST(&merge->queued)) != NULL) {
+        TAILQ_REMOVE(&merge->queued, source, link);
+        TAILQ_INSERT_TAIL(&merge->sources, source, link);
+        merge->archives_count++;
+        has_changed = true;
+        open_source(source);
+    }
+    return has_changed;
 }
 
 /* ---- Lifecycle */
@@ -291,6 +368,7 @@ struct log_merge *log_merge_new(struct cli *cli, struct client *client,
     merge->client = client;
     merge->options = *options;
     TAILQ_INIT(&merge->sources);
+    TAILQ_INIT(&merge->queued);
     ASSERT(uv_timer_init(client_loop(client), &merge->timer) == 0);
     merge->timer.data = merge;
     (void)uv_timer_start(&merge->timer, on_tick, REORDER_DELAY_MS, REORDER_DELAY_MS);
@@ -302,16 +380,10 @@ void log_merge_free(struct log_merge *merge)
     struct source *source = NULL;
     if (merge == NULL)
         return;
-    while ((source = TAILQ_FIRST(&merge->sources)) != NULL) {
-        if (source->stream != NULL)
-            client_transport(merge->client)->close(source->stream);
-        TAILQ_REMOVE(&merge->sources, source, link);
-        http_response_fini(&source->http);
-        buf_fini(&source->text);
-        mem_free(source->pod);
-        mem_free(source->container);
-        mem_free(source);
-    }
+    while ((source = TAILQ_FIRST(&merge->sources)) != NULL)
+        source_free(&merge->sources, source);
+    while ((source = TAILQ_FIRST(&merge->queued)) != NULL)
+        source_free(&merge->queued, source);
     uv_close((uv_handle_t *)&merge->timer, NULL);
     (void)uv_run(client_loop(merge->client), UV_RUN_NOWAIT);
     mem_free(merge);
@@ -323,21 +395,21 @@ bool log_merge_is_live(const struct log_merge *merge)
     TAILQ_FOREACH (source, &merge->sources, link)
         if (source->stream != NULL)
             return true;
-    return false;
+    return !TAILQ_EMPTY(&merge->queued);
 }
 
 bool log_merge_has_failed(const struct log_merge *merge)
 {
-    const struct source *source = NULL;
-    TAILQ_FOREACH (source, &merge->sources, link)
-        if (source->has_responded)
-            return false;
-    return true;
+    return !merge->has_responded;
 }
 
 void log_merge_run(struct log_merge *merge, uint32_t duration_ms)
 {
     uint64_t end_ms = client_now_ms(merge->client) + duration_ms;
-    while (client_now_ms(merge->client) < end_ms && log_merge_is_live(merge))
-        (void)uv_run(client_loop(merge->client), UV_RUN_ONCE);
+    while (client_now_ms(merge->client) < end_ms && log_merge_is_live(merge)) {
+        if (replace_archives(merge))
+            write_lines(merge);
+        else
+            (void)uv_run(client_loop(merge->client), UV_RUN_ONCE);
+    }
 }

@@ -5,12 +5,14 @@
 
 #include "cli_internal.h"
 #include "client/client.h"
+#include "logs_selection.h"
 
 struct log_merge_options {
     const char *namespace_name;
     const char *query; /* Sent with each request, such as "tailLines=5&". */
     bool follow, timestamps;
-    bool prefix; /* Start each line with "[pod/web-0/main] ". */
+    size_t archives_max; /* Archived logs that are read at a time. */
+    bool prefix;         /* Start each line with "[pod/web-0/main] ". */
 };
 
 struct log_merge;
@@ -22,11 +24,12 @@ struct log_merge *log_merge_new(struct cli *cli, struct client *client,
 void log_merge_free(struct log_merge *merge);
 
 /* Starts streaming a container's log. If the container was already added, resumes its stream if
- * that broke. */
-void log_merge_add(struct log_merge *merge, const char *pod, const char *container);
+ * that broke. Add archived logs in the order in which they began, and only once. Their lines are
+ * in order unless more than `archives_max` of them overlap in time. */
+void log_merge_add(struct log_merge *merge, const struct logs_item *item);
 /* Prints incoming lines for `duration_ms`, or until all streams have closed. */
 void log_merge_run(struct log_merge *merge, uint32_t duration_ms);
-/* Returns true if any stream is still open. */
+/* Returns true if any stream is still open, or has yet to be opened. */
 bool log_merge_is_live(const struct log_merge *merge);
 /* Returns true if no log could be read. */
 bool log_merge_has_failed(const struct log_merge *merge);

@@ -24,6 +24,13 @@ static const struct cli_option options[] = {
 
 /* ---- The request */
 
+/* A time range selects the logs of deleted pods and earlier restarts too. */
+static bool wants_history(const struct cli_arguments *arguments)
+{
+    return (cli_value(arguments, "since") != NULL || cli_value(arguments, "since-time") != NULL) &&
+           !cli_flag(arguments, "previous", false);
+}
+
 /* Builds the query sent for every container, such as "tailLines=5&previous=true&". */
 static int build_query(const struct cli_arguments *arguments, long tail, struct buf *query,
                        struct error *error)
@@ -32,6 +39,8 @@ static int build_query(const struct cli_arguments *arguments, long tail, struct 
     wall_ms_t ignored = 0;
     const char *since = cli_value(arguments, "since");
     const char *since_time = cli_value(arguments, "since-time");
+    if (wants_history(arguments))
+        tail = -1;
     if (arguments_number(arguments, "tail", 0, LINES_MAX, &tail, error) < 0)
         return -1;
     if (since != NULL && duration_parse(since, &since_ms, error) < 0)
@@ -51,6 +60,8 @@ static int build_query(const struct cli_arguments *arguments, long tail, struct 
         buf_printf(query, "sinceTime=%s&", since_time);
     if (cli_flag(arguments, "previous", false))
         buf_append_text(query, "previous=true&");
+    if (wants_history(arguments))
+        buf_append_text(query, "restarts=true&");
     return 0;
 }
 
@@ -123,9 +134,18 @@ static int follow(struct log_merge *merge, struct client *client, struct logs_se
         if (logs_select(client, selection, error) < 0 && error->code != ERROR_NOT_FOUND)
             return -1;
         for (size_t i = 0; i < selection->count; i++)
-            log_merge_add(merge, selection->items[i].pod, selection->items[i].container);
+            log_merge_add(merge, &selection->items[i]);
     }
     return 0;
+}
+
+static bool has_several_containers(const struct logs_selection *selection)
+{
+    for (size_t i = 1; i < selection->count; i++)
+        if (strcmp(selection->items[i].pod, selection->items[0].pod) != 0 ||
+            strcmp(selection->items[i].container, selection->items[0].container) != 0)
+            return true;
+    return false;
 }
 
 static int show_many(struct cli *cli, struct client *client, const struct cli_arguments *arguments,
@@ -137,12 +157,15 @@ static int show_many(struct cli *cli, struct client *client, const struct cli_ar
         .query = query,
         .follow = follows,
         .timestamps = cli_flag(arguments, "timestamps", false),
-        .prefix = cli_flag(arguments, "prefix", selection->count > 1 || follows),
+        .prefix =
+            cli_flag(arguments, "prefix",
+                     has_several_containers(selection) || (follows && selection->pod == NULL)),
+        .archives_max = (size_t)selection->count_max,
     };
     struct log_merge *merge = log_merge_new(cli, client, &wanted);
     int result = 0;
     for (size_t i = 0; i < selection->count; i++)
-        log_merge_add(merge, selection->items[i].pod, selection->items[i].container);
+        log_merge_add(merge, &selection->items[i]);
     while (!follows && log_merge_is_live(merge))
         log_merge_run(merge, POLL_MS);
     if (follows)
@@ -157,6 +180,10 @@ static int show_many(struct cli *cli, struct client *client, const struct cli_ar
 static int show(struct cli *cli, struct client *client, const struct cli_arguments *arguments,
                 struct logs_selection *selection, const char *query, struct error *error)
 {
+    if (wants_history(arguments))
+        return logs_select_history(client, selection, query, cli->io.err, error) < 0
+                   ? -1
+                   : show_many(cli, client, arguments, selection, query, error);
     if (selection->pod != NULL && !selection->all_containers &&
         !cli_flag(arguments, "prefix", false))
         return show_one(cli, client, arguments, selection->pod, selection->container, query, error);
@@ -215,9 +242,11 @@ const struct cli_command command_logs = {
     .summary = "Print the logs of a container",
     .description =
         "Any agent can fetch the logs of any pod from the pod's node. Logs of several pods are\n"
-        "merged in timestamp order. Nodes keep the most recent logs of deleted pods.",
+        "merged in timestamp order. With --since or --since-time, the output includes deleted\n"
+        "pods and earlier restarts, as far as the nodes have retained their logs.",
     .examples = "shoal logs web-0\n"
                 "shoal logs -f deployment/web            # all its pods, including new ones\n"
+                "shoal logs deployment/web --since 24h   # including the pods that were replaced\n"
                 "shoal logs -l app=shop --since 5m\n"
                 "shoal logs web-0 --previous --tail 20   # output before the last restart",
     .options = options,

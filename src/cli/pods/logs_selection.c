@@ -27,12 +27,18 @@ int logs_selection_parse(struct logs_selection *selection, const char *typed, st
     return 0;
 }
 
+void logs_item_fini(struct logs_item *item)
+{
+    mem_free(item->pod);
+    mem_free(item->uid);
+    mem_free(item->container);
+    mem_free(item->archive);
+}
+
 static void clear(struct logs_selection *selection)
 {
-    for (size_t i = 0; i < selection->count; i++) {
-        mem_free(selection->items[i].pod);
-        mem_free(selection->items[i].container);
-    }
+    for (size_t i = 0; i < selection->count; i++)
+        logs_item_fini(&selection->items[i]);
     selection->count = 0;
 }
 
@@ -42,17 +48,24 @@ void logs_selection_fini(struct logs_selection *selection)
     mem_free(selection->items);
 }
 
+void logs_selection_add(struct logs_selection *selection, const char *pod, const char *uid,
+                        const char *container, const char *archive, int64_t started_wall_ms)
+{
+    if (selection->container != NULL && strcmp(selection->container, container) != 0)
+        return;
+    MEM_GROW(selection->items, selection->count, selection->capacity);
+    selection->items[selection->count++] =
+        (struct logs_item){mem_strdup(pod), mem_strdup(uid), mem_strdup(container),
+                           mem_strdup(archive), started_wall_ms};
+}
+
 static void take_containers(struct logs_selection *selection, const json_t *pod, const char *list)
 {
     const json_t *containers = json_object_get(json_object_get(pod, "spec"), list);
-    for (size_t i = 0; i < json_array_size(containers); i++) {
-        const char *name = field_text(json_array_get(containers, i), "name");
-        if (selection->container != NULL && strcmp(selection->container, name) != 0)
-            continue;
-        MEM_GROW(selection->items, selection->count, selection->capacity);
-        selection->items[selection->count++] =
-            (struct logs_item){mem_strdup(field_text(pod, "metadata.name")), mem_strdup(name)};
-    }
+    for (size_t i = 0; i < json_array_size(containers); i++)
+        logs_selection_add(selection, field_text(pod, "metadata.name"),
+                           field_text(pod, "metadata.uid"),
+                           field_text(json_array_get(containers, i), "name"), "", 0);
 }
 
 static void take_pod(struct logs_selection *selection, const json_t *pod)
@@ -88,6 +101,18 @@ static int list_pods(struct client *client, const struct logs_selection *selecti
     return result;
 }
 
+int logs_selection_check_count(const struct logs_selection *selection, struct error *error)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < selection->count; i++)
+        count += selection->items[i].archive[0] == '\0';
+    if (count <= (size_t)selection->count_max)
+        return 0;
+    return error_set(error, ERROR_LIMIT,
+                     "%zu containers match: select fewer, or pass --max-log-requests %zu", count,
+                     count);
+}
+
 static int check(const struct logs_selection *selection, size_t pods_count, const json_t *object,
                  struct error *error)
 {
@@ -98,11 +123,7 @@ static int check(const struct logs_selection *selection, size_t pods_count, cons
                          selection->selector);
     if (selection->count == 0)
         return error_set(error, ERROR_NOT_FOUND, "container %s not found", selection->container);
-    if (selection->count > (size_t)selection->count_max)
-        return error_set(error, ERROR_LIMIT,
-                         "%zu containers match: select fewer, or pass --max-log-requests %zu",
-                         selection->count, selection->count);
-    return 0;
+    return logs_selection_check_count(selection, error);
 }
 
 int logs_select(struct client *client, struct logs_selection *selection, struct error *error)

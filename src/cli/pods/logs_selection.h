@@ -2,9 +2,20 @@
 #ifndef SHOAL_CLI_PODS_LOGS_SELECTION_H
 #define SHOAL_CLI_PODS_LOGS_SELECTION_H
 
+#include <stdio.h>
+
 #include "arguments.h"
 #include "client/client.h"
 #include "model/kind.h"
+
+/* The log of one container. All strings are owned. */
+struct logs_item {
+    char *pod, *uid, *container;
+    /* For an archived log, the query that selects it, such as "archive=1-ab&node=0f&". Otherwise
+     * "". */
+    char *archive;
+    int64_t started_wall_ms; /* For an archived log. */
+};
 
 struct logs_selection {
     const char *namespace_name;
@@ -18,9 +29,7 @@ struct logs_selection {
     long tail;            /* Default for --tail; -1 for all lines. */
     long count_max;
     /* Filled in by logs_select(). */
-    struct logs_item {
-        char *pod, *container;
-    } * items;
+    struct logs_item *items;
     size_t count, capacity;
     bool is_finished; /* All pods have finished and no new ones will appear. */
 };
@@ -30,7 +39,19 @@ int logs_selection_parse(struct logs_selection *selection, const char *typed, st
 /* Refreshes `items`. Fails with ERROR_NOT_FOUND if the object is missing or has no pods, and with
  * ERROR_LIMIT if there are too many containers. */
 int logs_select(struct client *client, struct logs_selection *selection, struct error *error);
+/* Adds an item, unless the selection has another container's name. Copies the strings. */
+void logs_selection_add(struct logs_selection *selection, const char *pod, const char *uid,
+                        const char *container, const char *archive, int64_t started_wall_ms);
+/* Fails with ERROR_LIMIT if the selection has too many current containers. */
+int logs_selection_check_count(const struct logs_selection *selection, struct error *error);
+void logs_item_fini(struct logs_item *item);
 void logs_selection_fini(struct logs_selection *selection);
+
+/* ---- logs_history.c */
+/* Like logs_select(), but adds the logs of deleted pods and earlier restarts, oldest first. `query`
+ * has the time range. Warns on `err` about the nodes that did not respond. */
+int logs_select_history(struct client *client, struct logs_selection *selection, const char *query,
+                        FILE *err, struct error *error);
 
 /* ---- logs.c */
 /* Options shared by `shoal logs` and `shoal pipeline logs`. */
@@ -42,9 +63,9 @@ void logs_selection_fini(struct logs_selection *selection);
     {.name = "previous", .letter = 'p',                                                            \
      .help = "Print the logs of the container's previous instance"},                               \
     {.name = "tail", .value = "LINES",                                                             \
-     .help = "Number of recent lines per container (default: all, or 10 with -l)"},                \
+     .help = "Number of recent lines per log (default: all, or 10 with -l alone)"},                \
     {.name = "since", .value = "DURATION",                                                         \
-     .help = "Only lines newer than this duration, such as 30s, 5m or 2h"},                        \
+     .help = "Only lines newer than this, such as 5m or 24h; includes replaced pods"},             \
     {.name = "since-time", .value = "TIME",                                                        \
      .help = "Only lines after this time, such as 2026-01-31T12:00:00Z"},                          \
     {.name = "timestamps", .help = "Prefix each line with its timestamp"},                         \

@@ -1,11 +1,15 @@
 #include "runtime/runtime.h"
 
+#include <errno.h>
 #include <malloc.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "common/fs.h"
+#include "logs/log_history.h"
 #include "os/file.h"
 #include "pod/pod_store.h"
 #include "policy/capabilities.h"
@@ -266,6 +270,13 @@ static int set_config(struct runtime *runtime, const struct runtime_config *conf
         strlen(config->run_dir) >= sizeof(runtime->run_dir))
         return error_set(error, ERROR_INVALID,
                          "the data and run directories must be absolute paths");
+    const char *log_dir = config->log_dir != NULL ? config->log_dir : "";
+    if (config->log_dir != NULL &&
+        (log_dir[0] != '/' || strlen(log_dir) >= sizeof(runtime->log_dir)))
+        return error_set(error, ERROR_INVALID, "the log directory must be an absolute path");
+    snprintf(runtime->log_dir, sizeof(runtime->log_dir), "%s", log_dir);
+    runtime->log_retention_ms = config->log_budget_bytes > 0 ? config->log_retention_ms : 0;
+    runtime->log_budget_bytes = config->log_budget_bytes;
     snprintf(runtime->data_dir, sizeof(runtime->data_dir), "%s", config->data_dir);
     snprintf(runtime->run_dir, sizeof(runtime->run_dir), "%s", config->run_dir);
     snprintf(runtime->node_name, sizeof(runtime->node_name), "%s",
@@ -334,12 +345,29 @@ static void init_parts(struct runtime *runtime, uv_loop_t *loop)
     runtime->seccomp = seccomp_cache_new();
 }
 
+/* Warns if log shippers will find nothing. Pods still start, with their logs in the data directory.
+ */
+static void check_log_dir(struct runtime *runtime)
+{
+    struct error error = ERROR_INIT;
+    if (runtime->log_dir[0] == '\0' ||
+        (fs_create_dirs(runtime->log_dir, 0755) == 0 && access(runtime->log_dir, W_OK) == 0))
+        return;
+    (void)error_set_errno(&error, errno,
+                          "container logs stay in the data directory, because %s is not writable",
+                          runtime->log_dir);
+    runtime_problem(runtime, NULL, &error);
+    runtime->log_dir[0] = '\0';
+}
+
 static int open_all(struct runtime *runtime, const struct runtime_config *config,
                     struct error *error)
 {
     runtime->lock_fd = pod_store_open(runtime->data_dir, error);
     if (runtime->lock_fd < 0)
         return -1;
+    check_log_dir(runtime);
+    log_history_open(runtime);
     struct open_job job = {.job = {.run = run_open}, .runtime = runtime, .config = config};
     worker_run_now(&runtime->worker, &job.job);
     if (job.failed) {
@@ -410,6 +438,7 @@ void runtime_close(struct runtime *runtime)
     deadline_cancel(&runtime->deadlines, &runtime->eviction_timer);
     deadline_cancel(&runtime->deadlines, &runtime->usage_timer);
     deadline_cancel(&runtime->deadlines, &runtime->ingress_proxy_retry);
+    log_history_close(runtime);
     meter_fini(&runtime->meter);
     history_fini(&runtime->history);
     deadlines_close(&runtime->deadlines, on_handle_closed, runtime);

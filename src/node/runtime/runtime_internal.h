@@ -40,7 +40,10 @@
  * discover each other first. */
 #define RUNTIME_WARM_UP_MS     5000
 #define RUNTIME_PATH_BYTES_MAX 4096
+/* The termination message of container %s, relative to the pod's directory. */
+#define RUNTIME_MESSAGE_FILE "etc/%s.message"
 
+struct log_history;
 struct managed_pod;
 struct runtime_log;
 struct runtime_exec;
@@ -120,6 +123,7 @@ struct managed_pod {
     struct arena arena; /* Holds the memory of `spec`. */
     struct runtime_pod spec;
     struct buf tag;
+    const char *log_origin; /* That of `spec`, or from runtime_complete_logs(). May be NULL. */
     struct pod_record record;
     enum pod_stage stage;
     uint32_t epoch;
@@ -185,6 +189,9 @@ struct runtime {
     struct address host_address;
     uint64_t log_file_bytes_max;
     uint32_t log_files_max;
+    char log_dir[RUNTIME_PATH_BYTES_MAX / 4]; /* "" if there is none. */
+    uint64_t log_retention_ms, log_budget_bytes;
+    struct log_history *log_history;
     struct backoff_limits backoff;
     int lock_fd;
     struct groups groups;
@@ -391,7 +398,7 @@ void runtime_use_link(struct runtime *runtime, const struct link *link);
 void managed_pod_path(const struct managed_pod *pod, char path[static RUNTIME_PATH_BYTES_MAX],
                       const char *rest);
 
-/* storage/eviction.c: monitors disk usage while there are pods. */
+/* storage/eviction.c: monitors disk usage while there are pods or log archives. */
 void eviction_on_timer(void *user);
 void eviction_begin(struct runtime *runtime);
 

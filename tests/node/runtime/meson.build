@@ -18,7 +18,7 @@ reach_exe = executable('reach', 'reach.c', c_args: gnu_source, link_args: ['-sta
 # These tests need root, namespaces and cgroups. Each can also run in a virtual machine:
 #   tests/vm/boot build-sanitize/tests/node/runtime/test_runtime_run
 reach_args = ['-DREACH_PROGRAM="' + reach_exe.full_path() + '"']
-foreach name : ['attach', 'exec', 'failures', 'freeze', 'lifecycle', 'localhost_profile', 'logs', 'network', 'run', 'security', 'user_namespaces', 'volumes']
+foreach name : ['attach', 'exec', 'failures', 'freeze', 'lifecycle', 'localhost_profile', 'log_history', 'logs', 'network', 'run', 'security', 'user_namespaces', 'volumes']
   test('node/runtime/' + name, executable('test_runtime_' + name, 'test_' + name + '.c', 'rig.c',
     c_args: runtime_test_args + reach_args, include_directories: runtime_test_inc, dependencies: runtime_test_deps,
     link_depends: reach_exe), suite: 'integration', timeout: 300)

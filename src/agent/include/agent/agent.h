@@ -12,6 +12,7 @@
 
 #define AGENT_DATA_DIR_DEFAULT        "/var/lib/shoal"
 #define AGENT_RUN_DIR_DEFAULT         "/run/shoal"
+#define AGENT_LOG_DIR_DEFAULT         "/var/log"
 #define AGENT_REGISTRIES_FILE_DEFAULT "/etc/shoal/registries.yaml"
 #define AGENT_API_PORT_DEFAULT        6443
 #define AGENT_HTTP_PORT_DEFAULT       80
@@ -32,7 +33,12 @@ struct agent_options {
     const char *name;     /* Default: the host name. */
     const char *data_dir; /* Default: AGENT_DATA_DIR_DEFAULT. */
     const char *run_dir;  /* Default: AGENT_RUN_DIR_DEFAULT. */
-    const char *listen;   /* IP[:PORT] to listen on. Default: all addresses, port 7600. */
+    /* Container logs. The default is AGENT_LOG_DIR_DEFAULT with the default data directory, and
+     * otherwise DATA_DIR/log, so that agents on one host do not share it. */
+    const char *log_dir;
+    uint64_t log_retention_ms, log_budget_bytes; /* Limits of the log history; 0 disables it. */
+    uint64_t log_file_bytes;
+    const char *listen; /* IP[:PORT] to listen on. Default: all addresses, port 7600. */
     /* IP[:PORT] that peers connect to. Default: the local address that reaches the first seed, or
      * else the host's first address. */
     const char *advertise;

@@ -115,7 +115,7 @@ void launch_build_pod(const struct managed_pod *pod, struct arena *arena,
             tmpfs[count++] = (struct launch_tmpfs){
                 .path = path_of(pod, arena, "volumes", spec->volumes[i].name, NULL),
                 .size_bytes = spec->volumes[i].size_limit_bytes,
-                .mode = spec->has_fs_group ? 02777 : 0777,
+                .mode = spec->has_fs_group ? 03777 : 01777,
                 .group = spec->fs_group};
     *ret_launch = (struct launch_pod){
         .pod_id = spec->id,
@@ -225,10 +225,11 @@ static void build_binds(const struct managed_pod *pod, const struct runtime_cont
     static const struct {
         const char *source;
         const char *target;
+        bool is_always_writable;
     } files[] = {
-        {"etc/hostname", "/etc/hostname"},
-        {"etc/hosts", "/etc/hosts"},
-        {"etc/resolv.conf", "/etc/resolv.conf"},
+        {"etc/hostname", "/etc/hostname", false},
+        {"etc/hosts", "/etc/hosts", true},
+        {"etc/resolv.conf", "/etc/resolv.conf", false},
     };
     const size_t files_count = sizeof(files) / sizeof(files[0]);
     struct launch_bind *binds =
@@ -261,14 +262,15 @@ static void build_binds(const struct managed_pod *pod, const struct runtime_cont
      * be a volume. */
     for (size_t i = 0; i < files_count; i++)
         if (!is_target(container, files[i].target))
-            binds[count++] =
-                (struct launch_bind){.source = path_in_pod(pod, arena, files[i].source),
-                                     .target = files[i].target,
-                                     .read_only = container->read_only_rootfs};
+            binds[count++] = (struct launch_bind){
+                .source = path_in_pod(pod, arena, files[i].source),
+                .target = files[i].target,
+                .read_only = container->read_only_rootfs && !files[i].is_always_writable};
+    char message[RUNTIME_NAME_CHARS_MAX + sizeof(RUNTIME_MESSAGE_FILE)];
+    snprintf(message, sizeof(message), RUNTIME_MESSAGE_FILE, container->name);
     if (container->message_path != NULL && !is_target(container, container->message_path))
-        binds[count++] =
-            (struct launch_bind){.source = path_of(pod, arena, "logs", container->name, "message"),
-                                 .target = container->message_path};
+        binds[count++] = (struct launch_bind){.source = path_in_pod(pod, arena, message),
+                                              .target = container->message_path};
     launch->binds = binds;
     launch->binds_count = count;
 }

@@ -1,10 +1,11 @@
 /* Worker jobs that clean up after a container exits or a pod stops. */
 #include <stdio.h>
+#include <unistd.h>
 
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "logs/log_files.h"
-#include "logs/retained_logs.h"
+#include "logs/log_history.h"
 #include "os/file.h"
 #include "pod/pod_store.h"
 #include "runtime_internal.h"
@@ -38,8 +39,12 @@ static void read_message(const struct managed_container *container,
 {
     char path[RUNTIME_PATH_BYTES_MAX];
     char rest[RUNTIME_NAME_CHARS_MAX + 32];
-    (void)snprintf(rest, sizeof(rest), "logs/%s/message", container_spec(container)->name);
+    (void)snprintf(rest, sizeof(rest), RUNTIME_MESSAGE_FILE, container_spec(container)->name);
     managed_pod_path(container->pod, path, rest);
+    if (access(path, F_OK) < 0) { /* An earlier release started the container. */
+        (void)snprintf(rest, sizeof(rest), "logs/%s/message", container_spec(container)->name);
+        managed_pod_path(container->pod, path, rest);
+    }
     if (file_read_string(AT_FDCWD, path, text, RUNTIME_TERMINATION_BYTES_MAX + 1) < 0)
         text[0] = '\0';
     for (char *c = text; *c != '\0'; c++)
@@ -122,7 +127,9 @@ struct clear_job {
     struct worker_job job;
     struct managed_pod *pod;
     bool discard;
-    bool finished; /* No container will run again. */
+    bool finished;            /* No container will run again. */
+    struct log_archive *logs; /* Describes the logs of a pod that is discarded. */
+    struct log_archives archives;
     bool busy;
     bool failed;
     struct error error;
@@ -155,7 +162,7 @@ static void run_clear(struct worker_job *worker_job)
         volumes_discard_data(job->pod);
     }
     if (job->discard)
-        retained_logs_keep(runtime->data_dir, &job->pod->spec);
+        log_archive_pod(job->pod, &job->logs->source, &job->archives);
     if (job->discard)
         job->failed = pod_store_discard(runtime->data_dir, job->pod->spec.id, &job->error) < 0;
 }
@@ -163,8 +170,12 @@ static void run_clear(struct worker_job *worker_job)
 static void done_clear(struct worker_job *worker_job, bool closing)
 {
     struct clear_job *job = WORKER_JOB_OWNER(worker_job, struct clear_job);
-    if (!closing)
+    if (!closing) {
+        log_history_add(job->pod->runtime, &job->archives);
         managed_pod_cleared(job->pod, job->busy, job->discard, job->failed ? &job->error : NULL);
+    }
+    log_archives_free(&job->archives);
+    mem_free(job->logs);
     mem_free(job);
 }
 
@@ -174,6 +185,8 @@ void job_clear_pod(struct managed_pod *pod, bool discard)
     *job = (struct clear_job){.job = {.run = run_clear, .done = done_clear},
                               .pod = pod,
                               .discard = discard,
+                              .logs = discard ? log_archive_describe(pod) : NULL,
                               .finished = managed_pod_is_finished(pod)};
+    TAILQ_INIT(&job->archives);
     worker_post(&pod->runtime->worker, &job->job);
 }

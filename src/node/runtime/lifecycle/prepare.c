@@ -1,9 +1,7 @@
 /* Worker jobs that prepare a pod or container. They store its state first, then create directories,
  * files, cgroups and the network. */
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include <sys/stat.h>
@@ -13,6 +11,8 @@
 #include "common/fs.h"
 #include "common/netns.h"
 #include "launch/launch_build.h"
+#include "logs/log_history.h"
+#include "logs/log_layout.h"
 #include "os/file.h"
 #include "pod/pod_store.h"
 #include "runtime_internal.h"
@@ -44,8 +44,8 @@ static int create_directories(const struct managed_pod *pod, struct error *error
     static const struct {
         const char *name;
         mode_t mode;
-    } places[] = {{NULL, 0700},    {"etc", 0755}, {"volumes", 0755}, {"shm", 0755},
-                  {"empty", 0555}, {"c", 0700},   {"logs", 0750}};
+    } places[] = {{NULL, 0700},  {"etc", 0755},   {"volumes", 0755},
+                  {"shm", 0755}, {"empty", 0555}, {"c", 0700}};
     for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++)
         if (create_directory(pod, places[i].name, places[i].mode, error) < 0)
             return -1;
@@ -69,7 +69,7 @@ static void run_prepare_pod(struct worker_job *worker_job)
     struct address none = {.port = 0};
     job->failed =
         create_directories(pod, &job->error) < 0 || write_intent(job, &job->error) < 0 ||
-        volumes_create(pod, &job->error) < 0 ||
+        log_layout_create(pod, &job->error) < 0 || volumes_create(pod, &job->error) < 0 ||
         volumes_write_etc(pod, pod->spec.host_network ? &pod->runtime->host_address : &none,
                           &job->error) < 0 ||
         groups_create_pod(&pod->runtime->groups, pod->spec.id, &job->error) < 0;
@@ -180,6 +180,8 @@ struct prepare_container_job {
     uint32_t attempt;
     struct buf record;
     struct buf launch;
+    struct log_archive *logs; /* Describes the pod's logs. */
+    struct log_archives archives;
     struct error error;
     bool failed;
 };
@@ -210,36 +212,27 @@ static int create_layer(const struct managed_pod *pod, const struct runtime_cont
     return 0;
 }
 
-/* Creates the log directory and deletes all logs older than the previous attempt. */
-static int create_log_dir(const struct managed_pod *pod, const char *name, uint32_t attempt,
-                          struct error *error)
+/* Creates the log directory, and archives all logs older than the previous attempt. */
+static int prepare_logs(struct prepare_container_job *job, struct error *error)
 {
+    const struct managed_pod *pod = job->container->pod;
+    const struct runtime_container *container = container_spec(job->container);
     char text[RUNTIME_NAME_CHARS_MAX + 16];
-    char path[RUNTIME_PATH_BYTES_MAX];
-    snprintf(text, sizeof(text), "logs/%s", name);
-    if (create_directory(pod, text, 0750, error) < 0)
+    snprintf(text, sizeof(text), "logs/%s", container->name);
+    if (log_layout_create(pod, error) < 0 || create_directory(pod, text, 0750, error) < 0)
         return -1;
-    managed_pod_path(pod, path, text);
-    DIR *dir = opendir(path);
-    struct dirent *entry;
-    while (dir != NULL && (entry = readdir(dir)) != NULL) {
-        char *end;
-        unsigned long number = strtoul(entry->d_name, &end, 10);
-        if (end != entry->d_name && *end == '.' && number + 1 < attempt)
-            (void)unlinkat(dirfd(dir), entry->d_name, 0);
-    }
-    if (dir != NULL)
-        closedir(dir);
+    if (job->attempt > 1)
+        log_archive_attempts(pod, &job->logs->source, container, job->attempt - 1, &job->archives);
+    log_layout_link(pod, container->name, job->attempt);
     return 0;
 }
 
-/* Creates the termination message file in the log directory, where it counts toward the container's
- * disk usage. */
+/* Creates the termination message file. Like the pod's /etc files, it counts toward disk usage. */
 static int create_message_file(const struct managed_pod *pod, const char *name, struct error *error)
 {
     char text[RUNTIME_NAME_CHARS_MAX + 16];
     char path[RUNTIME_PATH_BYTES_MAX];
-    snprintf(text, sizeof(text), "logs/%s/message", name);
+    snprintf(text, sizeof(text), RUNTIME_MESSAGE_FILE, name);
     managed_pod_path(pod, path, text);
     /* Recreate the file, since an earlier attempt may have left a file lease or attributes on
      * it. */
@@ -275,14 +268,14 @@ static void run_prepare_container(struct worker_job *worker_job)
     const struct runtime_container *container = container_spec(job->container);
     char leaf[RUNTIME_NAME_CHARS_MAX + 16];
     groups_leaf_name(leaf, sizeof(leaf), container->name, job->attempt);
-    job->failed = pod_store_write(pod->runtime->data_dir, pod->spec.id, "record", &job->record,
-                                  &job->error) < 0 ||
-                  create_layer(pod, container, &job->error) < 0 ||
-                  create_log_dir(pod, container->name, job->attempt, &job->error) < 0 ||
-                  create_message_file(pod, container->name, &job->error) < 0 ||
-                  groups_create_container(&pod->runtime->groups, pod->spec.id, leaf, container,
-                                          &job->error) < 0 ||
-                  build_launch(job, &job->error) < 0;
+    job->failed =
+        pod_store_write(pod->runtime->data_dir, pod->spec.id, "record", &job->record, &job->error) <
+            0 ||
+        create_layer(pod, container, &job->error) < 0 || prepare_logs(job, &job->error) < 0 ||
+        create_message_file(pod, container->name, &job->error) < 0 ||
+        groups_create_container(&pod->runtime->groups, pod->spec.id, leaf, container, &job->error) <
+            0 ||
+        build_launch(job, &job->error) < 0;
     if (job->failed)
         (void)groups_destroy(&pod->runtime->groups, pod->spec.id, leaf);
 }
@@ -290,11 +283,15 @@ static void run_prepare_container(struct worker_job *worker_job)
 static void done_prepare_container(struct worker_job *worker_job, bool closing)
 {
     struct prepare_container_job *job = WORKER_JOB_OWNER(worker_job, struct prepare_container_job);
-    if (closing)
+    if (closing) {
         buf_fini(&job->launch);
-    else
+    } else {
+        log_history_add(job->container->pod->runtime, &job->archives);
         container_prepared(job->container, job->epoch, &job->launch,
                            job->failed ? &job->error : NULL);
+    }
+    log_archives_free(&job->archives);
+    mem_free(job->logs);
     buf_fini(&job->record);
     mem_free(job);
 }
@@ -306,6 +303,8 @@ void job_prepare_container(struct managed_container *container)
     job->container = container;
     job->epoch = container->epoch;
     job->attempt = container_record(container)->attempt;
+    job->logs = log_archive_describe(container->pod);
+    TAILQ_INIT(&job->archives);
     buf_init(&job->launch, LAUNCH_BYTES_MAX);
     pod_record_encode(&container->pod->record, &job->record);
     worker_post(&container->pod->runtime->worker, &job->job);

@@ -13,8 +13,8 @@
 #include "base/memory.h"
 #include "cri_format.h"
 #include "log_files.h"
+#include "log_history.h"
 #include "os/file.h"
-#include "retained_logs.h"
 #include "runtime_internal.h"
 
 #define READ_BYTES ((size_t)32 << 10)
@@ -26,7 +26,8 @@ struct runtime_log {
     size_t container; /* The container's index in the pod spec. */
     char directory[RUNTIME_PATH_BYTES_MAX - 64];
     uint32_t attempt;
-    int fd; /* -1 until a file is open. */
+    uint32_t newest_attempt; /* When the log was opened. */
+    int fd;                  /* -1 until a file is open. */
     struct runtime_log_options options;
     void (*on_more)(void *user);
     void *user;
@@ -58,11 +59,15 @@ static int choose_attempt(struct runtime_log *log, const struct managed_pod *pod
     const struct container_record *record = &pod->record.containers[log->container];
     const char *name = pod->spec.containers[log->container].name;
     char path[RUNTIME_PATH_BYTES_MAX];
-    log->attempt = record->attempt;
+    log->attempt = log->newest_attempt = record->attempt;
     if (log->options.previous) {
         if (record->attempt == 0)
             return error_set(error, ERROR_NOT_FOUND, "container %s has not been restarted", name);
         log->attempt = record->attempt - 1;
+    } else if (record->attempt > 0 && log->options.all_attempts) {
+        log_path(log, record->attempt - 1, path);
+        if (access(path, F_OK) == 0)
+            log->attempt = record->attempt - 1;
     } else if (record->attempt > 0) {
         /* If the current attempt has no log yet, show the previous attempt's log. */
         log_path(log, record->attempt, path);
@@ -107,16 +112,21 @@ static void watch_directory(struct runtime_log *log)
         stop_watching(log);
 }
 
-static int open_first(struct runtime_log *log)
+/* Opens an attempt's log at its tail. A log that appears later is read from its beginning. */
+static int open_attempt(const struct runtime_log *log, uint32_t attempt)
 {
     char path[RUNTIME_PATH_BYTES_MAX];
-    log_path(log, log->attempt, path);
-    log->fd = log->options.tail_lines < 0
-                  ? log_files_open_oldest(path)
-                  : log_files_open_tail(path, (uint64_t)log->options.tail_lines);
-    /* `tail_lines` applies only to the first file. */
-    if (log->fd >= 0)
-        log->options.tail_lines = -1;
+    log_path(log, attempt, path);
+    bool is_first = log->fd < 0 && attempt == log->attempt;
+    bool has_tail = is_first || (log->options.all_attempts && attempt <= log->newest_attempt);
+    return has_tail && log->options.tail_lines >= 0
+               ? log_files_open_tail(path, (uint64_t)log->options.tail_lines)
+               : log_files_open_oldest(path);
+}
+
+static int open_first(struct runtime_log *log)
+{
+    log->fd = open_attempt(log, log->attempt);
     return log->fd;
 }
 
@@ -162,54 +172,71 @@ int runtime_log_open(struct runtime *runtime, const char *pod_id,
     return 0;
 }
 
-/* Returns the highest attempt that has a log, or -1. */
-static int64_t last_attempt(const char *directory)
+/* Finds the lowest and highest attempts that have a log. Returns false if there is none. */
+static bool find_attempts(const char *directory, uint32_t *ret_oldest, uint32_t *ret_newest)
 {
-    int64_t last = -1;
     const struct dirent *found;
     DIR *dir = opendir(directory);
+    *ret_oldest = UINT32_MAX;
+    *ret_newest = 0;
     while (dir != NULL && (found = readdir(dir)) != NULL) {
         char *end = NULL;
         unsigned long attempt = strtoul(found->d_name, &end, 10);
-        if (strcmp(end, ".log") == 0 && attempt <= UINT32_MAX && (int64_t)attempt > last)
-            last = (int64_t)attempt;
+        if (strcmp(end, ".log") != 0 || attempt > UINT32_MAX)
+            continue;
+        if (attempt < *ret_oldest)
+            *ret_oldest = (uint32_t)attempt;
+        if (attempt > *ret_newest)
+            *ret_newest = (uint32_t)attempt;
     }
     if (dir != NULL)
         closedir(dir);
-    return last;
+    return *ret_oldest <= *ret_newest;
 }
 
-int runtime_log_open_removed(struct runtime *runtime, const char *namespace_name, const char *name,
-                             const struct runtime_log_options *options,
-                             struct runtime_log **ret_log, struct error *error)
+static int open_archived(struct runtime_log *log, const struct log_archive *archive,
+                         const char *container, struct error *error)
 {
-    char directory[sizeof(((struct runtime_log *)0)->directory)];
-    if (retained_logs_find(runtime->data_dir, namespace_name, name, options->container, directory,
-                           sizeof(directory), error) < 0)
-        return -1;
-    int64_t attempt = last_attempt(directory) - (options->previous ? 1 : 0);
-    if (attempt < 0)
-        return error_set(error, ERROR_NOT_FOUND, "pod %s has no%s log", name,
-                         options->previous ? " previous" : "");
-    struct runtime_log *log = MEM_NEW(struct runtime_log);
-    *log = (struct runtime_log){.runtime = runtime,
-                                .fd = -1,
-                                .options = *options,
-                                .pod_gone = true,
-                                .attempt = (uint32_t)attempt};
-    memcpy(log->directory, directory, sizeof(directory));
-    log->options.container = NULL;
-    log->options.follow = false;
-    LIST_INSERT_HEAD(&runtime->logs, log, in_runtime);
+    const char *pod = archive->source.pod_name;
+    const char *name = container != NULL ? container : archive->source.containers;
+    int name_chars = (int)strcspn(name, " /.");
+    uint32_t oldest = 0;
+    if (container == NULL && strcmp(name + name_chars, " ") != 0)
+        return error_set(error, ERROR_INVALID,
+                         "deleted pod %s had several containers; specify a container name", pod);
+    snprintf(log->directory, sizeof(log->directory), "%s/%.*s", archive->path, name_chars, name);
+    if ((container != NULL && name[name_chars] != '\0') ||
+        !find_attempts(log->directory, &oldest, &log->newest_attempt))
+        return error_set(error, ERROR_NOT_FOUND, "no container \"%.*s\" in deleted pod %s",
+                         name_chars, name, pod);
+    if (log->options.previous && oldest == log->newest_attempt)
+        return error_set(error, ERROR_NOT_FOUND, "pod %s has no previous log", pod);
+    log->attempt = log->options.previous       ? log->newest_attempt - 1
+                   : log->options.all_attempts ? oldest
+                                               : log->newest_attempt;
     (void)open_first(log);
-    *ret_log = log;
     return 0;
 }
 
-wall_ms_t runtime_log_removed_at(const struct runtime *runtime, const char *namespace_name,
-                                 const char *name)
+int runtime_log_open_archive(struct runtime *runtime, const char *namespace_name,
+                             const char *archive, const struct runtime_log_options *options,
+                             struct runtime_log **ret_log, struct error *error)
 {
-    return retained_logs_removed_at(runtime->data_dir, namespace_name, name);
+    const struct log_archive *found = log_history_find(runtime, namespace_name, archive);
+    if (found == NULL)
+        return error_set(error, ERROR_NOT_FOUND, "the log is no longer retained");
+    struct runtime_log *log = MEM_NEW(struct runtime_log);
+    *log =
+        (struct runtime_log){.runtime = runtime, .fd = -1, .options = *options, .pod_gone = true};
+    log->options.container = NULL;
+    log->options.follow = false;
+    LIST_INSERT_HEAD(&runtime->logs, log, in_runtime);
+    if (open_archived(log, found, options->container, error) < 0) {
+        runtime_log_close(log);
+        return -1;
+    }
+    *ret_log = log;
+    return 0;
 }
 
 void runtime_log_close(struct runtime_log *log)
@@ -280,8 +307,7 @@ static void take(struct runtime_log *log, struct buf *out, const char *data, siz
     }
 }
 
-/* Skips a file that was last written before `since_wall_ms`. Parsing it would produce no output,
- * and would block the event loop meanwhile. */
+/* Skips a file that was last written before `since_wall_ms`. Parsing it would produce no output. */
 static void skip_if_old(const struct runtime_log *log)
 {
     struct stat status;
@@ -306,16 +332,19 @@ static ssize_t read_some(struct runtime_log *log, struct buf *out, struct error 
 }
 
 /* Switches to the next attempt's log, if it exists. */
-static bool next_attempt(struct runtime_log *log, const struct managed_pod *pod)
+static bool next_attempt(struct runtime_log *log, struct buf *out)
 {
-    char path[RUNTIME_PATH_BYTES_MAX];
-    if (log->options.previous || pod == NULL ||
-        pod->record.containers[log->container].attempt <= log->attempt)
+    const struct managed_pod *pod = pod_of(log);
+    uint32_t newest =
+        pod != NULL ? pod->record.containers[log->container].attempt : log->newest_attempt;
+    if (log->options.previous || newest <= log->attempt)
         return false;
-    log_path(log, log->attempt + 1, path);
-    int fd = log_files_open_oldest(path);
+    int fd = open_attempt(log, log->attempt + 1);
     if (fd < 0)
         return false;
+    if (log->mid_line && !log->skips_line)
+        put(log, out, "\n", 1);
+    log->mid_line = false;
     fd_close(log->fd);
     log->fd = fd;
     log->attempt++;
@@ -324,15 +353,15 @@ static bool next_attempt(struct runtime_log *log, const struct managed_pod *pod)
 }
 
 /* Opens the next file after EOF. Returns false if there is none. */
-static bool open_next_file(struct runtime_log *log)
+static bool open_next_file(struct runtime_log *log, struct buf *out)
 {
     char path[RUNTIME_PATH_BYTES_MAX];
     log_path(log, log->attempt, path);
     if (log->fd < 0)
-        return open_first(log) >= 0 || next_attempt(log, pod_of(log));
+        return open_first(log) >= 0 || next_attempt(log, out);
     int next = log_files_open_next(path, log->fd);
     if (next < 0)
-        return next_attempt(log, pod_of(log));
+        return next_attempt(log, out);
     close(log->fd);
     log->fd = next;
     return true;
@@ -351,10 +380,10 @@ static bool is_finished(const struct runtime_log *log)
 int runtime_log_read(struct runtime_log *log, struct buf *out, size_t size_bytes_max,
                      enum runtime_log_state *ret_state, struct error *error)
 {
-    size_t start_bytes = out->size_bytes;
+    size_t read_bytes = 0;
     watch_directory(log);
     while (!limit_reached(log)) {
-        if (out->size_bytes - start_bytes >= size_bytes_max) {
+        if (read_bytes >= size_bytes_max) {
             *ret_state = RUNTIME_LOG_MORE;
             return 0;
         }
@@ -363,9 +392,8 @@ int runtime_log_read(struct runtime_log *log, struct buf *out, size_t size_bytes
         ssize_t count = log->fd < 0 ? 0 : read_some(log, out, error);
         if (count < 0)
             return -1;
-        if (count > 0)
-            continue;
-        if (open_next_file(log))
+        read_bytes += (size_t)count;
+        if (count > 0 || open_next_file(log, out))
             continue;
         *ret_state = finished ? RUNTIME_LOG_END : RUNTIME_LOG_WAIT;
         return 0;

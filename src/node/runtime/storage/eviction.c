@@ -9,6 +9,7 @@
 
 #include "base/memory.h"
 #include "dirtree/dirtree.h"
+#include "logs/log_history.h"
 #include "policy/evict.h"
 #include "runtime_internal.h"
 
@@ -29,6 +30,7 @@ struct eviction_job {
     struct runtime *runtime;
     struct arena arena; /* Holds the memory of `pods`. */
     struct evict_disk disk;
+    struct evict_disk log_disk; /* All zeros if unknown. */
     bool failed;
     /* Used only when the job measures pods. */
     struct evict_pod *pods;
@@ -44,21 +46,24 @@ static void job_free(struct eviction_job *job)
 
 /* ---- Background thread */
 
-static void stat_disk(struct eviction_job *job)
+static int stat_disk(const char *path, struct evict_disk *disk)
 {
     struct statvfs info;
-    job->failed = statvfs(job->runtime->data_dir, &info) != 0;
-    if (job->failed)
-        return;
-    job->disk.total_bytes = (uint64_t)info.f_blocks * info.f_frsize;
-    job->disk.free_bytes = (uint64_t)info.f_bavail * info.f_frsize;
-    job->disk.total_files = info.f_files;
-    job->disk.free_files = info.f_favail;
+    if (statvfs(path, &info) != 0)
+        return -1;
+    disk->total_bytes = (uint64_t)info.f_blocks * info.f_frsize;
+    disk->free_bytes = (uint64_t)info.f_bavail * info.f_frsize;
+    disk->total_files = info.f_files;
+    disk->free_files = info.f_favail;
+    return 0;
 }
 
 static void run_check(struct worker_job *worker_job)
 {
-    stat_disk(WORKER_JOB_OWNER(worker_job, struct eviction_job));
+    struct eviction_job *job = WORKER_JOB_OWNER(worker_job, struct eviction_job);
+    job->failed = stat_disk(job->runtime->data_dir, &job->disk) < 0;
+    if (stat_disk(job->runtime->log_dir, &job->log_disk) < 0)
+        job->log_disk = job->disk;
 }
 
 static struct dirtree_size size_of(int dir_fd, const char *name, uint32_t time_ms_max)
@@ -119,7 +124,7 @@ static void run_measure(struct worker_job *worker_job)
         job->disk.trash_files = trash.files_count;
         close(fd);
     }
-    stat_disk(job);
+    job->failed = stat_disk(job->runtime->data_dir, &job->disk) < 0;
 }
 
 /* ---- Event loop thread */
@@ -128,7 +133,8 @@ void eviction_begin(struct runtime *runtime)
 {
     /* Keep checking under disk pressure even without pods, because the node gets none until the
      * pressure clears. */
-    bool is_needed = runtime->pods_count > 0 || runtime->eviction.is_low;
+    bool is_needed =
+        runtime->pods_count > 0 || runtime->eviction.is_low || !log_history_is_empty(runtime);
     if (is_needed && !runtime->eviction.running && !runtime->eviction_timer.is_set)
         deadline_set(&runtime->deadlines, &runtime->eviction_timer, runtime->disk_interval_ms);
 }
@@ -274,6 +280,7 @@ static void checked(struct worker_job *worker_job, bool closing)
         job_free(job);
         return;
     }
+    log_history_trim(runtime, &job->log_disk);
     bool is_low = !job->failed && evict_is_low(&job->disk);
     if (!job->failed)
         report_pressure(runtime, &job->disk, is_low);

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "logs/retained_logs.h"
 #include "pod/pod_store.h"
 #include "runtime_internal.h"
 
@@ -20,7 +19,6 @@ struct trash_job {
 static void run_empty_trash(struct worker_job *worker_job)
 {
     struct trash_job *job = WORKER_JOB_OWNER(worker_job, struct trash_job);
-    retained_logs_prune(job->runtime->data_dir);
     job->result = pod_store_empty_trash(job->runtime->data_dir, JOB_MS_MAX, &job->error);
 }
 

@@ -1,4 +1,4 @@
-/* Reads container logs. The shim writes DATA_DIR/pods/<id>/logs/<container>/<attempt>.log in the
+/* Reads container logs. The shim writes <container>/<attempt>.log in the
  * CRI format `<rfc3339nano> stdout|stderr F|P <text>` and rotates it to <attempt>.log.1, .2 and so
  * on. A reader includes rotated files and follows across rotations and container restarts. */
 #ifndef SHOAL_RUNTIME_LOG_H
@@ -9,6 +9,7 @@
 
 #include "base/buf.h"
 #include "base/error.h"
+#include "base/log_source.h"
 #include "base/time.h"
 #include "runtime/runtime.h"
 
@@ -18,7 +19,9 @@ struct runtime_log_options {
     const char
         *container; /* NULL selects the only main container (ERROR_INVALID if there are several). */
     bool previous;  /* Read the log of the container's previous run. */
-    bool follow;    /* At the end of the log, wait for more while the pod exists. */
+    /* Read all runs that have not been archived. `tail_lines` then applies to each. */
+    bool all_attempts;
+    bool follow;             /* At the end of the log, wait for more while the pod exists. */
     bool timestamps;         /* Prefix each line with its timestamp. */
     int64_t tail_lines;      /* -1 for all lines. */
     wall_ms_t since_wall_ms; /* 0 for all lines. */
@@ -36,18 +39,27 @@ enum runtime_log_state {
 int runtime_log_open(struct runtime *runtime, const char *pod_id,
                      const struct runtime_log_options *options, void (*on_more)(void *user),
                      void *user, struct runtime_log **ret_log, struct error *error);
-/* Opens the log of a pod that was recently removed from this node. Following is not supported.
- * Fails with ERROR_NOT_FOUND if the log was not retained. */
-int runtime_log_open_removed(struct runtime *runtime, const char *namespace_name, const char *name,
-                             const struct runtime_log_options *options,
+/* Opens a log in an archive. Following is not supported. Fails with ERROR_NOT_FOUND, or with
+ * ERROR_INVALID if the container is ambiguous. */
+int runtime_log_open_archive(struct runtime *runtime, const char *namespace_name,
+                             const char *archive, const struct runtime_log_options *options,
                              struct runtime_log **ret_log, struct error *error);
-/* Returns when the last pod with this name was removed, or 0 if no log is retained. */
-wall_ms_t runtime_log_removed_at(const struct runtime *runtime, const char *namespace_name,
-                                 const char *name);
-/* Appends up to about `size_bytes_max` of text to `out`. */
+/* Reads about `size_bytes_max` from the log's files, and appends the selected text to `out`. */
 int runtime_log_read(struct runtime_log *log, struct buf *out, size_t size_bytes_max,
                      enum runtime_log_state *ret_state, struct error *error);
 /* Closes `log`, which may be NULL. Call before runtime_close(). */
 void runtime_log_close(struct runtime_log *log);
+
+/* Visits the logs of a namespace: those of its pods, and then its archives, newest first. If
+ * `after` is not NULL, visits only the archives that follow that one. Returns false, without
+ * visiting anything, while the archives are being loaded. */
+bool runtime_each_log(struct runtime *runtime, const char *namespace_name, const char *after,
+                      log_source_visit visit, void *context);
+
+/* Calls `describe` for each adopted pod that has no `log_origin`, because an earlier release
+ * started it, and links its logs into the log directory. */
+typedef void runtime_log_origin_fn(void *context, const struct runtime_pod *pod,
+                                   struct buf *origin);
+void runtime_complete_logs(struct runtime *runtime, runtime_log_origin_fn *describe, void *context);
 
 #endif

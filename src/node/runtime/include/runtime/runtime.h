@@ -71,6 +71,11 @@ struct runtime_config {
     uint64_t log_file_bytes_max; /* 0 means 10 MiB. */
     /* Log files per container attempt, including the current one. Default: 5. */
     uint32_t log_files_max;
+    /* Absolute. Logs are written to LOG_DIR/pods in the kubelet's layout. NULL keeps them in the
+     * data directory. */
+    const char *log_dir;
+    /* Limits for the logs of removed pods and earlier attempts. If either is 0, none are kept. */
+    uint64_t log_retention_ms, log_budget_bytes;
     const char *shim_exe; /* Run as `<argv0> keeper`. NULL means /proc/self/exe. */
     /* Overrides for tests. 0 selects the Kubernetes defaults (10 s, 300 s, 10 min). */
     uint32_t backoff_initial_ms;

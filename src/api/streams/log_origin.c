@@ -1,0 +1,112 @@
+#include "log_origin.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "api/log_origin.h"
+#include "base/json_text.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+
+/* The size of a label in JSON, apart from its key and value, which need no escapes. */
+#define LABEL_EXTRA_BYTES (sizeof("\"\":\"\",") - 1)
+
+struct log_scope log_scope_of(struct api *api, const char *namespace_name)
+{
+    struct log_scope scope = {.id = ""};
+    struct core_object object;
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    /* A built-in namespace lasts as long as the cluster, whether or not it is stored. */
+    if (namespace_is_builtin(namespace_name)) {
+        (void)snprintf(scope.id, sizeof(scope.id), "%s", api->host.cluster_id);
+    } else if (model_key_set(&key, MODEL_KIND_NAMESPACE, "", namespace_name) &&
+               core_object(api->host.core, model_key_format(&key, text), &object)) {
+        (void)model_uid_format(object.uid, scope.id);
+        scope.created_wall_ms = object.created_wall_ms;
+    }
+    return scope;
+}
+
+struct log_scope log_scope_of_query(struct api_connection *connection, const char *namespace_name)
+{
+    struct log_scope scope = log_scope_of(connection->api, namespace_name);
+    const char *wanted = request_query(&connection->request, "scope");
+    if (wanted != NULL && strcmp(wanted, scope.id) != 0)
+        scope.id[0] = '\0';
+    return scope;
+}
+
+/* Returns the keys of a pod's workload and of the workload's first owner, such as a CronJob. */
+static json_t *owners_of(struct api *api, const uint8_t pod_uid[static 16])
+{
+    const struct wire_assignment *assignment = core_assignment_of_pod(api->host.core, pod_uid);
+    json_t *keys = json_array();
+    struct model_owner owners[MODEL_OWNERS_MAX];
+    struct core_object workload;
+    struct model_key key;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    if (assignment == NULL || !pods_workload_key(assignment, &key))
+        return keys;
+    (void)json_array_append_new(keys, json_string(model_key_format(&key, text)));
+    if (core_object(api->host.core, text, &workload) && model_owners_of(workload.body, owners) > 0)
+        (void)json_array_append_new(keys, json_string(owners[0].key));
+    return keys;
+}
+
+void api_log_origin(struct api *api, const char *namespace_name, const uint8_t pod_uid[static 16],
+                    const struct model_pairs *labels, struct buf *origin)
+{
+    char text[LOG_ORIGIN_BYTES_MAX];
+    const struct log_scope scope = log_scope_of(api, namespace_name);
+    json_t *json = json_pack("{s:s, s:o, s:{s:{}}}", "scope", scope.id, "owners",
+                             owners_of(api, pod_uid), "metadata", "labels");
+    size_t size_bytes = json_dumpb(json, NULL, 0, JSON_COMPACT);
+    for (size_t i = 0; labels != NULL && i < labels->count; i++) {
+        const struct model_pair *label = &labels->items[i];
+        size_t label_bytes = strlen(label->key) + strlen(label->value) + LABEL_EXTRA_BYTES;
+        if (size_bytes + label_bytes > sizeof(text))
+            continue;
+        size_bytes += label_bytes;
+        (void)json_object_set_new(field_at(json, "metadata.labels"), label->key,
+                                  json_string(label->value));
+    }
+    size_bytes = json_dumpb(json, text, sizeof(text), JSON_COMPACT);
+    if (size_bytes <= sizeof(text))
+        buf_append(origin, text, size_bytes);
+    json_decref(json);
+}
+
+static bool has_owner(const json_t *origin, const char *key)
+{
+    const json_t *owners = json_object_get(origin, "owners");
+    for (size_t i = 0; i < json_array_size(owners); i++)
+        if (strcmp(json_text(json_array_get(owners, i)), key) == 0)
+            return true;
+    return false;
+}
+
+/* Logs have no scope if an earlier release kept them, or if their pod started before its Namespace
+ * reached the node. Their age then decides. */
+static bool is_in_scope(const struct log_scope *scope, const struct log_source *source,
+                        const json_t *origin)
+{
+    const char *id = field_text(origin, "scope");
+    if (scope->id[0] == '\0')
+        return false;
+    return id[0] != '\0' ? strcmp(id, scope->id) == 0
+                         : source->started_wall_ms >= scope->created_wall_ms;
+}
+
+bool log_filter_matches(const struct log_filter *filter, const struct log_source *source)
+{
+    if (filter->pod_name != NULL && strcmp(filter->pod_name, source->pod_name) != 0)
+        return false;
+    json_t *origin = json_loads(source->origin, 0, NULL);
+    bool matches =
+        is_in_scope(&filter->scope, source, origin) &&
+        (filter->owner_key == NULL || has_owner(origin, filter->owner_key)) &&
+        (filter->labels == NULL || (origin != NULL && model_query_matches(filter->labels, origin)));
+    json_decref(origin);
+    return matches;
+}

@@ -1,0 +1,391 @@
+#include "log_archive.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <jansson.h>
+#include <sys/stat.h>
+
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "common/fs.h"
+#include "cri_format.h"
+#include "dirtree/dirtree.h"
+#include "log_layout.h"
+#include "os/clock.h"
+#include "os/file.h"
+
+/* A container's name has no dot, so these names cannot collide with its directory. */
+#define DESCRIPTION_NAME      "pod.json"
+#define STAGING_NAME          ".archive"
+#define DESCRIPTION_BYTES_MAX 16384
+#define MEASURE_MS_MAX        1000
+#define ROOTS_COUNT           2
+
+/* Gets one of the directories that hold archives. Returns false if it is not configured. */
+static bool root_at(const struct runtime *runtime, size_t index,
+                    char path[static RUNTIME_PATH_BYTES_MAX])
+{
+    const char *parent = index == 0 ? runtime->log_dir : runtime->data_dir;
+    (void)snprintf(path, RUNTIME_PATH_BYTES_MAX, "%s/%s", parent, index == 0 ? "shoal" : "ended");
+    return parent[0] != '\0';
+}
+
+/* Splits an absolute path. Returns a descriptor of its parent directory, or -1. */
+static int open_parent(const char *path, const char **ret_name)
+{
+    *ret_name = strrchr(path, '/') + 1;
+    char *parent = mem_strndup(path, (size_t)(*ret_name - path));
+    int fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    mem_free(parent);
+    return fd;
+}
+
+static void remove_tree(const char *path)
+{
+    const char *name = NULL;
+    int fd = open_parent(path, &name);
+    if (fd >= 0)
+        (void)dirtree_remove(fd, name);
+    fd_close(fd);
+}
+
+/* ---- Descriptions */
+
+/* Copies `source` and `path` into one allocation. The archive's ID is the last part of `path`. */
+static struct log_archive *archive_new(const struct log_source *source, const char *path)
+{
+    struct log_archive head = {.source = *source, .path = path};
+    const char **strings[] = {&head.path,
+                              &head.source.namespace_name,
+                              &head.source.pod_name,
+                              &head.source.pod_uid,
+                              &head.source.origin,
+                              &head.source.containers,
+                              &head.source.other_containers};
+    const size_t count = sizeof(strings) / sizeof(strings[0]);
+    size_t size_bytes = sizeof(head);
+    for (size_t i = 0; i < count; i++)
+        size_bytes += strlen(*strings[i]) + 1;
+    struct log_archive *archive = mem_alloc(1, size_bytes);
+    char *at = archive->strings;
+    for (size_t i = 0; i < count; i++) {
+        size_t string_bytes = strlen(*strings[i]) + 1;
+        *strings[i] = memcpy(at, *strings[i], string_bytes);
+        at += string_bytes;
+    }
+    head.source.archive = strrchr(head.path, '/') + 1;
+    memcpy(archive, &head, offsetof(struct log_archive, strings));
+    return archive;
+}
+
+static struct log_archive *archive_measure(const struct log_source *source, const char *path)
+{
+    struct log_archive *archive = archive_new(source, path);
+    struct dirtree_size size = {.bytes = 0};
+    const char *name = NULL;
+    int fd = open_parent(path, &name);
+    if (fd >= 0)
+        dirtree_measure(fd, name, MEASURE_MS_MAX, &size);
+    fd_close(fd);
+    archive->size_bytes = size.bytes;
+    return archive;
+}
+
+static bool is_main(const struct runtime_container *container)
+{
+    return !container->init_container && container->ephemeral == NULL;
+}
+
+/* Lists the containers that may have a log. */
+static void append_names(const struct managed_pod *pod, bool wants_main, struct buf *names)
+{
+    for (size_t i = 0; i < pod->spec.containers_count; i++) {
+        const struct container_record *record = &pod->record.containers[i];
+        if (is_main(&pod->spec.containers[i]) == wants_main &&
+            (record->begun || record->attempt > 0))
+            buf_printf(names, "%s ", pod->spec.containers[i].name);
+    }
+}
+
+static const char *or_empty(const char *text)
+{
+    return text != NULL ? text : "";
+}
+
+void log_source_of_pod(const struct managed_pod *pod, struct buf *names,
+                       struct log_source *ret_source)
+{
+    buf_clear(names);
+    append_names(pod, true, names);
+    buf_append_byte(names, '\0');
+    size_t others_at = names->size_bytes;
+    append_names(pod, false, names);
+    *ret_source = (struct log_source){.archive = "",
+                                      .namespace_name = or_empty(pod->spec.namespace_name),
+                                      .pod_name = pod->spec.name,
+                                      .pod_uid = or_empty(pod->spec.uid),
+                                      .origin = or_empty(pod->log_origin),
+                                      .containers = buf_text(names),
+                                      .other_containers = buf_text(names) + others_at,
+                                      .started_wall_ms = pod->record.started_wall_ms};
+}
+
+struct log_archive *log_archive_describe(const struct managed_pod *pod)
+{
+    struct buf names = BUF_INIT;
+    struct log_source source;
+    log_source_of_pod(pod, &names, &source);
+    struct log_archive *description = archive_new(&source, "/");
+    buf_fini(&names);
+    return description;
+}
+
+static int write_description(const char *directory, const struct log_source *source)
+{
+    struct buf path = BUF_INIT;
+    json_t *json = json_pack(
+        "{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:I, s:I}", "namespace", source->namespace_name,
+        "name", source->pod_name, "uid", source->pod_uid, "origin", source->origin, "containers",
+        source->containers, "otherContainers", source->other_containers, "removed",
+        (int)source->is_removed, "started", (json_int_t)source->started_wall_ms, "archived",
+        (json_int_t)source->archived_wall_ms);
+    buf_printf(&path, "%s/" DESCRIPTION_NAME, directory);
+    int fd = open(buf_text(&path), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+    char text[DESCRIPTION_BYTES_MAX];
+    size_t size_bytes = json != NULL ? json_dumpb(json, text, sizeof(text), JSON_COMPACT) : 0;
+    int result = fd < 0 || size_bytes == 0 || size_bytes > sizeof(text)
+                     ? -1
+                     : fd_write_all(fd, text, size_bytes);
+    fd_close(fd);
+    json_decref(json);
+    buf_fini(&path);
+    return result;
+}
+
+/* ---- Archiving */
+
+static bool move_to_root(const char *directory, const char *root, const char *id, struct buf *path)
+{
+    buf_clear(path);
+    buf_printf(path, "%s/%s", root, id);
+    return fs_create_dirs(root, 0700) == 0 && rename(directory, buf_text(path)) == 0;
+}
+
+/* Turns `directory` into an archive, or deletes it. */
+static void publish(const struct managed_pod *pod, struct log_source source, const char *directory,
+                    struct log_archives *archives)
+{
+    char root[RUNTIME_PATH_BYTES_MAX], id[RUNTIME_POD_ID_CHARS + 24];
+    struct buf path = BUF_INIT;
+    uint64_t now_ns = clock_ns(CLOCK_REALTIME);
+    bool is_moved = false;
+    source.archived_wall_ms = now_ns / 1000000 + 1;
+    (void)snprintf(id, sizeof(id), "%" PRIu64 "-%s", now_ns, pod->spec.id);
+    bool is_wanted = pod->runtime->log_retention_ms > 0 &&
+                     (source.containers[0] != '\0' || source.other_containers[0] != '\0');
+    if (is_wanted && write_description(directory, &source) == 0)
+        for (size_t i = 0; i < ROOTS_COUNT && !is_moved; i++)
+            is_moved = root_at(pod->runtime, i, root) && move_to_root(directory, root, id, &path);
+    if (is_moved) {
+        struct log_archive *archive = archive_measure(&source, buf_text(&path));
+        TAILQ_INSERT_TAIL(archives, archive, link);
+    } else {
+        remove_tree(directory);
+    }
+    buf_fini(&path);
+}
+
+void log_archive_pod(const struct managed_pod *pod, const struct log_source *source,
+                     struct log_archives *archives)
+{
+    char directory[RUNTIME_PATH_BYTES_MAX];
+    struct log_source last = *source;
+    last.is_removed = true;
+    log_layout_find(pod, directory);
+    publish(pod, last, directory, archives);
+    log_layout_unlink(pod, NULL);
+}
+
+/* Returns the time of a log file's first record, or UINT64_MAX. */
+static wall_ms_t first_record_ms(int dir_fd, const char *name)
+{
+    char stamp[LOG_STAMP_CHARS + 1];
+    uint64_t wall_ns = 0;
+    ssize_t count = file_read_string(dir_fd, name, stamp, sizeof(stamp));
+    return count > 0 && log_stamp_parse(stamp, (size_t)count, &wall_ns) ? wall_ns / 1000000
+                                                                        : UINT64_MAX;
+}
+
+/* Moves the logs of the attempts before `attempt` from one directory to another, or deletes them.
+ * Returns the time of their first record, or UINT64_MAX if they have none. */
+static wall_ms_t move_attempts(const char *from, const char *to, uint32_t attempt)
+{
+    wall_ms_t first_wall_ms = UINT64_MAX;
+    const struct dirent *entry = NULL;
+    DIR *dir = opendir(from);
+    if (dir == NULL)
+        return first_wall_ms;
+    int to_fd = fs_create_dirs(to, 0750) == 0 ? open(to, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1;
+    while ((entry = readdir(dir)) != NULL) {
+        char *end = NULL;
+        unsigned long number = strtoul(entry->d_name, &end, 10);
+        if (end == entry->d_name || *end != '.' || number >= attempt)
+            continue;
+        wall_ms_t wall_ms = first_record_ms(dirfd(dir), entry->d_name);
+        if (renameat(dirfd(dir), entry->d_name, to_fd, entry->d_name) < 0)
+            (void)unlinkat(dirfd(dir), entry->d_name, 0);
+        else if (wall_ms < first_wall_ms)
+            first_wall_ms = wall_ms;
+    }
+    fd_close(to_fd);
+    closedir(dir);
+    return first_wall_ms;
+}
+
+void log_archive_attempts(const struct managed_pod *pod, const struct log_source *source,
+                          const struct runtime_container *container, uint32_t attempt,
+                          struct log_archives *archives)
+{
+    char directory[RUNTIME_PATH_BYTES_MAX], name[RUNTIME_NAME_CHARS_MAX + 2];
+    struct buf from = BUF_INIT, staging = BUF_INIT, to = BUF_INIT;
+    struct log_source part = *source;
+    log_layout_find(pod, directory);
+    buf_printf(&from, "%s/%s", directory, container->name);
+    buf_printf(&staging, "%s/" STAGING_NAME, directory);
+    buf_printf(&to, "%s/%s", buf_text(&staging), container->name);
+    (void)snprintf(name, sizeof(name), "%s ", container->name);
+    part.containers = is_main(container) ? name : "";
+    part.other_containers = is_main(container) ? "" : name;
+    part.started_wall_ms = move_attempts(buf_text(&from), buf_text(&to), attempt);
+    if (part.started_wall_ms != UINT64_MAX)
+        publish(pod, part, buf_text(&staging), archives);
+    else
+        remove_tree(buf_text(&staging));
+    log_layout_unlink(pod, container->name);
+    buf_fini(&from);
+    buf_fini(&staging);
+    buf_fini(&to);
+}
+
+/* ---- Loading */
+
+static struct log_archive *read_description(int dir_fd, const char *path)
+{
+    char text[DESCRIPTION_BYTES_MAX + 1];
+    (void)file_read_string(dir_fd, DESCRIPTION_NAME, text, sizeof(text));
+    json_t *json = json_loads(text, 0, NULL);
+    const struct log_source source = {
+        .namespace_name = json_text(json_object_get(json, "namespace")),
+        .pod_name = json_text(json_object_get(json, "name")),
+        .pod_uid = json_text(json_object_get(json, "uid")),
+        .origin = json_text(json_object_get(json, "origin")),
+        .containers = json_text(json_object_get(json, "containers")),
+        .other_containers = json_text(json_object_get(json, "otherContainers")),
+        .is_removed = json_is_true(json_object_get(json, "removed")),
+        .started_wall_ms = (wall_ms_t)json_integer_value(json_object_get(json, "started")),
+        .archived_wall_ms = (wall_ms_t)json_integer_value(json_object_get(json, "archived"))};
+    struct log_archive *archive = json != NULL ? archive_measure(&source, path) : NULL;
+    json_decref(json);
+    return archive;
+}
+
+/* Reads the file "pod" of release 0.1: "NAMESPACE/NAME", and on the second line the name of the
+ * only main container, if there was only one. */
+static struct log_archive *read_old_description(int dir_fd, const char *path)
+{
+    char text[1024], containers[RUNTIME_NAME_CHARS_MAX + 2] = "";
+    char *rest = text;
+    struct stat status;
+    if (file_read_string(dir_fd, "pod", text, sizeof(text)) <= 0 || fstat(dir_fd, &status) < 0)
+        return NULL;
+    struct log_source source = {.pod_uid = "",
+                                .origin = "",
+                                .containers = containers,
+                                .other_containers = "",
+                                .is_removed = true};
+    source.started_wall_ms = source.archived_wall_ms =
+        (wall_ms_t)status.st_mtim.tv_sec * 1000 + (wall_ms_t)status.st_mtim.tv_nsec / 1000000;
+    source.namespace_name = strsep(&rest, "/");
+    source.pod_name = strsep(&rest, "\n");
+    const char *container = strsep(&rest, "\n");
+    if (container != NULL && container[0] != '\0')
+        (void)snprintf(containers, sizeof(containers), "%s ", container);
+    return container != NULL ? archive_measure(&source, path) : NULL;
+}
+
+static struct log_archive *load_archive(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0)
+        return NULL;
+    struct log_archive *archive = read_description(fd, path);
+    if (archive == NULL)
+        archive = read_old_description(fd, path);
+    close(fd);
+    if (archive == NULL)
+        remove_tree(path);
+    return archive;
+}
+
+/* Returns true for the names that archives have, so that no other files are ever deleted. */
+static bool is_archive_id(const char *name)
+{
+    size_t length = strlen(name);
+    return length >= RUNTIME_POD_ID_CHARS && strspn(name, "0123456789abcdef-") == length;
+}
+
+static int compare_ages(const void *a, const void *b)
+{
+    const struct log_source *left = &(*(struct log_archive *const *)a)->source;
+    const struct log_source *right = &(*(struct log_archive *const *)b)->source;
+    if (left->archived_wall_ms != right->archived_wall_ms)
+        return left->archived_wall_ms < right->archived_wall_ms ? -1 : 1;
+    return strcmp(left->archive, right->archive);
+}
+
+void log_archives_load(const struct runtime *runtime, struct log_archives *archives)
+{
+    char root[RUNTIME_PATH_BYTES_MAX];
+    struct buf path = BUF_INIT;
+    struct log_archive **found = NULL;
+    size_t count = 0, capacity = 0;
+    for (size_t i = 0; i < ROOTS_COUNT; i++) {
+        DIR *dir = root_at(runtime, i, root) ? opendir(root) : NULL;
+        const struct dirent *entry = NULL;
+        while (dir != NULL && (entry = readdir(dir)) != NULL) {
+            buf_clear(&path);
+            buf_printf(&path, "%s/%s", root, entry->d_name);
+            MEM_GROW(found, count, capacity);
+            found[count] = is_archive_id(entry->d_name) ? load_archive(buf_text(&path)) : NULL;
+            count += found[count] != NULL;
+        }
+        if (dir != NULL)
+            closedir(dir);
+    }
+    if (count > 1)
+        qsort(found, count, sizeof(*found), compare_ages);
+    for (size_t i = 0; i < count; i++)
+        TAILQ_INSERT_TAIL(archives, found[i], link);
+    mem_free(found);
+    buf_fini(&path);
+}
+
+void log_archive_delete(const struct log_archive *archive)
+{
+    remove_tree(archive->path);
+}
+
+void log_archives_free(struct log_archives *archives)
+{
+    struct log_archive *archive = NULL;
+    while ((archive = TAILQ_FIRST(archives)) != NULL) {
+        TAILQ_REMOVE(archives, archive, link);
+        mem_free(archive);
+    }
+}

@@ -1,0 +1,354 @@
+#include "log_history.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+#include "log_layout.h"
+#include "os/clock.h"
+#include "runtime/log.h"
+
+/* Archives yield this many percentage points before pods are evicted. */
+#define MARGIN_PERCENT 2
+/* An archive has at least two directories and two files. */
+#define ARCHIVE_FILES_MIN 4
+
+/* The archives of one namespace. Never empty. */
+struct share {
+    LIST_ENTRY(share) link;
+    struct log_archives archives; /* Oldest first. */
+    uint64_t size_bytes, count;
+};
+
+struct log_history {
+    LIST_HEAD(, share) shares;
+    uint64_t size_bytes, count;
+    bool is_loaded;
+    /* Archives that were added while loading. The loader may also find them. */
+    struct log_archives early;
+};
+
+struct history_job {
+    struct worker_job job;
+    struct runtime *runtime;
+    struct log_archives archives;
+};
+
+static struct history_job *job_new(struct runtime *runtime, struct worker_job work)
+{
+    struct history_job *job = MEM_NEW(struct history_job);
+    *job = (struct history_job){.job = work, .runtime = runtime};
+    TAILQ_INIT(&job->archives);
+    return job;
+}
+
+static void job_free(struct worker_job *worker_job, bool closing)
+{
+    struct history_job *job = WORKER_JOB_OWNER(worker_job, struct history_job);
+    (void)closing;
+    log_archives_free(&job->archives);
+    mem_free(job);
+}
+
+/* ---- The index */
+
+static struct share *find_share(const struct log_history *history, const char *namespace_name)
+{
+    struct share *share = NULL;
+    LIST_FOREACH (share, &history->shares, link)
+        if (strcmp(TAILQ_FIRST(&share->archives)->source.namespace_name, namespace_name) == 0)
+            break;
+    return share;
+}
+
+static void insert(struct log_history *history, struct log_archive *archive)
+{
+    struct share *share = find_share(history, archive->source.namespace_name);
+    if (share == NULL) {
+        share = MEM_NEW(struct share);
+        TAILQ_INIT(&share->archives);
+        LIST_INSERT_HEAD(&history->shares, share, link);
+    }
+    TAILQ_INSERT_TAIL(&share->archives, archive, link);
+    share->size_bytes += archive->size_bytes;
+    share->count++;
+    history->size_bytes += archive->size_bytes;
+    history->count++;
+}
+
+/* Moves a namespace's oldest archive to `removed`. Returns false if that freed `share`. */
+static bool remove_oldest(struct log_history *history, struct share *share,
+                          struct log_archives *removed)
+{
+    struct log_archive *archive = TAILQ_FIRST(&share->archives);
+    TAILQ_REMOVE(&share->archives, archive, link);
+    TAILQ_INSERT_TAIL(removed, archive, link);
+    share->size_bytes -= archive->size_bytes;
+    history->size_bytes -= archive->size_bytes;
+    history->count--;
+    if (--share->count > 0)
+        return true;
+    LIST_REMOVE(share, link);
+    mem_free(share);
+    return false;
+}
+
+const struct log_archive *log_history_find(const struct runtime *runtime,
+                                           const char *namespace_name, const char *id)
+{
+    struct share *share = find_share(runtime->log_history, namespace_name);
+    struct log_archive *archive = NULL;
+    if (share != NULL)
+        TAILQ_FOREACH_REVERSE(archive, &share->archives, log_archives, link)
+    if (strcmp(archive->source.archive, id) == 0)
+        break;
+    return archive;
+}
+
+bool log_history_is_empty(const struct runtime *runtime)
+{
+    return runtime->log_history->count == 0;
+}
+
+/* ---- Retention */
+
+static void run_delete(struct worker_job *worker_job)
+{
+    struct history_job *job = WORKER_JOB_OWNER(worker_job, struct history_job);
+    const struct log_archive *archive = NULL;
+    TAILQ_FOREACH (archive, &job->archives, link)
+        log_archive_delete(archive);
+}
+
+static bool has_expired(const struct runtime *runtime, const struct share *share, wall_ms_t now_ms)
+{
+    wall_ms_t archived_ms = TAILQ_FIRST(&share->archives)->source.archived_wall_ms;
+    return archived_ms <= now_ms && now_ms - archived_ms >= runtime->log_retention_ms;
+}
+
+static struct share *largest_share(const struct log_history *history, bool by_count)
+{
+    struct share *share = NULL, *largest = LIST_FIRST(&history->shares);
+    LIST_FOREACH (share, &history->shares, link)
+        if (by_count ? share->count > largest->count : share->size_bytes > largest->size_bytes)
+            largest = share;
+    return largest;
+}
+
+/* Deletes the expired archives, and then others until both limits hold. Each deletion affects the
+ * namespace that uses the most, so a namespace within an equal share loses nothing. */
+static void enforce(struct runtime *runtime, uint64_t bytes_max, uint64_t count_max)
+{
+    struct log_history *history = runtime->log_history;
+    struct history_job *job =
+        job_new(runtime, (struct worker_job){.run = run_delete, .done = job_free});
+    struct share *share = NULL, *next = NULL;
+    wall_ms_t now_ms = wall_now_ms();
+    LIST_FOREACH_SAFE(share, &history->shares, link, next)
+    {
+        while (has_expired(runtime, share, now_ms) && remove_oldest(history, share, &job->archives))
+            continue;
+    }
+    while (history->size_bytes > bytes_max || history->count > count_max)
+        (void)remove_oldest(history, largest_share(history, history->count > count_max),
+                            &job->archives);
+    if (TAILQ_EMPTY(&job->archives))
+        mem_free(job);
+    else
+        worker_post(&runtime->background, &job->job);
+}
+
+/* Returns how much of `used` may remain if `free` must reach `percent` of `total`. One unit of
+ * `used` occupies `weight` units of `total`. */
+static uint64_t allowance(uint64_t used, uint64_t weight, uint64_t free, uint64_t total,
+                          uint64_t percent)
+{
+    uint64_t wanted = total / 100 * (percent + MARGIN_PERCENT);
+    uint64_t excess = free < wanted ? (wanted - free + weight - 1) / weight : 0;
+    return used > excess ? used - excess : 0;
+}
+
+void log_history_trim(struct runtime *runtime, const struct evict_disk *disk)
+{
+    const struct log_history *history = runtime->log_history;
+    enforce(
+        runtime,
+        allowance(history->size_bytes, 1, disk->free_bytes, disk->total_bytes, EVICT_FREE_PERCENT),
+        allowance(history->count, ARCHIVE_FILES_MIN, disk->free_files, disk->total_files,
+                  EVICT_FREE_FILES_PERCENT));
+}
+
+void log_history_add(struct runtime *runtime, struct log_archives *archives)
+{
+    struct log_history *history = runtime->log_history;
+    struct log_archive *archive = NULL;
+    if (!history->is_loaded) {
+        TAILQ_CONCAT(&history->early, archives, link);
+        return;
+    }
+    while ((archive = TAILQ_FIRST(archives)) != NULL) {
+        TAILQ_REMOVE(archives, archive, link);
+        insert(history, archive);
+    }
+    enforce(runtime, runtime->log_budget_bytes, LOG_ARCHIVES_MAX);
+    eviction_begin(runtime);
+}
+
+/* ---- Opening and closing */
+
+static void run_load(struct worker_job *worker_job)
+{
+    struct history_job *job = WORKER_JOB_OWNER(worker_job, struct history_job);
+    log_archives_load(job->runtime, &job->archives);
+}
+
+static void run_nothing(struct worker_job *worker_job)
+{
+    (void)worker_job;
+}
+
+static void merge_loaded(struct worker_job *worker_job, bool closing)
+{
+    struct history_job *job = WORKER_JOB_OWNER(worker_job, struct history_job);
+    struct log_history *history = job->runtime->log_history;
+    struct log_archive *archive = NULL, *next = NULL;
+    if (!closing) {
+        history->is_loaded = true;
+        log_history_add(job->runtime, &job->archives);
+        TAILQ_FOREACH_SAFE(archive, &history->early, link, next)
+        {
+            if (log_history_find(job->runtime, archive->source.namespace_name,
+                                 archive->source.archive) != NULL)
+                continue;
+            TAILQ_REMOVE(&history->early, archive, link);
+            TAILQ_INSERT_TAIL(&job->archives, archive, link);
+        }
+        log_archives_free(&history->early);
+        log_history_add(job->runtime, &job->archives);
+    }
+    job_free(worker_job, closing);
+}
+
+/* Passes the job through the queue of the main worker, which creates archives. Every archive that
+ * the loader saw has then been reported, so none is added twice. */
+static void on_loaded(struct worker_job *worker_job, bool closing)
+{
+    struct history_job *job = WORKER_JOB_OWNER(worker_job, struct history_job);
+    if (closing) {
+        job_free(worker_job, closing);
+        return;
+    }
+    job->job = (struct worker_job){.run = run_nothing, .done = merge_loaded};
+    worker_post(&job->runtime->worker, &job->job);
+}
+
+void log_history_open(struct runtime *runtime)
+{
+    struct history_job *job =
+        job_new(runtime, (struct worker_job){.run = run_load, .done = on_loaded});
+    runtime->log_history = MEM_NEW(struct log_history);
+    TAILQ_INIT(&runtime->log_history->early);
+    worker_post(&runtime->background, &job->job);
+}
+
+void log_history_close(struct runtime *runtime)
+{
+    struct log_history *history = runtime->log_history;
+    if (history == NULL)
+        return;
+    while (!LIST_EMPTY(&history->shares))
+        (void)remove_oldest(history, LIST_FIRST(&history->shares), &history->early);
+    log_archives_free(&history->early);
+    mem_free(history);
+}
+
+/* ---- Listing */
+
+static bool each_pod(struct runtime *runtime, const char *namespace_name, log_source_visit visit,
+                     void *context)
+{
+    struct managed_pod *pod = NULL;
+    struct buf names = BUF_INIT;
+    struct log_source source;
+    RB_FOREACH (pod, pod_tree, &runtime->pods) {
+        if (pod->gone || pod->spec.namespace_name == NULL ||
+            strcmp(pod->spec.namespace_name, namespace_name) != 0)
+            continue;
+        log_source_of_pod(pod, &names, &source);
+        if (!visit(context, &source))
+            break;
+    }
+    buf_fini(&names);
+    return pod == NULL;
+}
+
+bool runtime_each_log(struct runtime *runtime, const char *namespace_name, const char *after,
+                      log_source_visit visit, void *context)
+{
+    struct share *share = find_share(runtime->log_history, namespace_name);
+    if (!runtime->log_history->is_loaded)
+        return false;
+    if ((after == NULL && !each_pod(runtime, namespace_name, visit, context)) || share == NULL)
+        return true;
+    const struct log_archive *archive = after == NULL
+                                            ? TAILQ_LAST(&share->archives, log_archives)
+                                            : log_history_find(runtime, namespace_name, after);
+    if (after != NULL && archive != NULL)
+        archive = TAILQ_PREV(archive, log_archives, link);
+    while (archive != NULL && visit(context, &archive->source))
+        archive = TAILQ_PREV(archive, log_archives, link);
+    return true;
+}
+
+/* ---- Pods of earlier releases */
+
+struct publish_job {
+    struct worker_job job;
+    const struct managed_pod *pod;
+    size_t count;
+    uint32_t attempts[RUNTIME_CONTAINERS_MAX + RUNTIME_EPHEMERAL_MAX];
+    bool has_begun[RUNTIME_CONTAINERS_MAX + RUNTIME_EPHEMERAL_MAX];
+    const struct runtime_container *containers;
+};
+
+static void run_publish(struct worker_job *worker_job)
+{
+    const struct publish_job *job = WORKER_JOB_OWNER(worker_job, struct publish_job);
+    struct error ignored = ERROR_INIT;
+    if (log_layout_create(job->pod, &ignored) < 0)
+        return;
+    for (size_t i = 0; i < job->count; i++)
+        if (job->has_begun[i])
+            log_layout_link(job->pod, job->containers[i].name, job->attempts[i]);
+}
+
+static void on_published(struct worker_job *worker_job, bool closing)
+{
+    (void)closing;
+    mem_free(WORKER_JOB_OWNER(worker_job, struct publish_job));
+}
+
+void runtime_complete_logs(struct runtime *runtime, runtime_log_origin_fn *describe, void *context)
+{
+    struct managed_pod *pod = NULL;
+    struct buf origin = BUF_INIT;
+    RB_FOREACH (pod, pod_tree, &runtime->pods) {
+        if (pod->log_origin != NULL || pod->gone)
+            continue;
+        buf_clear(&origin);
+        describe(context, &pod->spec, &origin);
+        pod->log_origin = arena_text(&pod->arena, buf_text(&origin));
+        if (pod->record.stopping) /* The pod could be freed before the job runs. */
+            continue;
+        struct publish_job *job = MEM_NEW(struct publish_job);
+        *job = (struct publish_job){.job = {.run = run_publish, .done = on_published},
+                                    .pod = pod,
+                                    .count = pod->spec.containers_count,
+                                    .containers = pod->spec.containers};
+        for (size_t i = 0; i < job->count; i++) {
+            job->attempts[i] = pod->record.containers[i].attempt;
+            job->has_begun[i] = pod->record.containers[i].begun;
+        }
+        worker_post(&runtime->worker, &job->job);
+    }
+    buf_fini(&origin);
+}

@@ -1,0 +1,24 @@
+/* Keeps container logs where log shippers expect those of a kubelet:
+ *
+ *   LOG_DIR/pods/NAMESPACE_POD_UID/CONTAINER/ATTEMPT.log
+ *   LOG_DIR/containers/POD_NAMESPACE_CONTAINER-ID.log, a link to that file
+ *
+ * Everything else reaches the files through DATA_DIR/pods/<id>/logs, a link to the pod's directory
+ * in LOG_DIR. The link points the other way for a pod that was started without LOG_DIR, as by an
+ * earlier release. These functions block. */
+#ifndef SHOAL_RUNTIME_LOGS_LOG_LAYOUT_H
+#define SHOAL_RUNTIME_LOGS_LOG_LAYOUT_H
+
+#include "runtime_internal.h"
+
+/* Creates the pod's log directory, unless it exists. Falls back to the data directory if LOG_DIR is
+ * unusable. */
+int log_layout_create(const struct managed_pod *pod, struct error *error);
+/* Creates the link to the log of one attempt. */
+void log_layout_link(const struct managed_pod *pod, const char *container, uint32_t attempt);
+/* Gets the path of the directory that holds the pod's logs, which is not a link. */
+void log_layout_find(const struct managed_pod *pod, char path[static RUNTIME_PATH_BYTES_MAX]);
+/* Removes the links to a container's logs that no longer exist. A NULL `container` selects all. */
+void log_layout_unlink(const struct managed_pod *pod, const char *container);
+
+#endif
