@@ -50,6 +50,8 @@ cares_dep = declare_dependency(dependencies: dependency('libcares', static: stat
 nl_dep = [dependency('libnl-route-3.0', static: static_exe), dependency('libnl-genl-3.0', static: static_exe), dependency('libnl-3.0', static: static_exe)]
 zlib_dep = dependency('zlib', static: static_exe)
 zstd_dep = dependency('libzstd', static: static_exe)
+lzma_dep = dependency('liblzma', static: static_exe)
+bzip2_dep = cc.find_library('bz2', static: static_exe, has_headers: 'bzlib.h')
 # pkg-config would pull libxml2 and ICU (35 MB) into a static link, but only the tar format is used. The tar writer shares an
 # object file with the table of all formats, which --gc-sections discards together with its undefined references.
 archive_dep = static_exe ? declare_dependency(dependencies: cc.find_library('archive', static: true),

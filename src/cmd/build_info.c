@@ -1,9 +1,11 @@
 /* The commit and the library versions that `shoal version` prints. */
 #include <archive.h>
 #include <ares_version.h>
+#include <bzlib.h>
 #include <crypt.h>
 #include <gnu/libc-version.h>
 #include <lmdb.h>
+#include <lzma.h>
 #include <msgpack.h>
 #include <netlink/version.h>
 #include <nghttp2/nghttp2ver.h>
@@ -22,9 +24,12 @@
 
 void build_info_print(FILE *out)
 {
+    char bzip2_version[16] = "";
+    (void)sscanf(BZ2_bzlibVersion(), "%15[^,]", bzip2_version); /* A date follows the comma. */
     const struct {
         const char *name, *version;
     } libraries[] = {
+        {"bzip2", bzip2_version},
         {"c-ares", ARES_VERSION_STR},
         {"glibc", gnu_get_libc_version()},
         {"jansson", JANSSON_VERSION},
@@ -32,6 +37,7 @@ void build_info_print(FILE *out)
         /* These two have no version in their headers, so it comes from pkg-config. */
         {"libcap", SHOAL_LIBCAP_VERSION},
         {"libcgroup", SHOAL_LIBCGROUP_VERSION},
+        {"liblzma", lzma_version_string()},
         {"libnl", LIBNL_VERSION},
         {"libseccomp", DOTTED(SCMP_VER_MAJOR, SCMP_VER_MINOR, SCMP_VER_MICRO)},
         {"libsodium", sodium_version_string()},

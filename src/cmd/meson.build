@@ -28,7 +28,7 @@ cmd_dep = declare_dependency(link_with: cmd_lib, include_directories: cmd_inc, d
 static_args = ['-static-pie', '-Wl,-Map=' + meson.current_build_dir() / 'shoal.map']
 shoal_exe = executable('shoal', files('build_info.c', 'main.c'),
   dependencies: [cmd_dep, archive_dep, cares_dep, crypto_dep, lmdb_dep, nghttp2_dep, nl_dep, sodium_dep, xcrypt_dep, yaml_dep,
-                 zlib_dep, zstd_dep],
+                 zlib_dep, zstd_dep, lzma_dep, bzip2_dep],
   c_args: cmd_args + ['-DSHOAL_LIBCAP_VERSION="@0@"'.format(cap_dep.version()),
                       '-DSHOAL_LIBCGROUP_VERSION="@0@"'.format(cgroup_dep.version())],
   link_args: (static_exe ? static_args : []) + (get_option('strip') ? ['-s'] : []), install: true)

@@ -232,7 +232,7 @@ static int unpack_volume(int in_fd)
 static int unpack_layer(int in_fd)
 {
     int to_fd = open_directory(AT_FDCWD, "to");
-    int result = image_unpack_archive(in_fd, to_fd, &error);
+    int result = image_unpack_archive(in_fd, to_fd, NULL, &error);
     (void)close(to_fd);
     return result;
 }

@@ -77,7 +77,7 @@ START_TEST(a_tree_round_trips)
     ck_assert(image_is_archive(fd));
     ck_assert_int_eq(mkdir(fixture_path("fs"), 0755), 0);
     int dir_fd = open(fixture_path("fs"), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    ck_assert_msg(image_unpack_archive(fd, dir_fd, &fixture_error) == 0, "%s",
+    ck_assert_msg(image_unpack_archive(fd, dir_fd, NULL, &fixture_error) == 0, "%s",
                   fixture_error.message);
     (void)close(dir_fd);
     (void)close(fd);

@@ -1,6 +1,8 @@
 #include "decompress.h"
 
+#include <bzlib.h>
 #include <errno.h>
+#include <lzma.h>
 #include <string.h>
 #include <unistd.h>
 #include <zlib.h>
@@ -15,6 +17,7 @@
 #define MAGIC_BYTES  6
 /* Maximum zstd window (128 MiB). Enough for `zstd -1` to `-19` and all image builders. */
 #define ZSTD_WINDOW_LOG_MAX 27
+#define XZ_MEMORY_BYTES_MAX ((uint64_t)128 << 20) /* `xz -9` needs 65 MiB. */
 
 struct stream {
     int fd;
@@ -31,6 +34,8 @@ struct stream {
     z_stream gzip;
     bool gzip_ready;
     ZSTD_DStream *zstd;
+    lzma_stream xz;
+    bz_stream bzip2;
     struct error failure; /* The first error. Later calls fail with it too. */
 };
 
@@ -56,20 +61,20 @@ static int refill(struct stream *stream)
     return 0;
 }
 
-static int sniff(struct stream *stream)
+static int sniff(struct stream *stream, bool is_layer)
 {
     static const struct {
         const char *magic;
         size_t size_bytes;
         enum stream_format format;
-        const char *unsupported;
+        const char *unsupported; /* The name, if layers cannot use the format. */
     } formats[] = {
         {"\x1f\x8b", 2, STREAM_GZIP, NULL},
         {"\x28\xb5\x2f\xfd", 4, STREAM_ZSTD, NULL},
         {"\xfd"
          "7zXZ",
-         5, STREAM_PLAIN, "xz"},
-        {"BZh", 3, STREAM_PLAIN, "bzip2"},
+         5, STREAM_XZ, "xz"},
+        {"BZh", 3, STREAM_BZIP2, "bzip2"},
         {"\x04\x22\x4d\x18", 4, STREAM_PLAIN, "lz4"},
     };
     ssize_t size = fd_read_full(stream->fd, stream->input, MAGIC_BYTES);
@@ -82,13 +87,24 @@ static int sniff(struct stream *stream)
         if ((size_t)size < formats[i].size_bytes ||
             memcmp(stream->input, formats[i].magic, formats[i].size_bytes) != 0)
             continue;
-        if (formats[i].unsupported != NULL)
+        if (formats[i].unsupported != NULL && is_layer)
             return error_set(&stream->failure, ERROR_UNSUPPORTED,
                              "the data is compressed with %s; only gzip and zstd are supported",
                              formats[i].unsupported);
         stream->format = formats[i].format;
     }
     return 0;
+}
+
+/* Prepares for the next xz or bzip2 stream. */
+static void reset_decoder(struct stream *stream)
+{
+    if (stream->format == STREAM_XZ)
+        ASSERT(lzma_stream_decoder(&stream->xz, XZ_MEMORY_BYTES_MAX, 0) == LZMA_OK);
+    if (stream->format == STREAM_BZIP2) {
+        (void)BZ2_bzDecompressEnd(&stream->bzip2);
+        ASSERT(BZ2_bzDecompressInit(&stream->bzip2, 0, 0) == BZ_OK);
+    }
 }
 
 static int prepare(struct stream *stream)
@@ -102,6 +118,10 @@ static int prepare(struct stream *stream)
         stream->gzip_ready = true;
         return 0;
     }
+    if (stream->format != STREAM_ZSTD) {
+        reset_decoder(stream);
+        return 0;
+    }
     stream->zstd = ZSTD_createDStream();
     ASSERT(stream->zstd != NULL);
     ASSERT(!ZSTD_isError(
@@ -109,21 +129,33 @@ static int prepare(struct stream *stream)
     return 0;
 }
 
-int stream_new(int fd, const struct stream_limits *limits, struct stream **ret_stream,
-               struct error *error)
+static int create(int fd, const struct stream_limits *limits, bool is_layer,
+                  struct stream **ret_stream, struct error *error)
 {
     struct stream *stream = MEM_NEW(struct stream);
     stream->fd = fd;
     stream->limits = *limits;
     stream->input = mem_alloc(INPUT_BYTES, 1);
     stream->frame_open = true;
-    if (sniff(stream) < 0 || prepare(stream) < 0) {
+    if (sniff(stream, is_layer) < 0 || prepare(stream) < 0) {
         *error = stream->failure;
         stream_free(stream);
         return -1;
     }
     *ret_stream = stream;
     return 0;
+}
+
+int stream_new(int fd, const struct stream_limits *limits, struct stream **ret_stream,
+               struct error *error)
+{
+    return create(fd, limits, true, ret_stream, error);
+}
+
+int stream_new_for_archive(int fd, const struct stream_limits *limits, struct stream **ret_stream,
+                           struct error *error)
+{
+    return create(fd, limits, false, ret_stream, error);
 }
 
 void stream_free(struct stream *stream)
@@ -133,6 +165,8 @@ void stream_free(struct stream *stream)
     if (stream->gzip_ready)
         (void)inflateEnd(&stream->gzip);
     ZSTD_freeDStream(stream->zstd);
+    lzma_end(&stream->xz);
+    (void)BZ2_bzDecompressEnd(&stream->bzip2);
     mem_free(stream->input);
     mem_free(stream->output);
     mem_free(stream);
@@ -174,9 +208,44 @@ static ssize_t step_zstd(struct stream *stream)
     return (ssize_t)out.pos;
 }
 
+static ssize_t step_xz(struct stream *stream)
+{
+    stream->xz.next_in = stream->input + stream->input_start;
+    stream->xz.avail_in = stream->input_end - stream->input_start;
+    stream->xz.next_out = stream->output;
+    stream->xz.avail_out = OUTPUT_BYTES;
+    lzma_ret verdict = lzma_code(&stream->xz, LZMA_RUN);
+    stream->input_start = stream->input_end - stream->xz.avail_in;
+    stream->frame_open = verdict != LZMA_STREAM_END;
+    if (verdict == LZMA_MEMLIMIT_ERROR)
+        return error_set(&stream->failure, ERROR_LIMIT, "the xz dictionary is too large");
+    if (verdict != LZMA_OK && verdict != LZMA_STREAM_END && verdict != LZMA_BUF_ERROR)
+        return error_set(&stream->failure, ERROR_CORRUPT, "the xz data is damaged");
+    return (ssize_t)(OUTPUT_BYTES - stream->xz.avail_out);
+}
+
+static ssize_t step_bzip2(struct stream *stream)
+{
+    stream->bzip2.next_in = (char *)stream->input + stream->input_start;
+    stream->bzip2.avail_in = (unsigned int)(stream->input_end - stream->input_start);
+    stream->bzip2.next_out = (char *)stream->output;
+    stream->bzip2.avail_out = (unsigned int)OUTPUT_BYTES;
+    int verdict = BZ2_bzDecompress(&stream->bzip2);
+    stream->input_start = stream->input_end - stream->bzip2.avail_in;
+    stream->frame_open = verdict != BZ_STREAM_END;
+    if (verdict != BZ_OK && verdict != BZ_STREAM_END)
+        return error_set(&stream->failure, ERROR_CORRUPT, "the bzip2 data is damaged");
+    return (ssize_t)(OUTPUT_BYTES - stream->bzip2.avail_out);
+}
+
+static ssize_t (*const steps[])(struct stream *stream) = {[STREAM_GZIP] = step_gzip,
+                                                          [STREAM_ZSTD] = step_zstd,
+                                                          [STREAM_XZ] = step_xz,
+                                                          [STREAM_BZIP2] = step_bzip2};
+
 /* Returns true if another compressed frame follows. For gzip, trailing data that is not a gzip
- * member is ignored, as in gzip(1) and Docker (RFC 1952 2.2). For zstd, any trailing byte starts a
- * frame. */
+ * member is ignored, as in gzip(1) and Docker (RFC 1952 2.2). Zeros may pad an xz stream.
+ * Any other trailing byte starts a frame. */
 static bool another_frame(struct stream *stream)
 {
     if (stream->format == STREAM_GZIP) {
@@ -186,6 +255,11 @@ static bool another_frame(struct stream *stream)
         }
         ASSERT(inflateReset(&stream->gzip) == Z_OK);
     }
+    if (stream->format == STREAM_XZ && stream->input[stream->input_start] == 0) {
+        stream->input_start++;
+        return false;
+    }
+    reset_decoder(stream);
     stream->frame_open = true;
     return true;
 }
@@ -235,7 +309,7 @@ static int next_compressed(struct stream *stream, const uint8_t **ret_data, size
             continue;
         }
         size_t before = stream->input_start;
-        produced = stream->format == STREAM_GZIP ? step_gzip(stream) : step_zstd(stream);
+        produced = steps[stream->format](stream);
         if (produced < 0)
             return -1;
         if (produced == 0 && no_input && stream->frame_open)

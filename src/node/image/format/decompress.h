@@ -18,6 +18,8 @@ enum stream_format {
     STREAM_PLAIN,
     STREAM_GZIP,
     STREAM_ZSTD,
+    STREAM_XZ,
+    STREAM_BZIP2,
 };
 
 struct stream_limits {
@@ -32,6 +34,9 @@ struct stream;
  * ERROR_UNSUPPORTED for other compression formats. */
 int stream_new(int fd, const struct stream_limits *limits, struct stream **ret_stream,
                struct error *error);
+/* Like stream_new(), but also accepts xz and bzip2, which image layers cannot use. */
+int stream_new_for_archive(int fd, const struct stream_limits *limits, struct stream **ret_stream,
+                           struct error *error);
 void stream_free(struct stream *stream); /* Accepts NULL. */
 enum stream_format stream_format_of(const struct stream *stream);
 

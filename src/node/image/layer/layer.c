@@ -102,15 +102,12 @@ static int unpack_all(struct unpack *unpack, struct error *error)
     return tar_drain(unpack->tar, error);
 }
 
-int layer_unpack(int fd, const char *file_digest, int dir_fd,
-                 struct layer_directories *implied_context, const struct image_limits *limits,
-                 uint64_t *bytes_left, struct layer_info *ret_info, struct image_strings *warnings,
-                 struct error *error)
+static int unpack_stream(struct stream *stream, const char *file_digest, int dir_fd,
+                         struct layer_directories *implied_context,
+                         const struct image_limits *limits, uint64_t *bytes_left,
+                         struct layer_info *ret_info, struct image_strings *warnings,
+                         struct error *error)
 {
-    struct stream *stream = NULL;
-    struct stream_limits stream_limits = stream_limits_of(limits);
-    if (stream_new(fd, &stream_limits, &stream, error) < 0)
-        return -1;
     bool is_plain = stream_format_of(stream) == STREAM_PLAIN;
     struct digest *digest = is_plain ? NULL : digest_new();
     struct unpack unpack = {
@@ -132,6 +129,37 @@ int layer_unpack(int fd, const char *file_digest, int dir_fd,
     }
     unpack_fini(&unpack);
     digest_free(digest);
+    return result;
+}
+
+int layer_unpack(int fd, const char *file_digest, int dir_fd,
+                 struct layer_directories *implied_context, const struct image_limits *limits,
+                 uint64_t *bytes_left, struct layer_info *ret_info, struct image_strings *warnings,
+                 struct error *error)
+{
+    struct stream *stream = NULL;
+    struct stream_limits stream_limits = stream_limits_of(limits);
+    if (stream_new(fd, &stream_limits, &stream, error) < 0)
+        return -1;
+    int result = unpack_stream(stream, file_digest, dir_fd, implied_context, limits, bytes_left,
+                               ret_info, warnings, error);
+    stream_free(stream);
+    return result;
+}
+
+int layer_unpack_archive(int fd, int dir_fd, struct layer_directories *implied_context,
+                         const struct image_limits *limits, struct error *error)
+{
+    struct stream *stream = NULL;
+    struct stream_limits stream_limits = stream_limits_of(limits);
+    struct layer_info info;
+    struct image_strings warnings = {.items = NULL};
+    uint64_t bytes_left = limits->unpacked_bytes_max;
+    if (stream_new_for_archive(fd, &stream_limits, &stream, error) < 0)
+        return -1;
+    int result = unpack_stream(stream, "", dir_fd, implied_context, limits, &bytes_left, &info,
+                               &warnings, error);
+    image_strings_fini(&warnings);
     stream_free(stream);
     return result;
 }

@@ -46,6 +46,10 @@ int layer_unpack(int fd, const char *file_digest, int dir_fd,
                  uint64_t *bytes_left, struct layer_info *ret_info, struct image_strings *warnings,
                  struct error *error);
 
+/* Like layer_unpack(), but for an archive in a build, which may also use xz or bzip2. */
+int layer_unpack_archive(int fd, int dir_fd, struct layer_directories *implied_context,
+                         const struct image_limits *limits, struct error *error);
+
 /* Computes a layer's diff ID without unpacking it. */
 int layer_diff_id(int fd, const struct image_limits *limits,
                   char ret_diff_id[static IMAGE_DIGEST_BYTES_MAX], struct error *error);

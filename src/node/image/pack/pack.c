@@ -322,7 +322,7 @@ bool image_is_archive(int fd)
     struct error ignored = ERROR_INIT;
     const struct stream_limits limits = {
         .input_bytes_max = UINT64_MAX, .output_bytes_max = UINT64_MAX, .ratio_max = UINT32_MAX};
-    if (lseek(fd, 0, SEEK_SET) < 0 || stream_new(fd, &limits, &stream, &ignored) < 0)
+    if (lseek(fd, 0, SEEK_SET) < 0 || stream_new_for_archive(fd, &limits, &stream, &ignored) < 0)
         return false;
     struct tar *tar = tar_new(stream, NULL, TAR_END_OPTIONAL);
     bool found = tar_next(tar, &entry, &ignored) == 0 && entry != NULL;
@@ -331,16 +331,14 @@ bool image_is_archive(int fd)
     return found && lseek(fd, 0, SEEK_SET) == 0;
 }
 
-int image_unpack_archive(int fd, int dir_fd, struct error *error)
+int image_unpack_archive(int fd, int dir_fd, struct buf *ret_implied, struct error *error)
 {
     struct layer_directories implied_context = {.below_count = 0};
-    struct layer_info info;
-    struct image_strings warnings = {.items = NULL};
     const struct image_load_options options = store_options(NULL);
-    uint64_t bytes_left = options.limits.unpacked_bytes_max;
-    int result = layer_unpack(fd, "", dir_fd, &implied_context, &options.limits, &bytes_left, &info,
-                              &warnings, error);
-    buf_fini(&implied_context.implied);
-    image_strings_fini(&warnings);
+    int result = layer_unpack_archive(fd, dir_fd, &implied_context, &options.limits, error);
+    if (ret_implied != NULL)
+        *ret_implied = implied_context.implied;
+    else
+        buf_fini(&implied_context.implied);
     return result;
 }

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/buf.h"
 #include "base/error.h"
 #include "image/image.h"
 #include "image/reference.h"
@@ -26,10 +27,12 @@ struct image_created_layer {
 int image_create_layer(int dir_fd, int out_fd, struct image_created_layer *ret_layer,
                        struct error *error);
 
-/* Returns true if the file starts like a tar, either plain or compressed with gzip or zstd. */
+/* Returns true if the file starts like a tar, either plain or compressed with gzip, bzip2, xz or
+ * zstd. */
 bool image_is_archive(int fd);
 /* Unpacks an archive into the empty directory `dir_fd`, with the same safety checks as for a
- * layer. */
-int image_unpack_archive(int fd, int dir_fd, struct error *error);
+ * layer. `ret_implied` receives the NUL-terminated paths of the directories that have no entry of
+ * their own. It may be NULL; otherwise, free it even after a failure. */
+int image_unpack_archive(int fd, int dir_fd, struct buf *ret_implied, struct error *error);
 
 #endif
