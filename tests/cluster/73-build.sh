@@ -60,7 +60,7 @@ COPPY a b|unknown instruction "COPPY"
 COPY missing /x|COPY: "missing" not found in
 USER ${X:?say who}|USER: X: say who
 EXPOSE http|EXPOSE: invalid port "http"
-RUN --mount=type=secret,id=x true|RUN: --mount=type=secret is not supported
+RUN --mount=type=ssh true|RUN: --mount: type=ssh is not supported
 STOPSIGNAL NONE|STOPSIGNAL: invalid signal "NONE"
 COPY --from=m1:9/none:1 /a /b|COPY: .*none:1
 END

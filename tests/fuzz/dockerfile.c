@@ -8,6 +8,7 @@
 #include "dockerfile/dockerfile.h"
 #include "dockerfile/expand.h"
 #include "dockerfile/ignore.h"
+#include "dockerfile/mode.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -31,6 +32,8 @@ static void check_instruction(const struct dockerfile *dockerfile,
     }
     for (size_t i = 0; i < instruction->heredocs_count; i++)
         ASSERT(instruction->heredocs[i].text != NULL);
+    for (size_t i = 0; i < instruction->flags_count; i++)
+        ASSERT(dockerfile_chmod(instruction->flags[i].value, 0644) <= 07777);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -12,7 +12,7 @@ static bool class_has(const char **pattern, const char *end, unsigned char c)
 {
     const char *at = *pattern + 1;
     bool found = false;
-    bool negated = at < end && (*at == '^' || *at == '!');
+    bool negated = at < end && *at == '^';
     at += negated;
     for (bool first = true; at < end && (*at != ']' || first); first = false) {
         at += *at == '\\' && at + 1 < end;
@@ -113,14 +113,16 @@ bool dockerfile_matches(const char *pattern, const char *text)
     return *pattern == '\0';
 }
 
-bool dockerfile_matches_text(const char *pattern, const char *text)
+bool dockerfile_matches_text(const char *pattern, const char *text, size_t size_bytes)
 {
-    return component_matches(pattern, pattern + strlen(pattern), text, text + strlen(text));
+    return component_matches(pattern, pattern + strlen(pattern), text, text + size_bytes);
 }
 
 bool dockerfile_is_pattern(const char *text)
 {
-    return strpbrk(text, "*?[\\") != NULL;
+    for (; *text != '\0' && strchr("*?[", *text) == NULL; text++)
+        text += *text == '\\' && text[1] != '\0';
+    return *text != '\0';
 }
 
 bool dockerfile_clean_path(const char *path, size_t size_bytes, char *ret_path)
@@ -162,12 +164,20 @@ static void add_line(const char *line, size_t size_bytes, struct arena *arena,
         size_bytes--;
     }
     bool exception = size_bytes > 0 && *line == '!';
-    char *pattern = arena_alloc(arena, size_bytes + 1, 1);
-    pattern[0] = '!'; /* The pattern overwrites this unless it is an exception ("!pattern"). */
+    size_t start = exception;
+    while (start < size_bytes && (line[start] == ' ' || line[start] == '\t'))
+        start++;
+    char *pattern = arena_alloc(arena, size_bytes + 3, 1);
+    char *path = pattern + exception;
+    pattern[0] = '!'; /* The path overwrites this unless it is an exception ("!pattern"). */
     /* A pattern that names the root, or a path outside it, matches nothing. */
-    if (!dockerfile_clean_path(line + exception, size_bytes - exception, pattern + exception) ||
-        pattern[exception] == '\0')
+    if (!dockerfile_clean_path(line + start, size_bytes - start, path) || path[0] == '\0')
         return;
+    /* A pattern such as "**.log" matches at any depth. */
+    if (strncmp(path, "**", 2) == 0 && path[2] != '\0' && path[2] != '/') {
+        memmove(path + 3, path + 1, strlen(path));
+        path[2] = '/';
+    }
     ignore->patterns[ignore->count++] = pattern;
     ignore->has_exceptions = ignore->has_exceptions || exception;
 }
@@ -176,6 +186,10 @@ int dockerfile_ignore_parse(const char *text, size_t size_bytes, struct arena *a
                             struct dockerfile_ignore *ret_ignore, struct error *error)
 {
     size_t lines_count = 1;
+    if (size_bytes >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0) { /* Skip a byte order mark. */
+        text += 3;
+        size_bytes -= 3;
+    }
     for (size_t i = 0; i < size_bytes; i++)
         lines_count += text[i] == '\n';
     if (lines_count > DOCKERFILE_PATTERNS_MAX || size_bytes > DOCKERFILE_PATTERNS_MAX * 256)

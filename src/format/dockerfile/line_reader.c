@@ -1,6 +1,7 @@
 /* Reads a Dockerfile's directives, logical lines and heredocs. */
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/buf.h"
 #include "parser.h"
 
@@ -57,12 +58,15 @@ static bool is_directive(struct line line, const char *name, struct line *ret_va
     if (line.size_bytes == 0 || *line.text != '=')
         return false;
     *ret_value = trim_right(trim_left((struct line){line.text + 1, line.size_bytes - 1}));
-    return true;
+    return ret_value->size_bytes > 0;
 }
 
 int reader_begin(struct reader *reader, const char *text, size_t size_bytes, struct arena *arena,
                  struct error *error)
 {
+    /* tests/nightly/buildkit requires a case for every directive. */
+    static const char *const directives[] = {"escape", "syntax", "check", NULL};
+    unsigned int seen = 0;
     struct line line;
     struct line value;
     if (size_bytes >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0) { /* Skip a byte order mark. */
@@ -72,14 +76,21 @@ int reader_begin(struct reader *reader, const char *text, size_t size_bytes, str
     *reader = (struct reader){
         .at = text, .end = text + size_bytes, .line = 1, .escape = '\\', .arena = arena};
     for (struct reader next = *reader; next_line(&next, &line); *reader = next) {
-        if (is_directive(line, "escape", &value)) {
-            if (value.size_bytes != 1 || strchr("\\`", *value.text) == NULL)
-                return error_set(error, ERROR_INVALID,
-                                 "line %u: the escape character must be \\ or `", reader->line);
-            next.escape = *value.text;
-        } else if (!is_directive(line, "syntax", &value) && !is_directive(line, "check", &value)) {
+        size_t i = 0;
+        while (directives[i] != NULL && !is_directive(line, directives[i], &value))
+            i++;
+        if (directives[i] == NULL)
             break;
-        }
+        if ((seen & 1U << i) != 0)
+            return error_set(error, ERROR_INVALID, "line %u: duplicate %s directive", reader->line,
+                             directives[i]);
+        seen |= 1U << i;
+        if (strcmp(directives[i], "escape") != 0)
+            continue;
+        if (value.size_bytes != 1 || strchr("\\`", *value.text) == NULL)
+            return error_set(error, ERROR_INVALID, "line %u: the escape character must be \\ or `",
+                             reader->line);
+        next.escape = *value.text;
     }
     return 0;
 }
@@ -123,24 +134,25 @@ const char *reader_next(struct reader *reader, unsigned int *ret_line)
     return copy;
 }
 
-/* Returns true if `word` starts a heredoc: "<<NAME", "<<-NAME", "<<'NAME'" or "3<<NAME". */
-static bool parse_heredoc_start(struct arena *arena, const char *word,
+/* Returns true if `word` starts a heredoc: "<<NAME", "<<-NAME", "<<'NAME'" or "3<<NAME". The name
+ * may be the `next` word, unless that looks like the operand of a shift. */
+static bool parse_heredoc_start(struct arena *arena, const char *word, const char *next,
                                 struct dockerfile_heredoc *heredoc, bool *ret_tabs)
 {
     word += strspn(word, "0123456789");
-    if (strncmp(word, "<<", 2) != 0 || word[2] == '<')
+    if (strncmp(word, "<<", 2) != 0)
         return false;
-    word += 2;
-    *ret_tabs = *word == '-';
-    word += *ret_tabs;
-    size_t length = strlen(word);
-    heredoc->is_literal = length > 2 && strchr("'\"", *word) != NULL && word[length - 1] == *word;
-    if (heredoc->is_literal) {
-        word++;
-        length -= 2;
-    }
-    heredoc->name = words_copy(arena, word, length);
-    return length > 0 && strpbrk(heredoc->name, "'\"$") == NULL;
+    *ret_tabs = word[2] == '-';
+    word += 2 + *ret_tabs;
+    if (*word == '\0' && next != NULL && !is_digit(*next) && strpbrk(next, "$)") == NULL)
+        word = next;
+    char *name = arena_alloc(arena, strlen(word) + 1, 1);
+    heredoc->name = name;
+    heredoc->is_literal = strpbrk(word, "'\"") != NULL;
+    for (; *word != '\0'; word++)
+        if (strchr("'\"\\", *word) == NULL)
+            *name++ = *word;
+    return heredoc->name[0] != '\0' && strchr(heredoc->name, '<') == NULL;
 }
 
 static int read_heredoc(struct reader *reader, bool without_tabs,
@@ -159,8 +171,7 @@ static int read_heredoc(struct reader *reader, bool without_tabs,
             buf_fini(&text);
             return 0;
         }
-        buf_append(&text, line.text, line.size_bytes);
-        buf_append_byte(&text, '\n');
+        buf_append(&text, line.text, (size_t)(reader->at - line.text)); /* With its line end. */
     }
     buf_fini(&text);
     return error_set(error, ERROR_INVALID, "unterminated heredoc <<%s: expected a line with %s",
@@ -176,7 +187,8 @@ int reader_heredocs(struct reader *reader, const char *line,
     for (size_t i = 0; i < words.count; i++) {
         struct dockerfile_heredoc heredoc = {.name = NULL};
         bool without_tabs = false;
-        if (!parse_heredoc_start(reader->arena, words.items[i], &heredoc, &without_tabs))
+        if (!parse_heredoc_start(reader->arena, words.items[i], words.items[i + 1], &heredoc,
+                                 &without_tabs))
             continue;
         if (heredocs == NULL)
             heredocs = arena_alloc(reader->arena, HEREDOCS_MAX, sizeof(heredocs[0]));

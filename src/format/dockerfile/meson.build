@@ -1,8 +1,10 @@
 dockerfile_inc = include_directories('include')
 dockerfile_lib = static_library('dockerfile', files(
     'expand.c',
+    'flags.c',
     'ignore.c',
     'line_reader.c',
+    'mode.c',
     'parse.c',
     'words.c',
   ),

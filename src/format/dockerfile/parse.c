@@ -1,7 +1,8 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "dockerfile/expand.h"
+#include "base/ascii.h"
+#include "base/buf.h"
 #include "parser.h"
 
 #define SPACE " \t"
@@ -15,124 +16,56 @@ enum form {
     FORM_NAMES,   /* NAME[=VALUE]... */
 };
 
-#define FLAGS_MAX       5 /* Maximum flags that one instruction supports. */
-#define FLAGS_GIVEN_MAX 16
-
+/* tests/nightly/buildkit requires a case for every row. */
 static const struct verb {
     const char *name;
     enum form form;
     bool has_heredocs;
-    bool is_expanded; /* The builder expands variables in its words. */
     size_t words_min;
     const char *usage;
-    const char *flags[FLAGS_MAX + 1];
 } verbs[] = {
-    [DOCKERFILE_ADD] =
-        {"ADD", FORM_WORDS, true, true, 2, "ADD SOURCE... TARGET", {"chown", "chmod", "link"}},
-    [DOCKERFILE_ARG] = {"ARG", FORM_NAMES, false, true, 1, "ARG NAME[=DEFAULT]", {NULL}},
-    [DOCKERFILE_CMD] =
-        {"CMD", FORM_COMMAND, false, false, 0, "CMD [\"program\", \"argument\"]", {NULL}},
-    [DOCKERFILE_COPY] = {"COPY",
-                         FORM_WORDS,
-                         true,
-                         true,
-                         2,
-                         "COPY SOURCE... TARGET",
-                         {"from", "chown", "chmod", "link"}},
-    [DOCKERFILE_ENTRYPOINT] = {"ENTRYPOINT",
-                               FORM_COMMAND,
-                               false,
-                               false,
-                               0,
-                               "ENTRYPOINT [\"program\", \"argument\"]",
-                               {NULL}},
-    [DOCKERFILE_ENV] = {"ENV", FORM_PAIRS, false, true, 2, "ENV NAME=VALUE...", {NULL}},
-    [DOCKERFILE_EXPOSE] =
-        {"EXPOSE", FORM_WORDS, false, true, 1, "EXPOSE PORT[/tcp|/udp]...", {NULL}},
-    [DOCKERFILE_FROM] = {"FROM", FORM_WORDS, false, true, 1, "FROM IMAGE [AS NAME]", {"platform"}},
-    [DOCKERFILE_HEALTHCHECK] = {"HEALTHCHECK",
-                                FORM_COMMAND,
-                                false,
-                                false,
-                                0,
-                                "HEALTHCHECK CMD COMMAND, or HEALTHCHECK NONE",
-                                {"interval", "timeout", "start-period", "start-interval",
-                                 "retries"}},
-    [DOCKERFILE_LABEL] = {"LABEL", FORM_PAIRS, false, true, 2, "LABEL NAME=VALUE...", {NULL}},
-    [DOCKERFILE_MAINTAINER] = {"MAINTAINER", FORM_TEXT, false, false, 1, "MAINTAINER NAME", {NULL}},
-    [DOCKERFILE_RUN] = {"RUN", FORM_COMMAND, true, false, 1, "RUN COMMAND", {"network", "mount"}},
-    [DOCKERFILE_SHELL] =
-        {"SHELL", FORM_WORDS, false, false, 1, "SHELL [\"program\", \"argument\"]", {NULL}},
-    [DOCKERFILE_STOPSIGNAL] =
-        {"STOPSIGNAL", FORM_TEXT, false, true, 1, "STOPSIGNAL SIGNAL", {NULL}},
-    [DOCKERFILE_USER] = {"USER", FORM_TEXT, false, true, 1, "USER NAME[:GROUP]", {NULL}},
-    [DOCKERFILE_VOLUME] = {"VOLUME", FORM_WORDS, false, true, 1, "VOLUME PATH...", {NULL}},
-    [DOCKERFILE_WORKDIR] = {"WORKDIR", FORM_TEXT, false, true, 1, "WORKDIR PATH", {NULL}},
+    [DOCKERFILE_ADD] = {"ADD", FORM_WORDS, true, 2, "ADD SOURCE... TARGET"},
+    [DOCKERFILE_ARG] = {"ARG", FORM_NAMES, false, 1, "ARG NAME[=DEFAULT]"},
+    [DOCKERFILE_CMD] = {"CMD", FORM_COMMAND, false, 0, "CMD [\"program\", \"argument\"]"},
+    [DOCKERFILE_COPY] = {"COPY", FORM_WORDS, true, 2, "COPY SOURCE... TARGET"},
+    [DOCKERFILE_ENTRYPOINT] = {"ENTRYPOINT", FORM_COMMAND, false, 0, "ENTRYPOINT [\"program\"]"},
+    [DOCKERFILE_ENV] = {"ENV", FORM_PAIRS, false, 2, "ENV NAME=VALUE..."},
+    [DOCKERFILE_EXPOSE] = {"EXPOSE", FORM_WORDS, false, 1, "EXPOSE PORT[/tcp|/udp]..."},
+    [DOCKERFILE_FROM] = {"FROM", FORM_WORDS, false, 1, "FROM IMAGE [AS NAME]"},
+    [DOCKERFILE_HEALTHCHECK] = {"HEALTHCHECK", FORM_COMMAND, false, 0,
+                                "HEALTHCHECK CMD COMMAND, or HEALTHCHECK NONE"},
+    [DOCKERFILE_LABEL] = {"LABEL", FORM_PAIRS, false, 2, "LABEL NAME=VALUE..."},
+    [DOCKERFILE_MAINTAINER] = {"MAINTAINER", FORM_TEXT, false, 1, "MAINTAINER NAME"},
+    [DOCKERFILE_ONBUILD] = {"ONBUILD", FORM_TEXT, false, 1, "ONBUILD INSTRUCTION"},
+    [DOCKERFILE_RUN] = {"RUN", FORM_COMMAND, true, 1, "RUN COMMAND"},
+    [DOCKERFILE_SHELL] = {"SHELL", FORM_WORDS, false, 1, "SHELL [\"program\", \"argument\"]"},
+    [DOCKERFILE_STOPSIGNAL] = {"STOPSIGNAL", FORM_TEXT, false, 1, "STOPSIGNAL SIGNAL"},
+    [DOCKERFILE_USER] = {"USER", FORM_TEXT, false, 1, "USER NAME[:GROUP]"},
+    [DOCKERFILE_VOLUME] = {"VOLUME", FORM_WORDS, false, 1, "VOLUME PATH..."},
+    [DOCKERFILE_WORKDIR] = {"WORKDIR", FORM_TEXT, false, 1, "WORKDIR PATH"},
 };
 #define VERBS_COUNT (sizeof(verbs) / sizeof(verbs[0]))
 
 /* ---- Parsing one instruction */
 
-static int find_verb(const char *text, size_t length, enum dockerfile_verb *ret_verb,
-                     struct error *error)
+const char *verb_name(enum dockerfile_verb verb)
 {
+    return verbs[verb].name;
+}
+
+/* Reads the first word of `rest` and advances past it. */
+static int take_verb(const char **rest, enum dockerfile_verb *ret_verb, struct error *error)
+{
+    size_t length = strcspn(*rest, SPACE);
     for (size_t i = 0; i < VERBS_COUNT; i++) {
-        if (strlen(verbs[i].name) == length && strncasecmp(verbs[i].name, text, length) == 0) {
+        if (strlen(verbs[i].name) == length && strncasecmp(verbs[i].name, *rest, length) == 0) {
             *ret_verb = (enum dockerfile_verb)i;
+            *rest += length + strspn(*rest + length, SPACE);
             return 0;
         }
     }
-    if (length == 7 && strncasecmp(text, "ONBUILD", length) == 0)
-        return error_set(
-            error, ERROR_UNSUPPORTED,
-            "ONBUILD is not supported; move the step to the Dockerfile that uses this image");
     return error_set(error, ERROR_INVALID, "unknown instruction \"%.*s\"",
-                     length > 40 ? 40 : (int)length, text);
-}
-
-static int reject_flag(const struct verb *verb, const char *flag, struct error *error)
-{
-    struct buf known = BUF_INIT;
-    for (size_t i = 0; verb->flags[i] != NULL; i++)
-        buf_printf(&known, "%s--%s", i > 0 ? ", " : "", verb->flags[i]);
-    int result = error_set(error, ERROR_UNSUPPORTED, "%s --%.60s is not supported; valid flags: %s",
-                           verb->name, flag, buf_text(&known));
-    buf_fini(&known);
-    return result;
-}
-
-/* Parses the flags and advances `rest` past them. */
-static int parse_flags(struct arena *arena, const struct verb *verb, const char **rest,
-                       struct dockerfile_instruction *instruction, struct error *error)
-{
-    if (verb->flags[0] == NULL || strncmp(*rest, "--", 2) != 0)
-        return 0;
-    struct dockerfile_flag *flags = arena_alloc(arena, FLAGS_GIVEN_MAX, sizeof(flags[0]));
-    instruction->flags = flags;
-    while (strncmp(*rest, "--", 2) == 0) {
-        size_t length = strcspn(*rest, SPACE);
-        const char *name = words_copy(arena, *rest + 2, length - 2);
-        const char *equals = strchr(name, '=');
-        struct dockerfile_flag flag = {.name = name, .value = ""};
-        if (equals != NULL) {
-            flag.name = words_copy(arena, name, (size_t)(equals - name));
-            flag.value = equals + 1;
-        }
-        size_t known = 0;
-        while (verb->flags[known] != NULL && strcmp(verb->flags[known], flag.name) != 0)
-            known++;
-        if (verb->flags[known] == NULL)
-            return reject_flag(verb, flag.name, error);
-        if (strcmp(flag.name, "mount") != 0 && dockerfile_flag(instruction, flag.name) != NULL)
-            return error_set(error, ERROR_INVALID, "duplicate flag --%s", flag.name);
-        if (instruction->flags_count == FLAGS_GIVEN_MAX)
-            return error_set(error, ERROR_LIMIT, "an instruction is limited to %d flags",
-                             FLAGS_GIVEN_MAX);
-        flags[instruction->flags_count++] = flag;
-        *rest += length;
-        *rest += strspn(*rest, SPACE);
-    }
-    return 0;
+                     length > 40 ? 40 : (int)length, *rest);
 }
 
 /* Parses name-value pairs. "a=b c=d" yields two pairs; the legacy form "a b c" yields the name "a"
@@ -164,35 +97,28 @@ static int parse_pairs(struct reader *reader, const char *rest, bool bare_names,
     return 0;
 }
 
-/* Parses a shell-form command. Its heredocs are appended for the shell to read. */
-static int parse_shell(struct arena *arena, const char *rest,
-                       const struct dockerfile_instruction *instruction, struct words *ret_words,
-                       struct error *error)
+/* Returns `line` followed by its heredocs, as a shell expects them. */
+static const char *with_heredocs(struct arena *arena, const char *line,
+                                 const struct dockerfile_instruction *instruction)
 {
     struct buf text = BUF_INIT;
-    /* Catch malformed JSON, which the shell would run as a command. */
-    if (rest[0] == '[' && (rest[1] == '"' || rest[1] == '\''))
-        return error_set(
-            error, ERROR_INVALID,
-            "invalid JSON array of strings: use double quotes and separate items with commas");
-    if (instruction->heredocs_count == 1 && strpbrk(rest, SPACE) == NULL) {
-        /* In RUN <<END, the heredoc is the script. */
-        buf_append_text(&text, instruction->heredocs[0].text);
-    } else {
-        buf_append_text(&text, rest);
-        for (size_t i = 0; i < instruction->heredocs_count; i++)
-            buf_printf(&text, "\n%s%s", instruction->heredocs[i].text,
-                       instruction->heredocs[i].name);
-    }
-    *ret_words = (struct words){.items = arena_alloc(arena, 1, sizeof(const char *))};
-    if (text.size_bytes > 0)
-        ret_words->items[ret_words->count++] = words_copy(arena, buf_text(&text), text.size_bytes);
+    buf_append_text(&text, line);
+    for (size_t i = 0; i < instruction->heredocs_count; i++)
+        buf_printf(&text, "\n%s%s", instruction->heredocs[i].text, instruction->heredocs[i].name);
+    const char *copy = words_copy(arena, buf_text(&text), text.size_bytes);
     buf_fini(&text);
-    if (ret_words->count > 0 && strncmp(ret_words->items[0], "#!", 2) == 0)
-        return error_set(
-            error, ERROR_UNSUPPORTED,
-            "a heredoc script that starts with #! is not supported; use RUN PROGRAM <<END");
-    return 0;
+    return copy;
+}
+
+/* Returns the command of a shell-form instruction. In RUN <<END, it is the heredoc. */
+static const char *shell_command(struct arena *arena, const char *rest,
+                                 struct dockerfile_instruction *instruction)
+{
+    const char *name = rest + strspn(rest, "<-" SPACE);
+    if (instruction->heredocs_count != 1 || name == rest || strpbrk(name, SPACE) != NULL)
+        return with_heredocs(arena, rest, instruction);
+    instruction->is_script = string_has_prefix(instruction->heredocs[0].text, "#!");
+    return instruction->heredocs[0].text;
 }
 
 static int parse_words(struct reader *reader, const char *rest,
@@ -200,49 +126,26 @@ static int parse_words(struct reader *reader, const char *rest,
 {
     struct arena *arena = reader->arena;
     struct words words = {.count = 0};
-    enum form form = verbs[instruction->verb].form;
-    int result = 0;
-    if (form == FORM_COMMAND || form == FORM_WORDS)
-        instruction->is_exec = words_parse_array(arena, rest, &words);
-    if (instruction->is_exec) {
-    } else if (form == FORM_COMMAND) {
-        result = parse_shell(arena, rest, instruction, &words, error);
-    } else if (form == FORM_WORDS) {
+    const struct verb *verb = &verbs[instruction->verb];
+    int result = verb->form == FORM_COMMAND || verb->form == FORM_WORDS
+                     ? words_parse_array(arena, rest, &words, error)
+                     : 0;
+    instruction->is_exec = result > 0;
+    if (result == 0 && verb->has_heredocs)
+        result = reader_heredocs(reader, rest, instruction, error);
+    if (result != 0) {
+    } else if (verb->form == FORM_WORDS) {
         words_split(arena, rest, &words);
-    } else if (form == FORM_TEXT) {
+    } else if (verb->form == FORM_COMMAND || verb->form == FORM_TEXT) {
         words.items = arena_alloc(arena, 1, sizeof(const char *));
-        words.items[words.count] = rest;
-        words.count += rest[0] != '\0';
+        words.items[0] = verb->form == FORM_TEXT ? rest : shell_command(arena, rest, instruction);
+        words.count = verb->form == FORM_COMMAND || rest[0] != '\0';
     } else {
-        result = parse_pairs(reader, rest, form == FORM_NAMES, &words, error);
+        result = parse_pairs(reader, rest, verb->form == FORM_NAMES, &words, error);
     }
     instruction->words = words.items;
     instruction->words_count = words.count;
-    return result;
-}
-
-/* ---- Checks that do not depend on variable values */
-
-static const char *any_value(void *context, const char *name)
-{
-    (void)context;
-    (void)name;
-    return "x";
-}
-
-static int check_expansions(const struct reader *reader,
-                            const struct dockerfile_instruction *instruction, struct error *error)
-{
-    const struct dockerfile_values values = {.lookup = any_value, .escape = reader->escape};
-    struct buf ignored = BUF_INIT;
-    int result = 0;
-    for (size_t i = 0; result == 0 && i < instruction->words_count; i++)
-        if (instruction->words[i] != NULL)
-            result = dockerfile_expand(instruction->words[i], &values, &ignored, error);
-    for (size_t i = 0; result == 0 && i < instruction->flags_count; i++)
-        result = dockerfile_expand(instruction->flags[i].value, &values, &ignored, error);
-    buf_fini(&ignored);
-    return result;
+    return result < 0 ? -1 : 0;
 }
 
 static int take_healthcheck(struct reader *reader, const char *rest,
@@ -253,11 +156,49 @@ static int take_healthcheck(struct reader *reader, const char *rest,
         return 0;
     if (length != 3 || strncasecmp(rest, "CMD", length) != 0 || rest[length] == '\0')
         return error_set(error, ERROR_INVALID, "expected %s", verbs[instruction->verb].usage);
-    return parse_words(reader, rest + length + strspn(rest + length, SPACE), instruction, error);
+    if (parse_words(reader, rest + length + strspn(rest + length, SPACE), instruction, error) < 0)
+        return -1;
+    return instruction->words_count > 0 ? 0
+                                        : error_set(error, ERROR_INVALID, "the command is empty");
 }
 
-static int check(const struct reader *reader, const struct dockerfile_instruction *instruction,
-                 struct error *error)
+static int check_trigger(enum dockerfile_verb verb, struct error *error)
+{
+    return verb == DOCKERFILE_ONBUILD || verb == DOCKERFILE_FROM || verb == DOCKERFILE_MAINTAINER
+               ? error_set(error, ERROR_INVALID, "%s is not allowed in ONBUILD", verb_name(verb))
+               : 0;
+}
+
+/* Reads the trigger as text. It is parsed when a build uses the image. */
+static int take_trigger(struct reader *reader, const char *trigger,
+                        struct dockerfile_instruction *instruction, struct error *error)
+{
+    struct dockerfile_instruction inner = {.line = instruction->line};
+    const char *rest = trigger;
+    if (trigger[0] == '\0')
+        return 0;
+    if (take_verb(&rest, &inner.verb, error) < 0 || check_trigger(inner.verb, error) < 0 ||
+        (verbs[inner.verb].has_heredocs && reader_heredocs(reader, rest, &inner, error) < 0))
+        return -1;
+    return parse_words(reader, with_heredocs(reader->arena, trigger, &inner), instruction, error);
+}
+
+static int check_from(const struct dockerfile_instruction *from, struct error *error)
+{
+    if (from->is_exec || from->words_count == 2 || from->words_count > 3 ||
+        (from->words_count == 3 && strcasecmp(from->words[1], "AS") != 0))
+        return error_set(error, ERROR_INVALID, "expected %s", verbs[from->verb].usage);
+    for (const char *c = from->words_count == 3 ? from->words[2] : ""; *c != '\0'; c++)
+        if (((*c | 0x20) < 'a' || (*c | 0x20) > 'z') &&
+            (c == from->words[2] || (!is_digit(*c) && strchr("-_.", *c) == NULL)))
+            return error_set(error, ERROR_INVALID,
+                             "invalid stage name \"%.60s\": use a letter, followed by letters, "
+                             "digits, '-', '_' or '.'",
+                             from->words[2]);
+    return 0;
+}
+
+static int check(const struct dockerfile_instruction *instruction, struct error *error)
 {
     const struct verb *verb = &verbs[instruction->verb];
     if (instruction->words_count < verb->words_min)
@@ -265,30 +206,40 @@ static int check(const struct reader *reader, const struct dockerfile_instructio
                          verb->usage);
     if (instruction->verb == DOCKERFILE_SHELL && !instruction->is_exec)
         return error_set(error, ERROR_INVALID, "expected %s", verb->usage);
-    if (instruction->verb == DOCKERFILE_FROM &&
-        (instruction->is_exec || instruction->words_count == 2 || instruction->words_count > 3 ||
-         (instruction->words_count == 3 && strcasecmp(instruction->words[1], "AS") != 0)))
-        return error_set(error, ERROR_INVALID, "expected %s", verb->usage);
-    return verb->is_expanded ? check_expansions(reader, instruction, error) : 0;
+    if (verb->form == FORM_WORDS && instruction->heredocs_count > 0 &&
+        string_has_prefix(instruction->words[instruction->words_count - 1], "<<"))
+        return error_set(error, ERROR_INVALID, "the target of %s cannot be a heredoc", verb->name);
+    return instruction->verb == DOCKERFILE_FROM ? check_from(instruction, error) : 0;
 }
 
-static int parse_instruction(struct reader *reader, const char *line,
+static int parse_instruction(struct reader *reader, const char *rest,
                              struct dockerfile_instruction *instruction, struct error *error)
 {
-    size_t length = strcspn(line, SPACE);
-    instruction->source = line;
-    if (find_verb(line, length, &instruction->verb, error) < 0)
-        return -1;
-    const struct verb *verb = &verbs[instruction->verb];
-    const char *rest = line + length + strspn(line + length, SPACE);
-    if (parse_flags(reader->arena, verb, &rest, instruction, error) < 0)
-        return -1;
-    if (verb->has_heredocs && reader_heredocs(reader, rest, instruction, error) < 0)
+    instruction->source = rest;
+    if (take_verb(&rest, &instruction->verb, error) < 0 ||
+        flags_parse(reader, &rest, instruction, error) < 0)
         return -1;
     int result = instruction->verb == DOCKERFILE_HEALTHCHECK
                      ? take_healthcheck(reader, rest, instruction, error)
+                 : instruction->verb == DOCKERFILE_ONBUILD
+                     ? take_trigger(reader, rest, instruction, error)
                      : parse_words(reader, rest, instruction, error);
-    return result < 0 ? -1 : check(reader, instruction, error);
+    return result < 0 ? -1 : check(instruction, error);
+}
+
+int dockerfile_parse_trigger(const char *text, unsigned int line, struct arena *arena,
+                             struct dockerfile_instruction *ret_instruction, struct error *error)
+{
+    struct reader reader = {.at = text, .end = text + strlen(text), .escape = '\\', .arena = arena};
+    unsigned int ignored = 0;
+    const char *source = reader_next(&reader, &ignored);
+    *ret_instruction = (struct dockerfile_instruction){.line = line};
+    if (source != NULL && (parse_instruction(&reader, source, ret_instruction, error) < 0 ||
+                           check_trigger(ret_instruction->verb, error) < 0))
+        return -1;
+    return source != NULL && reader_next(&reader, &ignored) == NULL
+               ? 0
+               : error_set(error, ERROR_INVALID, "expected exactly one instruction");
 }
 
 /* ---- Parsing the whole file */
@@ -374,23 +325,10 @@ int dockerfile_parse(const char *text, size_t size_bytes, struct arena *arena,
     return 0;
 }
 
-const char *dockerfile_flag(const struct dockerfile_instruction *instruction, const char *name)
-{
-    for (size_t i = 0; i < instruction->flags_count; i++)
-        if (strcmp(instruction->flags[i].name, name) == 0)
-            return instruction->flags[i].value;
-    return NULL;
-}
-
 long dockerfile_find_stage(const struct dockerfile *dockerfile, const char *name, size_t before)
 {
-    long number = 0;
-    const char *digit = name;
-    for (size_t i = before; i > 0; i--) /* The last stage with the name wins. */
-        if (dockerfile->stages[i - 1].name[0] != '\0' &&
-            strcasecmp(dockerfile->stages[i - 1].name, name) == 0)
+    for (size_t i = before; i > 0 && name[0] != '\0'; i--)
+        if (strcasecmp(dockerfile->stages[i - 1].name, name) == 0)
             return (long)(i - 1);
-    while (*digit >= '0' && *digit <= '9' && number < DOCKERFILE_INSTRUCTIONS_MAX)
-        number = number * 10 + (*digit++ - '0');
-    return digit > name && *digit == '\0' && (size_t)number < before ? number : -1;
+    return -1;
 }

@@ -1,5 +1,5 @@
 /* Declarations shared by the line reader (line_reader.c), word splitter (words.c) and parser
- * (parse.c). */
+ * (parse.c, flags.c). */
 #ifndef SHOAL_DOCKERFILE_PARSER_H
 #define SHOAL_DOCKERFILE_PARSER_H
 
@@ -22,6 +22,11 @@ const char *reader_next(struct reader *reader, unsigned int *ret_line);
 int reader_heredocs(struct reader *reader, const char *line,
                     struct dockerfile_instruction *instruction, struct error *error);
 
+/* Parses the leading flags of `rest` and advances it past them. */
+int flags_parse(const struct reader *reader, const char **rest,
+                struct dockerfile_instruction *instruction, struct error *error);
+const char *verb_name(enum dockerfile_verb verb);
+
 /* A list of words in the arena. */
 struct words {
     const char **items;
@@ -33,8 +38,10 @@ void words_split(struct arena *arena, const char *text, struct words *ret_words)
 /* Splits at whitespace outside quotes, and keeps the quotes. */
 void words_split_quoted(struct arena *arena, char escape, const char *text,
                         struct words *ret_words);
-/* Parses a JSON array of strings. Returns false if `text` is not one. */
-bool words_parse_array(struct arena *arena, const char *text, struct words *ret_words);
+/* Parses a JSON array of strings. Returns 1, or 0 if `text` is not a JSON array. Fails if it has
+ * other items. */
+int words_parse_array(struct arena *arena, const char *text, struct words *ret_words,
+                      struct error *error);
 const char *words_copy(struct arena *arena, const char *text, size_t size_bytes);
 
 #endif

@@ -54,21 +54,21 @@ void words_split_quoted(struct arena *arena, char escape, const char *text, stru
     }
 }
 
-bool words_parse_array(struct arena *arena, const char *text, struct words *ret_words)
+int words_parse_array(struct arena *arena, const char *text, struct words *ret_words,
+                      struct error *error)
 {
-    if (*text != '[')
-        return false;
-    json_t *array = json_loads(text, 0, NULL);
-    bool valid = json_is_array(array);
-    struct words words = words_new(arena, text);
-    for (size_t i = 0; valid && i < json_array_size(array); i++) {
+    json_t *array = *text == '[' ? json_loads(text, 0, NULL) : NULL;
+    if (array == NULL)
+        return 0;
+    int result = 1;
+    *ret_words = words_new(arena, text);
+    for (size_t i = 0; result > 0 && i < json_array_size(array); i++) {
         const char *word = json_string_value(json_array_get(array, i));
-        valid = word != NULL;
-        if (valid)
-            words.items[words.count++] = words_copy(arena, word, strlen(word));
+        if (word != NULL)
+            ret_words->items[ret_words->count++] = words_copy(arena, word, strlen(word));
+        else
+            result = error_set(error, ERROR_INVALID, "a JSON array must contain only strings");
     }
     json_decref(array);
-    if (valid)
-        *ret_words = words;
-    return valid;
+    return result;
 }

@@ -4,11 +4,11 @@
 #include <string.h>
 
 #include "apply.h"
+#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "model/units/timestamp.h"
 
-#define PORTS_MAX 4096 /* Maximum ports in one EXPOSE range. */
+#define SPACE " \t\r\n"
 
 static json_t *array_of(const struct dockerfile_instruction *instruction)
 {
@@ -18,56 +18,16 @@ static json_t *array_of(const struct dockerfile_instruction *instruction)
     return array;
 }
 
-json_t *apply_command_of(struct applier *applier, const struct dockerfile_instruction *instruction)
+json_t *apply_command_of(struct applier *applier, const struct dockerfile_instruction *instruction,
+                         const char *command)
 {
-    if (instruction->is_exec || instruction->words_count == 0)
+    if (instruction->is_exec)
         return array_of(instruction);
-    json_t *shell = json_object_get(config_of(applier->scope.config), "Shell");
+    json_t *shell = json_object_get(config_of(applier->config), "Shell");
     json_t *argv =
         json_array_size(shell) > 0 ? json_copy(shell) : json_pack("[s, s]", "/bin/sh", "-c");
-    (void)json_array_append_new(argv, json_string(instruction->words[0]));
+    (void)json_array_append_new(argv, json_string(command));
     return argv;
-}
-
-char *apply_join_path(const char *directory, const char *path)
-{
-    struct buf text = BUF_INIT;
-    struct buf joined = BUF_INIT;
-    buf_printf(&joined, "%s/%s", path[0] == '/' ? "" : directory, path);
-    for (const char *at = buf_text(&joined); *at != '\0';) {
-        size_t length = strcspn(at, "/");
-        if (length == 2 && memcmp(at, "..", 2) == 0) {
-            while (text.size_bytes > 0 && text.data[--text.size_bytes] != '/')
-                ;
-        } else if (length > 0 && (length != 1 || *at != '.')) {
-            buf_printf(&text, "/%.*s", (int)length, at);
-        }
-        at += length + (at[length] == '/');
-    }
-    if (text.size_bytes == 0)
-        buf_append_byte(&text, '/');
-    char *result = mem_strndup((const char *)text.data, text.size_bytes);
-    buf_fini(&text);
-    buf_fini(&joined);
-    return result;
-}
-
-const char *apply_directory_of(struct applier *applier)
-{
-    const char *directory = config_text(applier->scope.config, "WorkingDir");
-    return directory[0] != '\0' ? directory : "/";
-}
-
-int apply_expand_text(struct applier *applier, const struct dockerfile_instruction *instruction,
-                      char **ret_text, struct error *error)
-{
-    if (scope_expand(&applier->scope, instruction->words[0], ret_text, error) < 0)
-        return -1;
-    if ((*ret_text)[0] != '\0')
-        return 0;
-    mem_free(*ret_text);
-    return error_set(error, ERROR_INVALID,
-                     "the instruction's argument is empty after variable expansion");
 }
 
 /* ---- Instructions that change only the configuration */
@@ -76,11 +36,7 @@ static int apply_arg(struct applier *applier, const struct dockerfile_instructio
                      struct step *step, struct error *error)
 {
     (void)step;
-    for (size_t i = 0; i < instruction->words_count; i += 2)
-        if (scope_declare(&applier->scope, instruction->words[i], instruction->words[i + 1],
-                          applier->outside, error) < 0)
-            return -1;
-    return 0;
+    return scope_declare(&applier->scope, instruction, error);
 }
 
 static int apply_cmd(struct applier *applier, const struct dockerfile_instruction *instruction,
@@ -89,8 +45,9 @@ static int apply_cmd(struct applier *applier, const struct dockerfile_instructio
     (void)step;
     (void)error;
     applier->has_command = true;
-    (void)json_object_set_new(config_of(applier->scope.config), "Cmd",
-                              apply_command_of(applier, instruction));
+    (void)json_object_set_new(config_of(applier->config), "ArgsEscaped", json_true());
+    (void)json_object_set_new(config_of(applier->config), "Cmd",
+                              apply_command_of(applier, instruction, instruction->words[0]));
     return 0;
 }
 
@@ -100,77 +57,72 @@ static int apply_entrypoint(struct applier *applier,
 {
     (void)step;
     (void)error;
-    (void)json_object_set_new(config_of(applier->scope.config), "Entrypoint",
-                              apply_command_of(applier, instruction));
+    (void)json_object_set_new(config_of(applier->config), "Entrypoint",
+                              apply_command_of(applier, instruction, instruction->words[0]));
     /* Drop the base image's CMD, which was meant for the old entrypoint. */
     if (!applier->has_command)
-        (void)json_object_del(config_of(applier->scope.config), "Cmd");
+        (void)json_object_del(config_of(applier->config), "Cmd");
     return 0;
 }
 
-/* Expands all words before any is assigned, so that values in one instruction cannot refer to each
- * other. */
-static int expand_pairs(struct applier *applier, const struct dockerfile_instruction *instruction,
-                        struct image_strings *texts, struct error *error)
+/* Expands all words before any is used, so that values in one instruction cannot refer to each
+ * other. Returns NULL on failure. */
+static const char **expand_words(struct applier *applier,
+                                 const struct dockerfile_instruction *instruction,
+                                 struct error *error)
 {
-    for (size_t i = 0; i < instruction->words_count; i++) {
-        char *text = NULL;
-        if (scope_expand(&applier->scope, instruction->words[i], &text, error) < 0)
-            return -1;
-        image_strings_add(texts, text);
-        mem_free(text);
-    }
-    return 0;
+    const char **texts =
+        arena_alloc(&applier->scope.build->plan, instruction->words_count, sizeof(texts[0]));
+    for (size_t i = 0; i < instruction->words_count; i++)
+        if (scope_expand(&applier->scope, instruction->words[i], &texts[i], error) < 0)
+            return NULL;
+    return texts;
 }
 
 static int apply_env(struct applier *applier, const struct dockerfile_instruction *instruction,
                      struct step *step, struct error *error)
 {
-    struct image_strings texts = {.items = NULL};
+    const char **texts = expand_words(applier, instruction, error);
     (void)step;
-    int result = expand_pairs(applier, instruction, &texts, error);
-    for (size_t i = 0; result == 0 && i < texts.count; i += 2) {
-        if (texts.items[i][0] == '\0' || strchr(texts.items[i], '=') != NULL)
-            result =
-                error_set(error, ERROR_INVALID, "invalid variable name \"%s\"", texts.items[i]);
-        else
-            config_set_env(applier->scope.config, texts.items[i], texts.items[i + 1]);
+    for (size_t i = 0; texts != NULL && i < instruction->words_count; i += 2) {
+        if (texts[i][0] == '\0' || strchr(texts[i], '=') != NULL)
+            return error_set(error, ERROR_INVALID, "invalid variable name \"%s\"", texts[i]);
+        if (scope_set(&applier->scope, texts[i], texts[i + 1], error) < 0)
+            return -1;
+        config_set_env(applier->config, texts[i], texts[i + 1]);
     }
-    image_strings_fini(&texts);
-    return result;
+    return texts != NULL ? 0 : -1;
 }
 
 static int apply_label(struct applier *applier, const struct dockerfile_instruction *instruction,
                        struct step *step, struct error *error)
 {
-    struct image_strings texts = {.items = NULL};
+    const char **texts = expand_words(applier, instruction, error);
     (void)step;
-    int result = expand_pairs(applier, instruction, &texts, error);
-    for (size_t i = 0; result == 0 && i < texts.count; i += 2)
-        config_add_member(applier->scope.config, "Labels", texts.items[i],
-                          json_string(texts.items[i + 1]));
-    image_strings_fini(&texts);
-    return result;
+    for (size_t i = 0; texts != NULL && i < instruction->words_count; i += 2)
+        config_add_member(applier->config, "Labels", texts[i], json_string(texts[i + 1]));
+    return texts != NULL ? 0 : -1;
 }
 
+/* Adds [HOST:]FIRST[-LAST][/PROTOCOL]. Like Docker, it ignores the host part. */
 static int add_ports(json_t *config, const char *text, struct error *error)
 {
+    static const char *const protocols[] = {"tcp", "udp", "sctp", NULL};
     char name[32];
     char *end = NULL;
-    unsigned long first = strtoul(text, &end, 10);
+    const char *ports = strrchr(text, ':') != NULL ? strrchr(text, ':') + 1 : text;
+    unsigned long first = strtoul(ports, &end, 10);
     unsigned long last = *end == '-' ? strtoul(end + 1, &end, 10) : first;
-    const char *protocol = *end == '/' ? end + 1 : "tcp";
-    if (text[0] < '0' || text[0] > '9' || (*end != '\0' && *end != '/') || first == 0 ||
-        last < first || last > 65535 || last - first >= PORTS_MAX ||
-        (strcasecmp(protocol, "tcp") != 0 && strcasecmp(protocol, "udp") != 0 &&
-         strcasecmp(protocol, "sctp") != 0))
+    const char *const *protocol = protocols;
+    while (*end == '/' && end[1] != '\0' && *protocol != NULL &&
+           strcasecmp(*protocol, end + 1) != 0)
+        protocol++;
+    if (!is_digit(ports[0]) || (*end != '\0' && *end != '/') || last < first || last > 65535 ||
+        *protocol == NULL)
         return error_set(error, ERROR_INVALID,
                          "invalid port \"%.60s\"; expected a value like 8080 or 53/udp", text);
     for (; first <= last; first++) {
-        (void)snprintf(name, sizeof(name), "%lu/%c%s", first, protocol[0] | 0x20,
-                       strcasecmp(protocol, "tcp") == 0   ? "cp"
-                       : strcasecmp(protocol, "udp") == 0 ? "dp"
-                                                          : "ctp");
+        (void)snprintf(name, sizeof(name), "%lu/%s", first, *protocol);
         config_add_member(config, "ExposedPorts", name, json_object());
     }
     return 0;
@@ -179,15 +131,15 @@ static int add_ports(json_t *config, const char *text, struct error *error)
 static int apply_expose(struct applier *applier, const struct dockerfile_instruction *instruction,
                         struct step *step, struct error *error)
 {
-    int result = 0;
+    const char **texts = expand_words(applier, instruction, error);
+    int result = texts != NULL ? 0 : -1;
     (void)step;
     for (size_t i = 0; result == 0 && i < instruction->words_count; i++) {
-        char *text = NULL;
+        char *text = mem_strdup(texts[i]);
         char *rest = NULL;
-        result = scope_expand(&applier->scope, instruction->words[i], &text, error);
-        for (char *word = result == 0 ? strtok_r(text, " ", &rest) : NULL;
-             result == 0 && word != NULL; word = strtok_r(NULL, " ", &rest))
-            result = add_ports(applier->scope.config, word, error);
+        for (char *word = strtok_r(text, SPACE, &rest); result == 0 && word != NULL;
+             word = strtok_r(NULL, SPACE, &rest))
+            result = add_ports(applier->config, word, error);
         mem_free(text);
     }
     return result;
@@ -196,34 +148,68 @@ static int apply_expose(struct applier *applier, const struct dockerfile_instruc
 static int apply_volume(struct applier *applier, const struct dockerfile_instruction *instruction,
                         struct step *step, struct error *error)
 {
+    const char **texts = expand_words(applier, instruction, error);
     (void)step;
-    for (size_t i = 0; i < instruction->words_count; i++) {
-        char *text = NULL;
-        if (scope_expand(&applier->scope, instruction->words[i], &text, error) < 0)
-            return -1;
-        char *path = apply_join_path(apply_directory_of(applier), text);
-        config_add_member(applier->scope.config, "Volumes", path, json_object());
-        mem_free(path);
-        mem_free(text);
+    for (size_t i = 0; texts != NULL && i < instruction->words_count; i++) {
+        if (texts[i][strspn(texts[i], SPACE)] == '\0')
+            return error_set(error, ERROR_INVALID, "a volume path is empty");
+        config_add_member(applier->config, "Volumes", texts[i], json_object());
     }
-    return 0;
+    return texts != NULL ? 0 : -1;
 }
 
-static int add_duration(json_t *check, const char *key, const char *text, struct error *error)
+/* Parses a duration of Go's time package, such as "1m30s" or "1.5s". Returns -1 if invalid. */
+static json_int_t duration_ns_of(const char *text)
 {
-    uint64_t duration_ms = 0;
-    if (text == NULL)
-        return 0;
-    if (duration_parse(text, &duration_ms, error) < 0)
-        return -1;
-    return json_object_set_new(check, key, json_integer((json_int_t)duration_ms * 1000000));
+    static const struct {
+        const char *name;
+        double ns;
+    } units[] = {{"ns", 1}, {"us", 1e3}, {"ms", 1e6}, {"s", 1e9}, {"m", 6e10}, {"h", 36e11}};
+    double duration_ns = 0;
+    while (*text != '\0' && strcmp(text, "0") != 0) {
+        size_t digits = strspn(text, "0123456789.");
+        size_t i = 0;
+        while (i < sizeof(units) / sizeof(units[0]) &&
+               !string_has_prefix(text + digits, units[i].name))
+            i++;
+        if (digits == 0 || i == sizeof(units) / sizeof(units[0]))
+            return -1;
+        duration_ns += strtod(text, NULL) * units[i].ns;
+        text += digits + strlen(units[i].name);
+    }
+    return duration_ns < 0x1p62 ? (json_int_t)(duration_ns + 0.5) : -1;
+}
+
+/* Zero selects the default, and is left out. */
+static int add_check_options(json_t *check, const struct dockerfile_instruction *instruction,
+                             struct error *error)
+{
+    static const char *const durations[][2] = {{"interval", "Interval"},
+                                               {"timeout", "Timeout"},
+                                               {"start-period", "StartPeriod"},
+                                               {"start-interval", "StartInterval"}};
+    for (size_t i = 0; i < sizeof(durations) / sizeof(durations[0]); i++) {
+        const char *text = dockerfile_flag(instruction, durations[i][0]);
+        json_int_t duration_ns = text != NULL ? duration_ns_of(text) : 0;
+        if (duration_ns != 0 && duration_ns < 1000000)
+            return error_set(error, ERROR_INVALID,
+                             "--%s must be a duration of at least 1ms, such as 30s",
+                             durations[i][0]);
+        if (duration_ns != 0)
+            (void)json_object_set_new(check, durations[i][1], json_integer(duration_ns));
+    }
+    const char *retries = dockerfile_flag(instruction, "retries");
+    if (retries != NULL && (retries[strspn(retries, "0123456789")] != '\0' || strlen(retries) > 9))
+        return error_set(error, ERROR_INVALID, "--retries must be a number");
+    if (retries != NULL && strtol(retries, NULL, 10) > 0)
+        (void)json_object_set_new(check, "Retries", json_integer(strtol(retries, NULL, 10)));
+    return 0;
 }
 
 static int apply_healthcheck(struct applier *applier,
                              const struct dockerfile_instruction *instruction, struct step *step,
                              struct error *error)
 {
-    const char *retries = dockerfile_flag(instruction, "retries");
     json_t *test = array_of(instruction);
     json_t *check = json_pack("{s:o}", "Test", test);
     (void)step;
@@ -231,18 +217,20 @@ static int apply_healthcheck(struct applier *applier,
                                 json_string(instruction->words_count == 0 ? "NONE"
                                             : instruction->is_exec        ? "CMD"
                                                                           : "CMD-SHELL"));
-    if (retries != NULL)
-        (void)json_object_set_new(check, "Retries", json_integer(strtol(retries, NULL, 10)));
-    if (add_duration(check, "Interval", dockerfile_flag(instruction, "interval"), error) < 0 ||
-        add_duration(check, "Timeout", dockerfile_flag(instruction, "timeout"), error) < 0 ||
-        add_duration(check, "StartPeriod", dockerfile_flag(instruction, "start-period"), error) <
-            0 ||
-        add_duration(check, "StartInterval", dockerfile_flag(instruction, "start-interval"),
-                     error) < 0) {
-        json_decref(check);
-        return -1;
-    }
-    return json_object_set_new(config_of(applier->scope.config), "Healthcheck", check);
+    (void)json_object_set_new(config_of(applier->config), "Healthcheck", check);
+    return instruction->words_count > 0 ? add_check_options(check, instruction, error) : 0;
+}
+
+static int apply_onbuild(struct applier *applier, const struct dockerfile_instruction *instruction,
+                         struct step *step, struct error *error)
+{
+    json_t *config = config_of(applier->config);
+    (void)step;
+    (void)error;
+    if (json_object_get(config, "OnBuild") == NULL)
+        (void)json_object_set_new(config, "OnBuild", json_array());
+    return json_array_append_new(json_object_get(config, "OnBuild"),
+                                 json_string(instruction->words[0]));
 }
 
 static int apply_maintainer(struct applier *applier,
@@ -251,7 +239,7 @@ static int apply_maintainer(struct applier *applier,
 {
     (void)step;
     (void)error;
-    return json_object_set_new(applier->scope.config, "author", json_string(instruction->words[0]));
+    return json_object_set_new(applier->config, "author", json_string(instruction->words[0]));
 }
 
 static int apply_shell(struct applier *applier, const struct dockerfile_instruction *instruction,
@@ -259,17 +247,16 @@ static int apply_shell(struct applier *applier, const struct dockerfile_instruct
 {
     (void)step;
     (void)error;
-    return json_object_set_new(config_of(applier->scope.config), "Shell", array_of(instruction));
+    return json_object_set_new(config_of(applier->config), "Shell", array_of(instruction));
 }
 
 static int set_text(struct applier *applier, const struct dockerfile_instruction *instruction,
                     const char *key, struct error *error)
 {
-    char *text = NULL;
-    if (apply_expand_text(applier, instruction, &text, error) < 0)
+    const char *text = NULL;
+    if (scope_expand(&applier->scope, instruction->words[0], &text, error) < 0)
         return -1;
-    config_set_text(applier->scope.config, key, text);
-    mem_free(text);
+    config_set_text(applier->config, key, text);
     return 0;
 }
 
@@ -280,7 +267,7 @@ static int apply_stopsignal(struct applier *applier,
     (void)step;
     if (set_text(applier, instruction, "StopSignal", error) < 0)
         return -1;
-    const char *text = config_text(applier->scope.config, "StopSignal");
+    const char *text = config_text(applier->config, "StopSignal");
     return image_stop_signal(text) != 0
                ? 0
                : error_set(error, ERROR_INVALID,
@@ -305,6 +292,7 @@ static apply_verb *const verbs[] = {
     [DOCKERFILE_HEALTHCHECK] = apply_healthcheck,
     [DOCKERFILE_LABEL] = apply_label,
     [DOCKERFILE_MAINTAINER] = apply_maintainer,
+    [DOCKERFILE_ONBUILD] = apply_onbuild,
     [DOCKERFILE_RUN] = apply_run,
     [DOCKERFILE_SHELL] = apply_shell,
     [DOCKERFILE_STOPSIGNAL] = apply_stopsignal,
@@ -313,11 +301,8 @@ static apply_verb *const verbs[] = {
     [DOCKERFILE_WORKDIR] = apply_workdir,
 };
 
-int apply(struct applier *applier, const struct dockerfile_instruction *instruction,
-          struct step *step, struct error *error)
+int apply(struct applier *applier, struct step *step, struct error *error)
 {
-    ASSERT(instruction->verb != DOCKERFILE_FROM);
-    step->instruction = instruction;
-    step->mode = -1;
-    return verbs[instruction->verb](applier, instruction, step, error);
+    ASSERT(step->instruction->verb != DOCKERFILE_FROM);
+    return verbs[step->instruction->verb](applier, step->instruction, step, error);
 }

@@ -1,4 +1,4 @@
-/* Helpers shared by the instruction handlers. */
+/* Helpers shared by the instruction handlers. Strings that they return are in the plan's arena. */
 #ifndef SHOAL_BUILD_APPLY_H
 #define SHOAL_BUILD_APPLY_H
 
@@ -6,16 +6,16 @@
 
 typedef int apply_verb(struct applier *applier, const struct dockerfile_instruction *instruction,
                        struct step *step, struct error *error);
-apply_verb apply_copy, apply_run, apply_workdir;
+apply_verb apply_copy, apply_mounts, apply_run, apply_workdir;
 
-/* Returns the instruction's argv, wrapping a shell-form command in the current SHELL. */
-json_t *apply_command_of(struct applier *applier, const struct dockerfile_instruction *instruction);
-/* Resolves `path` against `directory` and removes "." and "..". The caller frees the result. */
-char *apply_join_path(const char *directory, const char *path);
-/* Returns the current WORKDIR. */
-const char *apply_directory_of(struct applier *applier);
-/* Expands the instruction's only word. An empty result is an error. */
-int apply_expand_text(struct applier *applier, const struct dockerfile_instruction *instruction,
-                      char **ret_text, struct error *error);
+/* Returns the instruction's argv. A shell-form `command` is wrapped in the current SHELL. */
+json_t *apply_command_of(struct applier *applier, const struct dockerfile_instruction *instruction,
+                         const char *command);
+/* Resolves `path` against the current WORKDIR and removes "." and "..". */
+int apply_absolute_path(struct applier *applier, const char *path, const char **ret_path,
+                        struct error *error);
+/* Resolves the stage or image that an instruction reads from. */
+int apply_origin(struct applier *applier, const char *name, const struct tree **ret_origin,
+                 struct error *error);
 
 #endif

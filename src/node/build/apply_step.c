@@ -3,144 +3,229 @@
 #include <string.h>
 
 #include "apply.h"
-#include "base/memory.h"
+#include "base/ascii.h"
+#include "dockerfile/mode.h"
+#include "files.h"
+
+int apply_absolute_path(struct applier *applier, const char *path, const char **ret_path,
+                        struct error *error)
+{
+    char joined[PATH_MAX];
+    char cleaned[PATH_MAX + 1] = "/";
+    if (path_format(joined, path[0] == '/' ? "" : config_text(applier->config, "WorkingDir"), path,
+                    error) < 0)
+        return -1;
+    (void)dockerfile_clean_path(joined, strlen(joined), cleaned + 1);
+    return plan_keep(applier->scope.build, cleaned, ret_path, error);
+}
+
+int apply_origin(struct applier *applier, const char *name, const struct tree **ret_origin,
+                 struct error *error)
+{
+    static const struct tree scratch = {.layers = NULL};
+    struct build *build = applier->scope.build;
+    const struct base *base = NULL;
+    long stage = stages_find_origin(build, name, applier->stage);
+    if (strchr(name, '$') != NULL)
+        return error_set(error, ERROR_UNSUPPORTED,
+                         "variables are not expanded in \"%.60s\"; name it with FROM ... AS NAME",
+                         name);
+    if (stage >= (long)applier->stage)
+        return error_set(error, ERROR_INVALID, "stage %.60s must be defined before this stage",
+                         name);
+    if (stage < 0 && strcmp(name, "scratch") != 0 && base_get(build, name, &base, error) < 0)
+        return -1;
+    *ret_origin = stage >= 0 ? &build->stages[stage].tree : base != NULL ? &base->tree : &scratch;
+    return 0;
+}
+
+static int keep_user(struct applier *applier, struct step *step, struct error *error)
+{
+    return plan_keep(applier->scope.build, config_text(applier->config, "User"), &step->user,
+                     error);
+}
 
 int apply_workdir(struct applier *applier, const struct dockerfile_instruction *instruction,
                   struct step *step, struct error *error)
 {
-    char *text = NULL;
-    if (apply_expand_text(applier, instruction, &text, error) < 0)
-        return -1;
+    const char *text = NULL;
     step->kind = STEP_DIRECTORY;
-    step->directory = apply_join_path(apply_directory_of(applier), text);
-    config_set_text(applier->scope.config, "WorkingDir", step->directory);
-    mem_free(text);
-    return 0;
+    if (scope_expand(&applier->scope, instruction->words[0], &text, error) < 0 ||
+        apply_absolute_path(applier, text, &step->directory, error) < 0)
+        return -1;
+    config_set_text(applier->config, "WorkingDir", text[0] == '/' ? text : step->directory);
+    return keep_user(applier, step, error);
 }
 
 int apply_run(struct applier *applier, const struct dockerfile_instruction *instruction,
               struct step *step, struct error *error)
 {
+    static const char *const networks[] = {"default", "host", "none", NULL};
     const char *network = dockerfile_flag(instruction, "network");
-    if (network != NULL && strcmp(network, "none") != 0 && strcmp(network, "host") != 0 &&
-        strcmp(network, "default") != 0)
+    if (network != NULL && !string_in_list(network, networks))
         return error_set(error, ERROR_INVALID, "--network must be default, host or none");
     step->kind = STEP_RUN;
     step->no_network = network != NULL && strcmp(network, "none") == 0;
-    if (mounts_parse(applier, instruction, &step->mounts, error) < 0)
+    if (apply_mounts(applier, instruction, step, error) < 0 ||
+        apply_absolute_path(applier, "", &step->directory, error) < 0)
         return -1;
-    step->argv = apply_command_of(applier, instruction);
-    step->env = scope_env(&applier->scope);
-    step->directory = mem_strdup(apply_directory_of(applier));
-    step->user = mem_strdup(config_text(applier->scope.config, "User"));
-    return json_array_size(step->argv) > 0
-               ? 0
-               : error_set(error, ERROR_INVALID, "the command is empty");
+    const char *command = instruction->words[0];
+    for (size_t i = 0; i < step->mounts_count; i++)
+        if (step->mounts[i].type == MOUNT_SCRIPT)
+            command = step->mounts[i].target;
+    step->argv = apply_command_of(applier, instruction, command);
+    step->env = json_copy(applier->scope.variables);
+    return instruction->words[0][0] == '\0' && instruction->heredocs_count == 0
+               ? error_set(error, ERROR_INVALID, "the command is empty")
+               : keep_user(applier, step, error);
 }
 
-static int expand_flags(struct applier *applier, const struct dockerfile_instruction *instruction,
-                        struct step *step, struct error *error)
+/* ---- COPY and ADD */
+
+/* An absent flag expands to "". */
+static int expand_flag(struct applier *applier, const struct dockerfile_instruction *instruction,
+                       const char *name, const char **ret_text, struct error *error)
 {
-    char *end = NULL;
-    char *mode = NULL;
-    const char *owner = dockerfile_flag(instruction, "chown");
-    const char *chmod_text = dockerfile_flag(instruction, "chmod");
-    if (owner != NULL && scope_expand(&applier->scope, owner, &step->owner, error) < 0)
-        return -1;
-    if (chmod_text == NULL)
-        return 0;
-    if (scope_expand(&applier->scope, chmod_text, &mode, error) < 0)
-        return -1;
-    step->mode = strtol(mode, &end, 8);
-    bool valid = mode[0] != '\0' && *end == '\0' && step->mode >= 0 && step->mode <= 07777;
-    mem_free(mode);
-    return valid ? 0
-                 : error_set(error, ERROR_INVALID, "--chmod must be an octal number, such as 0755");
+    const char *value = dockerfile_flag(instruction, name);
+    return scope_expand(&applier->scope, value != NULL ? value : "", ret_text, error);
 }
 
-static int choose_source(struct applier *applier, const char *from, struct step *step,
-                         struct error *error)
+static bool flag_is(const struct dockerfile_instruction *instruction, const char *name,
+                    const char *value)
 {
-    struct build *build = applier->scope.build;
-    char *name = NULL;
-    if (from == NULL)
-        return 0;
-    if (scope_expand(&applier->scope, from, &name, error) < 0)
-        return -1;
-    int result = 0;
-    step->from = dockerfile_find_stage(&build->dockerfile, name, applier->stage);
-    if (step->from < 0) {
-        step->from = FROM_IMAGE;
-        result = base_get(build, name, &step->base, error);
-    }
-    mem_free(name);
+    const char *given = dockerfile_flag(instruction, name);
+    return given != NULL && strcmp(given, value) == 0;
+}
+
+static int read_excludes(struct applier *applier, const struct dockerfile_instruction *instruction,
+                         struct step *step, struct error *error)
+{
+    struct buf lines = BUF_INIT;
+    for (size_t i = 0; i < instruction->flags_count; i++)
+        if (strcmp(instruction->flags[i].name, "exclude") == 0)
+            buf_printf(&lines, " %s\n", instruction->flags[i].value);
+    int result = dockerfile_ignore_parse(buf_text(&lines), lines.size_bytes,
+                                         &applier->scope.build->plan, &step->exclude, error);
+    buf_fini(&lines);
     return result;
 }
 
-static int expand_heredocs(struct applier *applier,
-                           const struct dockerfile_instruction *instruction, struct step *step,
-                           struct error *error)
+static int read_flags(struct applier *applier, const struct dockerfile_instruction *instruction,
+                      struct step *step, struct error *error)
 {
-    step->heredocs = MEM_NEW_ARRAY(char *, instruction->heredocs_count + 1);
-    for (size_t i = 0; i < instruction->heredocs_count; i++) {
-        const struct dockerfile_heredoc *heredoc = &instruction->heredocs[i];
-        if (heredoc->is_literal)
-            step->heredocs[i] = mem_strdup(heredoc->text);
-        else if (scope_expand_heredoc(&applier->scope, heredoc->text, &step->heredocs[i], error) <
-                 0)
-            return -1;
+    const char *from = dockerfile_flag(instruction, "from");
+    const char *mode = NULL;
+    const char *checksum = NULL;
+    if (expand_flag(applier, instruction, "chown", &step->user, error) < 0 ||
+        expand_flag(applier, instruction, "chmod", &mode, error) < 0 ||
+        expand_flag(applier, instruction, "checksum", &checksum, error) < 0 ||
+        (from != NULL && from[0] != '\0' && apply_origin(applier, from, &step->origin, error) < 0))
+        return -1;
+    step->mode = mode[0] != '\0' ? mode : NULL;
+    step->checksum = checksum[0] != '\0' ? checksum : NULL;
+    step->keeps_parents = flag_is(instruction, "parents", "true");
+    step->unpacks_downloads = flag_is(instruction, "unpack", "true");
+    step->unpacks_files =
+        instruction->verb == DOCKERFILE_ADD && !flag_is(instruction, "unpack", "false");
+    if (step->mode != NULL && dockerfile_chmod(mode, 0) < 0)
+        return error_set(error, ERROR_INVALID,
+                         "--chmod must be a mode such as 0755 or u=rwX,go=rX");
+    if (step->checksum != NULL && !image_digest_is_valid(checksum))
+        return error_set(error, ERROR_INVALID, "--checksum must be sha256: and 64 hex digits");
+    return read_excludes(applier, instruction, step, error);
+}
+
+/* Names a file after the last component of `path`. */
+static const char *file_name(const char *path)
+{
+    const char *name = path_base(path);
+    return name[0] == '\0' || strcmp(name, ".") == 0 || strcmp(name, "..") == 0 ? "__unnamed__"
+                                                                                : name;
+}
+
+/* Returns the decoded path of a URL, without trailing slashes. */
+static const char *url_path(struct arena *arena, const char *url)
+{
+    const char *at = strstr(url, "://") + 3;
+    char *path = arena_alloc(arena, strlen(at) + 1, 1);
+    size_t length = 0;
+    for (at += strcspn(at, "/?#"); *at != '\0' && *at != '?' && *at != '#'; at++) {
+        bool is_escape = *at == '%' && hex_digit_value(at[1]) >= 0 && hex_digit_value(at[2]) >= 0;
+        path[length++] =
+            is_escape ? (char)(hex_digit_value(at[1]) * 16 + hex_digit_value(at[2])) : *at;
+        at += is_escape ? 2 : 0;
     }
+    while (length > 0 && path[length - 1] == '/')
+        path[--length] = '\0';
+    return path;
+}
+
+static int plan_source(struct applier *applier, const struct dockerfile_instruction *instruction,
+                       const char *word, struct input *input, struct error *error)
+{
+    if (scope_expand(&applier->scope, word, &input->text, error) < 0)
+        return -1;
+    const char *text = input->text;
+    bool is_http = string_has_prefix(text, "http://") || string_has_prefix(text, "https://");
+    const char *path = is_http ? url_path(&applier->scope.build->plan, text) : "";
+    const char *extension = strrchr(path, '.');
+    if (string_has_prefix(text, "git@") || string_has_prefix(text, "git://") ||
+        string_has_prefix(text, "ssh://") || (extension != NULL && strcmp(extension, ".git") == 0))
+        return error_set(error, ERROR_UNSUPPORTED,
+                         "Git sources are not supported; use RUN git clone, or ADD an archive");
+    if (is_http && instruction->verb != DOCKERFILE_ADD)
+        return error_set(error, ERROR_INVALID, "a source cannot be a URL; use ADD");
+    input->kind = is_http ? INPUT_URL : INPUT_PATH;
+    input->name = file_name(path);
     return 0;
 }
 
-static int add_sources(struct applier *applier, const struct dockerfile_instruction *instruction,
+/* Heredocs are copied after the other sources. */
+static int plan_inputs(struct applier *applier, const struct dockerfile_instruction *instruction,
                        struct step *step, struct error *error)
 {
-    for (size_t i = 0; i + 1 < instruction->words_count; i++) {
-        char *text = NULL;
-        if (strncmp(instruction->words[i], "<<", 2) == 0 && instruction->heredocs_count > 0)
-            continue;
-        if (scope_expand(&applier->scope, instruction->words[i], &text, error) < 0)
+    step->inputs = arena_alloc(&applier->scope.build->plan,
+                               instruction->words_count + instruction->heredocs_count,
+                               sizeof(step->inputs[0]));
+    for (size_t i = 0; i + 1 < instruction->words_count; i++)
+        if ((instruction->heredocs_count == 0 || !string_has_prefix(instruction->words[i], "<<")) &&
+            plan_source(applier, instruction, instruction->words[i],
+                        &step->inputs[step->inputs_count++], error) < 0)
             return -1;
-        bool remote = strstr(text, "://") != NULL || strncmp(text, "git@", 4) == 0;
-        image_strings_add(&step->sources, text);
-        mem_free(text);
-        if (remote)
-            return error_set(error, ERROR_UNSUPPORTED,
-                             "remote sources are not supported; use RUN with curl or git");
+    for (size_t i = 0; i < instruction->heredocs_count; i++) {
+        const struct dockerfile_heredoc *heredoc = &instruction->heredocs[i];
+        struct input *input = &step->inputs[step->inputs_count++];
+        *input = (struct input){INPUT_HEREDOC, heredoc->text, file_name(heredoc->name)};
+        if (!heredoc->is_literal &&
+            scope_expand_heredoc(&applier->scope, heredoc->text, &input->text, error) < 0)
+            return -1;
     }
-    return 0;
+    return step->checksum == NULL || (step->inputs_count == 1 && step->inputs[0].kind == INPUT_URL)
+               ? 0
+               : error_set(error, ERROR_INVALID, "--checksum requires exactly one source, a URL");
 }
 
 /* Resolves the destination, keeping a trailing '/' if it names a directory. */
-static int set_target(struct applier *applier, const char *word, struct step *step,
-                      struct error *error)
+static int plan_target(struct applier *applier, const char *word, struct step *step,
+                       struct error *error)
 {
-    char *target = NULL;
-    struct buf text = BUF_INIT;
-    if (scope_expand(&applier->scope, word, &target, error) < 0)
+    char directory[PATH_MAX + 2];
+    const char *text = NULL;
+    if (scope_expand(&applier->scope, word, &text, error) < 0 ||
+        apply_absolute_path(applier, text, &step->target, error) < 0)
         return -1;
-    const char *slash = strrchr(target, '/');
-    const char *last = slash != NULL ? slash + 1 : target;
-    bool is_directory = last[0] == '\0' || strcmp(last, ".") == 0 || strcmp(last, "..") == 0;
-    char *path = apply_join_path(apply_directory_of(applier), target);
-    buf_printf(&text, "%s%s", path, is_directory && path[1] != '\0' ? "/" : "");
-    step->target = mem_strdup(buf_text(&text));
-    buf_fini(&text);
-    mem_free(path);
-    mem_free(target);
-    return 0;
+    if (path_base(text)[0] != '\0' && strcmp(path_base(text), ".") != 0)
+        return 0;
+    (void)snprintf(directory, sizeof(directory), "%s/", step->target);
+    return plan_keep(applier->scope.build, directory, &step->target, error);
 }
 
 int apply_copy(struct applier *applier, const struct dockerfile_instruction *instruction,
                struct step *step, struct error *error)
 {
     step->kind = STEP_COPY;
-    step->from = FROM_CONTEXT;
-    if (expand_flags(applier, instruction, step, error) < 0 ||
-        choose_source(applier, dockerfile_flag(instruction, "from"), step, error) < 0 ||
-        expand_heredocs(applier, instruction, step, error) < 0 ||
-        add_sources(applier, instruction, step, error) < 0)
+    if (read_flags(applier, instruction, step, error) < 0 ||
+        plan_inputs(applier, instruction, step, error) < 0)
         return -1;
-    return set_target(applier, instruction->words[instruction->words_count - 1], step, error);
+    return plan_target(applier, instruction->words[instruction->words_count - 1], step, error);
 }

@@ -16,6 +16,7 @@ void base_free(struct base *base)
     image_free(base->image);
     json_decref(base->config);
     json_decref(base->manifest);
+    tree_fini(&base->tree);
     mem_free(base);
 }
 
@@ -52,15 +53,9 @@ static int find(struct build *build, struct base *base, struct error *error)
     return result;
 }
 
-/* Rejects base images that have ONBUILD triggers or inconsistent metadata. */
+/* Rejects base images that have inconsistent metadata. */
 static int check(const struct base *base, struct error *error)
 {
-    const json_t *config = json_object_get(base->config, "config");
-    if (json_array_size(json_object_get(config, "OnBuild")) > 0)
-        return error_set(
-            error, ERROR_UNSUPPORTED,
-            "%s has ONBUILD steps, which are not supported; add them to this Dockerfile",
-            base->name);
     if (json_array_size(json_object_get(base->manifest, "layers")) !=
         json_array_size(json_object_get(json_object_get(base->config, "rootfs"), "diff_ids")))
         return error_set(error, ERROR_CORRUPT,
@@ -90,6 +85,7 @@ int base_get(struct build *build, const char *name, const struct base **ret_base
         base_free(base);
         return -1;
     }
+    tree_begin_from_image(&base->tree, base);
     MEM_GROW(build->bases, build->bases_count, build->bases_capacity);
     build->bases[build->bases_count++] = base;
     *ret_base = base;

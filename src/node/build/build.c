@@ -16,7 +16,7 @@
 #include "os/file.h"
 
 #define IGNORE_BYTES_MAX ((size_t)1 << 20)
-#define ARENA_BYTES_MAX  (DOCKERFILE_ARENA_BYTES_MAX + ((size_t)16 << 20))
+#define ARENA_BYTES_MAX  (2 * DOCKERFILE_ARENA_BYTES_MAX + ((size_t)16 << 20))
 
 int prefix_location(const struct build *build, const struct dockerfile_instruction *instruction,
                     struct error *error)
@@ -234,6 +234,8 @@ static void build_fini(struct build *build)
     fd_close(build->lock_fd);
     mem_free(build->images_dir);
     mem_free(build->work_dir);
+    json_decref(build->globals);
+    arena_fini(&build->plan);
     arena_fini(&build->arena);
 }
 
@@ -262,6 +264,8 @@ int build_image(const struct build_options *options, struct error *error)
         .lock_fd = -1,
     };
     arena_init(&build.arena, ARENA_BYTES_MAX);
+    arena_init(&build.plan, PLAN_BYTES_MAX);
+    (void)umask(022); /* The modes in an image must not depend on the caller. */
     int result = prepare(&build, error);
     if (result == 0)
         result = build_all(&build, error);

@@ -8,6 +8,7 @@
 #include <stdint.h>
 #include <sys/stat.h>
 
+#include "base/architecture.h"
 #include "build/build.h"
 #include "dockerfile/dockerfile.h"
 #include "dockerfile/ignore.h"
@@ -18,6 +19,8 @@
 #include "image/store.h"
 
 #define DIRECTORIES_DEPTH_MAX 256 /* Maximum directory depth in a layer. */
+#define PLAN_BYTES_MAX        ((size_t)64 << 20)
+#define PLATFORM              "linux/" ARCHITECTURE
 
 /* ---- source.c: a directory that COPY reads from. Paths cannot escape it. */
 
@@ -25,6 +28,9 @@ struct source {
     int fd;
     const struct dockerfile_ignore *ignore; /* NULL if nothing is ignored. */
     bool has_owners; /* Preserve file owners. True for images, false for host files. */
+    /* COPY --parents and --exclude; may be NULL. They are relative to the start of a walk. */
+    const char *include;
+    const struct dockerfile_ignore *exclude;
 };
 
 struct source_entry {
@@ -32,12 +38,21 @@ struct source_entry {
     const char *path;
     int fd; /* O_PATH descriptor of the entry. For a symbolic link, it refers to the link itself. */
     struct stat status;
-    bool leaving; /* True on a directory's second visit, which follows its contents. */
-    unsigned int depth;
+    bool leaving;        /* True on a directory's second visit, which follows its contents. */
+    bool is_only_parent; /* A directory that is filtered out, but has contents that are not. */
 };
 
 typedef int source_visit(void *context, const struct source_entry *entry, struct error *error);
 
+/* Appends the sorted names in a directory. `fd` may be an O_PATH descriptor. */
+int source_list(int fd, struct image_strings *names, struct error *error);
+/* Fails with ERROR_NOT_FOUND if `path`, which is not a pattern, is missing or ignored. */
+int source_check(const struct source *source, const char *path, struct error *error);
+/* Visits the extended attributes of an entry that a layer can store. */
+int source_each_attribute(const struct source_entry *entry,
+                          int (*visit)(void *context, const char *name, struct bytes value,
+                                       struct error *error),
+                          void *context, struct error *error);
 /* Appends the sorted paths that match `pattern`. No match is not an error. */
 int source_find(const struct source *source, const char *pattern, struct image_strings *paths,
                 struct error *error);
@@ -48,45 +63,7 @@ int source_walk(const struct source *source, const char *path, source_visit *vis
 int source_hash(const struct source *source, const char *path, struct digest *digest,
                 struct error *error);
 
-/* ---- base_image.c: a base image in the agent's store. */
-
-struct base {
-    char *name;
-    struct image *image;
-    json_t *config, *manifest;
-};
-
-/* ---- plan.c: an instruction with its variables expanded. */
-
-enum step_kind {
-    STEP_CONFIG, /* Changes only the image configuration. */
-    STEP_RUN,
-    STEP_COPY,
-    STEP_DIRECTORY, /* WORKDIR, which may create a directory. */
-};
-
-#define FROM_CONTEXT (-1L)
-#define FROM_IMAGE   (-2L)
-
-struct step {
-    const struct dockerfile_instruction *instruction;
-    enum step_kind kind;
-    json_t *argv;                 /* RUN: the command and its arguments. */
-    json_t *env;                  /* RUN: "NAME=VALUE" strings; the last duplicate wins. */
-    json_t *mounts;               /* RUN: one JSON object of options per --mount. */
-    char *directory;              /* The working directory. */
-    char *user;                   /* RUN: the user to run as. */
-    bool no_network;              /* RUN --network=none */
-    struct image_strings sources; /* COPY: source patterns. */
-    char *target;                 /* COPY: absolute destination. */
-    long from;                    /* COPY: a stage index, FROM_CONTEXT or FROM_IMAGE. */
-    const struct base *base;      /* COPY: the source image if `from` is FROM_IMAGE. */
-    char *owner;                  /* COPY --chown; may be NULL. */
-    long mode;                    /* COPY --chmod; -1 if absent. */
-    char **heredocs;              /* COPY: the expanded heredocs. */
-};
-
-/* ---- stage.c: the layers built so far. */
+/* ---- layers.c: the layers of an image, or those that a stage has built so far. */
 
 struct tree {
     struct image_strings directories; /* Layer directories, bottom first. */
@@ -98,14 +75,78 @@ struct tree {
     size_t created_count;               /* Layers that the agent does not have yet. */
 };
 
+/* ---- base_image.c: a base image in the agent's store. */
+
+struct base {
+    char *name;
+    struct image *image;
+    json_t *config, *manifest;
+    struct tree tree;
+};
+
+/* ---- plan.c: an instruction with its variables expanded. */
+
+enum step_kind {
+    STEP_CONFIG, /* Changes only the image configuration. */
+    STEP_RUN,
+    STEP_COPY,
+    STEP_DIRECTORY, /* WORKDIR, which may create a directory. */
+};
+
+/* A source of COPY or ADD. */
+struct input {
+    enum { INPUT_PATH, INPUT_URL, INPUT_HEREDOC } kind;
+    const char *text; /* A path with wildcards, a URL, or the contents. */
+    const char *name; /* The file name for a URL or heredoc. */
+};
+
+enum mount_type { MOUNT_BIND, MOUNT_CACHE, MOUNT_SECRET, MOUNT_TMPFS, MOUNT_SCRIPT };
+
+struct step_mount {
+    enum mount_type type;
+    const char *target;        /* Absolute. NULL for a secret that is only a variable. */
+    const struct tree *origin; /* A stage or image to read from; NULL for the context. */
+    const char *source;        /* A path in `origin`, or the text of a script. */
+    const char *id;            /* Identifies a cache or secret. */
+    const char *variable;      /* The variable that receives a secret, or NULL. */
+    bool is_read_only, is_required;
+    uint32_t uid, gid, mode;
+    uint64_t size_bytes; /* Size of a tmpfs; 0 for the default. */
+};
+
+/* Strings and arrays are in the plan's arena. */
+struct step {
+    const struct dockerfile_instruction *instruction;
+    enum step_kind kind;
+    const char *directory; /* RUN and WORKDIR: the working directory. */
+    const char *user;      /* Runs the command, or owns the new files; "" if not set. */
+    /* RUN */
+    json_t *argv;
+    json_t *env; /* Maps names to values. */
+    struct step_mount *mounts;
+    size_t mounts_count;
+    bool no_network;
+    /* COPY and ADD */
+    const struct tree *origin; /* A stage or image to read from; NULL for the context. */
+    struct input *inputs;
+    size_t inputs_count;
+    const char *target;          /* Absolute. Ends in '/' if it must be a directory. */
+    const char *mode, *checksum; /* May be NULL. */
+    struct dockerfile_ignore exclude;
+    bool keeps_parents, unpacks_files, unpacks_downloads;
+};
+
+/* ---- stage.c */
+
 struct stage {
     const struct dockerfile_stage *from;
     bool is_needed;
-    long parent;             /* A stage index, or FROM_IMAGE. */
+    long parent;             /* A stage index, or -1. */
     const struct base *base; /* NULL for FROM scratch. */
     json_t *config;          /* The image configuration at the end of the stage. */
+    json_t *variables;       /* The variables at the end of the stage. */
     struct step *steps;
-    size_t steps_count;
+    size_t steps_count, steps_capacity;
     struct tree tree;
     bool is_kept; /* The stage's layers are already part of an image in the archive. */
 };
@@ -130,8 +171,11 @@ struct runner;
 
 struct build {
     const struct build_options *options;
-    const char *file; /* The Dockerfile's path. */
-    struct arena arena;
+    const char *file;   /* The Dockerfile's path. */
+    struct arena arena; /* For parsing. */
+    struct arena plan;
+    size_t triggers_bytes; /* The size of the ONBUILD triggers parsed so far. */
+    json_t *globals;       /* The predefined ARGs and those before the first FROM. */
     struct dockerfile dockerfile;
     struct dockerfile_ignore ignore;
     struct source context;
@@ -173,57 +217,60 @@ void config_set_env(json_t *document, const char *name, const char *value);
 /* variables.c: the variables that are visible to an instruction. */
 struct scope {
     struct build *build;
-    json_t *config;    /* NULL before the first FROM. */
-    json_t *arguments; /* Maps ARG names to values. */
+    json_t *variables; /* Maps names to values. */
 };
-/* The caller frees `ret_text` with mem_free(). */
-int scope_expand(const struct scope *scope, const char *word, char **ret_text, struct error *error);
-int scope_expand_heredoc(const struct scope *scope, const char *text, char **ret_text,
+/* The result is in the plan's arena. */
+int scope_expand(const struct scope *scope, const char *word, const char **ret_text,
+                 struct error *error);
+int scope_expand_heredoc(const struct scope *scope, const char *text, const char **ret_text,
                          struct error *error);
-/* Declares an ARG. Its value is the first that is set of: --build-arg, `preset`, and the global ARG
- * in `outside`. */
-int scope_declare(const struct scope *scope, const char *name, const char *preset,
-                  const json_t *outside, struct error *error);
-/* Returns the predefined platform ARGs, such as TARGETARCH. */
-json_t *scope_platform(void);
-/* Returns the environment for RUN as "NAME=VALUE" strings. */
-json_t *scope_env(const struct scope *scope);
-/* Returns the proxy build arguments, such as http_proxy. The step's environment overrides them, and
- * they are not part of the cache key. */
-json_t *scope_proxies(const struct build *build);
+int scope_set(const struct scope *scope, const char *name, const char *value, struct error *error);
+/* Applies an ARG instruction. A value is the first that is set of: --build-arg, the default, and
+ * the global ARG. */
+int scope_declare(const struct scope *scope, const struct dockerfile_instruction *instruction,
+                  struct error *error);
+/* Sets the variables of an image configuration. */
+int scope_import(const struct scope *scope, json_t *config, struct error *error);
+/* Returns the predefined ARGs, such as TARGETARCH. `target` is the name of the target stage. */
+json_t *scope_predefined(const struct build *build, const char *target);
 bool scope_is_proxy(const char *name);
+/* Appends a secret's contents, or returns false if the build does not have it. */
+bool secret_find(const struct build *build, const char *id, struct buf *contents);
+/* Returns the variables of a RUN step, including proxy settings and secrets. */
+json_t *step_environment(const struct build *build, const struct step *step);
 
-/* apply.c: applies one instruction by filling in its step and updating the configuration. */
+/* apply.c: applies a step's instruction by filling in the step and updating the configuration. */
 struct applier {
     struct scope scope;
+    json_t *config;
     size_t stage;
-    const json_t *outside; /* The ARGs declared before the first FROM. */
-    bool has_command;      /* This stage has a CMD. */
+    bool has_command; /* This stage has a CMD. */
 };
-int apply(struct applier *applier, const struct dockerfile_instruction *instruction,
-          struct step *step, struct error *error);
+int apply(struct applier *applier, struct step *step, struct error *error);
+
+/* apply_mounts.c: returns the unexpanded options of a --mount flag as an object, or NULL. */
+json_t *mount_fields(const char *text, struct error *error);
+
+/* stages.c: marks the needed stages, and gives each its base and its unplanned steps. */
+int stages_select(struct build *build, struct error *error);
+/* Returns the stage that a name or number in stage `current` refers to, or -1 for an image. The
+ * result is not below `current` for a reference that is invalid. */
+long stages_find_origin(const struct build *build, const char *name, size_t current);
 
 /* Defined in run_mounts.c. */
-int mounts_parse(struct applier *applier, const struct dockerfile_instruction *instruction,
-                 json_t **ret_mounts, struct error *error);
 /* Deletes cache mounts that have not been used for a week. */
 void mounts_expire(const struct build *build);
 
 /* Defined in plan.c. */
 int plan_build(struct build *build, struct error *error);
+/* Copies `text` into the plan's arena. Fails with ERROR_LIMIT. */
+int plan_keep(struct build *build, const char *text, const char **ret_text, struct error *error);
 void stage_free_plan(struct stage *stage);
 
 /* overlay.c: overlayfs mounts in the builder's mount namespace. */
 int mount_tree(const struct build *build, const struct image_strings *directories,
                const char *upper, const char *work, const char *target, struct error *error);
 void unmount_tree(const char *target);
-
-/* copy.c: runs COPY and WORKDIR inside `root_fd`. */
-int copy_step(struct build *build, const struct step *step, const struct image_strings *directories,
-              const struct source *source, int root_fd, struct error *error);
-/* Creates a directory and its parents in the image. `ret_created` is true if it was missing. */
-int copy_create_directory(int root_fd, const char *path, int *ret_fd, bool *ret_created,
-                          struct error *error);
 
 /* Defined in run.c. */
 int runner_new(struct build *build, struct runner **ret_runner, struct error *error);
@@ -256,13 +303,11 @@ void tree_add_layer(struct tree *tree, const char *directory, json_t *layer, con
 void tree_add_empty_step(struct tree *tree, const struct step *step);
 void tree_fini(struct tree *tree);
 
-/* Defined in cache_key.c. */
-int step_key(const struct stage *stage, const struct step *step, const struct source *source,
-             char key[static IMAGE_DIGEST_BYTES_MAX], struct error *error);
-
 /* progress.c: progress output, one line per step. */
 void print_step(struct build *build, const struct step *step, const struct stage *stage);
 void print_output(struct build *build, const void *text, size_t size_bytes);
+void print_warning(struct build *build, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 void print_step_result(struct build *build, const char *what);
 void print_built(const struct build *build, const char *id);
 

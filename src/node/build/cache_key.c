@@ -1,8 +1,9 @@
-/* Computes a step's cache key, a digest of everything that its layer depends on. */
+/* Computes a step's cache key, a digest of everything that its layer depends on. As in BuildKit,
+ * that excludes secrets, proxy settings and the contents of cache mounts. */
 #include <stdlib.h>
 #include <string.h>
 
-#include "build_internal.h"
+#include "files.h"
 
 static void add_text(struct digest *digest, const char *text)
 {
@@ -16,43 +17,55 @@ static void add_json(struct digest *digest, const json_t *json)
     free(text);
 }
 
-static int add_sources(struct digest *digest, const struct step *step, const struct source *source,
-                       struct error *error)
+static int add_match(void *context, const struct input_match *match, struct error *error)
 {
-    struct image_strings paths = {.items = NULL};
-    int result = 0;
-    for (size_t i = 0; result == 0 && i < step->sources.count; i++)
-        result = source_find(source, step->sources.items[i], &paths, error);
-    for (size_t i = 0; result == 0 && i < paths.count; i++) {
-        const char *slash = strrchr(paths.items[i], '/');
-        add_text(digest, slash != NULL ? slash + 1 : paths.items[i]);
-        result = source_hash(source, paths.items[i], digest, error);
-    }
-    image_strings_fini(&paths);
-    return result;
+    add_text(context, match->name);
+    add_text(context, match->may_unpack ? "unpack" : "copy");
+    return source_hash(match->source, match->path, context, error);
 }
 
-int step_key(const struct stage *stage, const struct step *step, const struct source *source,
+static int add_mount(struct digest *digest, const struct build *build,
+                     const struct step_mount *mount, struct error *error)
+{
+    char text[96];
+    (void)snprintf(text, sizeof(text), "%d %d %u %u %o %ju", mount->type, mount->is_read_only,
+                   mount->uid, mount->gid, mount->mode, (uintmax_t)mount->size_bytes);
+    add_text(digest, text);
+    add_text(digest, mount->target);
+    add_text(digest, mount->source);
+    add_text(digest, mount->id);
+    add_text(digest, mount->variable);
+    if (mount->origin != NULL)
+        add_text(digest, mount->origin->chain);
+    else if (mount->type == MOUNT_BIND)
+        return source_hash(&build->context, mount->source, digest, error);
+    return 0;
+}
+
+int step_key(const struct stage *stage, const struct inputs *inputs,
              char key[static IMAGE_DIGEST_BYTES_MAX], struct error *error)
 {
     char text[64];
+    const struct step *step = inputs->step;
     struct digest *digest = digest_new();
-    (void)snprintf(text, sizeof(text), "1 %d %d %d %ld", step->kind, step->instruction->verb,
-                   step->no_network, step->mode);
+    int result = 0;
+    (void)snprintf(text, sizeof(text), "2 %d %d %d", step->kind, step->no_network,
+                   step->unpacks_downloads);
     add_text(digest, text);
     add_text(digest, stage->tree.chain);
     add_json(digest, step->argv);
     add_json(digest, step->env);
-    add_json(digest, step->mounts);
     add_text(digest, step->directory);
     add_text(digest, step->user);
     add_text(digest, step->target);
-    add_text(digest, step->owner);
-    for (size_t i = 0; i < step->instruction->heredocs_count && step->heredocs != NULL; i++) {
-        add_text(digest, step->instruction->heredocs[i].name);
-        add_text(digest, step->heredocs[i]);
-    }
-    int result = step->kind == STEP_COPY ? add_sources(digest, step, source, error) : 0;
+    add_text(digest, step->mode);
+    add_text(digest, step->checksum);
+    for (size_t i = 0; result == 0 && i < step->mounts_count; i++)
+        result = add_mount(digest, inputs->build, &step->mounts[i], error);
+    if (step->checksum != NULL)
+        add_text(digest, step->inputs[0].name);
+    else if (result == 0)
+        result = inputs_each(inputs, add_match, digest, error);
     digest_take(digest, key);
     digest_free(digest);
     return result;

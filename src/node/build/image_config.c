@@ -7,7 +7,8 @@
 
 json_t *config_of_scratch(void)
 {
-    return json_pack("{s:s, s:s, s:{}}", "architecture", ARCHITECTURE, "os", "linux", "config");
+    return json_pack("{s:s, s:s, s:{s:s}}", "architecture", ARCHITECTURE, "os", "linux", "config",
+                     "WorkingDir", "/");
 }
 
 json_t *config_of(json_t *document)

@@ -61,7 +61,7 @@ void tree_begin_from_image(struct tree *tree, const struct base *base)
     set_created(tree, json_object_get(base->config, "created"));
 }
 
-static void begin_from_stage(struct tree *tree, const struct tree *parent)
+static void begin_from(struct tree *tree, const struct tree *parent)
 {
     for (size_t i = 0; i < parent->directories.count; i++)
         image_strings_add(&tree->directories, parent->directories.items[i]);
@@ -76,9 +76,9 @@ static void begin_from_stage(struct tree *tree, const struct tree *parent)
 void stage_begin(const struct build *build, struct stage *stage)
 {
     if (stage->parent >= 0) {
-        begin_from_stage(&stage->tree, &build->stages[stage->parent].tree);
+        begin_from(&stage->tree, &build->stages[stage->parent].tree);
     } else if (stage->base != NULL) {
-        tree_begin_from_image(&stage->tree, stage->base);
+        begin_from(&stage->tree, &stage->base->tree);
     } else {
         stage->tree.layers = json_array();
         stage->tree.diff_ids = json_array();

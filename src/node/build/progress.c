@@ -1,5 +1,6 @@
 /* Prints build progress: one line per step with "cached" or its duration, followed by the step's
  * output. */
+#include <stdarg.h>
 #include <string.h>
 
 #include "build_internal.h"
@@ -18,6 +19,7 @@ void print_step(struct build *build, const struct step *step, const struct stage
                   source, length > SOURCE_BYTES_MAX ? "..." : "");
     (void)fflush(out);
     build->line_open = true;
+    build->output_begun = 0;
 }
 
 void print_output(struct build *build, const void *text, size_t size_bytes)
@@ -31,6 +33,19 @@ void print_output(struct build *build, const void *text, size_t size_bytes)
     (void)fflush(out);
     build->output_begun += size_bytes;
     build->line_open = ((const char *)text)[size_bytes - 1] != '\n';
+}
+
+void print_warning(struct build *build, const char *format, ...)
+{
+    struct buf text = BUF_INIT;
+    va_list arguments;
+    va_start(arguments, format);
+    buf_append_text(&text, "warning: ");
+    buf_vprintf(&text, format, arguments);
+    buf_append_byte(&text, '\n');
+    va_end(arguments);
+    print_output(build, text.data, text.size_bytes);
+    buf_fini(&text);
 }
 
 void print_built(const struct build *build, const char *id)

@@ -183,40 +183,25 @@ struct container_args {
     const char **argv, **layers;
     struct runtime_env *env;
     size_t env_count;
-    json_t *names; /* Owns the names in `env`. */
 };
 
-static void add_env(struct container_args *container_args, const json_t *env)
-{
-    for (size_t i = 0; i < json_array_size(env); i++) {
-        const char *text = json_string_value(json_array_get(env, i));
-        const char *equals = text != NULL ? strchr(text, '=') : NULL;
-        if (equals == NULL)
-            continue;
-        json_t *name = json_stringn(text, (size_t)(equals - text));
-        (void)json_array_append_new(container_args->names, name);
-        container_args->env[container_args->env_count++] =
-            (struct runtime_env){.name = json_text(name), .value = equals + 1};
-    }
-}
-
 static void build_args(const struct step *step, const struct image_strings *directories,
-                       const json_t *proxies, struct container_args *container_args)
+                       json_t *env, struct container_args *container_args)
 {
     size_t argv_count = json_array_size(step->argv);
     *container_args = (struct container_args){
         .argv = MEM_NEW_ARRAY(const char *, argv_count + 1),
         .layers = MEM_NEW_ARRAY(const char *, directories->count + 1),
-        .env = MEM_NEW_ARRAY(struct runtime_env,
-                             json_array_size(step->env) + json_array_size(proxies) + 1),
-        .names = json_array(),
+        .env = MEM_NEW_ARRAY(struct runtime_env, json_object_size(env) + 1),
     };
     for (size_t i = 0; i < argv_count; i++)
         container_args->argv[i] = json_text(json_array_get(step->argv, i));
     for (size_t i = 0; i < directories->count; i++)
         container_args->layers[i] = directories->items[directories->count - 1 - i];
-    add_env(container_args, proxies);
-    add_env(container_args, step->env);
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach(env, name, value) container_args->env[container_args->env_count++] =
+        (struct runtime_env){.name = name, .value = json_text(value)};
 }
 
 static int start(struct runner *runner, const struct step *step,
@@ -224,12 +209,12 @@ static int start(struct runner *runner, const struct step *step,
 {
     struct container_args container_args;
     struct mounts mounts;
-    if (mounts_create(runner->build, step->mounts, &mounts, error) < 0) {
+    if (mounts_create(runner->build, step, &mounts, error) < 0) {
         mounts_fini(&mounts);
         return -1;
     }
-    json_t *proxies = scope_proxies(runner->build);
-    build_args(step, directories, proxies, &container_args);
+    json_t *env = step_environment(runner->build, step);
+    build_args(step, directories, env, &container_args);
     const struct runtime_container container = {
         .name = CONTAINER,
         .layers = container_args.layers,
@@ -263,8 +248,7 @@ static int start(struct runner *runner, const struct step *step,
     mem_free(container_args.argv);
     mem_free(container_args.layers);
     mem_free(container_args.env);
-    json_decref(container_args.names);
-    json_decref(proxies);
+    json_decref(env);
     return result;
 }
 

@@ -1,4 +1,4 @@
-/* RUN --mount: directories that are visible to a step but excluded from its layer. */
+/* RUN --mount: files that are visible to a step but excluded from its layer. */
 #ifndef SHOAL_BUILD_RUN_MOUNTS_H
 #define SHOAL_BUILD_RUN_MOUNTS_H
 
@@ -9,14 +9,15 @@
 struct mounts {
     struct runtime_volume *volumes;
     struct runtime_mount *mounts;
-    char **names, **paths;
     size_t count;
+    struct arena arena;
 };
 
-/* Builds the mounts from `wanted`, which must outlive them, and creates new cache directories. Call
- * mounts_fini() even after a failure. */
-int mounts_create(const struct build *build, const json_t *wanted, struct mounts *mounts,
+/* Prepares the files of the step's mounts. Call mounts_fini() even after a failure. */
+int mounts_create(const struct build *build, const struct step *step, struct mounts *mounts,
                   struct error *error);
 void mounts_fini(struct mounts *mounts);
+/* Deletes the secrets and the copies of bind mounts, once the step has ended. */
+void mounts_remove(const struct build *build);
 
 #endif

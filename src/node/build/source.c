@@ -3,16 +3,17 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
-#include "build_internal.h"
+#include "base/ascii.h"
+#include "files.h"
 #include "os/file.h"
 #include "runtime/root.h"
 
 #define PIECE_BYTES ((size_t)256 << 10)
 
-/* Lists a directory's entries in sorted order. `fd` may be an O_PATH descriptor. */
-static int list_names(int fd, struct image_strings *names, struct error *error)
+int source_list(int fd, struct image_strings *names, struct error *error)
 {
     int copy = openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *dir = copy < 0 ? NULL : fdopendir(copy);
@@ -51,26 +52,40 @@ struct finder {
     char path[PATH_MAX]; /* The part matched so far. */
 };
 
-static bool is_directory(const struct source *source, const char *path)
+static int note_entry(void *context, const struct source_entry *entry, struct error *error)
 {
-    struct stat status;
-    int fd = root_open(source->fd, path, false);
-    bool found = fd >= 0 && fstat(fd, &status) == 0 && S_ISDIR(status.st_mode);
-    fd_close(fd);
-    return found;
+    (void)entry;
+    (void)error;
+    *(bool *)context = true;
+    return 0;
 }
 
-/* Adds the current path unless it is ignored. An ignored directory is still added if there are "!"
- * patterns, because they may include files in it. */
-static void take(struct finder *finder)
+/* Returns true unless the path is missing or ignored. An ignored directory counts if a "!" pattern
+ * includes something in it. */
+static bool is_present(const struct source *source, const char *path)
 {
-    const struct source *source = finder->source;
-    const char *path = finder->path[0] != '\0' ? finder->path : ".";
-    int fd = root_open(source->fd, path, false);
-    if (fd >= 0 && (!is_ignored(source, finder->path) ||
-                    (source->ignore->has_exceptions && is_directory(source, path))))
-        image_strings_add(finder->paths, path);
-    fd_close(fd);
+    char resolved[PATH_MAX];
+    struct error ignored = ERROR_INIT;
+    bool has_entries = false;
+    mode_t type = path_type(source->fd, path);
+    if (type == 0 || path_resolve(source->fd, path, resolved, &ignored) < 0)
+        return false;
+    if (resolved[0] == '\0' || (!is_ignored(source, path) && !is_ignored(source, resolved + 1)))
+        return true;
+    if (S_ISDIR(type))
+        (void)source_walk(source, path, note_entry, &has_entries, &ignored);
+    return has_entries;
+}
+
+int source_check(const struct source *source, const char *path, struct error *error)
+{
+    return is_present(source, path)
+               ? 0
+               : error_set(error, ERROR_NOT_FOUND, "\"%s\" not found in %s%s", path,
+                           source->has_owners ? "the stage or image" : "the build context",
+                           source->ignore != NULL && source->ignore->count > 0
+                               ? ", or excluded by .dockerignore"
+                               : "");
 }
 
 /* Matches the pattern `rest` below the current path. Recurses once per component, at most
@@ -82,7 +97,8 @@ static int find_below(struct finder *finder, const char *rest, struct error *err
     rest += strspn(rest, "/");
     size_t length = strcspn(rest, "/");
     if (length == 0) {
-        take(finder);
+        if (is_present(finder->source, finder->path))
+            image_strings_add(finder->paths, path_bytes > 0 ? finder->path : ".");
         return 0;
     }
     if (length >= sizeof(component))
@@ -94,9 +110,9 @@ static int find_below(struct finder *finder, const char *rest, struct error *err
     int result = 0;
     if (!dockerfile_is_pattern(component))
         image_strings_add(&names, component);
-    else if (is_directory(finder->source, path_bytes > 0 ? finder->path : ".")) {
+    else if (S_ISDIR(path_type(finder->source->fd, finder->path))) {
         int fd = root_open(finder->source->fd, path_bytes > 0 ? finder->path : ".", false);
-        result = list_names(fd, &names, error);
+        result = source_list(fd, &names, error);
         fd_close(fd);
     }
     for (size_t i = 0; result == 0 && i < names.count; i++) {
@@ -129,6 +145,15 @@ int source_find(const struct source *source, const char *pattern, struct image_s
 
 /* ---- Walking */
 
+/* A directory that the walk is in. One that is filtered out is visited only when something in it
+ * is. */
+struct ancestor {
+    struct ancestor *parent;
+    struct source_entry entry;
+    size_t path_bytes;
+    bool is_visited;
+};
+
 struct walk {
     const struct source *source;
     source_visit *visit;
@@ -137,30 +162,75 @@ struct walk {
     /* Length of the part of `path` where the walk started, including its '/'. */
     size_t start_bytes;
     unsigned int depth;
+    struct ancestor *ancestor;
 };
 
 static int walk_directory(struct walk *walk, int dir_fd, struct error *error);
 
+static bool is_excluded(const struct dockerfile_ignore *patterns, const char *path,
+                        bool *may_contain)
+{
+    bool excluded = patterns != NULL && dockerfile_ignores(patterns, path);
+    *may_contain = *may_contain && (!excluded || patterns->has_exceptions);
+    return excluded;
+}
+
+/* Returns true if the current path passes the filters. `ret_may_contain` is false if nothing below
+ * it can. */
+static bool is_selected(const struct walk *walk, bool *ret_may_contain)
+{
+    const char *relative = walk->path + walk->start_bytes;
+    const char *include = walk->source->include;
+    const struct dockerfile_ignore included = {.patterns = &include, .count = 1};
+    size_t literal_bytes = include != NULL ? strcspn(include, "*?[\\") : 0;
+    size_t compared_bytes = strnlen(relative, literal_bytes);
+    *ret_may_contain = include == NULL || strncmp(include, relative, compared_bytes) == 0;
+    bool is_ignored = is_excluded(walk->source->ignore, walk->path, ret_may_contain);
+    return !is_excluded(walk->source->exclude, relative, ret_may_contain) && !is_ignored &&
+           (include == NULL || dockerfile_ignores(&included, relative));
+}
+
+/* Visits the pending directories from the top down, and then the current entry. */
+static int visit_pending(struct walk *walk, struct error *error)
+{
+    int result = 0;
+    while (result == 0 && !walk->ancestor->is_visited) {
+        struct ancestor *top = walk->ancestor;
+        while (top->parent != NULL && !top->parent->is_visited)
+            top = top->parent;
+        char saved = walk->path[top->path_bytes];
+        walk->path[top->path_bytes] = '\0';
+        top->is_visited = true;
+        result = walk->visit(walk->context, &top->entry, error);
+        walk->path[top->path_bytes] = saved;
+    }
+    return result;
+}
+
 static int walk_one(struct walk *walk, int dir_fd, const char *name, struct error *error)
 {
-    struct source_entry entry = {.path = walk->path + walk->start_bytes, .depth = walk->depth};
-    bool ignored = is_ignored(walk->source, walk->path);
-    if (ignored && !walk->source->ignore->has_exceptions)
+    struct ancestor current = {.parent = walk->ancestor, .path_bytes = strlen(walk->path)};
+    struct source_entry *entry = &current.entry;
+    bool may_contain = false;
+    entry->path = walk->path + walk->start_bytes;
+    entry->is_only_parent = !is_selected(walk, &may_contain);
+    if (entry->is_only_parent && !may_contain)
         return 0;
-    entry.fd = openat(dir_fd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-    if (entry.fd < 0 || fstat(entry.fd, &entry.status) < 0) {
-        (void)error_set_errno(error, errno, "%s", walk->path);
-        fd_close(entry.fd);
-        return -1;
+    entry->fd = openat(dir_fd, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    int result = entry->fd < 0 || fstat(entry->fd, &entry->status) < 0
+                     ? error_set_errno(error, errno, "%s", walk->path)
+                     : 0;
+    walk->ancestor = &current;
+    if (result == 0 && !entry->is_only_parent)
+        result = visit_pending(walk, error);
+    if (result == 0 && S_ISDIR(entry->status.st_mode)) {
+        result = walk_directory(walk, entry->fd, error);
+        entry->leaving = true;
+        if (result == 0 && current.is_visited)
+            result = walk->visit(walk->context, entry, error);
     }
-    int result = ignored ? 0 : walk->visit(walk->context, &entry, error);
-    if (result == 0 && S_ISDIR(entry.status.st_mode)) {
-        result = walk_directory(walk, entry.fd, error);
-        entry.leaving = true;
-        if (result == 0 && !ignored)
-            result = walk->visit(walk->context, &entry, error);
-    }
-    fd_close(entry.fd);
+    walk->ancestor = current.parent;
+    fd_close(entry->fd);
     return result;
 }
 
@@ -172,7 +242,7 @@ static int walk_directory(struct walk *walk, int dir_fd, struct error *error)
     if (++walk->depth >= DIRECTORIES_DEPTH_MAX)
         return error_set(error, ERROR_LIMIT, "directories are nested more than %d levels deep",
                          DIRECTORIES_DEPTH_MAX);
-    int result = list_names(dir_fd, &names, error);
+    int result = source_list(dir_fd, &names, error);
     for (size_t i = 0; result == 0 && i < names.count; i++) {
         result = join(walk->path, path_bytes, names.items[i], error);
         if (result == 0)
@@ -189,18 +259,45 @@ int source_walk(const struct source *source, const char *path, source_visit *vis
 {
     struct walk walk = {.source = source, .visit = visit, .context = context};
     struct source_entry entry = {.path = ""};
+    char resolved[PATH_MAX];
+    if (path_resolve(source->fd, path, resolved, error) < 0)
+        return -1;
     entry.fd = root_open(source->fd, path, false);
     int result = entry.fd < 0 || fstat(entry.fd, &entry.status) < 0
                      ? error_set_errno(error, errno, "%s", path)
                      : 0;
-    if (result == 0 && strcmp(path, ".") != 0)
-        result = join(walk.path, 0, path, error);
+    if (result == 0 && resolved[0] != '\0')
+        result = join(walk.path, 0, resolved + 1, error);
     walk.start_bytes = walk.path[0] != '\0' ? strlen(walk.path) + 1 : 0;
     if (result == 0)
         result = S_ISDIR(entry.status.st_mode) ? walk_directory(&walk, entry.fd, error)
                                                : visit(context, &entry, error);
     fd_close(entry.fd);
     return result;
+}
+
+int source_each_attribute(const struct source_entry *entry,
+                          int (*visit)(void *context, const char *name, struct bytes value,
+                                       struct error *error),
+                          void *context, struct error *error)
+{
+    static char names[XATTR_LIST_MAX];
+    static uint8_t value[XATTR_SIZE_MAX];
+    char path[FD_PATH_BYTES_MAX];
+    ssize_t names_bytes = S_ISREG(entry->status.st_mode) || S_ISDIR(entry->status.st_mode)
+                              ? listxattr(fd_path(entry->fd, path), names, sizeof(names))
+                              : 0;
+    for (ssize_t at = 0; at < names_bytes; at += (ssize_t)strlen(names + at) + 1) {
+        const char *name = names + at;
+        if (strcmp(name, "security.capability") != 0 &&
+            (!string_has_prefix(name, "user.") || string_has_prefix(name, "user.overlay.")))
+            continue;
+        ssize_t size_bytes = getxattr(path, name, value, sizeof(value));
+        if (size_bytes >= 0 &&
+            visit(context, name, (struct bytes){value, (size_t)size_bytes}, error) < 0)
+            return -1;
+    }
+    return 0;
 }
 
 /* ---- Hashing */
@@ -220,6 +317,15 @@ static int hash_contents(struct digest *digest, int path_fd, struct error *error
     return result;
 }
 
+static int hash_attribute(void *context, const char *name, struct bytes value, struct error *error)
+{
+    (void)error;
+    digest_add(context, name, strlen(name) + 1);
+    digest_add(context, &value.size_bytes, sizeof(value.size_bytes));
+    digest_add(context, value.data, value.size_bytes);
+    return 0;
+}
+
 struct hashing {
     struct digest *digest;
     bool has_owners;
@@ -227,16 +333,17 @@ struct hashing {
 
 static int hash_entry(void *context, const struct source_entry *entry, struct error *error)
 {
-    char text[PATH_MAX + 64];
+    char text[PATH_MAX + 96];
     const struct hashing *hashing = context;
     struct digest *digest = hashing->digest;
     const struct stat *status = &entry->status;
     if (entry->leaving)
         return 0;
     int length =
-        snprintf(text, sizeof(text), "%s\n%o %u %u %lld\n", entry->path, status->st_mode,
-                 hashing->has_owners ? status->st_uid : 0, hashing->has_owners ? status->st_gid : 0,
-                 S_ISREG(status->st_mode) ? (long long)status->st_size : 0);
+        snprintf(text, sizeof(text), "%s%c%o %d %u %u %lld\n", entry->path, 0, status->st_mode,
+                 entry->is_only_parent, hashing->has_owners ? status->st_uid : 0,
+                 hashing->has_owners ? status->st_gid : 0,
+                 S_ISDIR(status->st_mode) ? 0 : (long long)status->st_size);
     digest_add(digest, text, (size_t)length);
     if (S_ISREG(status->st_mode) && hash_contents(digest, entry->fd, error) < 0)
         return error_prefix(error, "%s", entry->path);
@@ -244,7 +351,7 @@ static int hash_entry(void *context, const struct source_entry *entry, struct er
         ssize_t size_bytes = readlinkat(entry->fd, "", text, sizeof(text));
         digest_add(digest, text, size_bytes > 0 ? (size_t)size_bytes : 0);
     }
-    return 0;
+    return source_each_attribute(entry, hash_attribute, digest, error);
 }
 
 int source_hash(const struct source *source, const char *path, struct digest *digest,

@@ -6,53 +6,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "build_internal.h"
+#include "files.h"
 #include "os/clock.h"
-#include "runtime/root.h"
-
-/* ---- COPY sources */
-
-static void from_path(const struct build *build, char path[static PATH_MAX])
-{
-    (void)snprintf(path, PATH_MAX, "%s/from", build->work_dir);
-}
-
-static int open_source(struct build *build, const struct step *step, struct source *ret_source,
-                       struct error *error)
-{
-    char path[PATH_MAX];
-    struct tree tree = {.layers = NULL};
-    if (step->from == FROM_CONTEXT) {
-        *ret_source = build->context;
-        return 0;
-    }
-    if (step->from == FROM_IMAGE)
-        tree_begin_from_image(&tree, step->base);
-    from_path(build, path);
-    int result = mount_tree(build,
-                            step->from == FROM_IMAGE ? &tree.directories
-                                                     : &build->stages[step->from].tree.directories,
-                            NULL, NULL, path, error);
-    tree_fini(&tree);
-    if (result < 0)
-        return -1;
-    *ret_source =
-        (struct source){.fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC), .has_owners = true};
-    return 0;
-}
-
-static void close_source(const struct build *build, const struct step *step,
-                         const struct source *source)
-{
-    char path[PATH_MAX];
-    if (step->from == FROM_CONTEXT)
-        return;
-    (void)close(source->fd);
-    from_path(build, path);
-    unmount_tree(path);
-}
-
-/* ---- Running steps */
+#include "os/file.h"
+#include "run_mounts.h"
 
 /* Creates an overlayfs upper directory with the owner and mode of the layer below. */
 static int create_upper(struct build *build, const struct tree *tree, char upper[static PATH_MAX],
@@ -71,79 +28,30 @@ static int create_upper(struct build *build, const struct tree *tree, char upper
 }
 
 /* Runs a COPY or WORKDIR step. */
-static int change_files(struct build *build, const struct stage *stage, const struct step *step,
-                        const struct source *source, const char *upper, const char *work,
-                        struct error *error)
+static int change_files(const struct stage *stage, const struct inputs *inputs, const char *upper,
+                        const char *work, struct error *error)
 {
     char root[PATH_MAX];
-    const struct image_strings *directories = &stage->tree.directories;
-    (void)snprintf(root, sizeof(root), "%s/root", build->work_dir);
-    if (mount_tree(build, directories, upper, work, root, error) < 0)
+    (void)snprintf(root, sizeof(root), "%s/root", inputs->build->work_dir);
+    if (mount_tree(inputs->build, &stage->tree.directories, upper, work, root, error) < 0)
         return -1;
     int root_fd = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    int result = 0;
-    if (step->kind == STEP_COPY) {
-        result = copy_step(build, step, directories, source, root_fd, error);
-    } else {
-        bool created = false;
-        int fd = -1;
-        result = copy_create_directory(root_fd, step->directory, &fd, &created, error);
-        if (result == 0)
-            (void)close(fd);
-    }
-    (void)close(root_fd);
+    int result = copy_step(inputs, &stage->tree, root_fd, error);
+    fd_close(root_fd);
     unmount_tree(root);
     return result;
-}
-
-/* Mount points that the runtime creates. They are removed from the layer if the image lacked
- * them. */
-static const char *const stubs[] = {"etc/hostname", "etc/hosts", "etc/resolv.conf", "etc", "dev",
-                                    "proc",         "sys"};
-#define STUBS_COUNT (sizeof(stubs) / sizeof(stubs[0]))
-
-static int find_stubs(const struct build *build, const struct image_strings *directories,
-                      bool missing[static STUBS_COUNT], struct error *error)
-{
-    char root[PATH_MAX];
-    (void)snprintf(root, sizeof(root), "%s/root", build->work_dir);
-    for (size_t i = 0; i < STUBS_COUNT; i++)
-        missing[i] = true;
-    if (directories->count == 0)
-        return 0;
-    if (mount_tree(build, directories, NULL, NULL, root, error) < 0)
-        return -1;
-    int root_fd = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    for (size_t i = 0; i < STUBS_COUNT; i++) {
-        struct stat status;
-        missing[i] = fstatat(root_fd, stubs[i], &status, AT_SYMLINK_NOFOLLOW) < 0;
-    }
-    (void)close(root_fd);
-    unmount_tree(root);
-    return 0;
-}
-
-static void drop_stubs(const char *upper, const bool missing[static STUBS_COUNT])
-{
-    struct stat status;
-    int fd = open(upper, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    for (size_t i = 0; i < STUBS_COUNT; i++)
-        if (missing[i] && fstatat(fd, stubs[i], &status, AT_SYMLINK_NOFOLLOW) == 0 &&
-            (S_ISDIR(status.st_mode) || (S_ISREG(status.st_mode) && status.st_size == 0)))
-            (void)unlinkat(fd, stubs[i], S_ISDIR(status.st_mode) ? AT_REMOVEDIR : 0);
-    (void)close(fd);
 }
 
 static int run(struct build *build, const struct stage *stage, const struct step *step,
                const char *upper, struct error *error)
 {
-    bool missing[STUBS_COUNT];
+    struct image_strings stubs = {.items = NULL};
     struct image_strings directories = {.items = NULL};
     char empty[PATH_MAX];
     (void)snprintf(empty, sizeof(empty), "%s/empty", build->work_dir);
     if (build->runner == NULL && runner_new(build, &build->runner, error) < 0)
         return -1;
-    if (find_stubs(build, &stage->tree.directories, missing, error) < 0)
+    if (stubs_find(build, step, &stage->tree, &stubs, error) < 0)
         return -1;
     if (stage->tree.directories.count == 0)
         image_strings_add(&directories, empty);
@@ -151,9 +59,11 @@ static int run(struct build *build, const struct stage *stage, const struct step
         image_strings_add(&directories, stage->tree.directories.items[i]);
     int result = rmdir(upper) < 0 ? error_set_errno(error, errno, "%s", upper)
                                   : runner_run(build->runner, step, &directories, upper, error);
-    image_strings_fini(&directories);
+    mounts_remove(build);
     if (result == 0)
-        drop_stubs(upper, missing);
+        stubs_remove(&stubs, upper);
+    image_strings_fini(&directories);
+    image_strings_fini(&stubs);
     return result;
 }
 
@@ -181,16 +91,15 @@ static json_t *history_entry(const struct step *step, const char *key)
 }
 
 static int do_step(struct build *build, struct stage *stage, const struct step *step,
-                   const struct source *source, const char *key, struct error *error)
+                   const struct inputs *inputs, const char *key, struct error *error)
 {
     char upper[PATH_MAX];
     char work[PATH_MAX];
     struct image_created_layer created;
     if (create_upper(build, &stage->tree, upper, work, error) < 0)
         return -1;
-    int result = step->kind == STEP_RUN
-                     ? run(build, stage, step, upper, error)
-                     : change_files(build, stage, step, source, upper, work, error);
+    int result = step->kind == STEP_RUN ? run(build, stage, step, upper, error)
+                                        : change_files(stage, inputs, upper, work, error);
     if (result < 0 || check_directories(&stage->tree, error) < 0 ||
         image_archive_add_layer(&build->archive, upper, &created, error) < 0)
         return -1;
@@ -222,37 +131,31 @@ static bool take_cached(const struct build *build, struct stage *stage, const ch
 /* Returns true if `path` exists in the stage, in which case WORKDIR adds no layer. */
 static bool has_directory(const struct build *build, const struct stage *stage, const char *path)
 {
-    char root[PATH_MAX];
+    struct source root;
     struct error ignored = ERROR_INIT;
-    (void)snprintf(root, sizeof(root), "%s/root", build->work_dir);
-    if (strcmp(path, "/") == 0)
-        return true;
-    if (stage->tree.directories.count == 0 ||
-        mount_tree(build, &stage->tree.directories, NULL, NULL, root, &ignored) < 0)
+    if (source_open(build, &stage->tree, &root, &ignored) < 0)
         return false;
-    int root_fd = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    int fd = root_open(root_fd, path, false);
-    bool found = fd >= 0;
-    if (found)
-        (void)close(fd);
-    (void)close(root_fd);
-    unmount_tree(root);
+    bool found = S_ISDIR(path_type(root.fd, path));
+    source_close(build, &root);
     return found;
 }
 
 static int finish_step(struct build *build, struct stage *stage, const struct step *step,
-                       const struct source *source, struct error *error)
+                       const struct inputs *inputs, struct error *error)
 {
     char key[IMAGE_DIGEST_BYTES_MAX];
     char took[32];
-    if (step_key(stage, step, source, key, error) < 0)
+    uint64_t before_ms = monotonic_ms();
+    /* A download with a checksum is needed only if the layer is not cached. */
+    if ((step->checksum == NULL && inputs_fetch(inputs, error) < 0) ||
+        step_key(stage, inputs, key, error) < 0)
         return -1;
     if (take_cached(build, stage, key)) {
         print_step_result(build, "cached");
         return 0;
     }
-    uint64_t before_ms = monotonic_ms();
-    if (do_step(build, stage, step, source, key, error) < 0)
+    if ((step->checksum != NULL && inputs_fetch(inputs, error) < 0) ||
+        do_step(build, stage, step, inputs, key, error) < 0)
         return -1;
     (void)snprintf(took, sizeof(took), "%.1f s", (double)(monotonic_ms() - before_ms) / 1000);
     print_step_result(build, took);
@@ -262,7 +165,7 @@ static int finish_step(struct build *build, struct stage *stage, const struct st
 static int run_step(struct build *build, struct stage *stage, const struct step *step,
                     struct error *error)
 {
-    struct source source = {.fd = -1};
+    struct inputs inputs;
     print_step(build, step, stage);
     if (step->kind == STEP_CONFIG ||
         (step->kind == STEP_DIRECTORY && has_directory(build, stage, step->directory))) {
@@ -270,11 +173,10 @@ static int run_step(struct build *build, struct stage *stage, const struct step 
         print_step_result(build, "");
         return 0;
     }
-    if (step->kind == STEP_COPY && open_source(build, step, &source, error) < 0)
-        return -1;
-    int result = finish_step(build, stage, step, &source, error);
-    if (step->kind == STEP_COPY)
-        close_source(build, step, &source);
+    int result = inputs_open(build, step, &inputs, error) < 0
+                     ? -1
+                     : finish_step(build, stage, step, &inputs, error);
+    inputs_close(&inputs);
     return result;
 }
 

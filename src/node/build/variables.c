@@ -1,3 +1,7 @@
+/* The variables that ARG and ENV define. A stage has one set of them, in which the last definition
+ * wins; only those of ENV are also stored in the image. */
+#include <sodium.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/architecture.h"
@@ -6,35 +10,38 @@
 #include "build_internal.h"
 #include "dockerfile/expand.h"
 
+#define VARIABLES_MAX 1024
+
 /* Proxy variables, which need no ARG and are not part of the cache key (Dockerfile reference,
  * "Predefined ARGs"). */
-static const char *const proxies[] = {"HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy",
-                                      "FTP_PROXY",  "ftp_proxy",  "NO_PROXY",    "no_proxy",
-                                      "ALL_PROXY",  "all_proxy"};
+static const char *const proxies[][2] = {{"HTTP_PROXY", "http_proxy"},
+                                         {"HTTPS_PROXY", "https_proxy"},
+                                         {"FTP_PROXY", "ftp_proxy"},
+                                         {"NO_PROXY", "no_proxy"},
+                                         {"ALL_PROXY", "all_proxy"}};
+#define PROXIES_COUNT (sizeof(proxies) / sizeof(proxies[0]))
 
 bool scope_is_proxy(const char *name)
 {
-    for (size_t i = 0; i < sizeof(proxies) / sizeof(proxies[0]); i++)
-        if (strcmp(proxies[i], name) == 0)
+    for (size_t i = 0; i < PROXIES_COUNT; i++)
+        if (strcmp(proxies[i][0], name) == 0 || strcmp(proxies[i][1], name) == 0)
             return true;
     return false;
 }
 
 static const char *lookup_variable(void *context, const char *name)
 {
-    const struct scope *scope = context;
-    const char *value = scope->config != NULL ? config_env(scope->config, name) : NULL;
-    return value != NULL ? value : json_string_value(json_object_get(scope->arguments, name));
+    return json_string_value(json_object_get(context, name));
 }
 
 static int expand_with(const struct scope *scope,
                        int (*expand)(const char *text, const struct dockerfile_values *values,
                                      struct buf *out, struct error *error),
-                       const char *word, char **ret_text, struct error *error)
+                       const char *word, const char **ret_text, struct error *error)
 {
-    struct scope copy = *scope;
-    const struct dockerfile_values values = {
-        .lookup = lookup_variable, .context = &copy, .escape = scope->build->dockerfile.escape};
+    const struct dockerfile_values values = {.lookup = lookup_variable,
+                                             .context = scope->variables,
+                                             .escape = scope->build->dockerfile.escape};
     struct buf text = BUF_INIT;
     int result = expand(word, &values, &text, error);
     json_t *checked = result == 0 ? json_string(buf_text(&text)) : NULL;
@@ -42,74 +49,120 @@ static int expand_with(const struct scope *scope,
         result =
             error_set(error, ERROR_INVALID, "a value is not valid UTF-8 after variable expansion");
     if (result == 0)
-        *ret_text = mem_strdup(buf_text(&text));
+        result = plan_keep(scope->build, buf_text(&text), ret_text, error);
     json_decref(checked);
     buf_fini(&text);
     return result;
 }
 
-int scope_expand(const struct scope *scope, const char *word, char **ret_text, struct error *error)
+int scope_expand(const struct scope *scope, const char *word, const char **ret_text,
+                 struct error *error)
 {
     return expand_with(scope, dockerfile_expand, word, ret_text, error);
 }
 
-int scope_expand_heredoc(const struct scope *scope, const char *text, char **ret_text,
+int scope_expand_heredoc(const struct scope *scope, const char *text, const char **ret_text,
                          struct error *error)
 {
     return expand_with(scope, dockerfile_expand_heredoc, text, ret_text, error);
 }
 
-int scope_declare(const struct scope *scope, const char *name, const char *preset,
-                  const json_t *outside, struct error *error)
+int scope_set(const struct scope *scope, const char *name, const char *value, struct error *error)
 {
-    json_t *value = json_object_get(scope->build->options->arguments, name);
-    char *text = NULL;
-    if (value != NULL)
-        return json_object_set(scope->arguments, name, value);
-    if (preset == NULL) {
-        value = json_object_get(outside, name);
-        return value != NULL ? json_object_set(scope->arguments, name, value) : 0;
+    (void)json_object_set_new(scope->variables, name, json_string(value));
+    return json_object_size(scope->variables) <= VARIABLES_MAX
+               ? 0
+               : error_set(error, ERROR_LIMIT, "a stage is limited to %d variables", VARIABLES_MAX);
+}
+
+int scope_declare(const struct scope *scope, const struct dockerfile_instruction *instruction,
+                  struct error *error)
+{
+    const struct build *build = scope->build;
+    for (size_t i = 0; i < instruction->words_count; i += 2) {
+        const char *name = instruction->words[i];
+        const char *preset = instruction->words[i + 1];
+        const char *value = json_string_value(json_object_get(build->options->arguments, name));
+        if (value == NULL && preset == NULL)
+            value = json_string_value(json_object_get(build->globals, name));
+        if (value == NULL && preset != NULL && scope_expand(scope, preset, &value, error) < 0)
+            return -1;
+        if (value != NULL && scope_set(scope, name, value, error) < 0)
+            return -1;
     }
-    if (scope_expand(scope, preset, &text, error) < 0)
-        return -1;
-    (void)json_object_set_new(scope->arguments, name, json_string(text));
-    mem_free(text);
     return 0;
 }
 
-json_t *scope_platform(void)
+int scope_import(const struct scope *scope, json_t *config, struct error *error)
 {
-    static const char platform[] = "linux/" ARCHITECTURE;
-    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "TARGETPLATFORM", platform, "TARGETOS",
-                     "linux", "TARGETARCH", ARCHITECTURE, "BUILDPLATFORM", platform, "BUILDOS",
-                     "linux", "BUILDARCH", ARCHITECTURE);
+    const json_t *env = json_object_get(config_of(config), "Env");
+    int result = 0;
+    for (size_t i = 0; result == 0 && i < json_array_size(env); i++) {
+        char *name = mem_strdup(json_text(json_array_get(env, i)));
+        char *value = name;
+        (void)strsep(&value, "=");
+        result = scope_set(scope, name, value != NULL ? value : "", error);
+        mem_free(name);
+    }
+    return result;
 }
 
-static void add_env(json_t *env, const char *name, const char *value)
+json_t *scope_predefined(const struct build *build, const char *target)
 {
-    struct buf text = BUF_INIT;
-    buf_printf(&text, "%s=%s", name, value);
-    (void)json_array_append_new(env, json_string(buf_text(&text)));
-    buf_fini(&text);
+    static const char *const predefined[][2] = {
+        {"BUILDPLATFORM", PLATFORM}, {"BUILDOS", "linux"},         {"BUILDARCH", ARCHITECTURE},
+        {"BUILDVARIANT", ""},        {"BUILDOSVERSION", ""},       {"TARGETPLATFORM", PLATFORM},
+        {"TARGETOS", "linux"},       {"TARGETARCH", ARCHITECTURE}, {"TARGETVARIANT", ""},
+        {"TARGETOSVERSION", ""}};
+    json_t *variables = json_pack("{s:s}", "TARGETSTAGE", target[0] != '\0' ? target : "default");
+    for (size_t i = 0; i < sizeof(predefined) / sizeof(predefined[0]); i++)
+        (void)json_object_set_new(variables, predefined[i][0], json_string(predefined[i][1]));
+    (void)json_object_update_existing(variables, build->options->arguments);
+    return variables;
 }
 
-json_t *scope_env(const struct scope *scope)
+/* ---- The environment of a RUN step */
+
+bool secret_find(const struct build *build, const char *id, struct buf *contents)
 {
-    const char *name = NULL;
-    json_t *value = NULL;
-    json_t *env = json_array();
-    json_object_foreach(scope->arguments, name, value) add_env(env, name, json_text(value));
-    (void)json_array_extend(env, json_object_get(config_of(scope->config), "Env"));
-    return env;
+    const char *text = json_string_value(json_object_get(build->options->secrets, id));
+    if (text == NULL)
+        return false;
+    size_t size_bytes = strlen(text);
+    uint8_t *data = mem_alloc(size_bytes + 1, 1);
+    bool is_valid = sodium_base642bin(data, size_bytes, text, size_bytes, NULL, &size_bytes, NULL,
+                                      sodium_base64_VARIANT_ORIGINAL) == 0;
+    if (is_valid)
+        buf_append(contents, data, size_bytes);
+    mem_free(data);
+    return is_valid;
 }
 
-json_t *scope_proxies(const struct build *build)
+/* Without a build argument, a step uses the node's setting, unless that contains credentials. */
+static const char *proxy_value(const struct build *build, const char *const names[static 2])
 {
-    json_t *env = json_array();
-    for (size_t i = 0; i < sizeof(proxies) / sizeof(proxies[0]); i++) {
-        const json_t *value = json_object_get(build->options->arguments, proxies[i]);
-        if (value != NULL)
-            add_env(env, proxies[i], json_text(value));
+    for (size_t i = 2; i > 0; i--)
+        if (json_object_get(build->options->arguments, names[i - 1]) != NULL)
+            return json_text(json_object_get(build->options->arguments, names[i - 1]));
+    const char *value = getenv(names[0]) != NULL ? getenv(names[0]) : getenv(names[1]);
+    return value != NULL && strchr(value, '@') == NULL ? value : "";
+}
+
+json_t *step_environment(const struct build *build, const struct step *step)
+{
+    json_t *env = json_object();
+    for (size_t i = 0; i < PROXIES_COUNT; i++) {
+        const char *value = proxy_value(build, proxies[i]);
+        for (size_t j = 0; j < 2 && value[0] != '\0'; j++)
+            (void)json_object_set_new(env, proxies[i][j], json_string(value));
+    }
+    (void)json_object_update(env, step->env);
+    for (size_t i = 0; i < step->mounts_count; i++) {
+        const struct step_mount *mount = &step->mounts[i];
+        struct buf value = BUF_INIT;
+        if (mount->variable != NULL && secret_find(build, mount->id, &value))
+            (void)json_object_set_new(env, mount->variable, json_string_nocheck(buf_text(&value)));
+        buf_fini(&value);
     }
     return env;
 }

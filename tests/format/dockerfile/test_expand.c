@@ -52,7 +52,13 @@ static const struct {
     {"a$ b", "a$ b"},
     {"${foo", NULL},
     {"${}", NULL},
-    {"${foo/a/b}", NULL},
+    {"${foo/a/b}", "bbr"},
+    {"${path//\\//:}", ":a:b:c.tar.gz"},
+    {"${path/.*/}", "/a/b/c"},
+    {"${foo#[b]}", "bar"},
+    {"a$$b$12", "ab"},
+    {"${foo/a}", NULL},
+    {"${foo:1}", NULL},
     {"'open", NULL},
     {"\"open", NULL},
 };
@@ -79,7 +85,7 @@ START_TEST(heredocs_keep_quotes)
     struct error error = ERROR_INIT;
     ck_assert_int_eq(dockerfile_expand_heredoc("it's \"$foo\" \\$foo \\n\n", &values, &out, &error),
                      0);
-    ck_assert_str_eq(buf_text(&out), "it's \"bar\" $foo \\n\n");
+    ck_assert_str_eq(buf_text(&out), "it's \"bar\" $foo n\n");
     buf_fini(&out);
 }
 END_TEST

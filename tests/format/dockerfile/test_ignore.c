@@ -23,6 +23,7 @@ static const struct {
     {"?", "\xc3\xa4", true},
     {"[a-c]x", "bx", true},
     {"[^a-c]x", "bx", false},
+    {"[!a]", "b", false},
     {"[]]", "]", true},
     {"[a", "a", false},
     {"\\*", "*", true},
@@ -51,6 +52,7 @@ static const char ignored_text[] = "# comment\n"
                                    "/build/\n"
                                    "  *.log  \r\n"
                                    "**/__pycache__\n"
+                                   "**.tmp\n"
                                    "docs\n"
                                    "!docs/keep.md\n"
                                    "../outside\n"
@@ -78,6 +80,7 @@ static const struct {
     {"keys/a", true},
     {"data/raw/1", true},
     {"data", false},
+    {"a/b/c.tmp", true},
 };
 
 START_TEST(ignore_file)

@@ -56,11 +56,15 @@ static const struct {
     {"ARG A=1 B", DOCKERFILE_ARG, false, {"A", "1", "B"}},
     {"LABEL a.b=\"c d\"", DOCKERFILE_LABEL, false, {"a.b", "\"c d\""}},
     {"CMD [\"x\"]", DOCKERFILE_CMD, true, {"x"}},
-    {"CMD", DOCKERFILE_CMD, false, {NULL}},
+    {"CMD", DOCKERFILE_CMD, false, {""}},
     {"HEALTHCHECK --interval=5s CMD curl x", DOCKERFILE_HEALTHCHECK, false, {"curl x"}},
     {"HEALTHCHECK NONE", DOCKERFILE_HEALTHCHECK, false, {NULL}},
     {"WORKDIR /a b", DOCKERFILE_WORKDIR, false, {"/a b"}},
     {"EXPOSE 80 443/tcp", DOCKERFILE_EXPOSE, false, {"80", "443/tcp"}},
+    {"CMD [\"a\", 'b']", DOCKERFILE_CMD, false, {"[\"a\", 'b']"}},
+    {"RUN cat << 'END'\na\nEND", DOCKERFILE_RUN, false, {"cat << 'END'\na\nEND"}},
+    {"RUN --mount=target=\"/a b\" -- x", DOCKERFILE_RUN, false, {"x"}},
+    {"ONBUILD COPY <<END /a\nb\nEND", DOCKERFILE_ONBUILD, false, {"COPY <<END /a\nb\nEND"}},
 };
 
 START_TEST(one_line)
@@ -96,8 +100,7 @@ START_TEST(stages_and_flags)
     ck_assert_str_eq(dockerfile_flag(copy, "chown"), "1:2");
     ck_assert_ptr_null(dockerfile_flag(copy, "chmod"));
     ck_assert_int_eq(dockerfile_find_stage(&dockerfile, "BUILD", 1), 0);
-    ck_assert_int_eq(dockerfile_find_stage(&dockerfile, "0", 1), 0);
-    ck_assert_int_eq(dockerfile_find_stage(&dockerfile, "1", 1), -1);
+    ck_assert_int_eq(dockerfile_find_stage(&dockerfile, "0", 1), -1);
     ck_assert_int_eq(dockerfile_find_stage(&dockerfile, "debian", 1), -1);
 }
 END_TEST
@@ -113,6 +116,18 @@ START_TEST(heredocs_are_sources)
 }
 END_TEST
 
+START_TEST(triggers_are_single_instructions)
+{
+    struct dockerfile_instruction trigger;
+    ck_assert_int_eq(dockerfile_parse_trigger("RUN <<A\n#!/bin/b\nA", 7, &arena, &trigger, &error),
+                     0);
+    ck_assert(trigger.verb == DOCKERFILE_RUN && trigger.is_script && trigger.line == 7);
+    ck_assert_int_lt(dockerfile_parse_trigger("RUN a\nRUN b", 7, &arena, &trigger, &error), 0);
+    ck_assert_int_lt(dockerfile_parse_trigger("FROM a", 7, &arena, &trigger, &error), 0);
+    ck_assert_int_lt(dockerfile_parse_trigger("# a", 7, &arena, &trigger, &error), 0);
+}
+END_TEST
+
 static const struct {
     const char *text;
     const char *said;
@@ -123,16 +138,18 @@ static const struct {
     {"FROM a b\n", "line 1: expected FROM IMAGE [AS NAME]"},
     {"FROM a\n\nCOPPY a b\n", "line 3: unknown instruction \"COPPY\""},
     {"FROM a\nCOPY a\n", "line 2: COPY needs more arguments: COPY SOURCE... TARGET"},
-    {"FROM a\nRUN\n", "line 2: RUN needs more arguments"},
+    {"FROM a\nRUN []\n", "line 2: RUN needs more arguments"},
     {"FROM a\nCOPY --chwon=1 a b\n", "line 2: COPY --chwon is not supported; valid flags: --from"},
     {"FROM a\nCOPY --link --link a b\n", "line 2: duplicate flag --link"},
     {"FROM a\nENV A=1 B\n", "line 2: \"B\" is not NAME=VALUE"},
-    {"FROM a\nENV A=\"1\n", "line 2: unterminated double quote"},
-    {"FROM a\nWORKDIR ${X\n", "line 2: missing variable name or }"},
-    {"FROM a\nCMD [\"a\", 'b']\n", "line 2: invalid JSON array"},
+    {"FROM a\nCOPY --link=no a b\n", "line 2: --link must be true or false"},
+    {"FROM a\nCOPY --chown a b\n", "line 2: expected --chown=VALUE"},
+    {"FROM a\nCMD [\"a\", 1]\n", "line 2: a JSON array must contain only strings"},
+    {"FROM a AS 1st\n", "line 1: invalid stage name"},
+    {"#escape=`\n#escape=`\nFROM a\n", "line 2: duplicate escape directive"},
     {"FROM a\nSHELL bash\n", "line 2: expected SHELL"},
     {"FROM a\nHEALTHCHECK curl\n", "line 2: expected HEALTHCHECK"},
-    {"FROM a\nONBUILD RUN x\n", "line 2: ONBUILD is not supported"},
+    {"FROM a\nONBUILD FROM x\n", "line 2: FROM is not allowed in ONBUILD"},
     {"FROM a\nRUN <<END\nx\n", "line 2: unterminated heredoc <<END"},
     {"# escape=x\nFROM a\n", "line 1: the escape character must be"},
 };
@@ -153,6 +170,7 @@ int main(void)
     tcase_add_loop_test(test_case, one_line, 0, (int)(sizeof(lines) / sizeof(lines[0])));
     tcase_add_test(test_case, stages_and_flags);
     tcase_add_test(test_case, heredocs_are_sources);
+    tcase_add_test(test_case, triggers_are_single_instructions);
     tcase_add_loop_test(test_case, syntax_errors, 0, (int)(sizeof(mistakes) / sizeof(mistakes[0])));
     suite_add_tcase(suite, test_case);
     SRunner *runner = srunner_create(suite);

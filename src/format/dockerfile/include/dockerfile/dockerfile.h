@@ -29,6 +29,7 @@ enum dockerfile_verb {
     DOCKERFILE_HEALTHCHECK,
     DOCKERFILE_LABEL,
     DOCKERFILE_MAINTAINER,
+    DOCKERFILE_ONBUILD,
     DOCKERFILE_RUN,
     DOCKERFILE_SHELL,
     DOCKERFILE_STOPSIGNAL,
@@ -38,8 +39,8 @@ enum dockerfile_verb {
 };
 
 struct dockerfile_flag {
-    const char *name; /* Without dashes, such as "chown". */
-    const char *value;
+    const char *name;  /* Without dashes, such as "chown". */
+    const char *value; /* Unquoted, but not expanded. "true" or "false" for a Boolean flag. */
 };
 
 /* A heredoc: the text between <<NAME and NAME. */
@@ -55,6 +56,7 @@ struct dockerfile_heredoc {
  *   CMD, ENTRYPOINT, RUN  an argv if `is_exec`, otherwise one shell command
  *   HEALTHCHECK           like CMD; empty for HEALTHCHECK NONE
  *   FROM                  the image
+ *   ONBUILD               the trigger, including its heredocs
  *   others                as written */
 struct dockerfile_instruction {
     enum dockerfile_verb verb;
@@ -62,7 +64,8 @@ struct dockerfile_instruction {
     const char *source; /* The instruction joined into one line, for display. */
     const struct dockerfile_flag *flags;
     size_t flags_count;
-    bool is_exec; /* Written as a JSON array. */
+    bool is_exec;   /* Written as a JSON array. */
+    bool is_script; /* RUN: the command is its only heredoc, which starts with "#!". */
     const char **words;
     size_t words_count;
     const struct dockerfile_heredoc *heredocs;
@@ -89,11 +92,15 @@ struct dockerfile {
 int dockerfile_parse(const char *text, size_t size_bytes, struct arena *arena,
                      struct dockerfile *ret_dockerfile, struct error *error);
 
-/* Returns a flag's value, or NULL if it is absent. Only RUN --mount can repeat; iterate over
- * `flags` for it. */
+/* Parses the trigger of an ONBUILD instruction, and gives it the line number `line`. Needs no more
+ * of `arena` than it would as part of a Dockerfile. */
+int dockerfile_parse_trigger(const char *text, unsigned int line, struct arena *arena,
+                             struct dockerfile_instruction *ret_instruction, struct error *error);
+
+/* Returns a flag's value, or NULL if it is absent. --mount and --exclude can repeat; iterate over
+ * `flags` for them. */
 const char *dockerfile_flag(const struct dockerfile_instruction *instruction, const char *name);
-/* Resolves the name or number in `COPY --from=NAME` or `FROM NAME` to a stage before `before`.
- * Returns -1 if it refers to an image. */
+/* Returns the last stage before `before` that has this name, in any case, or -1. */
 long dockerfile_find_stage(const struct dockerfile *dockerfile, const char *name, size_t before);
 
 #endif

@@ -16,11 +16,13 @@ struct dockerfile_values {
 
 /* Appends `word` with quotes removed and variables expanded. Supports $name, ${name},
  * ${name:-word}, ${name:+word} and ${name:?message}, their forms without ":" (where an empty value
- * counts as set), and ${name#pattern} with ##, % and %%. Fails with ERROR_INVALID (unterminated
- * syntax or a required variable is unset) or ERROR_LIMIT (too long or too deep). */
+ * counts as set), ${name#pattern} with ##, % and %%, and ${name/pattern/word} with //. Fails with
+ * ERROR_INVALID (unterminated syntax or a required variable is unset) or ERROR_LIMIT (too long or
+ * too deep). */
 int dockerfile_expand(const char *word, const struct dockerfile_values *values, struct buf *out,
                       struct error *error);
-/* Expands the variables in a heredoc, where quotes are literal. */
+/* Expands the variables in a heredoc, where quotes are literal and a backslash escapes the next
+ * character. */
 int dockerfile_expand_heredoc(const char *text, const struct dockerfile_values *values,
                               struct buf *out, struct error *error);
 

@@ -15,8 +15,8 @@
  * time. */
 bool dockerfile_matches(const char *pattern, const char *text);
 /* Like dockerfile_matches(), but treats '/' as an ordinary character. */
-bool dockerfile_matches_text(const char *pattern, const char *text);
-/* Returns true if `text` contains a glob metacharacter. */
+bool dockerfile_matches_text(const char *pattern, const char *text, size_t size_bytes);
+/* Returns true if `text` contains a wildcard that is not escaped. */
 bool dockerfile_is_pattern(const char *text);
 /* Normalizes a path or pattern without reading the file system: "./a//b/../c/" becomes "a/c".
  * `ret_path` needs `size_bytes` + 1 bytes. A ".." at the root is dropped, and makes the function
