@@ -9,7 +9,7 @@
 
 DOCKER_ROOT=$SHOAL_CACHE/debian13-docker
 _docker_packages=docker.io,docker-cli,docker-buildx,iptables,xz-utils,zstd,ca-certificates,procps,iproute2
-_docker_mounted=/opt/docker
+DOCKER_MOUNTED=/opt/docker # The chroot as a machine sees it.
 
 # docker_fetch: creates the chroot unless it is cached. This is the only step that needs network access.
 docker_fetch() {
@@ -43,9 +43,9 @@ docker_start() {
     local machine=$1 data=$MACHINES_DIR/shared/docker-$1
     shift
     mkdir -p "$data"
-    docker_share "$machine" "$DOCKER_ROOT" "$_docker_mounted-packages"
-    machine_exec "$machine" bash -euc "$(declare -f _docker_mount); _docker_mount \"\$@\"" - "$_docker_mounted" "$data"
-    machine_spawn "$machine" dockerd chroot "$_docker_mounted" \
+    docker_share "$machine" "$DOCKER_ROOT" "$DOCKER_MOUNTED-packages"
+    machine_exec "$machine" bash -euc "$(declare -f _docker_mount); _docker_mount \"\$@\"" - "$DOCKER_MOUNTED" "$data"
+    machine_spawn "$machine" dockerd chroot "$DOCKER_MOUNTED" \
         dockerd --data-root "$data/data" --storage-driver overlay2 --exec-opt native.cgroupdriver=cgroupfs "$@"
     await 120 machine_exec "$machine" curl -sf --unix-socket /run/docker.sock http://docker/_ping || {
         tail -n 20 -- "$(machine_log "$machine" dockerd)" >&2
@@ -68,4 +68,4 @@ _docker_mount() {
 }
 
 # docker_exec MACHINE COMMAND...: runs a command, such as docker, in the engine's chroot.
-docker_exec() { machine_exec "$1" chroot "$_docker_mounted" "${@:2}"; }
+docker_exec() { machine_exec "$1" chroot "$DOCKER_MOUNTED" "${@:2}"; }
