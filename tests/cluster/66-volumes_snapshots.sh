@@ -132,6 +132,24 @@ case_slow_post_hooks_are_left_to_the_next_agent() {
     then_clean
 }
 
+case_a_move_keeps_the_scheduled_snapshots() {
+    local home away ids orphan
+    given_disposable_cluster
+    apply_two_volumes 'shoal.dev/snapshot-schedule: "0 0 1 1 *"'
+    expect_soon 60 "the first snapshot" snapshot_ids_match left '^[0-9a-f]{8}'
+    machine_exec m1 shoal annotate pvc left --overwrite shoal.dev/snapshot-schedule=
+    ids=$(snapshot_ids left) home=$(pods m1 '.items[0].spec.nodeName')
+    away=$(cluster_names | grep -vx "$home" | head -n 1)
+    machine_exec m1 shoal volume move left "$away"
+    expect_soon 60 "the old copy is listed" eval 'machine_exec m1 shoal volume list | grep "has its snapshots"'
+    machine_exec m1 shoal volume move left "$home"
+    expect_soon 60 "only that copy is kept" eval '[[ $(machine_exec m1 shoal volume list -o json | jq ".orphans | length") == 1 ]]'
+    orphan=$(machine_exec m1 shoal volume list -o json | jq -r '.orphans[0].volume')
+    machine_exec m1 shoal volume adopt "$orphan" old
+    expect_equal "its snapshots" "$ids" "$(snapshot_ids old)"
+    machine_exec m1 shoal volume snapshot old restored --from "$ids"
+}
+
 case_scheduled_snapshots_expire_and_are_restored() {
     local left first second
     given_cluster

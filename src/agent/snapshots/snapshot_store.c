@@ -16,7 +16,6 @@
 #include "volume/captures.h"
 #include "volume/snapshots.h"
 
-#define REPOSITORY "repository"
 /* The format requires a password. It protects nothing, since the volume lies beside it. */
 #define PASSWORD "shoal"
 #define SOURCE   "data"
@@ -71,7 +70,7 @@ static int session_open(struct session *session, bool may_create, struct error *
 {
     const struct snapshot_store *store = session->store;
     const struct repository_options options = {
-        .path = REPOSITORY, .password = PASSWORD, .may_create = may_create};
+        .path = VOLUME_REPOSITORY, .password = PASSWORD, .may_create = may_create};
     struct buf path = BUF_INIT;
     bool is_open =
         volume_snapshots_directory(store->data_dir, store->volume, &path, error) == 0 &&

@@ -19,6 +19,7 @@
 #include "shoal/quarantine.h"
 #include "submit.h"
 #include "transfer/volume_send.h"
+#include "volume/snapshots.h"
 #include "volume/volume.h"
 #include "volumes_internal.h"
 
@@ -216,6 +217,8 @@ static void collect_on_loop(void *owner, void *context)
             (struct volume_facts){.self = agent->identity.id,
                                   .inode = status.st_ino,
                                   .in_use = runtime_uses_path(agent->runtime, buf_text(&path))};
+        inquiry->facts.has_snapshots =
+            volume_has_snapshots(agent->options->data_dir, inquiry->name);
         find_holder(agent, inquiry);
         read_claim(agent, inquiry);
         read_policy(agent, inquiry);

@@ -9,6 +9,7 @@
 #include "volume/import.h"
 #include "volume/manifest.h"
 #include "volume/replica.h"
+#include "volume/snapshots.h"
 #include "volume_review.h"
 
 /* Time limit for measuring all volumes. It must be below the 1.5 s that the requesting node
@@ -89,7 +90,8 @@ static bool add_state(const struct agent *agent, json_t *volume)
 {
     struct buf path = BUF_INIT;
     volume_review_describe(agent, field_text(volume, "name"), volume);
-    if (volume_send_has_moved(agent, field_text(volume, "name")))
+    if (volume_send_has_moved(agent, field_text(volume, "name")) &&
+        !volume_has_snapshots(agent->options->data_dir, field_text(volume, "name")))
         (void)json_object_set_new(volume, "state", json_string("Moved"));
     bool exists = volume_find(agent->options->data_dir, field_text(volume, "name"), &path);
     buf_fini(&path);

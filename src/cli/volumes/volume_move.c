@@ -400,7 +400,7 @@ const struct cli_command command_volume_move = {
         "and verifies what has changed, and binds the PVC to the target node, where the pods\n"
         "start. Other PVCs of these pods move too. A move that cannot start changes nothing. If a\n"
         "move fails or is interrupted, the data stays where it was and the pods restart there.\n"
-        "The old copy is kept for a day.",
+        "The old copy is kept for a day, or as an orphaned volume if it has scheduled snapshots.",
     .examples = "shoal volume move data m3\n"
                 "shoal volume move data-db-0 m3 -n shop",
     .options = options,

@@ -1,5 +1,6 @@
 #include "volume/snapshots.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <sys/stat.h>
 
@@ -29,6 +30,22 @@ void volume_snapshots_read_list(const char *data_dir, const char *name, struct b
     if (volume_is_name(name))
         (void)file_read_optional(buf_text(&path), LIST_BYTES_MAX, list, &ignored);
     buf_fini(&path);
+}
+
+/* Looks into the repository, because the list is written after a snapshot and may be lost. */
+bool volume_has_snapshots(const char *data_dir, const char *name)
+{
+    struct buf path = BUF_INIT;
+    buf_printf(&path, "%s/" VOLUMES "/%s/" SNAPSHOTS "/" VOLUME_REPOSITORY "/snapshots", data_dir,
+               name);
+    DIR *dir = opendir(buf_text(&path));
+    bool found = dir == NULL && errno != ENOENT;
+    for (const struct dirent *entry; dir != NULL && !found && (entry = readdir(dir)) != NULL;)
+        found = entry->d_name[0] != '.';
+    if (dir != NULL)
+        (void)closedir(dir);
+    buf_fini(&path);
+    return found;
 }
 
 int volume_snapshots_write_list(const char *data_dir, const char *name, struct bytes list,

@@ -18,7 +18,7 @@ bool volume_is_moved(const struct volume_manifest *manifest, const struct volume
     bool is_elsewhere = facts->binding.node != 0 && facts->binding.node != facts->self &&
                         !volume_manifest_has_node(manifest, facts->binding.node);
     return facts->pvc.exists && facts->binding.names_volume && facts->binding.confirms_receipt &&
-           is_elsewhere && !manifest->stale && !facts->in_use;
+           is_elsewhere && !manifest->stale && !facts->in_use && !facts->has_snapshots;
 }
 
 /* Records the reclaim policy in the manifest. Retain changes back to Delete only if a user edits
@@ -56,6 +56,8 @@ static const char *find_obstacle(const struct volume_manifest *manifest,
                                   : volume_manifest_has_node(manifest, facts->binding.node);
     if (!facts->binding.names_volume)
         return "its PVC has another volume";
+    if (facts->binding.confirms_receipt && facts->has_snapshots)
+        return "its PVC has moved to another node, and this copy has its snapshots";
     if (!was_here)
         return "its PVC is bound to another node";
     if (facts->binding.presence == VOLUME_NODE_UP)

@@ -120,6 +120,7 @@ static bool combine(unsigned number, struct volume_manifest *manifest, struct vo
     manifest->policy_version = pick(&number, 2);
     manifest->nodes[0] = pick(&number, 3);
     facts->in_use = pick(&number, 2);
+    facts->has_snapshots = pick(&number, 2);
     facts->pvc.exists = pick(&number, 2);
     facts->pvc.deleted = pick(&number, 2);
     facts->binding.node = pick(&number, 4);
@@ -149,8 +150,8 @@ static bool obeys_the_laws(const struct volume_manifest *before, const struct vo
     if (deleted)
         return was_current && facts->pvc.deleted && !before->retain && before->policy_version != 0;
     if (moved)
-        return was_current && facts->binding.confirms_receipt && facts->binding.node > SELF &&
-               facts->binding.node != before->nodes[0];
+        return was_current && facts->binding.confirms_receipt && !facts->has_snapshots &&
+               facts->binding.node > SELF && facts->binding.node != before->nodes[0];
     return state != VOLUME_RECOVERED ||
            (was_current && facts->binding.presence == VOLUME_NODE_GONE &&
             facts->binding.names_volume);

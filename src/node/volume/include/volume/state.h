@@ -15,9 +15,10 @@ enum volume_presence {
  * named in its manifest. A zeroed struct means that nothing is known, and never permits
  * deletion. */
 struct volume_facts {
-    uint64_t self;  /* This node's ID. */
-    uint64_t inode; /* Inode of the data directory. */
-    bool in_use;    /* A pod on this node mounts the volume. */
+    uint64_t self;      /* This node's ID. */
+    uint64_t inode;     /* Inode of the data directory. */
+    bool in_use;        /* A pod on this node mounts the volume. */
+    bool has_snapshots; /* A move does not transfer them. */
     struct {
         bool exists;
         bool deleted; /* This node has a tombstone for the PVC's UID. */
