@@ -198,7 +198,7 @@ static void handle_offer(const struct reconcile_context *ctx, struct control_wor
     char reason[PLACE_REASON_BYTES];
     enum place_verdict verdict = place_explain(workload->spec, self->record, reason);
     if (occupancy.taken || workload_awaits_predecessor(ctx, workload) ||
-        (offer->rebalance && !balance_accepts(ctx, workload)))
+        (offer->rebalance && !balance_accepts(ctx, workload, &offer->slot)))
         return;
     struct volume_constraints place;
     volume_constraints(view, workload->spec, offer->slot.ordinal, &place);

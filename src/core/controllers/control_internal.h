@@ -100,6 +100,14 @@ struct control_deaths {
     boot_ms_t noted_boot_ms;
 };
 
+/* See scheduling/respread.c. */
+struct respread {
+    boot_ms_t due_boot_ms; /* The next search for a better node; 0 if none is planned. */
+    /* The offers made since the workload has had this generation and number of local pods. */
+    uint64_t generation;
+    uint32_t pods_count, attempts_count;
+};
+
 struct control_workload {
     /* The cost of one attempt to place a pod on this node; see RUN_BYTES_MAX. */
     uint32_t attempt_bytes;
@@ -153,6 +161,7 @@ struct control_workload {
     /* When `may_heal` became true. Successor delays count from this time. */
     boot_ms_t heal_since_boot_ms;
     struct control_deaths deaths;
+    struct respread respread;
     uint32_t toleration_s;  /* How long pods wait for an unreachable node (pods/unreachable.h). */
     struct once_state once; /* Only for a run-once Pod. */
     /* The lease name, if this Job's CronJob forbids concurrent runs; else NULL. */

@@ -1,4 +1,5 @@
-/* Invariant 11: a node's death moves only its own slots, and pods do not move back and forth. */
+/* Invariant 11: a node's death moves only its own slots, and pods do not move back and forth.
+ * A move that spreads the replicas of a workload is allowed at any time. */
 #include <stdio.h>
 #include <string.h>
 
@@ -41,6 +42,30 @@ static uint64_t node_of_slot(const struct placements *placements, const struct p
     return 0;
 }
 
+static size_t count_on_node(const struct placements *placements, uint64_t workload_hash,
+                            uint64_t node)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < placements->count; i++)
+        count += placements->items[i].workload_hash == workload_hash &&
+                 placements->items[i].node == node;
+    return count;
+}
+
+/* Returns true if the slot may have left a node that had two replicas more than its new one. Other
+ * slots may have moved before or after it. */
+static bool was_spread(const struct placements *before, const struct placements *after,
+                       const struct placement *slot)
+{
+    uint64_t hash = slot->workload_hash, node = node_of_slot(after, slot);
+    size_t from_before = count_on_node(before, hash, slot->node);
+    size_t from_after = count_on_node(after, hash, slot->node) + 1;
+    size_t to_before = count_on_node(before, hash, node);
+    size_t to_after = count_on_node(after, hash, node) - 1;
+    return node != 0 && (from_before > from_after ? from_before : from_after) >=
+                            (to_before < to_after ? to_before : to_after) + 2;
+}
+
 /* Checks that the slots of node `dead` (0 for none) have moved and that no others have. Otherwise
  * sets `reason`. */
 static void compare_placements(struct sim *sim, const struct placements *before, uint64_t dead,
@@ -52,7 +77,9 @@ static void compare_placements(struct sim *sim, const struct placements *before,
     for (size_t i = 0; i < before->count && reason[0] == '\0'; i++) {
         uint64_t node = node_of_slot(&after, &before->items[i]);
         bool was_dead = before->items[i].node == dead;
-        if (was_dead ? node == dead || node == 0 : node != before->items[i].node)
+        if (was_dead
+                ? node == dead || node == 0
+                : node != before->items[i].node && !was_spread(before, &after, &before->items[i]))
             (void)snprintf(reason, SIM_REASON_BYTES, "slot %u was on %016llx and is on %016llx",
                            before->items[i].ordinal, (unsigned long long)before->items[i].node,
                            (unsigned long long)node);
@@ -101,7 +128,7 @@ static void expect_return(struct sim *sim, const struct placements *before, uint
     core_each_assignment(sim_any_core(sim, UINT32_MAX), count_running, &pods_count);
     for (size_t i = 0; i < before->count; i++) {
         uint64_t node = node_of_slot(&after, &before->items[i]);
-        if (node == before->items[i].node)
+        if (node == before->items[i].node || was_spread(before, &after, &before->items[i]))
             continue;
         moved_count++;
         if (node != back)

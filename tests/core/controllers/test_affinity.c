@@ -156,7 +156,8 @@ START_TEST(a_violated_spread_is_repaired)
     for (size_t zone = 0; zone < 3; zone++)
         ck_assert_uint_eq(ready_in_zone(1, zone), 2);
     ck_assert_uint_eq(world.ready_min, 6);
-    ck_assert_uint_eq(world.pods_started, 8);
+    ck_assert_uint_eq(world.pods_started,
+                      9); /* Two pods change zones, and one spreads within its zone. */
 }
 END_TEST
 

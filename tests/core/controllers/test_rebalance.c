@@ -105,6 +105,70 @@ START_TEST(pods_stay_if_the_new_node_declines)
 }
 END_TEST
 
+/* Pins six replicas to one node, and then releases them by an update. No node is new. */
+static void given_replicas_on_one_node(const char *annotation)
+{
+    struct world_spec spec = {.replicas = 6, .image = 1, .annotation = annotation};
+    world_label(&world, 0);
+    world_run(&world, 40000);
+    spec.pod = "\"nodeSelector\":{\"kubernetes.io/hostname\":\"n0\"},";
+    world_apply(&world, 0, &spec);
+    world_run(&world, 10000);
+    ck_assert_uint_eq(world_count(&world, 1, 0).ready, 6);
+    spec.pod = NULL;
+    world_apply(&world, 0, &spec);
+    world_run(&world, 3000);
+    ck_assert_uint_eq(world.pods_started, 12);
+    world_watch(&world);
+}
+
+START_TEST(replicas_that_share_a_node_are_spread_with_the_fewest_moves)
+{
+    given_replicas_on_one_node(NULL);
+    world_run(&world, 70000);
+    for (size_t i = 0; i < 5; i++)
+        ck_assert_uint_eq(world_count(&world, 1, i).ready, i == 0 ? 2 : 1);
+    ck_assert_uint_eq(world.ready_min, 6);
+    ck_assert_uint_eq(world.pods_started, 16);
+}
+END_TEST
+
+START_TEST(replicas_stay_together_on_request)
+{
+    given_replicas_on_one_node(_i == 0 ? NEVER : PACK);
+    world_run(&world, 40000);
+    ck_assert_uint_eq(world.pods_started, 12);
+}
+END_TEST
+
+START_TEST(replicas_are_spread_once_other_nodes_have_capacity)
+{
+    world_run(&world, 40000);
+    struct world_spec filler = {.replicas = 4, .image = 2, .cpu = "4"};
+    world_apply_other(&world, 0, 1, &filler);
+    world_run(&world, 5000);
+    world_apply(&world, 0, &(struct world_spec){.replicas = 3, .image = 1});
+    world_run(&world, 10000);
+    ck_assert_uint_eq(world.pods_started, 7);
+    filler.replicas = 0;
+    world_apply_other(&world, 0, 1, &filler);
+    world_run(&world, 45000);
+    ck_assert_uint_eq(world_count(&world, 1, SIZE_MAX).ready, 3);
+    for (size_t i = 0; i < 5; i++)
+        ck_assert_uint_le(world_count(&world, 1, i).pods, 1);
+}
+END_TEST
+
+START_TEST(moves_that_fail_become_rare)
+{
+    given_replicas_on_one_node(NULL);
+    world.rejected_at[1] = ~1U;
+    world_run(&world, 400000);
+    ck_assert_uint_eq(world.ready_min, 6);
+    ck_assert_uint_le(world.pods_started, 12 + 7);
+}
+END_TEST
+
 /* Four pods fit on a node. */
 START_TEST(packing_fills_one_node_after_another)
 {
@@ -132,6 +196,10 @@ int main(void)
     tcase_add_test(tcase, a_drained_node_gets_its_share_again);
     tcase_add_loop_test(tcase, pinned_and_stateful_pods_do_not_move, 0, 2);
     tcase_add_test(tcase, pods_stay_if_the_new_node_declines);
+    tcase_add_test(tcase, replicas_that_share_a_node_are_spread_with_the_fewest_moves);
+    tcase_add_loop_test(tcase, replicas_stay_together_on_request, 0, 2);
+    tcase_add_test(tcase, replicas_are_spread_once_other_nodes_have_capacity);
+    tcase_add_test(tcase, moves_that_fail_become_rare);
     tcase_add_test(tcase, packing_fills_one_node_after_another);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

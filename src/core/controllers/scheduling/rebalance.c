@@ -18,7 +18,7 @@
 #define BEGIN_MS 3000
 /* Interval between the pod moves that one node starts. */
 #define STEP_MS 300
-/* How long a new node receives rebalanced pods. Later rollouts even out any remaining imbalance. */
+/* How long a new node receives rebalanced pods. */
 #define SPAN_MS 30000
 /* Maximum pods examined per rebalancing attempt. Each costs at most one pass over all nodes. */
 #define PODS_PER_STEP_MAX 16
@@ -186,7 +186,7 @@ static uint64_t pod_ppm(const struct loads *loads, const struct model_requests *
 
 /* ---- Offering pods */
 
-static bool may_move(const struct control_workload *workload)
+bool balance_may_move(const struct control_workload *workload)
 {
     const struct model_workload *spec = workload->spec;
     uint32_t surge, unavailable;
@@ -201,6 +201,15 @@ static bool is_same_zone(const struct control_member *a, const struct control_me
     const struct bytes zone = a->record->zone, other = b->record->zone;
     return zone.size_bytes == other.size_bytes &&
            (zone.size_bytes == 0 || memcmp(zone.data, other.data, zone.size_bytes) == 0);
+}
+
+/* Returns true if a node with more replicas would fill the gap that a pod leaves (respread.c). */
+static bool would_be_refilled(const struct preferences *all, const struct place_candidate *here)
+{
+    for (size_t i = 0; i < all->count; i++)
+        if (all->nodes[i].replicas > here->replicas && all->nodes[i].points <= here->points)
+            return true;
+    return false;
 }
 
 /* Returns true if `node` is in the slot's preference list and is at least as good a place for the
@@ -221,12 +230,21 @@ static bool is_good_target(const struct reconcile_context *ctx, struct control_w
     const struct control_member *other = member_of(ctx->view, node);
     bool same_zone = other != NULL && self != NULL && is_same_zone(self, other);
     bool good = there != NULL && here != NULL && there->points >= here->points &&
-                there->replicas < here->replicas &&
+                there->replicas < here->replicas && !would_be_refilled(&whole, here) &&
                 (same_zone || there->zone_replicas < here->zone_replicas);
     preference_list_fini(&preferences);
     preference_list_fini(&whole);
     candidates_fini(&candidates);
     return good;
+}
+
+void balance_offer(const struct reconcile_context *ctx, struct control_pod *pod, uint64_t node)
+{
+    pod->offered_boot_ms = ctx->view->now.boot_ms;
+    pod_mark_moves(ctx, pod, true, node);
+    offer_to(ctx, pod->workload, pod->ordinal, node);
+    pod->workload->settled = false;
+    workload_schedule(ctx->control, pod->workload, pod->offered_boot_ms + RESPONSE_MS);
 }
 
 static bool offer_pod(const struct reconcile_context *ctx, struct control_pod *pod,
@@ -241,20 +259,15 @@ static bool offer_pod(const struct reconcile_context *ctx, struct control_pod *p
         return false;
     workload_refresh(ctx, workload);
     bool offers = !workload->deleted && workload->spec_valid &&
-                  pod->ordinal < workload->slots_count && may_move(workload) &&
+                  pod->ordinal < workload->slots_count && balance_may_move(workload) &&
                   loads->least_ppm + pod_ppm(loads, &workload->spec->requests, loads->least) <=
                       loads->mean_ppm &&
                   loads->least_ppm + pod_ppm(loads, &workload->spec->requests, loads->least) +
                           pod_ppm(loads, &workload->spec->requests, loads->self) <=
                       loads->own_ppm &&
                   is_good_target(ctx, workload, pod->ordinal, node);
-    if (offers) {
-        pod->offered_boot_ms = ctx->view->now.boot_ms;
-        pod_mark_moves(ctx, pod, true, node);
-        offer_to(ctx, workload, pod->ordinal, node);
-        workload->settled = false;
-        workload_schedule(ctx->control, workload, pod->offered_boot_ms + RESPONSE_MS);
-    }
+    if (offers)
+        balance_offer(ctx, pod, node);
     workload_release_spec(ctx->control, workload);
     return offers;
 }
@@ -290,8 +303,36 @@ void balance_run(const struct reconcile_context *ctx)
 
 /* ---- Accepting pods */
 
-bool balance_accepts(const struct reconcile_context *ctx, const struct control_workload *workload)
+struct tally {
+    uint64_t self, holder;
+    uint32_t own_count, holder_count;
+};
+
+static bool note_holder(void *context, const struct store_assignment_brief *assignment)
 {
+    ((struct tally *)context)->holder = assignment->node;
+    return false;
+}
+
+static bool note_replica(void *context, const struct store_assignment_brief *assignment)
+{
+    struct tally *tally = context;
+    if (assignment->state != WIRE_ASSIGNMENT_STATE_STOPPING) {
+        tally->own_count += assignment->node == tally->self;
+        tally->holder_count += assignment->node == tally->holder;
+    }
+    return true;
+}
+
+/* Several nodes may offer at once, so the replicas are counted again here. */
+bool balance_accepts(const struct reconcile_context *ctx, const struct control_workload *workload,
+                     const struct wire_slot *slot)
+{
+    struct tally tally = {.self = ctx->control->config.node};
+    store_each_assignment_brief_of_slot(ctx->view->store, slot, note_holder, &tally);
+    store_each_assignment_brief_of(ctx->view->store, slot->workload_uid, note_replica, &tally);
+    if (tally.own_count + 1 != tally.holder_count)
+        return tally.own_count < tally.holder_count;
     const struct loads loads = loads_of(ctx);
     return loads.self != NULL &&
            loads.own_ppm + pod_ppm(&loads, &workload->spec->requests, loads.self) <= loads.mean_ppm;

@@ -99,12 +99,23 @@ void pods_check_affinity(const struct reconcile_context *ctx, struct control_wor
 void balance_members_changed(struct control *control, boot_ms_t now_boot_ms);
 /* If this node's load is above the mean, offers one pod to a newly joined node. Rate-limited. */
 void balance_run(const struct reconcile_context *ctx);
-/* Returns true if this node can accept a rebalanced pod without exceeding the mean load. */
-bool balance_accepts(const struct reconcile_context *ctx, const struct control_workload *workload);
+/* Returns true if the workload's pods can move without harm. Its spec must be decoded. */
+bool balance_may_move(const struct control_workload *workload);
+/* Starts moving a local pod to `node`. */
+void balance_offer(const struct reconcile_context *ctx, struct control_pod *pod, uint64_t node);
+/* Returns true if taking over the slot improves the spread of its workload, or leaves it the same
+ * and keeps this node's load within the mean. O(replicas). */
+bool balance_accepts(const struct reconcile_context *ctx, const struct control_workload *workload,
+                     const struct wire_slot *slot);
 /* Returns true if moving the pod has timed out, because no node accepted the slot or the
  * replacement did not become Ready. `is_followed` means that a replacement exists. */
 bool balance_timed_out(const struct reconcile_context *ctx, struct control_workload *workload,
                        struct control_pod *pod, bool is_followed);
+
+/* ---- respread.c */
+/* Offers one of the workload's local pods to a node with fewer replicas, when that is due. Call it
+ * at the end of a reconciliation. */
+void respread_check(const struct reconcile_context *ctx, struct control_workload *workload);
 
 /* ---- preemption.c */
 /* Sets the workload's priority from its spec. */
@@ -141,7 +152,7 @@ void offers_send(const struct reconcile_context *ctx, struct control_workload *w
 void offer_elsewhere(const struct reconcile_context *ctx, struct control_workload *workload,
                      struct candidates *candidates, uint32_t ordinal);
 /* Offers a slot to one node for rebalancing. The node accepts only if it stays below the mean
- * load. */
+ * load, or if the move improves the spread. */
 void offer_to(const struct reconcile_context *ctx, struct control_workload *workload,
               uint32_t ordinal, uint64_t node);
 /* Predicts the node that each `vacant` slot would be offered to; 0 if no node has capacity. */

@@ -1,0 +1,89 @@
+/* Spreads replicas that share a node without need (proto/placement.md 12). They end up together if
+ * other nodes were full, tainted or not selected, and a rolling update replaces each pod in place.
+ * A node offers one pod at a time to a node that has at least two replicas fewer. Each such move
+ * lowers the sum of the squared replica counts, so the moves come to an end. */
+#include "control_internal.h"
+#include "scheduling.h"
+
+/* How long a workload must have been complete before one of its pods moves. The delay doubles with
+ * each attempt that leaves the pod here. */
+#define DELAY_MS      5000
+#define DOUBLINGS_MAX 9
+/* The interval between searches for a better node. Capacity and labels change without notice. */
+#define SEARCH_MS 30000
+
+/* Returns the number of local pods, or 0 while one of them is being moved or stopped. */
+static uint32_t count_resting_pods(const struct control_workload *workload)
+{
+    uint32_t count = 0;
+    for (const struct control_pod *pod = workload_pods_first(workload); pod != NULL;
+         pod = workload_pods_after(workload, pod->uid)) {
+        if (pod->stopping || pod->finished || pod->offered_boot_ms != 0 ||
+            pod->ordinal >= workload->slots_count)
+            return 0;
+        count++;
+    }
+    return count;
+}
+
+/* Returns the first node in the slot's preference list that improves the spread and has capacity,
+ * and that the workload likes at least as much as this node. Returns 0 if there is none. */
+static uint64_t find_target(const struct reconcile_context *ctx, struct control_workload *workload,
+                            struct candidates *candidates, uint32_t ordinal)
+{
+    struct preferences allowed = slot_preference_list(ctx, workload, candidates, ordinal);
+    struct preferences all =
+        slot_full_preference_list(ctx, workload, workload->spec, candidates, ordinal);
+    const struct place_candidate *here = NULL;
+    uint64_t target = 0;
+    for (size_t i = 0; i < all.count; i++)
+        here = all.nodes[i].node == ctx->control->config.node ? &all.nodes[i] : here;
+    for (size_t i = 0; here != NULL && target == 0 && i < allowed.count; i++) {
+        const struct place_candidate *there = &allowed.nodes[i];
+        const struct control_member *member = member_of(ctx->view, there->node);
+        if (there->replicas + 2 <= here->replicas && there->points >= here->points &&
+            !place_avoided(workload->spec, member->record) &&
+            member_load_ppm(member, &workload->spec->requests, 1) <= LOAD_FULL_PPM)
+            target = there->node;
+    }
+    preference_list_fini(&allowed);
+    preference_list_fini(&all);
+    return target;
+}
+
+static bool offer_one(const struct reconcile_context *ctx, struct control_workload *workload)
+{
+    struct candidates candidates = {.found = false};
+    struct control_pod *pod = workload_pods_first(workload);
+    uint64_t target = find_target(ctx, workload, &candidates, pod->ordinal);
+    candidates_fini(&candidates);
+    if (target != 0)
+        balance_offer(ctx, pod, target);
+    return target != 0;
+}
+
+void respread_check(const struct reconcile_context *ctx, struct control_workload *workload)
+{
+    struct respread *state = &workload->respread;
+    const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    bool may_move = workload->settled && workload->complete && ctx->view->may_heal &&
+                    !ctx->view->leaving && balance_may_move(workload);
+    uint32_t pods_count = may_move ? count_resting_pods(workload) : 0;
+    if (pods_count < 2) {
+        state->due_boot_ms = 0;
+        return;
+    }
+    if (pods_count != state->pods_count || workload->generation != state->generation)
+        *state = (struct respread){.pods_count = pods_count, .generation = workload->generation};
+    if (state->due_boot_ms == 0)
+        state->due_boot_ms = now_boot_ms + ((uint64_t)DELAY_MS << state->attempts_count);
+    if (now_boot_ms >= state->due_boot_ms) {
+        if (offer_one(ctx, workload)) {
+            state->attempts_count += state->attempts_count < DOUBLINGS_MAX;
+            state->due_boot_ms = 0;
+            return;
+        }
+        state->due_boot_ms = now_boot_ms + SEARCH_MS;
+    }
+    workload_schedule(ctx->control, workload, state->due_boot_ms);
+}
