@@ -1,4 +1,6 @@
 /* Tests the decompression of layers, including its limits. */
+#include <bzlib.h>
+#include <lzma.h>
 #include <sys/mman.h>
 #include <unistd.h>
 #include <zlib.h>
@@ -199,6 +201,50 @@ START_TEST(unsupported_compressions_are_named)
 }
 END_TEST
 
+/* Returns the size of an archive's contents, or -1. */
+static long archive_size(const uint8_t *data, size_t size_bytes)
+{
+    struct stream *stream = NULL;
+    const uint8_t *piece = NULL;
+    struct buf file = BUF_INIT;
+    long total_bytes = 0;
+    buf_append(&file, data, size_bytes);
+    int fd = descriptor_of(&file);
+    int result = stream_new_for_archive(fd, &roomy, &stream, &fixture_error);
+    while (result == 0 && size_bytes > 0) {
+        result = stream_next(stream, &piece, &size_bytes, &fixture_error);
+        total_bytes += (long)size_bytes;
+    }
+    stream_free(stream);
+    (void)close(fd);
+    buf_fini(&file);
+    return result < 0 ? -1 : total_bytes;
+}
+
+START_TEST(archives_may_use_xz_and_bzip2)
+{
+    static uint8_t packed_twice[8192];
+    struct buf data = sample(600);
+    size_t size_bytes = 0;
+    unsigned int bzip2_bytes = sizeof(packed_twice) / 2;
+    if (_i == 0) {
+        ck_assert_int_eq(lzma_easy_buffer_encode(0, LZMA_CHECK_CRC64, NULL, data.data, data.size_bytes,
+                                                 packed_twice, &size_bytes, sizeof(packed_twice) / 2), LZMA_OK);
+    } else {
+        ck_assert_int_eq(BZ2_bzBuffToBuffCompress((char *)packed_twice, &bzip2_bytes, (char *)data.data,
+                                                  (unsigned int)data.size_bytes, 1, 0, 0), BZ_OK);
+        size_bytes = bzip2_bytes;
+    }
+    memcpy(packed_twice + size_bytes, packed_twice, size_bytes);
+    ck_assert_int_eq(archive_size(packed_twice, 2 * size_bytes), 2 * (long)data.size_bytes);
+    for (size_t kept_bytes = 6; kept_bytes < size_bytes; kept_bytes++)
+        ck_assert_int_eq(archive_size(packed_twice, kept_bytes), -1);
+    packed_twice[size_bytes / 2] ^= 1;
+    ck_assert_int_eq(archive_size(packed_twice, size_bytes), -1);
+    buf_fini(&data);
+}
+END_TEST
+
 START_TEST(a_pipe_that_trickles_is_read_whole)
 {
     int pipe_fds[2];
@@ -238,6 +284,7 @@ int main(void)
     tcase_add_test(cases, limits_are_enforced);
     tcase_add_test(cases, bombs_are_rejected_early);
     tcase_add_test(cases, unsupported_compressions_are_named);
+    tcase_add_loop_test(cases, archives_may_use_xz_and_bzip2, 0, 2);
     tcase_add_test(cases, a_pipe_that_trickles_is_read_whole);
     return fixture_run(cases, "node/image/decompress");
 }
