@@ -1,10 +1,10 @@
 #include "build_inputs.h"
 
 #include <fcntl.h>
-#include <sodium.h>
 #include <string.h>
 
 #include "base/ascii.h"
+#include "base/base64.h"
 #include "base/memory.h"
 #include "os/file.h"
 
@@ -69,12 +69,10 @@ static int read_secret(const struct cli *cli, const struct secret_option *secret
 
 static json_t *base64_of(const struct buf *contents)
 {
-    const int variant = sodium_base64_VARIANT_ORIGINAL;
-    size_t size_bytes = sodium_base64_encoded_len(contents->size_bytes, variant);
-    char *text = mem_alloc(size_bytes, 1);
-    json_t *json = json_string(sodium_bin2base64(
-        text, size_bytes, (const uint8_t *)buf_text(contents), contents->size_bytes, variant));
-    mem_free(text);
+    struct buf text = BUF_INIT;
+    base64_encode((struct bytes){contents->data, contents->size_bytes}, &text);
+    json_t *json = json_string(buf_text(&text));
+    buf_fini(&text);
     return json;
 }
 

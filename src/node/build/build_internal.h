@@ -27,7 +27,7 @@
 struct source {
     int fd;
     const struct dockerfile_ignore *ignore; /* NULL if nothing is ignored. */
-    bool has_owners; /* Preserve file owners. True for images, false for host files. */
+    bool has_owners; /* Preserve owners and extended attributes. False for the context. */
     /* COPY --parents and --exclude; may be NULL. They are relative to the start of a walk. */
     const char *include;
     const struct dockerfile_ignore *exclude;

@@ -58,7 +58,9 @@ static int set_metadata(const struct copier *copier, struct error *error)
     int result = fd < 0 || fchownat(fd, "", owner->uid, owner->gid, AT_EMPTY_PATH) < 0 ||
                          (!S_ISLNK(status->st_mode) && chmod(fd_path(fd, path), mode) < 0)
                      ? error_set_errno(error, errno, "cannot set the owner and mode")
-                     : source_each_attribute(copier->entry, set_attribute, path, error);
+                 : copier->has_owners
+                     ? source_each_attribute(copier->entry, set_attribute, path, error)
+                     : 0;
     fd_close(fd);
     return result < 0 ? -1 : set_time(copier, error);
 }

@@ -18,7 +18,7 @@ struct copying {
 
 /* ---- Owners */
 
-/* A name that the image does not know means root, as in BuildKit. */
+/* As in BuildKit, a name that the image does not know leaves `ret_user` unchanged. */
 static int find_account(struct build *build, const struct image *image, const char *text,
                         struct image_user *ret_user, struct error *error)
 {
@@ -26,9 +26,8 @@ static int find_account(struct build *build, const struct image *image, const ch
         return 0;
     if (error->code != ERROR_NOT_FOUND)
         return -1;
-    print_warning(build, "%s; using root", error->message);
+    print_warning(build, "%s, and is ignored", error->message);
     *error = ERROR_INIT;
-    *ret_user = (struct image_user){.uid = 0};
     return 0;
 }
 
@@ -38,18 +37,17 @@ static int resolve_owner(struct build *build, const struct tree *tree, const cha
                          struct image_user *ret_owner, struct error *error)
 {
     struct image image = {.lowerdirs = {.items = NULL}};
-    struct image_user group = {.gid = 0};
     char *user = mem_strndup(text, strcspn(text, ":"));
     const char *rest = text + strlen(user);
     for (size_t i = tree->directories.count; i > 0; i--)
         image_strings_add(&image.lowerdirs, tree->directories.items[i - 1]);
     int result = find_account(build, &image, user, ret_owner, error);
+    if (user[strspn(user, "0123456789")] == '\0')
+        ret_owner->gid = ret_owner->uid;
+    struct image_user group = *ret_owner;
     if (result == 0 && rest[0] != '\0' && rest[1] != '\0')
         result = find_account(build, &image, rest, &group, error);
-    if (rest[0] != '\0')
-        ret_owner->gid = group.gid;
-    else if (user[strspn(user, "0123456789")] == '\0')
-        ret_owner->gid = ret_owner->uid;
+    ret_owner->gid = group.gid;
     image_strings_fini(&image.lowerdirs);
     mem_free(user);
     return result;

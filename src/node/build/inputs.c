@@ -98,12 +98,18 @@ int inputs_fetch(const struct inputs *inputs, struct error *error)
 
 /* ---- Paths */
 
-/* Only a wildcard may match nothing. */
-static int check_exists(const struct source *source, const char *pattern, struct error *error)
+/* Only a wildcard may match nothing. The directory that it applies to must exist, except with
+ * --parents. */
+static int check_exists(const struct step *step, const struct source *source, const char *pattern,
+                        struct error *error)
 {
+    if (step->keeps_parents && dockerfile_is_pattern(pattern))
+        return 0;
     char *path = mem_alloc(strlen(pattern) + 1, 1);
     (void)dockerfile_clean_path(pattern, strlen(pattern), path);
-    int result = dockerfile_is_pattern(pattern) ? 0 : source_check(source, path, error);
+    while (dockerfile_is_pattern(path))
+        *(strchr(path, '/') != NULL ? strrchr(path, '/') : path) = '\0';
+    int result = source_check(source, path, error);
     mem_free(path);
     return result;
 }
@@ -112,7 +118,7 @@ int inputs_check(const struct build *build, const struct step *step, struct erro
 {
     for (size_t i = 0; step->origin == NULL && i < step->inputs_count; i++)
         if (step->inputs[i].kind == INPUT_PATH &&
-            check_exists(&build->context, step->inputs[i].text, error) < 0)
+            check_exists(step, &build->context, step->inputs[i].text, error) < 0)
             return -1;
     for (size_t i = 0; i < step->mounts_count; i++)
         if (step->mounts[i].type == MOUNT_BIND && step->mounts[i].origin == NULL &&
@@ -136,8 +142,9 @@ static int visit_paths(const struct inputs *inputs, const char *pattern, input_v
     char *start = mem_strndup(pattern, (size_t)(rest - pattern));
     char *include = mem_alloc(strlen(rest) + 1, 1);
     (void)dockerfile_clean_path(rest, strlen(rest), include);
-    int result =
-        check_exists(&source, pattern, error) < 0 ? -1 : source_find(&source, start, &paths, error);
+    int result = check_exists(step, &source, pattern, error) < 0
+                     ? -1
+                     : source_find(&source, start, &paths, error);
     source.include = include[0] != '\0' ? include : NULL;
     source.exclude = &step->exclude;
     for (size_t i = 0; result == 0 && i < paths.count; i++) {

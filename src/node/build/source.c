@@ -351,7 +351,7 @@ static int hash_entry(void *context, const struct source_entry *entry, struct er
         ssize_t size_bytes = readlinkat(entry->fd, "", text, sizeof(text));
         digest_add(digest, text, size_bytes > 0 ? (size_t)size_bytes : 0);
     }
-    return source_each_attribute(entry, hash_attribute, digest, error);
+    return hashing->has_owners ? source_each_attribute(entry, hash_attribute, digest, error) : 0;
 }
 
 int source_hash(const struct source *source, const char *path, struct digest *digest,

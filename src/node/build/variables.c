@@ -1,10 +1,10 @@
 /* The variables that ARG and ENV define. A stage has one set of them, in which the last definition
  * wins; only those of ENV are also stored in the image. */
-#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/architecture.h"
+#include "base/base64.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "build_internal.h"
@@ -126,16 +126,9 @@ json_t *scope_predefined(const struct build *build, const char *target)
 bool secret_find(const struct build *build, const char *id, struct buf *contents)
 {
     const char *text = json_string_value(json_object_get(build->options->secrets, id));
-    if (text == NULL)
-        return false;
-    size_t size_bytes = strlen(text);
-    uint8_t *data = mem_alloc(size_bytes + 1, 1);
-    bool is_valid = sodium_base642bin(data, size_bytes, text, size_bytes, NULL, &size_bytes, NULL,
-                                      sodium_base64_VARIANT_ORIGINAL) == 0;
-    if (is_valid)
-        buf_append(contents, data, size_bytes);
-    mem_free(data);
-    return is_valid;
+    if (text != NULL)
+        base64_decode(text, contents);
+    return text != NULL;
 }
 
 /* Without a build argument, a step uses the node's setting, unless that contains credentials. */

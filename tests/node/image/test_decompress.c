@@ -228,11 +228,15 @@ START_TEST(archives_may_use_xz_and_bzip2)
     size_t size_bytes = 0;
     unsigned int bzip2_bytes = sizeof(packed_twice) / 2;
     if (_i == 0) {
-        ck_assert_int_eq(lzma_easy_buffer_encode(0, LZMA_CHECK_CRC64, NULL, data.data, data.size_bytes,
-                                                 packed_twice, &size_bytes, sizeof(packed_twice) / 2), LZMA_OK);
+        ck_assert_int_eq(lzma_easy_buffer_encode(0, LZMA_CHECK_CRC64, NULL, data.data,
+                                                 data.size_bytes, packed_twice, &size_bytes,
+                                                 sizeof(packed_twice) / 2),
+                         LZMA_OK);
     } else {
-        ck_assert_int_eq(BZ2_bzBuffToBuffCompress((char *)packed_twice, &bzip2_bytes, (char *)data.data,
-                                                  (unsigned int)data.size_bytes, 1, 0, 0), BZ_OK);
+        ck_assert_int_eq(BZ2_bzBuffToBuffCompress((char *)packed_twice, &bzip2_bytes,
+                                                  (char *)data.data, (unsigned int)data.size_bytes,
+                                                  1, 0, 0),
+                         BZ_OK);
         size_bytes = bzip2_bytes;
     }
     memcpy(packed_twice + size_bytes, packed_twice, size_bytes);
