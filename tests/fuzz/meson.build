@@ -28,6 +28,7 @@ fuzz_harnesses = [
   ['protobuf', [model_dep], []],
   ['token', [api_dep, jansson_dep], []],
   ['http1', [http1_dep, routing_dep], []],
+  ['proxy_protocol', [http1_dep], []],
   ['dockerfile', [dockerfile_dep], []],
   ['tar', [tar_dep, tar_private_dep], []],
   ['delta', [dirtree_dep, dirtree_private_dep], []],
