@@ -79,7 +79,8 @@ START_TEST(the_api_has_a_service_with_endpoints)
     again("GET", SHOP "/services/kubernetes", NULL, 404);
     again("POST", CORE "/services", SERVICE("a"), 201);
     again("POST", CORE "/services", SERVICE("z"), 201);
-    ck_assert_str_eq(listed("/api/v1/services"), "default/a default/kubernetes default/z ");
+    ck_assert_str_eq(listed("/api/v1/services"),
+                     "default/a default/kubernetes default/z kube-system/kube-dns ");
     ck_assert_str_eq(listed("/api/v1/endpoints"), "default/a default/kubernetes default/z ");
     ck_assert_str_eq(listed(SLICES), "default/a-0 default/kubernetes default/z-0 ");
     ck_assert_str_eq(listed(SHOP "/endpoints"), "");
@@ -94,6 +95,22 @@ START_TEST(the_service_of_the_api_cannot_be_redirected)
     rig_store(&rig, "services/default/kubernetes", SERVICE("kubernetes"));
     ck_assert_str_eq(listed(CORE "/services?labelSelector=component"), "default/kubernetes ");
     ck_assert_str_eq(listed(CORE "/services?labelSelector=!component"), "");
+}
+END_TEST
+
+START_TEST(the_service_of_the_dns_server_yields_only_to_a_stored_one)
+{
+    static const char path[] = "/api/v1/namespaces/kube-system/services/kube-dns";
+    again("GET", path, NULL, 200);
+    ck_assert_str_eq(at(&response, "spec.clusterIP"), "10.96.0.10");
+    again("PUT", path, SERVICE("kube-dns"), 403);
+    again("POST", CORE "/services",
+          "{\"metadata\":{\"name\":\"a\"},\"spec\":{\"clusterIP\":\"10.96.0.10\",\"ports\":[{"
+          "\"port\":53}]}}",
+          422);
+    ck_assert_ptr_nonnull(strstr(response.text, "kube-system/kube-dns"));
+    rig_store(&rig, "services/kube-system/kube-dns", SERVICE("kube-dns"));
+    ck_assert_str_eq(listed("/api/v1/services?labelSelector=k8s-app"), "");
 }
 END_TEST
 
@@ -229,6 +246,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, the_api_has_a_service_with_endpoints);
     tcase_add_test(tcase, the_service_of_the_api_cannot_be_redirected);
+    tcase_add_test(tcase, the_service_of_the_dns_server_yields_only_to_a_stored_one);
     tcase_add_test(tcase, every_namespace_has_the_root_ca);
     tcase_add_test(tcase, the_root_ca_is_restored);
     tcase_add_test(tcase, the_uid_of_kube_system_identifies_the_cluster);

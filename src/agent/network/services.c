@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "dns/message.h"
 #include "floating.h"
 #include "listeners/connections.h"
 #include "network_internal.h"
@@ -39,6 +40,7 @@ struct service_feed {
     uint64_t revision;     /* Table revision of the last batch; 0 forces a full update. */
     uint64_t api_revision; /* Revision of the API Service in the last batch. */
     uint64_t node_hash; /* Hash of the frontends of the Ingresses and the API in the last batch. */
+    uint32_t dns_ip;    /* The backend of "kube-dns" in the last batch. */
     bool was_installed; /* A batch has reached the kernel. */
     /* Inputs and results of the worker: */
     struct arena arena;
@@ -240,6 +242,34 @@ static uint64_t put_node_frontends(struct service_feed *feed, const struct servi
     return hash;
 }
 
+/* ---- The Service "kube-dns" */
+
+/* Returns the address of this node's DNS server, or 0 if a stored Service has that of "kube-dns".
+ */
+static uint32_t find_dns_backend(const struct service_feed *feed, const struct services *services)
+{
+    struct address gateway;
+    podnet_gateway(feed->agent->podnet, &gateway);
+    return services_at(services, MODEL_DNS_SERVICE_IP) == NULL ? load_be32(gateway.ip + 12) : 0;
+}
+
+/* Adds the frontends only if they changed, because that makes the worker scan all UDP flows. */
+static void put_dns_frontends(struct service_feed *feed, const struct services *services)
+{
+    static const uint8_t protocols[] = {IPPROTO_TCP, IPPROTO_UDP};
+    uint32_t ip = find_dns_backend(feed, services);
+    if (!feed->begin && ip == feed->dns_ip)
+        return;
+    feed->dns_ip = ip;
+    struct podnet_owner *owner = add_owner(feed, "", "dns", sizeof(protocols));
+    for (size_t i = 0; i < sizeof(protocols) && ip != 0; i++) {
+        struct podnet_frontend *frontend = &owner->frontends[owner->frontends_count++];
+        *frontend = (struct podnet_frontend){
+            .ip = MODEL_DNS_SERVICE_IP, .protocol = protocols[i], .port = DNS_PORT};
+        put_single_backend(feed, ip, DNS_PORT, frontend);
+    }
+}
+
 /* ---- In the worker */
 
 static void install(void *context)
@@ -345,6 +375,7 @@ static void on_timer(uv_timer_t *timer)
         services_each(services, NULL, visit, feed);
     if (services_find(services, api->namespace_name, api->name) == NULL)
         (void)visit(feed, api);
+    put_dns_frontends(feed, services);
     feed->revision = services_revision(services);
     feed->api_revision = api->revision;
     feed->node_hash = node_hash;

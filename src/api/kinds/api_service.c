@@ -79,7 +79,21 @@ const struct service *api_service_build(const struct core *core, struct arena *a
     return service;
 }
 
-/* ---- The Service as an API object */
+/* ---- The built-in Services as API objects */
+
+#define DNS_PORT 53
+
+/* Takes the references to `labels` and `ports`. */
+static void fill_service(json_t *object, json_t *labels, const char *ip, json_t *ports)
+{
+    (void)json_object_set_new(json_object_get(object, "metadata"), "labels", labels);
+    (void)json_object_set_new(
+        object, "spec",
+        json_pack("{s:s, s:s, s:[s], s:[s], s:s, s:s, s:s, s:o}", "type", "ClusterIP", "clusterIP",
+                  ip, "clusterIPs", ip, "ipFamilies", "IPv4", "ipFamilyPolicy", "SingleStack",
+                  "internalTrafficPolicy", "Cluster", "sessionAffinity", "None", "ports", ports));
+    (void)json_object_set_new(object, "status", json_pack("{s:{}}", "loadBalancer"));
+}
 
 static void fill(struct api *api, json_t *object)
 {
@@ -90,19 +104,30 @@ static void fill(struct api *api, json_t *object)
     json_t *ports = json_pack("[{s:s, s:s, s:i, s:i}]", "name", service->spec->ports[0].name,
                               "protocol", "TCP", "port", API_SERVICE_PORT, "targetPort", target);
     arena_fini(&arena);
-    (void)json_object_set_new(
-        json_object_get(object, "metadata"), "labels",
-        json_pack("{s:s, s:s}", "component", "apiserver", "provider", "kubernetes"));
-    (void)json_object_set_new(
-        object, "spec",
-        json_pack("{s:s, s:s, s:[s], s:[s], s:s, s:s, s:s, s:o}", "type", "ClusterIP", "clusterIP",
-                  MODEL_API_SERVICE_IP_TEXT, "clusterIPs", MODEL_API_SERVICE_IP_TEXT, "ipFamilies",
-                  "IPv4", "ipFamilyPolicy", "SingleStack", "internalTrafficPolicy", "Cluster",
-                  "sessionAffinity", "None", "ports", ports));
-    (void)json_object_set_new(object, "status", json_pack("{s:{}}", "loadBalancer"));
+    fill_service(object,
+                 json_pack("{s:s, s:s}", "component", "apiserver", "provider", "kubernetes"),
+                 MODEL_API_SERVICE_IP_TEXT, ports);
 }
+
+static void fill_dns(struct api *api, json_t *object)
+{
+    (void)api;
+    json_t *ports =
+        json_pack("[{s:s, s:s, s:i, s:i}, {s:s, s:s, s:i, s:i}]", "name", "dns", "protocol", "UDP",
+                  "port", DNS_PORT, "targetPort", DNS_PORT, "name", "dns-tcp", "protocol", "TCP",
+                  "port", DNS_PORT, "targetPort", DNS_PORT);
+    fill_service(object, json_pack("{s:s}", "k8s-app", "kube-dns"), MODEL_DNS_SERVICE_IP_TEXT,
+                 ports);
+}
+
+/* It is not `read_only`, which would hide a Service that an earlier release stored under this name.
+ * services.c rejects the writes that would store a new one. */
+static const struct implicit implicit_dns_service = {.namespace_name = MODEL_DNS_SERVICE_NAMESPACE,
+                                                     .name = MODEL_DNS_SERVICE_NAME,
+                                                     .fill = fill_dns};
 
 const struct implicit implicit_api_service = {.namespace_name = MODEL_API_SERVICE_NAMESPACE,
                                               .name = MODEL_API_SERVICE_NAME,
                                               .fill = fill,
-                                              .read_only = true};
+                                              .read_only = true,
+                                              .next = &implicit_dns_service};

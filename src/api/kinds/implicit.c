@@ -30,32 +30,34 @@ static bool find_stored(struct api *api, const struct resource_path *path,
     return key_of(path, key) && core_raw_object(api->host.core, key, ret_object);
 }
 
-static bool is_in(const struct implicit *implicit, const char *namespace_name)
+const struct implicit *implicit_find(const struct model_kind_info *kind, const char *namespace_name)
 {
-    return implicit->namespace_name == NULL ||
-           strcmp(implicit->namespace_name, namespace_name) == 0;
+    const struct implicit *implicit = api_kind(kind)->implicit;
+    while (implicit != NULL && implicit->namespace_name != NULL &&
+           strcmp(implicit->namespace_name, namespace_name) != 0)
+        implicit = implicit->next;
+    return implicit;
 }
 
 /* ---- Single objects */
 
 bool implicit_exists(struct api *api, const struct resource_path *path)
 {
-    const struct implicit *implicit = api_kind(path->kind)->implicit;
+    const struct implicit *implicit = implicit_find(path->kind, path->namespace_name);
     struct core_object stored;
     return implicit != NULL && path->name != NULL && strcmp(path->name, implicit->name) == 0 &&
-           is_in(implicit, path->namespace_name) &&
            (implicit->read_only || !find_stored(api, path, &stored)) &&
            namespace_exists(api, path->namespace_name);
 }
 
 bool implicit_is_writable(struct api *api, const struct resource_path *path)
 {
-    const struct api_kind *kind = api_kind(path->kind);
     struct core_object stored;
     if (path->kind->defines_namespace)
         return path->name != NULL && namespace_is_builtin(path->name) &&
                !find_stored(api, path, &stored);
-    return implicit_exists(api, path) && !kind->implicit->read_only;
+    return implicit_exists(api, path) &&
+           !implicit_find(path->kind, path->namespace_name)->read_only;
 }
 
 /* Returns the time at which the cluster's CA was created, on which all nodes agree, or 0. */
@@ -110,7 +112,7 @@ json_t *implicit_metadata(struct api *api, const struct resource_path *path)
 
 json_t *implicit_present(struct api *api, const struct resource_path *path)
 {
-    const struct implicit *implicit = api_kind(path->kind)->implicit;
+    const struct implicit *implicit = implicit_find(path->kind, path->namespace_name);
     json_t *object = json_pack("{s:s, s:s, s:o}", "apiVersion", path->kind->api_version, "kind",
                                path->kind->name, "metadata", implicit_metadata(api, path));
     if (implicit->fill != NULL)
@@ -139,9 +141,9 @@ void implicit_note_namespace(struct api *api, const char *key, enum effect_chang
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         struct resource_path path = {.kind = model_kind_info((enum model_kind)kind),
                                      .namespace_name = namespace.name};
-        const struct implicit *implicit = api_kind(path.kind)->implicit;
+        const struct implicit *implicit = implicit_find(path.kind, namespace.name);
         struct core_object stored;
-        if (implicit == NULL || !is_in(implicit, namespace.name))
+        if (implicit == NULL)
             continue;
         path.name = implicit->name;
         if (!find_stored(api, &path, &stored) && key_of(&path, text))
@@ -164,11 +166,12 @@ struct merge {
 
 static void collect(struct merge *merge, const char *namespace_name)
 {
-    const struct implicit *implicit = api_kind(merge->kind)->implicit;
-    const struct resource_path path = {merge->kind, namespace_name, implicit->name, NULL};
+    const struct implicit *implicit = implicit_find(merge->kind, namespace_name);
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    if (!is_in(implicit, namespace_name) || !key_of(&path, key) ||
-        strcmp(key, merge->cursor->after) <= 0)
+    if (implicit == NULL)
+        return;
+    const struct resource_path path = {merge->kind, namespace_name, implicit->name, NULL};
+    if (!key_of(&path, key) || strcmp(key, merge->cursor->after) <= 0)
         return;
     MEM_GROW(merge->keys, merge->count, merge->capacity);
     merge->keys[merge->count++] = mem_strdup(key);

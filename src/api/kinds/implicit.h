@@ -13,10 +13,14 @@ struct implicit {
     /* Writes are rejected, and a stored object with this name is hidden. Otherwise the first write
      * stores the object. */
     bool read_only;
+    const struct implicit *next; /* Optional. Another object of the kind, in another namespace. */
 };
 
 extern const struct implicit implicit_api_service, implicit_default_account, implicit_root_ca;
 
+/* Returns the kind's implicit object in that namespace, or NULL. */
+const struct implicit *implicit_find(const struct model_kind_info *kind,
+                                     const char *namespace_name);
 /* Returns true if `path` names an implicit object that no stored object replaces. */
 bool implicit_exists(struct api *api, const struct resource_path *path);
 /* Returns true if a write to `path` would store an implicit object or a built-in namespace. */

@@ -331,6 +331,9 @@ static bool check_address(struct api_connection *connection, const struct writin
     if (ip == MODEL_API_SERVICE_IP)
         return reject(connection, "spec.clusterIP", text, MODEL_API_SERVICE_NAMESPACE,
                       MODEL_API_SERVICE_NAME);
+    if (ip == MODEL_DNS_SERVICE_IP)
+        return reject(connection, "spec.clusterIP", text, MODEL_DNS_SERVICE_NAMESPACE,
+                      MODEL_DNS_SERVICE_NAME);
     const struct service *other = services_at(writing->services, ip);
     return !is_another(writing, other) ||
            reject(connection, "spec.clusterIP", text, other->namespace_name, other->name);
@@ -339,11 +342,14 @@ static bool check_address(struct api_connection *connection, const struct writin
 static bool check_name(struct api_connection *connection, const struct writing *writing)
 {
     bool creates = connection->request.method == HTTP1_POST;
-    if (!model_service_is_api(writing->namespace_name, writing->name))
+    bool is_dns = strcmp(writing->namespace_name, MODEL_DNS_SERVICE_NAMESPACE) == 0 &&
+                  strcmp(writing->name, MODEL_DNS_SERVICE_NAME) == 0 && writing->stored == NULL;
+    if (!is_dns && !model_service_is_api(writing->namespace_name, writing->name))
         return true;
     respond_failure(connection, creates ? 409 : 403, creates ? "AlreadyExists" : "Forbidden", NULL,
-                    "services \"%s\" %s: it is built in and points to the API; choose another name",
-                    writing->name, creates ? "already exists" : "is forbidden");
+                    "services \"%s\" %s: it is built in and points to the %s; choose another name",
+                    writing->name, creates ? "already exists" : "is forbidden",
+                    is_dns ? "DNS server" : "API");
     return false;
 }
 

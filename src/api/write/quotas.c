@@ -19,7 +19,7 @@
 static void add_implicit(struct api *api, const json_t *quota, const struct model_kind_info *info,
                          const char *except, json_t *used)
 {
-    const struct implicit *implicit = api_kind(info)->implicit;
+    const struct implicit *implicit = implicit_find(info, field_text(quota, "metadata.namespace"));
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     if (implicit == NULL ||

@@ -24,6 +24,12 @@
 #define MODEL_API_SERVICE_NAME      "kubernetes"
 #define MODEL_API_SERVICE_IP        (MODEL_SERVICE_NETWORK + 1)
 #define MODEL_API_SERVICE_IP_TEXT   "10.96.0.1"
+/* The built-in Service of the DNS server. A Service that an earlier release stored with this name
+ * or address keeps it. */
+#define MODEL_DNS_SERVICE_NAMESPACE "kube-system"
+#define MODEL_DNS_SERVICE_NAME      "kube-dns"
+#define MODEL_DNS_SERVICE_IP        (MODEL_SERVICE_NETWORK + 10)
+#define MODEL_DNS_SERVICE_IP_TEXT   "10.96.0.10"
 
 /* Returns true if these are the namespace and name of the API's Service. */
 bool model_service_is_api(const char *namespace_name, const char *name);
