@@ -39,6 +39,10 @@ const struct cli_option agent_command_options[] = {
      .value = "CIDR,...",
      .help = "Upstream proxies whose X-Forwarded-* headers are trusted (default: none)",
      .repeatable = true},
+    {.name = "proxy-protocol",
+     .value = "CIDR,...",
+     .help = "Load balancers that use the PROXY protocol for Ingresses (default: none)",
+     .repeatable = true},
     {.name = "data-dir",
      .value = "DIR",
      .help =
@@ -114,18 +118,29 @@ static int add_join(struct agent_options *agent, char *list, struct error *error
     return 0;
 }
 
-static int add_trusted_proxies(struct agent_options *agent, char *list, struct error *error)
+static int add_ranges(struct agent_ranges *ranges, const char *option, char *list,
+                      struct error *error)
 {
     char *rest = NULL;
     for (char *range = strtok_r(list, ", ", &rest); range != NULL;
          range = strtok_r(NULL, ", ", &rest)) {
-        if (agent->trusted_proxies_count == AGENT_TRUSTED_PROXIES_MAX)
-            return error_set(error, ERROR_LIMIT, "--trusted-proxies takes at most %d ranges",
-                             AGENT_TRUSTED_PROXIES_MAX);
-        if (cidr_parse(range, &agent->trusted_proxies[agent->trusted_proxies_count++], error) < 0)
-            return error_prefix(error, "--trusted-proxies");
+        if (ranges->count == AGENT_RANGES_MAX)
+            return error_set(error, ERROR_LIMIT, "%s takes at most %d ranges", option,
+                             AGENT_RANGES_MAX);
+        if (cidr_parse(range, &ranges->items[ranges->count++], error) < 0)
+            return error_prefix(error, "%s", option);
     }
     return 0;
+}
+
+static int add_trusted_proxies(struct agent_options *agent, char *list, struct error *error)
+{
+    return add_ranges(&agent->trusted_proxies, "--trusted-proxies", list, error);
+}
+
+static int add_proxy_protocol(struct agent_options *agent, char *list, struct error *error)
+{
+    return add_ranges(&agent->proxy_protocol, "--proxy-protocol", list, error);
 }
 
 static int add_label(struct agent_options *agent, char *label, struct error *error)
@@ -142,7 +157,7 @@ static int add_label(struct agent_options *agent, char *label, struct error *err
 
 /* Owned copies of the option values that are split in place. */
 struct pieces {
-    char *texts[AGENT_JOIN_MAX + AGENT_LABELS_MAX + AGENT_TRUSTED_PROXIES_MAX];
+    char *texts[AGENT_JOIN_MAX + AGENT_LABELS_MAX + 2 * AGENT_RANGES_MAX];
     size_t count;
 };
 
@@ -299,8 +314,10 @@ static int run_agent(struct cli *cli, const struct cli_arguments *arguments)
         parse_logs(arguments, &agent, &error) < 0 ||
         parse_prefetch_budget(cli_value(arguments, "prefetch-budget"), &agent, &error) < 0 ||
         add_each(arguments, "join", AGENT_JOIN_MAX, add_join, &agent, &pieces, &error) < 0 ||
-        add_each(arguments, "trusted-proxies", AGENT_TRUSTED_PROXIES_MAX, add_trusted_proxies,
-                 &agent, &pieces, &error) < 0 ||
+        add_each(arguments, "trusted-proxies", AGENT_RANGES_MAX, add_trusted_proxies, &agent,
+                 &pieces, &error) < 0 ||
+        add_each(arguments, "proxy-protocol", AGENT_RANGES_MAX, add_proxy_protocol, &agent, &pieces,
+                 &error) < 0 ||
         add_each(arguments, "label", AGENT_LABELS_MAX, add_label, &agent, &pieces, &error) < 0)
         code = cli_usage_error(cli, arguments, "%s", error.message);
     if (code == CLI_OK && geteuid() != 0) {

@@ -11,6 +11,7 @@
 
 static struct dns_zone *zone;
 static struct dns_domains domains;
+static struct dns_name own_domain;
 
 static void open_zone(void)
 {
@@ -18,8 +19,9 @@ static void open_zone(void)
     struct dns_name name, target;
     ASSERT(dns_name_parse("cluster.local", &domains.cluster));
     ASSERT(dns_name_parse("svc.cluster.local", &domains.services));
-    ASSERT(dns_name_parse("corp.example", &domains.searches[0]));
-    domains.searches_count = 1;
+    ASSERT(dns_name_parse("corp.example", &domains.host.domains[0]));
+    ASSERT(dns_name_parse("b.svc.cluster.local", &own_domain));
+    domains.host.domains_count = domains.host.ndots = 1;
     zone = dns_zone_new(0);
     ASSERT(dns_name_parse("a.b.svc.cluster.local", &name));
     dns_record_put(&records, DNS_TYPE_A, (struct bytes){(const uint8_t *)"\12\1\2\3", 4});
@@ -41,12 +43,13 @@ static void follow(const struct dns_query *query, struct dns_plan *plan, struct 
 {
     struct dns_cache *cache = dns_cache_new(0);
     struct buf kept = BUF_INIT, reply = BUF_INIT;
-    dns_cache_put(cache, &plan->names[0], query->type, 1000, response);
-    if (dns_cache_get(cache, &plan->names[0], query->type, 2500, &kept))
+    dns_cache_put(cache, &plan->name, plan->type, 1000, response);
+    if (dns_cache_get(cache, &plan->name, plan->type, 2500, &kept))
         ASSERT(kept.size_bytes == response.size_bytes);
+    (void)dns_response_classify(query, response);
     size_t rounds = 0;
     while (!dns_resume(&domains, query, plan, response, query->reply_bytes_max, &reply))
-        ASSERT(++rounds <= DNS_SEARCHES_MAX + 1);
+        ASSERT(++rounds <= 2 * (domains.host.domains_count + 1));
     check_reply(&reply, query->reply_bytes_max);
     buf_fini(&kept);
     buf_fini(&reply);
@@ -71,7 +74,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (code != DNS_CODE_OK) {
         dns_reply_error(&query, code, &reply);
         check_reply(&reply, DNS_DATAGRAM_BYTES);
-    } else if (dns_resolve(zone, &domains, &query, query.reply_bytes_max, &reply, &plan)) {
+    } else if (dns_resolve(zone, &domains, &own_domain, &query, query.reply_bytes_max, &reply,
+                           &plan)) {
         check_reply(&reply, query.reply_bytes_max);
     } else {
         follow(&query, &plan, (struct bytes){data + 2 + query_bytes, size - 2 - query_bytes});

@@ -74,7 +74,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (request)
         http1_forward_request(&head, &client, head.target, &out);
     else
-        http1_forward_response(&head, head.closes, &out);
+        http1_forward_response(&head, head.closes ? HTTP1_CLOSE : HTTP1_PERSIST, &out);
     struct bytes sent = {out.data, out.size_bytes};
     /* The fields that the proxy adds may exceed the limit. */
     if (head.fields_count + 9 <= HTTP1_FIELDS_MAX && sent.size_bytes < HTTP1_HEAD_BYTES_MAX) {

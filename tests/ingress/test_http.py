@@ -3,6 +3,7 @@
 
 import collections
 import contextlib
+import ctypes
 import http.client
 import http.server
 import resource
@@ -10,6 +11,7 @@ import select
 import socket
 import socketserver
 import ssl
+import struct
 import subprocess
 import sys
 import tempfile
@@ -136,6 +138,12 @@ class GrpcHandler(socketserver.StreamRequestHandler):
             if kind in (0, 1) and flags & 1:
                 self.wfile.write(frame2(1, 4, stream, b"\x88") + frame2(0, 0, stream, str(sizes[stream]).encode()) +
                                  frame2(1, 5, stream, b"\0\x0bgrpc-status\x010"))
+
+
+def drop_packets(connection):
+    """Makes the kernel ignore the connection's peer, with a socket filter that returns 0."""
+    attach_filter, program = 26, ctypes.create_string_buffer(struct.pack("HBBI", 0x06, 0, 0, 0))
+    connection.setsockopt(socket.SOL_SOCKET, attach_filter, struct.pack("HP", 1, ctypes.addressof(program)))
 
 
 class Http(unittest.TestCase):
@@ -390,12 +398,30 @@ class Http(unittest.TestCase):
             asked = [mute.accept()[0] for _ in threads]
             for connection in asked:
                 connection.recv(1)
+                drop_packets(connection)
             self.feed(backend("web", self.pods[0].address), routes("a", ("", "/", False, "web")))
             for thread in threads:
                 thread.join()
             for connection in asked:
                 connection.close()
             self.assertEqual(sorted(answers), [200, 502])
+
+    def test_a_removed_pod_finishes_its_requests(self):
+        """The pod stays silent until the proxy has given up on a dead one that was removed at the same time."""
+        with socket.create_server(("127.0.0.1", 0)) as pod, contextlib.ExitStack() as stack:
+            self.feed(backend("web", pod.getsockname()), routes("a", ("", "/", False, "web")))
+            pairs = []
+            for _ in range(2):
+                client = stack.enter_context(socket.create_connection(("127.0.0.1", self.edge.http), 30))
+                client.sendall(b"POST / HTTP/1.1\r\nHost: a\r\n\r\n")
+                pairs.append((client, stack.enter_context(pod.accept()[0])))
+                pairs[-1][1].recv(4096)
+            (client, alive), (other_client, dead) = pairs
+            drop_packets(dead)
+            self.feed()
+            self.assertIn(b" 502 ", other_client.recv(4096))
+            alive.sendall(b"HTTP/1.1 204 No Content\r\n\r\n")
+            self.assertIn(b" 204 ", client.recv(4096))
 
     def test_slow_ones_are_ended(self):
         self.feed_web(silence_ms=1000)
@@ -555,6 +581,26 @@ class Http(unittest.TestCase):
             self.assertRegex(self.curl("-T", "-", "/b", stdin=body), rb" /b 3000000 ")  # without a length
         answer = self.curl("-H", "X-Size: 5000000", "/large")
         self.assertEqual(len(answer), len(answer.rstrip(b"x")) + 5000000)
+
+    def test_an_http2_upload_needs_few_round_trips(self):
+        """The client sends all that its windows allow, and then waits for the reply to a PING."""
+        self.feed_web()
+        size, windows, round_trips = 8 << 20, {0: 65535, 1: 65535}, 0
+        with socket.create_connection(("127.0.0.1", self.edge.http), 30) as client, client.makefile("rb") as reader:
+            client.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame2(4, 0, 0) + frame2(1, 4, 1, b"\x83\x86\x84\x41\x01a"))
+            while size > 0:
+                while count := min(size, 16384, *windows.values()):
+                    client.sendall(frame2(0, 0, 1, bytes(count)))
+                    size, windows = size - count, {stream: window - count for stream, window in windows.items()}
+                client.sendall(frame2(6, 0, 0, bytes(8)))
+                round_trips, is_acknowledged = round_trips + 1, False
+                while not is_acknowledged or (size > 0 and min(windows.values()) == 0):
+                    head = reader.read(9)
+                    payload = reader.read(int.from_bytes(head[:3], "big"))
+                    is_acknowledged = is_acknowledged or head[3] == 6
+                    if head[3] == 8:
+                        windows[head[8]] += int.from_bytes(payload, "big")
+        self.assertLess(round_trips, 64, "the initial window alone takes 128")
 
     def test_grpc(self):
         pod = Grpc()

@@ -114,7 +114,7 @@ class Names(unittest.TestCase):
         self.assertEqual(status["NoNewPrivs"].strip(), "1")
         process = pathlib.Path(f"/proc/{self.edge.process.pid}")
         if "libasan" not in (process / "maps").read_text():  # see src/ingress/process/sandbox.h
-            self.assertEqual([path.name for path in (process / "root").rglob("*")], ["dev", "urandom"])
+            self.assertEqual([path.name for path in (process / "root").rglob("*")], [])
             self.assertRegex((process / "limits").read_text(), r"Max address space +1073741824 ")
 
     def test_replaced_without_a_lost_query(self):

@@ -2,8 +2,8 @@
 
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "agent_internal.h"
 #include "api/api.h"
@@ -11,16 +11,19 @@
 #include "api/ingress.h"
 #include "base/ascii.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/integer.h"
 #include "base/memory.h"
 #include "certificates/certificates.h"
+#include "dns_entries.h"
 #include "drain.h"
 #include "ingress/feed.h"
 #include "ingress_entries.h"
 #include "model/kind.h"
 #include "network/podnet.h"
 #include "network/services.h"
+#include "pods/pod_table.h"
 #include "problems.h"
 #include "request_counts.h"
 #include "runtime/runtime.h"
@@ -43,13 +46,13 @@
  * is already running. */
 #define CONNECT_AGAIN_MS 10
 #define READ_BYTES       ((size_t)64 << 10)
-/* The agent polls this file once a second and sends it to the proxy, which cannot read it. */
-#define RESOLVER_PATH      "/etc/resolv.conf"
-#define RESOLVER_MS        1000
-#define RESOLVER_BYTES_MAX ((size_t)16 << 10)
+/* Interval at which resolv.conf is read for the proxy, which cannot read files. */
+#define RESOLVER_MS 1000
 /* Prefixes of object names in the table cache. */
-#define SERVICE_PREFIX "s/"
-#define INGRESS_PREFIX "i/"
+#define SERVICE_PREFIX     "s/"
+#define INGRESS_PREFIX     "i/"
+#define CLIENT_PREFIX      "c/"
+#define DNS_SERVICE_OBJECT SERVICE_PREFIX MODEL_DNS_SERVICE_NAMESPACE "/" MODEL_DNS_SERVICE_NAME
 
 struct ingress_proxy {
     struct agent *agent;
@@ -169,26 +172,24 @@ static void put_settings(const struct agent_options *options, struct buf *frames
     ingress_put_frame(frames, INGRESS_DOMAIN, (struct bytes){0},
                       (struct bytes){value.data, value.size_bytes});
     buf_fini(&value);
+    table_entries_of_zone(frames);
+    ingress_put_frame(frames, INGRESS_PROXY_PROTOCOL, (struct bytes){0},
+                      (struct bytes){(const uint8_t *)options->proxy_protocol.items,
+                                     options->proxy_protocol.count * sizeof(struct cidr)});
     ingress_put_frame(frames, INGRESS_TRUSTED_PROXIES, (struct bytes){0},
-                      (struct bytes){(const uint8_t *)options->trusted_proxies,
-                                     options->trusted_proxies_count * sizeof(struct cidr)});
+                      (struct bytes){(const uint8_t *)options->trusted_proxies.items,
+                                     options->trusted_proxies.count * sizeof(struct cidr)});
 }
 
 /* Appends the node's resolver configuration if it has changed or `always` is set. */
 static void put_resolver(struct ingress_proxy *ingress_proxy, bool always, struct buf *frames)
 {
-    uint8_t text[RESOLVER_BYTES_MAX];
-    int fd = open(RESOLVER_PATH, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    ssize_t count = fd >= 0 ? read(fd, text, sizeof(text) - 1) : 0;
-    size_t size_bytes = count > 0 ? (size_t)count : 0;
-    if (fd >= 0)
-        close(fd);
-    /* Never send an empty value, which would remove the resolver entry. */
-    text[size_bytes++] = '\n';
-    uint64_t hash = hash64(text, size_bytes, 0);
+    struct buf text = BUF_INIT;
+    table_read_resolver(&text);
+    uint64_t hash = hash64(text.data, text.size_bytes, 0);
     if (always || hash != ingress_proxy->resolver_hash)
-        ingress_put_frame(frames, INGRESS_RESOLVER, (struct bytes){0},
-                          (struct bytes){text, size_bytes});
+        ingress_put_frame(frames, INGRESS_RESOLVER, (struct bytes){0}, bytes_of_buf(&text));
+    buf_fini(&text);
     ingress_proxy->resolver_hash = hash;
 }
 
@@ -298,6 +299,13 @@ static bool mark_changes(struct ingress_proxy *ingress_proxy)
     return true;
 }
 
+static uint32_t dns_ip_of(const struct agent *agent)
+{
+    struct address gateway;
+    podnet_gateway(agent->podnet, &gateway);
+    return load_be32(gateway.ip + 12);
+}
+
 static void put_api(struct ingress_proxy *ingress_proxy, struct buf *frames)
 {
     struct arena arena;
@@ -311,6 +319,10 @@ static void put_entries(struct ingress_proxy *ingress_proxy, const char *object,
 {
     char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
     const char *name = object + strlen(SERVICE_PREFIX), *slash = strchr(name, '/');
+    if (string_has_prefix(object, CLIENT_PREFIX)) {
+        table_entries_of_client(ingress_proxy->agent, (uint32_t)strtoul(name, NULL, 16), frames);
+        return;
+    }
     ASSERT(slash != NULL);
     (void)snprintf(namespace_name, sizeof(namespace_name), "%.*s", (int)(slash - name), name);
     if (string_has_prefix(object, INGRESS_PREFIX)) {
@@ -327,6 +339,8 @@ static void put_entries(struct ingress_proxy *ingress_proxy, const char *object,
         table_entries_of_service(service, ingress_proxy->serves_http, frames);
     else if (strcmp(name, MODEL_API_SERVICE_NAMESPACE "/" MODEL_API_SERVICE_NAME) == 0)
         put_api(ingress_proxy, frames);
+    else if (strcmp(object, DNS_SERVICE_OBJECT) == 0)
+        table_entries_of_dns_service(dns_ip_of(ingress_proxy->agent), frames);
 }
 
 /* Rebuilds the frames of marked objects. Returns false if some remain. */
@@ -450,11 +464,26 @@ void ingress_proxy_services_changed(struct agent *agent)
         schedule(agent->ingress_proxy, 0);
 }
 
+static void mark_client(struct ingress_proxy *ingress_proxy, uint32_t ip)
+{
+    char name[sizeof(CLIENT_PREFIX) + 8];
+    if (ip == 0)
+        return;
+    (void)snprintf(name, sizeof(name), CLIENT_PREFIX "%x", ip);
+    table_cache_mark(ingress_proxy->mirror, name);
+    schedule(ingress_proxy, 0);
+}
+
+void ingress_proxy_client_changed(struct agent *agent, uint32_t ip)
+{
+    if (agent->ingress_proxy != NULL)
+        mark_client(agent->ingress_proxy, ip);
+}
+
 void ingress_proxy_update_listeners(struct agent *agent)
 {
-    struct address gateway;
-    podnet_gateway(agent->podnet, &gateway);
-    const struct runtime_ingress_proxy served = {.dns_ip = load_be32(gateway.ip + 12),
+    table_cache_mark(agent->ingress_proxy->mirror, DNS_SERVICE_OBJECT); /* It has the address. */
+    const struct runtime_ingress_proxy served = {.dns_ip = dns_ip_of(agent),
                                                  .http_port = agent->ingress_proxy->ports[0],
                                                  .https_port = agent->ingress_proxy->ports[1]};
     runtime_serve_ingress_proxy(agent->runtime, &served);
@@ -542,6 +571,8 @@ void ingress_proxy_open(struct agent *agent)
     ingress_proxy->update_timer.data = ingress_proxy->resolver_check.data = ingress_proxy;
     ingress_proxy->counts = request_counts_new();
     ingress_proxy->ingresses_stale = true;
+    for (struct agent_pod *pod = pods_next(agent, NULL); pod != NULL; pod = pods_next(agent, pod))
+        mark_client(ingress_proxy, pod->ip);
     /* Keep the ports open if they were open before the agent restarted. */
     each_ingress(agent, NULL, note_ingress, &ingress_proxy->serves_http);
     (void)choose_ports(ingress_proxy);

@@ -20,6 +20,8 @@ void ingress_proxy_serving(struct agent *agent, const char *problem);
 struct limit_usage ingress_proxy_largest_namespace(const struct agent *agent);
 /* Handles a change to Services or their endpoints. */
 void ingress_proxy_services_changed(struct agent *agent);
+/* Handles a pod of this node gaining or losing the address `ip`. Ignores 0. */
+void ingress_proxy_client_changed(struct agent *agent, uint32_t ip);
 /* Specifies which Ingresses have table entries that depend on an object. */
 enum ingress_scope {
     INGRESS_SCOPE_NONE,

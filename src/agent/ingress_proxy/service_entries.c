@@ -100,7 +100,7 @@ static int compare_hosts(const void *left, const void *right)
 }
 
 /* Sends one entry per name with all of its addresses. During a rolling update, two pods can share a
- * hostname. */
+ * hostname. Unless the Service is headless, only pods with a hostname have a name. */
 static void send_hosts(const struct service *service, const struct dns_name *name,
                        struct buf *frames)
 {
@@ -110,7 +110,8 @@ static void send_hosts(const struct service *service, const struct dns_name *nam
     struct dns_name host;
     size_t count = 0;
     for (size_t i = 0; i < service->endpoints_count; i++)
-        if (service->endpoints[i].ready)
+        if (service->endpoints[i].ready &&
+            (service->spec->headless || service->endpoints[i].hostname[0] != '\0'))
             hosts[count++] = service->endpoints[i];
     qsort(hosts, count, sizeof(hosts[0]), compare_hosts);
     for (size_t i = 0; i < count; i++) {
@@ -186,6 +187,7 @@ static void send_address(const struct service *service, const struct dns_name *n
     put_srv_records(&records, ports, service->spec->ports_count, name);
     send_name(name, &records, frames);
     send_ptr(service->cluster_ip, name, frames);
+    send_hosts(service, name, frames);
     buf_fini(&records);
 }
 
@@ -263,4 +265,28 @@ void table_entries_of_service(const struct service *service, bool backends, stru
         if (backends && service->spec->ports[i].protocol == MODEL_PROTOCOL_TCP)
             send_backend(service, i, frames);
     }
+}
+
+void table_entries_of_dns_service(uint32_t dns_ip, struct buf *frames)
+{
+    static const struct model_service_port ports[] = {
+        {.name = "dns", .protocol = MODEL_PROTOCOL_UDP, .port = DNS_PORT},
+        {.name = "dns-tcp", .protocol = MODEL_PROTOCOL_TCP, .port = DNS_PORT}};
+    static const struct model_service spec = {.ports = ports, .ports_count = 2};
+    const struct service service = {.spec = &spec,
+                                    .namespace_name = MODEL_DNS_SERVICE_NAMESPACE,
+                                    .name = MODEL_DNS_SERVICE_NAME,
+                                    .cluster_ip = dns_ip};
+    table_entries_of_service(&service, false, frames);
+}
+
+/* The version of the Kubernetes DNS specification (section 2.2). */
+void table_entries_of_zone(struct buf *frames)
+{
+    struct dns_name name;
+    struct buf records = BUF_INIT;
+    ASSERT(dns_name_parse("dns-version." CLUSTER_DOMAIN, &name));
+    dns_record_put(&records, DNS_TYPE_TXT, bytes_of_string("\0051.1.0"));
+    send_name(&name, &records, frames);
+    buf_fini(&records);
 }

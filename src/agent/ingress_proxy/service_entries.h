@@ -17,4 +17,10 @@ const char *ingress_proxy_backend_key(const char *namespace_name, const char *se
                                       const char *port,
                                       char key[static INGRESS_PROXY_BACKEND_BYTES_MAX]);
 
+/* Appends the records of the built-in Service "kube-dns". Its name resolves to `dns_ip`, the name
+ * server in the pods' resolv.conf. */
+void table_entries_of_dns_service(uint32_t dns_ip, struct buf *frames);
+/* Appends the records that belong to no Service. */
+void table_entries_of_zone(struct buf *frames);
+
 #endif

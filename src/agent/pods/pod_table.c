@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "configs.h"
 #include "devices.h"
+#include "ingress_proxy/ingress_proxy.h"
 #include "pipelines/step_files.h"
 #include "pod_status.h"
 #include "pods_internal.h"
@@ -54,8 +55,18 @@ void pods_dequeue(struct agent *agent, struct agent_pod *pod)
     pod->is_queued = false;
 }
 
+void pods_set_ip(struct agent *agent, struct agent_pod *pod, uint32_t ip)
+{
+    if (pod->ip == ip)
+        return;
+    ingress_proxy_client_changed(agent, pod->ip);
+    ingress_proxy_client_changed(agent, ip);
+    pod->ip = ip;
+}
+
 void pods_drop(struct agent *agent, struct agent_pod *pod)
 {
+    pods_set_ip(agent, pod, 0);
     pods_dequeue(agent, pod);
     RB_REMOVE(agent_pods, &agent->pods->by_uid, pod);
     pulls_leave(pod);

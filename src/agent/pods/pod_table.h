@@ -21,6 +21,7 @@ struct agent_pod {
     bool is_leftover;
     bool start_when_gone; /* Start the pod once its remains from before the reboot are removed. */
     char *key;            /* "namespace/name" */
+    uint32_t ip;          /* The IPv4 address in host byte order, or 0. */
     struct buf tag;
     struct buf body;                       /* The workload's canonical JSON. */
     char reason[RUNTIME_REASON_BYTES_MAX]; /* The waiting reason last reported to the core. */
@@ -42,6 +43,8 @@ void pod_table_free(struct agent *agent);
 
 /* Returns the pod after `pod`, or the first if `pod` is NULL. Returns NULL at the end. */
 struct agent_pod *pods_next(struct agent *agent, struct agent_pod *pod);
+/* Records the address that the runtime reports, for the DNS server. */
+void pods_set_ip(struct agent *agent, struct agent_pod *pod, uint32_t ip);
 /* Returns NULL if there is no such pod. */
 struct agent_pod *agent_pod_find(struct agent *agent, const uint8_t uid[static 16]);
 void pod_id_format(const uint8_t uid[static 16], char id[static RUNTIME_POD_ID_CHARS + 1]);

@@ -7,6 +7,7 @@
 #include "api/volumes.h"
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/integer.h"
 #include "base/memory.h"
 #include "configs.h"
 #include "devices.h"
@@ -311,6 +312,8 @@ static void on_status(void *user, const struct runtime_status *status)
     core_leave(agent->core);
     bool ended = status->gone || status->phase == RUNTIME_PHASE_SUCCEEDED ||
                  status->phase == RUNTIME_PHASE_FAILED;
+    if (pod != NULL && !status->gone)
+        pods_set_ip(agent, pod, ended ? 0 : load_be32(event.pod.ip + 12));
     agent_step(agent, &event);
     if (ended)
         retry_writers(agent);
@@ -351,6 +354,7 @@ static void on_adopted(void *user, const struct runtime_status *status, bool los
         return;
     }
     step_files_adjust_status(agent, pod, &report, &event.pod);
+    pods_set_ip(agent, pod, finished ? 0 : load_be32(event.pod.ip + 12));
     agent_log("adopted pod %s", status->id);
     agent_step(agent, &event);
 }

@@ -201,7 +201,7 @@ static void send_head(struct exchange *exchange, struct http1_head *head)
         head->body = HTTP1_BODY_CHUNKED;
     head->upgrades = exchange->stage == STAGE_TUNNEL;
     exchange->connection->chunked = !head->upgrades && head->body == HTTP1_BODY_CHUNKED;
-    http1_forward_response(head, true, &text);
+    http1_forward_response(head, HTTP1_CLOSE, &text);
     respond_raw(exchange->connection, (struct bytes){text.data, text.size_bytes});
     buf_fini(&text);
     buf_fini(&url);

@@ -1,9 +1,13 @@
 #include "dns/config.h"
 
 #include <arpa/inet.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define WORD_BYTES_MAX 256
+#define NDOTS_MAX      15
+#define TIMEOUT_S_MAX  30
+#define ATTEMPTS_MAX   5
 
 static bool is_blank(uint8_t byte)
 {
@@ -28,13 +32,37 @@ static bool take_word(struct bytes *line, char word[static WORD_BYTES_MAX])
     return end > start;
 }
 
-static void add_server(struct dns_config *config, const char *address)
+static void add_server(struct dns_config *config, char *word)
 {
-    uint8_t ip[16];
-    size_t size_bytes = strlen(address) + 1;
-    if (config->servers_count < DNS_SERVERS_MAX && size_bytes <= sizeof(config->servers[0]) &&
-        (inet_pton(AF_INET, address, ip) == 1 || inet_pton(AF_INET6, address, ip) == 1))
-        memcpy(config->servers[config->servers_count++], address, size_bytes);
+    struct dns_server_address server = {.ip = {[10] = 0xff, [11] = 0xff}};
+    char *zone = strchr(word, '%');
+    if (zone != NULL)
+        *zone++ = '\0';
+    if (zone != NULL && strlen(zone) < sizeof(server.interface))
+        memcpy(server.interface, zone, strlen(zone));
+    if (config->servers_count < DNS_SERVERS_MAX && (inet_pton(AF_INET, word, server.ip + 12) == 1 ||
+                                                    inet_pton(AF_INET6, word, server.ip) == 1))
+        config->servers[config->servers_count++] = server;
+}
+
+/* Sets `number` if the word is `prefix` followed by a value, which is clamped to the range. */
+static void parse_number(const char *word, const char *prefix, unsigned min, unsigned max,
+                         unsigned *number)
+{
+    if (strncmp(word, prefix, strlen(prefix)) != 0)
+        return;
+    unsigned long value = strtoul(word + strlen(prefix), NULL, 10);
+    *number = value < min ? min : value > max ? max : (unsigned)value;
+}
+
+static void parse_option(const char *word, struct dns_config *config)
+{
+    parse_number(word, "ndots:", 0, NDOTS_MAX, &config->search.ndots);
+    parse_number(word, "timeout:", 1, TIMEOUT_S_MAX, &config->timeout_s);
+    parse_number(word, "attempts:", 1, ATTEMPTS_MAX, &config->attempts_count);
+    config->rotates = config->rotates || strcmp(word, "rotate") == 0;
+    config->uses_edns = config->uses_edns || strcmp(word, "edns0") == 0;
+    config->uses_tcp = config->uses_tcp || strcmp(word, "use-vc") == 0;
 }
 
 static void parse_line(struct bytes line, struct dns_config *config)
@@ -46,25 +74,25 @@ static void parse_line(struct bytes line, struct dns_config *config)
         if (take_word(&line, word))
             add_server(config, word);
     } else if (strcmp(word, "search") == 0 || strcmp(word, "domain") == 0) {
-        config->searches_count = 0; /* The last "search" or "domain" line wins. */
-        while (config->searches_count < DNS_SEARCHES_MAX && take_word(&line, word))
+        struct dns_search_list *list = &config->search;
+        list->domains_count = 0; /* The last "search" or "domain" line wins. */
+        while (list->domains_count < DNS_SEARCHES_MAX && take_word(&line, word))
             if (word[0] != '\0' && strcmp(word, ".") != 0)
-                config->searches_count +=
-                    dns_name_parse(word, &config->searches[config->searches_count]);
+                list->domains_count += dns_name_parse(word, &list->domains[list->domains_count]);
     } else if (strcmp(word, "options") == 0) {
         while (take_word(&line, word))
-            config->rotates = config->rotates || strcmp(word, "rotate") == 0;
+            parse_option(word, config);
     }
 }
 
 void dns_config_parse(struct bytes text, struct dns_config *ret_config)
 {
-    *ret_config = (struct dns_config){0};
+    *ret_config = (struct dns_config){.search.ndots = 1, .timeout_s = 5, .attempts_count = 2};
     for (size_t start = 0, end; start < text.size_bytes; start = end + 1) {
         for (end = start; end < text.size_bytes && text.data[end] != '\n';)
             end++;
         parse_line((struct bytes){text.data + start, end - start}, ret_config);
     }
     if (ret_config->servers_count == 0)
-        add_server(ret_config, "127.0.0.1");
+        add_server(ret_config, (char[]){"127.0.0.1"});
 }

@@ -4,6 +4,8 @@ dns_lib = static_library('dns', files(
     'config.c',
     'message.c',
     'name.c',
+    'plan.c',
+    'reply.c',
     'resolve.c',
     'zone.c',
   ),

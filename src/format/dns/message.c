@@ -2,18 +2,9 @@
 
 #include <string.h>
 
-#include "base/assert.h"
 #include "base/big_endian.h"
 #include "base/integer.h"
-
-/* Header flags (RFC 1035 4.1.1). */
-#define FLAG_RESPONSE            0x8000
-#define FLAG_AUTHORITATIVE       0x0400
-#define FLAG_TRUNCATED           0x0200
-#define FLAG_RECURSION_DESIRED   0x0100
-#define FLAG_RECURSION_AVAILABLE 0x0080
-#define FLAG_CHECKING_DISABLED   0x0010 /* RFC 4035 3.2.2: copied to the reply */
-#define OPCODE(flags)            ((flags) >> 11 & 15)
+#include "wire.h"
 
 /* Maximum compression pointers per name, equal to the maximum number of labels. Without this limit,
  * every record in a packet could follow thousands of pointers. */
@@ -111,6 +102,7 @@ static bool read_additional(struct bytes packet, struct dns_query *query)
         if (query->has_edns || record.name.size_bytes != 1)
             return false;
         query->has_edns = true;
+        query->wants_dnssec = (record.ttl_s & OPT_FLAG_DNSSEC) != 0;
         if (record.class_number > DNS_DATAGRAM_BYTES)
             query->reply_bytes_max = record.class_number < DNS_DATAGRAM_BYTES_MAX
                                          ? record.class_number
@@ -130,6 +122,7 @@ enum dns_code dns_query_read(struct bytes packet, struct dns_query *ret_query, b
     if ((ret_query->flags & FLAG_RESPONSE) != 0)
         return DNS_CODE_MALFORMED;
     *ret_is_query = true;
+    ret_query->checking_disabled = (ret_query->flags & FLAG_CHECKING_DISABLED) != 0;
     if (OPCODE(ret_query->flags) != 0)
         return DNS_CODE_NOT_IMPLEMENTED;
     if (read_u16(packet.data + 4) != 1 || !read_question(packet, ret_query) ||
@@ -139,6 +132,28 @@ enum dns_code dns_query_read(struct bytes packet, struct dns_query *ret_query, b
         ret_query->type == DNS_TYPE_IXFR)
         return DNS_CODE_REFUSED;
     return DNS_CODE_OK;
+}
+
+void dns_put_opt(const struct dns_query *query, struct buf *out)
+{
+    uint8_t opt[OPT_BYTES] = {0, 0, DNS_TYPE_OPT};
+    store_be(opt + 3, DNS_DATAGRAM_BYTES_MAX, 2);
+    store_be(opt + 7, query->wants_dnssec ? OPT_FLAG_DNSSEC : 0, 2);
+    buf_append(out, opt, sizeof(opt));
+}
+
+void dns_query_write(const struct dns_query *query, struct buf *out)
+{
+    uint8_t header[DNS_HEADER_BYTES] = {[5] = 1, [11] = query->has_edns};
+    store_be(header, query->id, 2);
+    store_be(header + 2,
+             FLAG_RECURSION_DESIRED | (query->checking_disabled ? FLAG_CHECKING_DISABLED : 0), 2);
+    buf_append(out, header, sizeof(header));
+    buf_append(out, query->name.data, query->name.size_bytes);
+    buf_append_be(out, query->type, 2);
+    buf_append_be(out, DNS_CLASS_IN, 2);
+    if (query->has_edns)
+        dns_put_opt(query, out);
 }
 
 /* ---- Upstream answers */
@@ -178,77 +193,61 @@ bool dns_reader_name(const struct dns_reader *reader, size_t at, struct dns_name
     return read_name(reader->packet, at, true, ret_name) != 0;
 }
 
-/* ---- Replies */
+/* The types whose data may have compressed names (RFC 3597 4), except for obsolete ones. */
+static const struct {
+    uint16_t type;
+    uint8_t prefix_bytes, names_count;
+} layouts[] = {{DNS_TYPE_NS, 0, 1},  {DNS_TYPE_CNAME, 0, 1}, {DNS_TYPE_SOA, 0, 2},
+               {DNS_TYPE_PTR, 0, 1}, {DNS_TYPE_MX, 2, 1},    {DNS_TYPE_SRV, 6, 1}};
 
-void dns_reply_begin(struct dns_reply *reply, const struct dns_query *query, struct buf *out,
-                     size_t bytes_max)
+bool dns_reader_data(const struct dns_reader *reader, const struct dns_record *record,
+                     struct buf *data)
 {
-    static const uint8_t header[DNS_HEADER_BYTES] = {0};
-    *reply = (struct dns_reply){
-        .out = out, .start = out->size_bytes, .bytes_max = bytes_max, .query = query};
-    ASSERT(bytes_max >= DNS_DATAGRAM_BYTES && bytes_max <= DNS_MESSAGE_BYTES_MAX);
-    buf_append(out, header, sizeof(header));
-    if (!query->has_question)
-        return;
-    buf_append(out, query->question, query->question_bytes);
-    reply->last_name = query->name;
-    reply->last_at = DNS_HEADER_BYTES;
+    const struct bytes packet = {reader->packet.data, record->data_at + record->data_bytes};
+    size_t at = record->data_at;
+    for (size_t i = 0; i < sizeof(layouts) / sizeof(layouts[0]); i++) {
+        if (layouts[i].type != record->type)
+            continue;
+        if (record->data_bytes < layouts[i].prefix_bytes)
+            return false;
+        buf_append(data, packet.data + at, layouts[i].prefix_bytes);
+        at += layouts[i].prefix_bytes;
+        for (size_t j = 0; j < layouts[i].names_count; j++) {
+            struct dns_name name;
+            at = read_name(packet, at, true, &name);
+            if (at == 0)
+                return false;
+            buf_append(data, name.data, name.size_bytes);
+        }
+    }
+    buf_append(data, packet.data + at, packet.size_bytes - at);
+    return true;
 }
 
-/* Size of the OPT record that `dns_reply_end` adds. */
-#define OPT_BYTES 11
-
-void dns_reply_add(struct dns_reply *reply, enum dns_section section, const struct dns_name *name,
-                   uint16_t type, uint32_t ttl_s, struct bytes data)
+enum dns_response_kind dns_response_classify(const struct dns_query *query, struct bytes packet)
 {
-    uint8_t fixed[10];
-    bool repeated = reply->last_at != 0 && dns_name_equal(name, &reply->last_name);
-    size_t size_bytes = reply->out->size_bytes - reply->start;
-    size_t record_bytes = (repeated ? 2u : name->size_bytes) + sizeof(fixed) + data.size_bytes;
-    if (reply->truncated || size_bytes + record_bytes + OPT_BYTES > reply->bytes_max) {
-        /* Additional records are optional; clients query for any that they need. */
-        reply->truncated = reply->truncated || section != DNS_ADDITIONAL;
-        return;
-    }
-    if (repeated) {
-        store_be(fixed, 0xc000u | reply->last_at, 2);
-        buf_append(reply->out, fixed, 2);
-    } else {
-        buf_append(reply->out, name->data, name->size_bytes);
-        /* Compression pointers have only 14 bits. */
-        reply->last_at = size_bytes < 0x4000 ? size_bytes : 0;
-        reply->last_name = *name;
-    }
-    store_be(fixed, type, 2);
-    store_be(fixed + 2, DNS_CLASS_IN, 2);
-    store_be(fixed + 4, ttl_s, 4);
-    store_be(fixed + 8, data.size_bytes, 2);
-    buf_append(reply->out, fixed, sizeof(fixed));
-    buf_append(reply->out, data.data, data.size_bytes);
-    reply->counts[section]++;
-}
-
-void dns_reply_end(struct dns_reply *reply, enum dns_code code, bool authoritative)
-{
-    const struct dns_query *query = reply->query;
-    if (query->has_edns) {
-        uint8_t opt[OPT_BYTES] = {0, 0, DNS_TYPE_OPT};
-        store_be(opt + 3, DNS_DATAGRAM_BYTES_MAX, 2);
-        buf_append(reply->out, opt, sizeof(opt));
-        reply->counts[DNS_ADDITIONAL]++;
-    }
-    ASSERT(!reply->out->overflowed);
-    uint8_t *header = reply->out->data + reply->start;
-    uint16_t flags =
-        (uint16_t)(query->flags & (0x7800 | FLAG_RECURSION_DESIRED | FLAG_CHECKING_DISABLED));
-    flags |= FLAG_RESPONSE | FLAG_RECURSION_AVAILABLE | (uint16_t)code;
-    if (authoritative)
-        flags |= FLAG_AUTHORITATIVE;
-    if (reply->truncated)
-        flags |= FLAG_TRUNCATED;
-    store_be(header, query->id, 2);
-    store_be(header + 2, flags, 2);
-    store_be(header + 4, query->has_question, 2);
-    for (int i = 0; i < DNS_SECTIONS_COUNT; i++)
-        store_be(header + 6 + 2 * i, reply->counts[i], 2);
+    struct dns_query echoed = {.has_question = false};
+    struct dns_reader reader;
+    struct dns_record record;
+    if (packet.size_bytes < DNS_HEADER_BYTES || read_u16(packet.data) != query->id)
+        return DNS_RESPONSE_UNRELATED;
+    uint16_t flags = read_u16(packet.data + 2);
+    /* A server that rejects a query may omit the question. */
+    if (!dns_reader_init(&reader, packet))
+        return (flags & 15) != DNS_CODE_OK ? DNS_RESPONSE_ERROR : DNS_RESPONSE_UNRELATED;
+    if (!read_question(packet, &echoed) || !dns_name_equal(&echoed.name, &query->name) ||
+        echoed.type != query->type || echoed.class_number != DNS_CLASS_IN)
+        return DNS_RESPONSE_UNRELATED;
+    if (reader.code != DNS_CODE_OK && reader.code != DNS_CODE_NO_NAME)
+        return DNS_RESPONSE_ERROR;
+    if (reader.truncated)
+        return DNS_RESPONSE_TRUNCATED;
+    /* A referral from a server that does not recurse. */
+    if (reader.code == DNS_CODE_OK && reader.answers_count == 0 &&
+        (flags & (FLAG_AUTHORITATIVE | FLAG_RECURSION_AVAILABLE)) == 0)
+        return DNS_RESPONSE_ERROR;
+    while (reader.answers_count > 0)
+        if (!dns_reader_next(&reader, &record))
+            return DNS_RESPONSE_ERROR;
+    return DNS_RESPONSE_FINAL;
 }

@@ -1,7 +1,9 @@
 #include "http1/forward.h"
 
+#include <limits.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/bytes.h"
 
 /* Fields that are hop-by-hop or regenerated. */
@@ -13,6 +15,9 @@ static const char *const dropped[] = {"connection",        "keep-alive",     "pr
 static const char *const replaced[] = {"expect",
                                        "proxy",
                                        "x-forwarded-scheme",
+                                       "x-scheme",
+                                       "x-original-forwarded-for",
+                                       "x-original-forwarded-host",
                                        "te",
                                        "proxy-authorization",
                                        "forwarded",
@@ -63,6 +68,8 @@ bool http1_is_hop_by_hop(const struct http1_head *head, struct bytes name)
 
 static bool is_withheld(const struct http1_client *client, struct bytes name)
 {
+    if (client->is_proxied && http1_equals_nocase(name, "forwarded"))
+        return false;
     return is_replaced(name) ||
            (client->hides_credentials && http1_equals_nocase(name, "authorization"));
 }
@@ -99,6 +106,43 @@ static const struct http1_field *find_field(const struct http1_head *head, const
     return NULL;
 }
 
+static void put_field(const char *name, struct bytes value, struct buf *out)
+{
+    buf_append_text(out, name);
+    buf_append_text(out, ": ");
+    buf_append_bytes(out, value);
+    buf_append_text(out, "\r\n");
+}
+
+/* Copies the fields named `from` under another name. */
+static void put_renamed(const struct http1_head *head, const char *from, const char *to,
+                        struct buf *out)
+{
+    for (size_t i = 0; i < head->fields_count; i++)
+        if (http1_equals_nocase(head->fields[i].name, from))
+            put_field(to, head->fields[i].value, out);
+}
+
+/* Writes the fields that ingress-nginx adds. */
+static void put_forwarded(const struct http1_head *head, const struct http1_client *client,
+                          struct buf *out)
+{
+    const struct bytes scheme = bytes_of_string(client->secure ? "https" : "http");
+    unsigned default_port = client->secure ? 443 : 80;
+    put_field("X-Forwarded-For", bytes_of_string(client->address), out);
+    put_field("X-Real-IP", bytes_of_string(client->address), out);
+    put_field("X-Forwarded-Proto", scheme, out);
+    put_field("X-Forwarded-Scheme", scheme, out);
+    put_field("X-Scheme", scheme, out);
+    buf_printf(out, "X-Forwarded-Port: %u\r\n", client->port != 0 ? client->port : default_port);
+    if (find_field(head, "x-request-id") == NULL)
+        put_field("X-Request-ID", bytes_of_string(client->request_id), out);
+    if (client->host.size_bytes > 0)
+        put_field("X-Forwarded-Host", client->host, out);
+    put_renamed(head, "x-forwarded-for", "X-Original-Forwarded-For", out);
+    put_renamed(head, "x-forwarded-host", "X-Original-Forwarded-Host", out);
+}
+
 void http1_forward_request(const struct http1_head *head, const struct http1_client *client,
                            struct bytes target, struct buf *out)
 {
@@ -108,18 +152,7 @@ void http1_forward_request(const struct http1_head *head, const struct http1_cli
     /* Keep HTTP/1.0, so that the pod sends no chunks, which such a client cannot read. */
     buf_append_text(out, head->is_1_0 ? " HTTP/1.0\r\n" : " HTTP/1.1\r\n");
     put_fields(head, client, out);
-    buf_printf(out,
-               "X-Forwarded-For: %s\r\nX-Real-IP: %s\r\nX-Forwarded-Proto: %s\r\n"
-               "X-Forwarded-Port: %u\r\n",
-               client->address, client->address, client->secure ? "https" : "http",
-               client->secure ? 443 : 80);
-    if (find_field(head, "x-request-id") == NULL)
-        buf_printf(out, "X-Request-ID: %s\r\n", client->request_id);
-    if (head->host.size_bytes > 0) {
-        buf_append_text(out, "X-Forwarded-Host: ");
-        buf_append_bytes(out, head->host);
-        buf_append_text(out, "\r\n");
-    }
+    put_forwarded(head, client, out);
     if (head->upgrades)
         put_upgrade(head, out);
     if (head->body == HTTP1_BODY_CHUNKED)
@@ -129,7 +162,8 @@ void http1_forward_request(const struct http1_head *head, const struct http1_cli
     buf_append_text(out, "\r\n");
 }
 
-void http1_forward_response(const struct http1_head *head, bool closes, struct buf *out)
+void http1_forward_response(const struct http1_head *head, enum http1_persistence persistence,
+                            struct buf *out)
 {
     buf_printf(out, "HTTP/1.1 %u ", head->status);
     buf_append_bytes(out, head->reason);
@@ -137,8 +171,10 @@ void http1_forward_response(const struct http1_head *head, bool closes, struct b
     put_fields(head, NULL, out);
     if (head->upgrades)
         put_upgrade(head, out);
-    else if (closes)
+    else if (persistence == HTTP1_CLOSE)
         buf_append_text(out, "Connection: close\r\n");
+    else if (persistence == HTTP1_KEEP_ALIVE)
+        buf_append_text(out, "Connection: keep-alive\r\n");
     /* Keep these fields even without a body: a 304, or a response to HEAD, still declares the
      * length. */
     if (head->body == HTTP1_BODY_CHUNKED)
@@ -148,30 +184,66 @@ void http1_forward_response(const struct http1_head *head, bool closes, struct b
     buf_append_text(out, "\r\n");
 }
 
-bool http1_forwarded_as_https(const struct http1_head *head)
+/* Returns the last item of the last field with this name, which the nearest proxy wrote. */
+static struct bytes last_item(const struct http1_head *head, const char *name)
 {
-    struct bytes value = {0};
+    struct bytes value = bytes_of_string("");
     for (size_t i = 0; i < head->fields_count; i++)
-        if (http1_equals_nocase(head->fields[i].name, "x-forwarded-proto"))
+        if (http1_equals_nocase(head->fields[i].name, name))
             value = head->fields[i].value;
     size_t start = value.size_bytes;
     while (start > 0 && strchr(", \t", value.data[start - 1]) == NULL)
         start--;
-    return start < value.size_bytes &&
-           http1_equals_nocase((struct bytes){value.data + start, value.size_bytes - start},
-                               "https");
+    return (struct bytes){value.data + start, value.size_bytes - start};
 }
 
-void http1_redirect(const struct http1_head *head, bool closes, struct buf *out)
+/* Returns the first item of X-Forwarded-Host, the host that the client requested. It is empty if
+ * that is not a host name or an address, with an optional port. */
+static struct bytes forwarded_host(const struct http1_head *head)
 {
-    struct bytes host = head->host;
+    static const char characters[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._:[]";
+    const struct http1_field *field = find_field(head, "x-forwarded-host");
+    struct bytes value = field != NULL ? field->value : (struct bytes){0};
+    size_t end = 0;
+    while (end < value.size_bytes && strchr(characters, value.data[end]) != NULL)
+        end++;
+    return (struct bytes){value.data, end == value.size_bytes || value.data[end] == ',' ? end : 0};
+}
+
+/* Returns 0 if the text is not a port number. */
+static uint16_t parse_port(struct bytes text)
+{
+    unsigned port = 0;
+    for (size_t i = 0; i < text.size_bytes && port <= UINT16_MAX; i++)
+        port = is_digit((char)text.data[i]) ? 10 * port + (unsigned)(text.data[i] - '0') : UINT_MAX;
+    return port <= UINT16_MAX ? (uint16_t)port : 0;
+}
+
+void http1_trust_forwarded(const struct http1_head *head, struct http1_client *client)
+{
+    const struct bytes scheme = last_item(head, "x-forwarded-proto"), host = forwarded_host(head);
+    uint16_t port = parse_port(last_item(head, "x-forwarded-port"));
+    client->is_proxied = true;
+    if (http1_equals_nocase(scheme, "https") || http1_equals_nocase(scheme, "http")) {
+        client->secure = http1_equals_nocase(scheme, "https");
+        client->port = 0;
+    }
+    if (host.size_bytes > 0)
+        client->host = host;
+    if (port != 0)
+        client->port = port;
+}
+
+void http1_redirect(struct bytes host, struct bytes target, bool closes, struct buf *out)
+{
     const uint8_t *colon = host.size_bytes > 0 ? memrchr(host.data, ':', host.size_bytes) : NULL;
     const uint8_t *bracket = host.size_bytes > 0 ? memrchr(host.data, ']', host.size_bytes) : NULL;
     if (colon != NULL && (bracket == NULL || bracket < colon))
         host.size_bytes = (size_t)(colon - host.data);
     buf_append_text(out, "HTTP/1.1 308 Permanent Redirect\r\nLocation: https://");
     buf_append_bytes(out, host);
-    buf_append_bytes(out, head->target);
+    buf_append_bytes(out, target);
     buf_printf(out, "\r\nContent-Length: 0\r\n%s\r\n", closes ? "Connection: close\r\n" : "");
 }
 

@@ -99,6 +99,7 @@ static size_t take_data(struct http1_framing *framing, size_t size_bytes)
 {
     size_t taken_bytes = size_bytes < framing->left_bytes ? size_bytes : framing->left_bytes;
     framing->left_bytes -= taken_bytes;
+    framing->data_bytes += taken_bytes;
     return taken_bytes;
 }
 

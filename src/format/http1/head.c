@@ -367,7 +367,8 @@ static enum http1_verdict read_response(struct bytes input, struct bytes method,
     size_t size_bytes = 0;
     if (input.size_bytes > 0 && input.data[0] != 'H') /* Not HTTP. */
         return HTTP1_REJECTED;
-    enum http1_verdict verdict = find_end(input, lenient, &size_bytes);
+    /* CGI programs often end lines with LF. That is safe, because a proxy rewrites the head. */
+    enum http1_verdict verdict = find_end(input, true, &size_bytes);
     if (verdict != HTTP1_COMPLETE)
         return verdict;
     *ret_head = (struct http1_head){.size_bytes = size_bytes, .is_lenient = lenient};

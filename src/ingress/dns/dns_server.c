@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "dns/cache.h"
 #include "dns_tcp.h"
@@ -13,12 +14,18 @@
 
 /* Datagrams per loop iteration, so that other work is not starved. */
 #define DATAGRAMS_MAX 64
+/* Time limit for each name of a search. A pod's resolver waits 5 s before it repeats its query. */
+#define SEARCH_WAIT_MS 4500
 
 struct dns_server {
     uv_loop_t *loop;
     struct dns_zone *zone;
+    /* The known clients. A name is one label with the address; its record has the `own_domain`. */
+    struct dns_zone *clients;
+    struct dns_name default_domain; /* The `own_domain` of the other clients. */
     struct dns_domains domains;
     bool has_domain;
+    uint64_t seed;
     struct dns_cache *cache;
     struct upstream *upstream;
     uv_poll_t poll;
@@ -60,41 +67,52 @@ static void finish(struct waiting *waiting)
 
 static void on_answer(void *user, struct bytes answer);
 
+/* The cache holds only answers without DNSSEC records, which the upstream server has validated. */
+static bool uses_cache(const struct dns_query *query)
+{
+    return !query->wants_dnssec && !query->checking_disabled;
+}
+
+/* Continues the plan with an answer. Returns true if that finished the query. */
+static bool resume(struct waiting *waiting, struct bytes answer)
+{
+    struct dns_server *dns_server = waiting->dns_server;
+    buf_clear(&dns_server->reply);
+    if (!dns_resume(&dns_server->domains, &waiting->query, &waiting->plan, answer,
+                    waiting->bytes_max, &dns_server->reply))
+        return false;
+    finish(waiting);
+    return true;
+}
+
 /* Follows the plan until it has an answer or must query an upstream server. */
 static void follow(struct waiting *waiting)
 {
     struct dns_server *dns_server = waiting->dns_server;
+    const struct dns_plan *plan = &waiting->plan;
     struct buf kept = BUF_INIT;
-    for (;;) {
-        const struct dns_name *name = &waiting->plan.names[waiting->plan.next];
-        buf_clear(&kept);
-        if (!dns_cache_get(dns_server->cache, name, waiting->query.type, uv_now(dns_server->loop),
-                           &kept)) {
-            buf_fini(&kept);
-            upstream_query(dns_server->upstream, name, waiting->query.type, on_answer, waiting);
+    while (uses_cache(&waiting->query) && dns_cache_get(dns_server->cache, &plan->name, plan->type,
+                                                        uv_now(dns_server->loop), &kept)) {
+        bool is_finished = resume(waiting, bytes_of_buf(&kept));
+        buf_fini(&kept);
+        if (is_finished)
             return;
-        }
-        buf_clear(&dns_server->reply);
-        if (dns_resume(&dns_server->domains, &waiting->query, &waiting->plan,
-                       (struct bytes){kept.data, kept.size_bytes}, waiting->bytes_max,
-                       &dns_server->reply))
-            break;
     }
-    buf_fini(&kept);
-    finish(waiting);
+    struct dns_query query = waiting->query;
+    query.name = plan->name;
+    query.type = plan->type;
+    upstream_query(dns_server->upstream, &query,
+                   plan->kind == DNS_PLAN_SEARCH ? SEARCH_WAIT_MS : UINT64_MAX, on_answer, waiting);
 }
 
 static void on_answer(void *user, struct bytes answer)
 {
     struct waiting *waiting = user;
     struct dns_server *dns_server = waiting->dns_server;
-    const struct dns_name *name = &waiting->plan.names[waiting->plan.next];
-    dns_cache_put(dns_server->cache, name, waiting->query.type, uv_now(dns_server->loop), answer);
-    buf_clear(&dns_server->reply);
-    if (dns_resume(&dns_server->domains, &waiting->query, &waiting->plan, answer,
-                   waiting->bytes_max, &dns_server->reply))
-        finish(waiting);
-    else
+    if (uses_cache(&waiting->query))
+        dns_cache_put(dns_server->cache, &waiting->plan.name, waiting->plan.type,
+                      uv_now(dns_server->loop), answer);
+    if (!resume(waiting, answer))
         follow(waiting);
 }
 
@@ -110,11 +128,36 @@ static void forward_query(struct dns_server *dns_server, const struct dns_reques
     follow(waiting);
 }
 
+static struct dns_name client_key(const void *ip)
+{
+    struct dns_name key = {.size_bytes = 6, .data = {4}};
+    memcpy(key.data + 1, ip, 4);
+    return key;
+}
+
+/* Returns the client's `own_domain` (dns/resolve.h), which may be in `storage`. */
+static const struct dns_name *own_domain_of(const struct dns_server *dns_server,
+                                            const struct dns_requester *requester,
+                                            struct dns_name *storage)
+{
+    const struct dns_name key =
+        client_key(&((const struct sockaddr_in *)&requester->address)->sin_addr);
+    struct bytes records, data;
+    uint16_t type;
+    if (!dns_zone_find(dns_server->clients, &key, &records) ||
+        !dns_record_take(&records, &type, &data))
+        return &dns_server->default_domain;
+    storage->size_bytes = (uint8_t)data.size_bytes;
+    memcpy(storage->data, data.data, data.size_bytes);
+    return data.size_bytes > 1 ? storage : NULL;
+}
+
 static void take_query(void *context, const struct dns_requester *requester, struct bytes packet)
 {
     struct dns_server *dns_server = context;
     struct dns_query query;
     struct dns_plan plan;
+    struct dns_name domain;
     bool is_query;
     enum dns_code code = dns_query_read(packet, &query, &is_query);
     if (!is_query)
@@ -123,13 +166,16 @@ static void take_query(void *context, const struct dns_requester *requester, str
     size_t bytes_max = requester->client != NULL ? DNS_MESSAGE_BYTES_MAX : query.reply_bytes_max;
     if (code == DNS_CODE_OK && !dns_server->has_domain)
         code = DNS_CODE_SERVER_FAILED;
+    if (code == DNS_CODE_OK && upstream_is_own(dns_server->upstream, &query))
+        code = DNS_CODE_REFUSED;
     if (code != DNS_CODE_OK) {
         dns_reply_error(&query, code, &dns_server->reply);
         send_reply(dns_server, requester);
         return;
     }
-    if (dns_resolve(dns_server->zone, &dns_server->domains, &query, bytes_max, &dns_server->reply,
-                    &plan))
+    if (dns_resolve(dns_server->zone, &dns_server->domains,
+                    own_domain_of(dns_server, requester, &domain), &query, bytes_max,
+                    &dns_server->reply, &plan))
         send_reply(dns_server, requester);
     else
         forward_query(dns_server, requester, &query, &plan, bytes_max);
@@ -157,11 +203,13 @@ struct dns_server *dns_server_new(uv_loop_t *loop, int udp_fd, int tcp_fd, uint6
     struct dns_server *dns_server = MEM_NEW(struct dns_server);
     *dns_server = (struct dns_server){.loop = loop,
                                       .zone = dns_zone_new(seed),
+                                      .clients = dns_zone_new(seed),
+                                      .seed = seed,
                                       .cache = dns_cache_new(seed),
                                       .upstream = upstream_new(loop),
                                       .udp_fd = udp_fd,
                                       .tcp_fd = tcp_fd};
-    buf_init(&dns_server->reply, DNS_MESSAGE_BYTES_MAX + DNS_DATAGRAM_BYTES);
+    buf_init(&dns_server->reply, DNS_MESSAGE_BYTES_MAX + DNS_REPLY_SLACK_BYTES);
     if (udp_fd >= 0)
         ASSERT(uv_poll_init(loop, &dns_server->poll, udp_fd) == 0);
     dns_server->poll.data = dns_server;
@@ -182,18 +230,35 @@ void dns_server_start(struct dns_server *dns_server)
 void dns_server_set_domain(struct dns_server *dns_server, const char *domain)
 {
     static const struct dns_name svc = {.size_bytes = 5, .data = "\3svc"};
+    static const struct dns_name namespace = {.size_bytes = 9, .data = "\7default"};
     dns_server->has_domain =
         dns_name_parse(domain, &dns_server->domains.cluster) &&
-        dns_name_join(&svc, 1, &dns_server->domains.cluster, &dns_server->domains.services);
+        dns_name_join(&svc, 1, &dns_server->domains.cluster, &dns_server->domains.services) &&
+        dns_name_join(&namespace, 1, &dns_server->domains.services, &dns_server->default_domain);
 }
 
 void dns_server_set_resolver(struct dns_server *dns_server, struct bytes text)
 {
     struct dns_config config;
     dns_config_parse(text, &config);
-    upstream_configure(dns_server->upstream, &config);
-    memcpy(dns_server->domains.searches, config.searches, sizeof(config.searches));
-    dns_server->domains.searches_count = config.searches_count;
+    dns_server->domains.host = config.search;
+    /* Other servers, such as those of a VPN, may have other records. */
+    if (upstream_configure(dns_server->upstream, &config)) {
+        dns_cache_free(dns_server->cache);
+        dns_server->cache = dns_cache_new(dns_server->seed);
+    }
+}
+
+void dns_server_set_client(struct dns_server *dns_server, const uint8_t ip[static 4],
+                           const char *own_domain)
+{
+    const struct dns_name key = client_key(ip);
+    struct dns_name domain;
+    struct buf records = BUF_INIT;
+    if (own_domain != NULL && dns_name_parse(own_domain, &domain))
+        dns_record_put(&records, DNS_TYPE_PTR, (struct bytes){domain.data, domain.size_bytes});
+    (void)dns_zone_set(dns_server->clients, &key, bytes_of_buf(&records));
+    buf_fini(&records);
 }
 
 struct dns_zone *dns_server_zone(struct dns_server *dns_server)

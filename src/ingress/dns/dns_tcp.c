@@ -145,7 +145,10 @@ static void on_alloc(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *ret_
 
 static void take_queries(struct dns_tcp_client *client)
 {
-    const struct dns_requester requester = {.client = client, .fd = -1};
+    struct dns_requester requester = {.client = client, .fd = -1};
+    int address_bytes = sizeof(requester.address);
+    (void)uv_tcp_getpeername(&client->stream, (struct sockaddr *)&requester.address,
+                             &address_bytes);
     size_t at = 0;
     while (!client->closed && client->input_bytes - at >= 2) {
         const uint8_t *data = client->input + at;

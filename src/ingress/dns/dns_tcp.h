@@ -10,7 +10,7 @@
 
 struct dns_tcp_client;
 
-/* The destination of a reply: a TCP connection or, if `client` is NULL, a UDP address. */
+/* The destination of a reply: a TCP connection or, if `client` is NULL, `address` over UDP. */
 struct dns_requester {
     struct dns_tcp_client *client;
     int fd;

@@ -1,122 +1,243 @@
 #include "upstream.h"
 
-#include <ares.h>
 #include <string.h>
 
-#include "base/assert.h"
-#include "base/memory.h"
-#include "resolver/sockets.h"
+#include <bsd/sys/queue.h>
+#include <sys/random.h>
 
-/* Interval at which c-ares is called, so that it can check its timeouts. */
-#define TICK_MS 100
-/* Timeout per server. It leaves time to try a second server before clients give up after 5 s
- * (resolv.conf(5)). */
-#define TIMEOUT_MS 1500
-#define TRIES      2
+#include "base/assert.h"
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "server_socket.h"
+
+/* How long to wait for a server before the next is tried as well. The third server still responds
+ * before a pod gives up. */
+#define NEXT_MS 2000
+/* The same for a server that has been silent. It keeps its place in the order, because servers can
+ * have different records. */
+#define NEXT_AFTER_SILENT_MS 200
+/* Each server gets at least a second query, which has no EDNS if the first one failed. */
+#define ATTEMPTS_MIN 2
+#define WAIT_MS_MAX  30000
 /* Maximum pending queries. Further ones fail, and their clients retry. */
 #define QUESTIONS_MAX 2048
+#define BUCKETS_COUNT 256
 
-struct upstream {
-    struct resolver resolver; /* Has no channel until configured, or if creating it failed. */
-    struct buf servers;       /* The channel's servers, comma-separated. */
-    bool rotates;
-    uv_timer_t tick;
-    size_t questions_count;
+struct question;
+
+/* The state of one question at one server. */
+struct attempt {
+    struct question *question;
+    struct server_socket *socket; /* NULL unless a response is awaited. */
+    bool uses_edns, uses_tcp;
+    uint64_t sent_ms;
 };
 
 struct question {
+    uv_timer_t timer;
+    LIST_ENTRY(question) in_bucket;
     struct upstream *upstream;
+    struct dns_query query;
+    struct attempt attempts[DNS_SERVERS_MAX]; /* By the index of the server. */
+    size_t first, sent_count;
+    struct attempt *latest;
+    uint64_t deadline_ms;
+    struct buf fallback; /* The result if no final response arrives. */
     upstream_fn *done;
     void *user;
 };
 
-static void on_tick(uv_timer_t *timer)
-{
-    struct upstream *upstream = timer->data;
-    if (upstream->resolver.channel != NULL)
-        ares_process_fd(upstream->resolver.channel, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
-    if (upstream->questions_count == 0)
-        (void)uv_timer_stop(timer);
-}
-
-static ares_channel open_channel(struct upstream *upstream)
-{
-    ares_channel channel;
-    struct ares_options options = {.flags = ARES_FLAG_NOCHECKRESP | ARES_FLAG_NOSEARCH,
-                                   .sock_state_cb = resolver_on_socket_state,
-                                   .sock_state_cb_data = &upstream->resolver,
-                                   .timeout = TIMEOUT_MS,
-                                   .tries = TRIES};
-    int mask = ARES_OPT_FLAGS | ARES_OPT_SOCK_STATE_CB | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES |
-               (upstream->rotates ? ARES_OPT_ROTATE : ARES_OPT_NOROTATE);
-    if (ares_init_options(&channel, &options, mask) != ARES_SUCCESS)
-        return NULL;
-    if (ares_set_servers_csv(channel, buf_text(&upstream->servers)) == ARES_SUCCESS)
-        return channel;
-    ares_destroy(channel);
-    return NULL;
-}
-
-/* Destroys the c-ares channel, after hiding it from the query callbacks that this triggers. */
-static void close_channel(struct upstream *upstream)
-{
-    ares_channel channel = upstream->resolver.channel;
-    upstream->resolver.channel = NULL;
-    if (channel != NULL)
-        ares_destroy(channel);
-}
-
-void upstream_configure(struct upstream *upstream, const struct dns_config *config)
-{
-    struct buf servers = BUF_INIT;
-    for (size_t i = 0; i < config->servers_count; i++)
-        buf_printf(&servers, "%s%s", i > 0 ? "," : "", config->servers[i]);
-    bool same = upstream->resolver.channel != NULL && upstream->rotates == config->rotates &&
-                strcmp(buf_text(&servers), buf_text(&upstream->servers)) == 0;
-    buf_fini(&upstream->servers);
-    upstream->servers = servers;
-    upstream->rotates = config->rotates;
-    if (same)
-        return;
-    close_channel(upstream);
-    upstream->resolver.channel = open_channel(upstream);
-}
+struct upstream {
+    uv_loop_t *loop;
+    struct dns_config config; /* Has no servers until configured. */
+    struct {
+        uint64_t heard_ms;
+        bool is_silent;
+    } servers[DNS_SERVERS_MAX];
+    LIST_HEAD(, question) buckets[BUCKETS_COUNT]; /* By query ID. */
+    size_t questions_count, rotation;
+};
 
 struct upstream *upstream_new(uv_loop_t *loop)
 {
     struct upstream *upstream = MEM_NEW(struct upstream);
-    upstream->resolver.loop = loop;
-    ASSERT(uv_timer_init(loop, &upstream->tick) == 0);
-    upstream->tick.data = upstream;
-    ASSERT(ares_library_init(ARES_LIB_INIT_ALL) == ARES_SUCCESS);
+    upstream->loop = loop;
     return upstream;
 }
 
-static void on_answer(void *context, int status, int timeouts, unsigned char *answer, int length)
+bool upstream_configure(struct upstream *upstream, const struct dns_config *config)
 {
-    struct question *question = context;
-    struct question copy = *question;
-    (void)status; /* Errors such as NXDOMAIN also come with an answer, so only `answer` matters. */
-    (void)timeouts;
-    mem_free(question);
-    copy.upstream->questions_count--;
-    copy.done(copy.user, answer != NULL && length > 0 ? (struct bytes){answer, (size_t)length}
-                                                      : (struct bytes){0});
+    bool changed = memcmp(upstream->config.servers, config->servers, sizeof(config->servers)) != 0;
+    upstream->config = *config;
+    if (changed)
+        memset(upstream->servers, 0, sizeof(upstream->servers));
+    return changed;
 }
 
-void upstream_query(struct upstream *upstream, const struct dns_name *name, uint16_t type,
+static size_t server_of(const struct attempt *attempt)
+{
+    return (size_t)(attempt - attempt->question->attempts);
+}
+
+static void stop_attempt(struct attempt *attempt)
+{
+    server_socket_close(attempt->socket);
+    attempt->socket = NULL;
+}
+
+static void on_timer_closed(uv_handle_t *handle)
+{
+    struct question *question = handle->data;
+    buf_fini(&question->fallback);
+    mem_free(question);
+}
+
+static void finish(struct question *question, struct bytes answer)
+{
+    for (size_t i = 0; i < DNS_SERVERS_MAX; i++)
+        stop_attempt(&question->attempts[i]);
+    LIST_REMOVE(question, in_bucket);
+    question->upstream->questions_count--;
+    uv_close((uv_handle_t *)&question->timer, on_timer_closed);
+    question->done(question->user, answer);
+}
+
+static void on_response(void *user, struct bytes packet);
+static void on_timer(uv_timer_t *timer);
+
+/* Sends the query, or repeats it over UDP. Returns false if the server is unreachable. */
+static bool send_query(struct attempt *attempt)
+{
+    struct question *question = attempt->question;
+    struct upstream *upstream = question->upstream;
+    struct buf packet = BUF_INIT;
+    if (attempt->socket != NULL && attempt->uses_tcp)
+        return true;
+    if (attempt->socket == NULL)
+        attempt->socket =
+            server_socket_open(upstream->loop, &upstream->config.servers[server_of(attempt)],
+                               attempt->uses_tcp, on_response, attempt);
+    question->query.has_edns = attempt->uses_edns;
+    dns_query_write(&question->query, &packet);
+    if (attempt->socket != NULL && !server_socket_send(attempt->socket, bytes_of_buf(&packet)))
+        stop_attempt(attempt);
+    buf_fini(&packet);
+    attempt->sent_ms = uv_now(upstream->loop);
+    return attempt->socket != NULL;
+}
+
+static bool is_awaited(const struct question *question)
+{
+    for (size_t i = 0; i < DNS_SERVERS_MAX; i++)
+        if (question->attempts[i].socket != NULL)
+            return true;
+    return false;
+}
+
+/* Sends the query to the next server, or else waits for the earlier ones or gives up. */
+static void try_next(struct question *question)
+{
+    const struct upstream *upstream = question->upstream;
+    const struct dns_config *config = &upstream->config;
+    size_t rounds = config->attempts_count > ATTEMPTS_MIN ? config->attempts_count : ATTEMPTS_MIN;
+    uint64_t now_ms = uv_now(upstream->loop), next_ms = question->deadline_ms;
+    question->latest = NULL;
+    while (question->latest == NULL && now_ms < question->deadline_ms &&
+           question->sent_count < rounds * config->servers_count) {
+        size_t server = (question->first + question->sent_count++) % config->servers_count;
+        if (!send_query(&question->attempts[server]))
+            continue;
+        bool is_skipped =
+            upstream->servers[server].is_silent && question->sent_count < config->servers_count;
+        uint64_t half_ms = (question->deadline_ms - now_ms + 1) / 2;
+        question->latest = &question->attempts[server];
+        next_ms = now_ms + (is_skipped          ? NEXT_AFTER_SILENT_MS
+                            : half_ms < NEXT_MS ? half_ms
+                                                : NEXT_MS);
+    }
+    if (now_ms >= question->deadline_ms || !is_awaited(question))
+        finish(question, bytes_of_buf(&question->fallback));
+    else
+        (void)uv_timer_start(&question->timer, on_timer, next_ms - now_ms, 0);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct question *question = timer->data;
+    const struct attempt *latest = question->latest;
+    if (latest != NULL && question->upstream->servers[server_of(latest)].heard_ms < latest->sent_ms)
+        question->upstream->servers[server_of(latest)].is_silent = true;
+    try_next(question);
+}
+
+static void on_response(void *user, struct bytes packet)
+{
+    struct attempt *attempt = user;
+    struct question *question = attempt->question;
+    struct upstream *upstream = question->upstream;
+    enum dns_response_kind kind = dns_response_classify(&question->query, packet);
+    if (kind == DNS_RESPONSE_UNRELATED && packet.size_bytes > 0 && !attempt->uses_tcp)
+        return;
+    if (kind != DNS_RESPONSE_UNRELATED) {
+        upstream->servers[server_of(attempt)].heard_ms = uv_now(upstream->loop);
+        upstream->servers[server_of(attempt)].is_silent = false;
+        buf_clear(&question->fallback);
+        buf_append_bytes(&question->fallback, packet);
+    }
+    if (kind == DNS_RESPONSE_FINAL) {
+        finish(question, packet);
+        return;
+    }
+    stop_attempt(attempt);
+    attempt->uses_edns = attempt->uses_edns && kind != DNS_RESPONSE_ERROR;
+    if (kind == DNS_RESPONSE_TRUNCATED && !attempt->uses_tcp) {
+        attempt->uses_tcp = true;
+        if (send_query(attempt))
+            return;
+    }
+    if (attempt == question->latest || !is_awaited(question))
+        try_next(question);
+}
+
+void upstream_query(struct upstream *upstream, const struct dns_query *query, uint64_t wait_ms_max,
                     upstream_fn *done, void *user)
 {
-    char text[DNS_NAME_TEXT_BYTES_MAX];
-    if (upstream->resolver.channel == NULL || upstream->questions_count >= QUESTIONS_MAX ||
-        dns_name_format(name, text) == NULL) {
+    const struct dns_config *config = &upstream->config;
+    uint16_t id;
+    if (upstream->questions_count >= QUESTIONS_MAX ||
+        getrandom(&id, sizeof(id), 0) != (ssize_t)sizeof(id)) {
         done(user, (struct bytes){0});
         return;
     }
+    uint64_t wait_ms =
+        (uint64_t)1000 * config->timeout_s * config->attempts_count * config->servers_count;
+    wait_ms = wait_ms < wait_ms_max ? wait_ms : wait_ms_max;
     struct question *question = MEM_NEW(struct question);
-    *question = (struct question){upstream, done, user};
+    *question = (struct question){.upstream = upstream,
+                                  .query = *query,
+                                  .first = config->rotates ? upstream->rotation++ : 0,
+                                  .deadline_ms = uv_now(upstream->loop) +
+                                                 (wait_ms < WAIT_MS_MAX ? wait_ms : WAIT_MS_MAX),
+                                  .done = done,
+                                  .user = user};
+    question->query.id = id;
+    for (size_t i = 0; i < DNS_SERVERS_MAX; i++)
+        question->attempts[i] = (struct attempt){.question = question,
+                                                 .uses_edns = config->uses_edns || query->has_edns,
+                                                 .uses_tcp = config->uses_tcp};
+    ASSERT(uv_timer_init(upstream->loop, &question->timer) == 0);
+    question->timer.data = question;
+    LIST_INSERT_HEAD(&upstream->buckets[id % BUCKETS_COUNT], question, in_bucket);
     upstream->questions_count++;
-    if (!uv_is_active((uv_handle_t *)&upstream->tick))
-        (void)uv_timer_start(&upstream->tick, on_tick, TICK_MS, TICK_MS);
-    ares_query(upstream->resolver.channel, text, DNS_CLASS_IN, type, on_answer, question);
+    try_next(question);
+}
+
+bool upstream_is_own(const struct upstream *upstream, const struct dns_query *query)
+{
+    const struct question *question;
+    LIST_FOREACH (question, &upstream->buckets[query->id % BUCKETS_COUNT], in_bucket)
+        if (question->query.id == query->id && question->query.type == query->type &&
+            dns_name_equal(&question->query.name, &query->name))
+            return true;
+    return false;
 }

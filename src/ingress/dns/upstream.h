@@ -1,5 +1,9 @@
 /* Forwards queries to the name servers in the host's /etc/resolv.conf, including loopback ones such
- * as 127.0.0.53 that pods cannot reach. */
+ * as 127.0.0.53 that pods cannot reach.
+ *
+ * As in glibc, the servers are tried in order, and an error or silence leads to the next. Unlike
+ * glibc, this code waits only briefly before it tries the next server, and still accepts a late
+ * answer, because the pod's own resolver gives up after 5 s. */
 #ifndef SHOAL_INGRESS_DNS_UPSTREAM_H
 #define SHOAL_INGRESS_DNS_UPSTREAM_H
 
@@ -10,15 +14,17 @@
 struct upstream;
 
 struct upstream *upstream_new(uv_loop_t *loop);
+/* Sets the servers and options for later queries. Returns true if the servers changed. */
+bool upstream_configure(struct upstream *upstream, const struct dns_config *config);
 
-/* Receives the answer, which is empty on failure. Called once, possibly from within
- * `upstream_query`. */
+/* Receives the answer or, if there is none, the last error response or truncated answer. It is
+ * empty if no server responded. Called once, possibly from within `upstream_query`. */
 typedef void upstream_fn(void *user, struct bytes answer);
-void upstream_query(struct upstream *upstream, const struct dns_name *name, uint16_t type,
+/* Sends `query` (see `dns_query_write`) with a random ID. It fails after the time that the host's
+ * resolver would wait, or after `wait_ms_max` if that is shorter. */
+void upstream_query(struct upstream *upstream, const struct dns_query *query, uint64_t wait_ms_max,
                     upstream_fn *done, void *user);
-
-/* Sets the servers. If they changed, pending queries fail. Must not be
- * called from an upstream_fn. */
-void upstream_configure(struct upstream *upstream, const struct dns_config *config);
+/* Returns true if this process sent the query. That happens if the host lists this DNS server. */
+bool upstream_is_own(const struct upstream *upstream, const struct dns_query *query);
 
 #endif

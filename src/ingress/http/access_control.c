@@ -90,14 +90,13 @@ bool access_control_begin(struct downstream *client, const struct route *route,
                           const struct http1_head *head)
 {
     const struct access_policy *policy = route->access;
-    const struct access_ranges trusted = {client->http->trusted, client->http->trusted_count};
     struct address peer;
     struct error ignored = ERROR_INIT;
     if (policy == NULL)
         return true;
     if (policy->is_closed || address_parse(client->address, 0, &peer, &ignored) < 0)
         return reject(client, 503, "The access rules of this Ingress cannot be applied.");
-    access_find_client(head, trusted, peer.ip);
+    access_find_client(head, client->http->trusted.ranges, peer.ip);
     if (!is_within_limits(client, policy, peer.ip))
         return reject(client, 503, "This address has exceeded a rate limit of the Ingress.");
     enum access_verdict verdict = access_decide(policy, peer.ip);

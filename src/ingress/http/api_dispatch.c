@@ -152,7 +152,7 @@ void dispatch_begin(struct downstream *client)
     client->state = CLIENT_CONNECT;
     client->deadline_ms = UINT64_MAX;
     client->target = &dispatch->target;
-    client->safe = false; /* API requests are never retried. */
+    client->idempotent = false; /* API requests are never retried. */
     client->unverified = true;
     if (!client->request_body.done)
         stream_pause(client->stream);

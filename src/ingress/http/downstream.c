@@ -57,7 +57,7 @@ static void finish(struct downstream *client)
  * is unread, because that would be parsed as the next request. */
 static bool must_close(const struct downstream *client)
 {
-    return client->closes || !client->request_body.done || client->http->stopping;
+    return client->closes || client->is_1_0 || !client->request_body.done || client->http->stopping;
 }
 
 /* Sends and frees a response of the proxy, and ends the request. */
@@ -115,17 +115,11 @@ uint32_t downstream_next_number(struct http *http)
     return http->requests_count;
 }
 
-/* Returns true if the client used TLS, to this proxy or to a trusted one in front of it. */
-static bool is_secure(const struct downstream *client, const struct http1_head *head)
+static bool is_idempotent(struct bytes method)
 {
-    const struct http *http = client->http;
-    struct address peer;
-    struct error ignored = ERROR_INIT;
-    if (client->secure || http->trusted_count == 0 || !http1_forwarded_as_https(head) ||
-        address_parse(client->address, 0, &peer, &ignored) < 0)
-        return client->secure;
-    for (size_t i = 0; i < http->trusted_count; i++)
-        if (cidr_contains(&http->trusted[i], peer.ip))
+    static const char *const methods[] = {"GET", "HEAD", "OPTIONS", "PUT", "DELETE"};
+    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++)
+        if (http1_equals_nocase(method, methods[i]))
             return true;
     return false;
 }
@@ -133,24 +127,21 @@ static bool is_secure(const struct downstream *client, const struct http1_head *
 /* Prepares the request for forwarding. `normal` is the normalized target; pods get the original
  * target unless it is rewritten. */
 static void note_request(struct downstream *client, const struct http1_head *head,
-                         const struct route *route, struct bytes normal)
+                         struct http1_client from, const struct route *route, struct bytes normal)
 {
     char id[33];
     struct buf target = BUF_INIT;
     const struct target *options = route != NULL ? route->target : NULL;
-    const struct http1_client from = {.address = client->address,
-                                      .secure = is_secure(client, head),
-                                      .request_id = next_id(client->http, id),
-                                      .hides_credentials = route != NULL && route->access != NULL &&
-                                                           route->access->needs_password};
+    from.request_id = next_id(client->http, id);
+    from.hides_credentials =
+        route != NULL && route->access != NULL && route->access->needs_password;
+    client->is_1_0 = head->is_1_0;
     client->head_only = http1_equals_nocase(head->method, "HEAD");
-    client->safe = client->head_only || http1_equals_nocase(head->method, "GET") ||
-                   http1_equals_nocase(head->method, "OPTIONS");
+    client->idempotent = is_idempotent(head->method);
     client->closes = head->closes;
     client->upgrades = head->upgrades;
     client->expects_continue = head->expects_continue;
     client->responded = client->pod_closes = false;
-    client->request_bytes = 0;
     client->status = 0;
     client->tries = 0;
     client->request = downstream_next_number(client->http);
@@ -169,10 +160,10 @@ static void note_request(struct downstream *client, const struct http1_head *hea
 }
 
 /* Redirects to HTTPS with status 308, which preserves the method, as ingress-nginx does. */
-static void redirect(struct downstream *client, const struct http1_head *head)
+static void redirect(struct downstream *client, struct bytes host, struct bytes target)
 {
     struct buf response = BUF_INIT;
-    http1_redirect(head, must_close(client), &response);
+    http1_redirect(host, target, must_close(client), &response);
     send_response(client, 308, &response);
 }
 
@@ -208,8 +199,7 @@ static bool needs_https(const struct downstream *client, const struct route *rou
                         const struct http1_head *head)
 {
     const struct target *target = route->target;
-    if (target->redirect == INGRESS_REDIRECT_NONE || is_secure(client, head) ||
-        routes_is_acme_challenge(head->target))
+    if (target->redirect == INGRESS_REDIRECT_NONE || routes_is_acme_challenge(head->target))
         return false;
     return target->redirect == INGRESS_REDIRECT_ALL ||
            certificates_cover(client->http->certificates, route->owner, head->host,
@@ -217,14 +207,16 @@ static bool needs_https(const struct downstream *client, const struct route *rou
 }
 
 static void follow_route(struct downstream *client, const struct route *route,
-                         const struct http1_head *head)
+                         const struct http1_head *head, const struct http1_client *from)
 {
     struct target *target = route->target;
     client->target = target;
     target->references++;
     exchange_choose(client, target);
-    if (needs_https(client, route, head)) {
-        redirect(client, head);
+    if (!from->secure && needs_https(client, route, head)) {
+        redirect(client, from->host, head->target);
+    } else if (http1_equals_nocase(head->method, "TRACE")) {
+        downstream_respond(client, 405, "TRACE requests are not forwarded.");
     } else if (head->body_bytes > target->body_bytes_max) {
         downstream_respond(client, 413, "The request body is larger than the Ingress allows.");
     } else if (access_control_begin(client, route, head)) {
@@ -243,10 +235,42 @@ static bool begins_h2(const struct downstream *client)
            memcmp(client->input.data, H2_PREFACE, size_bytes) == 0;
 }
 
+/* Responds to the request or forwards it. `head` is at the start of `input`. */
+static void route_request(struct downstream *client, const struct http1_head *head)
+{
+    struct http *http = client->http;
+    char address[ADDRESS_TEXT_BYTES_MAX];
+    struct http1_client from;
+    forwarding_describe(client, head, address, &from);
+    struct buf normal = BUF_INIT;
+    struct bytes target = routes_normalize(head->target, &normal);
+    const struct route *route = routes_find(http->routes, http->found_count, head->host, target);
+    const char *challenge = challenges_find(http, head);
+    bool is_evasive = route != NULL && http->has_access_rules &&
+                      routes_is_evasive(http->routes, http->found_count, head->host, target, route);
+    note_request(client, head, from, route, target);
+    buf_fini(&normal);
+    struct buf input = client->input; /* Keep the old buffer, because `head` points into it. */
+    buf_init(&client->input, CLIENT_INPUT_BYTES_MAX);
+    if (input.size_bytes > head->size_bytes)
+        buf_append(&client->input, input.data + head->size_bytes,
+                   input.size_bytes - head->size_bytes);
+    if (http->dispatch != NULL)
+        dispatch_begin(client);
+    else if (challenge != NULL)
+        respond_to_challenge(client, challenge);
+    else if (is_evasive)
+        downstream_respond(client, 400, "The path could be read as one that has access rules.");
+    else if (route != NULL)
+        follow_route(client, route, head, &from);
+    else
+        downstream_respond(client, 404, "No Ingress has a route for this host and path.");
+    buf_fini(&input);
+}
+
 void downstream_take_request(struct downstream *client)
 {
     static struct http1_head head; /* Static because it is large; never used reentrantly. */
-    struct http *http = client->http;
     unsigned status = 0;
     /* Some old clients send an empty line after a body (RFC 9112 2.2). */
     if (client->input.size_bytes >= 2 && memcmp(client->input.data, "\r\n", 2) == 0)
@@ -268,30 +292,7 @@ void downstream_take_request(struct downstream *client)
         return;
     set_idle(client, false);
     stream_note_progress(client->connection);
-    struct buf normal = BUF_INIT;
-    struct bytes target = routes_normalize(head.target, &normal);
-    const struct route *route = routes_find(http->routes, http->found_count, head.host, target);
-    const char *challenge = challenges_find(http, &head);
-    bool is_evasive = route != NULL && http->has_access_rules &&
-                      routes_is_evasive(http->routes, http->found_count, head.host, target, route);
-    note_request(client, &head, route, target);
-    buf_fini(&normal);
-    struct buf input = client->input; /* Keep the old buffer, because `head` points into it. */
-    buf_init(&client->input, CLIENT_INPUT_BYTES_MAX);
-    if (input.size_bytes > head.size_bytes)
-        buf_append(&client->input, input.data + head.size_bytes,
-                   input.size_bytes - head.size_bytes);
-    if (http->dispatch != NULL)
-        dispatch_begin(client);
-    else if (challenge != NULL)
-        respond_to_challenge(client, challenge);
-    else if (is_evasive)
-        downstream_respond(client, 400, "The path could be read as one that has access rules.");
-    else if (route != NULL)
-        follow_route(client, route, &head);
-    else
-        downstream_respond(client, 404, "No Ingress has a route for this host and path.");
-    buf_fini(&input);
+    route_request(client, &head);
 }
 
 void downstream_resume(struct downstream *client)
@@ -336,6 +337,10 @@ static void on_received(void *user, struct bytes data)
 {
     struct downstream *client = user;
     switch (client->state) {
+    case CLIENT_PROXY_HEADER:
+        if (buffer_input(client, data))
+            forwarding_take_header(client);
+        return;
     case CLIENT_HEAD:
         if (client->input.size_bytes == 0)
             client->deadline_ms = now_ms(client) + HEAD_MS;
@@ -396,6 +401,7 @@ struct downstream *downstream_begin(struct http *http, struct stream *stream, bo
     client->stream = stream;
     stream_set_events(stream, &events);
     client->http = http;
+    client->state = CLIENT_HEAD;
     client->secure = secure;
     client->request_body.done = true;
     client->deadline_ms = now_ms(client) + HEAD_MS;
@@ -410,8 +416,7 @@ void downstream_accept(struct http *http, uv_stream_t *listener, bool secure)
 {
     static const struct stream_events none = {.user = NULL};
     char address[46];
-    struct stream *stream =
-        stream_accept(listener, secure ? certificates_session(http->certificates) : NULL, &none);
+    struct stream *stream = stream_accept(listener, &none);
     if (stream == NULL)
         return;
     stream_peer(stream, address);
@@ -424,6 +429,10 @@ void downstream_accept(struct http *http, uv_stream_t *listener, bool secure)
     }
     client->connection = stream;
     set_idle(client, true);
+    if (forwarding_expects_header(http, address))
+        client->state = CLIENT_PROXY_HEADER;
+    else if (secure)
+        stream_restart(stream, certificates_session(http->certificates), (struct bytes){0});
 }
 
 static bool is_late(const struct downstream *client, uint64_t time_ms)
@@ -439,11 +448,13 @@ static bool is_late(const struct downstream *client, uint64_t time_ms)
 void downstream_check_time(struct downstream *client, uint64_t time_ms)
 {
     if (!is_late(client, time_ms)) {
-        if (client->state == CLIENT_EXCHANGE)
+        if (client->state == CLIENT_EXCHANGE || client->state == CLIENT_TUNNEL)
             exchange_check_pod(client);
         return;
     }
-    if (client->state == CLIENT_LOGIN)
+    if (client->state == CLIENT_PROXY_HEADER)
+        downstream_free(client);
+    else if (client->state == CLIENT_LOGIN)
         access_control_give_up(client);
     else if (client->state != CLIENT_HEAD)
         exchange_check_time(client);

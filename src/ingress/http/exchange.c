@@ -1,6 +1,8 @@
 /* Forwards a request to a pod and relays the response. If a pod rejects the connection, the request
- * is retried on another pod. If it closes the connection without a response, only a GET, HEAD or
- * OPTIONS request is retried, because the pod may have acted on it. */
+ * is retried on another pod. If it closes the connection without a response, only an idempotent
+ * request is retried, because the pod may have acted on it. */
+
+#include <limits.h>
 
 #include "api_dispatch.h"
 #include "base/assert.h"
@@ -13,9 +15,6 @@
 /* For a request that cannot be retried, reuse a connection only if it has been idle for at most
  * this long. The pod may be about to close an older one. */
 #define UNSAFE_IDLE_MS_MAX 1000
-/* Idle timeout once a pod has been removed from the routing table. It is needed because a dead node
- * does not close its connections. */
-#define ENDED_IDLE_MS 1000
 /* Time limit for a request body of known size: BODY_MS, plus a second for every
  * BODY_BYTES_PER_SECOND_MIN received. These are the defaults of Apache's mod_reqtimeout. */
 #define BODY_MS                   20000
@@ -119,7 +118,7 @@ static void send_input(struct downstream *client)
 /* Frees the copy of the request once it can be neither retried nor mirrored. */
 static void forget_sent(struct downstream *client)
 {
-    if (client->shadow != NULL || (client->safe && !client->responded))
+    if (client->shadow != NULL || (client->idempotent && !client->responded))
         return;
     client->sent_is_complete = false;
     buf_fini(&client->sent);
@@ -173,8 +172,8 @@ void exchange_begin(struct downstream *client)
     }
     client->tries++;
     if (!client->target->pods_speak_h2)
-        client->upstream =
-            pod_take_idle(backends, client->pod, client->safe ? UINT64_MAX : UNSAFE_IDLE_MS_MAX);
+        client->upstream = pod_take_idle(backends, client->pod,
+                                         client->idempotent ? UINT64_MAX : UNSAFE_IDLE_MS_MAX);
     client->reused = client->upstream != NULL;
     if (client->reused) {
         stream_set_events(client->upstream, &events);
@@ -220,8 +219,7 @@ void exchange_send(struct downstream *client, struct bytes data)
             abort_request(client, 400, "The chunked request body is malformed.");
             return;
         }
-        client->request_bytes += size_bytes;
-        if (client->request_bytes > client->target->body_bytes_max) {
+        if (client->request_body.data_bytes > client->target->body_bytes_max) {
             client->closes = true;
             abort_request(client, 413, "The request body is larger than the Ingress allows.");
             return;
@@ -326,7 +324,11 @@ static void take_response(struct downstream *client)
     client->closes = client->closes || client->http->stopping || !client->request_body.done ||
                      head.body == HTTP1_BODY_TO_END;
     http1_framing_init(&client->response_body, &head);
-    http1_forward_response(&head, client->closes, &out);
+    http1_forward_response(&head,
+                           client->closes   ? HTTP1_CLOSE
+                           : client->is_1_0 ? HTTP1_KEEP_ALIVE
+                                            : HTTP1_PERSIST,
+                           &out);
     stream_write(client->stream, (struct bytes){out.data, out.size_bytes});
     buf_fini(&out);
     response = client->response;
@@ -362,7 +364,11 @@ static void take_verdict(struct downstream *client)
 
 static void on_connected(void *user)
 {
-    send_request(user);
+    struct downstream *client = user;
+    uint64_t timeout_ms = client->target->timeout_ms;
+    /* A pod may leave the body unread for as long as the route allows. */
+    stream_set_timeout(client->upstream, timeout_ms < INT_MAX ? (int)timeout_ms : INT_MAX);
+    send_request(client);
 }
 
 static void on_received(void *user, struct bytes data)
@@ -405,7 +411,7 @@ static void on_ended(void *user)
         downstream_next(client);
     } else if (client->responded) {
         downstream_free(client);
-    } else if (client->safe && client->sent_is_complete && client->response.size_bytes == 0) {
+    } else if (client->idempotent && client->sent_is_complete && client->response.size_bytes == 0) {
         try_another(client, !client->reused);
     } else {
         downstream_respond(client, 502, "The pod closed the connection without a response.");
@@ -429,16 +435,15 @@ bool exchange_is_too_slow(const struct downstream *client)
         return false;
     uint64_t timeout_ms = client->target->timeout_ms;
     uint64_t allowed_ms = (timeout_ms < BODY_MS ? timeout_ms : BODY_MS) +
-                          client->request_bytes / BODY_BYTES_PER_SECOND_MIN * 1000;
+                          client->request_body.data_bytes / BODY_BYTES_PER_SECOND_MIN * 1000;
     return now_ms(client) - client->started_ms > allowed_ms;
 }
 
+/* A pod also leaves the table when a selector changes, and then finishes its requests. A dead node
+ * is different only in that it acknowledges nothing. */
 void exchange_check_pod(struct downstream *client)
 {
-    uint64_t heard_ms = client->deadline_ms - client->target->timeout_ms;
-    ASSERT(client->state == CLIENT_EXCHANGE);
-    if (client->pod == NULL || !pod_is_removed(client->pod) ||
-        now_ms(client) < heard_ms + ENDED_IDLE_MS)
+    if (client->pod == NULL || !pod_is_removed(client->pod) || stream_probe(client->upstream))
         return;
     if (client->responded)
         /* Close the connection, so that the client can tell that the response is incomplete. */

@@ -10,6 +10,8 @@
 
 /* The fields of a head plus those that HTTP/2 adds. */
 #define H2_FIELDS_MAX (HTTP1_FIELDS_MAX + 8)
+/* The windows of the streams limit the memory, so that of the connection only has to be larger. */
+#define H2_CONNECTION_WINDOW_BYTES (16 << 20)
 
 struct h2_fields {
     nghttp2_nv all[H2_FIELDS_MAX]; /* Points into the added data. */

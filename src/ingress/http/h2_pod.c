@@ -241,6 +241,13 @@ static size_t buffered_bytes(const void *user)
            call->fields.capacity_bytes + call->waiting.capacity_bytes;
 }
 
+/* If the connection has ended, `on_later` reports that after the pending output. */
+static bool probe(void *user)
+{
+    const struct h2_pod *pod = ((struct call *)user)->pod;
+    return pod->stream == NULL || stream_probe(pod->stream);
+}
+
 static size_t canceled_bytes(const struct h2_pod *pod)
 {
     const struct call *call;
@@ -256,7 +263,8 @@ static const struct stream_part part = {.write = on_write,
                                         .resume = on_resume,
                                         .finish = on_close,
                                         .close = on_close,
-                                        .buffered_bytes = buffered_bytes};
+                                        .buffered_bytes = buffered_bytes,
+                                        .probe = probe};
 
 /* ---- From the pod */
 
@@ -486,6 +494,8 @@ static nghttp2_session *session_new(struct h2_pod *pod)
     nghttp2_option_del(option);
     const nghttp2_settings_entry settings[] = {{NGHTTP2_SETTINGS_ENABLE_PUSH, 0}};
     (void)nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings, 1);
+    (void)nghttp2_session_set_local_window_size(session, NGHTTP2_FLAG_NONE, 0,
+                                                H2_CONNECTION_WINDOW_BYTES);
     return session;
 }
 

@@ -179,12 +179,22 @@ bool http_set_certificate(void *context, struct bytes key, struct bytes value)
     return true;
 }
 
+static bool set_ranges(struct owned_ranges *owned, struct bytes value)
+{
+    mem_free(owned->memory);
+    owned->memory = mem_dup(value.data, value.size_bytes);
+    owned->ranges = (struct access_ranges){owned->memory, value.size_bytes / sizeof(struct cidr)};
+    return value.size_bytes % sizeof(struct cidr) == 0;
+}
+
 bool http_set_trusted_proxies(void *context, struct bytes key, struct bytes value)
 {
-    struct http *http = context;
     (void)key;
-    mem_free(http->trusted);
-    http->trusted = mem_dup(value.data, value.size_bytes);
-    http->trusted_count = value.size_bytes / sizeof(struct cidr);
-    return value.size_bytes % sizeof(struct cidr) == 0;
+    return set_ranges(&((struct http *)context)->trusted, value);
+}
+
+bool http_set_proxy_protocol(void *context, struct bytes key, struct bytes value)
+{
+    (void)key;
+    return set_ranges(&((struct http *)context)->balancers, value);
 }

@@ -23,6 +23,7 @@ bool http_set_routes(void *http, struct bytes key, struct bytes value);
 bool http_set_certificate(void *http, struct bytes key, struct bytes value);
 bool http_set_challenge(void *http, struct bytes key, struct bytes value);
 bool http_set_trusted_proxies(void *http, struct bytes key, struct bytes value);
+bool http_set_proxy_protocol(void *http, struct bytes key, struct bytes value);
 /* Puts the table changes into effect for subsequent requests. */
 void http_commit(struct http *http);
 

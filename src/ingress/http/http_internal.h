@@ -1,7 +1,7 @@
 /* State shared by the files of the HTTP proxy.
  *
- *   client: HEAD -> [LOGIN] -> CONNECT -> EXCHANGE -> HEAD | closed
- *                                            `------> TUNNEL -> closed
+ *   client: [PROXY_HEADER] -> HEAD -> [LOGIN] -> CONNECT -> EXCHANGE -> HEAD | closed
+ *                                                              `------> TUNNEL -> closed
  *
  * A client has a pod if and only if it is in CONNECT, EXCHANGE or TUNNEL. The request is kept in
  * `sent` until the pod responds, unless it is too large. */
@@ -19,17 +19,22 @@
 #include "http1/framing.h"
 #include "ingress/feed.h"
 #include "routing/routes.h"
+#include "routing/upload_window.h"
 
 /* Input buffer limit: a request head plus one read. A pipelining client is paused at half of
  * this. */
 #define CLIENT_INPUT_BYTES_MAX (HTTP1_HEAD_BYTES_MAX + ((size_t)128 << 10))
+
+/* Namespaces whose hashes fall in one bucket share a budget for upload windows. */
+#define OWNER_BUCKETS_COUNT 256
 
 /* A route's options and request counters. It lives as long as any of its requests. */
 struct target {
     RB_ENTRY(target) node;
     struct backend *backend;
     size_t references;
-    char *replacement; /* Path rewrite (routing/routes.h), or NULL. */
+    uint64_t owner_hash; /* Hash of the namespace. */
+    char *replacement;   /* Path rewrite (routing/routes.h), or NULL. */
     bool replaces_all;
     struct buf folded_path; /* See `struct route`. */
     enum ingress_redirect redirect;
@@ -43,7 +48,14 @@ struct target {
 RB_HEAD(targets, target);
 RB_HEAD(challenges, challenge);
 
-enum client_state { CLIENT_HEAD, CLIENT_LOGIN, CLIENT_CONNECT, CLIENT_EXCHANGE, CLIENT_TUNNEL };
+enum client_state {
+    CLIENT_PROXY_HEADER,
+    CLIENT_HEAD,
+    CLIENT_LOGIN,
+    CLIENT_CONNECT,
+    CLIENT_EXCHANGE,
+    CLIENT_TUNNEL
+};
 
 struct downstream {
     LIST_ENTRY(downstream) entry;
@@ -58,8 +70,11 @@ struct downstream {
     TAILQ_ENTRY(downstream) in_idle;
     bool is_idle; /* No request is in progress, or only part of a head has arrived. */
     uint64_t idle_since_ms;
+    /* The client's end of the connection. Behind a load balancer, they are from its PROXY header.
+     */
     bool secure;
     char address[46];
+    uint16_t port; /* The port that the client connected to, or 0 for the scheme's default. */
     uint64_t deadline_ms;
     struct buf input; /* Received but not yet processed. */
 
@@ -73,14 +88,13 @@ struct downstream {
     struct stream *upstream; /* The connection to the pod. */
     uint32_t request;        /* The request's number. */
     unsigned tries;
-    bool reused; /* The connection to the pod has served earlier requests. */
-    bool safe;   /* The request may be sent twice (RFC 9110 9.2.1). */
-    bool head_only, closes, upgrades, expects_continue;
+    bool reused;     /* The connection to the pod has served earlier requests. */
+    bool idempotent; /* The request may be sent twice (RFC 9110 9.2.2). */
+    bool is_1_0, head_only, closes, upgrades, expects_continue;
     struct buf sent;
     bool sent_is_complete;
     struct http1_framing request_body, response_body;
-    uint64_t request_bytes; /* Body bytes so far. */
-    bool responded;         /* The response head was sent to the client. */
+    bool responded; /* The response head was sent to the client. */
     bool pod_closes;
     struct buf response; /* The response head, until it is complete. */
     unsigned status;
@@ -104,6 +118,11 @@ struct listener {
     uv_tcp_t tcp;       /* Must be first; callbacks get a pointer to it. */
     uv_idle_t deferred; /* Active while accepting is postponed to the next loop iteration. */
     unsigned accepted_count;
+};
+
+struct owned_ranges {
+    struct access_ranges ranges; /* Points into `memory`. */
+    void *memory;
 };
 
 struct http {
@@ -132,9 +151,11 @@ struct http {
     struct route *routes;
     size_t routes_count, found_count;
     bool routes_stale;
-    struct buf dropped;   /* The final INGRESS_COUNTS frames of removed targets. */
-    struct cidr *trusted; /* Proxies whose X-Forwarded-Proto is trusted. */
-    size_t trusted_count;
+    struct buf dropped; /* The final INGRESS_COUNTS frames of removed targets. */
+    /* Proxies whose X-Forwarded-* fields are trusted, and load balancers that send a PROXY header.
+     */
+    struct owned_ranges trusted, balancers;
+    struct upload_pool uploads, uploads_by_owner[OWNER_BUCKETS_COUNT];
     bool has_access_rules; /* Some route has them. */
     struct rate_limiter *limiter;
     struct logins *logins; /* NULL in the API proxy. */
@@ -179,6 +200,16 @@ void downstream_ask_for_password(struct downstream *client, const char *realm);
 void downstream_next(struct downstream *client);
 void downstream_free(struct downstream *client);
 
+/* forwarding.c */
+/* Returns true if a connection from this address starts with a PROXY protocol header. */
+bool forwarding_expects_header(const struct http *http, const char *address);
+/* Applies that header once it is complete in `input`, and moves on to CLIENT_HEAD. May free the
+ * client. */
+void forwarding_take_header(struct downstream *client);
+/* Describes who sent the request, and how. `ret_from` points into `head`, `client` and `space`. */
+void forwarding_describe(const struct downstream *client, const struct http1_head *head,
+                         char space[static ADDRESS_TEXT_BYTES_MAX], struct http1_client *ret_from);
+
 /* access_control.c */
 /* Applies the route's access rules. Returns false if it has sent a response, and the client may be
  * freed. If the client is left in CLIENT_LOGIN, `exchange_begin` follows once the password has been
@@ -206,7 +237,7 @@ void exchange_send(struct downstream *client, struct bytes data);
 void exchange_drained(struct downstream *client);
 /* Returns true if the client sends a body of known size so slowly that it only ties up the pod. */
 bool exchange_is_too_slow(const struct downstream *client);
-/* Gives up on a pod that was removed from the routing table and has stopped sending. */
+/* Gives up on a pod that was removed from the routing table and is unreachable. */
 void exchange_check_pod(struct downstream *client);
 /* Handles an expired deadline. */
 void exchange_check_time(struct downstream *client);

@@ -61,7 +61,7 @@ void mirror_request(const struct downstream *client, struct target *version)
         return;
     }
     copy->closes = true;
-    copy->safe = client->safe;
+    copy->idempotent = client->idempotent;
     copy->head_only = client->head_only;
     copy->request = downstream_next_number(http);
     copy->started_ms = uv_now(http->loop);

@@ -36,6 +36,10 @@
  * (tcp(7)). */
 #define KEEPALIVE_INTERVAL_S 10
 #define UNACKED_MS           30000
+/* `stream_probe` gives up after this many probes or retransmissions. The latter start after 200 ms,
+ * with exponential backoff. */
+#define PROBES_MAX          3
+#define RETRANSMISSIONS_MAX 4
 
 struct stream {
     uv_tcp_t tcp;
@@ -55,7 +59,7 @@ struct stream {
     LIST_ENTRY(stream) entry;
     uint64_t progress_ms, address_hash;
     struct budget_usage *usage;
-    bool was_full, paused, finishing, closed;
+    bool is_probed, was_full, paused, finishing, closed;
 };
 
 struct write {
@@ -353,10 +357,10 @@ void stream_set_events(struct stream *stream, const struct stream_events *events
 
 /* ---- Opening */
 
-static struct stream *stream_new(uv_loop_t *loop, SSL *ssl, const struct stream_events *events)
+static struct stream *stream_new(uv_loop_t *loop, const struct stream_events *events)
 {
     struct stream *stream = MEM_NEW(struct stream);
-    *stream = (struct stream){.handles_count = 2, .events = *events, .ssl = ssl};
+    *stream = (struct stream){.handles_count = 2, .events = *events};
     ASSERT(uv_tcp_init(loop, &stream->tcp) == 0 && uv_timer_init(loop, &stream->linger) == 0);
     stream->tcp.data = stream->linger.data = stream;
     return stream;
@@ -377,32 +381,53 @@ static void set_options(struct stream *stream)
     stream_set_timeout(stream, UNACKED_MS);
 }
 
-/* Hashes the peer's address, or only its /64 for IPv6, where a client controls that prefix. */
-static uint64_t hash_peer(const struct stream *stream)
+/* Gets the peer's address in the format of `struct address`. */
+static void peer_ip(const struct stream *stream, uint8_t ret_ip[static 16])
 {
     struct sockaddr_storage address = {0};
-    const struct in6_addr *v6 = &((struct sockaddr_in6 *)&address)->sin6_addr;
+    struct in6_addr ip = {.s6_addr = {[10] = 0xff, [11] = 0xff}};
     int size_bytes = sizeof(address);
     (void)uv_tcp_getpeername(&stream->tcp, (struct sockaddr *)&address, &size_bytes);
     if (address.ss_family == AF_INET6)
-        return hash64(v6, IN6_IS_ADDR_V4MAPPED(v6) ? 16 : 8, 0);
-    return hash64(&((struct sockaddr_in *)&address)->sin_addr, 4, 0);
+        ip = ((struct sockaddr_in6 *)&address)->sin6_addr;
+    else
+        memcpy(ip.s6_addr + 12, &((struct sockaddr_in *)&address)->sin_addr, 4);
+    memcpy(ret_ip, ip.s6_addr, sizeof(ip.s6_addr));
 }
 
-struct stream *stream_accept(uv_stream_t *listener, SSL *ssl, const struct stream_events *events)
+/* Only the /64 of an IPv6 address counts, because a client controls that prefix. */
+void stream_set_client(struct stream *stream, const uint8_t ip[static 16])
 {
-    struct stream *stream = stream_new(listener->loop, ssl, events);
+    struct in6_addr v6;
+    memcpy(&v6, ip, sizeof(v6));
+    stream->address_hash = hash64(ip, IN6_IS_ADDR_V4MAPPED(&v6) ? 16 : 8, 0);
+}
+
+void stream_restart(struct stream *stream, SSL *ssl, struct bytes data)
+{
+    stream->ssl = ssl;
     if (ssl != NULL) {
         SSL_set_accept_state(ssl);
         SSL_set_bio(ssl, bio_new(), bio_new());
         stream->tls_bytes = TLS_STATE_BYTES / 2; /* About what SSL_new allocated. */
     }
+    if (data.size_bytes > 0 && ssl != NULL)
+        receive_tls(stream, (const char *)data.data, data.size_bytes);
+    else if (data.size_bytes > 0)
+        notify_data(stream, data.data, data.size_bytes);
+}
+
+struct stream *stream_accept(uv_stream_t *listener, const struct stream_events *events)
+{
+    struct stream *stream = stream_new(listener->loop, events);
+    uint8_t ip[16];
     if (uv_accept(listener, (uv_stream_t *)&stream->tcp) < 0) {
         stream_close(stream);
         return NULL;
     }
     stream->accepted = true;
-    stream->address_hash = hash_peer(stream);
+    peer_ip(stream, ip);
+    stream_set_client(stream, ip);
     stream_note_progress(stream);
     LIST_INSERT_HEAD(&accepted, stream, entry);
     accepted_count++;
@@ -435,7 +460,7 @@ static void on_failed(uv_timer_t *timer)
 struct stream *stream_connect(uv_loop_t *loop, uint32_t ip, uint16_t port,
                               const struct stream_events *events)
 {
-    struct stream *stream = stream_new(loop, NULL, events);
+    struct stream *stream = stream_new(loop, events);
     struct sockaddr_in address = {
         .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(ip)};
     uv_connect_t *request = MEM_NEW(uv_connect_t);
@@ -449,7 +474,7 @@ struct stream *stream_connect(uv_loop_t *loop, uint32_t ip, uint16_t port,
 
 struct stream *stream_open(uv_loop_t *loop, int fd, const struct stream_events *events)
 {
-    struct stream *stream = stream_new(loop, NULL, events);
+    struct stream *stream = stream_new(loop, events);
     ASSERT(uv_tcp_open(&stream->tcp, fd) == 0);
     ASSERT(uv_read_start((uv_stream_t *)&stream->tcp, on_alloc, on_read) == 0);
     return stream;
@@ -458,8 +483,27 @@ struct stream *stream_open(uv_loop_t *loop, int fd, const struct stream_events *
 void stream_set_timeout(struct stream *stream, int timeout_ms)
 {
     int fd;
-    if (uv_fileno((uv_handle_t *)&stream->tcp, &fd) == 0)
+    if (stream->part == NULL && uv_fileno((uv_handle_t *)&stream->tcp, &fd) == 0)
         (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(timeout_ms));
+}
+
+bool stream_probe(struct stream *stream)
+{
+    static const int interval_s = 1;
+    struct tcp_info info = {0};
+    socklen_t size_bytes = sizeof(info);
+    int fd;
+    if (stream->part != NULL)
+        return stream->part->probe(stream->part_user);
+    if (uv_fileno((uv_handle_t *)&stream->tcp, &fd) < 0)
+        return false;
+    if (!stream->is_probed) {
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &interval_s, sizeof(interval_s));
+    }
+    stream->is_probed = true;
+    (void)getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size_bytes);
+    return info.tcpi_probes < PROBES_MAX && info.tcpi_retransmits < RETRANSMISSIONS_MAX;
 }
 
 void stream_set_owner(struct stream *stream, struct stream_owner *owner)
@@ -600,15 +644,10 @@ void stream_abort(struct stream *stream)
 
 void stream_peer(const struct stream *stream, char text[static 46])
 {
-    struct sockaddr_storage address = {0};
-    const struct sockaddr_in6 *v6 = (struct sockaddr_in6 *)&address;
-    const struct sockaddr_in *v4 = (struct sockaddr_in *)&address;
-    int size_bytes = sizeof(address);
-    (void)uv_tcp_getpeername(&stream->tcp, (struct sockaddr *)&address, &size_bytes);
-    if (address.ss_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr))
-        (void)inet_ntop(AF_INET, &v6->sin6_addr.s6_addr[12], text, 46);
-    else if (address.ss_family == AF_INET6)
-        (void)inet_ntop(AF_INET6, &v6->sin6_addr, text, 46);
+    struct in6_addr ip;
+    peer_ip(stream, ip.s6_addr);
+    if (IN6_IS_ADDR_V4MAPPED(&ip))
+        (void)inet_ntop(AF_INET, &ip.s6_addr[12], text, 46);
     else
-        (void)inet_ntop(AF_INET, &v4->sin_addr, text, 46);
+        (void)inet_ntop(AF_INET6, &ip, text, 46);
 }

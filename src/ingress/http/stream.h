@@ -24,9 +24,11 @@ struct stream_events {
     void (*ended)(void *user);   /* End of input, or an error. */
 };
 
-/* Accepts the next connection, or returns NULL. Takes ownership of `ssl`, a server session or NULL
- * for plain TCP. */
-struct stream *stream_accept(uv_stream_t *listener, SSL *ssl, const struct stream_events *events);
+/* Accepts the next connection, or returns NULL. */
+struct stream *stream_accept(uv_stream_t *listener, const struct stream_events *events);
+/* Takes ownership of `ssl`, a server session or NULL for plain TCP, and receives `data` again
+ * through it. Unlike the other functions, this calls the callbacks unless `data` is empty. */
+void stream_restart(struct stream *stream, SSL *ssl, struct bytes data);
 /* Connects to `ip`, an IPv4 address in host byte order. */
 struct stream *stream_connect(uv_loop_t *loop, uint32_t ip, uint16_t port,
                               const struct stream_events *events);
@@ -58,6 +60,7 @@ struct stream_part {
     void (*finish)(void *user);
     void (*close)(void *user);
     size_t (*buffered_bytes)(const void *user); /* May be NULL. */
+    bool (*probe)(void *user);                  /* Needed only for `stream_probe`. */
 };
 /* Creates a virtual stream. It has no callbacks until `stream_set_events`. */
 struct stream *stream_new_part(uv_loop_t *loop, const struct stream_part *part, void *user);
@@ -70,6 +73,9 @@ void stream_part_ended(struct stream *stream);
 struct stream *stream_open(uv_loop_t *loop, int fd, const struct stream_events *events);
 /* Sets how long sent data may stay unacknowledged or unread (TCP_USER_TIMEOUT). */
 void stream_set_timeout(struct stream *stream, int timeout_ms);
+/* Starts sending a TCP keepalive probe every second. Returns false once the peer's host has
+ * acknowledged nothing for about 3 s. */
+bool stream_probe(struct stream *stream);
 
 /* Per-connection state that stays attached to a stream even when its event callbacks are
  * replaced. */
@@ -85,6 +91,8 @@ struct stream_owner *stream_owner(const struct stream *stream);
 
 /* ---- Memory (load_shedding.c) */
 
+/* Counts the memory of an accepted stream toward this address instead of the peer's. */
+void stream_set_client(struct stream *stream, const uint8_t ip[static 16]);
 /* Returns the size of the stream's buffers. */
 size_t stream_buffered_bytes(const struct stream *stream);
 /* Limits each read from this stream to `size_bytes`. 0 restores the default. */

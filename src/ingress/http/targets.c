@@ -172,6 +172,7 @@ static void take_set(struct http *http, struct route_set *set, struct route **ro
     options.body_bytes_max = ingress_take_number(&reader, 8);
     options.timeout_ms = ingress_take_number(&reader, 8);
     const char *owner = ingress_take_string(&reader);
+    uint64_t owner_hash = hash64(owner, strlen(owner), http->seed);
     set->canary.weight_total = (uint32_t)ingress_take_number(&reader, 4);
     set->canary.weight = (uint32_t)ingress_take_number(&reader, 4);
     set->canary.mirrors = ingress_take_number(&reader, 1) != 0;
@@ -183,6 +184,7 @@ static void take_set(struct http *http, struct route_set *set, struct route **ro
         struct route route = take_route(http, set->key, &options, &reader);
         route.order = order;
         route.owner = owner;
+        ((struct target *)route.target)->owner_hash = owner_hash;
         route.rules = set->canary.weight_total > 0 ? &set->canary : NULL;
         if (access != NULL)
             protect_route(http, &route, access);

@@ -66,6 +66,17 @@ static bool set_resolver(void *context, struct bytes key, struct bytes value)
     return true;
 }
 
+static bool set_client(void *context, struct bytes key, struct bytes value)
+{
+    struct ingress *ingress = context;
+    struct ingress_reader reader = {value.data, value.data + value.size_bytes, false};
+    if (key.size_bytes != 4)
+        return false;
+    dns_server_set_client(ingress->dns_server, key.data,
+                          value.size_bytes > 0 ? ingress_take_string(&reader) : NULL);
+    return !reader.bad;
+}
+
 static bool set_name(void *context, struct bytes key, struct bytes value)
 {
     struct ingress *ingress = context;
@@ -153,8 +164,10 @@ static void open_ingress(struct ingress *ingress, size_t files_max, struct passw
         .kinds = {[INGRESS_DOMAIN] = {set_domain, ingress},
                   [INGRESS_RESOLVER] = {set_resolver, ingress},
                   [INGRESS_NAME] = {set_name, ingress},
+                  [INGRESS_DNS_CLIENT] = {set_client, ingress},
                   [INGRESS_BACKEND] = {http_set_backend, ingress->http},
                   [INGRESS_TRUSTED_PROXIES] = {http_set_trusted_proxies, ingress->http},
+                  [INGRESS_PROXY_PROTOCOL] = {http_set_proxy_protocol, ingress->http},
                   [INGRESS_CHALLENGE] = {http_set_challenge, ingress->http},
                   [INGRESS_ROUTES] = {http_set_routes, ingress->http},
                   [INGRESS_CERTIFICATE] = {http_set_certificate, ingress->http}},

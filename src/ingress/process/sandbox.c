@@ -12,8 +12,6 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
-#include <sys/sysmacros.h>
 
 #include "os/file.h"
 
@@ -45,15 +43,10 @@ static int open_empty_root(void)
     return root_fd;
 }
 
-/* Changes to a root directory with only /dev/urandom, without which c-ares silently uses
- * predictable DNS query IDs. */
 static int hide_files(struct error *error)
 {
     int fd = open_empty_root();
-    (void)umask(0);
-    bool hidden = fd >= 0 && mkdirat(fd, "dev", 0555) == 0 &&
-                  mknodat(fd, "dev/urandom", S_IFCHR | 0444, makedev(1, 9)) == 0 &&
-                  fchdir(fd) == 0 && chroot(".") == 0;
+    bool hidden = fd >= 0 && fchdir(fd) == 0 && chroot(".") == 0;
     fd_close(fd);
     return hidden ? 0
                   : error_set_errno(error, errno,

@@ -20,7 +20,7 @@ struct sandbox {
 };
 
 /* Drops root privileges, access to the host's files, and most system calls. The process keeps its
- * descriptors and can open TCP and UDP sockets. Its root directory holds only /dev/urandom. It
+ * descriptors and can open TCP and UDP sockets. Its root directory is empty. It
  * confines the existing threads, and no more can start. `ret_files_max` receives the descriptor
  * limit, which cannot be queried afterward.
  *

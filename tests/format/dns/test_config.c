@@ -1,4 +1,5 @@
 /* Tests the parsing of resolv.conf. */
+#include <arpa/inet.h>
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -6,15 +7,19 @@
 #include "dns/config.h"
 
 static const struct {
-    const char *text, *parsed; /* "SERVERS | SEARCHES [rotate]" */
+    const char *text, *parsed; /* "SERVERS | SEARCHES | NDOTS TIMEOUT ATTEMPTS [OPTIONS]" */
 } files[] = {
-    {"", "127.0.0.1 |"},
-    {"nameserver 10.0.0.1\n\tnameserver  ::1 # comment\r\nnameserver 10.0.0.2;x",
-     "10.0.0.1 ::1 10.0.0.2 |"},
+    {"", "::ffff:127.0.0.1 | | 1 5 2"},
+    {"nameserver 10.0.0.1\n\tnameserver  ::1 # comment\r\nnameserver 10.0.0.2;x\nnameserver ::2",
+     "::ffff:10.0.0.1 ::1 ::ffff:10.0.0.2 | | 1 5 2"},
     {"# nameserver 10.0.0.1\nnameserver\nnameserver dns.example\nnameserver fe80::1%eth0\n",
-     "127.0.0.1 |"},
-    {"domain old.example\nsearch a.example . b.example\n", "127.0.0.1 | a.example b.example"},
-    {"search a b c d e f g h\noptions ndots:2 rotate\n", "127.0.0.1 | a b c d e f rotate"},
+     "fe80::1eth0 | | 1 5 2"},
+    {"domain old.example\nsearch a.example . b.example\n",
+     "::ffff:127.0.0.1 | a.example b.example | 1 5 2"},
+    {"search a b c d e f g h\noptions ndots:2 rotate\n",
+     "::ffff:127.0.0.1 | a b c d e f g h | 2 5 2 rotate"},
+    {"options ndots:99 timeout:0 edns0\noptions attempts:9 use-vc",
+     "::ffff:127.0.0.1 | | 15 1 5 edns0 use-vc"},
 };
 
 START_TEST(parses_resolv_conf)
@@ -25,11 +30,14 @@ START_TEST(parses_resolv_conf)
     dns_config_parse((struct bytes){(const uint8_t *)files[_i].text, strlen(files[_i].text)},
                      &config);
     for (size_t i = 0; i < config.servers_count; i++)
-        buf_printf(&parsed, "%s ", config.servers[i]);
+        buf_printf(&parsed, "%s%s ", inet_ntop(AF_INET6, config.servers[i].ip, name, sizeof(name)),
+                   config.servers[i].interface);
     buf_append_text(&parsed, "|");
-    for (size_t i = 0; i < config.searches_count; i++)
-        buf_printf(&parsed, " %s", dns_name_format(&config.searches[i], name));
-    buf_append_text(&parsed, config.rotates ? " rotate" : "");
+    for (size_t i = 0; i < config.search.domains_count; i++)
+        buf_printf(&parsed, " %s", dns_name_format(&config.search.domains[i], name));
+    buf_printf(&parsed, " | %u %u %u%s%s%s", config.search.ndots, config.timeout_s,
+               config.attempts_count, config.rotates ? " rotate" : "",
+               config.uses_edns ? " edns0" : "", config.uses_tcp ? " use-vc" : "");
     ck_assert_str_eq(buf_text(&parsed), files[_i].parsed);
     buf_fini(&parsed);
 }

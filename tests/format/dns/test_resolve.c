@@ -5,11 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "dns/cache.h"
 #include "dns/resolve.h"
 
 static struct dns_zone *zone;
 static struct dns_domains domains;
+static struct dns_name own_domain;
 
 static struct dns_name name_of(const char *text)
 {
@@ -66,10 +68,11 @@ static void set(const char *name, const char *texts)
 static void setup(void)
 {
     zone = dns_zone_new(7);
-    domains = (struct dns_domains){.cluster = name_of("cluster.local"),
-                                   .services = name_of("svc.cluster.local"),
-                                   .searches = {name_of("corp.example")},
-                                   .searches_count = 1};
+    domains = (struct dns_domains){
+        .cluster = name_of("cluster.local"),
+        .services = name_of("svc.cluster.local"),
+        .host = {{name_of("corp.example"), name_of("lab.example")}, 2, .ndots = 1}};
+    own_domain = name_of("shop.svc.cluster.local");
     set("web.shop.svc.cluster.local", "A 10.96.0.1");
     set("_http._tcp.web.shop.svc.cluster.local", "SRV 80 web.shop.svc.cluster.local");
     set("db.shop.svc.cluster.local", "A 10.1.0.1, A 10.1.0.2");
@@ -77,6 +80,7 @@ static void setup(void)
     set("api.back.svc.cluster.local", "A 10.96.0.2");
     set("mail.shop.svc.cluster.local", "CNAME smtp.example.com");
     set("near.shop.svc.cluster.local", "CNAME api.back.svc.cluster.local");
+    set("broken.shop.svc.cluster.local", "CNAME none.back.svc.cluster.local");
     set("round.shop.svc.cluster.local", "CNAME round.shop.svc.cluster.local");
     set("1.0.96.10.in-addr.arpa", "PTR web.shop.svc.cluster.local");
 }
@@ -144,9 +148,7 @@ static void render_plan(const struct dns_plan *plan, struct buf *text)
     static const char *const kinds[] = {"relay", "alias", "search"};
     char name[DNS_NAME_TEXT_BYTES_MAX];
     buf_clear(text);
-    buf_append_text(text, kinds[plan->kind]);
-    for (size_t i = 0; i < plan->names_count; i++)
-        buf_printf(text, " %s", dns_name_format(&plan->names[i], name));
+    buf_printf(text, "%s %s", kinds[plan->kind], dns_name_format(&plan->name, name));
 }
 
 static void ask(const char *name, enum dns_type type, bool edns, struct buf *text)
@@ -159,7 +161,7 @@ static void ask(const char *name, enum dns_type type, bool edns, struct buf *tex
     ck_assert_int_eq(
         dns_query_read((struct bytes){packet.data, packet.size_bytes}, &query, &response),
         DNS_CODE_OK);
-    if (dns_resolve(zone, &domains, &query, query.reply_bytes_max, &reply, &plan))
+    if (dns_resolve(zone, &domains, &own_domain, &query, query.reply_bytes_max, &reply, &plan))
         render(&reply, text);
     else
         render_plan(&plan, text);
@@ -182,7 +184,8 @@ static const struct {
      "0; 1.0.96.10.in-addr.arpa PTR web.shop.svc.cluster.local"},
     {"2.0.96.10.in-addr.arpa", DNS_TYPE_PTR, "relay 2.0.96.10.in-addr.arpa"},
     {"in-addr.arpa", DNS_TYPE_NS, "relay in-addr.arpa"},
-    {"shop.svc.cluster.local", DNS_TYPE_A, "0; cluster.local SOA"}, /* An empty non-terminal. */
+    {"shop.svc.cluster.local", DNS_TYPE_SRV, "0; cluster.local SOA"}, /* An empty non-terminal. */
+    {"cluster.local", DNS_TYPE_SOA, "0; cluster.local SOA"},
     {"wbe.shop.svc.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
     {"example.com", DNS_TYPE_A, "relay example.com"},
     /* ExternalName Services with external and in-cluster targets. */
@@ -190,6 +193,8 @@ static const struct {
     {"near.shop.svc.cluster.local", DNS_TYPE_A,
      "0; near.shop.svc.cluster.local CNAME api.back.svc.cluster.local; "
      "api.back.svc.cluster.local A 10.96.0.2"},
+    {"broken.shop.svc.cluster.local", DNS_TYPE_A,
+     "3; broken.shop.svc.cluster.local CNAME none.back.svc.cluster.local; cluster.local SOA"},
     /* The first search list attempt of a pod in the namespace "shop". */
     {"api.back.shop.svc.cluster.local", DNS_TYPE_A,
      "0; api.back.shop.svc.cluster.local CNAME api.back.svc.cluster.local; "
@@ -197,11 +202,11 @@ static const struct {
     {"api.back.svc.cluster.local.shop.svc.cluster.local", DNS_TYPE_A,
      "0; api.back.svc.cluster.local.shop.svc.cluster.local CNAME api.back.svc.cluster.local; "
      "api.back.svc.cluster.local A 10.96.0.2"},
-    {"www.example.com.shop.svc.cluster.local", DNS_TYPE_A,
-     "search www.example.com.corp.example www.example.com"},
+    {"www.example.com.shop.svc.cluster.local", DNS_TYPE_A, "search www.example.com"},
+    /* The second attempt for "www.example.com.back" is not one for "www.example.com". */
+    {"www.example.com.back.svc.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
     {"www.example.com.shop.svc.cluster.local", DNS_TYPE_SRV, "3; cluster.local SOA"},
-    {"nobody.back.svc.cluster.local.shop.svc.cluster.local", DNS_TYPE_A,
-     "search nobody.back.svc.cluster.local.corp.example"},
+    {"nobody.back.svc.cluster.local.shop.svc.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
     /* A pod's name encodes its address, and also resolves through the search list. */
     {"10-1-0-255.shop.pod.cluster.local", DNS_TYPE_A,
      "0; 10-1-0-255.shop.pod.cluster.local A 10.1.0.255"},
@@ -209,12 +214,12 @@ static const struct {
     {"10-1-0-3.back.pod.cluster.local.shop.svc.cluster.local", DNS_TYPE_A,
      "0; 10-1-0-3.back.pod.cluster.local.shop.svc.cluster.local CNAME "
      "10-1-0-3.back.pod.cluster.local; 10-1-0-3.back.pod.cluster.local A 10.1.0.3"},
-    {"10-1-0-256.shop.pod.cluster.local", DNS_TYPE_SRV, "3; cluster.local SOA"},
-    {"10-1-0-03.shop.pod.cluster.local", DNS_TYPE_SRV, "3; cluster.local SOA"},
-    {"10-1-0.shop.pod.cluster.local", DNS_TYPE_SRV, "3; cluster.local SOA"},
-    {"10-1--3.shop.pod.cluster.local", DNS_TYPE_SRV, "3; cluster.local SOA"},
-    {"10-1-0-3-4.shop.pod.cluster.local", DNS_TYPE_SRV, "3; cluster.local SOA"},
-    {"10-1-0-3.pod.cluster.local", DNS_TYPE_SRV, "3; cluster.local SOA"},
+    {"10-1-0-256.shop.pod.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
+    {"10-1-0-03.shop.pod.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
+    {"10-1-0.shop.pod.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
+    {"10-1--3.shop.pod.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
+    {"10-1-0-3-4.shop.pod.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
+    {"10-1-0-3.pod.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
     {"10-1-0-3.shop.svc.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
     {"10-1-0-3.shop.pod.example.com", DNS_TYPE_A, "relay 10-1-0-3.shop.pod.example.com"},
     /* The last search list attempt for "nas". */
@@ -249,7 +254,7 @@ START_TEST(removed_names_leave_nothing)
     for (size_t i = 0; i < 2; i++)
         set(names[i], "");
     ask("_tcp.web.shop.svc.cluster.local", DNS_TYPE_A, false, &text);
-    ck_assert_str_eq(buf_text(&text), "search _tcp.web.corp.example _tcp.web");
+    ck_assert_str_eq(buf_text(&text), "search _tcp.web");
     ask("web.shop.svc.cluster.local", DNS_TYPE_A, false, &text);
     ck_assert_str_eq(buf_text(&text), "3; cluster.local SOA");
     set(names[1], "A 10.96.0.9");
@@ -295,45 +300,102 @@ static void make_response(const char *name, unsigned code, const char *address, 
     buf_append(out, address, 4);
 }
 
+#define FIRST_TRY "www.a.shop.svc.cluster.local"
+#define MISSING   "3; cluster.local SOA"
+
+/* Each letter is an upstream response: Address, Empty, No such name, Server failure, Refused or
+ * Timeout. In `queries`, "/6" marks an AAAA query. */
 static const struct {
-    const char *name;
-    unsigned codes[2];
-    const char *response;
+    const char *name, *responses, *queries, *reply;
 } followed[] = {
-    {"www.example.com", {0}, "0; www.example.com A 1.2.3.4"},
-    {"www.example.com", {3}, "3"},
-    {"mail.shop.svc.cluster.local",
-     {0},
+    {"www.a", "A", " www.a", "0; www.a A 1.2.3.4"},
+    {"www.a", "N", " www.a", "3"},
+    {"www.a", "R", " www.a", "5"},
+    {"www.a", "T", " www.a", "2"},
+    {"mail.shop.svc.cluster.local", "A", " smtp.example.com",
      "0; mail.shop.svc.cluster.local CNAME smtp.example.com; smtp.example.com A 1.2.3.4"},
-    {"www.example.com.shop.svc.cluster.local",
-     {3, 0},
-     "0; www.example.com.shop.svc.cluster.local CNAME www.example.com; www.example.com A 1.2.3.4"},
-    {"www.example.com.shop.svc.cluster.local", {3, 3}, "3; cluster.local SOA"},
-    {"www.example.com.shop.svc.cluster.local", {2, 3}, "2"},
+    {FIRST_TRY, "A", " www.a", "0; " FIRST_TRY " CNAME www.a; www.a A 1.2.3.4"},
+    {FIRST_TRY, "TEEA", " www.a www.a.corp.example www.a.corp.example/6 www.a.lab.example",
+     "0; " FIRST_TRY " CNAME www.a.lab.example; www.a.lab.example A 1.2.3.4"},
+    {FIRST_TRY, "EA", " www.a www.a/6", "0; cluster.local SOA"},
+    {FIRST_TRY, "NSN", " www.a www.a.corp.example www.a.lab.example", MISSING},
+    {FIRST_TRY, "NR", " www.a www.a.corp.example", MISSING},
+    {"www.a.cluster.local", "A", " www.a", MISSING}, /* The client asks for "www.a" next. */
+    {"nas.svc.cluster.local", "EA", " nas.corp.example nas.corp.example/6", "0; cluster.local SOA"},
+    {"nas.cluster.local", "EA", " nas.corp.example nas.lab.example",
+     "0; nas.cluster.local CNAME nas.lab.example; nas.lab.example A 1.2.3.4"},
+    {"nas.cluster.local", "SN", " nas.corp.example nas.lab.example", "2"},
+    {"nas.cluster.local", "SE", " nas.corp.example nas.lab.example", MISSING},
+    {"nas.cluster.local", "T", " nas.corp.example", MISSING},
+    {"back.svc.cluster.local", "NN", " back.corp.example back.lab.example", "0; cluster.local SOA"},
 };
+
+static void begin_plan(const char *name, struct dns_query *ret_query, struct dns_plan *ret_plan)
+{
+    struct buf packet = BUF_INIT, reply = BUF_INIT;
+    bool is_query;
+    make_query(name, DNS_TYPE_A, false, &packet);
+    (void)dns_query_read(bytes_of_buf(&packet), ret_query, &is_query);
+    ck_assert(!dns_resolve(zone, &domains, &own_domain, ret_query, 512, &reply, ret_plan));
+    buf_fini(&packet);
+}
 
 START_TEST(follows_a_plan)
 {
-    struct buf packet = BUF_INIT, response = BUF_INIT, reply = BUF_INIT, text = BUF_INIT;
+    static const unsigned codes[128] = {['N'] = 3, ['S'] = 2, ['R'] = 5};
+    struct buf queries = BUF_INIT, response = BUF_INIT, reply = BUF_INIT, text = BUF_INIT;
     struct dns_query query;
     struct dns_plan plan;
     char name[DNS_NAME_TEXT_BYTES_MAX];
-    bool is_query;
-    make_query(followed[_i].name, DNS_TYPE_A, false, &packet);
-    (void)dns_query_read((struct bytes){packet.data, packet.size_bytes}, &query, &is_query);
-    ck_assert(!dns_resolve(zone, &domains, &query, 512, &reply, &plan));
-    for (size_t i = 0;; i++) {
-        ck_assert_uint_lt(i, 2);
-        unsigned code = followed[_i].codes[i];
-        make_response(dns_name_format(&plan.names[plan.next], name), code,
-                      code == 0 ? "\1\2\3\4" : NULL, 60, &response);
-        if (dns_resume(&domains, &query, &plan, (struct bytes){response.data, response.size_bytes},
-                       512, &reply))
-            break;
+    begin_plan(followed[_i].name, &query, &plan);
+    for (const char *letter = followed[_i].responses; *letter != '\0'; letter++) {
+        buf_printf(&queries, " %s%s", dns_name_format(&plan.name, name),
+                   plan.type == DNS_TYPE_AAAA ? "/6" : "");
+        make_response(name, codes[(int)*letter], *letter == 'A' ? "\1\2\3\4" : NULL, 60, &response);
+        if (*letter == 'T')
+            buf_clear(&response);
+        ck_assert(dns_resume(&domains, &query, &plan, bytes_of_buf(&response), 512, &reply) ==
+                  (letter[1] == '\0'));
     }
     render(&reply, &text);
-    ck_assert_str_eq(buf_text(&text), followed[_i].response);
-    buf_fini(&packet);
+    ck_assert_str_eq(buf_text(&queries), followed[_i].queries);
+    ck_assert_str_eq(buf_text(&text), followed[_i].reply);
+    buf_fini(&queries);
+    buf_fini(&response);
+    buf_fini(&reply);
+    buf_fini(&text);
+}
+END_TEST
+
+/* The upstream answer fills a datagram with aliases. */
+START_TEST(a_long_chain_still_fits)
+{
+    struct buf response = BUF_INIT, reply = BUF_INIT, text = BUF_INIT;
+    struct dns_query query, upstream = {.id = 1, .name = name_of("www.a"), .type = DNS_TYPE_A};
+    struct dns_plan plan;
+    struct dns_reply answer;
+    char name[80];
+    bool is_query;
+    dns_query_write(&upstream, &text);
+    ck_assert_int_eq(dns_query_read(bytes_of_buf(&text), &upstream, &is_query), DNS_CODE_OK);
+    dns_reply_begin(&answer, &upstream, &response, 512);
+    struct dns_name owner = upstream.name;
+    for (int i = 0; i < 8; i++) {
+        (void)snprintf(name, sizeof(name), "%040d.balancers.example", i);
+        struct dns_name target = name_of(name);
+        dns_reply_add(&answer, DNS_ANSWER, &owner, DNS_TYPE_CNAME, 60,
+                      (struct bytes){target.data, target.size_bytes});
+        owner = target;
+    }
+    dns_reply_add(&answer, DNS_ANSWER, &owner, DNS_TYPE_A, 60, bytes_of_string("\1\2\3\4"));
+    dns_reply_end(&answer, DNS_CODE_OK, false);
+    ck_assert_int_eq(dns_response_classify(&upstream, bytes_of_buf(&response)), DNS_RESPONSE_FINAL);
+    begin_plan(FIRST_TRY, &query, &plan);
+    ck_assert(dns_resume(&domains, &query, &plan, bytes_of_buf(&response), 512, &reply));
+    render(&reply, &text);
+    buf_clear(&reply);
+    buf_printf(&reply, "0; " FIRST_TRY " CNAME %s; %s A 1.2.3.4", name, name);
+    ck_assert_str_eq(buf_text(&text), buf_text(&reply));
     buf_fini(&response);
     buf_fini(&reply);
     buf_fini(&text);
@@ -454,6 +516,7 @@ int main(void)
     tcase_add_loop_test(tcase, follows_a_limited_chain_of_pointers, 0, 2);
     tcase_add_loop_test(tcase, follows_a_plan, 0, COUNT(followed));
     tcase_add_loop_test(tcase, rejects_invalid_queries, 0, COUNT(malformed));
+    tcase_add_test(tcase, a_long_chain_still_fits);
     tcase_add_test(tcase, an_alias_loop_terminates);
     tcase_add_test(tcase, removed_names_leave_nothing);
     tcase_add_test(tcase, large_responses_are_truncated);

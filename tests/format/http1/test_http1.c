@@ -150,19 +150,54 @@ START_TEST(forwards_requests)
         "POST /a?b HTTP/1.1\r\nhost: Shop.example\r\nConnection: close, X-Hop\r\n"
         "X-Hop: 1\r\nX-Forwarded-For: 6.6.6.6\r\nContent-Length: 3\r\n"
         "X_Real_IP: 6.6.6.6\r\nProxy: evil\r\nExpect: 100-continue\r\nCookie: a=b\r\n\r\nabc";
-    const struct http1_client client = {.address = "192.0.2.7", .secure = true, .request_id = "1a"};
+    const struct http1_client client = {.address = "192.0.2.7",
+                                        .secure = true,
+                                        .host = bytes_of("Shop.example"),
+                                        .request_id = "1a"};
     struct http1_head head;
     struct buf out = BUF_INIT;
     unsigned status;
     ck_assert_int_eq(http1_read_request(bytes_of(text), &head, &status), HTTP1_COMPLETE);
     ck_assert(head.expects_continue && head.closes);
     http1_forward_request(&head, &client, head.target, &out);
-    ck_assert_str_eq(buf_text(&out), "POST /a?b HTTP/1.1\r\nhost: Shop.example\r\nCookie: a=b\r\n"
-                                     "X-Forwarded-For: 192.0.2.7\r\nX-Real-IP: 192.0.2.7\r\n"
-                                     "X-Forwarded-Proto: https\r\nX-Forwarded-Port: 443\r\n"
-                                     "X-Request-ID: 1a\r\n"
-                                     "X-Forwarded-Host: Shop.example\r\nContent-Length: 3\r\n\r\n");
+    ck_assert_str_eq(buf_text(&out),
+                     "POST /a?b HTTP/1.1\r\nhost: Shop.example\r\nCookie: a=b\r\n"
+                     "X-Forwarded-For: 192.0.2.7\r\nX-Real-IP: 192.0.2.7\r\n"
+                     "X-Forwarded-Proto: https\r\nX-Forwarded-Scheme: https\r\n"
+                     "X-Scheme: https\r\nX-Forwarded-Port: 443\r\n"
+                     "X-Request-ID: 1a\r\n"
+                     "X-Forwarded-Host: Shop.example\r\n"
+                     "X-Original-Forwarded-For: 6.6.6.6\r\nContent-Length: 3\r\n\r\n");
     buf_fini(&out);
+}
+END_TEST
+
+static const struct {
+    const char *fields, *client; /* "SCHEME HOST PORT" */
+} proxied[] = {
+    {"", "http own 8080"},
+    {"X-Forwarded-Proto: http, HTTPS\r\n", "https own 0"},
+    {"X-Forwarded-Proto: https\r\nX-Forwarded-Proto: gopher\r\n", "http own 8080"},
+    {"X-Forwarded-Proto: https\r\nX-Forwarded-Port: 8443\r\n", "https own 8443"},
+    {"X-Forwarded-Port: 65536\r\nX-Forwarded-Host: a.example:81, b\r\n", "http a.example:81 8080"},
+    {"X-Forwarded-Port: 8x\r\nX-Forwarded-Host: a.example/path\r\n", "http own 8080"},
+};
+
+START_TEST(trusts_valid_forwarded_fields)
+{
+    struct http1_client client = {.host = bytes_of("own"), .port = 8080};
+    struct http1_head head;
+    struct buf request = BUF_INIT, text = BUF_INIT;
+    unsigned status;
+    buf_printf(&request, "GET / HTTP/1.1\r\nHost: own\r\n%s\r\n", proxied[_i].fields);
+    ck_assert_int_eq(http1_read_request(bytes_of(buf_text(&request)), &head, &status),
+                     HTTP1_COMPLETE);
+    http1_trust_forwarded(&head, &client);
+    buf_printf(&text, "%s %.*s %u", client.secure ? "https" : "http", (int)client.host.size_bytes,
+               (const char *)client.host.data, client.port);
+    ck_assert_str_eq(buf_text(&text), proxied[_i].client);
+    buf_fini(&request);
+    buf_fini(&text);
 }
 END_TEST
 
@@ -186,7 +221,7 @@ START_TEST(forwards_upgrades)
     ck_assert_int_eq(http1_read_response(bytes_of(response), bytes_of("GET"), &head),
                      HTTP1_COMPLETE);
     ck_assert(head.upgrades);
-    http1_forward_response(&head, false, &out);
+    http1_forward_response(&head, HTTP1_PERSIST, &out);
     ck_assert_str_eq(buf_text(&out), "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\n"
                                      "Upgrade: websocket\r\n\r\n");
     buf_fini(&out);
@@ -213,7 +248,7 @@ START_TEST(redirects_to_https)
     ck_assert_int_eq(
         http1_read_request(bytes_of("GET /a?b HTTP/1.1\r\nHost: [::1]:80\r\n\r\n"), &head, &status),
         HTTP1_COMPLETE);
-    http1_redirect(&head, true, &out);
+    http1_redirect(head.host, head.target, true, &out);
     ck_assert_str_eq(buf_text(&out),
                      "HTTP/1.1 308 Permanent Redirect\r\nLocation: https://[::1]/a?b\r\n"
                      "Content-Length: 0\r\nConnection: close\r\n\r\n");
@@ -258,6 +293,8 @@ int main(void)
     tcase_add_loop_test(tcase, reads_responses, 0, COUNT(responses));
     tcase_add_test(tcase, rejects_endless_heads);
     tcase_add_test(tcase, forwards_requests);
+    tcase_add_loop_test(tcase, trusts_valid_forwarded_fields, 0,
+                        sizeof(proxied) / sizeof(proxied[0]));
     tcase_add_test(tcase, forwards_upgrades);
     tcase_add_test(tcase, does_not_forward_http2_upgrades);
     tcase_add_test(tcase, redirects_to_https);

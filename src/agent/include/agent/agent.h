@@ -19,8 +19,13 @@
 #define AGENT_HTTPS_PORT_DEFAULT      443
 #define AGENT_PREFETCH_BUDGET_DEFAULT "20%"
 #define AGENT_JOIN_MAX                CORE_SEEDS_MAX
-#define AGENT_TRUSTED_PROXIES_MAX     64
+#define AGENT_RANGES_MAX              64
 #define AGENT_LABELS_MAX              48
+
+struct agent_ranges {
+    struct cidr items[AGENT_RANGES_MAX];
+    size_t count;
+};
 
 struct agent_label {
     const char *name;
@@ -51,11 +56,10 @@ struct agent_options {
      * image is prefetched. */
     uint64_t prefetch_bytes;
     uint32_t prefetch_percent;
-    uint16_t api_port;              /* Kubernetes API port; 0 disables it. */
-    uint16_t http_port, https_port; /* Ingress ports; 0 disables a port. */
-    /* Proxies that may set X-Forwarded-Proto. */
-    struct cidr trusted_proxies[AGENT_TRUSTED_PROXIES_MAX];
-    size_t trusted_proxies_count;
+    uint16_t api_port;                   /* Kubernetes API port; 0 disables it. */
+    uint16_t http_port, https_port;      /* Ingress ports; 0 disables a port. */
+    struct agent_ranges trusted_proxies; /* Proxies that may set X-Forwarded-* fields. */
+    struct agent_ranges proxy_protocol;  /* Load balancers that send a PROXY protocol header. */
     const char *zone;
     const char *capacity; /* For example "cpu=4,memory=8Gi,pods=110". Detected by default. */
     bool encrypts;        /* Pod traffic between nodes must use WireGuard. */

@@ -22,8 +22,8 @@ enum ingress_frame_kind {
     /* Key: a name in wire format (dns/name.h). Value: its records (dns/zone.h). */
     INGRESS_NAME,
     /* Key: any string that routes refer to. Value: for each pod, u32 IP, u16 port, and a u8 that is
-     * 1 if it gets new requests or 0 if it is draining. A pod that is no longer listed is gone, so
-     * its requests time out quickly. */
+     * 1 if it gets new requests or 0 if it is draining. A pod that is no longer listed may be on a
+     * dead node, so its connections are probed. */
     INGRESS_BACKEND,
     /* Key: any string; it identifies these routes in the counters. Value: u64 order, u8 pods use
      * HTTP/2, u64 maximum body size, u64 idle timeout in ms, string owner, u32 total weight (0
@@ -46,12 +46,18 @@ enum ingress_frame_kind {
     INGRESS_COUNTS,
     /* Key: empty. Value: the node's /etc/resolv.conf, which the process cannot read itself. */
     INGRESS_RESOLVER,
-    /* Key: empty. Value: a `struct cidr` for each range of proxies whose X-Forwarded-Proto is
-     * trusted. */
+    /* Key: empty. Value: a `struct cidr` for each range of proxies whose X-Forwarded-* fields
+     * are trusted. */
     INGRESS_TRUSTED_PROXIES,
     /* Key: "HOST TOKEN " followed by any string. Value: the response to that ACME challenge,
      * without a NUL. */
     INGRESS_CHALLENGE,
+    /* Key: u32 IP of a pod on this node. Value: a string with the pod's `own_domain`
+     * (dns/resolve.h), or "" if it has none. */
+    INGRESS_DNS_CLIENT,
+    /* Key: empty. Value: a `struct cidr` for each range of load balancers that start their
+     * connections with a PROXY protocol header. */
+    INGRESS_PROXY_PROTOCOL,
     INGRESS_KINDS_COUNT,
 };
 

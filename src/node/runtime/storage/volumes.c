@@ -163,10 +163,24 @@ static int write_hosts(const struct managed_pod *pod, const struct address *addr
     return result;
 }
 
+/* Replaces `ret_text` with the part of a resolv.conf that a pod can use, and returns its number of
+ * servers. */
+static size_t read_filtered(const char *path, struct buf *ret_text)
+{
+    struct error ignored;
+    struct buf text = BUF_INIT;
+    size_t servers_count = 0;
+    buf_clear(ret_text);
+    if (file_read(AT_FDCWD, path, O_NONBLOCK, RESOLV_CONF_BYTES_MAX, &text, &ignored) == 0)
+        servers_count = resolver_filter(buf_text(&text), ret_text);
+    buf_fini(&text);
+    return servers_count;
+}
+
 /* Reads the host's resolv.conf. If that names a loopback resolver (systemd-resolved, NetworkManager
- * with dnsmasq), reads the resolver's upstream list. The result is empty if the pod can reach none
- * of the servers. */
-static void read_resolver(bool host_network, struct buf *ret_text)
+ * with dnsmasq), reads the resolver's upstream list. If the pod can reach none of the servers,
+ * it uses the node's DNS server at `dns_ip`, which can. */
+static void read_resolver(bool host_network, uint32_t dns_ip, struct buf *ret_text)
 {
     static const char *const paths[] = {
         "/etc/resolv.conf",
@@ -174,21 +188,17 @@ static void read_resolver(bool host_network, struct buf *ret_text)
         "/run/NetworkManager/no-stub-resolv.conf",
     };
     struct error ignored;
-    struct buf text;
-    buf_init(&text, RESOLV_CONF_BYTES_MAX + 1);
     if (host_network) {
         (void)file_read(AT_FDCWD, paths[0], O_NONBLOCK, RESOLV_CONF_BYTES_MAX, ret_text, &ignored);
         return;
     }
-    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
-        buf_clear(&text);
-        if (file_read(AT_FDCWD, paths[i], O_NONBLOCK, RESOLV_CONF_BYTES_MAX, &text, &ignored) ==
-                0 &&
-            resolver_filter(buf_text(&text), ret_text) > 0)
-            break;
-        buf_clear(ret_text);
-    }
-    buf_fini(&text);
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
+        if (read_filtered(paths[i], ret_text) > 0)
+            return;
+    (void)read_filtered(paths[0], ret_text);
+    if (dns_ip != 0)
+        buf_printf(ret_text, "nameserver %u.%u.%u.%u\n", dns_ip >> 24, dns_ip >> 16 & 255,
+                   dns_ip >> 8 & 255, dns_ip & 255);
 }
 
 int volumes_write_etc(const struct managed_pod *pod, const struct address *address,
@@ -204,7 +214,7 @@ int volumes_write_etc(const struct managed_pod *pod, const struct address *addre
     if (pod->spec.resolv_conf != NULL)
         buf_append_text(&resolver, pod->spec.resolv_conf);
     else
-        read_resolver(pod->spec.host_network, &resolver);
+        read_resolver(pod->spec.host_network, pod->runtime->ingress_proxy.dns_ip, &resolver);
     int result = write_etc(pod, "etc/hostname", line, error) < 0 ||
                          write_hosts(pod, address, hostname, error) < 0 ||
                          write_etc(pod, "etc/resolv.conf", buf_text(&resolver), error) < 0

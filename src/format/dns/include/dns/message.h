@@ -24,6 +24,8 @@ enum dns_type {
     DNS_TYPE_CNAME = 5,
     DNS_TYPE_SOA = 6,
     DNS_TYPE_PTR = 12,
+    DNS_TYPE_MX = 15,
+    DNS_TYPE_TXT = 16,
     DNS_TYPE_AAAA = 28,
     DNS_TYPE_SRV = 33,
     DNS_TYPE_OPT = 41,
@@ -53,12 +55,26 @@ struct dns_query {
     uint16_t type;
     uint16_t class_number;
     bool has_edns;            /* RFC 6891 */
+    bool wants_dnssec;        /* The DO bit (RFC 3225). */
+    bool checking_disabled;   /* The CD bit (RFC 4035 3.2.2). */
     uint16_t reply_bytes_max; /* Maximum size of a UDP reply. */
 };
 
 /* Parses a query. Returns DNS_CODE_OK or the error code to reply with. Sets `ret_is_query` to false
  * for a packet that must be ignored. */
 enum dns_code dns_query_read(struct bytes packet, struct dns_query *ret_query, bool *ret_is_query);
+
+/* Appends a recursive query with the `id`, `name`, `type` and EDNS and DNSSEC bits of `query`. */
+void dns_query_write(const struct dns_query *query, struct buf *out);
+
+enum dns_response_kind {
+    DNS_RESPONSE_UNRELATED, /* Not a response to the query. */
+    DNS_RESPONSE_FINAL,     /* Records, or the fact that there are none. */
+    DNS_RESPONSE_TRUNCATED,
+    DNS_RESPONSE_ERROR, /* Another server may do better. */
+};
+/* Classifies a packet that arrived after `query` was sent, as glibc's res_send does. */
+enum dns_response_kind dns_response_classify(const struct dns_query *query, struct bytes packet);
 
 struct dns_record {
     struct dns_name name;
@@ -84,6 +100,13 @@ bool dns_reader_init(struct dns_reader *reader, struct bytes packet);
 bool dns_reader_next(struct dns_reader *reader, struct dns_record *ret_record);
 /* Reads a name within a record's data. */
 bool dns_reader_name(const struct dns_reader *reader, size_t at, struct dns_name *ret_name);
+/* Appends the record's data with its names uncompressed. Returns false if they are malformed. */
+bool dns_reader_data(const struct dns_reader *reader, const struct dns_record *record,
+                     struct buf *data);
+
+#define DNS_REPLY_SLACK_BYTES 1024
+/* Maximum names and suffixes of names that later names in a reply can refer to. */
+#define DNS_SUFFIXES_MAX 64
 
 enum dns_section { DNS_ANSWER, DNS_AUTHORITY, DNS_ADDITIONAL, DNS_SECTIONS_COUNT };
 
@@ -94,8 +117,12 @@ struct dns_reply {
     size_t bytes_max;
     const struct dns_query *query;
     uint16_t counts[DNS_SECTIONS_COUNT];
-    struct dns_name last_name; /* The last record's name, written at `last_at`. */
-    size_t last_at;
+    struct {
+        uint16_t at;        /* Offset in the message. */
+        uint8_t size_bytes; /* Without compression. */
+    } suffixes[DNS_SUFFIXES_MAX];
+    size_t suffixes_count;
+    bool is_authentic; /* The AD bit (RFC 4035 3.2.3). */
     bool truncated;
 };
 
@@ -103,9 +130,13 @@ struct dns_reply {
 void dns_reply_begin(struct dns_reply *reply, const struct dns_query *query, struct buf *out,
                      size_t bytes_max);
 /* Adds a record, whose `data` must contain no compressed names. A record that does not fit is
- * omitted and, unless it is additional, marks the reply as truncated. */
+ * omitted and, if it is an answer, marks the reply as truncated. `out` needs room for
+ * DNS_REPLY_SLACK_BYTES beyond the maximum size. */
 void dns_reply_add(struct dns_reply *reply, enum dns_section section, const struct dns_name *name,
                    uint16_t type, uint32_t ttl_s, struct bytes data);
+/* Copies the records of an unread answer to the same question, as far as they fit, into a reply
+ * that has none yet. */
+void dns_reply_copy(struct dns_reply *reply, const struct dns_reader *answer);
 void dns_reply_end(struct dns_reply *reply, enum dns_code code, bool authoritative);
 
 #endif

@@ -1,8 +1,15 @@
-/* Resolves a query, either directly from the zone or through an ordered plan of upstream queries.
+/* Resolves a query, either directly from the zone or through a plan of upstream queries.
  *
- * Pods use a search list that starts with their namespace's domain, so for "example.com" they first
- * query "example.com.shop.svc.cluster.local". This server walks the rest of the list itself and
- * answers that first query with a CNAME to the name that exists. A pod therefore sends one query
+ * A pod's search list has only the cluster's three domains. This server applies the host's search
+ * list, by the rules of glibc, when it sees the pod work through its own (docs/adr/0096):
+ *
+ *   example.com.shop.svc.cluster.local  The first attempt for a name with a dot, and
+ *   nas.svc.cluster.local               the second attempt for a name without one. The search ends
+ *                                       at the first name with any address, so that A and AAAA
+ *                                       queries agree on the name.
+ *   nas.cluster.local                   The last attempt, for any type of record.
+ *
+ * The reply is a CNAME to the name that exists. For "example.com", a pod therefore sends one query
  * instead of four. */
 #ifndef SHOAL_DNS_RESOLVE_H
 #define SHOAL_DNS_RESOLVE_H
@@ -12,14 +19,18 @@
 
 /* TTL of names in the zone. As in Kubernetes, it is short because pods change often. */
 #define DNS_TTL_S        5
-#define DNS_SEARCHES_MAX 6 /* Maximum search domains (resolv.conf(5)). */
+#define DNS_SEARCHES_MAX 32 /* Maximum search domains, as in Kubernetes. */
+
+struct dns_search_list {
+    struct dns_name domains[DNS_SEARCHES_MAX];
+    size_t domains_count;
+    unsigned ndots; /* A name with at least this many dots is first tried without a domain. */
+};
 
 struct dns_domains {
     struct dns_name cluster;  /* "cluster.local". Names below it are never forwarded. */
     struct dns_name services; /* "svc.cluster.local" */
-    /* The host's search domains, which come last in a pod's search list. */
-    struct dns_name searches[DNS_SEARCHES_MAX];
-    size_t searches_count;
+    struct dns_search_list host;
 };
 
 enum dns_plan_kind {
@@ -28,21 +39,32 @@ enum dns_plan_kind {
     DNS_PLAN_SEARCH,
 };
 
-/* The names to query upstream. The first one that exists is the answer. */
 struct dns_plan {
     enum dns_plan_kind kind;
-    struct dns_name names[DNS_SEARCHES_MAX + 1];
-    size_t names_count, next; /* `names[next]` is queried next. */
-    bool failed;              /* An upstream query failed. */
+    struct dns_name name; /* The next upstream query is for this name and type. */
+    uint16_t type;
+    /* The state of a search, which is private to this module. */
+    struct dns_search {
+        struct dns_name wanted; /* The name that the program looks up. */
+        size_t next_domain;
+        bool is_bare;                /* `name` is `wanted`, without a search domain. */
+        bool bare_first;             /* `wanted` is tried before the search domains. */
+        bool is_shortcut;            /* The reply may stand for `wanted` itself. */
+        bool any_family;             /* An address of the other family also ends the search. */
+        bool saw_failure, saw_empty; /* SERVFAIL, and a name without records of the type. */
+        enum dns_code code_if_missing;
+    } search;
 };
 
 /* Appends the reply to `out` and returns true, or returns false if the caller must follow
- * `ret_plan`. */
+ * `ret_plan`. `own_domain` is the first domain of the client's search list, such as
+ * "shop.svc.cluster.local". It is NULL if the client has additional search domains, which a reply
+ * to its first attempt would skip. */
 bool dns_resolve(const struct dns_zone *zone, const struct dns_domains *domains,
-                 const struct dns_query *query, size_t bytes_max, struct buf *out,
-                 struct dns_plan *ret_plan);
-/* Continues with the upstream answer for `names[next]`, which is empty on failure. Returns true if
- * it appended the reply, or false if the next name must be queried. */
+                 const struct dns_name *own_domain, const struct dns_query *query, size_t bytes_max,
+                 struct buf *out, struct dns_plan *ret_plan);
+/* Continues with the upstream answer to the plan's query, which is empty if none arrived. Returns
+ * true if it appended the reply, or false if the plan has another query. */
 bool dns_resume(const struct dns_domains *domains, const struct dns_query *query,
                 struct dns_plan *plan, struct bytes answer, size_t bytes_max, struct buf *out);
 

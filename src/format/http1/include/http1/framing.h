@@ -9,6 +9,7 @@
 
 struct http1_framing {
     enum http1_body body;
+    uint64_t data_bytes; /* Size of a sized or chunked body so far, without its framing. */
     uint64_t left_bytes; /* Remaining in the body or the current chunk. */
     uint8_t state;
     uint8_t digits; /* Digits of the chunk size so far. */

@@ -57,7 +57,7 @@ enum http1_verdict {
 /* Parses a request. If it is rejected, `ret_status` is the status to respond with. */
 enum http1_verdict http1_read_request(struct bytes input, struct http1_head *ret_head,
                                       unsigned *ret_status);
-/* Parses the response to a request with the given `method`. */
+/* Parses the response to a request with the given `method`. Its lines may end with a bare LF. */
 enum http1_verdict http1_read_response(struct bytes input, struct bytes method,
                                        struct http1_head *ret_head);
 
@@ -66,7 +66,7 @@ enum http1_verdict http1_read_response(struct bytes input, struct bytes method,
 enum http1_verdict http1_read_request_as_server(struct bytes input, struct http1_head *ret_head,
                                                 unsigned *ret_status);
 /* Works like `http1_read_response`, for a client that does not forward the response and did not
- * send HEAD. Like Go's client, it accepts bare LF line endings and chunk extensions. Continuation
+ * send HEAD. Like Go's client, it accepts chunk extensions. Continuation
  * lines and fields beyond HTTP1_FIELDS_MAX are omitted from `fields`. */
 enum http1_verdict http1_read_response_as_client(struct bytes input, struct http1_head *ret_head);
 

@@ -1,0 +1,60 @@
+#include "dns_entries.h"
+
+#include <fcntl.h>
+#include <string.h>
+
+#include <sys/utsname.h>
+
+#include "base/big_endian.h"
+#include "base/bytes.h"
+#include "ingress/feed.h"
+#include "model/decode/pod.h"
+#include "os/file.h"
+#include "pods/pod_table.h"
+#include "service_entries.h"
+
+#define RESOLVER_PATH      "/etc/resolv.conf"
+#define RESOLVER_BYTES_MAX ((size_t)64 << 10)
+
+/* Appends the pod's first search domain, unless it has domains of its own. Those of a pod that was
+ * adopted from an earlier agent process are unknown. */
+static void put_own_domain(const struct agent_pod *pod, struct buf *value)
+{
+    struct model_pod spec = {0};
+    struct error ignored = ERROR_INIT;
+    if (pod->body.size_bytes > 0 &&
+        model_pod_decode(bytes_of_buf(&pod->body), &spec, &ignored) == 0 &&
+        spec.dns.policy == MODEL_DNS_CLUSTER && spec.dns.searches.count == 0)
+        buf_printf(value, "%s.svc." CLUSTER_DOMAIN, spec.namespace_name);
+    model_pod_fini(&spec);
+}
+
+void table_entries_of_client(struct agent *agent, uint32_t ip, struct buf *frames)
+{
+    uint8_t key[4];
+    struct buf value = BUF_INIT;
+    struct agent_pod *pod = pods_next(agent, NULL);
+    while (pod != NULL && pod->ip != ip)
+        pod = pods_next(agent, pod);
+    if (pod == NULL)
+        return;
+    store_be(key, ip, sizeof(key));
+    put_own_domain(pod, &value);
+    buf_append_byte(&value, 0);
+    ingress_put_frame(frames, INGRESS_DNS_CLIENT, (struct bytes){key, sizeof(key)},
+                      bytes_of_buf(&value));
+    buf_fini(&value);
+}
+
+void table_read_resolver(struct buf *text)
+{
+    struct utsname host;
+    struct buf file = BUF_INIT;
+    struct error ignored = ERROR_INIT;
+    /* As in glibc, the default search list is the domain of the host name. */
+    const char *dot = uname(&host) == 0 ? strchr(host.nodename, '.') : NULL;
+    buf_printf(text, "domain %s\n", dot != NULL ? dot + 1 : "");
+    if (file_read(AT_FDCWD, RESOLVER_PATH, O_NONBLOCK, RESOLVER_BYTES_MAX, &file, &ignored) == 0)
+        buf_append_bytes(text, bytes_of_buf(&file));
+    buf_fini(&file);
+}

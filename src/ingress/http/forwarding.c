@@ -1,0 +1,66 @@
+/* Finds the real client behind a load balancer or another proxy, as ingress-nginx does with
+ * use-proxy-protocol and use-forwarded-headers (docs/adr/0096). */
+#include <stdio.h>
+
+#include "base/bytes.h"
+#include "http1/proxy_protocol.h"
+#include "http_internal.h"
+
+#define HTTPS_PORT 443
+
+/* Parses the address and returns true if it is in one of the ranges. */
+static bool is_in(struct access_ranges ranges, const char *address, struct address *ret_address)
+{
+    struct error ignored = ERROR_INIT;
+    return ranges.count > 0 && address_parse(address, 0, ret_address, &ignored) == 0 &&
+           access_ranges_contain(ranges, ret_address->ip);
+}
+
+bool forwarding_expects_header(const struct http *http, const char *address)
+{
+    struct address peer;
+    return is_in(http->balancers.ranges, address, &peer);
+}
+
+void forwarding_take_header(struct downstream *client)
+{
+    char text[ADDRESS_TEXT_BYTES_MAX];
+    struct proxy_header header;
+    struct buf input = client->input;
+    enum http1_verdict verdict = proxy_header_read(bytes_of_buf(&input), &header);
+    if (verdict == HTTP1_REJECTED)
+        downstream_free(client);
+    if (verdict != HTTP1_COMPLETE)
+        return;
+    SSL *ssl = client->secure ? certificates_session(client->http->certificates) : NULL;
+    if (header.has_addresses) {
+        (void)snprintf(client->address, sizeof(client->address), "%.45s",
+                       address_format_ip(header.source.ip, text));
+        stream_set_client(client->stream, header.source.ip);
+        /* Plain HTTP for port 443 comes from a load balancer that terminates TLS. */
+        client->secure = client->secure || header.destination.port == HTTPS_PORT;
+        client->port = header.destination.port;
+    }
+    client->state = CLIENT_HEAD;
+    buf_init(&client->input, CLIENT_INPUT_BYTES_MAX);
+    stream_restart(
+        client->stream, ssl,
+        (struct bytes){input.data + header.size_bytes, input.size_bytes - header.size_bytes});
+    buf_fini(&input);
+}
+
+void forwarding_describe(const struct downstream *client, const struct http1_head *head,
+                         char space[static ADDRESS_TEXT_BYTES_MAX], struct http1_client *ret_from)
+{
+    const struct access_ranges trusted = client->http->trusted.ranges;
+    struct address peer;
+    *ret_from = (struct http1_client){.address = client->address,
+                                      .secure = client->secure,
+                                      .host = head->host,
+                                      .port = client->port};
+    if (!is_in(trusted, client->address, &peer))
+        return;
+    access_find_client(head, trusted, peer.ip);
+    ret_from->address = address_format_ip(peer.ip, space);
+    http1_trust_forwarded(head, ret_from);
+}
