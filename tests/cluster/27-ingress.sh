@@ -439,3 +439,43 @@ YAML
     remove_added_images
     then_clean
 }
+
+# _holds COUNT: that many requests are waiting in the pod "blue".
+_holds() { [[ $(machine_exec m1 shoal exec blue -- sh -c 'ls /tmp/held.* | wc -l') == "$1" ]]; }
+_has_responded() { [[ $(<"$(machine_log "$1" held)") == released ]]; }
+
+case_requests_outlive_their_service_and_ingress() {
+    local name
+    given_cluster
+    machine_exec m1 shoal apply -f - <<'YAML'
+apiVersion: v1
+kind: Pod
+metadata: {name: blue, labels: {app: shop}}
+spec:
+  terminationGracePeriodSeconds: 0
+  containers:
+    - name: web
+      image: shoal.example/busybox:1
+      ports: [{name: http, containerPort: 8080}]
+      command: [/bin/sh, -c]
+      args:
+        - |
+          mkdir -p /tmp /www/cgi-bin && echo blue >/www/index.html
+          printf '#!/bin/sh\nmktemp /tmp/held.XXXXXX >&2; until [ -e /tmp/go ]; do sleep 0.1; done; echo; echo released' >/www/cgi-bin/hold
+          chmod +x /www/cgi-bin/hold && exec httpd -f -p 8080 -h /www
+YAML
+    ingress_shop unused 0 | sed '1,/^---$/d' | machine_exec m1 shoal apply -f -
+    expect_soon 30 "every machine has the page" _page_everywhere blue
+    machine_spawn m6 held curl -sS -d x "http://$(machine_address m1)/cgi-bin/hold"
+    machine_spawn m2 held curl -sS -d x "http://$(machine_exec m2 shoal get service shop -o json | jq -r .spec.clusterIP)/cgi-bin/hold"
+    expect_soon 30 "the pod has both requests" _holds 2
+    machine_exec m1 shoal patch service shop -p '{"spec":{"selector":{"app":"green"}}}'
+    expect_soon 30 "no machine has the page" _page_everywhere 503
+    machine_exec m1 shoal delete service shop
+    machine_exec m1 shoal delete ingress shop
+    expect_soon 30 "the port is closed" eval '! ingress_page m1 2>/dev/null'
+    machine_exec m1 shoal exec blue -- touch /tmp/go
+    for name in m2 m6; do expect_soon 30 "$name has its response" _has_responded "$name"; done
+    machine_exec m1 shoal delete pod blue
+    then_clean
+}
