@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "encoding/json/json.h"
 #include "model/encoding/duplicate_fields.h"
+#include "model/encoding/yaml_modern.h"
 #include "parser.h"
 #include "segments.h"
 
@@ -121,7 +122,8 @@ struct reading {
     struct model_documents documents;
     size_t capacity;
     const struct model_limits *limits;
-    json_t *duplicates; /* See `struct model_composer`. */
+    json_t *duplicates;      /* See `struct model_composer`. */
+    const char *const *tags; /* Likewise. */
 };
 
 static int fail_too_many(const struct reading *reading, struct error *error)
@@ -229,6 +231,7 @@ static int read_all(struct reading *reading, struct bytes text, struct model_pos
     int result = 0;
     model_composer_init(&composer, reading->limits, error);
     composer.duplicates = reading->duplicates;
+    composer.tags = reading->tags;
     reading->documents.positions = composer.positions;
     model_segments_init(&segments, text);
     while (result == 0 && model_segments_next(&segments, &segment)) {
@@ -242,10 +245,11 @@ static int read_all(struct reading *reading, struct bytes text, struct model_pos
     return result;
 }
 
-static int read_file(struct bytes text, const struct model_limits *limits, json_t *duplicates,
+static int read_file(struct bytes text, struct reading reading,
                      struct model_documents *ret_documents, struct model_position *ret_position,
                      struct error *error)
 {
+    const struct model_limits *limits = reading.limits;
     model_json_prepare();
     *ret_position = (struct model_position){0, 0};
     if (text.size_bytes > limits->size_bytes_max)
@@ -253,7 +257,6 @@ static int read_file(struct bytes text, const struct model_limits *limits, json_
                          text.size_bytes, limits->size_bytes_max);
     if (check_directives((const char *)text.data, text.size_bytes, ret_position, error) != 0)
         return -1;
-    struct reading reading = {.limits = limits, .duplicates = duplicates};
     int result = read_all(&reading, text, ret_position, error);
     if (result != 0)
         model_documents_fini(&reading.documents);
@@ -266,19 +269,33 @@ int model_documents_read(const void *text, size_t size_bytes, const struct model
                          struct model_documents *ret_documents, struct model_position *ret_position,
                          struct error *error)
 {
-    return read_file((struct bytes){text, size_bytes}, limits, NULL, ret_documents, ret_position,
-                     error);
+    return read_file((struct bytes){text, size_bytes}, (struct reading){.limits = limits},
+                     ret_documents, ret_position, error);
+}
+
+static int parse(struct bytes text, struct reading reading, struct model_documents *ret_documents,
+                 struct error *error)
+{
+    struct model_position position;
+    int result = read_file(text, reading, ret_documents, &position, error);
+    if (result != 0 && position.line > 0)
+        error_prefix(error, "%u:%u", position.line, position.column);
+    return result;
 }
 
 int model_documents_parse_lenient(struct bytes text, const struct model_limits *limits,
                                   json_t *duplicates, struct model_documents *ret_documents,
                                   struct error *error)
 {
-    struct model_position position;
-    int result = read_file(text, limits, duplicates, ret_documents, &position, error);
-    if (result != 0 && position.line > 0)
-        error_prefix(error, "%u:%u", position.line, position.column);
-    return result;
+    return parse(text, (struct reading){.limits = limits, .duplicates = duplicates}, ret_documents,
+                 error);
+}
+
+int model_documents_parse_modern(struct bytes text, const struct model_limits *limits,
+                                 const char *const *tags, struct model_documents *ret_documents,
+                                 struct error *error)
+{
+    return parse(text, (struct reading){.limits = limits, .tags = tags}, ret_documents, error);
 }
 
 int model_documents_parse(const void *text, size_t size_bytes, const struct model_limits *limits,

@@ -139,6 +139,8 @@ static int compose_scalar(struct model_composer *composer, const yaml_event_t *e
         return -1;
     uint32_t node = model_positions_add(composer->positions,
                                         model_compose_position(composer, event->start_mark));
+    composer->positions->nodes[node].tag =
+        model_compose_local_tag(composer, event->data.scalar.tag);
     if (!json_is_string(json))
         composer->positions->nodes[node].source =
             model_arena_text(&composer->positions->keys, (const char *)event->data.scalar.value,
@@ -217,7 +219,8 @@ static int check_collection_tag(struct model_composer *composer, yaml_mark_t mar
                                 const yaml_char_t *tag, const char *name)
 {
     if (tag == NULL || strcmp((const char *)tag, "!") == 0 ||
-        model_compose_tag_is((const char *)tag, name))
+        model_compose_tag_is((const char *)tag, name) ||
+        model_compose_local_tag(composer, tag) != NULL)
         return 0;
     composer->failed_at = model_compose_position(composer, mark);
     return error_set(composer->error, ERROR_INVALID, "tag %.64s is not supported",
@@ -238,6 +241,7 @@ static int compose_collection(struct model_composer *composer, const yaml_event_
     size_t bytes_before = composer->text_bytes;
     uint32_t node = model_positions_add(composer->positions,
                                         model_compose_position(composer, event->start_mark));
+    composer->positions->nodes[node].tag = model_compose_local_tag(composer, tag);
     ret_value->node = node;
     ret_value->json = model_json_require(mapping ? json_object() : json_array());
     int composed = mapping ? model_compose_mapping(composer, depth + 1, node, ret_value->json)

@@ -24,6 +24,7 @@ struct model_composer {
     const struct model_path *path; /* The value being parsed. */
     json_t *duplicates; /* Receives the paths of duplicate keys. If NULL, they are errors. */
     uint32_t duplicates_count;
+    const char *const *tags; /* See `model_documents_parse_modern`. NULL selects YAML 1.1. */
     struct model_position failed_at;
     struct error *error;
 };
@@ -69,6 +70,8 @@ int model_compose_mapping(struct model_composer *composer, uint32_t depth, uint3
                           json_t *object);
 /* Returns true if `tag` is the core YAML tag `name`, such as "int". */
 bool model_compose_tag_is(const char *tag, const char *name);
+/* Returns the entry of `composer->tags` that equals `tag`, or NULL. Accepts NULL. */
+const char *model_compose_local_tag(const struct model_composer *composer, const yaml_char_t *tag);
 int model_compose_scalar_json(struct model_composer *composer, const yaml_event_t *event,
                               json_t **ret_json);
 /* Converts a map key to a string. Free it with `mem_free`, even on failure. */

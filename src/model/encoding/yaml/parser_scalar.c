@@ -46,6 +46,14 @@ bool model_compose_tag_is(const char *tag, const char *name)
     return strncmp(tag, core, sizeof(core) - 1) == 0 && strcmp(tag + sizeof(core) - 1, name) == 0;
 }
 
+const char *model_compose_local_tag(const struct model_composer *composer, const yaml_char_t *tag)
+{
+    for (size_t i = 0; tag != NULL && composer->tags != NULL && composer->tags[i] != NULL; i++)
+        if (strcmp((const char *)tag, composer->tags[i]) == 0)
+            return composer->tags[i];
+    return NULL;
+}
+
 static bool tag_fits(const char *tag, const json_t *json)
 {
     return (model_compose_tag_is(tag, "int") && json_is_integer(json)) ||
@@ -58,7 +66,8 @@ static int resolve_tagged(struct model_composer *composer, const yaml_event_t *e
                           const char *text, size_t size_bytes, json_t **ret_json)
 {
     const char *tag = (const char *)event->data.scalar.tag;
-    if (strcmp(tag, "!") == 0 || model_compose_tag_is(tag, "str")) {
+    if (strcmp(tag, "!") == 0 || model_compose_tag_is(tag, "str") ||
+        model_compose_local_tag(composer, event->data.scalar.tag) != NULL) {
         *ret_json = json_stringn(text, size_bytes);
         return 0;
     }
@@ -92,6 +101,8 @@ int model_compose_scalar_json(struct model_composer *composer, const yaml_event_
     } else if (event->data.scalar.plain_implicit &&
                event->data.scalar.style == YAML_PLAIN_SCALAR_STYLE) {
         json = model_scalar_resolve(text, size_bytes);
+        if (composer->tags != NULL && json_is_boolean(json) && strchr("tTfF", text[0]) == NULL)
+            json = json_stringn(text, size_bytes);
     } else {
         json = json_stringn(text, size_bytes);
     }

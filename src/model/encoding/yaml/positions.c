@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "model/encoding/yaml_modern.h"
 
 struct model_positions *model_positions_new(void)
 {
@@ -94,6 +95,16 @@ const char *model_documents_source(const struct model_documents *documents,
     bool found = documents->positions != NULL &&
                  follow(documents->positions, document->root, path, &node, &at);
     return found ? documents->positions->nodes[node].source : NULL;
+}
+
+const char *model_documents_tag(const struct model_documents *documents,
+                                const struct model_document *document,
+                                const struct model_path *path)
+{
+    struct model_position at = {0, 0};
+    uint32_t node = 0;
+    bool found = follow(documents->positions, document->root, path, &node, &at);
+    return found ? documents->positions->nodes[node].tag : NULL;
 }
 
 void model_path_format(const struct model_path *path, struct buf *text)

@@ -8,6 +8,7 @@
 struct model_position_node {
     struct model_position at;
     const char *source; /* The original spelling of a number or boolean, or NULL. */
+    const char *tag;    /* The local tag, or NULL. */
     uint32_t children_first;
     uint32_t children_count;
     /* Size with aliases expanded. Each alias to this value adds this much toward the limits. */
