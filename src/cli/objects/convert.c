@@ -2,10 +2,13 @@
 #include "objects/convert.h"
 
 #include "arguments.h"
+#include "base/json_text.h"
 #include "model/encoding/yaml_writer.h"
+#include "output/output.h"
 
 static const struct cli_option options[] = {
     CONVERT_PROJECT_OPTIONS,
+    {.name = "model", .help = "Print the merged and interpolated project as JSON instead"},
     {.name = NULL},
 };
 
@@ -46,13 +49,49 @@ static int print(struct cli *cli, const json_t *objects, struct error *error)
     return result;
 }
 
-static int run_convert(struct cli *cli, const struct cli_arguments *arguments)
+/* `shoal apply` builds nothing, so this prints the command that does. */
+static void print_build_command(struct cli *cli, const struct compose_service *service)
+{
+    const struct compose_build *build = service->build;
+    struct buf command = BUF_INIT, plain = BUF_INIT;
+    const char *name = NULL;
+    json_t *value = NULL;
+    buf_printf(&command, "-t %s", json_text(json_array_get(build->tags, 0)));
+    if (build->dockerfile != NULL)
+        buf_printf(&command, " --file %s", build->dockerfile);
+    if (build->target != NULL)
+        buf_printf(&command, " --target %s", build->target);
+    json_object_foreach(build->args, name, value) buf_printf(&command, " --build-arg %s=...", name);
+    buf_printf(&command, " %s", build->context);
+    output_plain(&plain, buf_text(&command));
+    (void)fprintf(cli->io.err,
+                  "note: services.%s.build: use `shoal up`, or first run: shoal image build %s\n",
+                  service->name, buf_text(&plain));
+    buf_fini(&command);
+    buf_fini(&plain);
+}
+
+static int print_manifests(struct cli *cli, struct compose_project *project)
 {
     struct error error = ERROR_INIT;
+    if (compose_project_convert(project) < 0)
+        return CLI_FAILURE;
+    for (size_t i = 0; i < project->services_count; i++)
+        if (project->services[i].build != NULL)
+            print_build_command(cli, &project->services[i]);
+    return print(cli, project->objects, &error) < 0 ? cli_fail(cli, &error) : CLI_OK;
+}
+
+static int run_convert(struct cli *cli, const struct cli_arguments *arguments)
+{
     struct compose_project *project = convert_load_project(cli, arguments);
-    int code = project == NULL || compose_project_convert(project) < 0 ? CLI_FAILURE : CLI_OK;
-    if (code == CLI_OK && print(cli, project->objects, &error) < 0)
-        code = cli_fail(cli, &error);
+    int code = CLI_OK;
+    if (project == NULL)
+        return CLI_FAILURE;
+    if (cli_flag(arguments, "model", false))
+        compose_project_print_model(project, cli->io.out);
+    else
+        code = print_manifests(cli, project);
     compose_project_free(project);
     return code;
 }
@@ -62,15 +101,12 @@ const struct cli_command command_convert = {
     .synopsis = "[-f FILE]",
     .summary = "Convert a Compose file to Kubernetes manifests",
     .description =
-        "Each service becomes a Deployment (a DaemonSet if global, a Job if it runs to "
-        "completion)\n"
-        "and a Service of the same name. Published ports are opened on every node, named volumes\n"
-        "become PersistentVolumeClaims, and small project files are embedded. Differences in "
-        "behavior\n"
-        "are printed as notes. Nothing is applied: save the manifests and maintain them from now "
-        "on.",
+        "Prints what `shoal up` would apply. Each service becomes a Deployment (a DaemonSet if\n"
+        "global, a Job if it runs to completion) and a Service of the same name. Differences from\n"
+        "Docker Compose are printed as notes. The output includes Secrets with the values of\n"
+        "variables, so do not commit it.",
     .examples = "shoal convert > app.yaml; shoal apply -f app.yaml\n"
-                "docker compose config | shoal convert -f -   # with files that include others",
+                "shoal convert --model   # like docker compose config --format json",
     .options = options,
     .run = run_convert,
 };

@@ -214,6 +214,7 @@ static const struct known table[] = {
     {PREFIX "scheduled-timestamp", .fits = is_time,
      .expected = "a time such as 2030-01-31T08:00:00Z"},
     {PREFIX "configs-changed", NUMBER},
+    {.name = PREFIX "config-checksum"},
     {PREFIX "fencing-token", NUMBER},
     {PREFIX "slot", NUMBER},
     {PREFIX "adopted", FLAG},
@@ -229,6 +230,7 @@ static const struct known table[] = {
     {MODEL_LABEL_RUN, .is_label = true},
     {MODEL_LABEL_STEP, .fits = is_step_name, .expected = "the name of a step", .is_label = true},
     {MODEL_LABEL_SNAPSHOT_OF, .is_label = true},
+    {PREFIX "compose-project", .is_label = true},
 };
 
 static bool is_in_claim(const struct model_checker *checker)

@@ -43,7 +43,7 @@ struct compose_build {
     json_t *args;                  /* Maps names to strings. */
     json_t *labels;                /* Maps names to strings. */
     json_t *secrets;               /* Maps IDs to their contents, in base64. */
-    bool no_cache, pull;
+    bool no_cache;
     bool always; /* The service has `pull_policy: build`. */
 };
 
@@ -79,6 +79,7 @@ struct compose_service {
     size_t dependencies_count;
     struct compose_endpoint *endpoints;
     size_t endpoints_count;
+    const struct compose_project *project;
 };
 
 struct compose_project {
@@ -98,11 +99,14 @@ struct compose_project {
 /* Returns a new project, or NULL after printing the errors. */
 struct compose_project *compose_project_load(const struct compose_options *options);
 void compose_project_free(struct compose_project *project); /* Accepts NULL. */
+/* Prints the model as JSON, with "$" escaped so that it is a valid Compose file. */
+void compose_project_print_model(const struct compose_project *project, FILE *out);
 
 /* Creates the manifests. Call it once. Returns 0, or -1 after printing all errors. The manifests do
  * not enforce `depends_on`: the caller applies the workloads in order and waits in between. */
 int compose_project_convert(struct compose_project *project);
-/* Replaces the image in the service's workload, usually with the result of its build. */
+/* Replaces the image in the service's workload with the result of its build. Does the same for the
+ * services that use that image without building it. */
 void compose_service_set_image(struct compose_service *service, const char *reference);
 
 #endif

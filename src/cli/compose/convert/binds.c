@@ -1,0 +1,247 @@
+/* Converts bind mounts. An absolute path refers to the node. A path in the project refers to the
+ * computer that runs the command, which need not be a node, so its files are copied, and what the
+ * service writes there goes to a PVC. */
+#include <errno.h>
+#include <sys/stat.h>
+
+#include "convert/convert.h"
+#include "load/load.h"
+
+static bool is_within(const char *path, const char *directory)
+{
+    size_t length = strlen(directory);
+    return strncmp(path, directory, length) == 0 && (path[length] == '/' || path[length] == '\0');
+}
+
+static bool is_local(const struct conversion *conversion, const char *path)
+{
+    return has_key(conversion->source->local_paths, path) ||
+           is_within(path, conversion->project->directory);
+}
+
+json_t *binds_index(json_t *services)
+{
+    json_t *binds = json_object(), *service = NULL, *entry = NULL;
+    const char *name = NULL;
+    size_t index = 0;
+    json_object_foreach(services, name, service)
+    {
+        json_array_foreach(json_object_get(service, "volumes"), index, entry)
+        {
+            if (!text_is(entry, "type", "bind"))
+                continue;
+            json_t *path = path_simplify(field_text(entry, "source"));
+            put(binds, json_text(path),
+                json_boolean(!has_key(entry, "read_only") ||
+                             json_is_true(json_object_get(binds, json_text(path)))));
+            json_decref(path);
+        }
+    }
+    return binds;
+}
+
+/* ---- Paths of the node */
+
+void binds_mount_host(struct service *service, const char *from, const char *type,
+                      const struct mount *mount, const struct model_path *path)
+{
+    static const char *const on_every_host[] = {"/dev", "/proc", "/sys", "/run", "/var/run", NULL};
+    bool is_common = strcmp(from, "/") == 0;
+    for (const char *const *directory = on_every_host; *directory != NULL; directory++)
+        is_common = is_common || is_within(from, *directory);
+    volumes_add(service, mount->target, "hostPath",
+                json_pack("{s:s, s:s*}", "path", from, "type", type), mount);
+    service->writes_data = service->writes_data || !mount->read_only;
+    if (!is_common)
+        source_note(service->source, path,
+                    "%s %s the node that runs the service, and is not shared between nodes; use a "
+                    "named volume for data",
+                    from, type != NULL ? "must exist on" : "is a path on");
+}
+
+static const char *propagation_of(const json_t *entry)
+{
+    const char *propagation = field_text(entry, "bind.propagation");
+    if (strstr(propagation, "shared") != NULL)
+        return "Bidirectional";
+    return strstr(propagation, "slave") != NULL ? "HostToContainer" : NULL;
+}
+
+/* ---- Paths of the project */
+
+static bool is_missing(const char *path)
+{
+    struct stat info;
+    return stat(path, &info) < 0 && errno == ENOENT;
+}
+
+/* Returns true if a directory is missing or can be copied, so that a PVC stands in for it. */
+static bool may_become_claim(const char *path)
+{
+    struct files files;
+    struct error ignored = ERROR_INIT;
+    bool is_copied =
+        copies_read(path, &files, &ignored) == 0 && files.is_directory && !files.has_data;
+    json_decref(files.items);
+    return is_copied || is_missing(path);
+}
+
+/* Returns the outermost bound directory that contains `path` and is written to, or else `path`.
+ * Their mounts share one PVC, so that each sees the files of the others. */
+static const char *claim_root(const struct conversion *conversion, const char *path)
+{
+    const char *root = path, *other = NULL;
+    json_t *is_written = NULL;
+    json_object_foreach(conversion->binds, other, is_written)
+    {
+        if (is_within(root, other) && strcmp(other, root) != 0 && is_local(conversion, other) &&
+            (json_is_true(is_written) || is_missing(other)) &&
+            strcmp(other, conversion->project->directory) != 0 && may_become_claim(other))
+            root = other;
+    }
+    return root;
+}
+
+/* Returns true if some service can write to the directory or below it. */
+static bool is_written_below(const struct conversion *conversion, const char *path)
+{
+    const char *other = NULL;
+    json_t *is_written = NULL;
+    json_object_foreach(conversion->binds, other, is_written)
+    {
+        if (json_is_true(is_written) && is_within(other, path))
+            return true;
+    }
+    return false;
+}
+
+/* Returns the end of a path, which does not change when the project moves to another computer. */
+static const char *portable_part(const struct conversion *conversion, const char *path)
+{
+    const char *home = conversion->source->environment("HOME");
+    if (is_within(path, conversion->project->directory))
+        return path + strlen(conversion->project->directory);
+    if (home != NULL && is_within(path, home) && !is_within(conversion->project->directory, home))
+        return path + strlen(home);
+    return strrchr(path, '/');
+}
+
+static void mount_claim(struct service *service, const char *from, struct mount mount,
+                        const struct model_path *path)
+{
+    const struct conversion *conversion = service->conversion;
+    const char *root = claim_root(conversion, from);
+    char name[NAME_BYTES_MAX];
+    convert_name(name, "%s-dir%s", conversion->project->name, portable_part(conversion, root));
+    mount.subpath = from + strlen(root) + (from[strlen(root)] == '/');
+    volumes_add_storage(service, (struct manifest){.name = name, .origin = root}, &mount, path);
+    source_note(service->source, path, "what is written to %s is kept in the volume %s",
+                mount.target, name);
+}
+
+static void mount_directory(struct service *service, const char *from, const struct files *files,
+                            const struct mount *mount, const struct model_path *path)
+{
+    bool is_written = is_written_below(service->conversion, from) ||
+                      strcmp(claim_root(service->conversion, from), from) != 0;
+    bool is_empty = json_array_size(files->items) == 0;
+    if (is_written && files->has_data) {
+        binds_mount_host(service, from, "Directory", mount, path);
+    } else if (is_written) {
+        mount_claim(service, from, *mount, path);
+        if (!is_empty)
+            copies_mount(service, files, mount->target, true, path);
+    } else if (is_empty) {
+        volumes_add(service, mount->target, "emptyDir", json_object(), mount);
+    } else {
+        copies_mount(service, files, mount->target, false, path);
+    }
+    if (!mount->read_only && !is_empty && !files->has_data)
+        source_note(service->source, path,
+                    "the files in %s are copied, and are read-only; add :ro if the service writes "
+                    "nothing there",
+                    from);
+}
+
+/* A missing ":ro" does not prove that a file is written to, because users often omit it. */
+static void mount_file(struct service *service, const char *from, const struct files *files,
+                       const struct mount *mount, const struct model_path *path)
+{
+    bool has_data = files->has_data || is_within(mount->target, "/var/lib") ||
+                    strstr(mount->target, "/data/") != NULL;
+    if (has_data && is_written_below(service->conversion, from)) {
+        binds_mount_host(service, from, "File", mount, path);
+        return;
+    }
+    copies_mount(service, files, mount->target, false, path);
+    if (!mount->read_only)
+        source_note(service->source, path,
+                    "%s is copied, and is read-only; add :ro, or use a named volume if the service "
+                    "writes to it",
+                    from);
+}
+
+static void mount_local(struct service *service, const char *from, bool may_create,
+                        const struct mount *mount, const struct model_path *path)
+{
+    struct files files;
+    struct error error = ERROR_INIT;
+    int result = copies_read(from, &files, &error);
+    if (result < 0 && is_missing(from) && may_create) {
+        files.is_directory = true;
+        result = 0;
+    }
+    if (result < 0 && is_missing(from)) {
+        source_error(service->source, path, "%s does not exist", from);
+    } else if (result < 0) {
+        source_note(service->source, path, "not copied: %s%s", error.message,
+                    has_key(service->model, "build")
+                        ? "; remove the mount if the image has the files"
+                        : "");
+        /* The type keeps a node that lacks the files from starting with an empty directory. */
+        binds_mount_host(service, from, is_regular_file(from) ? "File" : "Directory", mount, path);
+    } else if (files.is_directory) {
+        mount_directory(service, from, &files, mount, path);
+    } else {
+        mount_file(service, from, &files, mount, path);
+    }
+    json_decref(files.items);
+}
+
+/* The time zone is copied too, because a namespace may forbid hostPath volumes. */
+static void mount_time_zone(struct service *service, const char *from, const char *target,
+                            const struct model_path *path)
+{
+    struct files files;
+    struct error error = ERROR_INIT;
+    if (copies_read(from, &files, &error) == 0)
+        copies_mount(service, &files, target, false, path);
+    else
+        source_note(service->source, path, "ignored: %s", error.message);
+    json_decref(files.items);
+}
+
+void binds_mount(struct service *service, const json_t *entry, struct mount mount,
+                 const struct model_path *path)
+{
+    static const char *const time_zone[] = {"/etc/localtime", "/etc/timezone", NULL};
+    json_t *simple = path_simplify(field_text(entry, "source"));
+    const char *from = json_text(simple);
+    bool may_create =
+        has_key(entry, "bind") && !json_is_false(field_at(entry, "bind.create_host_path"));
+    if (strstr(from, "docker.sock") != NULL) {
+        source_note(service->source, path, "ignored: nodes do not run Docker");
+    } else if (string_in_list(from, time_zone)) {
+        mount_time_zone(service, from, mount.target, path);
+    } else if (is_local(service->conversion, from)) {
+        mount_local(service, from, may_create, &mount, path);
+    } else {
+        mount.propagation = propagation_of(entry);
+        binds_mount_host(service, from,
+                         may_create              ? NULL
+                         : is_regular_file(from) ? "File"
+                                                 : "Directory",
+                         &mount, path);
+    }
+    json_decref(simple);
+}

@@ -1,0 +1,165 @@
+/* Converts the fields of a service that belong to its container: user, privileges, hooks and the
+ * health check. */
+#include <ctype.h>
+#include <stdlib.h>
+
+#include "convert/convert.h"
+
+#define HEALTH_INTERVAL_S 30 /* Docker's defaults. */
+#define HEALTH_TIMEOUT_S  30
+#define HEALTH_RETRIES    3
+/* A server that starts quickly should not wait 30 s for traffic. */
+#define READINESS_PERIOD_S_MAX 5
+
+/* Defines a converter that copies its value to a field of `object`. */
+#define COPIES(function, object, field)                                                            \
+    void function(struct service *service, json_t *value, const struct model_path *path)           \
+    {                                                                                              \
+        (void)path;                                                                                \
+        put(object, field, json_incref(value));                                                    \
+    }
+
+static json_t *security_of(struct service *service)
+{
+    return map_at(service->container, "securityContext");
+}
+
+/* clang-format off */
+COPIES(container_privileged, security_of(service), "privileged")
+COPIES(container_read_only, security_of(service), "readOnlyRootFilesystem")
+COPIES(container_stdin, service->container, "stdin")
+COPIES(container_terminal, service->container, "tty")
+COPIES(container_working_directory, service->container, "workingDir")
+
+/* clang-format on */
+
+void container_pull_policy(struct service *service, json_t *value, const struct model_path *path)
+{
+    const char *policy = json_text(value);
+    (void)path;
+    put(service->container, "imagePullPolicy",
+        json_string(strcmp(policy, "never") == 0 ? "Never"
+                    : strcmp(policy, "missing") == 0 || strcmp(policy, "build") == 0
+                        ? "IfNotPresent"
+                        : "Always"));
+}
+
+/* ---- User and privileges */
+
+json_t *container_numeric_id(const char *text)
+{
+    char *end = NULL;
+    long long id = strtoll(text, &end, 10);
+    if (strcmp(text, "root") == 0)
+        return json_integer(0);
+    return is_digit(text[0]) && *end == '\0' ? json_integer(id) : NULL;
+}
+
+void container_user(struct service *service, json_t *value, const struct model_path *path)
+{
+    static const char *const fields[] = {"runAsUser", "runAsGroup"};
+    json_t *parts = split_text(json_text(value), ":");
+    for (size_t i = 0; i < 2; i++) {
+        json_t *id = container_numeric_id(text_at(parts, i));
+        if (id != NULL)
+            put(security_of(service), fields[i], id);
+        else if (text_at(parts, i)[0] != '\0')
+            source_note(service->source, path,
+                        "'%.40s' is ignored, so the image's default is used: pods need numeric "
+                        "IDs, which `id NAME` prints in the container",
+                        text_at(parts, i));
+    }
+    json_decref(parts);
+}
+
+/* Returns a name such as "cap_net_admin" in uppercase, with `prefix` instead of `optional`. */
+static json_t *constant_name(const char *name, const char *optional, const char *prefix)
+{
+    struct buf upper = BUF_INIT;
+    for (; *name != '\0'; name++)
+        buf_append_byte(&upper, (uint8_t)toupper((unsigned char)*name));
+    size_t skip = string_has_prefix(buf_text(&upper), optional) ? strlen(optional) : 0;
+    json_t *result = json_sprintf("%s%s", prefix, buf_text(&upper) + skip);
+    buf_fini(&upper);
+    return result;
+}
+
+/* Converts `cap_add` and `cap_drop`. */
+void container_capabilities(struct service *service, json_t *value, const struct model_path *path)
+{
+    json_t *list =
+        list_at(map_at(security_of(service), "capabilities"), path->key + strlen("cap_"));
+    for (size_t i = 0; i < json_array_size(value); i++)
+        push(list, constant_name(text_at(value, i), "CAP_", ""));
+}
+
+void container_security_options(struct service *service, json_t *value,
+                                const struct model_path *path)
+{
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        json_t *parts = split_text(text_at(value, i), ":=");
+        const char *name = text_at(parts, 0), *setting = text_at(parts, 1);
+        if (strcmp(name, "no-new-privileges") == 0)
+            put(security_of(service), "allowPrivilegeEscalation",
+                json_boolean(strcmp(setting, "false") == 0));
+        else if (strcmp(name, "seccomp") == 0 && strcmp(setting, "unconfined") == 0)
+            put(security_of(service), "seccompProfile", json_pack("{s:s}", "type", "Unconfined"));
+        else
+            source_note(service->source, MODEL_PATH_INDEX(path, i), "ignored: '%.80s'",
+                        text_at(value, i));
+        json_decref(parts);
+    }
+}
+
+/* ---- Lifecycle */
+
+void container_stop_signal(struct service *service, json_t *value, const struct model_path *path)
+{
+    (void)path;
+    put(map_at(service->container, "lifecycle"), "stopSignal",
+        constant_name(json_text(value), "SIG", "SIG"));
+}
+
+/* Converts `post_start` and `pre_stop`. */
+void container_hook(struct service *service, json_t *value, const struct model_path *path)
+{
+    const json_t *words = json_object_get(json_array_get(value, 0), "command");
+    if (json_array_size(value) > 1)
+        source_error(service->source, path, "a container has one such hook; combine the commands");
+    put(map_at(service->container, "lifecycle"),
+        strcmp(path->key, "pre_stop") == 0 ? "preStop" : "postStart",
+        json_pack("{s:{s:o}}", "exec", "command", environment_exec(service, words, 0, path)));
+}
+
+static int64_t smaller(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* There is no liveness probe, because Compose does not restart an unhealthy container. */
+void container_health(struct service *service, json_t *value, const struct model_path *path)
+{
+    const json_t *test = json_object_get(value, "test");
+    if (has_key(value, "disable") || strcmp(text_at(test, 0), "NONE") == 0)
+        return;
+    if (json_array_size(test) < 2) {
+        source_note(service->source, path, "ignored: set `test`; the image's check is not used");
+        return;
+    }
+    int64_t interval_s = convert_seconds(json_object_get(value, "interval"), HEALTH_INTERVAL_S);
+    int64_t period_s =
+        smaller(smaller(interval_s, READINESS_PERIOD_S_MAX),
+                convert_seconds(json_object_get(value, "start_interval"), INT32_MAX));
+    int64_t retries = field_number(value, "retries", 0);
+    retries = retries > 0 ? smaller(retries, INT32_MAX) : HEALTH_RETRIES;
+    /* The check must fail for as long as it would at the full interval. */
+    int64_t threshold = (retries - 1) * smaller(interval_s, INT32_MAX) / period_s + 1;
+    put(service->container, "readinessProbe",
+        json_pack("{s:{s:o}, s:I, s:I, s:I}", "exec", "command",
+                  strcmp(text_at(test, 0), "CMD") == 0
+                      ? environment_exec(service, test, 1, MODEL_PATH_KEY(path, "test"))
+                      : environment_script(service, text_at(test, 1)),
+                  "periodSeconds", (json_int_t)period_s, "timeoutSeconds",
+                  (json_int_t)convert_seconds(json_object_get(value, "timeout"), HEALTH_TIMEOUT_S),
+                  "failureThreshold", (json_int_t)smaller(threshold, INT32_MAX)));
+}

@@ -1,0 +1,246 @@
+#include "convert/convert.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "load/load.h"
+#include "model/load.h"
+#include "model/units/quantity.h"
+
+#define HASH_SUFFIX_BYTES sizeof("-12345678")
+
+/* ---- Names and values */
+
+void convert_name(char ret_name[static NAME_BYTES_MAX], const char *format, ...)
+{
+    struct buf full = BUF_INIT;
+    va_list arguments;
+    va_start(arguments, format);
+    buf_vprintf(&full, format, arguments);
+    va_end(arguments);
+    size_t length = 0;
+    const unsigned char *c = (const unsigned char *)buf_text(&full);
+    for (; *c != '\0' && length < NAME_BYTES_MAX - 1; c++)
+        if (isalnum(*c) || length > 0)
+            ret_name[length++] = isalnum(*c) ? (char)tolower(*c) : '-';
+    while (length > 0 && ret_name[length - 1] == '-')
+        length--;
+    ret_name[length] = '\0';
+    if (*c != '\0') /* Long names stay distinct. */
+        (void)snprintf(ret_name + NAME_BYTES_MAX - HASH_SUFFIX_BYTES, HASH_SUFFIX_BYTES,
+                       "-%08" PRIx32, (uint32_t)hash64(full.data, full.size_bytes, 0));
+    buf_fini(&full);
+}
+
+json_t *convert_resource(const struct conversion *conversion, const char *section, const char *key,
+                         char ret_name[static NAME_BYTES_MAX])
+{
+    json_t *resource = json_object_get(json_object_get(conversion->project->model, section), key);
+    json_t *usual = json_sprintf("%s_%s", conversion->project->name, key);
+    /* The namespace takes the place of the prefix that Compose adds. */
+    bool is_usual = text_is(resource, "name", json_text(usual)) && !has_key(resource, "external");
+    convert_name(ret_name, "%s", is_usual ? key : field_text(resource, "name"));
+    json_decref(usual);
+    return resource;
+}
+
+json_t *convert_selector(const struct conversion *conversion, const char *service_name)
+{
+    char name[NAME_BYTES_MAX];
+    convert_name(name, "%s", service_name);
+    return json_pack("{s:s, s:s}", "app", name, COMPOSE_LABEL_PROJECT, conversion->project->label);
+}
+
+/* Compose labels can be any string. */
+static bool is_annotation_key(const char *key)
+{
+    const char *slash = strchr(key, '/'), *name = slash != NULL ? slash + 1 : key;
+    size_t length = strlen(name);
+    for (const char *c = key; *c != '\0'; c++)
+        if (!isalnum((unsigned char)*c) && strchr("._-", *c) == NULL && c != slash)
+            return false;
+    return length > 0 && length < NAME_BYTES_MAX && isalnum((unsigned char)key[0]) &&
+           isalnum((unsigned char)name[0]) && isalnum((unsigned char)name[length - 1]);
+}
+
+void convert_labels(struct compose_source *source, json_t *labels, const struct model_path *path,
+                    json_t *annotations)
+{
+    const char *key = NULL;
+    json_t *value = NULL;
+    json_object_foreach(labels, key, value)
+    {
+        if (string_has_prefix(key, "traefik."))
+            source_note(source, path, "Traefik labels are ignored; use `x-shoal.ingress`");
+        else if (is_annotation_key(key))
+            put(annotations, key, json_incref(value));
+        else
+            source_note(source, path, "ignored: '%.80s' is not a valid annotation key", key);
+    }
+}
+
+json_t *convert_quantity(const json_t *size)
+{
+    char text[MODEL_QUANTITY_TEXT_BYTES_MAX];
+    long long size_bytes = strtoll(json_text(size), NULL, 10);
+    return size_bytes > 0 ? json_string(model_quantity_format_whole((uint64_t)size_bytes, text))
+                          : NULL;
+}
+
+int64_t convert_seconds(const json_t *duration, int64_t otherwise_s)
+{
+    int64_t duration_ns = 0;
+    if (!scalar_duration(json_text(duration), &duration_ns) || duration_ns == 0)
+        return otherwise_s;
+    return (duration_ns - 1) / 1000000000 + 1;
+}
+
+/* ---- Objects */
+
+static const struct kind {
+    const char *name, *api_version;
+    bool is_data;
+} kinds[] = {
+    {"ConfigMap", "v1", true},
+    {"DaemonSet", "apps/v1", false},
+    {"Deployment", "apps/v1", false},
+    {"Ingress", "networking.k8s.io/v1", false},
+    {"Job", "batch/v1", false},
+    {"NetworkPolicy", "networking.k8s.io/v1", true},
+    {"PersistentVolumeClaim", "v1", true},
+    {"Secret", "v1", true},
+    {"Service", "v1", false},
+};
+
+/* Reports what `shoal apply` would reject, so that nothing is built or applied first. */
+static void validate(struct compose_source *source, const json_t *object,
+                     const struct model_path *path)
+{
+    struct model_objects objects = {.items = NULL};
+    struct model_issues issues = {.items = NULL};
+    size_t size_bytes = json_dumpb(object, NULL, 0, JSON_COMPACT);
+    if (!source_charge(source, size_bytes))
+        return;
+    char *text = mem_alloc(size_bytes, 1);
+    (void)json_dumpb(object, text, size_bytes, JSON_COMPACT);
+    (void)model_load(text, size_bytes, NULL, NULL, &objects, &issues);
+    model_issues_ratchet(&issues);
+    for (size_t i = 0; i < issues.count; i++)
+        if (!issues.items[i].warning)
+            source_error(source, path, "%s %s: %s: %s", field_text(object, "kind"),
+                         field_text(object, "metadata.name"), issues.items[i].path,
+                         issues.items[i].message);
+    model_objects_fini(&objects);
+    model_issues_fini(&issues);
+    mem_free(text);
+}
+
+const char *convert_origin(const struct conversion *conversion, const char *kind, const char *name)
+{
+    return json_string_value(json_object_get(json_object_get(conversion->origins, kind), name));
+}
+
+json_t *convert_emit(struct conversion *conversion, const struct manifest *manifest,
+                     const struct model_path *path)
+{
+    const char *label = conversion->project->label;
+    const char *earlier = convert_origin(conversion, manifest->kind, manifest->name);
+    const struct kind *kind = kinds;
+    while (strcmp(kind->name, manifest->kind) != 0)
+        kind++;
+    if (earlier != NULL && strcmp(earlier, manifest->origin) != 0)
+        source_error(conversion->source, path,
+                     "'%.200s' and '%.200s' both need the %s %s; rename one", earlier,
+                     manifest->origin, kind->name, manifest->name);
+    if (earlier != NULL) {
+        json_decref(manifest->body);
+        return NULL;
+    }
+    put(map_at(conversion->origins, kind->name), manifest->name, json_string(manifest->origin));
+    json_t *metadata = json_pack("{s:s, s:{s:s, s:s, s:s*}}", "name", manifest->name, "labels",
+                                 "app.kubernetes.io/part-of", label, COMPOSE_LABEL_PROJECT, label,
+                                 "app", manifest->app);
+    if (json_object_size(manifest->annotations) > 0)
+        put(metadata, "annotations", json_incref(manifest->annotations));
+    json_t *object = json_pack("{s:s, s:s, s:o}", "apiVersion", kind->api_version, "kind",
+                               kind->name, "metadata", metadata);
+    (void)json_object_update_new(object, manifest->body);
+    validate(conversion->source, object, path);
+    push(kind->is_data ? conversion->data : conversion->workloads, object);
+    return object;
+}
+
+/* ---- Fields */
+
+struct walk {
+    struct compose_source *source;
+    struct service *service;
+};
+
+/* Returns true for the null values and empty maps that the model has in place of some fields. */
+static bool is_placeholder(const struct spec_field *field, const json_t *value)
+{
+    return (field->flags & SPEC_ALWAYS) && json_object_size(value) == 0 && !json_is_array(value);
+}
+
+static bool convert_field(void *context, const struct spec_field *field, json_t *object,
+                          const struct model_path *path)
+{
+    const struct walk *walk = context;
+    json_t *value = json_object_get(object, field->name);
+    if (value == NULL || is_placeholder(field, value) ||
+        field == spec_find(spec_project, "services"))
+        return false;
+    if (field->support == SPEC_WARNED)
+        source_note(walk->source, path, "ignored: %s", field->note);
+    else if (field->support == SPEC_REJECTED)
+        source_error(walk->source, path, "not supported: %s", field->note);
+    else if (field->convert != NULL)
+        field->convert(walk->service, value, path);
+    return field->support != SPEC_WARNED && field->support != SPEC_REJECTED;
+}
+
+void convert_fields(struct compose_source *source, struct service *service,
+                    const struct spec_field *fields, json_t *object, const struct model_path *path)
+{
+    spec_walk(fields, object, path, convert_field,
+              &(struct walk){.source = source, .service = service});
+}
+
+void convert_project(struct compose_project *project)
+{
+    struct compose_source *source = project->source;
+    json_t *services = json_object_get(project->model, "services"), *index = NULL;
+    const char *name = NULL;
+    struct conversion conversion = {.project = project,
+                                    .source = source,
+                                    .services = services,
+                                    .order = check_order(source, services),
+                                    .data = json_array(),
+                                    .workloads = json_array(),
+                                    .origins = json_object(),
+                                    .mounts = json_object(),
+                                    .binds = binds_index(services)};
+    if (json_object_size(services) == 0)
+        source_error(source, MODEL_PATH_ROOT, "the project has no active services");
+    convert_fields(source, NULL, spec_project, project->model, MODEL_PATH_ROOT);
+    networks_add_names(&conversion);
+    networks_add_policies(&conversion);
+    project->services = MEM_NEW_ARRAY(struct compose_service, json_object_size(services) + 1);
+    json_object_foreach(conversion.order, name, index)
+    {
+        if (source_charge(source, 0))
+            service_convert(&conversion, name, &project->services[project->services_count++]);
+    }
+    (void)json_array_extend(conversion.data, conversion.workloads);
+    project->objects = conversion.data;
+    (void)source_keep(source, conversion.order); /* It has the names of the services. */
+    json_decref(conversion.workloads);
+    json_decref(conversion.origins);
+    json_decref(conversion.mounts);
+    json_decref(conversion.binds);
+}

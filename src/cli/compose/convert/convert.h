@@ -1,0 +1,179 @@
+/* The converter, which turns the project model into manifests. The field table (spec/spec.h) calls
+ * a `spec_converter` for each field of a service. */
+#ifndef SHOAL_COMPOSE_CONVERT_H
+#define SHOAL_COMPOSE_CONVERT_H
+
+#include "spec/spec.h"
+
+#define NAME_BYTES_MAX 64 /* A DNS label and a NUL. */
+
+struct conversion {
+    struct compose_project *project;
+    struct compose_source *source;
+    json_t *services;  /* Borrowed from the model. */
+    json_t *order;     /* Maps service names to their index in the project. */
+    json_t *data;      /* ConfigMaps, Secrets, PVCs and NetworkPolicies, which come first. */
+    json_t *workloads; /* Workloads, Services and Ingresses. */
+    json_t *origins;   /* Maps the kind and then the name of each object to its origin. */
+    json_t *mounts;    /* Maps service names to their mounts, for `volumes_from`. */
+    json_t *binds;     /* Maps the source of each bind mount to whether a service writes to it. */
+};
+
+enum service_kind { SERVICE_DEPLOYMENT, SERVICE_DAEMON_SET, SERVICE_JOB };
+
+/* A service being converted. It owns all JSON but `model`. */
+struct service {
+    struct conversion *conversion;
+    struct compose_source *source;
+    struct compose_service *result;
+    const json_t *model;
+    char name[NAME_BYTES_MAX]; /* The name of its objects. */
+    enum service_kind kind;
+    bool writes_data;    /* Writes to a volume that outlives its pod. */
+    json_t *workload;    /* The spec of the Deployment, DaemonSet or Job. */
+    json_t *annotations; /* Of the workload. */
+    json_t *pod_annotations;
+    json_t *pod;            /* The pod spec. */
+    json_t *container;      /* The pod's only container. */
+    json_t *private_values; /* The data of the Secret for its environment. */
+    json_t *inputs;         /* The ConfigMaps and Secrets whose changes must replace the pods. */
+};
+
+/* ---- convert.c */
+
+/* Sets the project's objects and services. */
+void convert_project(struct compose_project *project);
+/* Converts the fields that are honored, and reports the others. `service` is NULL at the top level,
+ * where the fields have no converters. */
+void convert_fields(struct compose_source *source, struct service *service,
+                    const struct spec_field *fields, json_t *object, const struct model_path *path);
+/* Formats a name as a DNS label: lowercase, with "-" for all other characters. */
+void convert_name(char ret_name[static NAME_BYTES_MAX], const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Returns an entry of a top-level section, and gets the name of its object. */
+json_t *convert_resource(const struct conversion *conversion, const char *section, const char *key,
+                         char ret_name[static NAME_BYTES_MAX]);
+/* Returns new labels that select the pods of a service. */
+json_t *convert_selector(const struct conversion *conversion, const char *service_name);
+/* Copies the labels that are valid annotations, and reports the others. */
+void convert_labels(struct compose_source *source, json_t *labels, const struct model_path *path,
+                    json_t *annotations);
+/* Returns a size in the model as a new Kubernetes quantity, or NULL if it is not positive. */
+json_t *convert_quantity(const json_t *size);
+/* Returns a duration in the model in seconds, rounded up, or `otherwise_s` if it is missing or
+ * zero. */
+int64_t convert_seconds(const json_t *duration, int64_t otherwise_s);
+
+struct manifest {
+    const char *kind, *name;
+    const char *app; /* The name of the service that it belongs to, or NULL. */
+    /* What the object stands for. One origin yields one object, and two must not share a name. */
+    const char *origin;
+    json_t *annotations; /* Borrowed; may be NULL. */
+    json_t *body;        /* The fields besides the type and metadata. Ownership is taken. */
+};
+
+/* Validates an object and adds it to the project. Returns it, or NULL if it was not added. */
+json_t *convert_emit(struct conversion *conversion, const struct manifest *manifest,
+                     const struct model_path *path);
+/* Returns what the object of that kind and name stands for, or NULL if there is none. */
+const char *convert_origin(const struct conversion *conversion, const char *kind, const char *name);
+
+/* ---- service.c */
+
+void service_convert(struct conversion *conversion, const char *name,
+                     struct compose_service *ret_result);
+spec_converter service_dependencies, service_labels, service_workload_labels;
+
+/* ---- build.c, pod.c and deploy.c */
+
+spec_converter service_build;
+spec_converter pod_dns_options, pod_dns_search, pod_extra_hosts, pod_grace_period, pod_groups,
+    pod_hostname, pod_init, pod_namespace, pod_platform, pod_sysctls;
+spec_converter deploy_constraints, deploy_cpu_limit, deploy_cpu_quota, deploy_cpu_request,
+    deploy_gpus, deploy_memory_limit, deploy_memory_request, deploy_per_node, deploy_preferences,
+    deploy_runtime, deploy_update;
+
+/* ---- container.c and environment.c */
+
+spec_converter container_capabilities, container_health, container_hook, container_privileged,
+    container_pull_policy, container_read_only, container_security_options, container_stdin,
+    container_stop_signal, container_terminal, container_user, container_working_directory;
+/* Returns a user or group ID as a new integer, or NULL for a name that only the image knows. */
+json_t *container_numeric_id(const char *text);
+spec_converter container_environment;
+/* Sets the container's command and arguments. */
+void environment_add_command(struct service *service, const struct model_path *path);
+/* Returns the command of a probe or hook as a new list, from `words` without its first `skip`. */
+json_t *environment_exec(struct service *service, const json_t *words, size_t skip,
+                         const struct model_path *path);
+/* Returns a new command that runs a shell script. */
+json_t *environment_script(struct service *service, const char *script);
+/* Emits the Secret with the values that came from variables. */
+void environment_finish(struct service *service, const struct model_path *path);
+
+/* ---- ports.c and networks.c */
+
+spec_converter ports_ingress, ports_publish;
+/* Returns true if a port is published under a fixed number on all addresses. */
+bool ports_is_public(const json_t *port);
+/* Returns the protocol of a port as Kubernetes spells it. */
+const char *ports_protocol(const json_t *port);
+/* Emits the Services that give the project's services their names. */
+void networks_add_names(struct conversion *conversion);
+void networks_add_policies(struct conversion *conversion);
+/* Returns true if the service has no network that leads outside the project. */
+bool networks_are_internal(const struct conversion *conversion, const json_t *service);
+
+/* ---- volumes.c, binds.c and copies.c */
+
+/* Where and how a volume is mounted. */
+struct mount {
+    const char *target;
+    const char *subpath;     /* May be NULL or empty. */
+    const char *propagation; /* A `mountPropagation`, or NULL. */
+    bool read_only;
+    bool is_seeded; /* An empty volume gets the files that the image has at `target`. */
+};
+
+spec_converter volumes_inherit, volumes_mount, volumes_shared_memory, volumes_tmpfs, copies_shared;
+
+/* Mounts a volume of type `type`, such as "emptyDir". Takes ownership of `settings`. */
+void volumes_add(struct service *service, const char *name, const char *type, json_t *settings,
+                 const struct mount *mount);
+/* Mounts storage that outlives the pod. Uses the name, origin and annotations of `claim`. Without
+ * an origin, the PVC must exist already. */
+void volumes_add_storage(struct service *service, struct manifest claim, const struct mount *mount,
+                         const struct model_path *path);
+
+/* Returns a new value for `conversion.binds`. */
+json_t *binds_index(json_t *services);
+void binds_mount(struct service *service, const json_t *entry, struct mount mount,
+                 const struct model_path *path);
+
+/* Mounts a path of the node. `type` is that of a hostPath volume, or NULL to create a directory. */
+void binds_mount_host(struct service *service, const char *from, const char *type,
+                      const struct mount *mount, const struct model_path *path);
+
+/* The contents of a file or directory that is small enough for a ConfigMap. */
+struct files {
+    json_t *items; /* Objects with a relative `path`, `data` in base64, and a `mode`. */
+    size_t size_bytes, entries_count;
+    bool is_directory;
+    bool is_private; /* Some file belongs in a Secret. */
+    bool has_data;   /* Some file is probably modified by the service. */
+};
+
+/* Fails with ERROR_LIMIT if there is too much, or something other than files and directories. The
+ * caller releases `ret_files->items`, even on failure. */
+int copies_read(const char *path, struct files *ret_files, struct error *error);
+/* Mounts the files read-only. With `one_by_one`, they leave their directory visible. */
+void copies_mount(struct service *service, const struct files *files, const char *target,
+                  bool one_by_one, const struct model_path *path);
+/* Appends the contents of a config or secret. Returns false after reporting an error. */
+bool copies_content(struct compose_source *source, const json_t *resource,
+                    const struct model_path *path, struct buf *content);
+/* Returns `data` as a new base64 string. */
+json_t *copies_encode(struct bytes data);
+
+#endif

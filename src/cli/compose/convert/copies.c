@@ -1,0 +1,252 @@
+/* Copies small files into ConfigMaps and Secrets: bind mounts, `configs` and `secrets`. */
+#include <dirent.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "base/base64.h"
+#include "base/bytes.h"
+#include "convert/convert.h"
+#include "load/load.h"
+#include "os/file.h"
+
+#define COPIED_BYTES_MAX ((size_t)512 << 10) /* Half of the limit for an object. */
+#define ENTRIES_MAX      200                 /* Files and directories. It also bounds the depth. */
+#define MODE_PLAIN       0644
+#define MODE_EXECUTABLE  0755
+#define MODE_SHARED      0444 /* The default of configs and secrets. */
+
+json_t *copies_encode(struct bytes data)
+{
+    struct buf encoded = BUF_INIT;
+    base64_encode(data, &encoded);
+    json_t *result = json_string(buf_text(&encoded));
+    buf_fini(&encoded);
+    return result;
+}
+
+/* ---- Reading */
+
+static bool looks_like_data(const char *name, const struct buf *content, bool is_alone)
+{
+    static const char *const endings[] = {".db",  ".sqlite", ".sqlite3", ".log", ".csv",
+                                          ".dat", ".jsonl",  ".aof",     ".rdb", NULL};
+    const char *ending = strrchr(name, '.');
+    /* Within a directory, empty and binary files are usually placeholders and pictures. */
+    bool is_opaque = content->size_bytes == 0 || strlen(buf_text(content)) < content->size_bytes;
+    return (is_alone && is_opaque) || (ending != NULL && string_in_list(ending, endings));
+}
+
+static bool looks_private(const char *name, const struct stat *info, const struct buf *content)
+{
+    return !(info->st_mode & S_IROTH) || strstr(name, ".env") != NULL ||
+           strstr(buf_text(content), "PRIVATE KEY-----") != NULL;
+}
+
+static int read_file(const char *path, const char *relative, const struct stat *info,
+                     struct files *files, struct error *error)
+{
+    struct buf content = BUF_INIT;
+    const char *name = strrchr(path, '/') + 1;
+    if (file_read(AT_FDCWD, path, O_NONBLOCK, COPIED_BYTES_MAX, &content, error) < 0) {
+        buf_fini(&content);
+        return -1;
+    }
+    bool is_executable = (info->st_mode & S_IXUSR) || string_has_prefix(buf_text(&content), "#!/");
+    files->size_bytes += content.size_bytes;
+    files->has_data = files->has_data || looks_like_data(name, &content, !files->is_directory);
+    files->is_private = files->is_private || looks_private(name, info, &content);
+    json_t *item = json_pack("{s:s, s:o, s:i}", "path", relative, "data",
+                             copies_encode(bytes_of_buf(&content)), "mode",
+                             is_executable ? MODE_EXECUTABLE : MODE_PLAIN);
+    buf_fini(&content);
+    push(files->items, item);
+    return item != NULL ? 0 : error_set(error, ERROR_LIMIT, "%s: the name is not UTF-8", path);
+}
+
+static int is_copied(const struct dirent *entry)
+{
+    static const char *const skipped[] = {".",        "..",    ".git", ".gitignore",
+                                          ".gitkeep", ".keep", NULL};
+    return !string_in_list(entry->d_name, skipped);
+}
+
+/* `root_length` is the length of the part of `path` that the relative paths omit. */
+static int read_entry(const char *path, size_t root_length, struct files *files,
+                      struct error *error)
+{
+    struct stat info;
+    struct dirent **entries = NULL;
+    if (stat(path, &info) < 0)
+        return error_set_errno(error, errno, "cannot read %s", path);
+    if (++files->entries_count > ENTRIES_MAX ||
+        (S_ISREG(info.st_mode) && files->size_bytes + (size_t)info.st_size > COPIED_BYTES_MAX))
+        return error_set(error, ERROR_LIMIT, "%.*s has more than %d files or %zu KiB",
+                         (int)root_length, path, ENTRIES_MAX, COPIED_BYTES_MAX >> 10);
+    if (S_ISREG(info.st_mode))
+        return read_file(path, files->is_directory ? path + root_length + 1 : "", &info, files,
+                         error);
+    if (!S_ISDIR(info.st_mode))
+        return error_set(error, ERROR_LIMIT, "%s is not a file or directory", path);
+    files->is_directory = true;
+    int count = scandir(path, &entries, is_copied, alphasort);
+    int result = count < 0 ? error_set_errno(error, errno, "cannot read %s", path) : 0;
+    for (int i = 0; i < count; i++) {
+        struct buf child = BUF_INIT;
+        buf_printf(&child, "%s/%s", path, entries[i]->d_name);
+        if (result == 0)
+            result = read_entry(buf_text(&child), root_length, files, error);
+        buf_fini(&child);
+        free(entries[i]);
+    }
+    free(entries);
+    return result;
+}
+
+int copies_read(const char *path, struct files *ret_files, struct error *error)
+{
+    *ret_files = (struct files){.items = json_array()};
+    return read_entry(path, strlen(path), ret_files, error);
+}
+
+/* ---- Objects */
+
+/* Stores a file in the body of a Secret or ConfigMap. A ConfigMap shows text as it is. */
+static void store(json_t *body, bool is_secret, const char *key, json_t *encoded)
+{
+    struct buf data = BUF_INIT;
+    base64_decode(json_text(encoded), &data);
+    bool may_be_text = !is_secret && strlen(buf_text(&data)) == data.size_bytes;
+    json_t *text = may_be_text ? json_string(buf_text(&data)) : NULL;
+    put(map_at(body, is_secret || text != NULL ? "data" : "binaryData"), key,
+        text != NULL ? text : json_incref(encoded));
+    buf_fini(&data);
+}
+
+/* Emits the object, unless it has no body, and returns the settings of a volume for it. */
+static json_t *emit(struct service *service, struct manifest manifest, bool is_secret,
+                    const struct model_path *path)
+{
+    manifest.kind = is_secret ? "Secret" : "ConfigMap";
+    if (manifest.body != NULL) {
+        push(service->inputs, json_incref(manifest.body));
+        (void)convert_emit(service->conversion, &manifest, path);
+    }
+    return json_pack("{s:s}", is_secret ? "secretName" : "name", manifest.name);
+}
+
+/* Returns the items of a volume, and stores the files in `body`. */
+static json_t *store_files(const struct files *files, const char *single_name, json_t *body)
+{
+    json_t *items = json_array(), *file = NULL;
+    size_t index = 0;
+    json_array_foreach(files->items, index, file)
+    {
+        const char *relative = files->is_directory ? field_text(file, "path") : single_name;
+        /* Keys allow few characters, but paths allow all. */
+        json_t *key = relative[strspn(relative, NAME_CHARS)] == '\0' && relative[0] != '.'
+                          ? json_string(relative)
+                          : json_sprintf(".%zu", index);
+        store(body, files->is_private, json_text(key), json_object_get(file, "data"));
+        push(items, json_pack("{s:o, s:s, s:O}", "key", key, "path", relative, "mode",
+                              json_object_get(file, "mode")));
+    }
+    return items;
+}
+
+void copies_mount(struct service *service, const struct files *files, const char *target,
+                  bool one_by_one, const struct model_path *path)
+{
+    const char *type = files->is_private ? "secret" : "configMap";
+    char name[NAME_BYTES_MAX];
+    json_t *body = json_object(), *origin = json_sprintf("%s%s", service->result->name, target);
+    json_t *items = store_files(files, "file", body);
+    convert_name(name, "%s", json_text(origin));
+    json_t *settings =
+        emit(service,
+             (struct manifest){
+                 .name = name, .app = service->name, .origin = json_text(origin), .body = body},
+             files->is_private, path);
+    put(settings, "items", items);
+    for (size_t i = 0; one_by_one && i < json_array_size(items); i++) {
+        const char *relative = field_text(json_array_get(items, i), "path");
+        json_t *full = json_sprintf("%s/%s", target, relative);
+        if (field_find(json_object_get(service->model, "volumes"), "target", json_text(full)) ==
+            NULL)
+            volumes_add(
+                service, target, type, json_incref(settings),
+                &(struct mount){.target = json_text(full), .subpath = relative, .read_only = true});
+        json_decref(full);
+    }
+    if (!one_by_one)
+        volumes_add(service, target, type, json_incref(settings),
+                    &(struct mount){.target = target,
+                                    .subpath = files->is_directory ? NULL : "file",
+                                    .read_only = true});
+    json_decref(settings);
+    json_decref(origin);
+}
+
+/* ---- Configs and secrets */
+
+bool copies_content(struct compose_source *source, const json_t *resource,
+                    const struct model_path *path, struct buf *content)
+{
+    struct error error = ERROR_INIT;
+    size_t errors_before = source->errors_count;
+    if (has_key(resource, "external"))
+        source_error(source, path, "a build cannot use an external secret");
+    else if (has_key(resource, "environment") && !has_key(resource, RESOURCE_VALUE))
+        source_error(source, path, "variable %s must be set", field_text(resource, "environment"));
+    else if (!has_key(resource, "file"))
+        buf_append_text(
+            content,
+            field_text(resource, has_key(resource, "content") ? "content" : RESOURCE_VALUE));
+    else if (file_read(AT_FDCWD, field_text(resource, "file"), 0, COPIED_BYTES_MAX, content,
+                       &error) < 0)
+        source_error(source, MODEL_PATH_KEY(path, "file"), "%s", error.message);
+    return source->errors_count == errors_before && source_charge(source, content->size_bytes);
+}
+
+static void mount_shared(struct service *service, const char *section, const json_t *reference)
+{
+    const char *key = field_text(reference, "source");
+    const struct model_path *path = SECTION_PATH(section, key);
+    char name[NAME_BYTES_MAX];
+    const json_t *resource = convert_resource(service->conversion, section, key, name);
+    struct manifest manifest = {.name = name, .origin = key, .annotations = json_object()};
+    struct buf content = BUF_INIT;
+    bool is_declared_secret = strcmp(section, "secrets") == 0, is_secret = is_declared_secret;
+    if (!has_key(resource, "external") &&
+        copies_content(service->source, resource, path, &content)) {
+        json_t *encoded = copies_encode(bytes_of_buf(&content));
+        is_secret = is_secret || source_is_private(service->source, buf_text(&content));
+        manifest.body = json_object();
+        store(manifest.body, is_secret, key, encoded);
+        json_decref(encoded);
+    }
+    convert_labels(service->source, json_object_get(resource, "labels"), path,
+                   manifest.annotations);
+    json_t *settings = emit(service, manifest, is_secret, path);
+    put(settings, "defaultMode",
+        json_integer(has_key(reference, "mode") ? strtoll(field_text(reference, "mode"), NULL, 8)
+                                                : MODE_SHARED));
+    const char *wanted = has_key(reference, "target") ? field_text(reference, "target") : key;
+    json_t *target = json_sprintf("%s%s",
+                                  wanted[0] == '/'     ? ""
+                                  : is_declared_secret ? "/run/secrets/"
+                                                       : "/",
+                                  wanted);
+    volumes_add(service, name, is_secret ? "secret" : "configMap", settings,
+                &(struct mount){.target = json_text(target), .subpath = key, .read_only = true});
+    json_decref(target);
+    json_decref(manifest.annotations);
+    buf_fini(&content);
+}
+
+/* Converts `configs` and `secrets`. */
+void copies_shared(struct service *service, json_t *value, const struct model_path *path)
+{
+    for (size_t i = 0; i < json_array_size(value); i++)
+        mount_shared(service, path->key, json_array_get(value, i));
+}

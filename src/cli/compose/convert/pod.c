@@ -1,0 +1,118 @@
+/* Converts the fields of a service that belong to its pod. */
+#include "convert/convert.h"
+
+void pod_hostname(struct service *service, json_t *value, const struct model_path *path)
+{
+    char name[NAME_BYTES_MAX];
+    convert_name(name, "%.*s", (int)strcspn(json_text(value), "."), json_text(value));
+    put(service->pod, "hostname", json_string(name));
+    if (strcmp(name, json_text(value)) != 0)
+        source_note(service->source, path, "the container's host name is %s", name);
+}
+
+void pod_grace_period(struct service *service, json_t *value, const struct model_path *path)
+{
+    (void)path;
+    put(service->pod, "terminationGracePeriodSeconds", json_integer(convert_seconds(value, 0)));
+}
+
+/* Converts `ipc`, `network_mode` and `pid`. */
+void pod_namespace(struct service *service, json_t *value, const struct model_path *path)
+{
+    static const char *const own[] = {"bridge", "default", "none", "private", "shareable", NULL};
+    const char *mode = json_text(value);
+    const char *field = strcmp(path->key, "ipc") == 0   ? "hostIPC"
+                        : strcmp(path->key, "pid") == 0 ? "hostPID"
+                                                        : "hostNetwork";
+    if (strcmp(mode, "host") == 0)
+        put(service->pod, field, json_true());
+    else if (strchr(mode, ':') != NULL)
+        source_error(service->source, path,
+                     "not supported: containers that share a namespace must be in one pod; write "
+                     "a Deployment that lists both");
+    else if (!string_in_list(mode, own))
+        source_note(service->source, path, "ignored: unknown mode '%.40s'", mode);
+}
+
+/* In a shared PID namespace, the pod's PID 1 reaps orphaned processes. */
+void pod_init(struct service *service, json_t *value, const struct model_path *path)
+{
+    (void)path;
+    if (json_is_true(value) && !text_is(service->model, "pid", "host"))
+        put(service->pod, "shareProcessNamespace", json_true());
+}
+
+void pod_extra_hosts(struct service *service, json_t *value, const struct model_path *path)
+{
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        json_t *parts = split_text(text_at(value, i), "=");
+        if (strcmp(text_at(parts, 1), "host-gateway") == 0)
+            source_note(service->source, path,
+                        "%s is ignored: pods move between hosts, so give an address",
+                        text_at(parts, 0));
+        else
+            push(
+                list_at(service->pod, "hostAliases"),
+                json_pack("{s:s, s:[s]}", "ip", text_at(parts, 1), "hostnames", text_at(parts, 0)));
+        json_decref(parts);
+    }
+}
+
+void pod_dns_search(struct service *service, json_t *value, const struct model_path *path)
+{
+    (void)path;
+    put(map_at(service->pod, "dnsConfig"), "searches", json_incref(value));
+}
+
+/* Converts options such as "use-vc" and "ndots:2". */
+void pod_dns_options(struct service *service, json_t *value, const struct model_path *path)
+{
+    (void)path;
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        json_t *parts = split_text(text_at(value, i), ":");
+        push(
+            list_at(map_at(service->pod, "dnsConfig"), "options"),
+            json_pack("{s:s, s:O*}", "name", text_at(parts, 0), "value", json_array_get(parts, 1)));
+        json_decref(parts);
+    }
+}
+
+void pod_sysctls(struct service *service, json_t *value, const struct model_path *path)
+{
+    const char *name = NULL;
+    json_t *text = NULL;
+    (void)path;
+    json_object_foreach(value, name, text)
+    {
+        push(list_at(map_at(service->pod, "securityContext"), "sysctls"),
+             json_pack("{s:s, s:O}", "name", name, "value", text));
+    }
+}
+
+void pod_groups(struct service *service, json_t *value, const struct model_path *path)
+{
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        json_t *id = container_numeric_id(text_at(value, i));
+        if (id != NULL)
+            push(list_at(map_at(service->pod, "securityContext"), "supplementalGroups"), id);
+        else
+            source_note(service->source, MODEL_PATH_INDEX(path, i),
+                        "ignored: use the numeric ID of the group '%.40s'", text_at(value, i));
+    }
+}
+
+/* Converts a platform such as "linux/arm64/v8". */
+void pod_platform(struct service *service, json_t *value, const struct model_path *path)
+{
+    json_t *parts = split_text(json_text(value), "/");
+    const char *architecture = text_at(parts, 1);
+    if (strcmp(architecture, "x86_64") == 0)
+        architecture = "amd64";
+    else if (strcmp(architecture, "aarch64") == 0)
+        architecture = "arm64";
+    if (strcmp(text_at(parts, 0), "linux") != 0)
+        source_error(service->source, path, "must have the form linux/ARCHITECTURE");
+    else if (architecture[0] != '\0')
+        put(map_at(service->pod, "nodeSelector"), "kubernetes.io/arch", json_string(architecture));
+    json_decref(parts);
+}

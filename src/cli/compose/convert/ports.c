@@ -1,0 +1,203 @@
+/* Makes a service reachable from outside the cluster: on a port of every node, or through an
+ * Ingress. Other pods need neither; see networks.c. */
+#include <stdlib.h>
+
+#include "base/memory.h"
+#include "convert/convert.h"
+
+/* Each port is an item of a Service, and a set of rules on every node. */
+#define PUBLISHED_PORTS_MAX 1000
+
+static void add_endpoint(struct service *service, struct compose_endpoint endpoint)
+{
+    struct compose_service *result = service->result;
+    result->endpoints =
+        mem_realloc(result->endpoints, result->endpoints_count + 1, sizeof(endpoint));
+    result->endpoints[result->endpoints_count++] = endpoint;
+}
+
+/* Takes ownership of `ports`. */
+static void emit_service(struct service *service, const char *name, const char *type, json_t *ports,
+                         const struct model_path *path)
+{
+    json_t *origin = json_sprintf("the %s of %s", path->key, service->result->name);
+    json_t *body = json_pack("{s:{s:s, s:o, s:o}}", "spec", "type", type, "selector",
+                             convert_selector(service->conversion, service->name), "ports", ports);
+    (void)convert_emit(service->conversion,
+                       &(struct manifest){.kind = "Service",
+                                          .name = name,
+                                          .app = service->name,
+                                          .origin = json_text(origin),
+                                          .body = body},
+                       path);
+    json_decref(origin);
+}
+
+/* ---- Published ports */
+
+bool ports_is_public(const json_t *port)
+{
+    static const char *const every_address[] = {"", "0.0.0.0", "::", NULL};
+    return strtol(field_text(port, "published"), NULL, 10) > 0 &&
+           string_in_list(field_text(port, "host_ip"), every_address);
+}
+
+const char *ports_protocol(const json_t *port)
+{
+    return text_is(port, "protocol", "udp")   ? "UDP"
+           : text_is(port, "protocol", "tcp") ? "TCP"
+                                              : "SCTP";
+}
+
+static void publish(struct service *service, const json_t *port, json_t *service_ports)
+{
+    /* Of a range, Docker picks any one port. */
+    json_int_t published = strtol(field_text(port, "published"), NULL, 10);
+    json_int_t target = field_number(port, "target", 0);
+    json_t *name = json_sprintf("%s-%lld", field_text(port, "protocol"), (long long)published);
+    json_t *item = json_pack("{s:o, s:I, s:I, s:s, s:O*}", "name", name, "port", published,
+                             "targetPort", target, "protocol", ports_protocol(port), "appProtocol",
+                             json_object_get(port, "app_protocol"));
+    /* A port may be listed for both 0.0.0.0 and ::. */
+    if (json_equal(item, field_find(service_ports, "name", json_text(name)))) {
+        json_decref(item);
+        return;
+    }
+    if (text_is(port, "mode", "host"))
+        push(list_at(service->container, "ports"),
+             json_pack("{s:I, s:I, s:s}", "containerPort", target, "hostPort", published,
+                       "protocol", ports_protocol(port)));
+    else
+        push(service_ports, json_incref(item));
+    json_decref(item);
+    add_endpoint(service, (struct compose_endpoint){.port = (uint16_t)published,
+                                                    .container_port = (uint16_t)target,
+                                                    .udp = text_is(port, "protocol", "udp")});
+}
+
+void ports_publish(struct service *service, json_t *value, const struct model_path *path)
+{
+    char name[NAME_BYTES_MAX];
+    if (text_is(service->model, "network_mode", "host")) {
+        source_note(service->source, path, "ignored: the service listens on its node's addresses");
+        return;
+    }
+    if (networks_are_internal(service->conversion, service->model)) {
+        source_note(service->source, path, "ignored: the service has only internal networks");
+        return;
+    }
+    if (json_array_size(value) > PUBLISHED_PORTS_MAX) {
+        source_error(service->source, path,
+                     "at most %d ports can be published; use `network_mode: host`",
+                     PUBLISHED_PORTS_MAX);
+        return;
+    }
+    json_t *ports = json_array(), *port = NULL;
+    size_t index = 0;
+    json_array_foreach(value, index, port)
+    {
+        if (ports_is_public(port))
+            publish(service, port, ports);
+        else
+            source_note(service->source, MODEL_PATH_INDEX(path, index),
+                        "a port %s is not published; only pods can reach it. For local access, "
+                        "run: shoal port-forward deployment/%s %lld",
+                        has_key(port, "published") ? "for one address" : "without a fixed number",
+                        service->name, (long long)field_number(port, "target", 0));
+    }
+    convert_name(name, "%s-public", service->name);
+    if (json_array_size(ports) > 0)
+        emit_service(service, name, "LoadBalancer", json_incref(ports), path);
+    json_decref(ports);
+}
+
+/* ---- Ingresses */
+
+/* Returns the only port under `ports` and `expose`, or 0. */
+static int64_t only_port(const json_t *model)
+{
+    const json_t *ports = json_object_get(model, "ports"),
+                 *exposed = json_object_get(model, "expose");
+    int64_t found = 0;
+    for (size_t i = 0; i < json_array_size(ports) + json_array_size(exposed); i++) {
+        int64_t port = i < json_array_size(ports)
+                           ? field_number(json_array_get(ports, i), "target", 0)
+                           : strtol(text_at(exposed, i - json_array_size(ports)), NULL, 10);
+        if (found != 0 && port != found)
+            return 0;
+        found = port;
+    }
+    return found;
+}
+
+/* Returns the Ingress's `tls` list, or NULL, and adds the annotations that order a certificate. */
+static json_t *tls_of(const json_t *route, json_t *annotations)
+{
+    char secret[NAME_BYTES_MAX];
+    if (json_is_false(json_object_get(route, "tls")))
+        return NULL;
+    /* Routes with one host share a certificate, even if they lead to different services. */
+    convert_name(secret, "%s-tls", field_text(route, "host"));
+    if (has_key(route, "issuer"))
+        put(annotations, "cert-manager.io/cluster-issuer",
+            json_string(field_text(route, "issuer")));
+    else if (!has_key(route, "tls_secret"))
+        put(annotations, "kubernetes.io/tls-acme", json_string("true"));
+    return json_pack("[{s:[s], s:s}]", "hosts", field_text(route, "host"), "secretName",
+                     has_key(route, "tls_secret") ? field_text(route, "tls_secret") : secret);
+}
+
+static void emit_ingress(struct service *service, const json_t *route, const char *backend,
+                         int64_t port, const struct model_path *path)
+{
+    char name[NAME_BYTES_MAX];
+    const char *host = field_text(route, "host");
+    const char *prefix = has_key(route, "path") ? field_text(route, "path") : "/";
+    json_t *annotations = json_object(), *tls = tls_of(route, annotations);
+    json_t *origin = json_sprintf("%s%s of %s", host, prefix, service->result->name);
+    json_t *rule = json_pack("{s:s, s:{s:[{s:s, s:s, s:{s:{s:s, s:{s:I}}}}]}}", "host", host,
+                             "http", "paths", "path", prefix, "pathType", "Prefix", "backend",
+                             "service", "name", backend, "port", "number", (json_int_t)port);
+    add_endpoint(service, (struct compose_endpoint){.host = host,
+                                                    .port = tls != NULL ? 443 : 80,
+                                                    .container_port = (uint16_t)port,
+                                                    .https = tls != NULL});
+    convert_name(name, "%s%s", host, prefix);
+    (void)convert_emit(service->conversion,
+                       &(struct manifest){.kind = "Ingress",
+                                          .name = name,
+                                          .app = service->name,
+                                          .origin = json_text(origin),
+                                          .annotations = annotations,
+                                          .body = json_pack("{s:{s:o*, s:[o]}}", "spec", "tls", tls,
+                                                            "rules", rule)},
+                       path);
+    json_decref(annotations);
+    json_decref(origin);
+}
+
+void ports_ingress(struct service *service, json_t *value, const struct model_path *path)
+{
+    char name[NAME_BYTES_MAX];
+    json_t *ports = json_array(), *route = NULL;
+    int64_t usual_port = only_port(service->model);
+    size_t index = 0;
+    convert_name(name, "%s-ingress", service->name);
+    json_array_foreach(value, index, route)
+    {
+        int64_t port = field_number(route, "port", usual_port);
+        if (port <= 0 || port > UINT16_MAX) {
+            source_error(service->source, MODEL_PATH_INDEX(path, index),
+                         "must have a `port`: the one on which the container serves HTTP");
+            continue;
+        }
+        json_t *port_name = json_sprintf("http-%lld", (long long)port);
+        if (field_find(ports, "name", json_text(port_name)) == NULL)
+            push(ports, json_pack("{s:O, s:I}", "name", port_name, "port", (json_int_t)port));
+        json_decref(port_name);
+        emit_ingress(service, route, name, port, MODEL_PATH_INDEX(path, index));
+    }
+    if (json_array_size(ports) > 0)
+        emit_service(service, name, "ClusterIP", json_incref(ports), path);
+    json_decref(ports);
+}

@@ -1,0 +1,261 @@
+/* Converts a service to a Deployment, DaemonSet or Job. */
+#include <sodium.h>
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "convert/convert.h"
+#include "load/load.h"
+#include "model/object/revision.h"
+
+#define ANNOTATION_CHECKSUM   "shoal.dev/config-checksum"
+#define CHECKSUM_BYTES        8
+#define CHECKSUM_MEMORY_BYTES ((size_t)8 << 20)
+#define STOP_GRACE_PERIOD_S   10 /* Docker's default. */
+
+void service_labels(struct service *service, json_t *value, const struct model_path *path)
+{
+    convert_labels(service->source, value, path, service->pod_annotations);
+}
+
+void service_workload_labels(struct service *service, json_t *value, const struct model_path *path)
+{
+    convert_labels(service->source, value, path, service->annotations);
+}
+
+/* ---- Dependencies */
+
+static enum compose_condition condition_of(const json_t *dependency)
+{
+    if (text_is(dependency, "condition", "service_completed_successfully"))
+        return COMPOSE_COMPLETED;
+    return text_is(dependency, "condition", "service_healthy") ? COMPOSE_HEALTHY : COMPOSE_STARTED;
+}
+
+void service_dependencies(struct service *service, json_t *value, const struct model_path *path)
+{
+    const struct conversion *conversion = service->conversion;
+    struct compose_service *result = service->result;
+    const char *name = NULL;
+    json_t *item = NULL;
+    result->dependencies = MEM_NEW_ARRAY(struct compose_dependency, json_object_size(value));
+    json_object_foreach(value, name, item)
+    {
+        const json_t *other = json_object_get(conversion->services, name);
+        if (other == NULL) /* An optional dependency in an inactive profile. */
+            continue;
+        if (condition_of(item) == COMPOSE_HEALTHY && field_at(other, "healthcheck.test") == NULL)
+            source_note(service->source, MODEL_PATH_KEY(path, name),
+                        "%s counts as healthy once it runs; give it a `healthcheck.test`", name);
+        result->dependencies[result->dependencies_count++] = (struct compose_dependency){
+            .service = (size_t)json_integer_value(json_object_get(conversion->order, name)),
+            .condition = condition_of(item),
+            .required = field_true(item, "required"),
+            .restart = field_true(item, "restart")};
+    }
+}
+
+static bool is_awaited(const struct service *service, enum compose_condition condition)
+{
+    const char *name = NULL;
+    json_t *other = NULL;
+    json_object_foreach(service->conversion->services, name, other)
+    {
+        const json_t *dependency =
+            json_object_get(json_object_get(other, "depends_on"), service->result->name);
+        if (dependency != NULL && condition_of(dependency) == condition)
+            return true;
+    }
+    return false;
+}
+
+/* ---- The kind of workload */
+
+enum restart { RESTART_UNSET, RESTART_NEVER, RESTART_ON_FAILURE, RESTART_ALWAYS, RESTART_INVALID };
+
+static enum restart restart_of(const json_t *model)
+{
+    static const char *const never[] = {"no", "none", NULL};
+    static const char *const always[] = {"always", "unless-stopped", "any", NULL};
+    const char *text = field_text(model, "deploy.restart_policy.condition");
+    if (text[0] == '\0')
+        text = field_text(model, "restart");
+    if (string_has_prefix(text, "on-failure"))
+        return RESTART_ON_FAILURE;
+    if (string_in_list(text, never))
+        return RESTART_NEVER;
+    if (string_in_list(text, always))
+        return RESTART_ALWAYS;
+    return text[0] == '\0' ? RESTART_UNSET : RESTART_INVALID;
+}
+
+static bool may_exit(const json_t *model)
+{
+    return restart_of(model) == RESTART_NEVER || restart_of(model) == RESTART_ON_FAILURE;
+}
+
+/* Servers are often declared with `restart: on-failure`, but should not be Jobs. */
+static bool is_server(const struct service *service)
+{
+    static const char *const signs[] = {"ports", "expose", "healthcheck.test", "x-shoal.ingress"};
+    for (size_t i = 0; i < sizeof(signs) / sizeof(signs[0]); i++)
+        if (field_at(service->model, signs[i]) != NULL)
+            return true;
+    return is_awaited(service, COMPOSE_STARTED) || is_awaited(service, COMPOSE_HEALTHY);
+}
+
+static enum service_kind choose_kind(const struct service *service, const struct model_path *path)
+{
+    const char *mode = field_text(service->model, "deploy.mode");
+    if (restart_of(service->model) == RESTART_INVALID)
+        source_error(service->source, MODEL_PATH_KEY(path, "restart"),
+                     "must be no, always, on-failure[:RETRIES] or unless-stopped");
+    if (strcmp(mode, "global") == 0)
+        return SERVICE_DAEMON_SET;
+    if (strcmp(mode, "replicated-job") == 0)
+        return SERVICE_JOB;
+    if (mode[0] != '\0' && strcmp(mode, "replicated") != 0)
+        source_error(service->source, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "deploy"), "mode"),
+                     "must be replicated, global or replicated-job");
+    bool runs_once =
+        is_awaited(service, COMPOSE_COMPLETED) || (may_exit(service->model) && !is_server(service));
+    return runs_once ? SERVICE_JOB : SERVICE_DEPLOYMENT;
+}
+
+/* ---- The workload */
+
+static void finish_job(struct service *service)
+{
+    const char *retries = strchr(field_text(service->model, "restart"), ':');
+    int64_t limit = field_number(service->model, "deploy.restart_policy.max_attempts",
+                                 retries != NULL ? strtoll(retries + 1, NULL, 10) : 0);
+    enum restart restart = restart_of(service->model);
+    bool is_retried = restart == RESTART_UNSET
+                          ? text_is(service->model, "deploy.mode", "replicated-job")
+                          : restart != RESTART_NEVER;
+    put(service->pod, "restartPolicy", json_string(is_retried ? "OnFailure" : "Never"));
+    put(service->workload, "backoffLimit",
+        json_integer(!is_retried ? 0
+                     : limit > 0 ? limit
+                                 : INT32_MAX));
+    if (replicas_of(service->model) != 1) {
+        put(service->workload, "completions", json_integer(replicas_of(service->model)));
+        put(service->workload, "parallelism", json_integer(replicas_of(service->model)));
+    }
+}
+
+static void finish_server(struct service *service, const struct model_path *path)
+{
+    if (may_exit(service->model) || field_at(service->model, "deploy.restart_policy.max_attempts"))
+        source_note(service->source, MODEL_PATH_KEY(path, "restart"),
+                    "a server is restarted whenever it exits");
+    if (service->kind == SERVICE_DEPLOYMENT)
+        put(service->workload, "replicas", json_integer(replicas_of(service->model)));
+    put(service->workload, "selector", json_pack("{s:{s:s}}", "matchLabels", "app", service->name));
+    if (text_is(service->model, "deploy.update_config.failure_action", "rollback"))
+        put(service->annotations, MODEL_ANNOTATION_UNDO, json_string("true"));
+    if (!service->writes_data || service->kind != SERVICE_DEPLOYMENT)
+        return;
+    /* Compose stops the old container first. Two databases on one directory would corrupt it. */
+    if (field_at(service->model, "deploy.update_config") != NULL)
+        source_note(service->source,
+                    MODEL_PATH_KEY(MODEL_PATH_KEY(path, "deploy"), "update_config"),
+                    "order and parallelism are ignored: the service writes to a volume, so all "
+                    "old pods stop before new ones start");
+    put(service->workload, "strategy", json_pack("{s:s}", "type", "Recreate"));
+}
+
+/* Makes the pod template change with the contents of its ConfigMaps and Secrets. Users who cannot
+ * read the Secrets can read the result, so it is a password hash. */
+static void add_checksum(struct service *service)
+{
+    uint8_t salt[crypto_pwhash_SALTBYTES], hash[crypto_pwhash_BYTES_MIN];
+    char text[2 * CHECKSUM_BYTES + 1];
+    struct buf input = BUF_INIT;
+    buf_printf(&input, "%s/%s", service->conversion->project->name, service->name);
+    ASSERT(sodium_init() >= 0);
+    (void)crypto_generichash(salt, sizeof(salt), input.data, input.size_bytes, NULL, 0);
+    buf_fini(&input);
+    size_t size_bytes = json_dumpb(service->inputs, NULL, 0, JSON_SORT_KEYS);
+    char *contents = mem_alloc(size_bytes, 1);
+    (void)json_dumpb(service->inputs, contents, size_bytes, JSON_SORT_KEYS);
+    int result = crypto_pwhash(hash, sizeof(hash), contents, size_bytes, salt, 2,
+                               CHECKSUM_MEMORY_BYTES, crypto_pwhash_ALG_ARGON2ID13);
+    ASSERT(result == 0); /* It fails only without memory. */
+    mem_free(contents);
+    hex_encode(hash, CHECKSUM_BYTES, text);
+    put(service->pod_annotations, ANNOTATION_CHECKSUM, json_string(text));
+}
+
+static void emit_workload(struct service *service, const struct model_path *path)
+{
+    static const char *const kinds[] = {[SERVICE_DEPLOYMENT] = "Deployment",
+                                        [SERVICE_DAEMON_SET] = "DaemonSet",
+                                        [SERVICE_JOB] = "Job"};
+    struct conversion *conversion = service->conversion;
+    json_t *labels = convert_selector(conversion, service->name);
+    put(labels, "app.kubernetes.io/part-of", json_string(conversion->project->label));
+    json_t *metadata = json_pack("{s:o}", "labels", labels);
+    if (json_array_size(service->inputs) > 0)
+        add_checksum(service);
+    if (json_object_size(service->pod_annotations) > 0)
+        put(metadata, "annotations", json_incref(service->pod_annotations));
+    put(service->workload, "template",
+        json_pack("{s:o, s:O}", "metadata", metadata, "spec", service->pod));
+    service->result->workload =
+        convert_emit(conversion,
+                     &(struct manifest){.kind = kinds[service->kind],
+                                        .name = service->name,
+                                        .app = service->name,
+                                        .origin = service->result->name,
+                                        .annotations = service->annotations,
+                                        .body = json_pack("{s:O}", "spec", service->workload)},
+                     path);
+}
+
+static json_t *image_of(const struct service *service)
+{
+    if (has_key(service->model, "image"))
+        return json_incref(json_object_get(service->model, "image"));
+    char project[NAME_BYTES_MAX];
+    convert_name(project, "%s", service->conversion->project->name);
+    return json_sprintf("%s-%s:latest", project, service->name);
+}
+
+void service_convert(struct conversion *conversion, const char *name,
+                     struct compose_service *ret_result)
+{
+    const struct model_path *path = SERVICE_PATH(name);
+    json_t *model = json_object_get(conversion->services, name);
+    struct service service = {.conversion = conversion,
+                              .source = conversion->source,
+                              .result = ret_result,
+                              .model = model,
+                              .workload = json_object(),
+                              .annotations = json_object(),
+                              .pod_annotations = json_object(),
+                              .private_values = json_object(),
+                              .inputs = json_array()};
+    *ret_result = (struct compose_service){.name = name, .project = conversion->project};
+    convert_name(service.name, "%s", name);
+    service.kind = choose_kind(&service, path);
+    service.container = json_pack("{s:s, s:o}", "name", service.name, "image", image_of(&service));
+    service.pod = json_pack("{s:b, s:b, s:i, s:[o]}", "automountServiceAccountToken", false,
+                            "enableServiceLinks", false, "terminationGracePeriodSeconds",
+                            STOP_GRACE_PERIOD_S, "containers", service.container);
+    environment_add_command(&service, path);
+    convert_fields(service.source, &service, spec_find(spec_project, "services")->fields, model,
+                   path);
+    environment_finish(&service, path);
+    if (service.kind == SERVICE_JOB)
+        finish_job(&service);
+    else
+        finish_server(&service, path);
+    emit_workload(&service, path);
+    json_decref(service.workload);
+    json_decref(service.annotations);
+    json_decref(service.pod_annotations);
+    json_decref(service.pod);
+    json_decref(service.private_values);
+    json_decref(service.inputs);
+}

@@ -1,0 +1,279 @@
+/* Converts a service's `volumes`. What a container writes to one must outlive its pod. */
+#include "convert/convert.h"
+#include "load/load.h"
+#include "model/object/volume_policy.h"
+#include "model/pod/seed_volumes.h"
+
+#define CLAIM_SIZE     "1Gi" /* A PVC must specify a size, which is not enforced. */
+#define HOST_DIRECTORY "/var/lib/compose"
+#define MOUNTS_MAX     1000 /* Per service. Finding a name for each takes quadratic time. */
+
+/* ---- Pod volumes */
+
+/* Adds a volume under a unique name. Names can collide, as with a volume "data" and a tmpfs at
+ * /data. */
+static void add_pod_volume(struct service *service, const char *wanted, const char *type,
+                           json_t *settings, char ret_name[static NAME_BYTES_MAX])
+{
+    json_t *volumes = list_at(service->pod, "volumes");
+    convert_name(ret_name, "%s", wanted);
+    for (size_t number = json_array_size(volumes);; number++) {
+        const json_t *other = field_find(volumes, "name", ret_name);
+        if (other == NULL && ret_name[0] != '\0')
+            break;
+        if (strcmp(type, "emptyDir") != 0 && json_equal(json_object_get(other, type), settings))
+            return;
+        convert_name(ret_name, "%s-%zu", wanted, number);
+    }
+    push(volumes, json_pack("{s:s, s:O}", "name", ret_name, type, settings));
+}
+
+static void add_seed(struct service *service, const char *name)
+{
+    const char *listed =
+        json_text(json_object_get(service->pod_annotations, MODEL_ANNOTATION_SEED_VOLUMES));
+    json_t *names = split_text(listed, ",");
+    if (!list_has(names, name))
+        put(service->pod_annotations, MODEL_ANNOTATION_SEED_VOLUMES,
+            json_sprintf("%s%s%s", listed, listed[0] != '\0' ? "," : "", name));
+    json_decref(names);
+}
+
+void volumes_add(struct service *service, const char *name, const char *type, json_t *settings,
+                 const struct mount *mount)
+{
+    char unique[NAME_BYTES_MAX];
+    json_t *mounts = list_at(service->container, "volumeMounts");
+    if (json_array_size(mounts) == MOUNTS_MAX) {
+        source_error(service->source, SERVICE_PATH(service->result->name),
+                     "a service can have at most %d mounts", MOUNTS_MAX);
+        json_decref(settings);
+        return;
+    }
+    add_pod_volume(service, name, type, settings, unique);
+    json_decref(settings);
+    bool has_subpath = mount->subpath != NULL && mount->subpath[0] != '\0';
+    push(mounts,
+         json_pack("{s:s, s:s, s:s*, s:s*, s:o*}", "name", unique, "mountPath", mount->target,
+                   "subPath", has_subpath ? mount->subpath : NULL, "mountPropagation",
+                   mount->propagation, "readOnly", mount->read_only ? json_true() : NULL));
+    if (mount->is_seeded && !has_subpath)
+        add_seed(service, unique);
+}
+
+void volumes_add_storage(struct service *service, struct manifest claim, const struct mount *mount,
+                         const struct model_path *path)
+{
+    service->writes_data = service->writes_data || !mount->read_only;
+    if (service->kind == SERVICE_DAEMON_SET) {
+        struct mount unseeded = *mount;
+        unseeded.is_seeded = false;
+        source_note(service->source, path, "each node has its own copy, which starts empty");
+        volumes_add(service, claim.name, "hostPath",
+                    json_pack("{s:o, s:s}", "path",
+                              json_sprintf(HOST_DIRECTORY "/%s/%s",
+                                           service->conversion->project->name, claim.name),
+                              "type", "DirectoryOrCreate"),
+                    &unseeded);
+        return;
+    }
+    if (claim.origin != NULL) {
+        claim.kind = "PersistentVolumeClaim";
+        claim.body = json_pack("{s:{s:[s], s:{s:{s:s}}}}", "spec", "accessModes", "ReadWriteOnce",
+                               "resources", "requests", "storage", CLAIM_SIZE);
+        (void)convert_emit(service->conversion, &claim, path);
+    }
+    volumes_add(service, claim.name, "persistentVolumeClaim",
+                json_pack("{s:s}", "claimName", claim.name), mount);
+}
+
+/* ---- Tmpfs */
+
+static void mount_memory(struct service *service, const json_t *size, const struct mount *mount)
+{
+    volumes_add(service, mount->target, "emptyDir",
+                json_pack("{s:s, s:o*}", "medium", "Memory", "sizeLimit", convert_quantity(size)),
+                &(struct mount){.target = mount->target, .read_only = mount->read_only});
+}
+
+/* Mounts a tmpfs with mount(8) options such as "size=64m,mode=1777". */
+static void mount_tmpfs(struct service *service, const char *options, const struct mount *mount,
+                        const struct model_path *path)
+{
+    static const char *const usual[] = {"", "rw", "exec", "mode=1777", "mode=777", NULL};
+    json_t *list = split_text(options, ","), *size = NULL;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *option = text_at(list, i);
+        if (string_has_prefix(option, "size=") && size == NULL) {
+            json_t *text = json_string(option + strlen("size="));
+            size = scalar_convert(service->source, SPEC_BYTES, text, path);
+            json_decref(text);
+        } else if (!string_in_list(option, usual)) {
+            source_note(service->source, path, "the option '%.40s' is ignored", option);
+        }
+    }
+    mount_memory(service, size, mount);
+    json_decref(size);
+    json_decref(list);
+}
+
+void volumes_tmpfs(struct service *service, json_t *value, const struct model_path *path)
+{
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        json_t *parts = split_text(text_at(value, i), ":");
+        mount_tmpfs(service, text_at(parts, 1), &(struct mount){.target = text_at(parts, 0)},
+                    MODEL_PATH_INDEX(path, i));
+        json_decref(parts);
+    }
+}
+
+void volumes_shared_memory(struct service *service, json_t *value, const struct model_path *path)
+{
+    (void)path;
+    mount_memory(service, value, &(struct mount){.target = "/dev/shm"});
+}
+
+/* ---- Named and anonymous volumes */
+
+/* Converts the options of Docker's "local" driver, which are the arguments of mount(8). */
+static void mount_device(struct service *service, const char *name, const json_t *options,
+                         struct mount mount, const struct model_path *path)
+{
+    const char *type = field_text(options, "type"), *device = field_text(options, "device");
+    const char *address = strstr(field_text(options, "o"), "addr=");
+    json_t *flags = split_text(field_text(options, "o"), ",");
+    mount.is_seeded = false;
+    mount.read_only = mount.read_only || list_has(flags, "ro");
+    if (string_has_prefix(type, "nfs") && address != NULL) {
+        address += strlen("addr=");
+        volumes_add(service, name, "nfs",
+                    json_pack("{s:s%, s:s}", "server", address, strcspn(address, ","), "path",
+                              device + (device[0] == ':')),
+                    &mount);
+        service->writes_data = service->writes_data || !mount.read_only;
+    } else if (list_has(flags, "bind") || list_has(flags, "rbind")) {
+        binds_mount_host(service, device, "Directory", &mount, path);
+    } else if (strcmp(type, "tmpfs") == 0) {
+        mount_tmpfs(service, field_text(options, "o"), &mount, path);
+    } else {
+        source_error(service->source, path,
+                     "these driver_opts are not supported: use type nfs with addr=, or mount the "
+                     "file system on the nodes and bind that directory");
+    }
+    json_decref(flags);
+}
+
+static void mount_named(struct service *service, const char *key, const struct mount *mount)
+{
+    const struct model_path *path = SECTION_PATH("volumes", key);
+    char name[NAME_BYTES_MAX];
+    const json_t *volume = convert_resource(service->conversion, "volumes", key, name);
+    const json_t *extension = json_object_get(volume, "x-shoal");
+    bool has_device = field_at(volume, "driver_opts.device") != NULL;
+    if (extension != NULL &&
+        (has_device || has_key(volume, "external") || service->kind == SERVICE_DAEMON_SET))
+        source_error(service->source, MODEL_PATH_KEY(path, "x-shoal"),
+                     "applies only to a volume that becomes a new PVC");
+    if (has_device) {
+        mount_device(service, name, json_object_get(volume, "driver_opts"), *mount, path);
+        return;
+    }
+    if (has_key(volume, "driver_opts") ||
+        (has_key(volume, "driver") && !text_is(volume, "driver", "local")))
+        source_note(service->source, path,
+                    "the driver and its options are ignored: this becomes a new, local volume");
+    json_t *annotations = json_object();
+    convert_labels(service->source, json_object_get(volume, "labels"), path, annotations);
+    if (has_key(extension, "replicas"))
+        put(annotations, MODEL_VOLUME_REPLICAS,
+            json_sprintf("%lld", (long long)field_number(extension, "replicas", 0)));
+    put(annotations, MODEL_VOLUME_REPLICATION_INTERVAL,
+        json_incref(json_object_get(extension, "replication_interval")));
+    put(annotations, MODEL_VOLUME_FAILOVER, json_incref(json_object_get(extension, "failover")));
+    volumes_add_storage(service,
+                        (struct manifest){.name = name,
+                                          .origin = has_key(volume, "external") ? NULL : key,
+                                          .annotations = annotations},
+                        mount, path);
+    json_decref(annotations);
+}
+
+/* As in Compose, each replica has its own, and the data survives when the container is replaced. */
+static void mount_anonymous(struct service *service, const char *owner, const struct mount *mount,
+                            const struct model_path *path)
+{
+    char name[NAME_BYTES_MAX];
+    if (replicas_of(json_object_get(service->conversion->services, owner)) > 1) {
+        volumes_add(service, mount->target, "emptyDir", json_object(), mount);
+        source_note(service->source, path,
+                    "each replica has its own %s, which is deleted with its pod, as in Swarm; use "
+                    "a named volume for data",
+                    mount->target);
+        return;
+    }
+    json_t *origin = json_sprintf("%s%s", owner, mount->target);
+    convert_name(name, "%s", json_text(origin));
+    volumes_add_storage(service, (struct manifest){.name = name, .origin = json_text(origin)},
+                        mount, path);
+    json_decref(origin);
+}
+
+/* ---- Entries */
+
+/* Converts an entry of the `volumes` of the service `owner`. */
+static void mount_entry(struct service *service, const char *owner, json_t *entry, bool read_only,
+                        const struct model_path *path)
+{
+    const char *type = field_text(entry, "type"), *from = field_text(entry, "source");
+    struct mount mount = {.target = field_text(entry, "target"),
+                          .read_only = read_only || has_key(entry, "read_only")};
+    if (strcmp(type, "volume") == 0 || strcmp(type, "bind") == 0)
+        put(map_at(service->conversion->mounts, service->result->name), mount.target,
+            json_pack("{s:s, s:O, s:b}", "owner", owner, "entry", entry, "read_only", read_only));
+    if (strcmp(type, "volume") == 0) {
+        mount.subpath = field_text(entry, "volume.subpath");
+        mount.is_seeded = !field_true(entry, "volume.nocopy");
+        if (from[0] != '\0')
+            mount_named(service, from, &mount);
+        else
+            mount_anonymous(service, owner, &mount, path);
+    } else if (strcmp(type, "bind") == 0) {
+        binds_mount(service, entry, mount, path);
+    } else if (strcmp(type, "tmpfs") == 0) {
+        mount_memory(service, field_at(entry, "tmpfs.size"), &mount);
+    } else if (strcmp(type, "image") == 0) {
+        mount.subpath = field_text(entry, "image.subpath");
+        volumes_add(service, mount.target, "image", json_pack("{s:s}", "reference", from), &mount);
+    } else {
+        source_error(service->source, path, "the type %s is not supported", type);
+    }
+}
+
+void volumes_mount(struct service *service, json_t *value, const struct model_path *path)
+{
+    for (size_t i = 0; i < json_array_size(value) && source_charge(service->source, 0); i++)
+        mount_entry(service, service->result->name, json_array_get(value, i), false,
+                    MODEL_PATH_INDEX(path, i));
+}
+
+/* Converts "SERVICE" and "SERVICE:ro". Those services were converted earlier, as dependencies. The
+ * service's own mounts take precedence. */
+void volumes_inherit(struct service *service, json_t *value, const struct model_path *path)
+{
+    json_t *all = service->conversion->mounts, *item = NULL;
+    const char *target = NULL;
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        json_t *parts = split_text(text_at(value, i), ":");
+        if (string_has_prefix(text_at(value, i), "container:"))
+            source_error(service->source, MODEL_PATH_INDEX(path, i),
+                         "must be a service; list the container's volumes instead");
+        json_object_foreach(json_object_get(all, text_at(parts, 0)), target, item)
+        {
+            if (!has_key(json_object_get(all, service->result->name), target))
+                mount_entry(service, field_text(item, "owner"), json_object_get(item, "entry"),
+                            field_true(item, "read_only") || strcmp(text_at(parts, 1), "ro") == 0,
+                            MODEL_PATH_INDEX(path, i));
+        }
+        json_decref(parts);
+    }
+}

@@ -1,0 +1,255 @@
+#include "source.h"
+
+#include <stdarg.h>
+
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "base/utf8.h"
+#include "model/encoding/yaml_modern.h"
+#include "os/file.h"
+
+/* The largest public projects need about a twentieth of this. */
+#define PROJECT_BYTES_MAX ((size_t)16 << 20)
+#define FILES_MAX         1000
+#define MESSAGES_MAX      500
+
+struct compose_source *source_new(const struct compose_options *options)
+{
+    struct compose_source *source = MEM_NEW(struct compose_source);
+    *source = (struct compose_source){.environment = options->environment,
+                                      .in = options->in,
+                                      .err = options->err,
+                                      .messages = json_object(),
+                                      .variable_values = json_object(),
+                                      .private_texts = json_object(),
+                                      .local_paths = json_object(),
+                                      .kept = json_array()};
+    return source;
+}
+
+void source_free(struct compose_source *source)
+{
+    for (size_t i = 0; i < source->files_count; i++) {
+        model_documents_fini(&source->files[i]->documents);
+        mem_free(source->files[i]->name);
+        mem_free(source->files[i]);
+    }
+    mem_free(source->files);
+    mem_free(source->working_directory);
+    mem_free(source->project_name);
+    json_decref(source->messages);
+    json_decref(source->variable_values);
+    json_decref(source->private_texts);
+    json_decref(source->local_paths);
+    json_decref(source->kept);
+    mem_free(source);
+}
+
+json_t *source_keep(struct compose_source *source, json_t *value)
+{
+    push(source->kept, value);
+    return value;
+}
+
+/* ---- Messages */
+
+/* Returns the value at `path`, or NULL. Adds the number of components that exist to `*depth`. */
+static const json_t *follow(const json_t *root, const struct model_path *path, size_t *depth)
+{
+    if (path->parent == NULL)
+        return root;
+    const json_t *parent = follow(root, path->parent, depth);
+    const json_t *value = path->key != NULL ? json_object_get(parent, path->key)
+                                            : json_array_get(parent, path->index);
+    *depth += value != NULL;
+    return value;
+}
+
+/* Appends "FILE:LINE:COLUMN: " for the last file that has the most of `path`. */
+static void locate(const struct compose_source *source, const struct model_path *path,
+                   struct buf *text)
+{
+    const struct source_file *file = source->file;
+    const struct model_document *document = source->document;
+    size_t depth_best = 1;
+    for (size_t i = 0; source->file == NULL && i < source->files_count; i++)
+        for (size_t j = 0; j < source->files[i]->documents.count; j++) {
+            size_t depth = 0;
+            (void)follow(source->files[i]->documents.items[j].json, path, &depth);
+            if (depth < depth_best)
+                continue;
+            depth_best = depth;
+            file = source->files[i];
+            document = &file->documents.items[j];
+        }
+    if (file == NULL)
+        return;
+    struct model_position at = model_documents_locate(&file->documents, document, path);
+    buf_printf(text, "%s:%u:%u: ", file->name, at.line, at.column);
+}
+
+/* Prints a message once, without the control characters that a file may have put into it. */
+static void print(struct compose_source *source, struct buf *line)
+{
+    for (size_t i = 0; i < line->size_bytes; i++)
+        if (line->data[i] < ' ' || line->data[i] == 0x7f ||
+            (line->data[i] == 0xc2 && line->data[i + 1] < 0xa0))
+            line->data[i] = '?';
+    utf8_repair((char *)line->data);
+    if (has_key(source->messages, buf_text(line)))
+        return;
+    put(source->messages, buf_text(line), json_null());
+    (void)fprintf(source->err, "%s\n", buf_text(line));
+    if (json_object_size(source->messages) == MESSAGES_MAX)
+        (void)fputs("further messages are omitted, except for the first error\n", source->err);
+}
+
+__attribute__((format(printf, 4, 0))) static void report(struct compose_source *source,
+                                                         const struct model_path *path,
+                                                         bool is_error, const char *format,
+                                                         va_list arguments)
+{
+    struct buf line = BUF_INIT;
+    char message[ERROR_MESSAGE_BYTES_MAX];
+    bool is_first_error = is_error && source->errors_count++ == 0;
+    if (json_object_size(source->messages) >= MESSAGES_MAX && !is_first_error)
+        return;
+    (void)vsnprintf(message, sizeof(message), format, arguments);
+    locate(source, path, &line);
+    buf_append_text(&line, is_error ? "" : "note: ");
+    model_path_format(path, &line);
+    buf_printf(&line, "%s%s", path->parent != NULL ? ": " : "", message);
+    print(source, &line);
+    buf_fini(&line);
+}
+
+json_t *source_error(struct compose_source *source, const struct model_path *path,
+                     const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    report(source, path, true, format, arguments);
+    va_end(arguments);
+    return NULL;
+}
+
+void source_note(struct compose_source *source, const struct model_path *path, const char *format,
+                 ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    report(source, path, false, format, arguments);
+    va_end(arguments);
+}
+
+/* ---- Files */
+
+bool source_charge(struct compose_source *source, size_t size_bytes)
+{
+    bool was_within = source->size_bytes <= PROJECT_BYTES_MAX;
+    source->size_bytes += size_bytes;
+    if (was_within && source->size_bytes > PROJECT_BYTES_MAX)
+        source_error(source, MODEL_PATH_ROOT, "the project expands to more than %zu MiB",
+                     PROJECT_BYTES_MAX >> 20);
+    return source->size_bytes <= PROJECT_BYTES_MAX;
+}
+
+bool source_charge_json(struct compose_source *source, const json_t *json)
+{
+    return source_charge(source, 0) &&
+           source_charge(source, json_dumpb(json, NULL, 0, JSON_ENCODE_ANY));
+}
+
+static int read_stream(FILE *stream, struct buf *text, struct error *error)
+{
+    char piece[4096];
+    size_t size_bytes = 0;
+    while ((size_bytes = fread(piece, 1, sizeof(piece), stream)) > 0) {
+        buf_append(text, piece, size_bytes);
+        if (text->size_bytes > SOURCE_FILE_BYTES_MAX)
+            return error_set(error, ERROR_LIMIT, "the standard input is larger than %zu bytes",
+                             SOURCE_FILE_BYTES_MAX);
+    }
+    return ferror(stream) ? error_set(error, ERROR_IO, "cannot read the standard input") : 0;
+}
+
+bool source_read(struct compose_source *source, const char *name, const struct model_path *path,
+                 struct buf *text)
+{
+    struct error error = ERROR_INIT;
+    if (!source_charge(source, 0))
+        return false;
+    int result = strcmp(name, "-") == 0
+                     ? read_stream(source->in, text, &error)
+                     : file_read(AT_FDCWD, name, 0, SOURCE_FILE_BYTES_MAX, text, &error);
+    if (result == 0 && utf8_valid_bytes(bytes_of_buf(text)) != text->size_bytes)
+        result = error_set(&error, ERROR_INVALID, "%s is not encoded in UTF-8", name);
+    if (result < 0)
+        source_error(source, path, "%s", error.message);
+    return result == 0 && source_charge(source, text->size_bytes);
+}
+
+/* Returns the path relative to the working directory, if the file is below that. */
+static const char *short_name(const struct compose_source *source, const char *name)
+{
+    size_t length = strlen(source->working_directory);
+    bool is_below = string_has_prefix(name, source->working_directory) && name[length] == '/';
+    return is_below ? name + length + 1 : name;
+}
+
+const struct source_file *source_parse(struct compose_source *source, const char *name,
+                                       const struct model_path *path)
+{
+    static const char *const tags[] = {"!reset", "!override", NULL};
+    struct buf text = BUF_INIT;
+    struct error error = ERROR_INIT;
+    struct source_file file = {.name = NULL};
+    for (size_t i = 0; i < source->files_count; i++)
+        if (strcmp(source->files[i]->name, short_name(source, name)) == 0)
+            return source->files[i];
+    if (source->files_count == FILES_MAX) {
+        source_error(source, path, "a project can have at most %d Compose files", FILES_MAX);
+    } else if (source_read(source, name, path, &text)) {
+        if (model_documents_parse_modern(bytes_of_string(buf_text(&text)), &MODEL_LIMITS_DEFAULT,
+                                         tags, &file.documents, &error) == 0)
+            file.name = mem_strdup(short_name(source, name));
+        else
+            source_error(source, path, "%s:%s", short_name(source, name), error.message);
+    }
+    buf_fini(&text);
+    if (file.name == NULL)
+        return NULL;
+    MEM_GROW(source->files, source->files_count, source->files_capacity);
+    source->files[source->files_count] = mem_dup(&file, sizeof(file));
+    return source->files[source->files_count++];
+}
+
+/* ---- Values from variables */
+
+void source_mark_private(struct compose_source *source, const char *text)
+{
+    if (text[0] != '\0')
+        put(source->private_texts, text, json_null());
+}
+
+bool source_is_private(const struct compose_source *source, const char *text)
+{
+    return has_key(source->private_texts, text);
+}
+
+void source_inherit_privacy(struct compose_source *source, const char *whole, const char *part)
+{
+    const char *value = NULL;
+    json_t *unused = NULL;
+    if (!source_is_private(source, whole))
+        return;
+    json_object_foreach(source->variable_values, value, unused)
+    {
+        /* Splitting a command may have cut a value into words, or removed its quotes. */
+        bool is_altered = strpbrk(value, " \t\r\n\\'\"") != NULL && strstr(whole, value) != NULL;
+        if (is_altered || strstr(part, value) != NULL) {
+            source_mark_private(source, part);
+            return;
+        }
+    }
+}

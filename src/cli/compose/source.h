@@ -1,0 +1,72 @@
+/* What both stages know about the files of a project: where each field was written, which values
+ * came from variables, and which messages have been printed. */
+#ifndef SHOAL_COMPOSE_SOURCE_H
+#define SHOAL_COMPOSE_SOURCE_H
+
+#include "compose/project.h"
+#include "model/encoding/yaml_reader.h"
+#include "tree.h"
+
+/* Maximum size of one file, and of one value after interpolation. */
+#define SOURCE_FILE_BYTES_MAX ((size_t)1 << 20)
+
+/* The path of an entry of a top-level section. */
+#define SECTION_PATH(section, name) MODEL_PATH_KEY(MODEL_PATH_KEY(MODEL_PATH_ROOT, section), name)
+#define SERVICE_PATH(name)          SECTION_PATH("services", name)
+
+struct source_file {
+    char *name; /* For messages. */
+    struct model_documents documents;
+};
+
+/* A set is a JSON object whose values are null. */
+struct compose_source {
+    const char *(*environment)(const char *name);
+    FILE *in, *err;
+    char *working_directory;
+    char *project_name; /* NULL until it is known. */
+    struct source_file **files;
+    size_t files_count, files_capacity;
+    /* The document that is being read. Without one, messages search all files for their field. */
+    const struct source_file *file;
+    const struct model_document *document;
+    size_t size_bytes; /* The total that `source_charge` has counted. */
+    size_t errors_count;
+    json_t *messages;        /* The set of printed messages. */
+    json_t *variable_values; /* The set of values that interpolation has inserted. */
+    json_t *private_texts;   /* The set of strings that contain such a value. */
+    json_t *local_paths;     /* The set of paths that were relative to a project or to "~". */
+    json_t *kept;            /* Values that `struct compose_project` points into. */
+};
+
+struct compose_source *source_new(const struct compose_options *options);
+void source_free(struct compose_source *source);
+
+/* Reports an error, which makes the current stage fail. Returns NULL. */
+json_t *source_error(struct compose_source *source, const struct model_path *path,
+                     const char *format, ...) __attribute__((format(printf, 3, 4)));
+void source_note(struct compose_source *source, const struct model_path *path, const char *format,
+                 ...) __attribute__((format(printf, 3, 4)));
+
+/* Counts bytes against the limit for the whole project, which bounds whatever multiplies its input:
+ * aliases, variables, `include`, `extends` and port ranges. Reports an error and returns false at
+ * the limit. */
+bool source_charge(struct compose_source *source, size_t size_bytes);
+bool source_charge_json(struct compose_source *source, const json_t *json);
+
+/* Appends a UTF-8 file to `text`. "-" is the standard input. Errors are reported at `path`. */
+bool source_read(struct compose_source *source, const char *name, const struct model_path *path,
+                 struct buf *text);
+/* Reads a Compose file, which `source` owns. Returns NULL after reporting an error at `path`. */
+const struct source_file *source_parse(struct compose_source *source, const char *name,
+                                       const struct model_path *path);
+
+/* Takes ownership of `value`, and returns it. It lives as long as `source`. */
+json_t *source_keep(struct compose_source *source, json_t *value);
+
+/* Records that `part`, which was cut from `whole`, is private if it has a variable's value. */
+void source_inherit_privacy(struct compose_source *source, const char *whole, const char *part);
+void source_mark_private(struct compose_source *source, const char *text);
+bool source_is_private(const struct compose_source *source, const char *text);
+
+#endif
