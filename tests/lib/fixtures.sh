@@ -62,7 +62,7 @@ then_clean() { await_no_pods m1; }
 reset_spare() {
     machine_power_off m6
     _machine_wait_gone m6
-    rm -rf -- "$(machine_dir m6)/disk/var-lib-shoal"
+    rm -rf -- "$(machine_dir m6)"/disk/{var-lib-shoal,var-log}
     machine_power_on m6
 }
 

@@ -367,8 +367,11 @@ START_TEST(tails_reach_across_files)
             fprintf(out, "a line that is rather long, number %u\n", number++);
         fclose(out);
     }
-    int fd = log_files_open_tail(path, tails[_i].tail);
+    struct log_tail tail;
+    int fd = log_files_open_tail(path, tails[_i].tail, &tail);
     ck_assert_int_ge(fd, 0);
+    while (tail.lines > 0)
+        log_files_seek_tail(path, &fd, &tail);
     unsigned expected = tails[_i].first;
     while (fd >= 0) {
         FILE *in = fdopen(dup(fd), "r");

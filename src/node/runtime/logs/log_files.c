@@ -12,7 +12,7 @@
 #include "cri_format.h"
 
 #define TRIES_MAX   8
-#define BLOCK_BYTES 65536
+#define BLOCK_BYTES 32768
 
 /* Opens a log file by rotation number: 0 is the current file, 1 the previous one, and so on. */
 static int open_number(const char *path, unsigned number)
@@ -97,73 +97,60 @@ int log_files_open_next(const char *path, int fd)
     return -1;
 }
 
-/* A backward search for the start of the last lines. A line consists of any number of partial
- * records and a full one; the last line of a log may lack the full one. */
-struct tail {
-    uint64_t lines; /* Line starts that remain to be passed. */
-    bool has_record;
-    off_t record_end; /* Of the record that is examined next. */
-};
-
-/* Examines the record that starts at `offset`. Returns true if the tail begins right after it. */
-static bool precedes_tail(struct tail *tail, const char *record, size_t size_bytes, off_t offset)
+int log_files_open_tail(const char *path, uint64_t lines, struct log_tail *ret_tail)
 {
-    if (tail->has_record && !log_record_is_partial(record, size_bytes) && --tail->lines == 0)
-        return true;
-    tail->has_record = true;
-    tail->record_end = offset;
-    return false;
+    int fd = open_number(path, 0);
+    if (fd < 0) /* The shim is rotating the files. */
+        fd = open_number(path, 1);
+    if (fd < 0)
+        return -1;
+    off_t end = lseek(fd, 0, SEEK_END);
+    *ret_tail = (struct log_tail){.lines = lines, .unread_bytes = end, .record_end = end};
+    return fd;
 }
 
-/* Returns true if the tail begins in this file, at `tail->record_end`. */
-static bool find_tail(int fd, struct tail *tail)
+/* Examines the records that start in the last unread block. */
+static void search_block(int fd, struct log_tail *tail)
 {
     char block[BLOCK_BYTES + LOG_RECORD_EXTRA_MAX]; /* With the head of the last record. */
-    off_t end = tail->record_end = lseek(fd, 0, SEEK_END);
-    for (off_t start = 0; end > 0; end = start) {
-        start = end > BLOCK_BYTES ? end - BLOCK_BYTES : 0;
-        size_t left = (size_t)(end - start);
-        ssize_t count = pread(fd, block, left + LOG_RECORD_EXTRA_MAX, start);
-        if (count < (ssize_t)left)
-            return false;
-        for (const char *newline = block; newline != NULL;) {
-            newline = memrchr(block, '\n', left);
-            left = newline != NULL ? (size_t)(newline - block) : 0;
-            size_t at = newline != NULL ? left + 1 : 0;
-            bool is_record =
-                (newline != NULL || start == 0) && start + (off_t)at < tail->record_end;
-            if (is_record && precedes_tail(tail, block + at, (size_t)count - at, start + (off_t)at))
-                return true;
-        }
+    off_t start = tail->unread_bytes > BLOCK_BYTES ? tail->unread_bytes - BLOCK_BYTES : 0;
+    size_t left = (size_t)(tail->unread_bytes - start);
+    ssize_t count = pread(fd, block, left + LOG_RECORD_EXTRA_MAX, start);
+    tail->unread_bytes = start;
+    if (count < (ssize_t)left)
+        return;
+    for (const char *newline = block; newline != NULL;) {
+        newline = memrchr(block, '\n', left);
+        left = newline != NULL ? (size_t)(newline - block) : 0;
+        size_t at = newline != NULL ? left + 1 : 0;
+        if ((newline == NULL && start > 0) || start + (off_t)at >= tail->record_end)
+            continue;
+        if (tail->has_record && !log_record_is_partial(block + at, (size_t)count - at) &&
+            --tail->lines == 0)
+            return;
+        tail->has_record = true;
+        tail->record_end = start + (off_t)at;
     }
-    return false;
 }
 
-int log_files_open_tail(const char *path, uint64_t lines)
+void log_files_seek_tail(const char *path, int *fd, struct log_tail *tail)
 {
-    int oldest = oldest_number(path);
-    if (oldest < 0) {
-        errno = ENOENT;
-        return -1;
+    if (tail->unread_bytes > 0) {
+        search_block(*fd, tail);
+        (void)lseek(*fd, tail->record_end, SEEK_SET);
+        return;
     }
-    if (lines == 0) {
-        int fd = open_number(path, 0);
-        if (fd >= 0)
-            (void)lseek(fd, 0, SEEK_END);
-        return fd;
+    int number = number_of(path, *fd);
+    int older = number < 0 ? -1 : open_number(path, (unsigned)number + 1);
+    if (older < 0) {
+        tail->lines = 0; /* The log is shorter. */
+    } else if (same_file(*fd, older)) {
+        close(older); /* The files were rotated just now; try again. */
+    } else {
+        close(*fd);
+        *fd = older;
+        tail->unread_bytes = tail->record_end = lseek(older, 0, SEEK_END);
     }
-    struct tail tail = {.lines = lines};
-    for (int number = 0; number <= oldest; number++) {
-        int fd = open_number(path, (unsigned)number);
-        if (fd < 0)
-            continue;
-        if (find_tail(fd, &tail)) {
-            (void)lseek(fd, tail.record_end, SEEK_SET);
-            return fd;
-        }
-        close(fd);
-    }
-    return log_files_open_oldest(path);
 }
 
 /* Copies the text of the log record in `line` to `ret_line`, unless the text is blank. */

@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #define LOG_FILES_MAX 1000
 
@@ -12,9 +13,21 @@
 int log_files_open_oldest(const char *path);
 /* Opens the file that follows `fd`. Fails with ENOENT if `fd` is the current file. */
 int log_files_open_next(const char *path, int fd);
-/* Opens the file in which the last `lines` lines begin and seeks to them. Fails like
+
+/* A backward search for the start of the last lines. A line consists of any number of partial
+ * records and a full one; the last line of a log may lack the full one. */
+struct log_tail {
+    uint64_t lines; /* Line starts that remain to be passed; 0 once the search is complete. */
+    bool has_record;
+    off_t unread_bytes; /* Of the current file. */
+    off_t record_end;   /* Of the record that is examined next. */
+};
+/* Opens the newest file at its end, and begins a search for the last `lines` lines. Fails like
  * log_files_open_oldest(). */
-int log_files_open_tail(const char *path, uint64_t lines);
+int log_files_open_tail(const char *path, uint64_t lines, struct log_tail *ret_tail);
+/* Searches one block, and may replace `*fd` with an older file. Once the search is complete, `*fd`
+ * is at the first of the lines. */
+void log_files_seek_tail(const char *path, int *fd, struct log_tail *tail);
 
 /* Maximum size of the last log line. It goes into the pod status, which is sent to every peer. */
 #define LOG_LAST_LINE_BYTES_MAX 160

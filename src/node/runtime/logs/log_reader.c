@@ -28,6 +28,7 @@ struct runtime_log {
     uint32_t attempt;
     uint32_t newest_attempt; /* When the log was opened. */
     int fd;                  /* -1 until a file is open. */
+    struct log_tail tail;
     struct runtime_log_options options;
     void (*on_more)(void *user);
     void *user;
@@ -113,14 +114,14 @@ static void watch_directory(struct runtime_log *log)
 }
 
 /* Opens an attempt's log at its tail. A log that appears later is read from its beginning. */
-static int open_attempt(const struct runtime_log *log, uint32_t attempt)
+static int open_attempt(struct runtime_log *log, uint32_t attempt)
 {
     char path[RUNTIME_PATH_BYTES_MAX];
     log_path(log, attempt, path);
     bool is_first = log->fd < 0 && attempt == log->attempt;
     bool has_tail = is_first || (log->options.all_attempts && attempt <= log->newest_attempt);
     return has_tail && log->options.tail_lines >= 0
-               ? log_files_open_tail(path, (uint64_t)log->options.tail_lines)
+               ? log_files_open_tail(path, (uint64_t)log->options.tail_lines, &log->tail)
                : log_files_open_oldest(path);
 }
 
@@ -386,6 +387,13 @@ int runtime_log_read(struct runtime_log *log, struct buf *out, size_t size_bytes
         if (read_bytes >= size_bytes_max) {
             *ret_state = RUNTIME_LOG_MORE;
             return 0;
+        }
+        if (log->tail.lines > 0) {
+            char path[RUNTIME_PATH_BYTES_MAX];
+            log_path(log, log->attempt, path);
+            log_files_seek_tail(path, &log->fd, &log->tail);
+            read_bytes += READ_BYTES;
+            continue;
         }
         /* Check before reading, so that output written before the exit is not missed. */
         bool finished = is_finished(log);
