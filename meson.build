@@ -72,9 +72,9 @@ modules = [
   'node/network', 'node/http',
   'node/registry', 'node/build', 'node/device', 'node/repository', 'node/volume',
   'ingress/routing', 'ingress',
-  'api',
+  'dashboard', 'api',
   'agent',
-  'dashboard', 'cli/compose', 'cli',
+  'cli/compose', 'cli',
   'sim',
   'cmd',
 ]

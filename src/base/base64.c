@@ -99,3 +99,19 @@ void base64url_encode(struct bytes data, struct buf *text)
         buf_append_byte(text, *at == '+' ? (uint8_t)'-' : *at == '/' ? (uint8_t)'_' : (uint8_t)*at);
     buf_fini(&padded);
 }
+
+bool base64url_decode(const char *text, size_t length, struct buf *data)
+{
+    struct buf plain = BUF_INIT;
+    for (size_t i = 0; i < length; i++)
+        buf_append_byte(&plain, text[i] == '-'   ? (uint8_t)'+'
+                                : text[i] == '_' ? (uint8_t)'/'
+                                                 : (uint8_t)text[i]);
+    while (plain.size_bytes % 4 != 0)
+        buf_append_byte(&plain, '=');
+    bool valid = base64_is_valid(buf_text(&plain));
+    if (valid)
+        base64_decode(buf_text(&plain), data);
+    buf_fini(&plain);
+    return valid;
+}

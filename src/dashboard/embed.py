@@ -17,6 +17,5 @@ with open(output, "w", encoding="ascii") as out:
             out.write(",".join(str(byte) for byte in packed[start : start + 32]) + ",\n")
         out.write("};\n")
         base = os.path.basename(name)
-        path = "/" if base == "index.html" else f"/{base}"
-        entries.append(f'    {{"{path}", "{TYPES[os.path.splitext(base)[1]]}", file_{number}, {len(packed)}}},\n')
+        entries.append(f'    {{"{base}", "{TYPES[os.path.splitext(base)[1]]}", file_{number}, {len(packed)}}},\n')
     out.write("\nconst struct dashboard_file dashboard_files[] = {\n" + "".join(entries) + "    {0, 0, 0, 0},\n};\n")

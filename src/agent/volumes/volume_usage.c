@@ -1,5 +1,7 @@
 #include "volume_usage.h"
 
+#include <sys/statvfs.h>
+
 #include "agent_internal.h"
 #include "base/assert.h"
 #include "base/memory.h"
@@ -21,6 +23,7 @@ struct volume_usage {
     struct agent *agent;
     boot_ms_t until_boot_ms;
     json_t *volumes, *discarded, *replicated;
+    json_t *filesystem;
     uint64_t available_bytes;
     void (*done)(void *user, json_t *volumes);
     void *user;
@@ -72,6 +75,16 @@ static bool add_replica(void *context, const struct replica *replica)
     return true;
 }
 
+/* Returns a new object with the figures that df shows, or NULL if they are unknown. */
+static json_t *describe_filesystem(const char *path)
+{
+    struct statvfs disk;
+    if (statvfs(path, &disk) != 0 || disk.f_blocks == 0)
+        return NULL;
+    return json_pack("{s:I, s:I}", "capacityBytes", (json_int_t)(disk.f_blocks * disk.f_frsize),
+                     "usedBytes", (json_int_t)((disk.f_blocks - disk.f_bfree) * disk.f_frsize));
+}
+
 static void work(uv_work_t *request)
 {
     struct volume_usage *volume_usage = request->data;
@@ -80,6 +93,7 @@ static void work(uv_work_t *request)
     (void)volume_each(data_dir, add_volume, volume_usage, &ignored);
     replica_each(data_dir, add_replica, volume_usage->replicated);
     volume_usage->available_bytes = volume_available_bytes(data_dir);
+    volume_usage->filesystem = describe_filesystem(data_dir);
     (void)volume_each_discarded(data_dir, add_discarded, volume_usage, &ignored);
 }
 
@@ -106,10 +120,12 @@ static void on_worked(uv_work_t *request, int status)
         if (!add_state(volume_usage->agent, json_array_get(volume_usage->volumes, i - 1)))
             (void)json_array_remove(volume_usage->volumes, i - 1);
     volume_usage->done(volume_usage->user,
-                       json_pack("{s:s, s:o, s:o, s:o, s:I}", "node", volume_usage->agent->name,
-                                 "volumes", volume_usage->volumes, "discarded",
-                                 volume_usage->discarded, "replicated", volume_usage->replicated,
-                                 "availableBytes", (json_int_t)volume_usage->available_bytes));
+                       json_pack("{s:s, s:o, s:o, s:o, s:I, s:o*}", "node",
+                                 volume_usage->agent->name, "volumes", volume_usage->volumes,
+                                 "discarded", volume_usage->discarded, "replicated",
+                                 volume_usage->replicated, "availableBytes",
+                                 (json_int_t)volume_usage->available_bytes, "filesystem",
+                                 volume_usage->filesystem));
     mem_free(volume_usage);
 }
 

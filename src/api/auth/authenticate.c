@@ -11,6 +11,7 @@
 #include "api/token.h"
 #include "authorize.h"
 #include "base/ascii.h"
+#include "base/base64.h"
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/json_text.h"
@@ -20,6 +21,8 @@
 #include "model/object/owner.h"
 #include "rbac.h"
 #include "seal/digest.h"
+#include "server/route.h"
+#include "sessions.h"
 
 /* ---- The credential table */
 
@@ -121,7 +124,8 @@ void credentials_on_change(struct api *api, struct bytes key)
         key.size_bytes > strlen(accounts) && memcmp(key.data, accounts, strlen(accounts)) == 0;
     if (is_credential)
         api->credentials.known = false;
-    if (rbac_note(api, key) || is_credential || is_account)
+    if (rbac_note(api, key) || is_credential || is_account ||
+        bytes_have_prefix(key, SESSION_PREFIX))
         api->credentials.changed = true;
     uint64_t hash = hash64(key.data, key.size_bytes, 0);
     for (const struct api_connection *at = api->connections; at != NULL; at = at->next)
@@ -320,13 +324,30 @@ void access_promote(struct api *api, struct access_user *user)
     }
 }
 
-static bool find_bearer(struct api *api, const char *authorization, struct access_user *user)
+void access_read_token(const struct request *request, struct buf *token)
 {
     static const char scheme[] = "Bearer ";
-    if (strncasecmp(authorization, scheme, strlen(scheme)) != 0)
-        return false;
-    const char *token = authorization + strlen(scheme);
-    return access_find_token(api, token + strspn(token, " "), user);
+    const char *header = buf_text(&request->authorization);
+    const char *offered = strstr(buf_text(&request->subprotocols), ACCESS_TOKEN_SUBPROTOCOL);
+    if (strncasecmp(header, scheme, strlen(scheme)) == 0) {
+        header += strlen(scheme);
+        buf_append_text(token, header + strspn(header, " "));
+    } else if (header[0] == '\0' && offered != NULL && request->websocket_key.size_bytes > 0) {
+        offered += strlen(ACCESS_TOKEN_SUBPROTOCOL);
+        (void)base64url_decode(offered, strcspn(offered, ", \t"), token);
+    }
+}
+
+static void authenticate_bearer(struct api_connection *connection)
+{
+    struct buf token = BUF_INIT;
+    access_read_token(&connection->request, &token);
+    if (string_has_prefix(buf_text(&token), SESSION_TOKEN_PREFIX))
+        (void)session_find_user(connection->api, &connection->request, buf_text(&token),
+                                &connection->user);
+    else if (token.size_bytes > 0)
+        (void)access_find_token(connection->api, buf_text(&token), &connection->user);
+    buf_fini(&token);
 }
 
 /* Implements `kubectl --as`. `access_allows` rejects users who may not impersonate. */
@@ -364,7 +385,7 @@ void access_authenticate(struct api_connection *connection)
     *user = (struct access_user){.role = ACCESS_NOBODY};
     connection->impersonating = false;
     if (connection->transport.needs_auth)
-        (void)find_bearer(connection->api, buf_text(&request->authorization), user);
+        authenticate_bearer(connection);
     else if (connection->from_peer)
         authenticate_peer(connection);
     else
@@ -376,12 +397,20 @@ void access_authenticate(struct api_connection *connection)
 
 /* ---- Credentials that are revoked or expire during a request */
 
+/* Logging out and using a login link end the request's own token, and still need a response. */
+static bool is_revocable(const struct api_connection *connection)
+{
+    const struct route *route = connection->request.route;
+    return connection->busy && connection->transport.needs_auth &&
+           (route == NULL || (route->handle != session_create && route->handle != session_delete));
+}
+
 boot_ms_t access_due(const struct api_connection *connection)
 {
     const struct api *api = connection->api;
     wall_ms_t ends_wall_ms = connection->user.ends_wall_ms;
     struct instant now = api->host.now(api->host.context);
-    if (!connection->busy || !connection->transport.needs_auth)
+    if (!is_revocable(connection))
         return BOOT_MS_NEVER;
     if (api->credentials.changed || (ends_wall_ms != 0 && ends_wall_ms <= now.wall_ms))
         return now.boot_ms;
@@ -394,8 +423,7 @@ bool access_lost(struct api_connection *connection)
     wall_ms_t ends_wall_ms = connection->user.ends_wall_ms;
     const struct api *api = connection->api;
     bool ended = ends_wall_ms != 0 && ends_wall_ms <= api->host.now(api->host.context).wall_ms;
-    if (!connection->busy || !connection->transport.needs_auth ||
-        (!api->credentials.changed && !ended))
+    if (!is_revocable(connection) || (!api->credentials.changed && !ended))
         return false;
     access_authenticate(connection);
     return !access_is_allowed(connection);

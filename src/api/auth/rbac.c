@@ -399,3 +399,35 @@ bool rbac_find_outside(struct api *api, const struct access_user *account,
         core_each_object(core, ROLE_BINDINGS, compare_binding, &comparison);
     return key->size_bytes > 0;
 }
+
+/* ---- The namespaces of a user */
+
+struct namespace_search {
+    struct api *api;
+    const struct access_user *user;
+    json_t *names;
+};
+
+/* Bindings are visited in key order, so those of one namespace are adjacent. */
+static bool add_namespace(void *context, const struct core_object *object)
+{
+    const struct namespace_search *search = context;
+    const json_t *binding = rbac_parsed(search->api, object);
+    const char *name = field_text(binding, "metadata.namespace");
+    const char *own = search->user->namespace_name;
+    const char *last =
+        json_string_value(json_array_get(search->names, json_array_size(search->names) - 1));
+    if (strcmp(name, own) != 0 && (last == NULL || strcmp(name, last) != 0) &&
+        names(binding, search->user, own[0] != '\0' ? SUBJECTS_EVERYONE : SUBJECTS_ALL))
+        (void)json_array_append_new(search->names, json_string(name));
+    return true;
+}
+
+json_t *rbac_namespaces(struct api *api, const struct access_user *user)
+{
+    struct namespace_search search = {.api = api, .user = user, .names = json_array()};
+    if (user->namespace_name[0] != '\0')
+        (void)json_array_append_new(search.names, json_string(user->namespace_name));
+    core_each_object(api->host.core, ROLE_BINDINGS, add_namespace, &search);
+    return search.names;
+}

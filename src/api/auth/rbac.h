@@ -15,6 +15,9 @@ bool rbac_permits(struct api *api, const struct access_user *user,
  * O(bindings). */
 bool rbac_find_outside(struct api *api, const struct access_user *account,
                        const char *namespace_name, const struct access_user *user, struct buf *key);
+/* Returns a new array of the user's own namespace and those in which a RoleBinding applies to the
+ * user. O(bindings). */
+json_t *rbac_namespaces(struct api *api, const struct access_user *user);
 /* Invalidates the cache for a changed object. Returns false if it is not an RBAC object. */
 bool rbac_note(struct api *api, struct bytes key);
 

@@ -11,24 +11,6 @@
 /* Maximum length of an accepted token. Issued tokens are shorter, since names are limited. */
 #define TOKEN_BYTES_MAX 8192
 
-/* ---- base64url without padding (RFC 7515, section 2) */
-
-static bool decode(const char *text, size_t length, struct buf *data)
-{
-    struct buf plain = BUF_INIT;
-    for (size_t i = 0; i < length; i++)
-        buf_append_byte(&plain, text[i] == '-'   ? (uint8_t)'+'
-                                : text[i] == '_' ? (uint8_t)'/'
-                                                 : (uint8_t)text[i]);
-    while (plain.size_bytes % 4 != 0)
-        buf_append_byte(&plain, '=');
-    bool valid = base64_is_valid(buf_text(&plain));
-    if (valid)
-        base64_decode(buf_text(&plain), data);
-    buf_fini(&plain);
-    return valid;
-}
-
 /* ---- Signature */
 
 static void sign(const struct wire_ring_key *authority, struct bytes text,
@@ -94,10 +76,10 @@ json_t *token_open(const struct wire_ring_key *authority, const char *text)
     if (second == NULL || strlen(text) > TOKEN_BYTES_MAX)
         return NULL;
     sign(authority, (struct bytes){(const uint8_t *)text, (size_t)(second - text)}, mac);
-    if (decode(second + 1, strlen(second + 1), &data) && data.size_bytes == sizeof(mac) &&
+    if (base64url_decode(second + 1, strlen(second + 1), &data) && data.size_bytes == sizeof(mac) &&
         seal_mac_equal(data.data, mac)) {
         buf_clear(&data);
-        if (decode(first + 1, (size_t)(second - first - 1), &data))
+        if (base64url_decode(first + 1, (size_t)(second - first - 1), &data))
             payload = json_loadb(buf_text(&data), data.size_bytes, 0, NULL);
     }
     buf_fini(&data);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "api/host/exec.h"
+#include "auth/sessions.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "http1/forward.h"
@@ -21,7 +22,7 @@ static bool is_withheld(const struct http1_field *field)
 {
     static const char *const prefixes[] = {"authorization", "impersonate-",    "shoal-",
                                            "host",          "accept-encoding", "x-forwarded-uri"};
-    static const char token[] = "base64url.bearer.authorization.k8s.io.";
+    static const char token[] = ACCESS_TOKEN_SUBPROTOCOL;
     for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
         size_t length = strlen(prefixes[i]);
         struct bytes name = field->name;

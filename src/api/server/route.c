@@ -5,7 +5,9 @@
 #include "admin/offsite.h"
 #include "admin/set_aside.h"
 #include "auth/authorize.h"
+#include "auth/sessions.h"
 #include "bootstrap.h"
+#include "dashboard.h"
 #include "events/events.h"
 #include "failures.h"
 #include "floating/floating.h"
@@ -38,6 +40,8 @@ static const struct route routes[] = {
     {HTTP1_GET, "/readyz", health_handle, NULL, RULE_PUBLIC},
     {HTTP1_GET, "/readyz/traffic", traffic_handle, NULL, RULE_PUBLIC},
     {HTTP1_GET, "/version", version_handle, NULL, RULE_PUBLIC},
+    {HTTP1_GET, "/dashboard", dashboard_handle, NULL, RULE_PUBLIC},
+    {HTTP1_GET, "/dashboard/{name}", dashboard_handle, NULL, RULE_PUBLIC},
     {HTTP1_GET, "/metrics", metrics_handle, NULL, RULE_NODE_METRICS},
     {HTTP1_GET, "/metrics/cadvisor", metrics_pods_handle, NULL, RULE_NODE_METRICS},
     {HTTP1_GET, "/api", core_versions_handle, NULL, RULE_AUTHENTICATED},
@@ -103,6 +107,9 @@ static const struct route routes[] = {
     {HTTP1_GET, "/shoal/v1/requests/here", requests_local, NULL, RULE_CLUSTER_VIEWER_OR_NODE},
     {HTTP1_POST, "/shoal/v1/roster/reset", roster_reset_handle, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/servers", servers_handle, NULL, RULE_VIEWER},
+    {HTTP1_GET, SESSION_PATH, session_get, NULL, RULE_AUTHENTICATED},
+    {HTTP1_POST, SESSION_PATH, session_create, NULL, RULE_AUTHENTICATED},
+    {HTTP1_DELETE, SESSION_PATH, session_delete, NULL, RULE_AUTHENTICATED},
     {HTTP1_GET, "/shoal/v1/set-aside", set_aside_list, NULL, RULE_OWNER},
     {HTTP1_POST, "/shoal/v1/set-aside", set_aside_restore, NULL, RULE_OWNER},
     {HTTP1_DELETE, "/shoal/v1/set-aside", set_aside_discard, NULL, RULE_OWNER},

@@ -1,56 +1,96 @@
+// The frame of the page: navigation, the namespace filter and the user.
 import { render } from 'preact';
-import { signal } from '@preact/signals';
-import { Apply } from './apply.js';
-import { CommandOutput } from './commands.js';
-import { html } from './components.js';
-import { Events } from './events.js';
-import { Gossip } from './gossip.js';
-import { Jobs } from './jobs.js';
-import { NodeDetails } from './node.js';
-import { Overview } from './overview.js';
-import { PipelineRun } from './pipeline_run.js';
-import { Pipelines } from './pipelines.js';
-import { Pod } from './pod.js';
-import { connection, watchCluster } from './store.js';
-import { pollUsage } from './usage.js';
-import { Workload } from './workload.js';
+import { effect, signal } from '@preact/signals';
+import { ActionResult } from './actions.js';
+import { logOut, token } from './api.js';
+import { Logo } from './components.js';
+import { html, orElse } from './known.js';
+import { can, canCall, chooseNamespace, connected, keepSession, scope, session } from './session.js';
+import { all, changeView } from './store.js';
+import { Apply, canApply } from './views/apply.js';
+import { Configuration } from './views/configuration.js';
+import { CREDENTIALS_PATH, Credentials } from './views/credentials.js';
+import { Events } from './views/events.js';
+import { GOSSIP_PATH, Gossip } from './views/gossip.js';
+import { Images } from './views/images.js';
+import { Jobs } from './views/jobs.js';
+import { Login, followLoginLink } from './views/login.js';
+import { NodeDetails } from './views/node.js';
+import { ObjectDetails } from './views/object.js';
+import { Overview } from './views/overview.js';
+import { PipelineRun } from './views/pipeline_run.js';
+import { Pipelines } from './views/pipelines.js';
+import { Pod } from './views/pod.js';
+import { Services } from './views/services.js';
+import { Volume, Volumes } from './views/volumes.js';
+import { Workload } from './views/workload.js';
 
-// Maps the first segment of a route, such as '#/pod/default/web-0', to its view.
-const pages = {
-  '': () => html`<${Overview} />`,
-  workload: (kind, namespace, name) => html`<${Workload} key=${name} kind=${kind} namespace=${namespace} name=${name} />`,
-  pod: (namespace, name) => html`<${Pod} key=${name} namespace=${namespace} name=${name} />`,
-  node: (name) => html`<${NodeDetails} key=${name} name=${name} />`,
-  jobs: () => html`<${Jobs} />`,
-  pipelines: () => html`<${Pipelines} />`,
-  run: (namespace, name, selected) => html`<${PipelineRun} key=${name} namespace=${namespace} name=${name} selected=${selected} />`,
-  events: () => html`<${Events} />`,
-  gossip: () => html`<${Gossip} />`,
-  apply: () => html`<${Apply} />`,
-};
-const tabs = [['', 'Overview'], ['jobs', 'Jobs'], ['pipelines', 'Pipelines'], ['events', 'Events'], ['gossip', 'Gossip'], ['apply', 'Apply']];
-const route = signal(location.hash);
-// Selecting another step of the same run keeps the scroll position.
+const lists = (...resources) => () => resources.some((resource) => can('list', resource));
+
+// The views, by the first segment of a route such as '#/pod/default/web-0'. The other segments are the view's `parameters`.
+// A view with a `title` is in the menu if `shown` returns true.
+const VIEWS = new Map(Object.entries({
+  '': { view: Overview, title: 'Overview', shown: () => true },
+  jobs: { view: Jobs, title: 'Jobs', shown: lists('jobs', 'cronjobs') },
+  pipelines: { view: Pipelines, title: 'Pipelines', shown: lists('pipelineruns') },
+  services: { view: Services, title: 'Services', shown: lists('services', 'ingresses') },
+  volumes: { view: Volumes, title: 'Volumes', shown: lists('persistentvolumeclaims') },
+  images: { view: Images, title: 'Images', shown: lists('pods') },
+  configuration: { view: Configuration, title: 'Configuration', shown: lists('configmaps', 'secrets') },
+  events: { view: Events, title: 'Events', shown: lists('events') },
+  gossip: { view: Gossip, title: 'Gossip', shown: () => canCall('get', GOSSIP_PATH) },
+  credentials: { view: Credentials, title: 'Credentials', shown: () => canCall('get', CREDENTIALS_PATH) },
+  apply: { view: Apply, title: 'Apply', shown: canApply },
+  workload: { view: Workload, parameters: ['kind', 'namespace', 'name'] },
+  object: { view: ObjectDetails, parameters: ['kind', 'namespace', 'name'] },
+  pod: { view: Pod, parameters: ['namespace', 'name'] },
+  volume: { view: Volume, parameters: ['namespace', 'name'] },
+  run: { view: PipelineRun, parameters: ['namespace', 'name', 'selected'] },
+  node: { view: NodeDetails, parameters: ['name'] },
+}));
+
+// Selecting another step of the same run stays on the page.
 const pageOf = (hash) => (hash.startsWith('#/run/') ? hash.split('/').slice(0, 4).join('/') : hash);
+followLoginLink();
+const route = signal(location.hash);
 addEventListener('hashchange', () => {
+  followLoginLink();
   if (pageOf(route.value) !== pageOf(location.hash)) scrollTo(0, 0);
   route.value = location.hash;
+  changeView();
 });
 
-const notices = {
-  disconnected: 'The agent is not responding. Reconnecting…',
-  expired: 'This session has expired. Run shoal dashboard again and open the new link.',
-};
-
-function App() {
-  const [page = '', ...rest] = route.value.replace(/^#\//, '').split('/').map(decodeURIComponent);
-  const view = pages[page] ?? pages[''];
-  return html`<nav class="top"><a class="brand" href="#/"><svg viewBox="0 0 32 20" aria-hidden="true"><path d="M1 10c6-10 16-10 22-2l7-6c-1 5-1 11 0 16l-7-6C17 20 7 20 1 10z"/></svg>Shoal</a>
-      ${tabs.map(([name, title]) => html`<a href=${`#/${name}`} aria-current=${name === page ? 'page' : undefined}>${title}</a>`)}</nav>
-    ${notices[connection.value] ? html`<p class="notice" role="alert">${notices[connection.value]}</p>` : ''}
-    <main>${connection.value === 'connecting' ? html`<p class="empty">Loading…</p>` : view(...rest)}</main><${CommandOutput} />`;
+function NamespaceFilter() {
+  const { clusterWide, namespaces } = session.value;
+  const listed = clusterWide && can('list', 'namespaces') ? orElse(() => all('namespaces').map(({ metadata }) => metadata.name), []) : namespaces;
+  const names = [...new Set([...listed, scope.value])].filter(Boolean).sort();
+  return html`<label class="filter"><small>Namespace</small><select aria-label="Namespace" disabled=${!clusterWide && names.length < 2}
+    onChange=${({ target }) => { chooseNamespace(target.value); changeView(); }}>
+    ${[...(clusterWide ? [''] : []), ...names].map((name) => html`<option key=${name} value=${name} selected=${name === scope.value}>${name || 'All namespaces'}</option>`)}</select></label>`;
 }
 
+function User() {
+  const { user, role, namespace, node, expires } = session.value;
+  return html`<footer title=${`The session ends at ${new Date(expires).toLocaleString()}.`}><div><b>${user.replace('system:serviceaccount:', '')}</b>
+    <small>${role === 'none' ? 'role bindings' : role}${namespace && ` in ${namespace}`} · via ${node}</small></div><button type="button" onClick=${logOut}>Log out</button></footer>`;
+}
+
+const Menu = ({ current }) => html`<nav>${[...VIEWS].filter(([, { shown }]) => shown?.()).map(([name, { title }]) =>
+  html`<a key=${name} href=${`#/${name}`} aria-current=${name === current ? 'page' : undefined}>${title}</a>`)}</nav>`;
+
+function View({ name, segments }) {
+  const { view, parameters = [] } = VIEWS.get(name) ?? VIEWS.get('');
+  return html`<${view} ...${Object.fromEntries(parameters.map((parameter, index) => [parameter, decodeURIComponent(segments[index] ?? '')]))} />`;
+}
+
+function App() {
+  if (!token.value) return html`<${Login} />`;
+  const notice = !connected.value && html`<p class="notice" role="alert">The node is not responding. Reconnecting…</p>`;
+  if (!session.value) return notice || html`<main><span class="unknown loading"><span>Loading…</span></span></main>`;
+  const [name, ...segments] = route.value.replace(/^#\//, '').split('/');
+  return html`<div class="frame"><aside class="sidebar"><a class="brand" href="#/"><${Logo} />Shoal</a><${NamespaceFilter} /><${Menu} current=${name} /><${User} /></aside>
+    <div>${notice}<main><${View} key=${pageOf(route.value)} name=${name} segments=${segments} /></main></div></div><${ActionResult} />`;
+}
+
+effect(() => { if (token.value) keepSession(); });
 render(html`<${App} />`, document.body);
-watchCluster();
-pollUsage();

@@ -1,9 +1,10 @@
 import uPlot from 'uplot';
 import { signal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
-import { Empty, Panel, html } from './components.js';
+import { Panel } from './components.js';
+import { html, known, unavailable } from './known.js';
 import { bytes, cores } from './model.js';
-import { loadHistory, samplesOf, total } from './usage.js';
+import { NOT_SAMPLED, historyOf, requestsOf, samplesOf, total } from './usage.js';
 
 const WINDOW_S = 300; // The minimum time range of a chart.
 const HEIGHT_PX = 150;
@@ -46,22 +47,19 @@ function Chart({ title, points, format }) {
   return html`<figure class="chart"><figcaption>${title} <b>${last ? format(last[1]) : ''}</b></figcaption><div ref=${container} aria-hidden="true"></div></figure>`;
 }
 
-// Charts the total usage of pods or nodes. History takes one request per object, so it is loaded only for a few objects.
+// Charts the total usage of the pods or nodes that `read` returns. History takes one request per object, so it is loaded only for a few.
 const HISTORY_OBJECTS_MAX = 10;
-export function Usage({ kind, objects, children }) {
-  const measured = objects.filter((object) => samplesOf(kind, object).length > 0);
-  const names = measured.length > HISTORY_OBJECTS_MAX ? '' : measured.map(({ metadata }) => metadata.name).sort().join();
-  useEffect(() => { if (names) for (const object of measured) loadHistory(kind, object).catch(() => {}); }, [names]);
-  const series = measured.map((object) => samplesOf(kind, object));
-  if (series.length === 0) return html`<${Panel} title="Usage"><${Empty}>No metrics yet. They are sampled every 15 seconds.<//><//>`;
-  return html`<${Panel} title="Usage"><div class="charts">
-    <${Chart} title="CPU (cores)" points=${total(series, 1)} format=${cores} />
-    <${Chart} title="Memory" points=${total(series, 2)} format=${bytes} />${children}</div><//>`;
-}
+export const Usage = ({ read, children }) => html`<${Panel} title="Usage"><div class="charts">${known(() => {
+  const measured = read().filter((object) => samplesOf(object).length > 0);
+  if (measured.length === 0) unavailable(NOT_SAMPLED);
+  const series = measured.map(measured.length > HISTORY_OBJECTS_MAX ? samplesOf : historyOf);
+  return html`<${Chart} title="CPU (cores)" points=${total(series, 1)} format=${cores} /><${Chart} title="Memory" points=${total(series, 2)} format=${bytes} />${children}`;
+})}</div><//>`;
 
 // Charts the requests that Services receive through Ingresses.
 export function Requests({ services }) {
-  const series = services.map((service) => samplesOf('services', service)).filter((samples) => samples.length > 0);
-  return series.length === 0 ? '' : html`<${Chart} title="Requests per second" points=${total(series, 1)} format=${cores} />
-    ${series.length === 1 ? html`<${Chart} title="Response time (ms)" points=${total(series, 2)} format=${cores} />` : ''}`;
+  const series = services.map(requestsOf).filter((samples) => samples.length > 0);
+  const busy = series.length === 1 ? series[0].filter(([, rate]) => rate > 0) : []; // Only requests have a response time.
+  return series.length > 0 && html`<${Chart} title="Requests per second" points=${total(series, 1)} format=${cores} />
+    ${busy.length > 0 && html`<${Chart} title="Response time (ms)" points=${total([busy], 2)} format=${cores} />`}`;
 }

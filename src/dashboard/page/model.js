@@ -15,7 +15,7 @@ export function bytes(number) {
   for (; number >= 1024 && index < units.length - 1; index++) number /= 1024;
   return `${number >= 10 || index === 0 ? Math.round(number) : number.toFixed(1)} ${units[index]}`;
 }
-export const cores = (number) => number.toFixed(number >= 10 ? 0 : number >= 1 ? 1 : number >= 0.1 || number === 0 ? 2 : 3);
+export const cores = (number) => number.toFixed(number >= 10 ? 0 : number >= 1 ? 1 : number >= 0.1 ? 2 : 3);
 
 export function duration(ms) {
   const seconds = Math.max(0, Math.floor(ms / 1000));
@@ -23,6 +23,10 @@ export function duration(ms) {
   if (seconds < 7200) return `${Math.floor(seconds / 60)} min`;
   return seconds < 172800 ? `${Math.floor(seconds / 3600)} h` : `${Math.floor(seconds / 86400)} days`;
 }
+
+export const counted = (count, noun) => `${count} ${noun}${count === 1 ? '' : 's'}`;
+export const byName = (list) => [...list].sort((a, b) => (`${a.metadata.namespace} ${a.metadata.name}` < `${b.metadata.namespace} ${b.metadata.name}` ? -1 : 1));
+export const newestFirst = (list) => [...list].sort((a, b) => (a.metadata.creationTimestamp < b.metadata.creationTimestamp ? 1 : -1));
 
 const conditionOf = (object, type) => object.status?.conditions?.find((condition) => condition.type === type);
 
@@ -34,17 +38,31 @@ export function nodeState(node) {
   return { state, tone, cordoned: Boolean(node.spec?.unschedulable) };
 }
 
-export function nodeCapacity(node, samples) {
-  const allocatable = node.status?.allocatable ?? {};
-  const requested = node.status?.shoal?.allocated ?? {};
-  const [, cpu, memory] = samples.at(-1) ?? [0, 0, 0];
-  return [
-    { name: 'CPU', used: cpu, requested: quantity(requested.cpu), capacity: quantity(allocatable.cpu), format: cores },
-    { name: 'Memory', used: memory, requested: quantity(requested.memory), capacity: quantity(allocatable.memory), format: bytes },
-    ...Object.keys(allocatable).filter((name) => name.includes('/')).map((name) => ({
-      name, used: 0, requested: quantity(requested[name]), capacity: quantity(allocatable[name]), format: String })),
-  ];
+// Returns true for an extended resource, such as "nvidia.com/gpu".
+export const isDevice = (resource) => resource.includes('/');
+export const deviceName = (resource) => (/gpu/i.test(resource) ? 'GPU' : resource.split('/')[1]);
+
+// ---- pods
+
+const STARTING = /^(Pending|ContainerCreating|PodInitializing|Running|Init:\d.*)$/;
+export const containerStatuses = ({ status }) => [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
+
+// The status comes from the API, in the cells that kubectl prints.
+export function podState(pod) {
+  const { Status: status, Ready: ready, Restarts: restarts } = pod.cells;
+  const [readyCount, containersCount] = ready.split('/');
+  const running = status === 'Running' && readyCount === containersCount;
+  const tone = pod.metadata.deletionTimestamp || pod.status?.phase === 'Succeeded' ? 'dim' : running ? 'good' : STARTING.test(status) ? 'warn' : 'bad';
+  return { status, ready, restarts: parseInt(restarts, 10), running, tone, done: ['Succeeded', 'Failed'].includes(pod.status?.phase) };
 }
+
+// Explains why a pod is not healthy.
+export const podMessage = (pod) => (['good', 'dim'].includes(podState(pod).tone) ? ''
+  : containerStatuses(pod).map(({ state }) => (state?.waiting ?? state?.terminated)?.message).find(Boolean) ?? pod.status?.message ?? conditionOf(pod, 'Ready')?.message ?? '');
+
+// Returns the devices that are assigned to a pod, as { resource, id }.
+export const devicesOf = (pod) => containerStatuses(pod).flatMap((status) => status.allocatedResourcesStatus ?? [])
+  .flatMap(({ name, resources }) => resources.map(({ resourceID }) => ({ resource: name, id: resourceID })));
 
 // ---- workloads
 
@@ -59,7 +77,6 @@ const replicaCounts = {
 // The kinds that count updated pods. The status omits a count of zero.
 const ROLLING_KINDS = ['Deployment', 'StatefulSet', 'DaemonSet'];
 
-export const resourceName = (workload) => `${workload.kind.toLowerCase()}/${workload.metadata.name}`;
 export const images = (workload) => [...new Set((workload.spec?.template?.spec?.containers ?? []).map((container) => container.image))];
 
 export function workloadState(workload) {
@@ -72,13 +89,16 @@ export function workloadState(workload) {
     tone: failed ? 'bad' : finished ? 'dim' : ready >= desired ? 'good' : 'warn' };
 }
 
-// The revision hash of a pod, and the hash that its workload is rolling out. Both are "" for kinds without revisions.
+// The hash of the template of a pod or ReplicaSet, or "" for kinds without revisions.
 export const revisionHash = ({ metadata: { labels } }) => labels?.['pod-template-hash'] ?? labels?.['controller-revision-hash'] ?? '';
-export function currentRevisionHash(workload, replicaSets) {
-  const number = (set) => Number(set.metadata.annotations?.['deployment.kubernetes.io/revision'] ?? 0);
-  if (workload.kind !== 'Deployment') return workload.status?.updateRevision ?? '';
-  const owned = replicaSets.filter((set) => set.metadata.ownerReferences?.some((owner) => owner.uid === workload.metadata.uid));
-  return owned.length ? revisionHash(owned.reduce((a, b) => (number(b) > number(a) ? b : a))) : '';
+export const revisionNumber = (revision) => Number(revision.revision ?? revision.metadata.annotations?.['deployment.kubernetes.io/revision'] ?? 0);
+
+// Returns the pod template that a ReplicaSet or ControllerRevision records.
+export function revisionTemplate(revision) {
+  const template = structuredClone((revision.data ?? revision).spec.template);
+  delete template.$patch;
+  delete template.metadata?.labels?.['pod-template-hash'];
+  return template;
 }
 
 // ---- pipeline runs
@@ -99,16 +119,4 @@ export function runState(run, jobOf = () => undefined) {
   const status = run.status?.phase ?? 'Pending';
   return { status, tone: PHASE_TONES[status] ?? 'warn', steps, done: Boolean(run.status?.completionTime),
     finished: steps.filter(({ phase }) => phase !== 'Waiting' && phase !== 'Running').length };
-}
-
-// ---- links
-
-export const WORKLOAD_RESOURCES = { Deployment: 'deployments', DaemonSet: 'daemonsets', StatefulSet: 'statefulsets', ReplicaSet: 'replicasets', Job: 'jobs' };
-
-// Returns the URL of an object's page, or undefined if its kind has none.
-export function linkTo({ kind, metadata: { namespace, name } }) {
-  if (kind === 'Node') return `#/node/${name}`;
-  if (kind === 'Pod') return `#/pod/${namespace}/${name}`;
-  if (kind === 'PipelineRun') return `#/run/${namespace}/${name}`;
-  return kind in WORKLOAD_RESOURCES ? `#/workload/${kind}/${namespace}/${name}` : undefined;
 }

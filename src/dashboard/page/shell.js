@@ -2,14 +2,16 @@
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
 import { useEffect, useRef } from 'preact/hooks';
-import { html } from './components.js';
+import { openSocket } from './api.js';
+import { html } from './known.js';
+import { resourcePath } from './resources.js';
 
 const STDIN = 0, ERROR = 3, RESIZE = 4;
 const SHELL = 'if command -v bash >/dev/null; then exec bash; else exec sh; fi';
 
 function connect({ namespace, name, container }, terminal) {
   const query = new URLSearchParams([['container', container], ['stdin', 'true'], ['stdout', 'true'], ['tty', 'true'], ['command', 'sh'], ['command', '-c'], ['command', SHELL]]);
-  const socket = new WebSocket(`ws://${location.host}/api/v1/namespaces/${namespace}/pods/${name}/exec?${query}`, 'v4.channel.k8s.io');
+  const socket = openSocket(`${resourcePath('pods', namespace, name, 'exec')}?${query}`, 'v4.channel.k8s.io');
   const send = (channel, text) => {
     const data = new TextEncoder().encode(text);
     if (socket.readyState === WebSocket.OPEN) socket.send(new Uint8Array([channel, ...data]));

@@ -1,136 +1,165 @@
-// The cluster's objects, kept current by a single watch that covers all kinds.
-import { batch, computed, signal } from '@preact/signals';
+// Cluster data. Reading starts a watch or a poll, which stops when no view uses it any more. Every read returns current data or
+// throws an `Unknown` (known.js), and components that read render again when the result changes.
+import { effect, signal } from '@preact/signals';
+import { linesOf, request, send, sleep } from './api.js';
+import { LOADING, Unknown, together } from './known.js';
+import { RESOURCES, resourcePath } from './resources.js';
+import { connected, scope } from './session.js';
 
-export const KINDS = ['nodes', 'pods', 'deployments', 'statefulsets', 'daemonsets', 'replicasets', 'jobs', 'cronjobs', 'services', 'ingresses',
-  'horizontalpodautoscalers', 'pipelines', 'pipelineruns', 'events'];
+const RETRY_MS = 2000, FORBIDDEN_RETRY_MS = 30000;
+const UNUSED_MS = 10000; // How long a source outlives its view.
+const HIDDEN_MS = 60000; // A hidden tab then closes its requests, because a node limits the open requests of each tenant.
+const DISCONNECTED = new Unknown('unavailable', 'Unknown while the node is not responding.');
 
-const keyOf = ({ metadata }) => `${metadata.namespace ?? ''}/${metadata.name}/${metadata.uid ?? ''}`;
+// ---- sources
 
-// For each kind: its objects by key, a version that increases when they change, and views derived once per version.
-// `seen` holds the keys received during the initial sync, and is null afterward.
-const tables = new Map(KINDS.map((kind) => {
-  const objects = new Map();
-  const version = signal(0);
-  const list = computed(() => (version.value, [...objects.values()]));
-  const byName = computed(() => new Map(list.value.map((object) => [`${object.metadata.namespace ?? ''}/${object.metadata.name}`, object])));
-  return [kind, { objects, version, list, byName, seen: null }];
-}));
+const sources = new Map();
+const view = signal(0); // Increases on navigation, which makes every reader read again.
 
-// 'connecting', 'connected', 'disconnected' or 'expired'. The session expires when `shoal dashboard` restarts.
-export const connection = signal('connecting');
-
-// Returns all objects of a kind as a read-only array. Components that call it render again when the objects change.
-export const all = (kind) => tables.get(kind).list.value;
-export const find = (kind, namespace, name) => tables.get(kind)?.byName.value.get(`${namespace ?? ''}/${name}`);
-
-// ---- pod indexes
-
-const grouped = (keysOf) => computed(() => {
-  const groups = new Map();
-  for (const pod of all('pods'))
-    for (const key of keysOf(pod)) {
-      const group = groups.get(key);
-      if (group) group.push(pod);
-      else groups.set(key, [pod]);
+function stop(isUnwanted) {
+  for (const [key, source] of sources)
+    if (isUnwanted(source)) {
+      sources.delete(key);
+      source.abort.abort();
     }
-  return groups;
+}
+effect(() => { if (!connected.value) stop(() => true); });
+
+let sweepTimer;
+export function changeView() {
+  view.value = view.peek() + 1;
+  clearTimeout(sweepTimer);
+  sweepTimer = setTimeout(() => stop((source) => source.view !== view.peek()), UNUSED_MS);
+}
+
+let hiddenTimer;
+document.addEventListener('visibilitychange', () => {
+  clearTimeout(hiddenTimer);
+  if (document.hidden) hiddenTimer = setTimeout(() => sources.forEach((source) => source.abort.abort()), HIDDEN_MS);
 });
+
+// Calls `run` again and again until the source is stopped. Aborting a run starts the next one early.
+async function keep(key, source, run) {
+  while (sources.get(key) === source) {
+    const { signal: abort } = source.abort = new AbortController();
+    try {
+      await run(source.state, abort);
+    } catch ({ status, message }) {
+      if (!abort.aborted) source.state.value = new Unknown(status === 403 ? 'forbidden' : 'unavailable',
+        status === 403 ? 'Your role does not allow you to see this.' : status ? `Unavailable: ${message}` : DISCONNECTED.message);
+      await sleep(status === 403 ? FORBIDDEN_RETRY_MS : RETRY_MS, abort);
+    }
+    while (document.hidden) await new Promise((resolve) => document.addEventListener('visibilitychange', resolve, { once: true }));
+  }
+}
+
+function read(key, run, isPoll) {
+  if (!connected.value) throw DISCONNECTED;
+  if (!sources.has(key)) {
+    sources.set(key, { state: signal(LOADING), isPoll });
+    keep(key, sources.get(key), run);
+  }
+  const source = sources.get(key);
+  source.view = view.value;
+  if (source.state.value instanceof Unknown) throw source.state.value;
+  return source.state.value;
+}
+
+// ---- polls
+
+// Returns the response to a GET request, or null for 404. `reduce` may combine it with the previous result.
+export const poll = (path, intervalMs, { reduce = (body) => body, accept } = {}) => read(path, async (state, abort) => {
+  const body = await request(path, { signal: abort, accept }).catch((error) => { if (error.status === 404) return null; throw error; });
+  state.value = reduce(body, state.peek() instanceof Unknown ? undefined : state.peek());
+  await sleep(intervalMs, abort);
+}, true);
+
+export const pollNow = () => sources.forEach((source) => { if (source.isPoll) source.abort.abort(); });
+
+// ---- watches
+
+// These are watched as the tables that kubectl prints, and each object gets the `cells` of its row. Pods then show the same status as
+// in the CLI, and the data of ConfigMaps and Secrets is not transferred.
+const TABLES = { pods: 'Object', configmaps: 'Metadata', secrets: 'Metadata' };
+const EVENTS_MAX = 2000; // A watch does not report expired events, so the oldest ones are dropped.
+const RENDER_MS = 100; // Changes are batched, because a thousand pods may change at once.
+const YIELD_MS = 8; // The page stays responsive during a large sync.
+
+async function* eventsOf(response) {
+  for await (const lines of linesOf(response)) {
+    let since = performance.now();
+    for (const line of lines) {
+      yield JSON.parse(line);
+      if (performance.now() - since < YIELD_MS) continue;
+      await sleep(0);
+      since = performance.now();
+    }
+  }
+}
+
+async function watch(resource, namespace, state, abort) {
+  const { kind } = RESOURCES.get(resource), table = TABLES[resource];
+  const response = await send(`${resourcePath(resource, namespace)}?watch=1&sendInitialEvents=true${table ? `&includeObject=${table}` : ''}`,
+    { signal: abort, accept: table && 'application/json;as=Table;v=v1;g=meta.k8s.io' });
+  const objects = new Map();
+  let columns, timer, complete = false, published = 0;
+  const publish = () => {
+    for (const key of objects.keys()) if (resource === 'events' && objects.size > EVENTS_MAX) objects.delete(key);
+    [timer, published] = [undefined, performance.now()];
+    state.value = [...objects.values()];
+  };
+  try {
+    for await (const { type, object } of eventsOf(response)) {
+      if (type === 'ERROR') break; // The watch has fallen behind.
+      if (type === 'BOOKMARK') { // It follows the initial objects.
+        complete = true;
+      } else {
+        columns ??= object.columnDefinitions;
+        const row = object.rows?.[0];
+        const item = row ? { ...row.object, kind, cells: Object.fromEntries(columns.map(({ name }, index) => [name, row.cells[index]])) } : { ...object, kind };
+        if (type === 'DELETED') objects.delete(keyOf(item));
+        else objects.set(keyOf(item), item);
+      }
+      if (complete) timer ??= setTimeout(publish, Math.max(0, published + RENDER_MS - performance.now()));
+    }
+  } finally {
+    clearTimeout(timer);
+  }
+  await sleep(RENDER_MS, abort);
+}
+
+export const keyOf = ({ metadata }) => `${metadata.namespace ?? ''}/${metadata.name}/${metadata.uid ?? ''}`;
+
+// Returns the objects of a resource as a read-only array. `namespace` is '' for all namespaces.
+export function all(resource, namespace = scope.value) {
+  const within = RESOURCES.get(resource).namespaced ? namespace : '';
+  return read(`${resource} ${within}`, (state, abort) => watch(resource, within, state, abort));
+}
+export const allOf = (resources, namespace) => together(...resources.map((resource) => () => all(resource, namespace)));
+
+// Returns a superset of the objects in a namespace. It reuses the watch of the namespace filter if possible.
+export const around = (resource, namespace) => all(resource, scope.value === '' ? '' : namespace);
+
+// ---- indexes
+
+// Returns a function that finds the objects of a list by one of their keys. Each version of a list is indexed once.
+function indexBy(keysOf) {
+  const indexes = new WeakMap();
+  return (list, wanted) => {
+    if (!indexes.has(list)) {
+      const index = new Map();
+      for (const object of list) for (const key of keysOf(object)) (index.get(key) ?? index.set(key, []).get(key)).push(object);
+      indexes.set(list, index);
+    }
+    return indexes.get(list).get(wanted) ?? [];
+  };
+}
+const byName = indexBy(({ metadata }) => [`${metadata.namespace ?? ''}/${metadata.name}`]);
 // A Deployment's pod is owned by a ReplicaSet, and names the Deployment in an annotation.
-const byOwner = grouped(({ metadata }) => (metadata.ownerReferences ?? []).map((owner) => owner.uid)
-  .concat(metadata.annotations?.['shoal.dev/workload-uid'] ?? []));
-const byNode = grouped((pod) => [pod.spec?.nodeName ?? '']);
-const NONE = [];
-export const podsOf = (workload) => byOwner.value.get(workload.metadata.uid) ?? NONE;
-export const podsOn = (node) => byNode.value.get(node) ?? NONE;
+const byOwner = indexBy(({ metadata }) => new Set([...(metadata.ownerReferences ?? []).map(({ uid }) => uid), metadata.annotations?.['shoal.dev/workload-uid']]));
+const byNode = indexBy((pod) => [pod.spec?.nodeName]);
 
-// ---- the watch
-
-// The watch does not report expired events, so drop the oldest ones. A Map iterates in insertion order.
-const EVENTS_MAX = 2000;
-function trimEvents() {
-  const { objects } = tables.get('events');
-  for (const key of objects.keys()) {
-    if (objects.size <= EVENTS_MAX) return;
-    objects.delete(key);
-  }
-}
-
-// Changes are batched, because a thousand pods may change at once. The page renders at most once per `RENDER_MS`.
-const RENDER_MS = 100;
-const changed = new Set();
-let lastRender = 0;
-function flush() {
-  const kinds = [...changed];
-  trimEvents();
-  changed.clear();
-  lastRender = performance.now();
-  batch(() => { for (const kind of kinds) tables.get(kind).version.value++; });
-}
-function markChanged(kind) {
-  if (changed.size === 0) setTimeout(flush, Math.max(0, lastRender + RENDER_MS - performance.now()));
-  changed.add(kind);
-}
-
-// Ends the initial sync of a kind. Objects that it did not include were deleted while the page was disconnected.
-function finishSync(table) {
-  for (const key of table.objects.keys()) if (!table.seen.has(key)) table.objects.delete(key);
-  table.seen = null;
-  // Do not wait for events, which are slow because they are collected from all nodes.
-  if ([...tables].every(([kind, { seen }]) => seen === null || kind === 'events')) connection.value = 'connected';
-}
-
-function handleLine(line) {
-  const space = line.indexOf(' ');
-  const kind = KINDS[Number(line.slice(0, space))];
-  const table = tables.get(kind);
-  const { type, object } = JSON.parse(line.slice(space + 1));
-  if (type === 'BOOKMARK' || !object?.metadata?.name) { // A Status means that the watch was rejected.
-    if (table.seen) finishSync(table);
-  } else {
-    const key = keyOf(object);
-    table.seen?.add(key);
-    if (type === 'DELETED') table.objects.delete(key);
-    else table.objects.set(key, object);
-  }
-  markChanged(kind);
-}
-
-// Yields to the browser every few milliseconds, so that the page stays responsive during a large sync.
-const YIELD_MS = 8;
-async function handleLines(lines) {
-  let since = performance.now();
-  for (const line of lines) {
-    handleLine(line);
-    if (performance.now() - since < YIELD_MS) continue;
-    await new Promise((resolve) => setTimeout(resolve));
-    since = performance.now();
-  }
-}
-
-async function readWatch() {
-  const response = await fetch('/watch/' + KINDS.join(','));
-  if (response.status === 403) return 'expired';
-  if (!response.ok) throw new Error(await response.text());
-  for (const table of tables.values()) table.seen = new Set();
-  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
-  for (let rest = '';;) {
-    const { value, done } = await reader.read();
-    if (done) return 'disconnected';
-    const lines = (rest + value).split('\n');
-    rest = lines.pop();
-    await handleLines(lines);
-  }
-}
-
-export async function watchCluster() {
-  while (connection.value !== 'expired') {
-    connection.value = await readWatch().catch(() => 'disconnected');
-    await new Promise((resolve) => setTimeout(resolve, 1000));
-  }
-}
-
-export async function getJson(path) {
-  const response = await fetch(path);
-  if (!response.ok) throw new Error((await response.json().catch(() => ({}))).message ?? response.statusText);
-  return response.json();
-}
+export const find = (resource, namespace, name) => byName(around(resource, namespace), `${namespace}/${name}`).at(-1);
+export const ownedBy = (resource, { metadata }) => byOwner(around(resource, metadata.namespace), metadata.uid);
+export const podsOf = (workload) => ownedBy('pods', workload);
+export const podsOn = (node) => byNode(all('pods'), node);

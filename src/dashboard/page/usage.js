@@ -1,68 +1,61 @@
-// Resource usage of pods and nodes, and request rates of Services. Each object has a bounded array of [time, ...values].
-import { signal } from '@preact/signals';
+// Resource usage of pods, nodes and disks, and request rates of Services. A series is a bounded array of [seconds, ...values].
+import { orElse, unavailable } from './known.js';
 import { quantity } from './model.js';
-import { all, connection, getJson } from './store.js';
+import { apiPath, resourceOf } from './resources.js';
+import { scope } from './session.js';
+import { poll } from './store.js';
 
-const POLL_MS = 15000;
+const METRICS = 'metrics.k8s.io/v1beta1';
+const POLL_MS = 15000, HOUR_MS = 3600000;
+const DISKS_POLL_MS = 60000; // Every node measures its volumes for each request.
 const SAMPLES_MAX = 240;
-const samplesByKey = signal(new Map());
+export const NOT_SAMPLED = 'No metrics yet. They are sampled every 15 seconds.';
 
-const keyOf = (kind, { metadata }) => `${kind}/${metadata.namespace ?? ''}/${metadata.name}`;
-export const samplesOf = (kind, object) => samplesByKey.value.get(keyOf(kind, object)) ?? [];
+const nameOf = ({ metadata }) => `${metadata.namespace ?? ''}/${metadata.name}`;
+const extended = (series, values) => [...(series ?? []), [Date.now() / 1000, ...values]].slice(-SAMPLES_MAX);
 
 // Returns [cores, bytes] for a node, or for all containers of a pod.
-const sum = (item) => (item.containers ?? [item]).reduce(([cpu, memory], { usage }) =>
-  [cpu + quantity(usage.cpu), memory + quantity(usage.memory)], [0, 0]);
+const sum = (item) => (item.containers ?? [item]).reduce(([cpu, memory], { usage }) => [cpu + quantity(usage.cpu), memory + quantity(usage.memory)], [0, 0]);
+const addUsage = ({ items }, before) => new Map(items.map((item) => [nameOf(item), extended(before?.get(nameOf(item)), sum(item))]));
 
-async function readUsage(kind, add) {
-  const { items } = await getJson(`/apis/metrics.k8s.io/v1beta1/${kind}`);
-  for (const item of items) add(keyOf(kind, item), sum(item));
+// Returns the series of [seconds, cores, bytes] of all pods or nodes, by name.
+export const seriesIn = (resource, namespace) => poll(apiPath(METRICS, namespace, resource), POLL_MS, { reduce: addUsage });
+export const samplesOf = (object) => seriesIn(resourceOf(object.kind), scope.value && object.metadata.namespace).get(nameOf(object)) ?? [];
+export const latestOf = (object) => samplesOf(object).at(-1) ?? unavailable(NOT_SAMPLED);
+
+// Like `samplesOf`, but starts up to an hour before the page was opened.
+export function historyOf(object) {
+  const path = `${apiPath(METRICS, object.metadata.namespace, resourceOf(object.kind), object.metadata.name)}?sinceSeconds=${HOUR_MS / 1000}`;
+  const current = samplesOf(object), hour = orElse(() => poll(path, HOUR_MS)?.hour) ?? [];
+  return [...hour.filter(([time]) => time < current[0][0]).map(([time, milli, kib]) => [time, milli / 1000, kib * 1024]), ...current].slice(-SAMPLES_MAX);
 }
 
-// Adds [requests per second, mean response time in ms] for each Service behind an Ingress. A node's counters reset when
-// its agent restarts.
-let previous = { time: 0, routes: new Map() };
-async function readRequests(time, add) {
-  if (all('ingresses').length === 0) return;
-  const { items } = await getJson('/shoal/v1/requests');
-  const routes = new Map();
-  const services = new Map();
+// Returns what each node reports about its disk and its volumes. Nodes that do not respond are missing.
+export const DISKS_PATH = '/shoal/v1/volumes';
+export const disks = () => poll(DISKS_PATH, DISKS_POLL_MS).items;
+export function diskOf(node) {
+  const { usedBytes, capacityBytes } = disks().find((disk) => disk.node === node)?.filesystem ?? unavailable('The node has not reported its disk usage.');
+  return { used: usedBytes, capacity: capacityBytes };
+}
+
+// Computes [requests per second, mean response time in ms] for each Service behind an Ingress. A node's counters reset when its
+// agent restarts.
+function addRequests({ items }, previous) {
+  const time = Date.now() / 1000, routes = new Map(), services = new Map();
   for (const { node, routes: nodeRoutes } of items)
     for (const { ingress, host, path, service, count, durationMs } of nodeRoutes) {
       const key = [node, ingress, host, path, service].join(' ');
-      const before = previous.routes.get(key);
+      const before = previous?.routes.get(key);
       const from = before?.count <= count ? before : { count: 0, durationMs: 0 };
       const sums = services.get(service) ?? { count: 0, durationMs: 0 };
       services.set(service, { count: sums.count + count - from.count, durationMs: sums.durationMs + durationMs - from.durationMs });
       routes.set(key, { count, durationMs });
     }
-  if (previous.time > 0)
-    for (const [service, { count, durationMs }] of services) add(`services/${service}`, [count / (time - previous.time), durationMs / Math.max(1, count)]);
-  previous = { time, routes };
+  return { time, routes, series: new Map(previous && [...services].map(([service, { count, durationMs }]) =>
+    [service, extended(previous.series.get(service), [count / (time - previous.time), durationMs / Math.max(1, count)])])) };
 }
-
-const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
-export async function pollUsage() {
-  while (connection.value === 'connecting') await sleep(100);
-  for (;;) {
-    const next = new Map();
-    const now = Date.now() / 1000;
-    const add = (key, values) => next.set(key, [...(samplesByKey.value.get(key) ?? []), [now, ...values]].slice(-SAMPLES_MAX));
-    await Promise.all([readUsage('nodes', add), readUsage('pods', add), readRequests(now, add)].map((read) => read.catch(() => {})));
-    if (next.size > 0) samplesByKey.value = next;
-    await sleep(POLL_MS);
-  }
-}
-
-// Loads up to an hour of samples from before the page was opened.
-export async function loadHistory(kind, object) {
-  const { namespace, name } = object.metadata;
-  const scope = namespace ? `namespaces/${namespace}/` : '';
-  const { hour: history = [] } = await getJson(`/apis/metrics.k8s.io/v1beta1/${scope}${kind}/${name}?sinceSeconds=3600`);
-  const current = samplesOf(kind, object);
-  const before = history.filter(([time]) => time < (current[0]?.[0] ?? Infinity)).map(([time, milli, kib]) => [time, milli / 1000, kib * 1024]);
-  samplesByKey.value = new Map(samplesByKey.value).set(keyOf(kind, object), [...before, ...current].slice(-SAMPLES_MAX));
-}
+export const REQUESTS_PATH = '/shoal/v1/requests';
+export const requestsOf = (service) => orElse(() => poll(REQUESTS_PATH, POLL_MS, { reduce: addRequests }).series.get(nameOf(service))) ?? [];
 
 // Sums one column over several series. Their timestamps differ, so they are rounded to `STEP_S`.
 const STEP_S = 15;

@@ -256,7 +256,9 @@ static void forward(struct downstream *client, struct bytes data)
 {
     stream_note_progress(client->connection);
     stream_write(client->stream, data);
-    if (stream_is_full(client->stream))
+    /* An unauthenticated client must not hold one of the agent's channels by reading slowly. Its
+     * response is at most a file of the dashboard, which load_shedding.c accounts for. */
+    if (stream_is_full(client->stream) && !client->unverified)
         stream_pause(client->upstream);
 }
 

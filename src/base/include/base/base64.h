@@ -14,5 +14,7 @@ void base64_decode(const char *text, struct buf *data);
 void base64_encode(struct bytes data, struct buf *text);
 /* Appends the input in base64url without padding (RFC 7515 2). */
 void base64url_encode(struct bytes data, struct buf *text);
+/* Appends the decoded input. Returns false and appends nothing if it is not valid base64url. */
+bool base64url_decode(const char *text, size_t length, struct buf *data);
 
 #endif

@@ -1,12 +1,11 @@
-/* The embedded files of the page that `shoal dashboard` serves, each compressed with gzip (RFC
- * 1952). */
+/* The embedded files of the dashboard, each compressed with gzip (RFC 1952). */
 #ifndef SHOAL_DASHBOARD_FILES_H
 #define SHOAL_DASHBOARD_FILES_H
 
 #include <stddef.h>
 
 struct dashboard_file {
-    const char *path; /* Such as "/" or "/app.js". NULL terminates the list. */
+    const char *name; /* Such as "app.js". NULL terminates the list. */
     const char *type; /* Content-Type */
     const unsigned char *data;
     size_t size_bytes;

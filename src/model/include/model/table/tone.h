@@ -1,4 +1,4 @@
-/* Text styles, which the CLI and dashboard render as a color or weight. */
+/* Text styles, which the CLI renders as a color or weight. */
 #ifndef SHOAL_MODEL_TABLE_TONE_H
 #define SHOAL_MODEL_TABLE_TONE_H
 

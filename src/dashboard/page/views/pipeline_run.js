@@ -1,13 +1,15 @@
 // Details of a pipeline run. The steps are an ordered list, which is displayed as a graph.
-import { Button } from './commands.js';
-import { Duration, Empty, Panel, Status, html } from './components.js';
-import { layout } from './graph.js';
-import { WorkloadLogs } from './logs.js';
-import { linkTo, runState } from './model.js';
+import { Delete } from '../actions.js';
+import { Duration, Empty, Facts, NotFound, Panel, Status, Title, commas } from '../components.js';
+import { layout } from '../graph.js';
+import { html, orElse } from '../known.js';
+import { Pods } from '../lists.js';
+import { Logs } from '../logs.js';
+import { runState } from '../model.js';
+import { linkTo } from '../resources.js';
+import { find, podsOf } from '../store.js';
+import { Table } from '../table.js';
 import { Values, parametersOf } from './pipelines.js';
-import { find, podsOf } from './store.js';
-import { PodTable, Table } from './table.js';
-import { NotFound } from './workload.js';
 
 // The size of a step, and the distance between the origins of adjacent steps, in pixels. These must match app.css.
 const STEP_WIDTH = 168, STEP_HEIGHT = 82, COLUMN_PITCH = 202, ROW_PITCH = 98;
@@ -48,38 +50,32 @@ function Graph({ run, steps, selected }) {
 function Results({ results, outputs }) {
   const names = [...new Set(results.flatMap(Object.keys))];
   const isBest = (result) => outputs.length > 0 && outputs.every(([name, value]) => result[name] === value);
-  const row = (result) => ({ key: result.index, cells: names.map((name) => (isBest(result) ? html`<b>${result[name]}</b>` : result[name] ?? '')) });
-  return html`<${Panel} title="Grid results" count=${results.length} description=${`The step ran once for each combination of parameters.${outputs.length ? ' The best result provides its outputs.' : ''}`}>
-    <div class="labeled"><${Table} columns=${names.map((name) => [name])} items=${results.map((result, index) => ({ ...result, index }))} row=${row} /></div><//>`;
+  const columns = names.map((name) => [name, 1, (result) => (isBest(result) ? html`<b>${result[name]}</b>` : result[name])]);
+  return html`<${Panel} title="Grid results" count=${() => results.length} description=${`The step ran once for each combination of parameters.${outputs.length ? ' The best result provides its outputs.' : ''}`}>
+    <div class="labeled"><${Table} columns=${columns} items=${results} identify=${(result) => results.indexOf(result)} /></div><//>`;
 }
 
 function StepDetails({ run, step }) {
-  const namespace = run.metadata.namespace;
-  const job = find('jobs', namespace, step.job);
-  const pods = job ? podsOf(job) : [];
-  return html`<${Panel} title=${`Step ${step.name}`} actions=${html`<${Status} tone=${step.tone}>${step.phase}<//>`}>
-      <dl>${step.message ? html`<dt>Message</dt><dd>${step.message}</dd>` : ''}
-        <dt>Depends on</dt><dd>${step.after.length ? step.after.map((name, index) => html`${index ? ', ' : ''}<a href=${`${linkTo(run)}/${name}`}>${name}</a>`) : 'None'}</dd>
-        ${step.when ? html`<dt>Condition</dt><dd><code>${step.when}</code></dd>` : ''}
-        ${step.outputs.length ? html`<dt>Outputs</dt><dd><${Values} values=${step.outputs} /></dd>` : ''}
-        <dt>Image</dt><dd><code>${step.images.join(', ')}</code></dd></dl>
-      ${pods.length ? html`<${PodTable} pods=${pods} />` : ''}<//>
-    ${step.results.length ? html`<${Results} ...${step} />` : ''}
-    ${step.job ? html`<${WorkloadLogs} key=${step.job} pods=${pods} namespace=${namespace} args=${[`job/${step.job}`]} />` : ''}`;
+  const { namespace } = run.metadata;
+  const pods = () => [find('jobs', namespace, step.job)].filter(Boolean).flatMap(podsOf);
+  return html`<${Panel} title=${`Step ${step.name}`} actions=${html`<${Status} tone=${step.tone}>${step.phase}<//>`}><${Facts} facts=${[['Message', step.message],
+      ['Depends on', step.after.length ? commas(step.after.map((name) => html`<a href=${`${linkTo(run)}/${name}`}>${name}</a>`)) : 'None'],
+      ['Condition', step.when && html`<code>${step.when}</code>`], ['Outputs', step.outputs.length && html`<${Values} values=${step.outputs} />`],
+      ['Image', html`<code>${step.images.join(', ')}</code>`]]} /><//>
+    ${step.results.length > 0 && html`<${Results} ...${step} />`}
+    ${step.job && html`<${Pods} read=${pods} /><${Logs} key=${step.job} namespace=${namespace} read=${pods} />`}`;
 }
 
 export function PipelineRun({ namespace, name, selected }) {
   const run = find('pipelineruns', namespace, name);
   if (!run) return html`<${NotFound} subject=${`Run ${name}`} />`;
-  const state = runState(run, (step) => find('jobs', namespace, step.job));
+  const state = runState(run, (step) => orElse(() => find('jobs', namespace, step.job)));
   const step = state.steps.find((candidate) => candidate.name === selected) ?? state.steps.find(({ phase }) => phase === 'Failed' || phase === 'Running') ?? state.steps.at(-1);
   const parameters = parametersOf(run);
-  return html`<header class="title"><h1>${name}</h1><small>Run of <a href="#/pipelines">${run.spec.pipeline ?? 'an inline pipeline'}</a> in ${namespace}</small>
-      <${Status} tone=${state.tone}>${state.status}<//> <${Duration} from=${run.status?.startTime} to=${run.status?.completionTime} />
-      <div class="actions"><${Button} args=${['delete', '-n', namespace, `pipelinerun/${name}`]}
-        confirmation=${state.done ? `Delete ${name} and its logs and outputs?` : `Stop and delete ${name}?`}>${state.done ? 'Delete' : 'Stop'}<//></div></header>
-    <${Panel} title="Steps" count=${`${state.finished} of ${state.steps.length} finished`}>
-      ${parameters.length ? html`<p class="description">Parameters: <${Values} values=${parameters} /></p>` : ''}
-      ${state.steps.length ? html`<${Graph} run=${run} steps=${state.steps} selected=${step.name} />` : html`<${Empty}>This run has no steps.<//>`}<//>
-    ${step ? html`<${StepDetails} run=${run} step=${step} />` : ''}`;
+  return html`<${Title} object=${run} about=${run.spec.pipeline && html`, a run of <a href="#/pipelines">${run.spec.pipeline}</a>`}
+      actions=${html`<${Delete} object=${run} confirmation=${state.done ? `Delete ${name} and its logs and outputs?` : `Stop and delete ${name}?`}>${state.done ? 'Delete' : 'Stop'}<//>`}>
+      <${Status} tone=${state.tone}>${state.status}<//><span><${Duration} from=${run.status?.startTime} to=${run.status?.completionTime} /></span><//>
+    <${Panel} title="Steps" count=${() => `${state.finished} of ${state.steps.length} finished`} description=${parameters.length > 0 && html`Parameters: <${Values} values=${parameters} />`}>
+      ${step ? html`<${Graph} run=${run} steps=${state.steps} selected=${step.name} />` : html`<${Empty}>This run has no steps.<//>`}<//>
+    ${step && html`<${StepDetails} run=${run} step=${step} />`}`;
 }

@@ -1,4 +1,4 @@
-"""Measures the dashboard with about 1,000 pods in the Deployment `crowd`: browser_speed.py LINK. For each page, checks how soon
+"""Measures the dashboard with about 1,000 pods in the Deployment `crowd`. For each page, checks how soon
 a change appears, and the frame times while scrolling and while 100 pods start or stop."""
 import json
 import os
@@ -6,7 +6,7 @@ import re
 import sys
 import time
 
-from chromium import await_text, console_errors, open_browser, shoal
+from chromium import await_loaded, await_text, console_errors, login_link, open_browser, shoal
 
 PAUSE_FILE = "/run/pause-node"  # The test script keeps m4 paused while this file exists.
 SEEN_S_MAX = 1
@@ -58,11 +58,11 @@ class Visit:
     """A browser session, and the limits that it exceeded."""
 
     def __init__(self, browser, link):
-        self.browser, self.page, self.faults = browser, link.split("?")[0], []
+        self.browser, self.page, self.faults = browser, link.split("#")[0], []
 
     def open(self, route):
         self.browser.get(f"{self.page}#/{route}")
-        time.sleep(1.5)
+        await_loaded(self.browser)
 
     def judge(self, what, value, unit, limit):
         print(f"figures: {what} {value:.2f} {unit}")
@@ -114,18 +114,17 @@ def see_changes(visit, count):
     visit.sees("node", "node/m2", "cordoned", lambda: shoal("cordon", "m2"))
     shoal("uncordon", "m2")
     visit.sees("jobs", "jobs", one, lambda: shoal("create", "job", one, "--image=shoal.example/busybox:1", "--", "true"))
-    visit.sees("pipelines", "pipelines", one, lambda: shoal("pipeline", "run", "prices", "--name", one))
-    visit.sees("run", f"run/default/{two}", "Steps", lambda: shoal("pipeline", "run", "prices", "--name", two))
+    visit.sees("pipelines", "pipelines", one, lambda: shoal("pipeline", "run", "prices", "-n", "shop", "--name", one))
+    visit.sees("run", f"run/shop/{two}", "Steps", lambda: shoal("pipeline", "run", "prices", "-n", "shop", "--name", two))
     scale(count)
 
 
 def main():
-    link = sys.argv[1]
-    browser = open_browser()
-    try:
+    link = login_link()
+    with open_browser() as browser:
         since = time.monotonic()
         browser.get(link)
-        await_text(browser, "Nodes", 60)
+        await_text(browser, "crowd")
         browser.execute_script(PROBE)
         visit = Visit(browser, link)
         print(f"figures: first page after {time.monotonic() - since:.2f} s")
@@ -142,10 +141,7 @@ def main():
             visit.moves(f"{title}, while pods start", STAY)
         visit.sees("gossip", "gossip", "m4suspect", await_suspicion)  # The text of two adjacent cells.
         os.remove(PAUSE_FILE)
-        # Pod metrics return 404 while their node is too busy to respond.
-        visit.faults += [entry for entry in console_errors(browser) if "/metrics.k8s.io/" not in entry]
-    finally:
-        browser.quit()
+        visit.faults += console_errors(browser)
     if visit.faults:
         sys.exit("\n".join(visit.faults))
 

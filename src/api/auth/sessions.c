@@ -1,0 +1,285 @@
+/* A session token is "session~SLOT~CIPHERTEXT". The ciphertext holds the original token. Its key is
+ * derived from the cluster's CA seed and the salt in the slot, so overwriting the slot ends the
+ * session. Slots are reused and never deleted, so that logins leave no tombstones. */
+#include "sessions.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/host/keys.h"
+#include "api/token.h"
+#include "authorize.h"
+#include "base/ascii.h"
+#include "base/base64.h"
+#include "base/bytes.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "rbac.h"
+#include "seal/at_rest.h"
+#include "server/pending.h"
+
+#define SESSION_MS (12 * UINT64_C(3600000)) /* A working day. */
+#define LINK_MS    (5 * UINT64_C(60000))
+/* A further login ends the user's oldest session. */
+#define USER_SESSIONS_MAX 8
+/* For the users of one namespace, and for all cluster-wide users. A login parses all slots. */
+#define SLOTS_MAX 512
+/* How long a login or logout waits for a node that does not respond. */
+#define ACK_MS     2000
+#define SALT_BYTES 16
+#define KEY_BYTES  (sizeof(SESSION_PREFIX) + MODEL_NAMESPACE_CHARS_MAX + sizeof(".65535"))
+
+static wall_ms_t now_of(const struct api *api)
+{
+    return api->host.now(api->host.context).wall_ms;
+}
+
+static wall_ms_t end_of(const json_t *slot)
+{
+    return (wall_ms_t)field_number(slot, "ends", 0);
+}
+
+/* Returns false if the node has no cluster keys yet. */
+static bool derive_secret(struct api *api, const json_t *slot,
+                          uint8_t ret_secret[static SEAL_TEXT_KEY_BYTES])
+{
+    struct wire_ring_key authority;
+    uint8_t sessions[SEAL_TEXT_KEY_BYTES];
+    if (!api->host.keys->find(api->host.context, WIRE_KEY_PURPOSE_AUTHORITY, 0, &authority))
+        return false;
+    seal_text_derive(authority.secret, "shoal sessions", sessions);
+    seal_text_derive(sessions, field_text(slot, "salt"), ret_secret);
+    explicit_bzero(&authority, sizeof(authority));
+    explicit_bzero(sessions, sizeof(sessions));
+    return true;
+}
+
+/* ---- Reading a token */
+
+struct session {
+    char key[KEY_BYTES];
+    json_t *slot;
+    struct buf original; /* Empty for an administrator who needed no token, such as root. */
+};
+
+static void session_fini(struct session *session)
+{
+    if (session->original.data != NULL)
+        explicit_bzero(session->original.data, session->original.size_bytes);
+    buf_fini(&session->original);
+    json_decref(session->slot);
+}
+
+/* Returns true if `token` is the token of an open session. Call `session_fini` in either case. */
+static bool session_open(struct api *api, const char *token, struct session *ret_session)
+{
+    uint8_t secret[SEAL_TEXT_KEY_BYTES];
+    struct core_object object;
+    *ret_session = (struct session){.original = BUF_INIT};
+    if (!string_has_prefix(token, SESSION_TOKEN_PREFIX))
+        return false;
+    const char *name = token + strlen(SESSION_TOKEN_PREFIX), *end = strchr(name, '~');
+    if (end == NULL || (size_t)(end - name) > KEY_BYTES - sizeof(SESSION_PREFIX))
+        return false;
+    (void)snprintf(ret_session->key, KEY_BYTES, SESSION_PREFIX "%.*s", (int)(end - name), name);
+    if (!core_object(api->host.core, ret_session->key, &object))
+        return false;
+    ret_session->slot = model_stored_parse(object.body.data, object.body.size_bytes);
+    if (end_of(ret_session->slot) <= now_of(api) || !base64_is_valid(end + 1) ||
+        !derive_secret(api, ret_session->slot, secret))
+        return false;
+    struct buf sealed = BUF_INIT;
+    base64_decode(end + 1, &sealed);
+    bool opened =
+        seal_text_open(secret, ret_session->key, (struct bytes){sealed.data, sealed.size_bytes},
+                       &ret_session->original);
+    explicit_bzero(secret, sizeof(secret));
+    buf_fini(&sealed);
+    return opened;
+}
+
+static bool session_allows(const struct session *session, const struct request *request)
+{
+    if (field_true(session->slot, "link"))
+        return request->method == HTTP1_POST && strcmp(request->path, SESSION_PATH) == 0;
+    /* A browser must never load a pod's content from the origin that holds the session. */
+    return request->tail == NULL;
+}
+
+bool session_find_user(struct api *api, const struct request *request, const char *token,
+                       struct access_user *ret_user)
+{
+    struct session session;
+    struct access_user user = {.role = ACCESS_ADMIN, .ends_wall_ms = UINT64_MAX};
+    bool found = session_open(api, token, &session) && session_allows(&session, request) &&
+                 (session.original.size_bytes == 0 ||
+                  access_find_token(api, buf_text(&session.original), &user));
+    if (found && session.original.size_bytes == 0)
+        (void)strncat(user.name, field_text(session.slot, "user"), sizeof(user.name) - 1);
+    if (end_of(session.slot) < user.ends_wall_ms)
+        user.ends_wall_ms = end_of(session.slot);
+    if (found)
+        *ret_user = user;
+    session_fini(&session);
+    return found;
+}
+
+/* ---- Choosing a slot */
+
+struct choice {
+    const char *user;
+    wall_ms_t now_wall_ms, oldest_wall_ms;
+    size_t own_count;
+    char oldest[KEY_BYTES], vacant[KEY_BYTES]; /* The user's oldest session, and an ended one. */
+    unsigned long next_number;
+};
+
+static bool consider_slot(void *context, const struct core_object *object)
+{
+    struct choice *choice = context;
+    json_t *slot = model_stored_parse(object->body.data, object->body.size_bytes);
+    unsigned long number = strtoul(strrchr(object->key, '.') + 1, NULL, 10);
+    if (number >= choice->next_number)
+        choice->next_number = number + 1;
+    if (end_of(slot) <= choice->now_wall_ms) {
+        (void)snprintf(choice->vacant, KEY_BYTES, "%s", object->key);
+    } else if (strcmp(field_text(slot, "user"), choice->user) == 0) {
+        if (choice->own_count++ == 0 || end_of(slot) < choice->oldest_wall_ms) {
+            choice->oldest_wall_ms = end_of(slot);
+            (void)snprintf(choice->oldest, KEY_BYTES, "%s", object->key);
+        }
+    }
+    json_decref(slot);
+    return true;
+}
+
+/* Returns false if all slots of the user's namespace are in use. */
+static bool choose_slot(struct api *api, const struct access_user *user,
+                        char ret_key[static KEY_BYTES])
+{
+    struct choice choice = {.user = user->name, .now_wall_ms = now_of(api)};
+    const char *tenant = string_has_prefix(user->name, TOKEN_ACCOUNT)
+                             ? user->name + strlen(TOKEN_ACCOUNT)
+                             : user->namespace_name;
+    (void)snprintf(ret_key, KEY_BYTES, SESSION_PREFIX "%.*s.", (int)strcspn(tenant, ":"), tenant);
+    core_each_object(api->host.core, ret_key, consider_slot, &choice);
+    size_t length = strlen(ret_key);
+    if (choice.own_count >= USER_SESSIONS_MAX)
+        memcpy(ret_key, choice.oldest, KEY_BYTES);
+    else if (choice.vacant[0] != '\0')
+        memcpy(ret_key, choice.vacant, KEY_BYTES);
+    else if (choice.next_number < SLOTS_MAX)
+        (void)snprintf(ret_key + length, KEY_BYTES - length, "%lu", choice.next_number);
+    else
+        return false;
+    return true;
+}
+
+/* ---- Handlers */
+
+/* Writes the session's slot and responds with `response`, of which it takes ownership. If two nodes
+ * write one slot at once, the session that loses ends. */
+static void store(struct api_connection *connection, const char *key, const json_t *slot,
+                  json_t *response)
+{
+    char *text = json_dumps(slot, JSON_COMPACT | JSON_SORT_KEYS);
+    const struct core_request request = {.verb = CORE_APPLY,
+                                         .key = key,
+                                         .body = bytes_of_string(text),
+                                         .ack = CORE_ACK_SHOWN,
+                                         .ack_timeout_ms = ACK_MS};
+    pending_submit_json(connection, &request, response);
+    free(text);
+}
+
+/* Fills the slot `key` with a new session for the token `original`. */
+static void start(struct api_connection *connection, const char *key, const char *original,
+                  bool is_link)
+{
+    struct api *api = connection->api;
+    uint8_t salt[SALT_BYTES], secret[SEAL_TEXT_KEY_BYTES];
+    char salt_text[2 * SALT_BYTES + 1];
+    struct buf sealed = BUF_INIT, token = BUF_INIT;
+    api->host.random(api->host.context, salt, sizeof(salt));
+    hex_encode(salt, sizeof(salt), salt_text);
+    json_t *slot = json_pack("{s:I, s:b, s:s, s:s}", "ends",
+                             (json_int_t)(now_of(api) + (is_link ? LINK_MS : SESSION_MS)), "link",
+                             (int)is_link, "salt", salt_text, "user", connection->user.name);
+    if (derive_secret(api, slot, secret)) {
+        seal_text(secret, key, bytes_of_string(original), &sealed);
+        buf_printf(&token, SESSION_TOKEN_PREFIX "%s~", key + strlen(SESSION_PREFIX));
+        base64_encode((struct bytes){sealed.data, sealed.size_bytes}, &token);
+        store(connection, key, slot,
+              json_pack("{s:s, s:s, s:s}", "kind", "Session", "user", connection->user.name,
+                        "token", buf_text(&token)));
+    } else {
+        respond_error(connection, ERROR_UNAVAILABLE,
+                      "this node is waiting for the cluster's keys; try again in a few seconds");
+    }
+    explicit_bzero(secret, sizeof(secret));
+    buf_fini(&sealed);
+    buf_fini(&token);
+    json_decref(slot);
+}
+
+/* Returns the request's token, or "" if the connection needs none. */
+static const char *token_of(struct api_connection *connection, struct buf *storage)
+{
+    if (connection->transport.needs_auth)
+        access_read_token(&connection->request, storage);
+    return buf_text(storage);
+}
+
+void session_create(struct api_connection *connection)
+{
+    struct buf storage = BUF_INIT;
+    struct session session;
+    const char *token = token_of(connection, &storage);
+    bool is_link = request_flag(&connection->request, "link");
+    bool has_session = session_open(connection->api, token, &session);
+    if (connection->from_peer || connection->impersonating)
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "a session cannot be started on behalf of another user");
+    else if (has_session && field_true(session.slot, "link") && !is_link)
+        start(connection, session.key, buf_text(&session.original), false);
+    else if (string_has_prefix(token, SESSION_TOKEN_PREFIX))
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "a session cannot be extended; log in again with your token");
+    else if (!choose_slot(connection->api, &connection->user, session.key))
+        respond_failure(connection, 429, "TooManyRequests", NULL,
+                        "the limit of %d sessions is reached; ask other users to log out",
+                        SLOTS_MAX);
+    else
+        start(connection, session.key, token, is_link);
+    session_fini(&session);
+    buf_fini(&storage);
+}
+
+void session_delete(struct api_connection *connection)
+{
+    struct buf storage = BUF_INIT;
+    struct session session;
+    json_t *empty = json_object();
+    if (session_open(connection->api, token_of(connection, &storage), &session))
+        store(connection, session.key, empty, json_pack("{s:s}", "kind", "Session"));
+    else
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "the token is not a session; to revoke it, use `shoal access revoke`");
+    json_decref(empty);
+    session_fini(&session);
+    buf_fini(&storage);
+}
+
+void session_get(struct api_connection *connection)
+{
+    struct api *api = connection->api;
+    const struct access_user *user = &connection->user;
+    json_t *session =
+        json_pack("{s:s, s:s, s:s, s:s, s:o, s:s}", "kind", "Session", "user", user->name, "role",
+                  access_role_name(user->role), "namespace", user->namespace_name, "namespaces",
+                  rbac_namespaces(api, user), "node", api->host.node_name);
+    field_set_time(session, "expires", user->ends_wall_ms);
+    respond_json(connection, 200, session);
+}

@@ -1,0 +1,33 @@
+/* Browser sessions (docs/adr/0098). A session token is a bearer token that stands in for the token
+ * that the user logged in with. It works on every node until logout, until it expires, or until the
+ * original token is no longer valid. */
+#ifndef SHOAL_API_AUTH_SESSIONS_H
+#define SHOAL_API_AUTH_SESSIONS_H
+
+#include "server/server.h"
+
+#define SESSION_PATH "/shoal/v1/session"
+/* Key prefix of session slots, followed by "NAMESPACE.NUMBER". Their body is {"ends": wall ms,
+ * "link": bool, "salt": hex, "user": name}, or {} after a logout. */
+#define SESSION_PREFIX       "sessions.shoal.dev//"
+#define SESSION_TOKEN_PREFIX "session~"
+
+/* Browsers cannot set headers on a WebSocket. As in Kubernetes, they offer a subprotocol that
+ * consists of this prefix and the token in base64url. */
+#define ACCESS_TOKEN_SUBPROTOCOL "base64url.bearer.authorization.k8s.io."
+/* Appends the request's bearer token, if it has one (authenticate.c). */
+void access_read_token(const struct request *request, struct buf *token);
+
+/* Finds the user of a session token. Returns false if the session has ended, or may not be used for
+ * this request. */
+bool session_find_user(struct api *api, const struct request *request, const char *token,
+                       struct access_user *ret_user);
+
+/* Describes the caller: name, role, namespaces and the time at which the token expires. */
+void session_get(struct api_connection *connection);
+/* Starts a session. With ?link=true, the token is short-lived and can only start a session, once.
+ */
+void session_create(struct api_connection *connection);
+void session_delete(struct api_connection *connection);
+
+#endif

@@ -1,0 +1,10 @@
+/* Serves the dashboard's files, which are public and contain no cluster data. */
+#ifndef SHOAL_API_SERVER_DASHBOARD_H
+#define SHOAL_API_SERVER_DASHBOARD_H
+
+#include "server.h"
+
+/* Responds with the file that the path names, or with the page if it names none. */
+void dashboard_handle(struct api_connection *connection);
+
+#endif

@@ -1,0 +1,33 @@
+// The images that pods use, and those that a node stores.
+import { Age } from '../components.js';
+import { html } from '../known.js';
+import { bytes, containerStatuses, podState } from '../model.js';
+import { canCall, scope, session } from '../session.js';
+import { all, poll } from '../store.js';
+import { List } from '../table.js';
+
+const IMAGES_PATH = '/shoal/v1/images';
+const POLL_MS = 10000;
+
+const short = (digest) => html`<code title=${digest}>${digest.replace(/.*sha256:/, '').slice(0, 12)}</code>`;
+const distinct = (items, valueOf) => [...new Set(items.map(valueOf).filter(Boolean))].sort();
+
+// Returns one { image, uses } for each image name, where a use is { pod, digest }.
+function imagesInUse() {
+  const uses = new Map();
+  for (const pod of all('pods').filter((candidate) => !podState(candidate).done))
+    for (const { image, imageID } of containerStatuses(pod)) (uses.get(image) ?? uses.set(image, []).get(image)).push({ pod, digest: imageID });
+  return [...uses.keys()].filter(Boolean).sort().map((image) => ({ image, uses: uses.get(image) }));
+}
+
+const InUse = () => html`<${List} title="Images in use" read=${imagesInUse} identify=${({ image }) => image} textOf=${({ image }) => image} empty="No pods are running."
+  columns=${[['Image', 4, ({ image }) => html`<code>${image}</code>`], ['Digest', 1.8, ({ uses }) => distinct(uses, ({ digest }) => digest).map((digest) => html`<div>${short(digest)}</div>`)],
+    scope.value === '' && ['Namespaces', 2, ({ uses }) => distinct(uses, ({ pod }) => pod.metadata.namespace).join(', ')],
+    ['Nodes', 2, ({ uses }) => distinct(uses, ({ pod }) => pod.spec?.nodeName).join(', ')], ['>Containers', 1.2, ({ uses }) => uses.length]]} />`;
+
+const Stored = () => html`<${List} title=${`Images on ${session.value.node}`} description="Each node stores the images that it needs, and shares them with the others."
+  read=${() => poll(IMAGES_PATH, POLL_MS).items} identify=${({ id }) => id} textOf=${({ references }) => references} empty="This node stores no images."
+  columns=${[['Names', 4, ({ references }) => references.split(/\s+/).map((name) => html`<div><code>${name}</code></div>`)], ['Digest', 1.8, ({ manifest }) => short(manifest)],
+    ['>Size', 1.4, ({ sizeBytes }) => bytes(sizeBytes)], ['>Containers', 1.4, ({ containers }) => containers], ['>Age', 1, ({ loadedAt }) => html`<${Age} time=${loadedAt} />`]]} />`;
+
+export const Images = () => html`<${InUse} />${canCall('get', IMAGES_PATH) && html`<${Stored} />`}`;

@@ -1,0 +1,64 @@
+// Ingresses and Services, with the addresses at which they are reached.
+import { Link, Status } from '../components.js';
+import { html, unavailable } from '../known.js';
+import { byName } from '../model.js';
+import { resourcePath } from '../resources.js';
+import { can, scope } from '../session.js';
+import { all, poll } from '../store.js';
+import { List, ageColumn, nameColumn, namespaceColumn } from '../table.js';
+
+const POLL_MS = 5000;
+
+const lines = (items) => items.map((item) => html`<div>${item}</div>`);
+
+function publishedHost({ status }) {
+  const { ip, hostname } = status?.loadBalancer?.ingress?.[0] ?? {};
+  return ip?.includes(':') ? `[${ip}]` : ip ?? hostname;
+}
+
+// ---- Ingresses
+
+// The scheme is never taken from an object, so a link cannot run a script.
+function routesOf(ingress) {
+  const { rules = [], tls = [], defaultBackend } = ingress.spec ?? {};
+  const fallback = defaultBackend ? [{ http: { paths: [{ backend: defaultBackend }] } }] : [];
+  return [...rules, ...fallback].flatMap(({ host, http }) => (http?.paths ?? []).map(({ path = '/', backend }) => {
+    const secure = tls.some(({ hosts }) => !hosts || hosts.includes(host));
+    return { url: `${secure ? 'https' : 'http'}://${host || publishedHost(ingress) || '*'}${path}`, service: backend?.service };
+  }));
+}
+
+const address = ({ url }) => (url.includes('*') ? url : html`<a href=${url} target="_blank" rel="noreferrer">${url}</a>`);
+const backend = (namespace) => ({ service }) => service && html`<${Link} kind="Service" namespace=${namespace} name=${service.name} />:${service.port?.number ?? service.port?.name}`;
+
+// The API diagnoses Ingresses only on request, and not in a watch.
+function ingressStatus({ metadata: { uid } }) {
+  const { items } = poll(resourcePath('ingresses', scope.value), POLL_MS, { accept: 'application/json;shoal=diagnostics' });
+  const { served, problems } = items.find(({ metadata }) => metadata.uid === uid)?.status?.shoal ?? unavailable('The Ingress has not been checked yet.');
+  return html`<${Status} tone=${served ? (problems.length ? 'warn' : 'good') : 'bad'}>${served ? (problems.length ? 'Degraded' : 'Served') : 'Not served'}<//>
+    <div class="message">${lines(problems)}</div>`;
+}
+
+// ---- Services
+
+const ports = ({ spec }) => lines((spec.ports ?? []).map(({ port, targetPort = port, protocol = 'TCP' }) => `${port}${targetPort === port ? '' : ` → ${targetPort}`}/${protocol}`));
+
+function external(service) {
+  const { type, externalName, ports: list = [] } = service.spec;
+  if (type === 'NodePort') return lines(list.map(({ nodePort }) => nodePort && `Port ${nodePort} of any node`));
+  return type === 'LoadBalancer' && publishedHost(service) ? lines(list.map(({ port }) => `${publishedHost(service)}:${port}`)) : externalName;
+}
+
+function endpoints({ metadata: { namespace, name } }) {
+  const found = all('endpointslices').filter(({ metadata }) => metadata.namespace === namespace && metadata.labels?.['kubernetes.io/service-name'] === name)
+    .flatMap((slice) => slice.endpoints ?? []);
+  const ready = found.filter(({ conditions }) => conditions?.ready !== false).length;
+  return html`<${Status} tone=${ready === 0 ? 'bad' : ready < found.length ? 'warn' : 'good'}>${found.length ? `${ready}/${found.length} ready` : 'None'}<//>`;
+}
+
+export const Services = () => html`<${List} title="Ingresses" description="An Ingress routes HTTP requests from outside the cluster to Services." empty="No Ingresses."
+    read=${() => byName(all('ingresses'))} columns=${[nameColumn(2), namespaceColumn(), ['Address', 4, (item) => lines(routesOf(item).map(address))],
+      ['Service', 2, (item) => lines(routesOf(item).map(backend(item.metadata.namespace)))], ['Status', 3, ingressStatus], ageColumn]} />
+  <${List} title="Services" description="A Service gives a set of pods a stable name and address." read=${() => byName(all('services'))} empty="No Services."
+    columns=${[nameColumn(2), namespaceColumn(), ['Type', 1.6, ({ spec }) => spec.type], ['Cluster IP', 1.8, ({ spec }) => spec.clusterIP], ['Ports', 2.1, ports], ['External', 2.6, external],
+      can('list', 'endpointslices') && ['Endpoints', 1.6, (item) => item.spec.type !== 'ExternalName' && endpoints(item)], ageColumn]} />`;

@@ -1,0 +1,70 @@
+// Details of a Deployment, StatefulSet, DaemonSet, ReplicaSet or Job: pods by node, usage, revisions, logs and events.
+import { Action, Delete, canChange, patch } from '../actions.js';
+import { Requests, Usage } from '../chart.js';
+import { NotFound, Status, Title, nodeLink } from '../components.js';
+import { html, orElse } from '../known.js';
+import { Pods, RelatedEvents } from '../lists.js';
+import { Logs } from '../logs.js';
+import { images, podState, revisionHash, revisionNumber, revisionTemplate, workloadState } from '../model.js';
+import { linkTo, resourceOf } from '../resources.js';
+import { can, canCall } from '../session.js';
+import { around, find, ownedBy, podsOf } from '../store.js';
+import { REQUESTS_PATH } from '../usage.js';
+import { Revisions } from '../yaml.js';
+
+const COMPACT_ABOVE = 200; // With more pods, the tiles are smaller.
+// The resource that holds the revisions of each kind that has rollouts.
+const REVISIONS = { Deployment: 'replicasets', StatefulSet: 'controllerrevisions', DaemonSet: 'controllerrevisions' };
+
+const revisionsOf = (workload) => [...ownedBy(REVISIONS[workload.kind], workload)].sort((a, b) => revisionNumber(b) - revisionNumber(a));
+
+// One tile per pod, outlined if the pod runs an old revision.
+function Tiles({ workload }) {
+  const pods = podsOf(workload);
+  const newest = workload.kind === 'Deployment' && orElse(() => revisionsOf(workload)[0]);
+  const currentHash = newest ? revisionHash(newest) : workload.status?.updateRevision;
+  const isOld = (pod) => Boolean(currentHash) && revisionHash(pod) !== currentHash;
+  const nodes = [...new Set(pods.map((pod) => pod.spec?.nodeName))].sort();
+  const tile = (pod) => html`<a key=${pod.metadata.uid} tabindex="-1" href=${linkTo(pod)} class=${`${podState(pod).tone}${isOld(pod) ? ' old' : ''}`}
+    title=${`${pod.metadata.name}: ${podState(pod).status}${isOld(pod) ? ', old revision' : ''}`}></a>`;
+  return pods.length > 1 && html`<ul class="node-tiles">${nodes.map((node) => html`<li key=${node}>${nodeLink(node) ?? 'unscheduled'}
+    <span class=${pods.length > COMPACT_ABOVE ? 'tiles compact' : 'tiles'} aria-hidden="true">${pods.filter((pod) => pod.spec?.nodeName === node).map(tile)}</span></li>`)}</ul>
+    ${pods.some(isOld) && html`<p class="description">Outlined pods still run an old revision.</p>`}`;
+}
+
+function Rollouts({ workload }) {
+  const read = () => revisionsOf(workload).map((revision, index) => ({ id: revision.metadata.uid, name: String(revisionNumber(revision)), current: index === 0,
+    time: revision.metadata.creationTimestamp, value: revisionTemplate(revision) }));
+  const rollBack = ({ name, current, value }) => (current ? html`<small>Current</small>` : html`<${Action} allowed=${canChange('patch', workload)} title=${`Roll back to revision ${name}`}
+    confirmation=${`Roll back to revision ${name}?`} run=${() => patch(workload, [{ op: 'replace', path: '/spec/template', value }])}>Roll back<//>`);
+  return html`<${Revisions} title="Revisions" read=${read}
+    columns=${[['Image', 5, ({ value }) => html`<code>${images({ spec: { template: value } }).join(', ')}</code>`], ['>', 1.5, rollBack]]} />`;
+}
+
+function Actions({ workload, desired }) {
+  const { kind, metadata: { name } } = workload;
+  const scale = (replicas, sign) => html`<${Action} allowed title=${`Scale ${name} to ${replicas}`} run=${() => patch(workload, { spec: { replicas } }, 'scale')}>${sign}<//>`;
+  const restart = () => patch(workload, { spec: { template: { metadata: { annotations: { 'kubectl.kubernetes.io/restartedAt': new Date().toISOString() } } } } });
+  return html`${['Deployment', 'StatefulSet', 'ReplicaSet'].includes(kind) && canChange('patch', workload, 'scale') && html`<span class="scale" role="group" aria-label="Replicas">
+      ${scale(Math.max(0, desired - 1), '−')}<span class="count">${desired}</span>${scale(desired + 1, '+')}</span>`}
+    <${Action} allowed=${kind in REVISIONS && canChange('patch', workload)} title=${`Restart ${name}`} confirmation=${`Start a rolling restart of ${name}?`} run=${restart}>Restart<//>
+    <${Delete} object=${workload} confirmation=${`Delete ${name} and its pods?`} />`;
+}
+
+const servicesOf = ({ metadata, spec }) => around('services', metadata.namespace).filter((service) => service.metadata.namespace === metadata.namespace &&
+  service.spec.selector && Object.entries(service.spec.selector).every(([key, value]) => spec.template?.metadata?.labels?.[key] === value));
+
+export function Workload({ kind, namespace, name }) {
+  const workload = find(resourceOf(kind), namespace, name);
+  if (!workload) return html`<${NotFound} subject=${`${kind} ${name}`} />`;
+  const state = workloadState(workload);
+  const pods = () => podsOf(workload);
+  return html`<${Title} object=${workload} actions=${html`<${Actions} workload=${workload} desired=${state.desired} />`}>
+      <${Status} tone=${state.tone}>${state.ready}/${state.desired} ${kind === 'Job' ? 'completed' : 'ready'}<//>
+      ${state.rolling && html`<span><progress value=${state.updated} max=${state.desired} aria-label="Rollout progress"></progress> ${state.updated} of ${state.desired} updated</span>`}<//>
+    <${Pods} read=${pods}><div class="quiet"><${Tiles} workload=${workload} /></div><//>
+    ${!state.finished && state.desired > 0 && html`<${Usage} read=${pods}>${canCall('get', REQUESTS_PATH) && html`<${Requests} services=${orElse(() => servicesOf(workload), [])} />`}<//>`}
+    ${kind in REVISIONS && can('list', REVISIONS[kind], namespace) && html`<${Rollouts} workload=${workload} />`}
+    <${Logs} namespace=${namespace} read=${pods} />
+    <${RelatedEvents} object=${workload} />`;
+}
