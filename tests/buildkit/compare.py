@@ -33,7 +33,8 @@ class Builder:
         self.has_images = False
 
     def run(self, arguments):
-        result = subprocess.run(arguments, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=ENVIRONMENT, timeout=300)
+        result = subprocess.run(arguments, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=ENVIRONMENT,
+                                timeout=300)
         self.output = result.stdout.decode(errors="replace")
         return result.returncode == 0
 
@@ -69,7 +70,8 @@ class Builder:
 
 def recorded(docker, case, results, version):
     """Returns Docker's description and output, from an earlier run if possible."""
-    inputs = [version, case.sections, *((corpus.HERE / name).read_text() for name in ("fixture.sh", "saved_image.py", "server.py"))]
+    shared = ("fixture.sh", "saved_image.py", "server.py")
+    inputs = [version, case.sections, *((corpus.HERE / name).read_text() for name in shared)]
     path = results / f"{case.name}-{hashlib.sha256(json.dumps(inputs).encode()).hexdigest()[:16]}.json"
     if not path.exists():
         description = docker.build(case, case["equivalent"] or case["Dockerfile"])
