@@ -16,6 +16,9 @@
 #define DATAGRAMS_MAX 64
 /* Time limit for each name of a search. A pod's resolver waits 5 s before it repeats its query. */
 #define SEARCH_WAIT_MS 4500
+/* Maximum pending queries of one client, a quarter of those of all clients. Clients are told apart
+ * by the last byte of their address, which is exact for the default pod range. */
+#define CLIENT_WAITING_MAX 512
 
 struct dns_server {
     uv_loop_t *loop;
@@ -33,7 +36,7 @@ struct dns_server {
     bool started;
     struct dns_tcp *tcp;
     struct buf reply; /* The reply to the current query. */
-    size_t waiting_count;
+    size_t waiting_count, waiting_by_client[UINT8_MAX + 1];
 };
 
 /* A query that is waiting for upstream servers. */
@@ -44,6 +47,11 @@ struct waiting {
     struct dns_plan plan;
     size_t bytes_max;
 };
+
+static const uint8_t *ip_of(const struct dns_requester *requester)
+{
+    return (const uint8_t *)&((const struct sockaddr_in *)&requester->address)->sin_addr;
+}
 
 static void send_reply(struct dns_server *dns_server, const struct dns_requester *requester)
 {
@@ -62,6 +70,7 @@ static void finish(struct waiting *waiting)
     if (waiting->requester.client != NULL)
         dns_tcp_release(waiting->requester.client);
     dns_server->waiting_count--;
+    dns_server->waiting_by_client[ip_of(&waiting->requester)[3]]--;
     mem_free(waiting);
 }
 
@@ -120,6 +129,13 @@ static void forward_query(struct dns_server *dns_server, const struct dns_reques
                           const struct dns_query *query, const struct dns_plan *plan,
                           size_t bytes_max)
 {
+    size_t *client_count = &dns_server->waiting_by_client[ip_of(requester)[3]];
+    if (*client_count >= CLIENT_WAITING_MAX) {
+        dns_reply_error(query, DNS_CODE_SERVER_FAILED, &dns_server->reply);
+        send_reply(dns_server, requester);
+        return;
+    }
+    (*client_count)++;
     struct waiting *waiting = MEM_NEW(struct waiting);
     *waiting = (struct waiting){dns_server, *requester, *query, *plan, bytes_max};
     if (requester->client != NULL)
@@ -128,7 +144,7 @@ static void forward_query(struct dns_server *dns_server, const struct dns_reques
     follow(waiting);
 }
 
-static struct dns_name client_key(const void *ip)
+static struct dns_name client_key(const uint8_t ip[static 4])
 {
     struct dns_name key = {.size_bytes = 6, .data = {4}};
     memcpy(key.data + 1, ip, 4);
@@ -140,8 +156,7 @@ static const struct dns_name *own_domain_of(const struct dns_server *dns_server,
                                             const struct dns_requester *requester,
                                             struct dns_name *storage)
 {
-    const struct dns_name key =
-        client_key(&((const struct sockaddr_in *)&requester->address)->sin_addr);
+    const struct dns_name key = client_key(ip_of(requester));
     struct bytes records, data;
     uint16_t type;
     if (!dns_zone_find(dns_server->clients, &key, &records) ||
