@@ -32,6 +32,7 @@ static const struct {
     {{.policy = MODEL_DNS_NONE, .options = "", .servers = {servers, 1}},
      "\nnameserver 10.0.0.53\n"},
     {{.policy = MODEL_DNS_HOST, .options = ""}, NULL},
+    {{.policy = MODEL_DNS_HOST, .options = "ndots:2"}, "\noptions ndots:2\n"},
 };
 
 START_TEST(writes_resolv_conf)

@@ -473,6 +473,7 @@ static void build_pod(struct podspec *podspec, const struct podspec_place *place
         .fs_group = spec->fs_group != MODEL_ID_NONE ? (uint32_t)spec->fs_group : 0,
         .resolv_conf =
             resolv_conf_build(&spec->dns, spec->namespace_name, place->dns_ip, &podspec->arena),
+        .extends_host_resolver = spec->dns.policy == MODEL_DNS_HOST,
         .hosts_extra = spec->hosts[0] != '\0' ? spec->hosts : NULL,
         .restart_policy = policies[spec->restart_policy],
         .grace_ms = ms_of(spec->grace_seconds),

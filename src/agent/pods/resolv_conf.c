@@ -13,7 +13,8 @@ const char *resolv_conf_build(const struct model_dns *dns, const char *namespace
 {
     bool cluster = dns->policy == MODEL_DNS_CLUSTER;
     struct buf text = BUF_INIT;
-    if (dns->policy == MODEL_DNS_HOST)
+    if (dns->policy == MODEL_DNS_HOST && dns->servers.count == 0 && dns->searches.count == 0 &&
+        dns->options[0] == '\0')
         return NULL;
     if (cluster || dns->searches.count > 0)
         buf_append_text(&text, "search");

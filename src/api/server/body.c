@@ -322,7 +322,7 @@ bool body_check(struct api_connection *connection, const struct resource_path *p
             taken = (!path->kind->namespaced || namespace_admits(connection, path, &object.key)) &&
                     admission_has_feature(
                         connection, issues.dubious_count > 0 ? CORE_FEATURE_DUBIOUS_VALUES : 0,
-                        "an object with a value that cannot work");
+                        "an object with a value that release 0.1 rejects");
         else
             respond_issues(connection, 422, "Invalid", &issues);
     }

@@ -289,8 +289,6 @@ static void check_main_container(struct model_checker *checker, const json_t *co
             "is allowed only in init containers; main containers use the pod's restartPolicy");
 }
 
-/* Validates dnsConfig. It cannot be combined with a DNS policy that uses the host's resolver
- * settings. */
 static void check_dns(struct model_checker *checker, const json_t *object,
                       const struct model_path *path)
 {
@@ -305,10 +303,7 @@ static void check_dns(struct model_checker *checker, const json_t *object,
                            MODEL_REASON_REQUIRED, "must list nameservers when dnsPolicy is None");
     if (config != NULL &&
         (strcmp(policy, "Default") == 0 || (host && strcmp(policy, "ClusterFirst") == 0)))
-        model_check_report(
-            checker, at, MODEL_REASON_FORBIDDEN,
-            "cannot be combined with the host's DNS settings; set dnsPolicy to %s or None",
-            host ? "ClusterFirstWithHostNet" : "ClusterFirst");
+        model_check_needs_upgrade(checker);
 }
 
 /* As in Kubernetes, a negative grace period means one second. */

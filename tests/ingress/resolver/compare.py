@@ -10,6 +10,7 @@ import concurrent.futures
 import itertools
 import pathlib
 import re
+import socket
 import subprocess
 import sys
 import time
@@ -86,6 +87,7 @@ CLUSTER = [
     ("searching", "cache A", r"192\.0\.2\.24 name=cache.extra.example"),
     ("service-address", "www.shop.example A", r"192\.0\.2\.1 name=www.shop.example"),
     ("service-address", "long.shop.example TXT", r"(ff\w+ ?)+"),
+    ("host-policy", "cache A", r"192\.0\.2\.24 name=cache.extra.example"),
     ("host-policy", "www.shop.example A", r"192\.0\.2\.1 name=www.shop.example"),
 ]
 
@@ -142,6 +144,17 @@ def check_cluster():
     return len(results), 0, [f"{key}, {library}: '{result}'" for library, key, pattern, result in results if not re.fullmatch(pattern, result)]
 
 
+def check_flood():
+    """The host, as a client of the DNS server, fills its share of the queue. A pod must still resolve a new name."""
+    address = run("shoal", "exec", PODS[0], "--", "awk", "/^nameserver/ {print $2}", "/etc/resolv.conf").strip()
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
+        for number in range(3000):
+            client.sendto(b"id\1\0\0\1" + bytes(6) + b"\4%04d\6silent\7example\0\0\1\0\1" % number, (address, 53))
+            time.sleep(0.0005)
+    result = probe(PODS[0], "musl", ["flood.wild.example"])["flood.wild.example A"]
+    return 1, 0, [result] * ("name=" not in result)
+
+
 def report(title, lookups, like_glibc, differences):
     print(f"{'FAILED' if differences else 'ok':6} {title}: {lookups} lookups" + f", {like_glibc} with musl as with glibc" * bool(like_glibc))
     print("".join(f"         {line}\n" for line in differences), end="", flush=True)
@@ -151,6 +164,7 @@ def report(title, lookups, like_glibc, differences):
 def main():
     servers.start()
     failures, current = report("cluster names and DNS policies", *check_cluster()), PLAIN
+    failures += report("a client that floods the queue", *check_flood())
     for title, text, names in BEHAVIORS:
         if SELECTED.search(title):
             if text != current:

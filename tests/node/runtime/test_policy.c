@@ -467,6 +467,17 @@ START_TEST(pods_get_reachable_name_servers)
 }
 END_TEST
 
+START_TEST(additions_extend_the_search_list_of_the_host)
+{
+    struct buf text = BUF_INIT;
+    buf_append_text(&text, "domain old\nsearch a b# comment");
+    resolver_extend(&text, "search c\noptions ndots:2\n");
+    ck_assert_str_eq(buf_text(&text),
+                     "domain old\nsearch a b# comment\nsearch a b c\noptions ndots:2\n");
+    buf_fini(&text);
+}
+END_TEST
+
 /* ---- eviction */
 
 #define MI ((uint64_t)1 << 20)
@@ -661,6 +672,7 @@ int main(void)
     tcase_add_loop_test(tcase, users_are_looked_up, 0, COUNT(users));
     tcase_add_test(tcase, numeric_users_work_without_passwd);
     tcase_add_loop_test(tcase, hostile_user_files_do_no_harm, 0, 50);
+    tcase_add_test(tcase, additions_extend_the_search_list_of_the_host);
     tcase_add_loop_test(tcase, pods_get_reachable_name_servers, 0, COUNT(resolvers));
     tcase_add_loop_test(tcase, pods_beyond_their_limits_are_evicted, 0, COUNT(evictions));
     tcase_add_loop_test(tcase, the_pod_that_fills_the_disk_is_evicted, 0, COUNT(pressures));

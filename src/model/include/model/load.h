@@ -60,7 +60,7 @@ struct model_issues {
     /* Total errors, including those that were not stored. Excludes warnings. */
     size_t errors_count;
     size_t dropped_count;
-    /* Values that cannot work, but that Kubernetes accepts. Nodes of release 0.1 reject them. */
+    /* Values that Kubernetes accepts and nodes of release 0.1 reject. Most of them cannot work. */
     size_t dubious_count;
     size_t capacity;
 };

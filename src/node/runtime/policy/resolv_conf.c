@@ -4,6 +4,8 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/ascii.h"
+
 #define KEYWORD "nameserver"
 
 /* Returns true if the line names a server, and copies its address. */
@@ -47,4 +49,28 @@ size_t resolver_filter(const char *text, struct buf *ret_text)
         text += size_bytes + (text[size_bytes] == '\n');
     }
     return servers_count;
+}
+
+/* Appends the domains of the last "search" or "domain" line, which is the one that counts. */
+static void put_domains(const char *text, struct buf *domains)
+{
+    while (*text != '\0') {
+        size_t size_bytes = strcspn(text, "\n"), keyword_bytes = strlen("search");
+        if (string_has_prefix(text, "search") || string_has_prefix(text, "domain")) {
+            buf_clear(domains);
+            buf_append(domains, text + keyword_bytes, strcspn(text, "#;\n") - keyword_bytes);
+        }
+        text += size_bytes + (text[size_bytes] == '\n');
+    }
+}
+
+void resolver_extend(struct buf *text, const char *additions)
+{
+    struct buf domains = BUF_INIT;
+    put_domains(buf_text(text), &domains);
+    if (string_has_prefix(additions, "search"))
+        buf_printf(text, "\nsearch%s%s", buf_text(&domains), additions + strlen("search"));
+    else
+        buf_printf(text, "\n%s", additions);
+    buf_fini(&domains);
 }

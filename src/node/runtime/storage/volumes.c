@@ -211,10 +211,12 @@ int volumes_write_etc(const struct managed_pod *pod, const struct address *addre
     arena_init(&arena, 0);
     const char *hostname = launch_hostname(pod, &arena);
     snprintf(line, sizeof(line), "%s\n", hostname);
-    if (pod->spec.resolv_conf != NULL)
-        buf_append_text(&resolver, pod->spec.resolv_conf);
-    else
+    if (pod->spec.resolv_conf == NULL || pod->spec.extends_host_resolver)
         read_resolver(pod->spec.host_network, pod->runtime->ingress_proxy.dns_ip, &resolver);
+    if (pod->spec.resolv_conf != NULL && pod->spec.extends_host_resolver)
+        resolver_extend(&resolver, pod->spec.resolv_conf);
+    else if (pod->spec.resolv_conf != NULL)
+        buf_append_text(&resolver, pod->spec.resolv_conf);
     int result = write_etc(pod, "etc/hostname", line, error) < 0 ||
                          write_hosts(pod, address, hostname, error) < 0 ||
                          write_etc(pod, "etc/resolv.conf", buf_text(&resolver), error) < 0

@@ -314,6 +314,7 @@ struct runtime_pod {
      * NULL). */
     const char *resolv_conf;
     const char *hosts_extra;
+    bool extends_host_resolver;       /* `resolv_conf` is merged into the host's file. */
     const struct runtime_port *ports; /* Host ports; empty with `host_network`. */
     size_t ports_count;
     const struct runtime_volume *volumes;
