@@ -84,7 +84,7 @@ case_uninstall_restores_the_host_and_keeps_its_volumes() {
     local before
     local -a options=(--join m1 --token-file /run/token --data-dir /var/lib/shoal/data)
     given_disposable_cluster
-    reset_spare # The agent of an earlier case may have left /run/shoal, which uninstalling removes.
+    machine_exec m6 rm -rf /run/shoal # The agent of an earlier case may have left it, and uninstalling removes it.
     systemd_make m6
     machine_exec m1 shoal token | machine_exec m6 bash -c 'umask 077; cat >/run/token; echo 0 >/proc/sys/net/ipv4/ip_forward
         rm /etc/shoal/token; echo "{}" >/etc/shoal/registries.yaml'
