@@ -42,5 +42,7 @@
 #define CORE_FEATURE_FLOATING_ADDRESSES 11
 /* The node runs off-site backups, and reseals their settings in a key rotation (docs/adr/0090). */
 #define CORE_FEATURE_OFFSITE_BACKUP 11
+/* The node can send alerts, and reseals their receivers in a key rotation (docs/adr/0100). */
+#define CORE_FEATURE_ALERTS 11
 
 #endif

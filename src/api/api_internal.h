@@ -51,6 +51,7 @@ struct api {
     struct backend_caches *caches;
     struct recorder *recorder;
     struct volumes_review *volumes_review;
+    struct alerter *alerter;
     LIST_HEAD(, trace) traces;
     size_t traces_count;
     uint64_t generated_names_count; /* For metadata.generateName. */

@@ -116,6 +116,11 @@ static const struct {
         &command_leave,
         &command_node_ban,
         &command_node_unban}},
+    {"Alerts", {
+        &command_alert_add,
+        &command_alert_list,
+        &command_alert_test,
+        &command_alert_remove}},
     {"Backups", {
         &command_backup_configure,
         &command_backup_status,

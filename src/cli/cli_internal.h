@@ -49,6 +49,10 @@ void help_overview(const struct cli *cli, FILE *out);
 void help_command(const struct cli *cli, const struct cli_command *command, FILE *out);
 
 /* ---- Commands */
+extern const struct cli_command command_alert_add;
+extern const struct cli_command command_alert_list;
+extern const struct cli_command command_alert_remove;
+extern const struct cli_command command_alert_test;
 extern const struct cli_command command_access_create;
 extern const struct cli_command command_access_list;
 extern const struct cli_command command_access_revoke;

@@ -233,6 +233,7 @@ struct sim {
     struct sim_leases *leases;
     struct sim_counter *counter;           /* NULL unless workloads/counter.c is running. */
     struct sim_certificates *certificates; /* NULL unless workloads/certificates.c is running. */
+    struct sim_alerts *alerts;             /* NULL unless workloads/alerts.c is running. */
     struct sim_absences *absences;         /* NULL outside the `absences` statement. */
     struct sim_once *once;                 /* NULL without `options.run_once`. */
     struct sim_replicas *replicas;         /* NULL without `options.replicas`. */
@@ -470,6 +471,11 @@ void leases_check(struct sim *sim); /* Call after the faults have ended. */
 void check_certificates(struct sim *sim);
 /* Returns false if the reply is not for an ACME client. */
 bool certificates_reply(struct sim *sim, const struct effect *effect);
+
+/* ---- workloads/alerts.c */
+void check_alerts(struct sim *sim);
+/* Returns false if the reply is not for a sender of alerts. */
+bool alerts_reply(struct sim *sim, const struct effect *effect);
 
 /* ---- workloads/counter.c */
 void check_counter(struct sim *sim);

@@ -81,6 +81,10 @@ static const struct {
     {"POST /shoal/v1/access", "aO"},
     {"DELETE /shoal/v1/access/{name}", "aO"},
     {"POST /shoal/v1/access/{name}/token", "aO"},
+    {"GET /shoal/v1/alerts", CLUSTER},
+    {"PUT /shoal/v1/alerts/{name}", OWNER},
+    {"DELETE /shoal/v1/alerts/{name}", OWNER},
+    {"POST /shoal/v1/alerts/{name}/test", OWNER},
     {"GET /shoal/v1/backup", ""}, /* Local root only. */
     {"GET /shoal/v1/backups", CLUSTER},
     {"DELETE /shoal/v1/backups", OWNER},

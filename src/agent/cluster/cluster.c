@@ -9,6 +9,7 @@
 #include "listeners/api_port.h"
 #include "network/net_check.h"
 #include "peer_file.h"
+#include "webhook.h"
 
 /* Delay between the response to `shoal leave` and the agent's exit. */
 #define LEFT_PAUSE_MS 200
@@ -50,5 +51,6 @@ const struct api_host_node host_node = {
     .set_metadata = labels_set,
     .authority = api_port_authority,
     .net_check = net_check_begin,
+    .post = webhook_post,
     .left = host_left,
 };

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "admin.h"
+#include "alerts/receiver.h"
 #include "api/host/keys.h"
 #include "api/vault.h"
 #include "base/bytes.h"
@@ -120,6 +121,8 @@ static size_t seal_some(struct api *api, const struct wire_ring_key *key)
     }
     if (stale->count < OBJECTS_MAX)
         core_each_object(api->host.core, MODEL_BACKUP_SETTINGS_KEY, collect, stale);
+    if (stale->count < OBJECTS_MAX)
+        core_each_object(api->host.core, ALERTS_RECEIVER_PREFIX, collect, stale);
     size_t count = stale->count;
     for (size_t i = 0; i < count; i++) {
         struct buf *sealed = &stale->items[i].sealed;

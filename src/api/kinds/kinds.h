@@ -42,6 +42,11 @@ bool pods_in_slot(struct api *api, const struct wire_slot *slot, const char *nam
 bool pods_workload_key(const struct wire_assignment *assignment, struct model_key *key);
 /* Builds the Pod for an assignment. Returns NULL if its workload kind is unknown. */
 json_t *pods_present(struct api *api, const struct wire_assignment *assignment);
+/* Builds the Pod for a stored object, unless a workload's slot or an assignment stands for it. Then
+ * it returns NULL. */
+json_t *pods_present_unassigned(struct api *api, const struct core_object *object);
+/* Returns the cursor that continues after this assignment. */
+struct core_assignment_cursor pods_cursor_at(const struct wire_assignment *assignment);
 /* Returns the pod's UID. A standalone Pod uses the UID of its object, so that the UID is the same
  * before scheduling and on any node. */
 const char *pods_uid(const struct wire_assignment *assignment, enum model_kind kind,

@@ -388,6 +388,15 @@ static struct core_assignment_cursor decode_cursor(const struct list_cursor *cur
     return at;
 }
 
+struct core_assignment_cursor pods_cursor_at(const struct wire_assignment *assignment)
+{
+    struct core_assignment_cursor at = {.ordinal = assignment->slot.ordinal,
+                                        .node = assignment->node};
+    memcpy(at.workload_uid, assignment->slot.workload_uid, sizeof(at.workload_uid));
+    memcpy(at.pod_uid, assignment->pod_uid, sizeof(at.pod_uid));
+    return at;
+}
+
 static bool add_pod(void *context, const struct wire_assignment *assignment)
 {
     struct pod_listing *listing = context;
@@ -406,9 +415,7 @@ static bool add_pod(void *context, const struct wire_assignment *assignment)
     listing->stopped = !listing->add(listing->context, item);
     if (listing->stopped)
         return false;
-    listing->at = (struct core_assignment_cursor){.ordinal = copy.slot.ordinal, .node = copy.node};
-    memcpy(listing->at.workload_uid, copy.slot.workload_uid, sizeof(listing->at.workload_uid));
-    memcpy(listing->at.pod_uid, copy.pod_uid, sizeof(listing->at.pod_uid));
+    listing->at = pods_cursor_at(&copy);
     return true;
 }
 
@@ -471,17 +478,22 @@ static json_t *present_pending(struct api *api, const struct core_object *object
     return pod;
 }
 
+json_t *pods_present_unassigned(struct api *api, const struct core_object *object)
+{
+    bool assigned = false;
+    core_each_assignment_of(api->host.core, object->uid, note_assignment, &assigned);
+    /* A mirror's pod, or one that is being released, is in a workload's slot. */
+    uint8_t uid[16];
+    assigned = assigned || (model_pod_given_uid(object->body, uid) &&
+                            core_assignment_of_pod(api->host.core, uid) != NULL);
+    return assigned ? NULL : present_pending(api, object);
+}
+
 static bool add_pending(void *context, const struct core_object *object)
 {
     struct pod_listing *listing = context;
     struct core_object pod = *object;
-    bool assigned = false;
-    core_each_assignment_of(listing->api->host.core, pod.uid, note_assignment, &assigned);
-    /* A mirror's pod, or one that is being released, is in a workload's slot. */
-    uint8_t uid[16];
-    assigned = assigned || (model_pod_given_uid(pod.body, uid) &&
-                            core_assignment_of_pod(listing->api->host.core, uid) != NULL);
-    if (listing->add(listing->context, assigned ? NULL : present_pending(listing->api, &pod)))
+    if (listing->add(listing->context, pods_present_unassigned(listing->api, &pod)))
         (void)snprintf(listing->cursor->after, sizeof(listing->cursor->after), "%s", pod.key);
     else
         listing->stopped = true;

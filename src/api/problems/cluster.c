@@ -2,7 +2,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "alerts/alerts.h"
 #include "base/ascii.h"
 #include "base/bytes.h"
 #include "kinds/kinds.h"
@@ -11,7 +13,7 @@
 #include "shoal/quarantine.h"
 
 const struct problem_type problem_node_down = {
-    "NodeDown", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
+    ALERTS_REASON_NODE_DOWN, PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
     "Restart the node or its agent. If it is gone for good, run `shoal node ban`."};
 static const struct problem_type disk_pressure = {
     "DiskPressure", PROBLEM_SEVERITY_ERROR, HOLD_SHORT_S,
@@ -30,6 +32,9 @@ static const struct problem_type quarantined = {"Quarantined", PROBLEM_SEVERITY_
                                                 "See `shoal quarantine list`."};
 static const struct problem_type blocked = {"Blocked", PROBLEM_SEVERITY_ERROR, HOLD_NODE_S,
                                             "Release its records with `shoal quarantine release`."};
+static const struct problem_type receiver_failing = {
+    "ReceiverFailing", PROBLEM_SEVERITY_ERROR, HOLD_LONG_S,
+    "See `shoal alert list`. To correct the URL, run `shoal alert add` again."};
 
 /* ---- Nodes that are down */
 
@@ -62,6 +67,7 @@ static void add_down_node(struct problem_scan *scan, const struct core_member *m
     finding.type = &problem_node_down;
     finding.message = message;
     finding.hides = buf_text(&prefix);
+    finding.is_routine = member->status == CORE_MEMBER_SUSPECT;
     scan_add(scan, &finding);
     buf_fini(&prefix);
 }
@@ -218,4 +224,35 @@ static bool visit_quarantine(void *context, const struct core_quarantine *quaran
 void diagnose_quarantines(struct problem_scan *scan)
 {
     core_each_quarantine(scan->api->host.core, visit_quarantine, scan);
+}
+
+/* ---- The receivers of alerts */
+
+static bool visit_receiver(void *context, const struct core_object *receiver)
+{
+    struct problem_scan *scan = context;
+    struct alerts_status status;
+    char name[ALERTS_KEY_BYTES], label[ALERTS_KEY_BYTES], message[ALERTS_ERROR_BYTES + 32];
+    if (!scan_may_continue(scan))
+        return false;
+    (void)snprintf(scan->after, sizeof(scan->after), "%s", receiver->key);
+    alerts_status_of(scan->api->host.core, receiver, &status);
+    const char *short_name = receiver->key + strlen(ALERTS_RECEIVER_PREFIX);
+    (void)snprintf(name, sizeof(name), "receiver/%s", short_name);
+    (void)snprintf(label, sizeof(label), "alert receiver %s", short_name);
+    (void)snprintf(message, sizeof(message), "alerts are not delivered: %s", status.error);
+    if (status.error[0] != '\0')
+        scan_add(scan,
+                 &(struct finding){
+                     .type = &receiver_failing, .name = name, .label = label, .message = message});
+    return true;
+}
+
+void diagnose_receivers(struct problem_scan *scan)
+{
+    char after[MODEL_KEY_TEXT_BYTES_MAX];
+    memcpy(after, scan->after, sizeof(after));
+    if (scan->namespace_name[0] == '\0')
+        core_each_object_after(scan->api->host.core, ALERTS_RECEIVER_PREFIX, after, visit_receiver,
+                               scan);
 }

@@ -29,6 +29,7 @@ static const struct stage {
     {.run = diagnose_quarantines, .works_without_objects = true},
     {.run = diagnose_membership, .works_without_objects = true},
     {.run = diagnose_nodes, .works_without_objects = true},
+    {.run = diagnose_receivers},
     {.run = diagnose_assignments},
     {.kind = &model_kind_pod, .diagnose = diagnose_pod},
     {.kind = &model_kind_deployment, .diagnose = diagnose_workload},

@@ -73,6 +73,7 @@ bool node_is_down(struct api *api, uint64_t node);
 void diagnose_membership(struct problem_scan *scan);
 void diagnose_nodes(struct problem_scan *scan);
 void diagnose_quarantines(struct problem_scan *scan);
+void diagnose_receivers(struct problem_scan *scan);
 
 /* Each of the following gets a stored object, and a finding with its kind, namespace and name. */
 

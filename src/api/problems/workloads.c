@@ -3,10 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/bytes.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
-#include "model/pod/mirror.h"
 #include "model/pod/status.h"
 #include "model/units/timestamp.h"
 #include "scan.h"
@@ -67,6 +65,8 @@ static void add_pod(struct problem_scan *scan, json_t *pod, struct finding findi
     const char *node = field_text(pod, "spec.nodeName"), *detail = pod_state_message(pod);
     struct buf label = BUF_INIT, message = BUF_INIT;
     struct pod_state state;
+    if (pod == NULL)
+        return;
     pod_state_of(pod, scan_now_wall_ms(scan), &state);
     finding.pod = field_text(pod, "metadata.name");
     buf_printf(&label, "pod/%s%s%s", finding.pod, node[0] != '\0' ? " on " : "", node);
@@ -80,7 +80,7 @@ static void add_pod(struct problem_scan *scan, json_t *pod, struct finding findi
     /* A workload replaces a failed pod, and has a problem of its own if that does not help. */
     finding.is_routine =
         state.done ? !finding.kind->standalone : is_starting(pod, &state, scan_now_wall_ms(scan));
-    if (pod != NULL && !state.healthy && field_at(pod, "metadata.deletionTimestamp") == NULL)
+    if (!state.healthy && field_at(pod, "metadata.deletionTimestamp") == NULL)
         scan_add(scan, &finding);
     buf_fini(&label);
     buf_fini(&message);
@@ -101,14 +101,10 @@ static bool visit_assignment(void *context, const struct wire_assignment *visite
 {
     struct problem_scan *scan = context;
     const struct wire_assignment assignment = *visited; /* Rendering reads the store. */
-    struct core_assignment_cursor *at = &scan->assignment;
     struct model_key key;
     if (!scan_may_continue(scan))
         return false;
-    *at = (struct core_assignment_cursor){.ordinal = assignment.slot.ordinal,
-                                          .node = assignment.node};
-    memcpy(at->workload_uid, assignment.slot.workload_uid, sizeof(at->workload_uid));
-    memcpy(at->pod_uid, assignment.pod_uid, sizeof(at->pod_uid));
+    scan->assignment = pods_cursor_at(&assignment);
     if (is_healthy(&assignment) || !pods_workload_key(&assignment, &key) ||
         (scan->namespace_name[0] != '\0' && strcmp(scan->namespace_name, key.namespace_name) != 0))
         return true;
@@ -127,22 +123,11 @@ void diagnose_assignments(struct problem_scan *scan)
     core_each_assignment_after(scan->api->host.core, &after, visit_assignment, scan);
 }
 
-static bool note_assignment(void *context, const struct wire_assignment *assignment)
-{
-    (void)assignment;
-    *(bool *)context = true;
-    return false;
-}
-
 /* Diagnoses a standalone Pod that is on no node. */
 void diagnose_pod(struct problem_scan *scan, const struct core_object *object, struct finding base)
 {
-    bool is_assigned = false;
-    core_each_assignment_of(scan->api->host.core, object->uid, note_assignment, &is_assigned);
-    if (is_assigned || model_pod_is_mirror(object->body))
-        return;
     base.down_node = scan_outage_after(scan, object);
-    add_pod(scan, pods_find(scan->api, base.namespace_name, base.name), base);
+    add_pod(scan, pods_present_unassigned(scan->api, object), base);
 }
 
 /* ---- Workloads */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "admin/admin.h"
+#include "alerts/alerter.h"
 #include "auth/authorize.h"
 #include "base/assert.h"
 #include "base/memory.h"
@@ -324,6 +325,7 @@ struct api *api_new(const struct api_host *host)
     api->caches = backend_caches_new(api);
     api->recorder = recorder_new();
     api->volumes_review = volumes_review_new(api);
+    api->alerter = alerter_new(api);
     return api;
 }
 
@@ -336,6 +338,7 @@ void api_free(struct api *api)
     backend_caches_free(api->caches);
     recorder_free(api->recorder);
     volumes_review_free(api->volumes_review);
+    alerter_free(api->alerter);
     credential_table_fini(&api->credentials);
     changes_free(api->changes);
     change_log_free(api->change_log);
@@ -363,6 +366,8 @@ boot_ms_t api_deadline(const struct api *api)
         deadline_boot_ms = recorder_deadline(api);
     if (volumes_review_deadline(api->volumes_review) < deadline_boot_ms)
         deadline_boot_ms = volumes_review_deadline(api->volumes_review);
+    if (alerter_deadline(api->alerter) < deadline_boot_ms)
+        deadline_boot_ms = alerter_deadline(api->alerter);
     for (const struct api_connection *connection = api->connections; connection != NULL;
          connection = connection->next) {
         boot_ms_t due_boot_ms = connection->busy_since_boot_ms + REQUEST_TIMEOUT_MS + 1;
@@ -418,5 +423,6 @@ void api_tick(struct api *api)
     recorder_tick(api);
     deleted_pods_tick(api);
     volumes_review_tick(api->volumes_review);
+    alerter_tick(api->alerter);
     watches_tick(api);
 }

@@ -4,6 +4,7 @@
 #include "admin/admin.h"
 #include "admin/offsite.h"
 #include "admin/set_aside.h"
+#include "alerts/alerter.h"
 #include "auth/authorize.h"
 #include "auth/sessions.h"
 #include "bootstrap.h"
@@ -71,6 +72,10 @@ static const struct route routes[] = {
     {HTTP1_POST, "/shoal/v1/access", credentials_create, NULL, RULE_ADMIN},
     {HTTP1_DELETE, "/shoal/v1/access/{name}", credentials_delete, NULL, RULE_ADMIN},
     {HTTP1_POST, "/shoal/v1/access/{name}/token", credentials_add_token, NULL, RULE_ADMIN},
+    {HTTP1_GET, "/shoal/v1/alerts", receivers_list, NULL, RULE_CLUSTER_VIEWER},
+    {HTTP1_PUT, "/shoal/v1/alerts/{name}", receivers_put, NULL, RULE_OWNER},
+    {HTTP1_DELETE, "/shoal/v1/alerts/{name}", receivers_delete, NULL, RULE_OWNER},
+    {HTTP1_POST, "/shoal/v1/alerts/{name}/test", receivers_test, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/backup", backup_handle, NULL, RULE_OWNER},
     {HTTP1_GET, "/shoal/v1/backups", offsite_status, NULL, RULE_CLUSTER_VIEWER},
     {HTTP1_DELETE, "/shoal/v1/backups", offsite_disable, NULL, RULE_OWNER},

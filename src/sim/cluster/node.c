@@ -73,7 +73,7 @@ static void apply_effect(struct sim *sim, struct sim_node *node, const struct ef
     case EFFECT_REPLY:
         request_check_reply(sim, node, effect->request);
         if (!leases_reply(sim, effect) && !counter_reply(sim, effect) &&
-            !certificates_reply(sim, effect))
+            !certificates_reply(sim, effect) && !alerts_reply(sim, effect))
             users_reply(sim, node, effect);
         return;
     case EFFECT_NOTIFY:

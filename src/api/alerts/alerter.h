@@ -1,0 +1,25 @@
+/* Alerts (docs/adr/0100). `core/alerts` makes the decisions. */
+#ifndef SHOAL_API_ALERTS_ALERTER_H
+#define SHOAL_API_ALERTS_ALERTER_H
+
+#include "server/server.h"
+
+/* ---- alerter.c: drives core/alerts */
+struct alerter *alerter_new(struct api *api);
+void alerter_free(struct alerter *alerter);
+/* Reports that the object `key` has changed. */
+void alerter_changed(struct alerter *alerter, const char *key);
+boot_ms_t alerter_deadline(const struct alerter *alerter);
+void alerter_tick(struct alerter *alerter);
+
+/* Sends a test alert to a stored receiver. Calls `done` exactly once, possibly before returning. */
+void alerter_test(struct alerter *alerter, const struct core_object *receiver,
+                  void (*done)(void *user, const struct error *error), void *user);
+
+/* ---- receivers.c: /shoal/v1/alerts */
+void receivers_list(struct api_connection *connection);
+void receivers_put(struct api_connection *connection);
+void receivers_delete(struct api_connection *connection);
+void receivers_test(struct api_connection *connection);
+
+#endif

@@ -1,0 +1,226 @@
+/* /shoal/v1/alerts: lists, adds, tests and removes the receivers of alerts. No response or log line
+ * contains more of a URL than its origin. */
+#include <stdio.h>
+#include <string.h>
+
+#include "alerter.h"
+#include "alerts/receiver.h"
+#include "api/vault.h"
+#include "base/ascii.h"
+#include "base/base64.h"
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/encoding/json_writer.h"
+#include "model/validation/name.h"
+#include "server/pending.h"
+#include "shoal/features.h"
+
+#define URL_BYTES_MAX     2048
+#define ALERTMANAGER_PATH "/api/v2/alerts"
+
+/* ---- Listing */
+
+struct listing {
+    const struct core *core;
+    json_t *items;
+};
+
+static bool add_receiver(void *context, const struct core_object *receiver)
+{
+    const struct listing *listing = context;
+    struct alerts_status status;
+    json_t *stored = model_stored_parse(receiver->body.data, receiver->body.size_bytes);
+    alerts_status_of(listing->core, receiver, &status);
+    json_t *item = json_pack("{s:s, s:s, s:s, s:I, s:I, s:s}", "name",
+                             receiver->key + strlen(ALERTS_RECEIVER_PREFIX), "format",
+                             field_text(stored, "format"), "origin", field_text(stored, "origin"),
+                             "firing", (json_int_t)status.firing_count, "pending",
+                             (json_int_t)status.pending_count, "error", status.error);
+    field_set_time(item, "lastDeliveryTime", status.delivered_wall_ms);
+    field_set_time(item, "failingSince", status.failing_wall_ms);
+    (void)json_array_append_new(listing->items, item);
+    json_decref(stored);
+    return true;
+}
+
+void receivers_list(struct api_connection *connection)
+{
+    struct listing listing = {.core = connection->api->host.core, .items = json_array()};
+    uint64_t sender = alerts_sender(listing.core);
+    char name[256];
+    core_each_object(listing.core, ALERTS_RECEIVER_PREFIX, add_receiver, &listing);
+    respond_json(connection, 200,
+                 json_pack("{s:s, s:s, s:o}", "kind", "AlertReceiverList", "sender",
+                           sender != 0 ? nodes_name(connection->api, sender, name) : "", "items",
+                           listing.items));
+}
+
+/* ---- Adding and removing */
+
+/* Returns false after sending an error response. */
+static bool key_of(struct api_connection *connection, char ret_key[static ALERTS_KEY_BYTES])
+{
+    bool is_valid = model_is_namespace_name(connection->request.name);
+    (void)snprintf(ret_key, ALERTS_KEY_BYTES, ALERTS_RECEIVER_PREFIX "%s",
+                   connection->request.name);
+    if (!is_valid)
+        respond_error(
+            connection, ERROR_INVALID,
+            "a receiver's name must have at most 63 lowercase letters, digits and dashes");
+    return is_valid;
+}
+
+/* Returns false after sending an error response. */
+static bool find(struct api_connection *connection, char ret_key[static ALERTS_KEY_BYTES],
+                 struct core_object *ret_receiver)
+{
+    if (!key_of(connection, ret_key))
+        return false;
+    if (core_object(connection->api->host.core, ret_key, ret_receiver))
+        return true;
+    respond_failure(connection, 404, "NotFound", NULL,
+                    "there is no receiver named %s; see `shoal alert list`",
+                    connection->request.name);
+    return false;
+}
+
+/* Validates the URL, and returns the length of its scheme, host and port. */
+static int measure_origin(const char *url, size_t *ret_size_bytes, struct error *error)
+{
+    if (!string_has_prefix(url, "https://") && !string_has_prefix(url, "http://"))
+        return error_set(error, ERROR_INVALID, "the URL must start with https:// or http://");
+    const char *host = strchr(url, '/') + 2;
+    size_t host_bytes = strcspn(host, "/?#");
+    for (const char *c = url; *c != '\0'; c++)
+        if (*c <= ' ' || *c > '~')
+            return error_set(error, ERROR_INVALID,
+                             "spaces and special characters in the URL must be percent-encoded");
+    if (host_bytes == 0 || strlen(url) > URL_BYTES_MAX)
+        return error_set(error, ERROR_INVALID, "the URL needs a host, and has at most %d bytes",
+                         URL_BYTES_MAX);
+    if (memchr(host, '@', host_bytes) != NULL)
+        return error_set(error, ERROR_INVALID,
+                         "a user name in the URL is not supported; put a token in its path");
+    *ret_size_bytes = (size_t)(host - url) + host_bytes;
+    return 0;
+}
+
+/* Appends the body of a receiver, with its URL not yet sealed. */
+static int encode(const json_t *request, struct buf *body, struct error *error)
+{
+    const char *url = field_text(request, "url"), *name = field_text(request, "format");
+    enum alerts_format format;
+    size_t origin_bytes = 0;
+    struct buf whole = BUF_INIT, encoded = BUF_INIT;
+    name = name[0] != '\0' ? name : "generic";
+    if (!alerts_format_find(name, &format))
+        return error_set(error, ERROR_INVALID, "the format must be generic, slack or alertmanager");
+    if (measure_origin(url, &origin_bytes, error) < 0)
+        return -1;
+    const char *rest = url + origin_bytes;
+    bool is_base = format == ALERTS_ALERTMANAGER && (rest[0] == '\0' || strcmp(rest, "/") == 0);
+    buf_printf(&whole, "%.*s%s", (int)origin_bytes, url, is_base ? ALERTMANAGER_PATH : rest);
+    base64_encode(bytes_of_buf(&whole), &encoded);
+    json_t *json = json_pack("{s:{s:s}, s:s, s:s%}", "data", "url", buf_text(&encoded), "format",
+                             name, "origin", url, origin_bytes);
+    model_json_write(json, body);
+    json_decref(json);
+    buf_fini(&whole);
+    buf_fini(&encoded);
+    return 0;
+}
+
+static bool count_receiver(void *context, const struct core_object *receiver)
+{
+    (void)receiver;
+    ++*(size_t *)context;
+    return true;
+}
+
+static int check_room(const struct core *core, const char *key, struct error *error)
+{
+    struct core_object receiver;
+    size_t count = 0;
+    core_each_object(core, ALERTS_RECEIVER_PREFIX, count_receiver, &count);
+    if (!core_all_support(core, CORE_FEATURE_ALERTS))
+        return error_set(error, ERROR_CONFLICT, "alerts work once all nodes are upgraded");
+    if (count >= ALERTS_RECEIVERS_MAX && !core_object(core, key, &receiver))
+        return error_set(error, ERROR_CONFLICT,
+                         "a cluster has at most %d receivers; remove one first",
+                         ALERTS_RECEIVERS_MAX);
+    return 0;
+}
+
+void receivers_put(struct api_connection *connection)
+{
+    const struct api_host *host = &connection->api->host;
+    char key[ALERTS_KEY_BYTES];
+    struct buf body = BUF_INIT, sealed = BUF_INIT;
+    struct error error = ERROR_INIT;
+    if (!key_of(connection, key))
+        return;
+    /* The parser's message could quote the URL, so it is not passed on. */
+    json_t *request = model_body_parse(bytes_of_buf(&connection->request.body));
+    if (encode(request, &body, &error) < 0 || check_room(host->core, key, &error) < 0 ||
+        vault_seal(host, key, bytes_of_buf(&body), &sealed, &error) < 0)
+        respond_error(connection, error.code, error.message);
+    else
+        pending_submit(connection,
+                       &(struct core_request){.verb = CORE_APPLY,
+                                              .key = key,
+                                              .body = bytes_of_buf(&sealed),
+                                              .ack = CORE_ACK_SHOWN},
+                       receivers_list);
+    json_decref(request);
+    buf_fini(&body);
+    buf_fini(&sealed);
+}
+
+void receivers_delete(struct api_connection *connection)
+{
+    char key[ALERTS_KEY_BYTES];
+    struct core_object receiver;
+    if (find(connection, key, &receiver))
+        pending_submit(
+            connection,
+            &(struct core_request){.verb = CORE_DELETE, .key = key, .ack = CORE_ACK_SHOWN},
+            respond_success);
+}
+
+/* ---- Testing */
+
+static void on_tested(void *user, const struct error *error)
+{
+    struct api_connection **slot = user, *connection = *slot;
+    mem_free(slot);
+    if (connection == NULL)
+        return;
+    const char *node = connection->api->host.node_name;
+    connection->pending = (struct pending){.state = NULL};
+    if (error != NULL)
+        respond_failure(connection, 502, "BadGateway", NULL, "node %s cannot send the alert: %s",
+                        node, error->message);
+    else
+        respond_json(connection, 200, json_pack("{s:s, s:s}", "kind", "AlertTest", "sender", node));
+}
+
+/* The test comes from the sender, because another node may have a different route. */
+void receivers_test(struct api_connection *connection)
+{
+    struct api *api = connection->api;
+    char key[ALERTS_KEY_BYTES];
+    struct core_object receiver;
+    uint64_t sender = alerts_sender(api->host.core);
+    if (!find(connection, key, &receiver))
+        return;
+    if (sender != 0 && sender != relay_self(api) && !connection->from_peer) {
+        relay(connection, sender, "the node that sends alerts");
+        return;
+    }
+    struct api_connection **slot = MEM_NEW(struct api_connection *);
+    pending_wait(connection, slot, true);
+    alerter_test(api->alerter, &receiver, on_tested, slot);
+}

@@ -1,0 +1,138 @@
+/* The bodies of requests to receivers (docs/how-to/alerts.md). */
+#include <string.h>
+
+#include "alerts_internal.h"
+#include "base/json_text.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_writer.h"
+
+/* Slack recommends at most 4,000 characters in a message. */
+#define SLACK_BYTES_MAX 3000
+
+/* ---- Generic */
+
+static json_t *generic_item(const struct message *message, const struct alert *alert,
+                            enum alert_event event)
+{
+    const struct alert_text *text = &alert->text;
+    json_t *item = json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s}", "key", text->key, "status",
+                             event == ALERT_END ? "resolved" : "firing", "severity", text->severity,
+                             "reason", text->reason, "namespace", text->namespace_name, "summary",
+                             text->summary, "hint", text->hint);
+    (void)message;
+    field_set_time(item, "startsAt", alert->started_wall_ms);
+    field_set_time(item, "endsAt", event == ALERT_END ? alert->ended_wall_ms : 0);
+    return item;
+}
+
+static json_t *generic_body(const struct message *message)
+{
+    return json_pack("{s:s, s:s, s:O}", "cluster", message->cluster_id, "sender",
+                     message->node_name, "alerts", message->items);
+}
+
+/* ---- Slack's incoming webhooks (api.slack.com/reference/surfaces/formatting) */
+
+/* Appends text that cannot mention a user or channel, link, or leave its code span. */
+static void append_escaped(struct buf *line, const char *text, bool is_code)
+{
+    for (; *text != '\0'; text++) {
+        if (*text == '&')
+            buf_append_text(line, "&amp;");
+        else if (*text == '<' || *text == '>')
+            buf_append_text(line, *text == '<' ? "&lt;" : "&gt;");
+        else
+            buf_append_byte(line, (uint8_t)(is_code && *text == '`' ? '\'' : *text));
+    }
+}
+
+static json_t *slack_item(const struct message *message, const struct alert *alert,
+                          enum alert_event event)
+{
+    const struct alert_text *text = &alert->text;
+    struct buf line = BUF_INIT;
+    (void)message;
+    buf_printf(&line, "*%s* `",
+               event == ALERT_END                       ? "Resolved"
+               : strcmp(text->severity, "warning") == 0 ? "Warning"
+                                                        : "Problem");
+    append_escaped(&line, text->key, true);
+    buf_append_text(&line, "`");
+    if (event != ALERT_END) {
+        buf_append_text(&line, "\n`");
+        append_escaped(&line, text->summary, true);
+        buf_append_text(&line, "`\n");
+        append_escaped(&line, text->hint, false);
+    }
+    json_t *item = json_string(buf_text(&line));
+    buf_fini(&line);
+    return item;
+}
+
+/* The keys of the cluster's own problems sort first, so tenants cannot push them out. */
+static json_t *slack_body(const struct message *message)
+{
+    size_t count = json_array_size(message->items), i = 0;
+    struct buf text = BUF_INIT;
+    buf_printf(&text, "Shoal cluster %.8s", message->cluster_id);
+    for (; i < count && text.size_bytes < SLACK_BYTES_MAX; i++)
+        buf_printf(&text, "\n%s", json_text(json_array_get(message->items, i)));
+    if (i < count)
+        buf_printf(&text, "\nand %zu more; see `shoal status`", count - i);
+    json_t *body = json_pack("{s:s}", "text", buf_text(&text));
+    buf_fini(&text);
+    return body;
+}
+
+/* ---- Alertmanager's POST /api/v2/alerts. The labels identify an alert, so they never change. */
+
+static json_t *alertmanager_item(const struct message *message, const struct alert *alert,
+                                 enum alert_event event)
+{
+    const struct alert_text *text = &alert->text;
+    json_t *item =
+        json_pack("{s:{s:s, s:s, s:s, s:s, s:s*}, s:{s:s, s:s}}", "labels", "alertname",
+                  text->reason, "key", text->key, "cluster", message->cluster_id, "severity",
+                  strcmp(text->severity, "error") == 0 ? "critical" : text->severity, "namespace",
+                  text->namespace_name[0] != '\0' ? text->namespace_name : NULL, "annotations",
+                  "summary", text->summary, "description", text->hint);
+    /* An earlier sender's clock may have been ahead, and an end before the start is rejected. */
+    wall_ms_t base_wall_ms = message->now_wall_ms > alert->started_wall_ms ? message->now_wall_ms
+                                                                           : alert->started_wall_ms;
+    field_set_time(item, "startsAt", alert->started_wall_ms);
+    field_set_time(item, "endsAt",
+                   event == ALERT_END ? alert->ended_wall_ms : base_wall_ms + message->lifetime_ms);
+    return item;
+}
+
+static json_t *alertmanager_body(const struct message *message)
+{
+    return json_incref(message->items);
+}
+
+static const struct {
+    json_t *(*item)(const struct message *message, const struct alert *alert,
+                    enum alert_event event);
+    json_t *(*body)(const struct message *message);
+} formats[] = {
+    [ALERTS_GENERIC] = {generic_item, generic_body},
+    [ALERTS_SLACK] = {slack_item, slack_body},
+    [ALERTS_ALERTMANAGER] = {alertmanager_item, alertmanager_body},
+};
+
+void message_add(struct message *message, const struct alert *alert, enum alert_event event)
+{
+    if (message->items == NULL)
+        message->items = json_array();
+    (void)json_array_append_new(message->items,
+                                formats[message->format].item(message, alert, event));
+}
+
+void message_finish(struct message *message, struct buf *body)
+{
+    json_t *json = formats[message->format].body(message);
+    model_json_write(json, body);
+    json_decref(json);
+    json_decref(message->items);
+    message->items = NULL;
+}
