@@ -147,6 +147,36 @@ START_TEST(test_metrics)
 }
 END_TEST
 
+START_TEST(objects_have_the_metrics_of_kube_state_metrics)
+{
+    static const char *const parts[] = {
+        "\nkube_deployment_spec_replicas{namespace=\"default\",deployment=\"web\"} 2\n",
+        "\nkube_deployment_status_replicas_ready{namespace=\"default\",deployment=\"web\"} 2\n",
+        "deployment=\"web\",condition=\"Available\",status=\"true\",reason=\"",
+        "\nkube_node_status_condition{node=\"n1\",condition=\"Ready\",status=\"true\"} 1\n",
+        "\nkube_node_status_condition{node=\"n1\",condition=\"Ready\",status=\"false\"} 0\n",
+        "{node=\"n1\",resource=\"ephemeral_storage\",unit=\"byte\"} ",
+        "\nkube_pod_status_phase{namespace=\"default\",pod=\"web-",
+        "\",phase=\"Running\"} 1\n",
+        "\nkube_pod_container_status_restarts_total{namespace=\"default\",pod=\"web-",
+    };
+    struct metrics metrics = {.counter = false};
+    struct response response = {.status = 0};
+    EXPECT(&rig, "POST", DEPLOYMENTS, DEPLOYMENT("web", 2), 201, &response);
+    response_free(&response);
+    rig_turn(&rig, 2000);
+    rig.look_us = 1000;
+    ck_assert_str_eq(get("/metrics"), ""); /* It takes several event loop iterations. */
+    while (connection.output.size_bytes == 0)
+        rig_turn(&rig, 1);
+    take_response(&connection, &response);
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
+        ck_assert_msg(strstr(response.text, parts[i]) != NULL, "no %s", parts[i]);
+    take_metrics(response.text, &metrics);
+    response_free(&response);
+}
+END_TEST
+
 /* ---- /shoal/v1/gossip */
 
 START_TEST(test_gossip_status)
@@ -296,6 +326,7 @@ int main(void)
     TCase *tcase = tcase_create("introspection");
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, test_metrics);
+    tcase_add_test(tcase, objects_have_the_metrics_of_kube_state_metrics);
     tcase_add_test(tcase, test_gossip_status);
     tcase_add_test(tcase, test_trace_reports_messages_while_followed);
     tcase_add_test(tcase, test_trace_counts_messages_dropped_for_a_slow_reader);

@@ -32,7 +32,7 @@ case_all_metrics_are_documented() {
     given_cluster
     {
         printf '# Metrics\n\nEach agent serves these metrics at `/metrics`. See [Monitoring](../how-to/monitoring.md) for scraping and alerts.\n'
-        printf 'Pod metrics have the same names as in cAdvisor.\n\n| Metric | Type | Description |\n|---|---|---|\n'
+        printf 'The usage of pods has the same names as in cAdvisor, and the state of objects the same as in kube-state-metrics.\n\n| Metric | Type | Description |\n|---|---|---|\n'
         machine_exec m1 curl -sS --unix-socket /run/shoal/shoal.sock http://shoal/metrics |
             awk '$2 == "HELP" { help = $0; sub(/^# HELP [^ ]+ /, "", help); gsub(/\|/, "\\|", help) }
                  $2 == "TYPE" { printf "| `%s` | %s | %s |\n", $3, $4, help }'

@@ -218,6 +218,12 @@ static void put_agent(const struct api_host *host, struct buf *out)
     put_process(out, host);
 }
 
+void metrics_respond(struct api_connection *connection, const struct buf *text)
+{
+    respond(connection, 200, "text/plain; version=0.0.4; charset=utf-8",
+            (struct bytes){text->data, text->size_bytes});
+}
+
 static void respond_metrics(struct api_connection *connection, bool of_agent, bool of_pods)
 {
     struct buf out = BUF_INIT;
@@ -227,8 +233,10 @@ static void respond_metrics(struct api_connection *connection, bool of_agent, bo
     }
     if (of_pods)
         metrics_put_pods(&connection->api->host, &out);
-    respond(connection, 200, "text/plain; version=0.0.4; charset=utf-8",
-            (struct bytes){out.data, out.size_bytes});
+    if (of_agent)
+        metrics_respond_with_state(connection, &out);
+    else
+        metrics_respond(connection, &out);
     buf_fini(&out);
 }
 

@@ -12,10 +12,15 @@ void metrics_put_pods(const struct api_host *host, struct buf *out);
 void metrics_put_requests(const struct api_host *host, struct buf *out);
 
 /* ---- metrics.c */
+void metrics_respond(struct api_connection *connection, const struct buf *text);
 /* Serve all metrics, those of the agent, or those that cAdvisor would report. */
 void metrics_handle(struct api_connection *connection);
 void metrics_agent_handle(struct api_connection *connection);
 void metrics_pods_handle(struct api_connection *connection);
+
+/* ---- state.c */
+/* Responds with `text`, which it empties, followed by the metrics of objects. */
+void metrics_respond_with_state(struct api_connection *connection, struct buf *text);
 
 /* ---- ingress_requests.c: Ingress request statistics for all nodes, or for this node */
 void requests_list(struct api_connection *connection);

@@ -1,0 +1,181 @@
+/* Adds the metrics of objects to /metrics, in slices. Every node knows every object, so each is
+ * reported by only one: a live node reports itself and its pods, and the coordinator of its key
+ * reports anything else. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "kinds/kinds.h"
+#include "metrics.h"
+#include "model/encoding/json_field.h"
+#include "shoal/coordinator.h"
+#include "shoal/pod_objects.h"
+#include "state_families.h"
+
+struct scrape {
+    struct work work;
+    struct api_connection *connection;
+    struct api *api;
+    uint64_t self;
+    struct buf text;
+    struct state_samples *samples;
+    size_t stage;
+    const struct model_kind_info *kind; /* Of the stage. */
+    bool has_advanced, is_paused;       /* In the current slice. */
+    char after[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_assignment_cursor assignment;
+};
+
+static bool may_continue(struct scrape *scrape)
+{
+    scrape->is_paused = !work_has_budget(scrape->api) && scrape->has_advanced;
+    scrape->has_advanced = true;
+    return !scrape->is_paused;
+}
+
+static bool is_live(const struct core_member *member)
+{
+    return member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT;
+}
+
+/* `node` is where the object is, or 0. */
+static bool is_reporter(const struct scrape *scrape, uint64_t node, const char *key)
+{
+    const struct core *core = scrape->api->host.core;
+    struct core_member member;
+    if (node != 0 && core_member(core, node, &member) && is_live(&member))
+        return member.self;
+    return core_coordinator(core, key) == scrape->self;
+}
+
+static bool visit_object(void *context, const struct core_object *object)
+{
+    struct scrape *scrape = context;
+    if (!may_continue(scrape))
+        return false;
+    (void)snprintf(scrape->after, sizeof(scrape->after), "%s", object->key);
+    if (!is_reporter(scrape, 0, object->key))
+        return true;
+    state_samples_add(scrape->samples, scrape->kind,
+                      scrape->kind->standalone ? pods_present_unassigned(scrape->api, object)
+                                               : present_object(scrape->api, object, scrape->kind));
+    return true;
+}
+
+static void add_objects(struct scrape *scrape)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX];
+    memcpy(after, scrape->after, sizeof(after));
+    core_each_object_after(scrape->api->host.core, model_key_prefix(scrape->kind, NULL, prefix),
+                           after, visit_object, scrape);
+}
+
+static bool visit_assignment(void *context, const struct wire_assignment *visited)
+{
+    struct scrape *scrape = context;
+    const struct wire_assignment assignment = *visited; /* Rendering reads the store. */
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!may_continue(scrape))
+        return false;
+    scrape->assignment = pods_cursor_at(&assignment);
+    (void)snprintf(key, sizeof(key), "%.*s", (int)assignment.workload_key.size_bytes,
+                   (const char *)assignment.workload_key.data);
+    if (is_reporter(scrape, assignment.node, key))
+        state_samples_add(scrape->samples, scrape->kind, pods_present(scrape->api, &assignment));
+    return true;
+}
+
+static void add_assigned_pods(struct scrape *scrape)
+{
+    const struct core_assignment_cursor after = scrape->assignment;
+    core_each_assignment_after(scrape->api->host.core, &after, visit_assignment, scrape);
+}
+
+static void add_waiting_pods(struct scrape *scrape)
+{
+    const struct core_assignment_cursor after = scrape->assignment;
+    core_each_waiting_pod_after(scrape->api->host.core, &after, visit_assignment, scrape);
+}
+
+static bool visit_member(void *context, const struct core_member *member)
+{
+    struct scrape *scrape = context;
+    char name[256], id[17];
+    if (member->node <= strtoull(scrape->after, NULL, 10) || member->status == CORE_MEMBER_LEFT ||
+        member->banned)
+        return true;
+    if (!may_continue(scrape))
+        return false;
+    (void)snprintf(scrape->after, sizeof(scrape->after), "%" PRIu64, member->node);
+    if (!is_reporter(scrape, member->node, nodes_name(scrape->api, member->node, name)))
+        return true;
+    /* After a reinstallation, the name belongs to the new node. */
+    json_t *node = nodes_find(scrape->api, "", name);
+    (void)snprintf(id, sizeof(id), "%016" PRIx64, member->node);
+    if (strcmp(field_text(node, "metadata.uid"), id) == 0)
+        state_samples_add(scrape->samples, scrape->kind, json_incref(node));
+    json_decref(node);
+    return true;
+}
+
+static void add_nodes(struct scrape *scrape)
+{
+    core_each_member(scrape->api->host.core, visit_member, scrape);
+}
+
+static const struct {
+    const struct model_kind_info *kind;
+    void (*add)(struct scrape *scrape);
+} stages[] = {
+    {&model_kind_deployment, add_objects}, {&model_kind_statefulset, add_objects},
+    {&model_kind_daemonset, add_objects},  {&model_kind_job, add_objects},
+    {&model_kind_cronjob, add_objects},    {&model_kind_persistentvolumeclaim, add_objects},
+    {&model_kind_node, add_nodes},         {&model_kind_pod, add_assigned_pods},
+    {&model_kind_pod, add_waiting_pods},   {&model_kind_pod, add_objects},
+};
+
+static void scrape_free(void *state)
+{
+    struct scrape *scrape = state;
+    work_cancel(scrape->api, &scrape->work);
+    state_samples_free(scrape->samples);
+    buf_fini(&scrape->text);
+    mem_free(scrape);
+}
+
+static void pump(void *state)
+{
+    struct scrape *scrape = state;
+    struct api_connection *connection = scrape->connection;
+    scrape->has_advanced = scrape->is_paused = false;
+    for (; scrape->stage < sizeof(stages) / sizeof(stages[0]); scrape->stage++) {
+        scrape->kind = stages[scrape->stage].kind;
+        stages[scrape->stage].add(scrape);
+        if (scrape->is_paused) {
+            work_later(scrape->api, &scrape->work);
+            return;
+        }
+        scrape->after[0] = '\0';
+        scrape->assignment = (struct core_assignment_cursor){.node = 0};
+    }
+    state_samples_write(scrape->samples, &scrape->text);
+    connection->pending = (struct pending){.state = NULL};
+    metrics_respond(connection, &scrape->text);
+    scrape_free(scrape);
+}
+
+void metrics_respond_with_state(struct api_connection *connection, struct buf *text)
+{
+    struct scrape *scrape = MEM_NEW(struct scrape);
+    *scrape = (struct scrape){.work = {.run = pump, .state = scrape},
+                              .connection = connection,
+                              .api = connection->api,
+                              .self = relay_self(connection->api),
+                              .text = *text,
+                              .samples = state_samples_new()};
+    *text = BUF_INIT;
+    connection->pending = (struct pending){.state = scrape, .cancel = scrape_free};
+    pump(scrape);
+}
