@@ -176,6 +176,22 @@ static bool find(const struct dns_zone *zone, const struct dns_domains *domains,
     return true;
 }
 
+/* Finds the Service "my-db" for "my_db.NAMESPACE.svc...". Compose files use such names, which no
+ * Service can have. */
+static bool find_dashed(const struct dns_zone *zone, const struct dns_domains *domains,
+                        const struct dns_name *name, struct dns_name *ret_name)
+{
+    struct bytes records;
+    if (memchr(name->data + 1, '_', name->data[0]) == NULL ||
+        dns_name_labels_count(name) != dns_name_labels_count(&domains->services) + 2)
+        return false;
+    *ret_name = *name;
+    for (size_t i = 1; i <= name->data[0]; i++)
+        if (name->data[i] == '_')
+            ret_name->data[i] = '-';
+    return dns_zone_find(zone, ret_name, &records) && records.size_bytes > 0;
+}
+
 /* Answers `query` with the records of `name`, which must be in the zone. The queried name may be an
  * alias of `name`. */
 static bool answer_locally(const struct dns_zone *zone, const struct dns_domains *domains,
@@ -281,6 +297,8 @@ bool dns_resolve(const struct dns_zone *zone, const struct dns_domains *domains,
     *ret_plan = (struct dns_plan){.kind = DNS_PLAN_RELAY, .name = query->name, .type = query->type};
     if (!dns_name_is_below(&query->name, &domains->cluster))
         return false;
+    if (find_dashed(zone, domains, &query->name, &name))
+        return answer_locally(zone, domains, query, &name, bytes_max, out, ret_plan);
     struct dns_search *search = &ret_plan->search;
     ret_plan->kind = DNS_PLAN_SEARCH;
     search->code_if_missing = exists ? DNS_CODE_OK : DNS_CODE_NO_NAME;

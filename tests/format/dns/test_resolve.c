@@ -80,6 +80,7 @@ static void setup(void)
     set("api.back.svc.cluster.local", "A 10.96.0.2");
     set("mail.shop.svc.cluster.local", "CNAME smtp.example.com");
     set("near.shop.svc.cluster.local", "CNAME api.back.svc.cluster.local");
+    set("my-db.shop.svc.cluster.local", "A 10.1.0.7");
     set("broken.shop.svc.cluster.local", "CNAME none.back.svc.cluster.local");
     set("round.shop.svc.cluster.local", "CNAME round.shop.svc.cluster.local");
     set("1.0.96.10.in-addr.arpa", "PTR web.shop.svc.cluster.local");
@@ -188,6 +189,11 @@ static const struct {
     {"cluster.local", DNS_TYPE_SOA, "0; cluster.local SOA"},
     {"wbe.shop.svc.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
     {"example.com", DNS_TYPE_A, "relay example.com"},
+    /* An underscore in the name of a Service stands for a dash. */
+    {"my_db.shop.svc.cluster.local", DNS_TYPE_A,
+     "0; my_db.shop.svc.cluster.local CNAME my-db.shop.svc.cluster.local; "
+     "my-db.shop.svc.cluster.local A 10.1.0.7"},
+    {"no_db.shop.svc.cluster.local", DNS_TYPE_A, "3; cluster.local SOA"},
     /* ExternalName Services with external and in-cluster targets. */
     {"mail.shop.svc.cluster.local", DNS_TYPE_A, "alias smtp.example.com"},
     {"near.shop.svc.cluster.local", DNS_TYPE_A,
