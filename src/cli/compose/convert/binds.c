@@ -7,16 +7,10 @@
 #include "convert/convert.h"
 #include "load/load.h"
 
-static bool is_within(const char *path, const char *directory)
-{
-    size_t length = strlen(directory);
-    return strncmp(path, directory, length) == 0 && (path[length] == '/' || path[length] == '\0');
-}
-
 static bool is_local(const struct conversion *conversion, const char *path)
 {
     return has_key(conversion->source->local_paths, path) ||
-           is_within(path, conversion->project->directory);
+           path_is_within(path, conversion->project->directory);
 }
 
 json_t *binds_index(json_t *services)
@@ -48,7 +42,7 @@ void binds_mount_host(struct service *service, const char *from, const char *typ
     static const char *const on_every_host[] = {"/dev", "/proc", "/sys", "/run", "/var/run", NULL};
     bool is_common = strcmp(from, "/") == 0;
     for (const char *const *directory = on_every_host; *directory != NULL; directory++)
-        is_common = is_common || is_within(from, *directory);
+        is_common = is_common || path_is_within(from, *directory);
     volumes_add(service, mount->target, "hostPath",
                 json_pack("{s:s, s:s*}", "path", from, "type", type), mount);
     service->writes_data = service->writes_data || !mount->read_only;
@@ -94,8 +88,8 @@ static const char *claim_root(const struct conversion *conversion, const char *p
     json_t *is_written = NULL;
     json_object_foreach(conversion->binds, other, is_written)
     {
-        if (is_within(root, other) && strcmp(other, root) != 0 && is_local(conversion, other) &&
-            (json_is_true(is_written) || is_missing(other)) &&
+        if (path_is_within(root, other) && strcmp(other, root) != 0 &&
+            is_local(conversion, other) && (json_is_true(is_written) || is_missing(other)) &&
             strcmp(other, conversion->project->directory) != 0 && may_become_claim(other))
             root = other;
     }
@@ -109,7 +103,7 @@ static bool is_written_below(const struct conversion *conversion, const char *pa
     json_t *is_written = NULL;
     json_object_foreach(conversion->binds, other, is_written)
     {
-        if (json_is_true(is_written) && is_within(other, path))
+        if (json_is_true(is_written) && path_is_within(other, path))
             return true;
     }
     return false;
@@ -119,9 +113,10 @@ static bool is_written_below(const struct conversion *conversion, const char *pa
 static const char *portable_part(const struct conversion *conversion, const char *path)
 {
     const char *home = conversion->source->environment("HOME");
-    if (is_within(path, conversion->project->directory))
+    if (path_is_within(path, conversion->project->directory))
         return path + strlen(conversion->project->directory);
-    if (home != NULL && is_within(path, home) && !is_within(conversion->project->directory, home))
+    if (home != NULL && path_is_within(path, home) &&
+        !path_is_within(conversion->project->directory, home))
         return path + strlen(home);
     return strrchr(path, '/');
 }
@@ -167,7 +162,7 @@ static void mount_directory(struct service *service, const char *from, const str
 static void mount_file(struct service *service, const char *from, const struct files *files,
                        const struct mount *mount, const struct model_path *path)
 {
-    bool has_data = files->has_data || is_within(mount->target, "/var/lib") ||
+    bool has_data = files->has_data || path_is_within(mount->target, "/var/lib") ||
                     strstr(mount->target, "/data/") != NULL;
     if (has_data && is_written_below(service->conversion, from)) {
         binds_mount_host(service, from, "File", mount, path);

@@ -154,6 +154,18 @@ static json_t *store_files(const struct files *files, const char *single_name, j
     return items;
 }
 
+/* Returns true if another mount below `directory` hides `file`. */
+static bool is_covered(const struct service *service, const char *directory, const char *file)
+{
+    const json_t *entries = json_object_get(service->model, "volumes");
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        const char *other = field_text(json_array_get(entries, i), "target");
+        if (strlen(other) > strlen(directory) && path_is_within(file, other))
+            return true;
+    }
+    return false;
+}
+
 void copies_mount(struct service *service, const struct files *files, const char *target,
                   bool one_by_one, const struct model_path *path)
 {
@@ -171,8 +183,7 @@ void copies_mount(struct service *service, const struct files *files, const char
     for (size_t i = 0; one_by_one && i < json_array_size(items); i++) {
         const char *relative = field_text(json_array_get(items, i), "path");
         json_t *full = json_sprintf("%s/%s", target, relative);
-        if (field_find(json_object_get(service->model, "volumes"), "target", json_text(full)) ==
-            NULL)
+        if (!is_covered(service, target, json_text(full)))
             volumes_add(
                 service, target, type, json_incref(settings),
                 &(struct mount){.target = json_text(full), .subpath = relative, .read_only = true});

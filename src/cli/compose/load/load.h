@@ -72,6 +72,8 @@ json_t *path_simplify(const char *path);
 /* Returns an absolute path as it is, and resolves any other against `directory` or "~". */
 json_t *path_absolute(struct compose_source *source, const char *directory, const char *path);
 json_t *path_parent(const char *path);
+/* Returns true if `path` is `directory` or below it. */
+bool path_is_within(const char *path, const char *directory);
 /* Returns true if a build context is a URL or another service instead of a directory. */
 bool path_is_remote(const char *context);
 bool is_regular_file(const char *path);

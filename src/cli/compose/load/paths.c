@@ -50,6 +50,12 @@ json_t *path_absolute(struct compose_source *source, const char *directory, cons
     return result;
 }
 
+bool path_is_within(const char *path, const char *directory)
+{
+    size_t length = strlen(directory);
+    return strncmp(path, directory, length) == 0 && (path[length] == '/' || path[length] == '\0');
+}
+
 bool path_is_remote(const char *context)
 {
     return strstr(context, "://") != NULL || string_has_prefix(context, "service:") ||
