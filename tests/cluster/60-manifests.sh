@@ -61,6 +61,43 @@ case_a_compose_project_runs_on_the_cluster() {
     then_clean
 }
 
+case_compose_services_behave_as_under_compose() {
+    local project=$MACHINES_DIR/shared/behave name
+    given_cluster
+    mkdir -p "$project/site/sub"
+    echo page >"$project/site/sub/index.html"
+    echo 'WORD='\''a$$b$(c)'\' >"$project/.env"
+    cat >"$project/compose.yaml" <<'YAML'
+x-common: &common {image: "shoal.example/busybox:1", stop_grace_period: 1s}
+services:
+  my_db:
+    <<: *common
+    container_name: store
+    command: [sh, -c, 'echo "$$0" "$$1" >/site/words; exec httpd -f -p 80 -h /site', $WORD, '$$$$ $$(PLAIN)']
+    environment: {PLAIN: plain}
+    healthcheck: {test: "grep -qF '$WORD' /site/words", interval: 1s}
+    volumes: [./site:/site]
+    networks: [back]
+  api: {<<: *common, command: httpd -f -p 80 -h /etc, networks: [back, front]}
+  web: {<<: *common, command: httpd -f -p 80 -h /etc, networks: [front], ports: ["8081:80"]}
+networks: {back: {internal: true}, front: }
+YAML
+    machine_exec m1 shoal convert -f "$project/compose.yaml" | machine_exec m1 shoal apply -f - || fail "apply failed"
+    fetch() { machine_exec m1 shoal exec "deployment/$1" -- timeout 2 wget -q -O - "http://$2"; }
+    expect_soon 30 "its pods are ready" eval '[[ $(pods m1 "[.items[] | select(ready)] | length") == 3 ]]'
+    for name in my_db store; do
+        expect_soon 20 "$name serves the project's file" eval '[[ $(fetch api "$name/sub/index.html") == page ]]'
+    done
+    expect_equal "the arguments" 'a$$b$(c) $$ $(PLAIN)' "$(fetch api store/words)"
+    expect_soon 20 "a shared network connects" fetch web api/passwd
+    expect_soon 20 "the published port is open" machine_exec m6 curl -fsS -m 2 "http://$(machine_address m1):8081/passwd"
+    ! fetch web store/words || fail "web reaches a service of another network"
+    [[ $(fetch api "$(machine_address m6):1" 2>&1) == *refused* ]] || fail "an ordinary network does not lead outside"
+    [[ $(fetch my-db "$(machine_address m6):1" 2>&1) != *refused* ]] || fail "the internal network leads outside"
+    machine_exec m1 shoal delete deployment,service,configmap,secret,pvc,networkpolicy -l shoal.dev/compose-project=behave
+    then_clean
+}
+
 case_claims_of_a_statefulset_are_not_pruned() {
     local map='{apiVersion: v1, kind: ConfigMap, metadata: {name: NAME, labels: {set: prune}}}'
     given_cluster
