@@ -120,7 +120,8 @@ def is_used(value, steps):
 def check_table(fields):
     """A unit test ensures that the page lists exactly the table."""
     page = (ROOT / "docs/reference/compose.md").read_text()
-    table = {path for path in re.findall(r"^\| `(\S+)` \| (?:honored|warned|rejected) ", page, re.M) if "x-shoal" not in path}
+    rows = re.findall(r"^\| `(\S+)` \| (?:honored|warned|rejected) ", page, re.M)
+    table = {path for path in rows if "x-shoal" not in path}
     return [f"{path} is only in the {'table' if path in table else 'schema'}" for path in sorted(table ^ fields)]
 
 
@@ -148,9 +149,10 @@ def survey(directories):
         valid_count += is_valid
         converted_count += is_valid and conversion.returncode == 0
         if is_valid and conversion.returncode != 0:
-            print(f"not converted: {path}:", *[line for line in conversion.stderr.splitlines() if "note: " not in line][:1])
+            errors = [line for line in conversion.stderr.splitlines() if "note: " not in line]
+            print(f"not converted: {path}:", *errors[:1])
         yield str(path), problems
-    print(f"{len(paths)} files, of which Docker Compose accepts {valid_count}; Shoal converts {converted_count} of those")
+    print(f"{len(paths)} files; Docker Compose accepts {valid_count}, of which Shoal converts {converted_count}")
 
 
 def main():
