@@ -96,6 +96,7 @@ void apply_strip(json_t *object)
     json_t *metadata = json_object_get(object, "metadata");
     json_t *annotations = json_object_get(metadata, "annotations");
     (void)json_object_del(object, "status");
+    (void)json_object_del(object, "shoal"); /* The computed state of a Lease. */
     for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
         (void)json_object_del(metadata, own[i]);
     (void)json_object_del(annotations, LAST_APPLIED);
