@@ -47,3 +47,70 @@ YAML
     machine_exec m1 shoal delete namespace desk
     machine_exec m6 rm -r /tmp/user
 }
+
+_desk_manifests() {
+    cat <<'YAML'
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}
+---
+{apiVersion: coordination.k8s.io/v1, kind: Lease, metadata: {name: lock}, spec: {holderIdentity: me, leaseDurationSeconds: 600}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: box}
+spec:
+  nodeSelector: {kubernetes.io/hostname: m3}
+  terminationGracePeriodSeconds: 0
+  volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
+  containers: [{name: main, image: 'shoal.example/busybox:1', command: [sleep, '1000'], volumeMounts: [{name: data, mountPath: /data}]}]
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec:
+      terminationGracePeriodSeconds: 0
+      containers: [{name: main, image: 'shoal.example/web:1', resources: {requests: {cpu: 10m}}}]
+---
+apiVersion: shoal.dev/v1
+kind: Pipeline
+metadata: {name: steps}
+spec:
+  steps: [{name: only, template: {spec: {containers: [{name: main, image: 'shoal.example/busybox:1', command: [echo, done]}]}}}]
+YAML
+}
+
+# Prints the commands that accept --kubeconfig, and that the table lacks.
+_commands_without_a_row() {
+    local command
+    "$SHOAL_BIN" help | sed -n 's/^  \([a-z-]\+\( [a-z]\+\)\?\)   *[A-Z].*/\1/p' | while read -r command; do
+        # shellcheck disable=SC2086 # A command may have two words.
+        [[ $("$SHOAL_BIN" help $command) != *--kubeconfig* ]] || grep -Eq "^[a-z-]+ +$command( |$)" "$1" || echo "$command"
+    done
+}
+
+case_every_command_works_from_a_workstation_with_the_least_role() {
+    local table=$SHOAL_ROOT/tests/cluster/workstation-commands desk=$MACHINES_DIR/shared/desk role row failures=''
+    expect_equal "commands without a row" "" "$(_commands_without_a_row "$table" | xargs)"
+    given_disposable_cluster
+    machine_exec m1 shoal create namespace desk
+    kubeconfig_make admin
+    kubeconfig_make reader --role view
+    kubeconfig_make view --role view --namespace desk
+    kubeconfig_make edit --role edit --namespace desk
+    mkdir -p "$desk/context"
+    _desk_manifests >"$desk/desk.yaml"
+    printf 'FROM shoal.example/busybox:1\nRUN touch /built\n' >"$desk/context/Dockerfile"
+    cp -- "$MACHINES_DIR"/shared/{admin,reader,view,edit}.conf "$desk/"
+    machine_exec m6 sh -c "cp -r '$desk' /tmp/user && chown -R 65534 /tmp/user"
+    while read -r role row; do
+        if output=$(_user env EDITOR=true KUBECONFIG="$role.conf" timeout 120 bash -c "cd && exec shoal $row" 2>&1 </dev/null); then
+            [[ $row != *'# fails: '* && $output != *forbidden* ]]
+        else
+            [[ $row == *'# fails: '* && $output == *"${row##*# fails: }"* && $output != *forbidden* ]]
+        fi || failures+="$role: $row: ${output:0:400}"$'\n'
+    done < <(grep '^[a-z]' "$table")
+    expect_equal "failed rows" "" "$failures"
+}
