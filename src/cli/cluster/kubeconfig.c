@@ -296,11 +296,11 @@ const struct cli_command command_kubeconfig_merge = {
     .name = "kubeconfig merge",
     .synopsis = "[FILE]",
     .summary = "Add a cluster to your kubeconfig file",
-    .description = "Reads the output of `shoal kubeconfig` from FILE, or from stdin if FILE is -. "
-                   "Without FILE,\n"
-                   "asks the cluster for a new token. Adds the context NAME, makes it the current "
-                   "one, and adds\n"
-                   "a context NAME/NODE for each node. Other entries are kept; comments are not.",
+    .description =
+        "Reads the output of `shoal kubeconfig` from FILE, or from stdin if FILE is -. Without\n"
+        "FILE, asks the cluster for a new token. Adds the context NAME, makes it the current\n"
+        "one, and adds a context NAME/NODE for each node. Other entries are kept; comments are\n"
+        "not.",
     .examples = "ssh host1 sudo shoal kubeconfig | shoal kubeconfig merge -\n"
                 "shoal kubeconfig merge alice.kubeconfig --name staging",
     .options = merge_options,

@@ -1,4 +1,4 @@
-/* shoal image push: reads an image from the agent and uploads it to a registry, from this machine
+/* shoal image push: reads an image from the agent and uploads it to a registry, from this host
  * and with this user's credentials. */
 #include <errno.h>
 #include <string.h>
@@ -142,10 +142,9 @@ const struct cli_command command_image_push = {
     .synopsis = "IMAGE [DESTINATION]",
     .summary = "Push an image to a registry",
     .description =
-        "Uploads the image from this machine, under its own name or as DESTINATION, and prints "
-        "its\n"
-        "digest. Without --username, uses the credentials in /etc/shoal/registries.yaml or in\n"
-        "~/.docker/config.json. Each layer is stored in $TMPDIR or /var/tmp while it is uploaded.",
+        "Uploads the image from this host, under its own name or as DESTINATION, and prints\n"
+        "its digest. Without --username, uses the credentials in /etc/shoal/registries.yaml\n"
+        "or ~/.docker/config.json. Each layer passes through a file in $TMPDIR or /var/tmp.",
     .examples = "shoal image push web:1 registry.lan/shop/web:1\n"
                 "shoal image push registry.lan/shop/web:1 -u ci --password-stdin <password.txt",
     .options = push_options,

@@ -44,7 +44,7 @@ struct cli_program {
     void (*print_build)(FILE *out); /* Prints build details for `shoal version`; may be NULL. */
     const struct cli_command *const *commands; /* Added to the client commands; NULL-terminated. */
     cli_transport_factory transport_factory;
-    bool (*runs_on_node)(void); /* Whether this user administers an agent on this machine. */
+    bool (*runs_on_node)(void); /* Whether this user administers an agent on this host. */
     /* Implements `shoal image push`, and appends the manifest's digest. */
     int (*image_push)(const struct cli_push *push, struct buf *digest, struct error *error);
     /* Implements `shoal backup --data-dir`: writes the state of a stopped agent to a new file. */
