@@ -482,9 +482,10 @@ int client_get(struct client *client, const char *path, json_t **ret_json, struc
 
 /* ---- Lifecycle */
 
+/* Without uv_stop(), a timer that is due before the loop polls would leave it blocked there. */
 static void on_pause_over(uv_timer_t *timer)
 {
-    (void)timer;
+    uv_stop(timer->loop);
 }
 
 void client_sleep(struct client *client, uint32_t duration_ms)
