@@ -102,7 +102,7 @@ int place_link(const struct place *place, const char *path, const char *to)
 void place_finish_file(int fd, const struct place_metadata *metadata)
 {
     const struct timespec times[2] = {{.tv_nsec = UTIME_NOW}, {.tv_sec = metadata->mtime_s}};
-    (void)fchmod(fd, metadata->mode & 0777);
+    (void)fchmod(fd, metadata->mode);
     (void)futimens(fd, times);
 }
 

@@ -19,6 +19,7 @@
 struct packer {
     struct tar_writer *writer;
     const struct tarball_notes *notes;
+    tarball_filter *excludes; /* NULL for tarball_pack(). */
     struct error *error;
     unsigned missed_count;
     DIR *open[TARBALL_DEPTH_MAX]; /* From the root to the current directory. */
@@ -123,6 +124,9 @@ static int pack_entry(struct packer *packer, int dir_fd, const char *name)
     struct stat stat;
     if (fstatat(dir_fd, name, &stat, AT_SYMLINK_NOFOLLOW) < 0)
         return skip_with_error(packer, errno);
+    if (packer->excludes != NULL &&
+        packer->excludes(packer->notes->user, strchr(packer->path, '/') + 1, S_ISDIR(stat.st_mode)))
+        return 0;
     if (S_ISLNK(stat.st_mode))
         return pack_link(packer, dir_fd, name, &stat);
     if (S_ISREG(stat.st_mode) || S_ISDIR(stat.st_mode))
@@ -173,8 +177,8 @@ static void name_of(const char *path, char name[static TAR_PATH_BYTES_MAX])
         (void)snprintf(name, TAR_PATH_BYTES_MAX, ".");
 }
 
-int tarball_pack(int out_fd, const char *path, const struct tarball_notes *notes,
-                 struct error *error)
+int tarball_pack_all(int out_fd, const char *path, tarball_filter *excludes,
+                     const struct tarball_notes *notes, struct error *error)
 {
     struct stat stat;
     if (access(path, R_OK) < 0 || lstat(path, &stat) < 0)
@@ -182,12 +186,13 @@ int tarball_pack(int out_fd, const char *path, const struct tarball_notes *notes
     struct packer *packer = MEM_NEW(struct packer);
     packer->writer = tar_writer_new(tar_sink_fd, &out_fd);
     packer->notes = notes;
+    packer->excludes = excludes;
     packer->error = error;
     name_of(path, packer->path);
     int result = pack_opened(packer, AT_FDCWD, path, 0);
     if (result == 0)
         result = walk(packer, strlen(packer->path));
-    if (result == 0)
+    if (result == 0 && (excludes == NULL || packer->missed_count == 0))
         result = tar_writer_finish(packer->writer, error);
     if (result == 0 && packer->missed_count > 0)
         result = error_set(error, ERROR_IO, "%u files or directories could not be read",
@@ -197,4 +202,10 @@ int tarball_pack(int out_fd, const char *path, const struct tarball_notes *notes
     tar_writer_free(packer->writer);
     mem_free(packer);
     return result;
+}
+
+int tarball_pack(int out_fd, const char *path, const struct tarball_notes *notes,
+                 struct error *error)
+{
+    return tarball_pack_all(out_fd, path, NULL, notes, error);
 }

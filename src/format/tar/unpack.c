@@ -85,7 +85,9 @@ static int copy(struct unpacker *unpacker, int fd)
 static struct place_metadata metadata_of(const struct unpacker *unpacker)
 {
     const struct tar_entry *entry = &unpacker->entry;
-    return (struct place_metadata){.mode = entry->mode, .mtime_s = entry->mtime_s};
+    return (struct place_metadata){.mode = entry->mode &
+                                           (unpacker->target->all_mode_bits ? 07777u : 0777u),
+                                   .mtime_s = entry->mtime_s};
 }
 
 /* Applies the metadata of the unfinished directories that are not ancestors of `path`, or of all of

@@ -250,6 +250,31 @@ START_TEST(a_broken_stream_is_reported)
 }
 END_TEST
 
+static bool excludes_b(void *user, const char *path, bool is_directory)
+{
+    (void)user;
+    return is_directory && strcmp(path, "a/b") == 0;
+}
+
+START_TEST(a_filtered_tree_arrives_completely_or_fails)
+{
+    struct error error = ERROR_INIT;
+    const struct tarball_target target = {.path = "to", .all_mode_bits = true};
+    shell("mkdir -p from/a/b from/b && touch from/a/b/x from/b/x && chmod 4755 from/b/x");
+    int fd = new_stream();
+    ck_assert_int_eq(tarball_pack_all(fd, "from", excludes_b, &notes, &error), 0);
+    ck_assert_int_eq(lseek(fd, 0, SEEK_SET), 0);
+    ck_assert_int_eq(tarball_unpack(fd, &target, &notes, &error), 0);
+    close(fd);
+    shell("test -d to/a && test ! -e to/a/b && test -u to/b/x");
+
+    shell("mkdir -p from/$(printf 'd/%.0s' $(seq 200))"); /* Too deep to be packed. */
+    fd = new_stream();
+    ck_assert_int_eq(tarball_pack_all(fd, "from", excludes_b, &notes, &error), -1);
+    ck_assert_int_eq(unpack(fd, "partial", false, &error), -1);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("format/tar/copy");
@@ -263,6 +288,7 @@ int main(void)
     tcase_add_test(tcase, a_huge_size_survives);
     tcase_add_test(tcase, write_errors_are_reported);
     tcase_add_test(tcase, no_entry_escapes_the_destination);
+    tcase_add_test(tcase, a_filtered_tree_arrives_completely_or_fails);
     tcase_add_test(tcase, a_broken_stream_is_reported);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -24,6 +24,14 @@ struct tarball_notes {
 int tarball_pack(int out_fd, const char *path, const struct tarball_notes *notes,
                  struct error *error);
 
+/* Returns true to leave out an entry and everything below it. `path` is relative to the packed
+ * directory, and `user` is that of the notes. */
+typedef bool tarball_filter(void *user, const char *path, bool is_directory);
+/* Like tarball_pack(), but with a filter, and all or nothing: if an entry cannot be read, the
+ * stream has no end marker, so that unpacking it fails too. */
+int tarball_pack_all(int out_fd, const char *path, tarball_filter *excludes,
+                     const struct tarball_notes *notes, struct error *error);
+
 struct tarball_target {
     const char *path; /* Missing parent directories are created. */
     const char *name; /* Overrides the name in the stream, unless NULL. */
@@ -32,6 +40,7 @@ struct tarball_target {
     bool into;
     /* Allow links that point outside the tree. Safe in a container, whose root confines them. */
     bool all_links;
+    bool all_mode_bits; /* Keep the setuid, setgid and sticky bits. */
 };
 
 /* Unpacks a stream written by tarball_pack(). Touches nothing outside the target, whatever names
