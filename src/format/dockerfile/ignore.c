@@ -235,3 +235,18 @@ bool dockerfile_ignores(const struct dockerfile_ignore *ignore, const char *path
     }
     return ignored;
 }
+
+bool dockerfile_may_except_below(const struct dockerfile_ignore *ignore, const char *directory)
+{
+    size_t length = strlen(directory);
+    for (size_t i = 0; i < ignore->count; i++) {
+        const char *pattern = ignore->patterns[i] + 1;
+        size_t literal = strcspn(pattern, "*?[\\");
+        if (ignore->patterns[i][0] != '!' ||
+            strncmp(pattern, directory, literal < length ? literal : length) != 0)
+            continue;
+        if (literal > length ? pattern[length] == '/' : pattern[literal] != '\0')
+            return true;
+    }
+    return false;
+}

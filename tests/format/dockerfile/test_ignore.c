@@ -99,12 +99,30 @@ START_TEST(ignore_file)
 }
 END_TEST
 
+static const struct {
+    const char *exception;
+    bool may_match; /* Below the directory "a/b". */
+} exceptions[] = {
+    {"!a/b/c", true}, {"!a/*/c", true},   {"!**/c", true}, {"!a/b*", true},  {"!a/b", false},
+    {"!a", false},    {"!a/bc/d", false}, {"!x/*", false}, {"a/b/c", false},
+};
+
+START_TEST(exceptions_below_a_directory)
+{
+    const char *text = exceptions[_i].exception;
+    const struct dockerfile_ignore ignore = {.patterns = &text, .count = 1};
+    ck_assert_int_eq(dockerfile_may_except_below(&ignore, "a/b"), exceptions[_i].may_match);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("format/dockerfile/ignore");
     TCase *test_case = tcase_create("ignore");
     tcase_add_loop_test(test_case, pattern, 0, (int)(sizeof(matches) / sizeof(matches[0])));
     tcase_add_test(test_case, ignore_file);
+    tcase_add_loop_test(test_case, exceptions_below_a_directory, 0,
+                        (int)(sizeof(exceptions) / sizeof(exceptions[0])));
     suite_add_tcase(suite, test_case);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -35,5 +35,7 @@ int dockerfile_ignore_parse(const char *text, size_t size_bytes, struct arena *a
 /* Returns true if the relative `path` is ignored. The last pattern that matches it or a parent
  * directory wins. */
 bool dockerfile_ignores(const struct dockerfile_ignore *ignore, const char *path);
+/* Returns false if no exception can match anything below the relative `directory`. */
+bool dockerfile_may_except_below(const struct dockerfile_ignore *ignore, const char *directory);
 
 #endif
