@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include "base/architecture.h"
+#include "image/namespace.h"
 #include "image_fixture.h"
 
 static struct buf layers[2];
@@ -222,6 +223,58 @@ START_TEST(stored_layers_may_be_omitted)
     expect_objects(0, 0);
     image_store_close(store);
     buf_fini(&partial);
+    parcel_fini(&parcel);
+}
+END_TEST
+
+/* Loads an archive into a namespace, and returns the image. */
+static struct image *load_into(struct image_store *store, const struct buf *archive,
+                               const char *namespace_name)
+{
+    const struct image_load_options options = {.namespace_name = namespace_name};
+    struct image_load_result result;
+    char name[IMAGE_REFERENCE_BYTES_MAX];
+    ck_assert_int_eq(load_bytes(store, archive, &options, &result), 0);
+    ck_assert_uint_eq(result.references.count, 1);
+    const char *digest = strchr(result.references.items[0], '@') + 1;
+    struct image *image = must_find(store, image_namespace_name(namespace_name, digest, name));
+    ck_assert_uint_eq(image->references.count, 1);
+    image_load_result_fini(&result);
+    return image;
+}
+
+START_TEST(a_namespace_gets_an_image_of_its_own)
+{
+    struct image_store *store = fixture_store();
+    struct parcel parcel = {.count = 0};
+    struct recipe recipe = usual();
+    struct image_load_result result;
+    char name[96];
+    struct made made = oci_layout(&parcel, &recipe);
+    struct buf archive = parcel_tar(&parcel);
+    must_load(store, copy_of(&archive));
+    struct image *shop = load_into(store, &archive, "shop"),
+                 *lab = load_into(store, &archive, "lab");
+    struct image *again = load_into(store, &archive, "shop");
+    struct image *shared = must_find(store, recipe.ref_name);
+    ck_assert_uint_eq(shared->references.count, 1);
+    ck_assert_str_ne(shop->id, shared->id);
+    ck_assert_str_ne(shop->id, lab->id);
+    ck_assert_str_eq(shop->manifest_digest, again->manifest_digest);
+    ck_assert_str_eq(shop->lowerdirs.items[0], shared->lowerdirs.items[0]);
+
+    blob_name(made.layer_blob, name);
+    parcel_drop(&parcel, name);
+    struct buf partial = parcel_tar(&parcel);
+    const struct image_load_options options = {.namespace_name = "thief"};
+    expect_error(load_bytes(store, &partial, &options, &result), ERROR_CORRUPT, "is missing");
+    image_free(shop);
+    image_free(lab);
+    image_free(again);
+    image_free(shared);
+    image_store_close(store);
+    buf_fini(&partial);
+    buf_fini(&archive);
     parcel_fini(&parcel);
 }
 END_TEST
@@ -561,6 +614,7 @@ int main(void)
     tcase_add_test(cases, hybrid_docker_archives_keep_both_sets_of_names);
     tcase_add_test(cases, a_link_cannot_smuggle_in_files);
     tcase_add_test(cases, stored_layers_may_be_omitted);
+    tcase_add_test(cases, a_namespace_gets_an_image_of_its_own);
     tcase_add_test(cases, names_come_from_the_archive_or_the_option);
     tcase_add_test(cases, an_image_without_a_name_is_kept_under_its_id);
     tcase_add_test(cases, the_platform_is_chosen_from_an_index);

@@ -37,12 +37,14 @@ static int load_into(struct image_store *store, int fd, int dir_fd,
     int verdict = bundle_add_archive(&bundle, fd, &options->limits, error);
     if (verdict == 0)
         verdict = plan_create(&bundle, options, &plan, &result->warnings, error);
+    if (verdict == 0 && options->namespace_name != NULL)
+        verdict = plan_assign_namespace(&bundle, &plan, options, &result->references, error);
     if (verdict == 0) {
         pthread_mutex_lock(&store->slow);
         verdict = store_commit(store, dir_fd, &bundle, &plan, options, &result->warnings, error);
         pthread_mutex_unlock(&store->slow);
     }
-    if (verdict == 0)
+    if (verdict == 0 && options->namespace_name == NULL)
         report(&plan, &result->references);
     plan_fini(&plan);
     bundle_fini(&bundle);

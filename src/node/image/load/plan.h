@@ -44,6 +44,11 @@ struct plan {
  * digests and sizes, the presence of layers, and the architecture. */
 int plan_create(const struct bundle *bundle, const struct image_load_options *options,
                 struct plan *ret_plan, struct image_strings *warnings, struct error *error);
+/* Makes the images belong to `options->namespace_name`, which changes their digests and replaces
+ * their names. Adds each former name to `tags`, as "NAME:TAG@DIGEST". */
+int plan_assign_namespace(struct bundle *bundle, struct plan *plan,
+                          const struct image_load_options *options, struct image_strings *tags,
+                          struct error *error);
 void plan_fini(struct plan *plan);
 
 #endif

@@ -145,6 +145,7 @@ bool image_store_has(struct image_store *store, const struct image_reference *re
         const struct index_image *image = &store->index.items[position];
         *ret_known = (struct image_known){.is_pulled = image->is_pulled,
                                           .is_prefetched = image->is_prefetched,
+                                          .is_namespaced = index_image_is_namespaced(image),
                                           .disk_bytes = index_image_bytes(image)};
         for (size_t i = 0; i < image->blobs_count; i++)
             ret_known->disk_bytes += image->blobs[i].size_bytes;
@@ -184,6 +185,7 @@ void image_store_list(struct image_store *store, struct image_list *ret_list)
         summary->manifest_digest = mem_strdup(entry->manifest_digest);
         copy_names(&entry->references, &summary->references);
         summary->size_bytes = index_image_bytes(entry);
+        summary->is_pulled = entry->is_pulled;
         summary->is_prefetched = entry->is_prefetched;
         summary->loaded_wall_s = entry->loaded_wall_s;
         for (size_t i = 0; i < store->pins_count; i++)

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "format/json.h"
+#include "image/namespace.h"
 #include "string_list.h"
 
 struct index_object index_object_of(const char *digest, uint64_t size_bytes)
@@ -248,18 +249,28 @@ static bool has_digest(const struct index_image *image, const char *digest)
            strcmp(image->index_digest, digest) == 0;
 }
 
+bool index_image_is_namespaced(const struct index_image *image)
+{
+    char namespace_name[IMAGE_NAMESPACE_BYTES_MAX];
+    return image_namespace_among(&image->references, namespace_name);
+}
+
 long image_index_find(const struct index *index, const struct image_reference *reference)
 {
     char text[IMAGE_REFERENCE_BYTES_MAX];
+    long found = -1;
     (void)image_reference_format(reference, text);
     for (size_t i = 0; i < index->count; i++) {
         const struct index_image *image = &index->items[i];
         /* A digest identifies the contents, so the name is ignored. */
-        if (reference->digest[0] != '\0' ? has_digest(image, reference->digest)
-                                         : image_strings_contain(&image->references, text))
-            return (long)i;
+        if (reference->digest[0] != '\0' ? !has_digest(image, reference->digest)
+                                         : !image_strings_contain(&image->references, text))
+            continue;
+        found = (long)i;
+        if (!index_image_is_namespaced(image))
+            break;
     }
-    return -1;
+    return found;
 }
 
 uint64_t index_image_bytes(const struct index_image *image)

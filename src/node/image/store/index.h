@@ -60,8 +60,10 @@ char *image_index_write(const struct index *index);
  * one has. */
 void image_index_add(struct index *index, struct index_image *image);
 void image_index_drop(struct index *index, size_t position);
-/* Returns the position of the image with this canonical reference or digest, or -1. */
+/* Returns the position of the image with this canonical reference or digest, or -1. Of several
+ * images with one ID, prefers one that belongs to no namespace. */
 long image_index_find(const struct index *index, const struct image_reference *reference);
+bool index_image_is_namespaced(const struct index_image *image);
 uint64_t index_image_bytes(const struct index_image *image);
 
 #endif

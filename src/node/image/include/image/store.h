@@ -58,6 +58,10 @@ struct image_load_options {
     const char *architecture; /* OCI name ("amd64", "arm64"); NULL for the host's. */
     /* Name for untagged images, such as "web" or "shoal.example/web:1"; may be NULL. */
     const char *name;
+    /* If not NULL, the loaded images belong to this namespace (image/namespace.h), and the result's
+     * references are their tags, as "NAME:TAG@DIGEST". Must outlive the load. */
+    const char *namespace_name;
+    bool is_trusted; /* An archive for a namespace may omit layers that the store has. */
     struct image_prefetch prefetch; /* Only for image_store_pull(). */
     /* Only for image_store_pull(); may be NULL. Called before an image that is not in the store
      * becomes visible, while no other image can be added or removed. A failure fails the pull. */
@@ -124,6 +128,7 @@ struct image_known {
     char index_digest[IMAGE_DIGEST_BYTES_MAX];
     bool is_pulled; /* Pulled from a registry or peer, not loaded manually. */
     bool is_prefetched;
+    bool is_namespaced;  /* Belongs to a namespace (image/namespace.h). */
     uint32_t pins_count; /* Number of containers that use the image. */
     uint64_t disk_bytes; /* Blobs and unpacked layers, including shared ones. */
 };
@@ -139,6 +144,7 @@ struct image_summary {
     uint64_t size_bytes;    /* Unpacked size. */
     uint64_t loaded_wall_s; /* When the image was loaded, in seconds since the Unix epoch. */
     uint32_t pins_count;
+    bool is_pulled;
     bool is_prefetched;
 };
 

@@ -1,0 +1,133 @@
+/* Assigns the images of a plan to a namespace (image/namespace.h). */
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "bundle_internal.h"
+#include "files.h"
+#include "image/digest.h"
+#include "image/namespace.h"
+#include "plan.h"
+
+/* Without this check, an archive could include any stored layer by naming its digest. */
+static int check_layers(const struct plan_image *image, struct error *error)
+{
+    for (size_t i = 0; i < image->layers_count; i++)
+        if (image->layers[i].file == NULL)
+            return error_set(error, ERROR_CORRUPT,
+                             "the archive is truncated or incomplete: layer %s is missing",
+                             image->layers[i].digest);
+    return 0;
+}
+
+/* Parses `file`, or `text` if `file` is NULL. */
+static json_t *read_object(const struct bundle *bundle, const struct bundle_file *file,
+                           const char *text, struct error *error)
+{
+    struct buf contents = BUF_INIT;
+    json_t *object = NULL;
+    if (file == NULL || bundle_read(bundle, file, &contents, error) == 0) {
+        object = json_loads(file != NULL ? buf_text(&contents) : text, 0, NULL);
+        if (!json_is_object(object)) {
+            json_decref(object);
+            object = NULL;
+            (void)error_set(error, ERROR_CORRUPT, "the image has a document that is not JSON");
+        }
+    }
+    buf_fini(&contents);
+    return object;
+}
+
+static int replace_config(struct bundle *bundle, struct plan_image *image, const json_t *config,
+                          struct error *error)
+{
+    char number[16];
+    char *text = json_dumps(config, JSON_COMPACT | JSON_SORT_KEYS);
+    struct bundle_file *file = MEM_NEW(struct bundle_file);
+    *file = (struct bundle_file){.number = bundle->numbers_count++, .size_bytes = strlen(text)};
+    digest_of(text, file->size_bytes, file->digest);
+    /* No archive entry has a name with "..", so this replaces no file that the plan uses. */
+    char name[32];
+    (void)snprintf(number, sizeof(number), "%u", file->number);
+    (void)snprintf(name, sizeof(name), "../%s", number);
+    file->name = mem_strdup(name);
+    bundle_put(bundle, file);
+    image->config = file;
+    memcpy(image->id, file->digest, sizeof(image->id));
+    int result = file->size_bytes > BUNDLE_JSON_BYTES_MAX
+                     ? error_set(error, ERROR_LIMIT, "the image configuration is too large")
+                     : files_create(bundle->dir_fd, number, text, file->size_bytes, error);
+    free(text);
+    return result;
+}
+
+static int replace_manifest(const struct bundle *bundle, struct plan_image *image,
+                            struct error *error)
+{
+    json_t *manifest = read_object(bundle, image->manifest, image->manifest_text, error);
+    if (manifest == NULL)
+        return -1;
+    json_t *descriptor = json_object_get(manifest, "config");
+    (void)json_object_set_new(descriptor, "digest", json_string(image->id));
+    (void)json_object_set_new(descriptor, "size",
+                              json_integer((json_int_t)image->config->size_bytes));
+    (void)json_object_del(descriptor, "data");
+    char *text = json_dumps(manifest, JSON_COMPACT | JSON_SORT_KEYS);
+    mem_free(image->manifest_text);
+    image->manifest = NULL;
+    image->manifest_text = mem_strdup(text);
+    image->manifest_bytes = strlen(text);
+    digest_of(text, image->manifest_bytes, image->manifest_digest);
+    free(text);
+    json_decref(manifest);
+    return 0;
+}
+
+static int mark(struct bundle *bundle, struct plan_image *image, const char *namespace_name,
+                struct error *error)
+{
+    json_t *config = read_object(bundle, image->config, NULL, error);
+    if (config == NULL)
+        return -1;
+    int result = 0;
+    if (strcmp(json_text(json_object_get(config, IMAGE_NAMESPACE_MEMBER)), namespace_name) != 0) {
+        (void)json_object_set_new(config, IMAGE_NAMESPACE_MEMBER, json_string(namespace_name));
+        result = replace_config(bundle, image, config, error) < 0
+                     ? -1
+                     : replace_manifest(bundle, image, error);
+    }
+    json_decref(config);
+    return result;
+}
+
+static void rename_image(struct plan_image *image, const char *namespace_name,
+                         struct image_strings *tags)
+{
+    char name[IMAGE_REFERENCE_BYTES_MAX + IMAGE_DIGEST_BYTES_MAX];
+    for (size_t i = 0; i < image->references.count; i++) {
+        (void)snprintf(name, sizeof(name), "%s@%s", image->references.items[i],
+                       image->manifest_digest);
+        image_strings_add(tags, name);
+    }
+    image_strings_fini(&image->references);
+    image_strings_add(&image->references,
+                      image_namespace_name(namespace_name, image->manifest_digest, name));
+    image->index_digest[0] = '\0';
+}
+
+int plan_assign_namespace(struct bundle *bundle, struct plan *plan,
+                          const struct image_load_options *options, struct image_strings *tags,
+                          struct error *error)
+{
+    for (size_t i = 0; i < plan->count; i++) {
+        struct plan_image *image = &plan->items[i];
+        if ((!options->is_trusted && check_layers(image, error) < 0) ||
+            mark(bundle, image, options->namespace_name, error) < 0)
+            return -1;
+        rename_image(image, options->namespace_name, tags);
+    }
+    return 0;
+}
