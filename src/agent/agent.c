@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "builds/builds.h"
 #include "certificates/certificates.h"
 #include "cluster/cluster.h"
 #include "cluster/identity_check.h"
@@ -292,6 +293,7 @@ static void close_all(struct agent *agent)
 {
     agent->closing = agent->shut_down = true;
     listeners_close(agent);
+    builds_close(agent);
     captures_close(agent);
     identity_close(agent);
     ingress_drain_close(agent);
@@ -325,6 +327,7 @@ static void free_all(struct agent *agent)
     network_free(agent);
     ingress_proxy_free(agent);
     certificates_free(agent);
+    builds_free(agent);
     images_free(agent);
     state_free(agent);
     pod_table_free(agent);
@@ -375,6 +378,7 @@ static void init_all(struct agent *agent)
     listeners_init(agent);
     pod_table_init(agent);
     images_init(agent);
+    builds_init(agent);
     volumes_init(agent);
     snapshots_init(agent);
     backups_init(agent);

@@ -44,6 +44,7 @@ struct agent {
     struct listeners *listeners;
     struct pods *pods;
     struct images *images;
+    struct builds *builds;
     struct volumes *volumes;
     struct snapshots *snapshots;
     struct backups *backups;

@@ -18,9 +18,6 @@ bool agent_is_installed(void);
 /* Implements `cli_program.print_build`. */
 void build_info_print(FILE *out);
 
-/* Implements `cli_program.image_build`. */
-int image_build(const struct cli_build *build, struct error *error);
-
 /* Implements `cli_program.image_push`. */
 int image_push(const struct cli_push *push, struct buf *digest, struct error *error);
 

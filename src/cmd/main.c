@@ -1,6 +1,7 @@
 /* The entry point of the `shoal` binary: the agent, the client commands, the simulator, and the
- * agent's child processes (shim, ingress proxy and API proxy). */
+ * agent's child processes (shim, ingress proxy, API proxy and builder). */
 #include "agent/backup.h"
+#include "build/builder.h"
 #include "cmd_internal.h"
 #include "ingress/api_proxy.h"
 #include "ingress/process.h"
@@ -25,7 +26,6 @@ int main(int argc, char **argv)
         .backup_offline = backup_offline,
         .restore_offline = restore_offline,
         .backup_each_object = backup_each_object,
-        .image_build = image_build,
     };
     struct cli_io io;
     if (shim_wanted(argc, argv)) /* Must come first; see runtime/shim.h. */
@@ -34,6 +34,8 @@ int main(int argc, char **argv)
         return ingress_main();
     if (api_proxy_wanted(argc, argv))
         return api_proxy_main();
+    if (builder_wanted(argc, argv))
+        return builder_main();
     cli_io_standard(&io);
     return cli_main(&program, &io, argc, argv);
 }

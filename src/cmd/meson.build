@@ -8,7 +8,6 @@ commit = vcs_tag(input: 'commit.c.in', output: 'commit.c', fallback: 'unknown',
   command: [find_program('commit.sh').full_path(), meson.project_source_root()])
 cmd_lib = static_library('cmd', service, files(
     'agent.c',
-    'build.c',
     'doctor.c',
     'install.c',
     'local_agent.c',

@@ -22,6 +22,9 @@ static const struct {
     {{"files.shoal.dev/shop/x:" HEX64}, false},
     {{"files.shoal.dev/other:" HEX64, "files.shoal.dev/shop:" HEX64}, true},
     {{"evil.example/copy:1", "files.shoal.dev/other:" HEX64}, false},
+    {{"namespaces.shoal.dev/shop:" HEX64}, true},
+    {{"namespaces.shoal.dev/shop2:" HEX64}, false},
+    {{"namespaces.shoal.dev/other/docker.io/library/web:latest"}, false},
 };
 
 START_TEST(pipeline_files_belong_to_their_namespace)
@@ -57,6 +60,8 @@ START_TEST(a_private_image_is_limited_to_namespaces_that_pulled_it)
     ck_assert(!image_scope_is_granted(dir, &image, ""));
     /* An administrator has loaded the same image. */
     ck_assert(image_scope_is_granted(dir, &(struct image_known){.id = "sha256:" HEX64}, ""));
+    /* Only the objects of a namespace grant its images. */
+    ck_assert(!image_scope_is_granted(dir, &(struct image_known){.is_namespaced = true}, "shop/a"));
     /* The registry serves the image to a pod that has no pull secrets. */
     ck_assert_int_eq(image_scope_grant(dir, &image, "", &error), 0);
     ck_assert(image_scope_is_granted(dir, &image, "shop2/a"));

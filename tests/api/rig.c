@@ -233,9 +233,11 @@ static void measure_prefetch(void *context, struct api_prefetch *ret_prefetch)
     *ret_prefetch = (struct api_prefetch){.used_bytes = 0};
 }
 
-static int image_begin(void *context, void **ret_load, struct error *error)
+static int image_begin(void *context, const char *namespace_name, void **ret_load,
+                       struct error *error)
 {
     struct rig *rig = context;
+    (void)namespace_name;
     if (rig->loads_open_count > 0)
         return error_set(error, ERROR_UNAVAILABLE, "another image is being loaded");
     rig->loads_open_count++;

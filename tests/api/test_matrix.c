@@ -47,6 +47,8 @@ static const struct role {
 #define AUTHENTICATED "nveasVERO"
 #define CLUSTER       "VERO"
 #define OWNER         "O"
+#define EDITORS       "easEO"
+#define IN_SHOP       "/apis/shoal.dev/v1/namespaces/{namespace}"
 #define AS_RESOURCE   "="
 
 static const struct {
@@ -77,6 +79,11 @@ static const struct {
     {"POST /apis/authorization.k8s.io/v1/namespaces/{name}/localsubjectaccessreviews", "asO"},
     {"POST /apis/authorization.k8s.io/v1/selfsubjectaccessreviews", AUTHENTICATED},
     {"POST /apis/authorization.k8s.io/v1/selfsubjectrulesreviews", AUTHENTICATED},
+    {"GET " IN_SHOP "/namespacedimages", "veas" CLUSTER},
+    {"POST " IN_SHOP "/namespacedimages", EDITORS},
+    {"DELETE " IN_SHOP "/namespacedimages", EDITORS},
+    {"POST " IN_SHOP "/imagepulls", EDITORS},
+    {"GET " IN_SHOP "/imageblobs/{name}", EDITORS "R"},
     {"GET /shoal/v1/access", "aO"},
     {"POST /shoal/v1/access", "aO"},
     {"DELETE /shoal/v1/access/{name}", "aO"},
@@ -180,7 +187,7 @@ static bool may_use(const struct role *role, const char *method, const struct re
                     const char *in)
 {
     bool writes = (strcmp(method, "GET") != 0 && !is_among(method, " HEAD OPTIONS ")) ||
-                  is_among(resource->subresource, " exec attach portforward ");
+                  is_among(resource->subresource, " exec attach portforward build ");
     if (role->letter == 'O' || (role->letter == 'R' && !writes))
         return true;
     if (role->namespace_name[0] != '\0' && strcmp(role->namespace_name, in) != 0)
@@ -220,12 +227,18 @@ static int no_volume(void *context, const char *claim, uint64_t to, void (*on_mo
     return error_set(error, ERROR_NOT_FOUND, "no such volume");
 }
 
-static int no_pull(void *context, const char *image,
+static int no_pull(void *context, const char *namespace_name, const char *image,
                    void (*tell)(void *user, const struct api_pull *state), void *user,
                    void **ret_pull, struct error *error)
 {
-    (void)context, (void)image, (void)tell, (void)user, (void)ret_pull;
+    (void)context, (void)namespace_name, (void)image, (void)tell, (void)user, (void)ret_pull;
     return error_set(error, ERROR_NOT_FOUND, "no such image");
+}
+
+static void no_images(void *context, const char *namespace_name,
+                      void (*each)(void *user, const struct api_image *image), void *user)
+{
+    (void)context, (void)namespace_name, (void)each, (void)user;
 }
 
 static void no_removal(void *context, const char *name,
@@ -305,6 +318,7 @@ static void begin(int cell)
     rig_init(&rig);
     rig.host.images.blob_open = no_blob;
     rig.host.volumes.open = no_volume;
+    rig.host.images.each_in_namespace = no_images;
     rig.host.images.pull = no_pull;
     rig.host.images.remove = no_removal;
     rig.host.volumes.measure = no_volumes;

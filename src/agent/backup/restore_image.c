@@ -116,6 +116,14 @@ static int run(struct operation *operation, struct target *target, struct error 
     return pull(operation, &source, error);
 }
 
+static void on_announced(void *user, const struct error *error)
+{
+    struct operation *operation = user;
+    if (error != NULL)
+        operation->error = *error;
+    operation_end(operation);
+}
+
 static void finish(struct operation *operation)
 {
     struct agent *agent = operation->agent;
@@ -125,7 +133,7 @@ static void finish(struct operation *operation)
         return;
     }
     image_strings_add(&names, field_text(operation->request, "image"));
-    loaded_announce(agent, &names, operation_end, operation);
+    loaded_announce(agent, &names, on_announced, operation);
     pods_try_waiting(agent);
 }
 

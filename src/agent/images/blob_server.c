@@ -5,6 +5,7 @@
 #include <bsd/sys/queue.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/queue.h>
 #include <sys/stat.h>
@@ -16,9 +17,13 @@
 #include "image/source.h"
 #include "images_internal.h"
 #include "jobs.h"
+#include "model/encoding/json_field.h"
+#include "namespace_images.h"
+#include "os/file.h"
 #include "pull_secrets.h"
 #include "pulls.h"
 #include "registry/registry.h"
+#include "runtime/root.h"
 #include "step.h"
 
 /* Maximum concurrent registry fetches for peers. At the limit, peers try the next node. */
@@ -177,6 +182,47 @@ static int find_digest(struct agent *agent, const char *text,
     return 0;
 }
 
+static bool lists_blob(struct agent *agent, const char *manifest_digest, const char *digest)
+{
+    int fd = -1;
+    if (image_store_blob(agent->image_store, manifest_digest, &fd) == IMAGE_BLOB_NONE)
+        return false;
+    struct buf text = BUF_INIT;
+    struct error ignored = ERROR_INIT;
+    char path[FD_PATH_BYTES_MAX];
+    (void)file_read(AT_FDCWD, fd_path(fd, path), 0, IMAGE_MANIFEST_BYTES_MAX, &text, &ignored);
+    (void)close(fd);
+    json_t *manifest = json_loadb(buf_text(&text), text.size_bytes, 0, NULL);
+    const json_t *layers = json_object_get(manifest, "layers");
+    bool found = strcmp(field_text(manifest, "config.digest"), digest) == 0;
+    for (size_t i = 0; i < json_array_size(layers); i++)
+        found = found || strcmp(field_text(json_array_get(layers, i), "digest"), digest) == 0;
+    json_decref(manifest);
+    buf_fini(&text);
+    return found;
+}
+
+/* Finds the digest for a user of a namespace, who may read only the blobs of its pods' images. */
+static int find_digest_in(struct agent *agent, const struct api_blob_request *request,
+                          char ret_digest[static IMAGE_DIGEST_BYTES_MAX], struct error *error)
+{
+    struct image *image = NULL;
+    struct buf secrets = BUF_INIT;
+    const char *name = request->image != NULL ? request->image : request->digest;
+    pull_secrets_list_default(agent, request->namespace_name, &secrets);
+    int result = namespace_images_find(agent, request->namespace_name, name, buf_text(&secrets),
+                                       &image, error);
+    buf_fini(&secrets);
+    if (result < 0)
+        return -1;
+    if (request->image != NULL && !lists_blob(agent, image->manifest_digest, request->digest))
+        result = error_set(error, ERROR_NOT_FOUND, "image \"%s\" has no such blob", name);
+    (void)snprintf(ret_digest, IMAGE_DIGEST_BYTES_MAX, "%s",
+                   request->image != NULL ? request->digest : image->manifest_digest);
+    image_free(image);
+    return result;
+}
+
 int blobs_open_one(void *context, const struct api_blob_request *given, void (*on_more)(void *user),
                    void *user, void **ret_blob, struct error *error)
 {
@@ -186,7 +232,8 @@ int blobs_open_one(void *context, const struct api_blob_request *given, void (*o
     struct api_blob_request wanted = *given;
     const struct api_blob_request *request = &wanted;
     char digest[IMAGE_DIGEST_BYTES_MAX];
-    if (find_digest(agent, given->digest, digest, error) < 0)
+    if ((given->namespace_name != NULL ? find_digest_in(agent, given, digest, error)
+                                       : find_digest(agent, given->digest, digest, error)) < 0)
         return -1;
     wanted.digest = digest;
     if (agent->images->blobs == NULL || agent->closing)

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/ascii.h"
+#include "image/namespace.h"
 #include "model/pipeline/pipeline.h"
 
 #define DIRECTORY "private-images"
@@ -35,8 +36,17 @@ static int deny(const char *namespace_name, struct error *error)
                      namespace_name);
 }
 
+static int deny_owned(const char *namespace_name, struct error *error)
+{
+    return error_set(error, ERROR_DENIED, "the image does not belong to namespace %s",
+                     namespace_name);
+}
+
 int image_scope_check_name(const char *reference, const char *namespace_name, struct error *error)
 {
+    char owner[IMAGE_NAMESPACE_BYTES_MAX];
+    if (image_namespace_of(reference, owner) && strcmp(owner, namespace_name) != 0)
+        return deny_owned(namespace_name, error);
     return is_files(reference) && !is_files_of(reference, namespace_name)
                ? deny(namespace_name, error)
                : 0;
@@ -47,6 +57,11 @@ int image_scope_check_name(const char *reference, const char *namespace_name, st
 int image_scope_check(const struct image *image, const char *namespace_name, struct error *error)
 {
     bool files = false;
+    char owner[IMAGE_NAMESPACE_BYTES_MAX];
+    /* If the owner has pushed the image to a registry, that registry decides who may pull it. */
+    if (image_namespace_among(&image->references, owner) && strcmp(owner, namespace_name) != 0 &&
+        !image->is_pulled)
+        return deny_owned(namespace_name, error);
     for (size_t i = 0; i < image->references.count; i++) {
         if (is_files_of(image->references.items[i], namespace_name))
             return 0;
@@ -81,7 +96,7 @@ bool image_scope_is_granted(const char *data_dir, const struct image_known *imag
 {
     char path[PATH_MAX];
     format_path(data_dir, image->id, path);
-    return !image->is_pulled || find_namespace(path, secrets) != 0;
+    return image->is_pulled ? find_namespace(path, secrets) != 0 : !image->is_namespaced;
 }
 
 static void drop_stale(const char *data_dir, struct image_store *store)

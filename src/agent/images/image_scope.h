@@ -1,6 +1,7 @@
 /* Decides which namespaces may use an image in the node's store (docs/adr/0053).
  *
  * - The files of a pipeline step belong to the namespace in their name, under any name or digest.
+ * - So does an image that was built or loaded in a namespace (namespace_images.h).
  * - An image pulled with imagePullSecrets is private. A pod uses the stored copy only if it has
  *   pull secrets and the registry has accepted those of its namespace before. Any other pod must
  *   contact the registry.
@@ -15,7 +16,7 @@
 
 #include "image/store.h"
 
-/* Fails with ERROR_DENIED if the reference names pipeline files of another namespace. */
+/* Fails with ERROR_DENIED if the reference names the files or an image of another namespace. */
 int image_scope_check_name(const char *reference, const char *namespace_name, struct error *error);
 /* Performs the same check on a stored image, which may have been found by digest. */
 int image_scope_check(const struct image *image, const char *namespace_name, struct error *error);

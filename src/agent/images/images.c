@@ -38,6 +38,7 @@ void images_close(struct agent *agent)
 void images_free(struct agent *agent)
 {
     image_store_close(agent->image_store);
+    image_strings_fini(&agent->images->gc_names);
     mem_free(agent->images->prefetch);
     mem_free(agent->images);
 }

@@ -1,13 +1,25 @@
 #ifndef SHOAL_AGENT_IMAGES_INTERNAL_H
 #define SHOAL_AGENT_IMAGES_INTERNAL_H
 
+#include <sys/queue.h>
+
 #include "base/time.h"
+#include "image/image.h"
+
+LIST_HEAD(uploads_list, upload);
 
 struct images {
     struct pulls *pulls;
     struct blobs *blobs;
     struct prefetch *prefetch;
     boot_ms_t prune_boot_ms; /* Earliest time to prune images to free space. */
+    bool is_pruning_copies;
+    struct uploads_list uploads; /* The loads that are in progress (image_api.c). */
+
+    /* The state of namespace_gc.c: when its next pass begins, and its place in the current one. */
+    boot_ms_t gc_boot_ms;
+    struct image_strings gc_names;
+    size_t gc_next;
 };
 
 #endif

@@ -9,14 +9,20 @@
 
 #include "agent_internal.h"
 #include "base/architecture.h"
+#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "image/digest.h"
+#include "image/namespace.h"
 #include "images_internal.h"
 #include "jobs.h"
+#include "model/object/namespace.h"
+#include "model/object/owner.h"
 #include "model/pipeline/pipeline.h"
 #include "peer_source.h"
 #include "pulls.h"
 #include "ranking.h"
+#include "shoal/quarantine.h"
 #include "submit.h"
 
 /* Key prefix of LoadedImage objects, one per image name. */
@@ -28,7 +34,15 @@
 static void format_key(const char *name, char key[static MODEL_KEY_TEXT_BYTES_MAX])
 {
     struct model_key parts;
+    char namespace_name[IMAGE_NAMESPACE_BYTES_MAX], digest[IMAGE_DIGEST_BYTES_MAX];
     model_loaded_image_key(name, &parts);
+    /* Tenants choose these names, and could make the usual hash collide. The prefix also keeps a
+     * namespace's objects together. */
+    if (image_namespace_of(name, namespace_name)) {
+        digest_of(name, strlen(name), digest);
+        (void)snprintf(parts.name, sizeof(parts.name), "%s.%.32s", namespace_name,
+                       digest_hex(digest));
+    }
     (void)model_key_format(&parts, key);
 }
 
@@ -44,7 +58,13 @@ bool loaded_parse(const struct core_object *object, struct loaded_image *ret_ima
     bool valid = name != NULL && strlen(name) < sizeof(ret_image->name) && digest != NULL &&
                  image_digest_is_valid(digest);
     if (valid) {
-        *ret_image = (struct loaded_image){.node = node != NULL ? strtoull(node, NULL, 16) : 0};
+        *ret_image = (struct loaded_image){
+            .node = node != NULL ? strtoull(node, NULL, 16) : 0,
+            .size_bytes = (uint64_t)json_integer_value(json_object_get(root, "sizeBytes")),
+            .created_wall_ms = object->created_wall_ms,
+            .is_tag = string_has_prefix(name, IMAGE_NAMESPACE_PREFIX) &&
+                      strchr(name + strlen(IMAGE_NAMESPACE_PREFIX), '/') != NULL,
+        };
         memcpy(ret_image->name, name, strlen(name) + 1);
         memcpy(ret_image->digest, digest, strlen(digest) + 1);
         (void)snprintf(ret_image->architecture, sizeof(ret_image->architecture), "%s",
@@ -70,20 +90,59 @@ bool loaded_find(struct agent *agent, const struct image_reference *reference,
            (reference->digest[0] == '\0' || strcmp(reference->digest, ret_image->digest) == 0);
 }
 
+struct visitor {
+    void (*visit)(void *context, const struct loaded_image *image);
+    void *context;
+};
+
+static bool visit_object(void *context, const struct core_object *object)
+{
+    const struct visitor *visitor = context;
+    struct loaded_image image;
+    if (strchr(object->key + strlen(KEY_PREFIX), '.') != NULL && loaded_parse(object, &image) &&
+        string_has_prefix(image.name, IMAGE_NAMESPACE_PREFIX))
+        visitor->visit(visitor->context, &image);
+    return true;
+}
+
+void loaded_each_in(struct agent *agent, const char *namespace_name,
+                    void (*visit)(void *context, const struct loaded_image *image), void *context)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX] = KEY_PREFIX;
+    if (namespace_name != NULL)
+        (void)snprintf(prefix, sizeof(prefix), KEY_PREFIX "%s.", namespace_name);
+    core_each_object(agent->core, prefix, visit_object, &(struct visitor){visit, context});
+}
+
+bool loaded_namespace_exists(struct agent *agent, const char *namespace_name, json_t **ret_owner)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    bool is_stored = model_key_set(&key, MODEL_KIND_NAMESPACE, "", namespace_name) &&
+                     core_raw_object(agent->core, model_key_format(&key, text), &object);
+    bool is_builtin = namespace_is_builtin(namespace_name);
+    if (ret_owner != NULL)
+        *ret_owner = is_stored && !is_builtin ? model_owner_reference(&key, object.uid) : NULL;
+    return is_stored || is_builtin;
+}
+
 /* ---- Announcing images */
 
 struct announcement {
     struct agent *agent;
     struct image_strings digests; /* Manifest digests. */
     size_t writes_count;          /* Writes still pending. */
-    void (*done)(void *user);
+    struct error error;
+    loaded_done *done;
     void *user;
 };
 
 static void finish(void *context)
 {
     struct announcement *announcement = context;
-    announcement->done(announcement->user);
+    announcement->done(announcement->user,
+                       announcement->error.code != ERROR_NONE ? &announcement->error : NULL);
     image_strings_fini(&announcement->digests);
     mem_free(announcement);
 }
@@ -145,62 +204,99 @@ static void on_written(void *user, enum error_code code, const char *message, st
 {
     struct announcement *announcement = user;
     (void)object;
-    if (code != ERROR_NONE)
-        agent_log("cannot announce a loaded image: %s", message);
+    if (code != ERROR_NONE) {
+        (void)error_set(&announcement->error, code, "cannot announce a loaded image: %s", message);
+        agent_log("%s", announcement->error.message);
+    }
     release(announcement);
 }
 
 /* Builds the object's metadata. The files of a pipeline step go into the namespace given in their
- * image name. */
-static json_t *metadata_of(const char *name, const char *key)
+ * image name. The images of a namespace are owned by it, so that they are deleted with it. */
+static json_t *metadata_of(struct agent *agent, const char *name, const char *key)
 {
     const size_t begin = strlen(MODEL_FILES_IMAGE);
-    json_t *metadata = json_pack("{s:s}", "name", strrchr(key, '/') + 1);
+    char namespace_name[IMAGE_NAMESPACE_BYTES_MAX];
+    json_t *metadata = json_pack("{s:s}", "name", strrchr(key, '/') + 1), *owner = NULL;
     if (strncmp(name, MODEL_FILES_IMAGE, begin) == 0)
         (void)json_object_set_new(metadata, "namespace",
                                   json_stringn(name + begin, strcspn(name + begin, ":")));
+    if (image_namespace_of(name, namespace_name) &&
+        loaded_namespace_exists(agent, namespace_name, &owner) && owner != NULL)
+        (void)json_object_set_new(metadata, "ownerReferences", json_pack("[o]", owner));
     return metadata;
 }
 
-static void write_object(struct announcement *announcement, const char *name, const char *digest)
+static void write_object(struct announcement *announcement, const struct loaded_image *image)
 {
+    struct agent *agent = announcement->agent;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     char node[17];
-    format_key(name, key);
-    (void)snprintf(node, sizeof(node), "%016" PRIx64, announcement->agent->identity.id);
+    format_key(image->name, key);
+    (void)snprintf(node, sizeof(node), "%016" PRIx64, agent->identity.id);
     json_t *json = json_pack("{s:s, s:s, s:o, s:s, s:s, s:s, s:s}", "apiVersion", "shoal.dev/v1",
-                             "kind", "LoadedImage", "metadata", metadata_of(name, key), "image",
-                             name, "manifest", digest, "node", node, "architecture", ARCHITECTURE);
+                             "kind", "LoadedImage", "metadata",
+                             metadata_of(agent, image->name, key), "image", image->name, "manifest",
+                             image->digest, "node", node, "architecture", ARCHITECTURE);
+    if (image->size_bytes > 0)
+        (void)json_object_set_new(json, "sizeBytes", json_integer((json_int_t)image->size_bytes));
     char *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
     ASSERT(text != NULL);
     const struct core_request request = {
         .verb = CORE_APPLY, .key = key, .body = {(const uint8_t *)text, strlen(text)}};
     announcement->writes_count++;
-    host_submit(announcement->agent, &request, on_written, announcement);
+    host_submit(agent, &request, on_written, announcement);
     free(text);
     json_decref(json);
 }
 
-void loaded_announce(struct agent *agent, struct image_strings *references,
-                     void (*done)(void *user), void *user)
+static struct announcement *announcement_new(struct agent *agent, loaded_done *done, void *user)
 {
     struct announcement *announcement = MEM_NEW(struct announcement);
     *announcement =
         (struct announcement){.agent = agent, .writes_count = 1, .done = done, .user = user};
+    return announcement;
+}
+
+static void announce(struct announcement *announcement, const struct loaded_image *image)
+{
+    struct image_reference reference;
+    struct loaded_image before;
+    struct error ignored = ERROR_INIT;
+    if (!image->is_tag)
+        image_strings_add(&announcement->digests, image->digest);
+    if (image_reference_parse(image->name, &reference, &ignored) == 0 &&
+        (!loaded_find(announcement->agent, &reference, &before) ||
+         strcmp(before.digest, image->digest) != 0))
+        write_object(announcement, image);
+}
+
+void loaded_announce(struct agent *agent, struct image_strings *references, loaded_done *done,
+                     void *user)
+{
+    struct announcement *announcement = announcement_new(agent, done, user);
     for (size_t i = 0; i < references->count; i++) {
         struct image_reference reference;
         struct image_known known;
-        struct loaded_image before;
         struct error ignored = ERROR_INIT;
         if (image_reference_parse(references->items[i], &reference, &ignored) < 0 ||
             reference.digest[0] != '\0' || !image_store_has(agent->image_store, &reference, &known))
             continue; /* An image without a name needs no LoadedImage object. */
-        image_strings_add(&announcement->digests, known.manifest_digest);
-        if (!loaded_find(agent, &reference, &before) ||
-            strcmp(before.digest, known.manifest_digest) != 0)
-            write_object(announcement, references->items[i], known.manifest_digest);
+        struct loaded_image image = {.size_bytes = known.is_namespaced ? known.disk_bytes : 0};
+        (void)image_reference_format(&reference, image.name);
+        memcpy(image.digest, known.manifest_digest, sizeof(image.digest));
+        announce(announcement, &image);
     }
     image_strings_fini(references);
+    release(announcement);
+}
+
+void loaded_announce_objects(struct agent *agent, const struct loaded_image *images, size_t count,
+                             loaded_done *done, void *user)
+{
+    struct announcement *announcement = announcement_new(agent, done, user);
+    for (size_t i = 0; i < count; i++)
+        announce(announcement, &images[i]);
     release(announcement);
 }
 
@@ -225,7 +321,7 @@ static bool keep(void *context, const struct core_object *object)
     struct image_reference reference;
     struct image_known known;
     struct error ignored = ERROR_INIT;
-    if (!loaded_parse(object, &image) ||
+    if (!loaded_parse(object, &image) || image.is_tag ||
         image_reference_parse(image.digest, &reference, &ignored) < 0)
         return true;
     struct ranking replicas = {.digest = image.digest,

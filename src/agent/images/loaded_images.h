@@ -4,6 +4,8 @@
 #ifndef SHOAL_AGENT_IMAGES_LOADED_IMAGES_H
 #define SHOAL_AGENT_IMAGES_LOADED_IMAGES_H
 
+#include <jansson.h>
+
 #include "base/buf.h"
 #include "image/image.h"
 #include "image/reference.h"
@@ -18,6 +20,9 @@ struct loaded_image {
     char digest[IMAGE_DIGEST_BYTES_MAX];  /* Digest of the manifest. */
     char architecture[16];                /* "" if unknown. */
     uint64_t node;                        /* The node where it was loaded. */
+    uint64_t size_bytes;                  /* Disk usage; 0 unless the image is a namespace's. */
+    uint64_t created_wall_ms;             /* When the object was created. */
+    bool is_tag;                          /* A tag of a namespace's image (namespace_images.h). */
 };
 
 /* Returns false unless the object, which any node may have written, is a valid LoadedImage. */
@@ -26,10 +31,21 @@ bool loaded_parse(const struct core_object *object, struct loaded_image *ret_ima
 bool loaded_find(struct agent *agent, const struct image_reference *reference,
                  struct loaded_image *ret_image);
 
+/* Visits the objects of a namespace's images and tags, or of all namespaces if it is NULL. */
+void loaded_each_in(struct agent *agent, const char *namespace_name,
+                    void (*visit)(void *context, const struct loaded_image *image), void *context);
+/* Unless `ret_owner` is NULL, it receives an owner reference, or NULL for a built-in namespace. */
+bool loaded_namespace_exists(struct agent *agent, const char *namespace_name, json_t **ret_owner);
+
+/* `error` is NULL if every object was written. */
+typedef void loaded_done(void *user, const struct error *error);
 /* Announces locally loaded images. Calls `done` once the objects are written and at least one other
  * node has the images, or after LOADED_COPY_MS_MAX. Takes ownership of `references`. */
-void loaded_announce(struct agent *agent, struct image_strings *references,
-                     void (*done)(void *user), void *user);
+void loaded_announce(struct agent *agent, struct image_strings *references, loaded_done *done,
+                     void *user);
+/* Like loaded_announce(), but writes an object with the name, digest and size of each element. */
+void loaded_announce_objects(struct agent *agent, const struct loaded_image *images, size_t count,
+                             loaded_done *done, void *user);
 #define LOADED_COPY_MS_MAX 60000
 
 /* Deletes the name of a manually loaded image from the cluster. `reply` is called later on the

@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "image_scope.h"
+#include "namespace_images.h"
 #include "pinned_digest.h"
 #include "pull_secrets.h"
 
@@ -116,6 +117,8 @@ static void add_image(struct scan *scan, const char *name, const char *digest,
                       enum model_pull_policy policy)
 {
     struct image_known known;
+    char stored[IMAGE_REFERENCE_BYTES_MAX];
+    name = namespace_images_resolve(scan->agent, scan->spec.namespace_name, name, digest, stored);
     if ((find_stored(scan->agent, name, digest, &known) && !known.is_prefetched) ||
         !may_fetch(scan, name, policy))
         return;

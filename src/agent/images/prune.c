@@ -210,6 +210,39 @@ void prune_or_remove(void *context, const char *name,
         loaded_forget(agent, &reference, on_name_deleted, prune);
 }
 
+/* ---- Copies that the cluster no longer knows */
+
+static void remove_copies(void *context)
+{
+    struct prune *prune = context;
+    for (size_t i = 0; i < prune->removed.count; i++)
+        (void)image_store_remove(prune->agent->image_store, prune->removed.items[i], &prune->error);
+    (void)image_store_gc(prune->agent->image_store, NULL, &prune->error);
+}
+
+static void on_copies_removed(void *user, const char *names, uint64_t freed_bytes,
+                              const struct error *error)
+{
+    struct agent *agent = user;
+    (void)names, (void)freed_bytes;
+    agent->images->is_pruning_copies = false;
+    if (error != NULL)
+        agent_log("cannot remove unused images: %s", error->message);
+}
+
+void prune_copies(struct agent *agent, struct image_strings *names)
+{
+    if (names->count == 0 || agent->images->is_pruning_copies) {
+        image_strings_fini(names);
+        return;
+    }
+    struct prune *prune = prune_new(agent, on_copies_removed, agent);
+    prune->removed = *names;
+    agent->images->is_pruning_copies = true;
+    if (!jobs_start(agent->jobs, remove_copies, finish, prune))
+        finish(prune);
+}
+
 /* ---- On low disk space */
 
 static void on_pruned(void *user, const char *names, uint64_t freed_bytes,

@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "base/error.h"
+#include "image/image.h"
 
 struct agent;
 
@@ -15,6 +16,10 @@ void prune_or_remove(void *context, const char *name,
                      void (*done)(void *user, const char *names, uint64_t freed_bytes,
                                   const struct error *error),
                      void *user);
+
+/* Removes these names from this node's store only, and frees the space. Takes ownership of `names`.
+ * Does nothing while an earlier call is in progress. */
+void prune_copies(struct agent *agent, struct image_strings *names);
 
 /* Removes unused images when less than PRUNE_FREE_PERCENT of the disk is free, which is the
  * kubelet's threshold. */

@@ -3,7 +3,10 @@
 #include "api/host/images.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "image_scope.h"
 #include "images_internal.h"
+#include "namespace_images.h"
+#include "pull_secrets.h"
 #include "pulls.h"
 
 #define CHECK_MS 200
@@ -37,21 +40,29 @@ static void on_check(uv_timer_t *timer)
     waiting->on_progress(waiting->user, &state);
 }
 
-int pull_client_join(void *context, const char *image,
+int pull_client_join(void *context, const char *namespace_name, const char *image,
                      void (*on_progress)(void *user, const struct api_pull *state), void *user,
                      void **ret_handle, struct error *error)
 {
     struct agent *agent = context;
     struct image_reference reference;
-    struct fetch_request request = {.image = image, .secrets = ""};
-    if (image_reference_parse(image, &reference, error) < 0)
+    char stored[IMAGE_REFERENCE_BYTES_MAX];
+    struct fetch_request request = {
+        .image = namespace_images_resolve(agent, namespace_name, image, "", stored)};
+    if (image_reference_parse(request.image, &reference, error) < 0 ||
+        (namespace_name != NULL &&
+         image_scope_check_name(reference.name, namespace_name, error) < 0))
         return -1;
     if (agent->images->pulls == NULL || agent->closing)
         return error_set(error, ERROR_UNAVAILABLE,
                          "images are unavailable while the agent is starting or stopping");
     (void)loaded_find(agent, &reference, &request.loaded);
     struct waiting *waiting = MEM_NEW(struct waiting);
+    struct buf secrets = BUF_INIT;
+    pull_secrets_list_default(agent, namespace_name, &secrets);
+    request.secrets = buf_text(&secrets);
     waiting->pull = pulls_hold(agent, &request);
+    buf_fini(&secrets);
     waiting->on_progress = on_progress;
     waiting->user = user;
     ASSERT(uv_timer_init(agent->loop, &waiting->timer) == 0);

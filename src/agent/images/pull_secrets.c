@@ -38,6 +38,13 @@ void pull_secrets_list(struct agent *agent, const struct model_pod *pod, struct 
     json_decref(account);
 }
 
+void pull_secrets_list_default(struct agent *agent, const char *namespace_name, struct buf *secrets)
+{
+    const struct model_pod pod = {.namespace_name = namespace_name, .service_account = "default"};
+    if (namespace_name != NULL)
+        pull_secrets_list(agent, &pod, secrets);
+}
+
 /* Parses the value of a key as JSON. Returns NULL if it is missing or invalid. */
 static json_t *load_key(const json_t *secret, const char *key)
 {

@@ -43,7 +43,7 @@ void pulls_release(struct pull *pull);
 void pulls_get_state(const struct pull *pull, struct api_pull *ret_state);
 
 /* Defined in pull_client.c for `struct api_host_images`. `context` is the agent. */
-int pull_client_join(void *context, const char *image,
+int pull_client_join(void *context, const char *namespace_name, const char *image,
                      void (*on_progress)(void *user, const struct api_pull *state), void *user,
                      void **ret_handle, struct error *error);
 void pull_client_leave(void *context, void *handle);

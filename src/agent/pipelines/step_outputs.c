@@ -140,9 +140,9 @@ static void run_save(void *context)
     (void)dirtree_remove(save_job->fd, "data");
 }
 
-static void on_announced(void *user)
+static void on_announced(void *user, const struct error *error)
 {
-    (void)user;
+    (void)user, (void)error;
 }
 
 static void on_saved(void *context)

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "configs.h"
 #include "host_info.h"
-#include "images/image_scope.h"
+#include "images/namespace_images.h"
 #include "images/pull_secrets.h"
 #include "images/pulls.h"
 #include "model/admission/pod_security.h"
@@ -40,22 +40,18 @@ static void finish(struct addition *addition, const struct error *error)
     mem_free(addition);
 }
 
-/* Returns false if the image is stored here, but is private to other namespaces. */
-static bool is_granted(const struct addition *addition)
+/* Finds the stored image, if the pod's namespace may use it. */
+static int find_image(const struct addition *addition, struct image **ret_image,
+                      struct error *error)
 {
-    struct agent *agent = addition->agent;
     const struct model_pod *spec = &addition->podspec->spec;
-    struct image_reference reference;
-    struct image_known known;
-    struct error ignored = ERROR_INIT;
     struct buf secrets = BUF_INIT;
-    if (image_reference_parse(spec->containers[0].image, &reference, &ignored) < 0 ||
-        !image_store_has(agent->image_store, &reference, &known))
-        return true;
-    pull_secrets_list(agent, spec, &secrets);
-    bool granted = image_scope_is_granted(agent->options->data_dir, &known, buf_text(&secrets));
+    pull_secrets_list(addition->agent, spec, &secrets);
+    int result =
+        namespace_images_find(addition->agent, spec->namespace_name, spec->containers[0].image,
+                              buf_text(&secrets), ret_image, error);
     buf_fini(&secrets);
-    return granted;
+    return result;
 }
 
 /* Pins the image for the lifetime of the pod. */
@@ -68,16 +64,9 @@ static int hold_image(const struct addition *addition, struct error *error)
     pod_id_format(addition->pod_uid, id);
     if (runtime_pod_status(agent->runtime, id, &status, error) < 0)
         return -1;
-    if (image_store_find(agent->image_store, podspec->spec.containers[0].image, &podspec->images[0],
-                         error) < 0)
+    if (find_image(addition, &podspec->images[0], error) < 0)
         return -1;
     podspec->images_count = 1;
-    if (image_scope_check(podspec->images[0], podspec->spec.namespace_name, error) < 0)
-        return -1;
-    if (!is_granted(addition))
-        return error_set(error, ERROR_DENIED,
-                         "image \"%s\" requires imagePullSecrets in this namespace",
-                         podspec->spec.containers[0].image);
     pin_name(addition->pod_uid, status.containers_count, pin);
     return image_store_pin(agent->image_store, pin, podspec->images[0]->id, error);
 }
@@ -128,8 +117,7 @@ static bool has_image(const struct addition *addition)
     const struct model_container *container = &addition->podspec->spec.containers[0];
     struct error ignored = ERROR_INIT;
     struct image *image = NULL;
-    if (container->pull_policy == MODEL_PULL_ALWAYS || !is_granted(addition) ||
-        image_store_find(addition->agent->image_store, container->image, &image, &ignored) < 0)
+    if (container->pull_policy == MODEL_PULL_ALWAYS || find_image(addition, &image, &ignored) < 0)
         /* With pull policy Never, a missing image is reported when the container is started. */
         return container->pull_policy == MODEL_PULL_NEVER;
     image_free(image);
@@ -172,8 +160,9 @@ void ephemeral_add(void *context, const uint8_t pod_uid[static 16], const char *
         return;
     }
     if (result == 0)
-        result = pull_client_join(agent, addition->podspec->spec.containers[0].image, on_pull,
-                                  addition, &addition->pull, &error);
+        result = pull_client_join(agent, addition->podspec->spec.namespace_name,
+                                  addition->podspec->spec.containers[0].image, on_pull, addition,
+                                  &addition->pull, &error);
     if (result < 0)
         finish(addition, &error);
 }

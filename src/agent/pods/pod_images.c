@@ -8,6 +8,7 @@
 #include "devices.h"
 #include "host_info.h"
 #include "images/image_scope.h"
+#include "images/namespace_images.h"
 #include "images/pinned_digest.h"
 #include "images/pull_secrets.h"
 #include "images/pulls.h"
@@ -61,15 +62,18 @@ static bool is_available(struct agent *agent, struct agent_pod *pod,
 {
     struct image_reference reference;
     struct error error = ERROR_INIT;
-    struct fetch_request request = {.image = wanted->name, .secrets = secrets};
-    if (image_reference_parse(wanted->name, &reference, &error) < 0 ||
+    char stored[IMAGE_REFERENCE_BYTES_MAX];
+    struct fetch_request request = {.secrets = secrets};
+    if (wanted->container != NULL)
+        pinned_image_digest(agent, pod, wanted->container, request.pinned_digest);
+    request.image = namespace_images_resolve(agent, wanted->namespace_name, wanted->name,
+                                             request.pinned_digest, stored);
+    if (image_reference_parse(request.image, &reference, &error) < 0 ||
         image_scope_check_name(reference.name, wanted->namespace_name, &error) < 0) {
         (void)snprintf(wait->reason, sizeof(wait->reason), "InvalidImageName");
         (void)snprintf(wait->message, sizeof(wait->message), "%s", error.message);
         return false;
     }
-    if (wanted->container != NULL)
-        pinned_image_digest(agent, pod, wanted->container, request.pinned_digest);
     bool loaded = loaded_find(agent, &reference, &request.loaded);
     if (has_image(agent, wanted, &reference, &request))
         return true;
@@ -128,9 +132,12 @@ static int pin_image(struct agent *agent, struct podspec *podspec, const struct 
     /* Use the digest that other pods of this version run, even if the tag has moved. */
     char pinned_digest[IMAGE_DIGEST_BYTES_MAX];
     pinned_image_digest(agent, pod, container->name, pinned_digest);
+    char buffer[IMAGE_REFERENCE_BYTES_MAX];
+    const char *stored = namespace_images_resolve(agent, podspec->spec.namespace_name,
+                                                  container->image, pinned_digest, buffer);
     if ((pinned_digest[0] == '\0' ||
          image_store_find(agent->image_store, pinned_digest, image, error) < 0) &&
-        image_store_find(agent->image_store, container->image, image, error) < 0)
+        image_store_find(agent->image_store, stored, image, error) < 0)
         return -1;
     pin_name(pod->uid, podspec->images_count++, name);
     if (image_scope_check(*image, podspec->spec.namespace_name, error) < 0)
@@ -146,7 +153,10 @@ static int pin_volume(struct agent *agent, struct podspec *podspec, const struct
     struct image **image = &podspec->volume_images[index];
     if (volume->kind != MODEL_VOLUME_IMAGE)
         return 0;
-    if (image_store_find(agent->image_store, volume->image, image, error) < 0 ||
+    char buffer[IMAGE_REFERENCE_BYTES_MAX];
+    const char *stored =
+        namespace_images_resolve(agent, podspec->spec.namespace_name, volume->image, "", buffer);
+    if (image_store_find(agent->image_store, stored, image, error) < 0 ||
         image_scope_check(*image, podspec->spec.namespace_name, error) < 0)
         return -1;
     pin_volume_name(pod->uid, index, name);

@@ -9,10 +9,12 @@
 #include "base/bytes.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "builds/builds.h"
 #include "configs.h"
 #include "devices.h"
 #include "host_info.h"
 #include "images/images.h"
+#include "images/namespace_images.h"
 #include "images/prune.h"
 #include "images/pulls.h"
 #include "ingress_proxy/ingress_proxy.h"
@@ -412,6 +414,8 @@ static void on_image_timer(uv_timer_t *timer)
     pods_try_waiting(timer->data);
     loaded_reconcile(timer->data);
     step_files_prune(timer->data);
+    namespace_gc_run(timer->data);
+    builds_sweep(timer->data);
     volume_clone_reconcile(timer->data);
     struct agent *agent = timer->data;
     if (agent->api != NULL)

@@ -12,7 +12,10 @@ void leave_check(struct api_connection *connection);
 void leave_handle(struct api_connection *connection);
 
 /* ---- images.c */
+/* Returns the namespace in the path, or NULL for a route under /shoal/v1. */
+const char *images_namespace(const struct request *request);
 void images_list(struct api_connection *connection);
+void images_list_namespace(struct api_connection *connection);
 void images_load_begin(struct api_connection *connection);
 void images_pull(struct api_connection *connection);
 /* Remove the image named in the request, or all unused images. */

@@ -19,13 +19,15 @@ void blobs_handle(struct api_connection *connection)
     struct error error = ERROR_INIT;
     /* `of` names an image whose manifest is requested. */
     const char *of = request_query(request, "of");
+    const char *namespace_name = images_namespace(request);
     const struct api_blob_request wanted = {
         .digest = of != NULL ? of : request->name,
         .offset_bytes = number(request, "offset"),
         .size_bytes = number(request, "size"),
         .image = request_query(request, "image"),
-        .secrets = request_query(request, "secrets"),
+        .secrets = namespace_name == NULL ? request_query(request, "secrets") : NULL,
         .complete = request_flag(request, "complete"),
+        .namespace_name = namespace_name,
     };
     void *blob = NULL;
     struct outflow *outflow =

@@ -1,4 +1,4 @@
-/* Lists, loads, pulls and removes this node's images. */
+/* Lists, loads, pulls and removes the images of this node, or those of a namespace. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -6,7 +6,13 @@
 #include "api/host/images.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
+#include "kinds/namespace_lifecycle.h"
 #include "server/pending.h"
+
+const char *images_namespace(const struct request *request)
+{
+    return request->url.resource != NULL ? request->url.namespace_name : NULL;
+}
 
 static void add_image(void *user, const struct api_image *image)
 {
@@ -27,6 +33,17 @@ void images_list(struct api_connection *connection)
     respond_json(connection, 200,
                  json_pack("{s:s, s:s, s:s, s:o}", "kind", "ImageList", "node", api->host.node_name,
                            "dataDir", api->host.data_dir, "items", items));
+}
+
+void images_list_namespace(struct api_connection *connection)
+{
+    struct api *api = connection->api;
+    json_t *items = json_array();
+    api->host.images->each_in_namespace(api->host.context, images_namespace(&connection->request),
+                                        add_image, items);
+    respond_json(connection, 200,
+                 json_pack("{s:s, s:s, s:o}", "kind", "ImageList", "node", api->host.node_name,
+                           "items", items));
 }
 
 struct load {
@@ -113,7 +130,13 @@ void images_load_begin(struct api_connection *connection)
     struct api *api = connection->api;
     struct load *load = MEM_NEW(struct load);
     load->connection = connection;
-    if (api->host.images->load_begin(api->host.context, &load->handle, &load->error) < 0)
+    const char *namespace_name = images_namespace(&connection->request);
+    if (namespace_name != NULL &&
+        (!namespace_exists(api, namespace_name) || namespace_is_terminating(api, namespace_name)))
+        (void)error_set(&load->error, ERROR_NOT_FOUND,
+                        "namespace %s does not exist or is being deleted", namespace_name);
+    else if (api->host.images->load_begin(api->host.context, namespace_name, &load->handle,
+                                          &load->error) < 0)
         load->handle = NULL;
     connection->pending = (struct pending){
         .state = load, .cancel = load_cancel, .body = load_body, .body_end = load_end};
@@ -143,17 +166,35 @@ static void on_removed(void *user, const char *names, uint64_t freed_bytes,
                                "freedBytes", (json_int_t)freed_bytes));
 }
 
+static void on_name_removed(void *user, enum error_code code, const char *message,
+                            struct bytes object)
+{
+    const struct removal *removal = user;
+    struct error error = ERROR_INIT;
+    const char *name =
+        removal->connection != NULL ? request_query(&removal->connection->request, "image") : "";
+    (void)object;
+    if (code != ERROR_NONE)
+        (void)error_set(&error, code, "%s", message);
+    on_removed(user, name, 0, code != ERROR_NONE ? &error : NULL);
+}
+
 static void remove_images(struct api_connection *connection, bool unused)
 {
     struct api *api = connection->api;
     const char *name = request_query(&connection->request, "image");
+    const char *namespace_name = images_namespace(&connection->request);
     if (!unused && name == NULL) {
         respond_failure(connection, 400, "BadRequest", NULL, "the image parameter is required");
         return;
     }
     struct removal *removal = MEM_NEW(struct removal);
     pending_wait(connection, &removal->connection, false);
-    api->host.images->remove(api->host.context, unused ? NULL : name, on_removed, removal);
+    if (namespace_name != NULL)
+        api->host.images->remove_in_namespace(api->host.context, namespace_name, name,
+                                              on_name_removed, removal);
+    else
+        api->host.images->remove(api->host.context, unused ? NULL : name, on_removed, removal);
 }
 
 void images_remove(struct api_connection *connection)
@@ -206,8 +247,9 @@ void images_pull(struct api_connection *connection)
     const char *image = request_query(&connection->request, "image");
     struct pulling *pulling = MEM_NEW(struct pulling);
     pulling->connection = connection;
-    if (api->host.images->pull(api->host.context, image != NULL ? image : "", on_pulling, pulling,
-                               &pulling->pull, &error) < 0) {
+    if (api->host.images->pull(api->host.context, images_namespace(&connection->request),
+                               image != NULL ? image : "", on_pulling, pulling, &pulling->pull,
+                               &error) < 0) {
         mem_free(pulling);
         respond_error(connection, error.code, error.message);
         return;

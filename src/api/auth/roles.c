@@ -66,6 +66,8 @@ static const struct {
     /* These objects hold private keys. */
     {"shoal.dev", "acmeaccounts", LEVEL_OWNER, LEVEL_OWNER, false},
     {"shoal.dev", "acmeorders", LEVEL_OWNER, LEVEL_OWNER, false},
+    /* An image often contains source code or credentials. */
+    {"shoal.dev", "imageblobs", LEVEL_EDIT, LEVEL_EDIT, false},
     /* A rollback, which another user may start, runs the template in such an object. */
     {"apps", "controllerrevisions", LEVEL_VIEW, LEVEL_OWNER, false},
     /* Writing these objects grants permissions in the namespace. */

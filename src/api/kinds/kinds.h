@@ -2,6 +2,7 @@
 #ifndef SHOAL_API_KINDS_H
 #define SHOAL_API_KINDS_H
 
+#include "model/object/namespace.h"
 #include "read/read.h"
 
 /* ---- read/present.c, pod_status.c, pods.c, nodes.c. JSON results are new references. */
@@ -66,10 +67,7 @@ void nodes_write(struct api_connection *connection, const struct resource_path *
 /* Responds with a node's heartbeat as a Lease in kube-node-lease. Returns false if `path` names no
  * node there. */
 bool nodes_lease_serve(struct api_connection *connection, const struct resource_path *path);
-/* Number of built-in namespaces. A namespace list starts with them, each in its own
- * `list_cursor.part`. */
-#define NAMESPACES_BUILTIN_COUNT 4
-extern const char *const namespaces_builtin[NAMESPACES_BUILTIN_COUNT];
+/* A namespace list starts with the built-in ones, each in its own `list_cursor.part`. */
 bool namespaces_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
                      list_item add, void *context);
 json_t *namespaces_find(struct api *api, const char *namespace_name, const char *name);
@@ -79,8 +77,6 @@ void ingress_diagnose(struct api *api, const struct core_object *object, json_t 
 void ingress_describe_ports_taken(const struct services *services, const char *key,
                                   struct buf *text);
 bool namespace_exists(struct api *api, const char *name);
-/* Returns true for a built-in namespace, which always exists and cannot be deleted. */
-bool namespace_is_builtin(const char *name);
 json_t *serviceaccounts_find(struct api *api, const char *namespace_name, const char *name);
 void serviceaccounts_token_handle(struct api_connection *connection,
                                   const struct resource_path *path);

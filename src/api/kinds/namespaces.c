@@ -5,17 +5,6 @@
 #include "kinds.h"
 #include "model/object/namespace.h"
 
-const char *const namespaces_builtin[NAMESPACES_BUILTIN_COUNT] = {
-    MODEL_NAMESPACE_DEFAULT, "kube-node-lease", "kube-public", "kube-system"};
-
-bool namespace_is_builtin(const char *name)
-{
-    for (size_t i = 0; i < NAMESPACES_BUILTIN_COUNT; i++)
-        if (strcmp(name, namespaces_builtin[i]) == 0)
-            return true;
-    return false;
-}
-
 static json_t *present_builtin(struct api *api, const char *name)
 {
     return json_pack("{s:s, s:s, s:o, s:{s:[s]}, s:{s:s}}", "apiVersion", "v1", "kind", "Namespace",

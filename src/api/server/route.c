@@ -35,6 +35,8 @@
 #include "write/quarantine.h"
 #include "write/write.h"
 
+#define IN_NAMESPACE "/apis/shoal.dev/v1/namespaces/{namespace}"
+
 static const struct route routes[] = {
     {HTTP1_GET, "/healthz", health_handle, NULL, RULE_PUBLIC},
     {HTTP1_GET, "/livez", health_handle, NULL, RULE_PUBLIC},
@@ -68,6 +70,11 @@ static const struct route routes[] = {
      NULL, RULE_RESOURCE},
     {HTTP1_POST, "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", rules_review_handle, NULL,
      RULE_RESOURCE},
+    {HTTP1_GET, IN_NAMESPACE "/namespacedimages", images_list_namespace, NULL, RULE_RESOURCE},
+    {HTTP1_POST, IN_NAMESPACE "/namespacedimages", NULL, images_load_begin, RULE_RESOURCE},
+    {HTTP1_DELETE, IN_NAMESPACE "/namespacedimages", images_remove, NULL, RULE_RESOURCE},
+    {HTTP1_POST, IN_NAMESPACE "/imagepulls", images_pull, NULL, RULE_RESOURCE},
+    {HTTP1_GET, IN_NAMESPACE "/imageblobs/{name}", blobs_handle, NULL, RULE_RESOURCE},
     {HTTP1_GET, "/shoal/v1/access", credentials_list, NULL, RULE_ADMIN},
     {HTTP1_POST, "/shoal/v1/access", credentials_create, NULL, RULE_ADMIN},
     {HTTP1_DELETE, "/shoal/v1/access/{name}", credentials_delete, NULL, RULE_ADMIN},
@@ -197,6 +204,16 @@ static const struct subresource subresources[] = {
      "",
      "",
      "PodAttachOptions",
+     RULE_RESOURCE_CREATE},
+    {"build",
+     &model_kind_pod,
+     NULL,
+     build_handle,
+     {HTTP1_POST, HTTP1_GET},
+     2,
+     "",
+     "",
+     NULL,
      RULE_RESOURCE_CREATE},
     {"portforward",
      &model_kind_pod,

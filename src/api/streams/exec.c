@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/host/images.h"
+#include "auth/authorize.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
@@ -18,6 +20,12 @@ static const struct api_host *host_of(const struct exec_session *session)
     return &session->connection->api->host;
 }
 
+static const struct api_host_exec *operations_of(const struct exec_session *session)
+{
+    const struct api_host *host = host_of(session);
+    return session->kind == API_EXEC_BUILD ? host->images->builds : host->exec;
+}
+
 /* ---- Output to the client */
 
 static void on_output(void *user, bool is_error, struct bytes data)
@@ -26,14 +34,14 @@ static void on_output(void *user, bool is_error, struct bytes data)
     const struct api_transport *transport = &session->connection->transport;
     session->wire->send(session->wire_state, is_error ? EXEC_ERROR : EXEC_OUTPUT, data);
     if (transport->queued_bytes(transport->context) >= WRITE_AHEAD_BYTES)
-        host_of(session)->exec->pause(host_of(session)->context, session->exec, true);
+        operations_of(session)->pause(host_of(session)->context, session->exec, true);
 }
 
 static void session_writable(void *state)
 {
     struct exec_session *session = state;
     if (session->exec != NULL)
-        host_of(session)->exec->pause(host_of(session)->context, session->exec, false);
+        operations_of(session)->pause(host_of(session)->context, session->exec, false);
 }
 
 static json_t *status_of(int exit_code, const struct error *error)
@@ -88,7 +96,7 @@ static void session_cancel(void *state)
 {
     struct exec_session *session = state;
     if (session->exec != NULL)
-        host_of(session)->exec->close(host_of(session)->context, session->exec);
+        operations_of(session)->close(host_of(session)->context, session->exec);
     free_session(session);
 }
 
@@ -116,7 +124,8 @@ static void resize(struct exec_session *session)
     json_int_t columns = json_integer_value(json_object_get(size, "Width"));
     json_int_t rows = json_integer_value(json_object_get(size, "Height"));
     if (rows > 0 && rows <= UINT16_MAX && columns > 0 && columns <= UINT16_MAX)
-        host->exec->resize(host->context, session->exec, (uint16_t)rows, (uint16_t)columns);
+        operations_of(session)->resize(host->context, session->exec, (uint16_t)rows,
+                                       (uint16_t)columns);
     json_decref(size);
     buf_clear(&session->size);
 }
@@ -126,10 +135,10 @@ void exec_receive(struct exec_session *session, enum exec_channel channel, struc
 {
     const struct api_host *host = host_of(session);
     if (channel == EXEC_INPUT) {
-        host->exec->write(host->context, session->exec, data);
+        operations_of(session)->write(host->context, session->exec, data);
         if (last)
-            host->exec->end_input(host->context, session->exec);
-        if (host->exec->queued_bytes(host->context, session->exec) >= WRITE_AHEAD_BYTES)
+            operations_of(session)->end_input(host->context, session->exec);
+        if (operations_of(session)->queued_bytes(host->context, session->exec) >= WRITE_AHEAD_BYTES)
             connection_pause_input(session->connection, &session->paused, true);
     } else if (channel == EXEC_SIZE) {
         buf_append(&session->size, data.data, data.size_bytes);
@@ -158,19 +167,20 @@ bool exec_begin(struct exec_session *session)
         .container = request_query(request, "container"),
         .argv = argv,
         .terminal = request_flag(request, "tty"),
+        .cluster_wide = request_flag(request, "clusterWide"),
     };
     const char *words = session->kind == API_EXEC_RUN ? "command" : "path";
     for (size_t i = 0; i < request->queries_count && session->kind != API_EXEC_ATTACH; i++)
         if (strcmp(request->queries[i].name, words) == 0)
             argv[options.argv_count++] = request->queries[i].value;
-    bool begun = host->exec->open(host->context, session->pod_uid, &options, &callbacks,
-                                  &session->exec, &error) == 0;
+    bool begun = operations_of(session)->open(host->context, session->pod_uid, &options, &callbacks,
+                                              &session->exec, &error) == 0;
     mem_free(argv);
     if (!begun) {
         session->connection->pending = (struct pending){.state = NULL};
         on_ended(session, -1, &error);
     } else if (!request_flag(request, "stdin")) {
-        host->exec->end_input(host->context, session->exec);
+        operations_of(session)->end_input(host->context, session->exec);
     }
     return begun;
 }
@@ -192,7 +202,7 @@ static void serve(struct api_connection *connection, const struct wire_assignmen
                         "as used by shoal and kubectl");
         return;
     }
-    if (kind != API_EXEC_ATTACH &&
+    if (kind != API_EXEC_ATTACH && kind != API_EXEC_BUILD &&
         request_query(request, kind == API_EXEC_RUN ? "command" : "path") == NULL) {
         respond_failure(connection, 400, "BadRequest", NULL,
                         kind == API_EXEC_RUN ? "a command is required"
@@ -240,4 +250,26 @@ static void serve_attach(struct api_connection *connection,
 void attach_handle(struct api_connection *connection, const struct resource_path *path)
 {
     upgrade_route(connection, path, "attach", "there is nothing to attach to", serve_attach);
+}
+
+static void serve_build(struct api_connection *connection, const struct wire_assignment *assignment)
+{
+    serve(connection, assignment, API_EXEC_BUILD);
+}
+
+/* A build also needs the permission to load its result. */
+void build_handle(struct api_connection *connection, const struct resource_path *path)
+{
+    struct access_attrs load = {.verb = "create",
+                                .group = "shoal.dev",
+                                .resource = "namespacedimages",
+                                .subresource = "",
+                                .namespace_name = path->namespace_name,
+                                .name = ""};
+    if (request_flag(&connection->request, "clusterWide")) {
+        load.path = "/shoal/v1/images";
+        load.rule = RULE_OWNER;
+    }
+    if (access_requires(connection, &load))
+        upgrade_route(connection, path, "build", "no build can run in it", serve_build);
 }

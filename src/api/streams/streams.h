@@ -33,6 +33,7 @@ void logs_history_local(struct api_connection *connection);
 /* ---- exec.c */
 void exec_handle(struct api_connection *connection, const struct resource_path *path);
 void attach_handle(struct api_connection *connection, const struct resource_path *path);
+void build_handle(struct api_connection *connection, const struct resource_path *path);
 
 /* ---- ephemeral_containers.c */
 /* Adds a running pod's ephemeral containers to its spec. */

@@ -26,7 +26,6 @@ struct upload {
     uint64_t size_bytes; /* Archive size; CLIENT_BODY_UNKNOWN for a pipe. */
     uint64_t sent_bytes;
     wall_ms_t shown_wall_ms;
-    bool quiet; /* The caller prints the result. */
 };
 
 static void show_progress(struct upload *upload)
@@ -88,39 +87,36 @@ static void print_loaded(struct upload *upload, const struct client_response *re
     json_decref(json);
 }
 
-static int send_archive(struct upload *upload, struct client *client, struct error *error)
+static int send_archive(struct upload *upload, const struct images_scope *scope,
+                        struct error *error)
 {
+    struct buf path = BUF_INIT;
+    images_path(scope, &path);
     struct client_response response;
     const struct client_request request = {
         .method = "POST",
-        .path = "/shoal/v1/images",
+        .path = buf_text(&path),
         .content_type = "application/x-tar",
         .body_next = next_piece,
         .body_size_bytes = upload->size_bytes,
         .context = upload,
         .idle_timeout_ms = UNPACK_MS_MAX,
     };
-    int result = client_request(client, &request, &response, error);
+    int result = client_request(scope->client, &request, &response, error);
+    buf_fini(&path);
     output_progress_end(upload->cli);
     if (result < 0)
         return -1;
     result = client_response_check(&response, error);
-    if (result == 0 && !upload->quiet)
+    if (result == 0)
         print_loaded(upload, &response);
     client_response_fini(&response);
     return result;
 }
 
-int cli_send_images(struct cli *cli, struct client *client, FILE *file, uint64_t size_bytes,
-                    struct error *error)
+static int load(const struct images_scope *scope, const char *path, struct error *error)
 {
-    struct upload upload = {
-        .cli = cli, .name = "image", .file = file, .size_bytes = size_bytes, .quiet = true};
-    return send_archive(&upload, client, error);
-}
-
-static int load(struct cli *cli, struct client *client, const char *path, struct error *error)
-{
+    struct cli *cli = scope->cli;
     struct stat info;
     bool standard = strcmp(path, "-") == 0;
     struct upload upload = {.cli = cli,
@@ -139,7 +135,7 @@ static int load(struct cli *cli, struct client *client, const char *path, struct
             path, path);
     else if (S_ISREG(info.st_mode) && !standard)
         upload.size_bytes = (uint64_t)info.st_size;
-    if (result == 0 && send_archive(&upload, client, error) < 0)
+    if (result == 0 && send_archive(&upload, scope, error) < 0)
         result = error_prefix(error, "%s", upload.name);
     if (!standard)
         (void)fclose(upload.file);
@@ -149,13 +145,13 @@ static int load(struct cli *cli, struct client *client, const char *path, struct
 static int run_load(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
-    struct client *client = NULL;
+    struct images_scope scope;
     if (cli_operands_count(arguments) == 0)
         return cli_usage_error(cli, arguments, "specify an archive, or - for stdin");
-    if (cli_connect(cli, arguments, &client, &error) < 0)
+    if (images_scope_open(cli, arguments, "post", &scope, &error) < 0)
         return cli_fail(cli, &error);
     for (size_t i = 0; i < cli_operands_count(arguments); i++)
-        if (load(cli, client, cli_operand(arguments, i), &error) < 0)
+        if (load(&scope, cli_operand(arguments, i), &error) < 0)
             return cli_fail(cli, &error);
     return CLI_OK;
 }
@@ -170,6 +166,7 @@ const struct cli_command command_image_load = {
     .examples = "shoal image load web.tar\n"
                 "docker save web:1 | shoal image load -\n"
                 "shoal image load web.tar --server host2 --token-file token",
+    .options = images_options_namespace,
     .operands = CLI_OPERANDS_FILES,
     .remote = true,
     .run = run_load,
@@ -178,13 +175,15 @@ const struct cli_command command_image_load = {
 /* ---- List */
 
 static const struct cli_option list_options[] = {
+    IMAGES_OPTION_NAMESPACE,
     {.name = "output", .letter = 'o', .value = "json", .help = "Output format"},
     {.name = "no-headers", .help = "Do not print headers"},
     {.name = NULL},
 };
 
-static void add_image(struct cli *cli, const json_t *image, struct table *table)
+static void add_image(const struct images_scope *scope, const json_t *image, struct table *table)
 {
+    const struct cli *cli = scope->cli;
     char age[TIMESTAMP_TEXT_BYTES_MAX];
     char size[MODEL_AMOUNT_TEXT_BYTES_MAX];
     const char *references = field_text(image, "references");
@@ -199,7 +198,8 @@ static void add_image(struct cli *cli, const json_t *image, struct table *table)
         table_cell(table, TONE_NONE, "%.12s", id);
         table_cell(table, TONE_NONE, "%s",
                    model_amount_bytes(size_bytes > 0 ? (uint64_t)size_bytes : 0, size));
-        table_cell(table, TONE_NONE, "%d", (int)field_number(image, "containers", 0));
+        if (scope->namespace_name == NULL)
+            table_cell(table, TONE_NONE, "%d", (int)field_number(image, "containers", 0));
         table_cell(table, TONE_NONE, "%s",
                    timestamp_format_age(field_text(image, "loadedAt"), cli->io.now_wall_ms(), age));
         references += length;
@@ -207,16 +207,20 @@ static void add_image(struct cli *cli, const json_t *image, struct table *table)
     } while (*references != '\0');
 }
 
-static void show_list(struct cli *cli, const json_t *list, bool headers)
+static void show_list(const struct images_scope *scope, const json_t *list, bool headers)
 {
+    struct cli *cli = scope->cli;
     const json_t *items = field_at(list, "items");
     struct table table = TABLE_INIT;
-    TABLE_COLUMNS(&table, "REFERENCE", "ID", "SIZE", "CONTAINERS", "LOADED");
+    if (scope->namespace_name != NULL)
+        TABLE_COLUMNS(&table, "REFERENCE", "DIGEST", "SIZE", "LOADED");
+    else
+        TABLE_COLUMNS(&table, "REFERENCE", "ID", "SIZE", "CONTAINERS", "LOADED");
     for (size_t i = 0; i < json_array_size(items); i++)
-        add_image(cli, json_array_get(items, i), &table);
+        add_image(scope, json_array_get(items, i), &table);
     if (table_is_empty(&table))
-        (void)fprintf(cli->io.err,
-                      "No images found on this node. To add one: shoal image load FILE\n");
+        (void)fprintf(cli->io.err, "No images found %s. To add one: shoal image load FILE\n",
+                      scope->namespace_name != NULL ? "in this namespace" : "on this node");
     else
         table_print(&table, cli, headers);
     table_fini(&table);
@@ -225,10 +229,15 @@ static void show_list(struct cli *cli, const json_t *list, bool headers)
 static int run_list(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
-    struct client *client = NULL;
+    struct images_scope scope;
+    struct buf path = BUF_INIT;
     json_t *list = NULL;
-    if (cli_connect(cli, arguments, &client, &error) < 0 ||
-        client_get(client, "/shoal/v1/images", &list, &error) < 0)
+    if (images_scope_open(cli, arguments, "get", &scope, &error) < 0)
+        return cli_fail(cli, &error);
+    images_path(&scope, &path);
+    int result = client_get(scope.client, buf_text(&path), &list, &error);
+    buf_fini(&path);
+    if (result < 0)
         return cli_fail(cli, &error);
     char *text = cli_value(arguments, "output") != NULL
                      ? json_dumps(list, JSON_INDENT(2) | JSON_SORT_KEYS)
@@ -236,7 +245,7 @@ static int run_list(struct cli *cli, const struct cli_arguments *arguments)
     if (text != NULL)
         (void)fprintf(cli->io.out, "%s\n", text);
     else
-        show_list(cli, list, !cli_flag(arguments, "no-headers", false));
+        show_list(&scope, list, !cli_flag(arguments, "no-headers", false));
     free(text);
     json_decref(list);
     return CLI_OK;
@@ -246,7 +255,7 @@ const struct cli_command command_image_list = {
     .name = "image list",
     .alias = "image ls",
     .synopsis = "",
-    .summary = "List the images on a node",
+    .summary = "List the images on a node or in a namespace",
     .description = "Prints one row for each name of each image.",
     .examples = "shoal image list\n"
                 "shoal image list --server host2 --token-file token",

@@ -3,19 +3,41 @@
 #define SHOAL_CLI_IMAGES_H
 
 #include <stdint.h>
-#include <stdio.h>
 
 #include "cli_internal.h"
 #include "client/client.h"
 
-/* Requests that the agent pull an image, shows progress, and prints the node that has it. */
-int cli_pull_image(struct cli *cli, struct client *client, const char *image, struct error *error);
-/* Uploads an image archive to the agent. */
-int cli_send_images(struct cli *cli, struct client *client, FILE *file, uint64_t size_bytes,
-                    struct error *error);
+/* clang-format off */
+#define IMAGES_OPTION_NAMESPACE \
+    {"namespace", "NAME", "Use the images of this namespace instead of the cluster's", 'n', false}
+/* clang-format on */
+extern const struct cli_option images_options_namespace[]; /* Only IMAGES_OPTION_NAMESPACE. */
 
-/* These append the API path of an image's manifest, and of one of its blobs. */
-void images_manifest_path(const char *image, struct buf *path);
-void images_blob_path(const char *image, const char *digest, uint64_t size_bytes, struct buf *path);
+/* Whose images a command works with. */
+struct images_scope {
+    struct cli *cli;
+    struct client *client;
+    const char *namespace_name; /* NULL for the images of the whole cluster. */
+};
+
+/* Connects, and chooses the namespace of the command line or the kubeconfig. If that is only the
+ * default one, chooses the whole cluster for a user who may do `verb` ("get" or "post") to its
+ * images. */
+int images_scope_open(struct cli *cli, const struct cli_arguments *arguments, const char *verb,
+                      struct images_scope *ret_scope, struct error *error);
+
+/* Appends the path of a resource of the namespace, such as "namespacedimages". */
+void images_namespace_path(const char *namespace_name, const char *resource, struct buf *path);
+/* Appends the path that lists, loads and removes images. */
+void images_path(const struct images_scope *scope, struct buf *path);
+void images_blob_path(const struct images_scope *scope, const char *image, const char *digest,
+                      uint64_t size_bytes, struct buf *path);
+
+/* Gets an image's manifest. An image of a namespace is first pulled to the responding node. */
+int images_get_manifest(const struct images_scope *scope, const char *image, struct buf *manifest,
+                        struct error *error);
+/* Requests that the agent pull an image, shows progress, and appends the node's name to `node`. */
+int images_pull_one(const struct images_scope *scope, const char *image, struct buf *node,
+                    struct error *error);
 
 #endif

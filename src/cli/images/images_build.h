@@ -10,10 +10,10 @@
 
 /* All strings are borrowed. */
 struct build_request {
-    const char *namespace_name;
-    const char *directory; /* The build context. */
-    const char *file;      /* Path of the Dockerfile; NULL for DIRECTORY/Dockerfile. */
-    const char *target;    /* The stage to build; NULL for the last one. */
+    const char *namespace_name; /* NULL builds for the whole cluster, in the default namespace. */
+    const char *directory;      /* The build context. */
+    const char *file;           /* Path of the Dockerfile; NULL for DIRECTORY/Dockerfile. */
+    const char *target;         /* The stage to build; NULL for the last one. */
     const char *const *tags;
     size_t tags_count;
     /* "NAME=VALUE", or "NAME" to take the value from the environment. */
@@ -23,6 +23,8 @@ struct build_request {
     size_t secrets_count;
     const char *const *labels; /* "NAME=VALUE" */
     size_t labels_count;
+    const char *cpus, *memory, *disk; /* The pod's limits, as quantities; each may be NULL. */
+    bool host_network;
     bool no_cache;
     bool quiet; /* Print only the image ID. */
 };

@@ -52,41 +52,55 @@ static bool on_state(void *context, struct bytes data)
     return true;
 }
 
-int cli_pull_image(struct cli *cli, struct client *client, const char *image, struct error *error)
+int images_pull_one(const struct images_scope *scope, const char *image, struct buf *node,
+                    struct error *error)
 {
-    struct pull pull = {.cli = cli, .image = image};
+    struct pull pull = {.cli = scope->cli, .image = image};
     struct buf path = BUF_INIT;
-    buf_append_text(&path, "/shoal/v1/images/pull?image=");
+    if (scope->namespace_name != NULL)
+        images_namespace_path(scope->namespace_name, "imagepulls", &path);
+    else
+        buf_append_text(&path, "/shoal/v1/images/pull");
+    buf_append_text(&path, "?image=");
     resource_escape(&path, image);
     const struct client_request request = {
         .method = "POST", .path = buf_text(&path), .on_body = on_state, .context = &pull};
-    int result = client_call(client, &request, NULL, error);
-    output_progress_end(cli);
+    int result = client_call(scope->client, &request, NULL, error);
+    output_progress_end(scope->cli);
     if (result == 0 && pull.node[0] == '\0') {
         *error = pull.error;
         result = error->code != ERROR_NONE
                      ? -1
                      : error_set(error, ERROR_UNAVAILABLE, "the agent closed the connection");
     }
-    if (result == 0)
-        (void)fprintf(cli->io.out, "%s: pulled on %s\n", image, pull.node);
+    buf_append_text(node, pull.node);
     buf_fini(&pull.line);
     buf_fini(&path);
     return result < 0 ? error_prefix(error, "%s", image) : 0;
 }
 
-static int remove_images(struct cli *cli, struct client *client, const char *image,
-                         struct error *error)
+static int pull_image(const struct images_scope *scope, const char *image, struct error *error)
 {
+    struct buf node = BUF_INIT;
+    int result = images_pull_one(scope, image, &node, error);
+    if (result == 0)
+        (void)fprintf(scope->cli->io.out, "%s: pulled on %s\n", image, buf_text(&node));
+    buf_fini(&node);
+    return result;
+}
+
+static int remove_images(const struct images_scope *scope, const char *image, struct error *error)
+{
+    const struct cli *cli = scope->cli;
     struct client_response response;
     struct buf path = BUF_INIT;
     char freed[MODEL_AMOUNT_TEXT_BYTES_MAX];
-    buf_append_text(&path, "/shoal/v1/images");
+    images_path(scope, &path);
     buf_append_text(&path, image != NULL ? "?image=" : "/unused");
     if (image != NULL)
         resource_escape(&path, image);
     const struct client_request request = {.method = "DELETE", .path = buf_text(&path)};
-    int result = client_request(client, &request, &response, error);
+    int result = client_request(scope->client, &request, &response, error);
     buf_fini(&path);
     if (result < 0)
         return -1;
@@ -97,9 +111,10 @@ static int remove_images(struct cli *cli, struct client *client, const char *ima
         int64_t freed_bytes = field_number(json, "freedBytes", 0);
         for (size_t i = 0; i < json_array_size(names); i++)
             (void)fprintf(cli->io.out, "%s removed\n", json_text(json_array_get(names, i)));
-        (void)fprintf(cli->io.out, "%s freed on %s\n",
-                      model_amount_bytes(freed_bytes > 0 ? (uint64_t)freed_bytes : 0, freed),
-                      field_text(json, "node"));
+        if (scope->namespace_name == NULL)
+            (void)fprintf(cli->io.out, "%s freed on %s\n",
+                          model_amount_bytes(freed_bytes > 0 ? (uint64_t)freed_bytes : 0, freed),
+                          field_text(json, "node"));
         json_decref(json);
     }
     client_response_fini(&response);
@@ -107,24 +122,24 @@ static int remove_images(struct cli *cli, struct client *client, const char *ima
 }
 
 static int run_each(struct cli *cli, const struct cli_arguments *arguments,
-                    int (*act)(struct cli *cli, struct client *client, const char *image,
+                    int (*act)(const struct images_scope *scope, const char *image,
                                struct error *error))
 {
     struct error error = ERROR_INIT;
-    struct client *client = NULL;
+    struct images_scope scope;
     if (cli_operands_count(arguments) == 0)
         return cli_usage_error(cli, arguments, "specify an image");
-    if (cli_connect(cli, arguments, &client, &error) < 0)
+    if (images_scope_open(cli, arguments, "post", &scope, &error) < 0)
         return cli_fail(cli, &error);
     for (size_t i = 0; i < cli_operands_count(arguments); i++)
-        if (act(cli, client, cli_operand(arguments, i), &error) < 0)
+        if (act(&scope, cli_operand(arguments, i), &error) < 0)
             return cli_fail(cli, &error);
     return CLI_OK;
 }
 
 static int run_pull(struct cli *cli, const struct cli_arguments *arguments)
 {
-    return run_each(cli, arguments, cli_pull_image);
+    return run_each(cli, arguments, pull_image);
 }
 
 static int run_remove(struct cli *cli, const struct cli_arguments *arguments)
@@ -135,9 +150,9 @@ static int run_remove(struct cli *cli, const struct cli_arguments *arguments)
 static int run_prune(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
-    struct client *client = NULL;
-    if (cli_connect(cli, arguments, &client, &error) < 0 ||
-        remove_images(cli, client, NULL, &error) < 0)
+    struct images_scope scope = {.cli = cli};
+    if (cli_connect(cli, arguments, &scope.client, &error) < 0 ||
+        remove_images(&scope, NULL, &error) < 0)
         return cli_fail(cli, &error);
     return CLI_OK;
 }
@@ -149,6 +164,7 @@ const struct cli_command command_image_pull = {
     .description =
         "Pods pull their images automatically. Pulling in advance makes them start faster.",
     .examples = "shoal image pull nginx:1.14.2",
+    .options = images_options_namespace,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,
     .run = run_pull,
@@ -158,11 +174,14 @@ const struct cli_command command_image_rm = {
     .name = "image rm",
     .alias = "image remove",
     .synopsis = "IMAGE...",
-    .summary = "Remove images from a node",
+    .summary = "Remove images from a node or a namespace",
     .description =
         "Fails while containers on the node use the image. The name of a manually loaded image is\n"
-        "removed from the whole cluster; other nodes delete their copies when they need the space.",
+        "removed from the whole cluster; other nodes delete their copies when they need the "
+        "space.\n"
+        "In a namespace, removes only the name while workloads still use the image.",
     .examples = "shoal image rm web:1",
+    .options = images_options_namespace,
     .operands = CLI_OPERANDS_OTHER,
     .remote = true,
     .run = run_remove,

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <string.h>
 
-#include "client/resource.h"
 #include "images.h"
 #include "model/units/display.h"
 #include "os/file.h"
@@ -11,9 +10,8 @@
 #define PASSWORD_BYTES_MAX 16384 /* Some registries take a JSON key file as the password. */
 
 struct pushing {
-    struct cli *cli;
-    struct client *client;
-    const char *namespace_name, *image;
+    struct images_scope scope;
+    const char *image;
     int fd; /* Receives the current blob. */
     uint64_t received_bytes;
     int errnum;
@@ -34,14 +32,14 @@ static int write_blob(void *context, const char *digest, uint64_t size_bytes, in
     struct pushing *pushing = context;
     char size[MODEL_AMOUNT_TEXT_BYTES_MAX];
     struct buf path = BUF_INIT;
-    (void)fprintf(pushing->cli->io.err, "Pushing %.19s (%s)\n", digest,
+    (void)fprintf(pushing->scope.cli->io.err, "Pushing %.19s (%s)\n", digest,
                   model_amount_bytes(size_bytes, size));
     pushing->fd = fd;
     pushing->received_bytes = 0;
-    images_blob_path(pushing->image, digest, size_bytes, &path);
+    images_blob_path(&pushing->scope, pushing->image, digest, size_bytes, &path);
     const struct client_request request = {
         .method = "GET", .path = buf_text(&path), .on_body = on_blob, .context = pushing};
-    int result = client_call(pushing->client, &request, NULL, error);
+    int result = client_call(pushing->scope.client, &request, NULL, error);
     buf_fini(&path);
     if (result == 0 && pushing->errnum != 0)
         return error_set_errno(error, pushing->errnum, "cannot write to $TMPDIR");
@@ -78,31 +76,24 @@ static const char *find_docker_config(const struct cli *cli, struct buf *path)
 static int push(struct pushing *pushing, const char *destination, json_t *login,
                 struct error *error)
 {
-    const struct cli *cli = pushing->cli;
+    const struct cli *cli = pushing->scope.cli;
     const char *temporary_dir = cli->io.environment("TMPDIR");
-    struct client_response response;
-    struct buf path = BUF_INIT, digest = BUF_INIT;
-    images_manifest_path(pushing->image, &path);
-    const struct client_request request = {.method = "GET", .path = buf_text(&path)};
-    int result = client_request(pushing->client, &request, &response, error);
-    buf_fini(&path);
-    if (result < 0)
+    struct buf manifest = BUF_INIT, path = BUF_INIT, digest = BUF_INIT;
+    if (images_get_manifest(&pushing->scope, pushing->image, &manifest, error) < 0)
         return -1;
     const struct cli_push options = {
         .reference = destination,
-        .manifest = {response.body.data, response.body.size_bytes},
+        .manifest = {manifest.data, manifest.size_bytes},
         .docker_config_file = find_docker_config(cli, &path),
         .login = login,
         .temporary_dir = temporary_dir != NULL ? temporary_dir : "/var/tmp",
         .context = pushing,
         .write_blob = write_blob,
     };
-    result = client_response_check(&response, error);
-    if (result == 0)
-        result = cli->program->image_push(&options, &digest, error);
+    int result = cli->program->image_push(&options, &digest, error);
     if (result == 0)
         (void)fprintf(cli->io.out, "%s@%s\n", destination, buf_text(&digest));
-    client_response_fini(&response);
+    buf_fini(&manifest);
     buf_fini(&digest);
     buf_fini(&path);
     return result;
@@ -118,12 +109,10 @@ static int run_push(struct cli *cli, const struct cli_arguments *arguments)
         return cli_usage_error(cli, arguments, "specify an image and at most one destination");
     if ((user != NULL) != cli_flag(arguments, "password-stdin", false))
         return cli_usage_error(cli, arguments, "use --username and --password-stdin together");
-    struct pushing pushing = {.cli = cli,
-                              .namespace_name = resource_namespace(arguments),
-                              .image = cli_operand(arguments, 0)};
+    struct pushing pushing = {.image = cli_operand(arguments, 0)};
     int result = user != NULL ? read_login(cli, user, &login, &error) : 0;
     if (result == 0)
-        result = cli_connect(cli, arguments, &pushing.client, &error);
+        result = images_scope_open(cli, arguments, "post", &pushing.scope, &error);
     if (result == 0)
         result = push(&pushing, cli_operand(arguments, count - 1), login, &error);
     json_decref(login);
@@ -131,7 +120,7 @@ static int run_push(struct cli *cli, const struct cli_arguments *arguments)
 }
 
 static const struct cli_option push_options[] = {
-    CLI_OPTION_NAMESPACE,
+    IMAGES_OPTION_NAMESPACE,
     {.name = "username", .letter = 'u', .value = "NAME", .help = "User name for the registry"},
     {.name = "password-stdin", .help = "Read that user's password from stdin"},
     {.name = NULL},

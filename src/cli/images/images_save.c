@@ -1,6 +1,5 @@
 /* shoal image save: exports an image in the 'docker save' archive format. */
 #include <errno.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -11,18 +10,6 @@
 #include "images.h"
 #include "model/encoding/json_field.h"
 #include "tar/writer.h"
-
-void images_manifest_path(const char *image, struct buf *path)
-{
-    buf_append_text(path, "/shoal/v1/blobs/manifest?of=");
-    resource_escape(path, image);
-}
-
-void images_blob_path(const char *image, const char *digest, uint64_t size_bytes, struct buf *path)
-{
-    buf_printf(path, "/shoal/v1/blobs/%s?size=%" PRIu64 "&image=", digest, size_bytes);
-    resource_escape(path, image); /* With the image name, the agent can pull a missing blob. */
-}
 
 struct archive {
     FILE *file;
@@ -54,7 +41,7 @@ static void name_entry(const json_t *descriptor, const char *ending, char name[s
     (void)snprintf(name, 100, "%.64s%s", strlen(digest) > 7 ? digest + 7 : "", ending);
 }
 
-static int save_blob(struct client *client, const char *image, const json_t *descriptor,
+static int save_blob(const struct images_scope *scope, const char *image, const json_t *descriptor,
                      const char *ending, struct archive *archive, struct error *error)
 {
     char name[100];
@@ -69,10 +56,10 @@ static int save_blob(struct client *client, const char *image, const json_t *des
     if (tar_writer_begin(archive->writer, &member, error) < 0)
         return -1;
     archive->left_bytes = member.size_bytes;
-    images_blob_path(image, field_text(descriptor, "digest"), member.size_bytes, &path);
+    images_blob_path(scope, image, field_text(descriptor, "digest"), member.size_bytes, &path);
     const struct client_request request = {
         .method = "GET", .path = buf_text(&path), .on_body = on_blob, .context = archive};
-    int result = client_call(client, &request, NULL, error);
+    int result = client_call(scope->client, &request, NULL, error);
     buf_fini(&path);
     if (result == 0 && (archive->failed || archive->left_bytes > 0))
         result = error_set(error, ERROR_IO, "cannot write all of %s to the archive", name);
@@ -104,20 +91,19 @@ static char *list_text(const char *image, const json_t *manifest)
     return text;
 }
 
-static int save(struct client *client, const char *image, struct archive *archive,
+static int save(const struct images_scope *scope, const char *image, struct archive *archive,
                 struct error *error)
 {
-    struct buf path = BUF_INIT;
-    json_t *manifest = NULL;
-    images_manifest_path(image, &path);
-    int result = client_get(client, buf_text(&path), &manifest, error);
-    buf_fini(&path);
+    struct buf document = BUF_INIT;
+    int result = images_get_manifest(scope, image, &document, error);
+    json_t *manifest = json_loads(buf_text(&document), 0, NULL);
+    buf_fini(&document);
     if (result < 0)
         return -1;
-    result = save_blob(client, image, field_at(manifest, "config"), ".json", archive, error);
+    result = save_blob(scope, image, field_at(manifest, "config"), ".json", archive, error);
     const json_t *layers = field_at(manifest, "layers");
     for (size_t i = 0; result == 0 && i < json_array_size(layers); i++)
-        result = save_blob(client, image, json_array_get(layers, i), ".tar", archive, error);
+        result = save_blob(scope, image, json_array_get(layers, i), ".tar", archive, error);
     char *text = list_text(image, manifest);
     if (result == 0)
         result = tar_writer_add_text(archive->writer, "manifest.json", text, error);
@@ -133,7 +119,7 @@ static int save(struct client *client, const char *image, struct archive *archiv
 static int run_save(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
-    struct client *client = NULL;
+    struct images_scope scope;
     const char *path = cli_value(arguments, "output");
     struct archive archive = {.file = cli->io.out};
     if (cli_operands_count(arguments) != 1)
@@ -141,14 +127,14 @@ static int run_save(struct cli *cli, const struct cli_arguments *arguments)
     if (path == NULL && isatty(fileno(cli->io.out)))
         return cli_usage_error(cli, arguments,
                                "cannot write an archive to a terminal; use -o FILE");
-    if (cli_connect(cli, arguments, &client, &error) < 0)
+    if (images_scope_open(cli, arguments, "post", &scope, &error) < 0)
         return cli_fail(cli, &error);
     if (path != NULL && (archive.file = fopen(path, "wbe")) == NULL) {
         (void)error_set_errno(&error, errno, "%s", path);
         return cli_fail(cli, &error);
     }
     archive.writer = tar_writer_new(write_to_file, archive.file);
-    int result = save(client, cli_operand(arguments, 0), &archive, &error);
+    int result = save(&scope, cli_operand(arguments, 0), &archive, &error);
     tar_writer_free(archive.writer);
     if (path != NULL) {
         (void)fclose(archive.file);
@@ -159,6 +145,7 @@ static int run_save(struct cli *cli, const struct cli_arguments *arguments)
 }
 
 static const struct cli_option save_options[] = {
+    IMAGES_OPTION_NAMESPACE,
     {.name = "output",
      .letter = 'o',
      .value = "FILE",

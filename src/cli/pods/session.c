@@ -25,7 +25,8 @@ enum channel { CHANNEL_INPUT, CHANNEL_OUTPUT, CHANNEL_ERROR, CHANNEL_STATUS, CHA
 struct session {
     struct cli *cli;
     struct client *client;
-    FILE *in, *out;
+    FILE *in, *out, *err;
+    struct error *failure; /* Receives the agent's error message. If NULL, that is printed. */
     bool input, terminal;
     int input_fd;
     bool is_file; /* Regular files are always readable, and epoll rejects them. */
@@ -129,6 +130,8 @@ static void take_status(struct session *session)
         session->code = CLI_OK;
     else if (strcmp(field_text(cause, "reason"), "ExitCode") == 0)
         session->code = atoi(field_text(cause, "message")); /* NOLINT: 0 is no failure's */
+    else if (session->failure != NULL)
+        (void)error_set(session->failure, ERROR_INVALID, "%s", field_text(status, "message"));
     else
         (void)fprintf(session->cli->io.err, "shoal: %s\r\n", field_text(status, "message"));
     json_decref(status);
@@ -136,7 +139,6 @@ static void take_status(struct session *session)
 
 static void take_message(struct session *session, const struct websocket_part *part)
 {
-    const struct cli_io *io = &session->cli->io;
     struct bytes data = part->data;
     if (part->first && data.size_bytes > 0) {
         session->channel = *data.data++;
@@ -148,7 +150,7 @@ static void take_message(struct session *session, const struct websocket_part *p
             take_status(session);
         return;
     }
-    FILE *out = session->channel == CHANNEL_ERROR ? io->err : session->out;
+    FILE *out = session->channel == CHANNEL_ERROR ? session->err : session->out;
     (void)fwrite(data.data, 1, data.size_bytes, out);
     (void)fflush(out);
 }
@@ -258,6 +260,7 @@ int session_run(struct cli *cli, struct client *client, const char *path, bool i
                               .client = client,
                               .in = cli->io.in,
                               .out = cli->io.out,
+                              .err = cli->io.err,
                               .input = input,
                               .terminal = terminal};
     return run(&session, path, ret_code, error);
@@ -270,6 +273,29 @@ int session_copy(struct cli *cli, struct client *client, const char *path, FILE 
                               .client = client,
                               .in = in,
                               .out = out != NULL ? out : cli->io.out,
+                              .err = cli->io.err,
                               .input = in != NULL};
     return run(&session, path, ret_code, error);
+}
+
+int session_call(struct cli *cli, struct client *client, const char *path, FILE *in, FILE *out,
+                 FILE *err, struct error *error)
+{
+    struct error failure = ERROR_INIT;
+    struct session session = {.cli = cli,
+                              .client = client,
+                              .in = in,
+                              .out = out,
+                              .err = err,
+                              .failure = &failure,
+                              .input = true};
+    int code = 0;
+    int result = run(&session, path, &code, error);
+    if (failure.code != ERROR_NONE) {
+        *error = failure;
+        return -1;
+    }
+    if (code == CLI_OK)
+        return 0;
+    return result < 0 ? -1 : error_set(error, ERROR_UNAVAILABLE, "lost the connection to the node");
 }

@@ -20,5 +20,8 @@ int session_run(struct cli *cli, struct client *client, const char *path, bool i
  * NULL. */
 int session_copy(struct cli *cli, struct client *client, const char *path, FILE *in, FILE *out,
                  int *ret_code, struct error *error);
+/* Runs a session that either succeeds or fails with a message, which `error` then receives. */
+int session_call(struct cli *cli, struct client *client, const char *path, FILE *in, FILE *out,
+                 FILE *err, struct error *error);
 
 #endif

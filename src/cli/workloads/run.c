@@ -9,6 +9,7 @@
 #include "model/encoding/json_field.h"
 #include "model/pod/status.h"
 #include "output/output.h"
+#include "pods/own_pod.h"
 #include "pods/session.h"
 
 #define POLL_MS 100
@@ -44,11 +45,9 @@ static const struct cli_option options[] = {
 };
 
 struct running {
-    struct cli *cli;
-    struct client *client;
+    struct own_pod pod;
     const struct cli_arguments *arguments;
     bool input, terminal; /* Whether to attach stdin and a TTY. */
-    struct buf name;      /* The pod's name. */
 };
 
 /* ---- Creating the pod */
@@ -111,7 +110,7 @@ static int build_pod(const struct running *running, json_t **ret_pod, struct err
     json_t *words = json_array();
     int result = 0;
     for (size_t i = 0; result == 0 && i < cli_values_count(arguments, "env"); i++)
-        result = add_env(env, running->cli, cli_value_at(arguments, "env", i), error);
+        result = add_env(env, running->pod.cli, cli_value_at(arguments, "env", i), error);
     for (size_t i = 0; result == 0 && i < cli_values_count(arguments, "publish"); i++)
         result = add_port(ports, cli_value_at(arguments, "publish", i), error);
     for (size_t i = 1; result == 0 && i < cli_operands_count(arguments); i++)
@@ -132,111 +131,22 @@ static int build_pod(const struct running *running, json_t **ret_pod, struct err
     return result;
 }
 
-static int create(struct running *running, struct error *error)
-{
-    json_t *pod = NULL, *created = NULL;
-    struct buf path = BUF_INIT;
-    if (build_pod(running, &pod, error) < 0)
-        return -1;
-    char *text = json_dumps(pod, JSON_COMPACT);
-    resource_path(model_kind_info(MODEL_KIND_POD), resource_namespace(running->arguments), NULL,
-                  &path);
-    const struct client_request request = {
-        .method = "POST",
-        .path = buf_text(&path),
-        .content_type = "application/json",
-        .body = {(const uint8_t *)text, strlen(text)},
-    };
-    int result = client_call(running->client, &request, &created, error);
-    buf_append_text(&running->name, field_text(created, "metadata.name"));
-    json_decref(created);
-    free(text);
-    buf_fini(&path);
-    json_decref(pod);
-    return result;
-}
-
-static void delete_pod(struct running *running)
-{
-    struct error error = ERROR_INIT;
-    struct buf path = BUF_INIT;
-    resource_path(model_kind_info(MODEL_KIND_POD), resource_namespace(running->arguments),
-                  buf_text(&running->name), &path);
-    const struct client_request request = {.method = "DELETE", .path = buf_text(&path)};
-    int result = client_call(running->client, &request, NULL, &error);
-    if (result < 0 && error.code != ERROR_NOT_FOUND) {
-        (void)error_prefix(&error, "cannot delete pod %s", buf_text(&running->name));
-        (void)cli_fail(running->cli, &error);
-    }
-    buf_fini(&path);
-}
-
 /* ---- Following the pod */
-
-static int get_pod(const struct running *running, json_t **ret_pod, struct error *error)
-{
-    return resource_get(running->client, model_kind_info(MODEL_KIND_POD),
-                        resource_namespace(running->arguments), buf_text(&running->name), ret_pod,
-                        error);
-}
-
-/* Returns true for pod statuses that are unlikely to clear up soon. */
-static bool is_fatal(const char *status)
-{
-    static const char *const reasons[] = {
-        "ErrImagePull",     "ImagePullBackOff",           "ErrImageNeverPull",
-        "InvalidImageName", "CreateContainerConfigError", "CreateContainerError"};
-    for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++)
-        if (strcmp(status, reasons[i]) == 0)
-            return true;
-    return false;
-}
-
-/* Waits until the pod is running or has finished. */
-static int await_start(struct running *running, struct error *error)
-{
-    bool started = false;
-    int result = 0;
-    while (result == 0 && !started) {
-        json_t *pod = NULL;
-        struct pod_state state;
-        result = get_pod(running, &pod, error);
-        if (result < 0)
-            break;
-        pod_state_of(pod, running->cli->io.now_wall_ms(), &state);
-        const char *message = pod_state_message(pod);
-        const char *phase = field_text(pod, "status.phase");
-        started = strcmp(phase, "Running") == 0 || state.done;
-        if (!started && is_fatal(state.status))
-            result = error_set(error, ERROR_UNAVAILABLE, "%s",
-                               message[0] != '\0' ? message : state.status);
-        else if (!started)
-            output_progress(running->cli, "%s: %s %s", buf_text(&running->name), state.status,
-                            message);
-        json_decref(pod);
-        if (result == 0 && !started)
-            client_sleep(running->client, POLL_MS);
-        if (client_is_interrupted(running->client))
-            result = error_set(error, ERROR_DENIED, "interrupted");
-    }
-    output_progress_end(running->cli);
-    return result;
-}
 
 static int show_output(struct running *running, struct error *error)
 {
     struct buf path = BUF_INIT;
     resource_path(model_kind_info(MODEL_KIND_POD), resource_namespace(running->arguments),
-                  buf_text(&running->name), &path);
+                  buf_text(&running->pod.name), &path);
     buf_append_text(&path, "/log?follow=true");
     const struct client_request request = {
         .method = "GET",
         .path = buf_text(&path),
         .on_body = output_body,
-        .context = running->cli,
+        .context = running->pod.cli,
         .idle_timeout_ms = CLIENT_IDLE_TIMEOUT_NEVER,
     };
-    int result = client_call(running->client, &request, NULL, error);
+    int result = client_call(running->pod.client, &request, NULL, error);
     buf_fini(&path);
     return result;
 }
@@ -246,9 +156,9 @@ static int interact(struct running *running, struct error *error)
 {
     struct buf path = BUF_INIT;
     int ignored = 0; /* Unused: the exit code comes from the pod's status. */
-    session_path(resource_namespace(running->arguments), buf_text(&running->name), "attach",
+    session_path(resource_namespace(running->arguments), buf_text(&running->pod.name), "attach",
                  running->input, running->terminal, NULL, &path);
-    int result = session_run(running->cli, running->client, buf_text(&path), running->input,
+    int result = session_run(running->pod.cli, running->pod.client, buf_text(&path), running->input,
                              running->terminal, &ignored, error);
     buf_fini(&path);
     return result;
@@ -259,8 +169,8 @@ static bool has_ended(const struct running *running)
     json_t *pod = NULL;
     struct pod_state state = {.done = true};
     struct error ignored = ERROR_INIT;
-    if (get_pod(running, &pod, &ignored) == 0)
-        pod_state_of(pod, running->cli->io.now_wall_ms(), &state);
+    if (own_pod_get(&running->pod, &pod, &ignored) == 0)
+        pod_state_of(pod, running->pod.cli->io.now_wall_ms(), &state);
     json_decref(pod);
     return state.done;
 }
@@ -277,7 +187,7 @@ static int await_exit(struct running *running, int *ret_code, struct error *erro
 {
     for (;;) {
         json_t *pod = NULL;
-        if (get_pod(running, &pod, error) < 0)
+        if (own_pod_get(&running->pod, &pod, error) < 0)
             return -1;
         const json_t *status = json_array_get(field_at(pod, "status.containerStatuses"), 0);
         const json_t *ended = field_at(status, "state.terminated");
@@ -289,15 +199,15 @@ static int await_exit(struct running *running, int *ret_code, struct error *erro
         else if (failed) /* The pod was evicted, or its node failed. */
             *ret_code = CODE_NOT_RUN;
         if (failed && (ended == NULL || strcmp(reason, "Error") != 0))
-            (void)fprintf(running->cli->io.err, "shoal: %s\n",
+            (void)fprintf(running->pod.cli->io.err, "shoal: %s\n",
                           message[0] != '\0'  ? message
                           : reason[0] != '\0' ? reason
                                               : pod_state_message(pod));
         json_decref(pod);
         if (ended != NULL || failed)
             return 0;
-        client_sleep(running->client, POLL_MS);
-        if (client_is_interrupted(running->client))
+        client_sleep(running->pod.client, POLL_MS);
+        if (client_is_interrupted(running->pod.client))
             return error_set(error, ERROR_DENIED, "interrupted");
     }
 }
@@ -306,35 +216,36 @@ static int run_pod(struct running *running)
 {
     struct error error = ERROR_INIT;
     int code = CODE_NOT_RUN;
-    if (create(running, &error) < 0) {
-        (void)cli_fail(running->cli, &error);
+    json_t *manifest = NULL;
+    if (build_pod(running, &manifest, &error) < 0 ||
+        own_pod_create(&running->pod, manifest, &error) < 0) {
+        (void)cli_fail(running->pod.cli, &error);
         return CODE_NOT_RUN;
     }
     if (cli_flag(running->arguments, "detach", false)) {
-        (void)fprintf(running->cli->io.out, "%s\n", buf_text(&running->name));
+        (void)fprintf(running->pod.cli->io.out, "%s\n", buf_text(&running->pod.name));
         return CLI_OK;
     }
-    client_catch_signals(running->client);
-    if (await_start(running, &error) < 0 || follow(running, &error) < 0 ||
+    client_catch_signals(running->pod.client);
+    if (own_pod_await_start(&running->pod, 0, &error) < 0 || follow(running, &error) < 0 ||
         await_exit(running, &code, &error) < 0) {
-        if (client_is_interrupted(running->client))
+        if (client_is_interrupted(running->pod.client))
             code = CODE_INTERRUPTED;
         else
-            (void)cli_fail(running->cli, &error);
+            (void)cli_fail(running->pod.cli, &error);
     }
-    if (cli_flag(running->arguments, "rm", true))
-        delete_pod(running);
+    if (cli_flag(running->arguments, "rm", true) && own_pod_delete(&running->pod, &error) < 0)
+        (void)cli_fail(running->pod.cli, &error);
     return code;
 }
 
 static int run(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
-    struct running running = {.cli = cli,
+    struct running running = {.pod = {.cli = cli, .namespace_name = resource_namespace(arguments)},
                               .arguments = arguments,
                               .input = cli_flag(arguments, "interactive", false),
-                              .terminal = cli_flag(arguments, "tty", false),
-                              .name = BUF_INIT};
+                              .terminal = cli_flag(arguments, "tty", false)};
     if (cli_operands_count(arguments) == 0)
         return cli_usage_error(cli, arguments, "specify an image");
     if (cli_operands_count(arguments) > 1 && strncmp(cli_operand(arguments, 1), "--image", 7) == 0)
@@ -345,12 +256,12 @@ static int run(struct cli *cli, const struct cli_arguments *arguments)
     if (running.terminal && !cli_flag(arguments, "detach", false) && !isatty(fileno(cli->io.in)))
         return cli_usage_error(cli, arguments,
                                "-t requires stdin to be a terminal; use -i instead");
-    if (cli_connect(cli, arguments, &running.client, &error) < 0) {
+    if (cli_connect(cli, arguments, &running.pod.client, &error) < 0) {
         (void)cli_fail(cli, &error);
         return CODE_NOT_RUN;
     }
     int code = run_pod(&running);
-    buf_fini(&running.name);
+    buf_fini(&running.pod.name);
     return code;
 }
 

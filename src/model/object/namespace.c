@@ -6,6 +6,18 @@
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/kind.h"
+
+const char *const namespaces_builtin[NAMESPACES_BUILTIN_COUNT] = {
+    MODEL_NAMESPACE_DEFAULT, "kube-node-lease", "kube-public", "kube-system"};
+
+bool namespace_is_builtin(const char *name)
+{
+    for (size_t i = 0; i < NAMESPACES_BUILTIN_COUNT; i++)
+        if (strcmp(name, namespaces_builtin[i]) == 0)
+            return true;
+    return false;
+}
 
 json_t *model_namespace_finalizers(const json_t *object)
 {

@@ -42,9 +42,11 @@ json_t *base_read_document(struct image_store *store, const char *digest, struct
 static int find(struct build *build, struct base *base, struct error *error)
 {
     struct image_store *store = NULL;
-    if (image_store_open_readonly(build->images_dir, &store, error) < 0)
+    char digest[IMAGE_DIGEST_BYTES_MAX];
+    if (build->options->resolve(build->options->context, base->name, digest, error) < 0 ||
+        image_store_open_readonly(build->images_dir, &store, error) < 0)
         return -1;
-    int result = image_store_find(store, base->name, &base->image, error);
+    int result = image_store_find(store, digest, &base->image, error);
     if (result == 0 &&
         ((base->config = base_read_document(store, base->image->id, error)) == NULL ||
          (base->manifest = base_read_document(store, base->image->manifest_digest, error)) == NULL))
@@ -75,10 +77,6 @@ int base_get(struct build *build, const char *name, const struct base **ret_base
     struct base *base = MEM_NEW(struct base);
     base->name = mem_strdup(name);
     int result = find(build, base, error);
-    if (result < 0 && error->code == ERROR_NOT_FOUND)
-        result = build->options->pull(build->options->context, name, error) < 0
-                     ? -1
-                     : find(build, base, error);
     if (result == 0)
         result = check(base, error);
     if (result < 0) {

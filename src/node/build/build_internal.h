@@ -185,7 +185,7 @@ struct build {
     size_t target;
     char *images_dir;
     char *work_dir;
-    int work_fd, lock_fd;
+    int work_fd;
     unsigned int directories_count; /* Number of layer directories created in `work_dir`. */
     struct cache cache;
     struct image_archive archive;
@@ -282,7 +282,8 @@ int runner_run(struct runner *runner, const struct step *step,
 bool runner_is_interrupted(struct runner *runner);
 
 /* Defined in cache.c. */
-int cache_open(struct cache *cache, const char *images_dir, struct error *error);
+int cache_open(struct cache *cache, const char *images_dir, const char *namespace_name,
+               struct error *error);
 void cache_close(struct cache *cache);
 const struct cached *cache_find(const struct cache *cache, const char *key);
 /* Formats the history comment that records a layer's cache key. */

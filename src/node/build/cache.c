@@ -6,6 +6,7 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "build_internal.h"
+#include "image/namespace.h"
 
 #define COMMENT "shoal.step " /* Prefix of the history comment that holds a layer's cache key. */
 
@@ -48,7 +49,10 @@ static void add_image(struct cache *cache, const json_t *config, const json_t *m
     }
 }
 
-int cache_open(struct cache *cache, const char *images_dir, struct error *error)
+/* Uses only the images that were built or loaded for the same owner. Any other could reveal the
+ * layers of another namespace, or claim a key with contents of its author's choice. */
+int cache_open(struct cache *cache, const char *images_dir, const char *namespace_name,
+               struct error *error)
 {
     struct image_store *store = NULL;
     struct image_list list;
@@ -60,7 +64,8 @@ int cache_open(struct cache *cache, const char *images_dir, struct error *error)
         struct error ignored = ERROR_INIT;
         json_t *config = base_read_document(store, list.items[i].id, &ignored);
         json_t *manifest = base_read_document(store, list.items[i].manifest_digest, &ignored);
-        if (config != NULL && manifest != NULL)
+        if (config != NULL && manifest != NULL && !list.items[i].is_pulled &&
+            strcmp(json_text(json_object_get(config, IMAGE_NAMESPACE_MEMBER)), namespace_name) == 0)
             add_image(cache, config, manifest);
         json_decref(config);
         json_decref(manifest);

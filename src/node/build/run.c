@@ -1,5 +1,5 @@
-/* Executes RUN steps as single-container pods in a private runtime, on the host network by
- * default. */
+/* Executes RUN steps as single-container pods in a private runtime. Its host network is the network
+ * of the build's pod. */
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
@@ -16,11 +16,10 @@
 #include "runtime/log.h"
 #include "runtime/runtime.h"
 
-#define CONTAINER     "build"
-#define CGROUP_PARENT "shoal/build"
-#define STOP_MS       2000
-#define FULL_BYTES    ((uint64_t)1 << 20) /* The disk counts as full below this much free space. */
-#define LOG_BYTES     ((size_t)64 << 10)
+#define CONTAINER  "build"
+#define STOP_MS    2000
+#define FULL_BYTES ((uint64_t)1 << 20) /* The disk counts as full below this much free space. */
+#define LOG_BYTES  ((size_t)64 << 10)
 /* The OOM killer should pick a build before the node's pods. */
 #define OOM_SCORE_ADJ 900
 
@@ -73,15 +72,6 @@ static void on_status(void *user, const struct runtime_status *status)
         check_failures(runner, status);
     if (status->gone && !runner->exited)
         fail_step(runner, status->message);
-}
-
-/* Stops a pod that an interrupted build left behind. */
-static void on_adopted(void *user, const struct runtime_status *status, bool lost)
-{
-    struct runner *runner = user;
-    struct error ignored = ERROR_INIT;
-    (void)lost;
-    (void)runtime_stop_pod(runner->runtime, status->id, 0, "", &ignored);
 }
 
 static void on_adoption_done(void *user)
@@ -138,15 +128,13 @@ int runner_new(struct build *build, struct runner **ret_runner, struct error *er
         .loop = &runner->loop,
         .data_dir = buf_text(&data_dir),
         .run_dir = buf_text(&data_dir),
-        .cgroup_parent = CGROUP_PARENT,
+        .cgroup_parent = build->options->confinement.cgroup_parent,
         .node_name = "build",
         .keep_layer = keep_layer,
         .keep_layer_user = runner,
     };
-    const struct runtime_callbacks callbacks = {.user = runner,
-                                                .on_status = on_status,
-                                                .on_adopted = on_adopted,
-                                                .on_adoption_done = on_adoption_done};
+    const struct runtime_callbacks callbacks = {
+        .user = runner, .on_status = on_status, .on_adoption_done = on_adoption_done};
     int result = runtime_open(&config, &callbacks, &runner->runtime, error);
     buf_fini(&data_dir);
     while (result == 0 && !runner->adopted)
@@ -215,6 +203,7 @@ static int start(struct runner *runner, const struct step *step,
     }
     json_t *env = step_environment(runner->build, step);
     build_args(step, directories, env, &container_args);
+    const struct build_confinement *confinement = &runner->build->options->confinement;
     const struct runtime_container container = {
         .name = CONTAINER,
         .layers = container_args.layers,
@@ -227,6 +216,10 @@ static int start(struct runner *runner, const struct step *step,
         .user = step->user,
         .run_as_uid = RUNTIME_ID_UNSET,
         .run_as_gid = RUNTIME_ID_UNSET,
+        .must_not_be_root = confinement->must_not_be_root,
+        .no_new_privs = confinement->no_new_privs,
+        .caps_drop = confinement->caps_drop,
+        .caps_drop_count = confinement->caps_drop_count,
         .oom_score_adj = OOM_SCORE_ADJ,
         .mounts = mounts.mounts,
         .mounts_count = mounts.count,

@@ -13,21 +13,6 @@
 
 #define CLI_SERVER_DEFAULT "unix:/run/shoal/shoal.sock"
 
-/* Inputs of `shoal image build`: its arguments, the local agent's data directory, and callbacks to
- * the agent. */
-struct cli_build {
-    const char *directory, *file, *target; /* All but `directory` may be NULL. */
-    const char *const *tags;
-    size_t tags_count;
-    json_t *inputs; /* See build_inputs_read(). */
-    bool no_cache, quiet;
-    const char *data_dir;
-    FILE *out;
-    void *context;
-    int (*pull)(void *context, const char *image, struct error *error);
-    int (*load)(void *context, int fd, struct error *error);
-};
-
 /* Inputs of `shoal image push`; see `struct registry_push`. */
 struct cli_push {
     const char *reference, *temporary_dir;
@@ -59,7 +44,6 @@ struct cli_program {
                                             wall_ms_t written_wall_ms, json_t *object,
                                             bool is_sealed),
                               void *context, struct error *error);
-    int (*image_build)(const struct cli_build *build, struct error *error);
 };
 
 /* The streams, environment and clock of one invocation. */

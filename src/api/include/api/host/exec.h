@@ -10,6 +10,7 @@ enum api_exec_kind {
     API_EXEC_ATTACH,   /* Attaches to the container's main process. */
     API_EXEC_COPY_OUT, /* Reads the path `argv[0]` as a tar stream. */
     API_EXEC_COPY_IN,  /* Extracts a tar stream to the path `argv[0]`. */
+    API_EXEC_BUILD,    /* Builds an image. Only for `api_host_images.builds`. */
 };
 
 struct api_exec_options {
@@ -18,7 +19,8 @@ struct api_exec_options {
     const char *const *argv;
     size_t argv_count;
     bool terminal;
-    bool input; /* With API_EXEC_ATTACH, forwards writes to the process's stdin. */
+    bool input;        /* With API_EXEC_ATTACH, forwards writes to the process's stdin. */
+    bool cluster_wide; /* With API_EXEC_BUILD, the image belongs to no namespace. */
 };
 
 /* These callbacks run from the event loop, never from inside a function of `struct api_host_exec`.

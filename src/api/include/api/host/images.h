@@ -15,6 +15,9 @@ struct api_blob_request {
     /* Serve the blob only if it is fully downloaded. This prevents a deadlock between nodes that
      * fetch the same blob from each other. */
     bool complete;
+    /* If not NULL, pods of this namespace must be allowed to use `image`, or `digest` if that is an
+     * image name. The blob must be part of that image. */
+    const char *namespace_name;
 };
 
 struct api_image {
@@ -41,11 +44,15 @@ struct api_pull {
     const struct error *error; /* Set if the pull failed. */
 };
 
+/* Where `namespace_name` is optional, NULL stands for a cluster administrator. */
 struct api_host_images {
+    /* Runs API_EXEC_BUILD in a local pod (model/pod/build_pod.h). Has no `add_container`. */
+    const struct api_host_exec *builds;
     /* Loads an image archive in pieces. If `load_write` returns -1, the load is over. After
      * `load_finish`, `done` is called exactly once, from the event loop, with one reference per
      * line and a NULL `error` on success. */
-    int (*load_begin)(void *context, void **ret_load, struct error *error);
+    int (*load_begin)(void *context, const char *namespace_name, void **ret_load,
+                      struct error *error);
     int (*load_write)(void *context, void *load, struct bytes data, struct error *error);
     void (*load_finish)(void *context, void *load,
                         void (*done)(void *user, const char *references, const struct error *error),
@@ -53,9 +60,17 @@ struct api_host_images {
     void (*load_abort)(void *context, void *load);
     void (*each)(void *context, void (*each)(void *user, const struct api_image *image),
                  void *user);
+    /* Visits the images that belong to a namespace, on whichever nodes they are. */
+    void (*each_in_namespace)(void *context, const char *namespace_name,
+                              void (*each)(void *user, const struct api_image *image), void *user);
+    /* Removes the name of such an image. Calls `reply` exactly once, possibly before returning. */
+    void (*remove_in_namespace)(void *context, const char *namespace_name, const char *name,
+                                void (*reply)(void *user, enum error_code code, const char *message,
+                                              struct bytes object),
+                                void *user);
     /* Pulls an image to this node. The event loop calls `on_progress` several times per second
      * until `pull_leave`, which must be called after the final progress report. */
-    int (*pull)(void *context, const char *image,
+    int (*pull)(void *context, const char *namespace_name, const char *image,
                 void (*on_progress)(void *user, const struct api_pull *state), void *user,
                 void **ret_pull, struct error *error);
     void (*pull_leave)(void *context, void *pull);

@@ -8,6 +8,11 @@
 
 #include "base/buf.h"
 
+/* The standard Kubernetes namespaces, which exist without an object. */
+#define NAMESPACES_BUILTIN_COUNT 4
+extern const char *const namespaces_builtin[NAMESPACES_BUILTIN_COUNT];
+bool namespace_is_builtin(const char *name);
+
 /* A controller removes this finalizer once the namespace is empty. */
 #define MODEL_FINALIZER_CONTENTS "kubernetes"
 

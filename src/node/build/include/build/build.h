@@ -1,6 +1,5 @@
-/* Builds an image from a Dockerfile. The steps run as root in the calling process and its own
- * containers, not in the agent. The local agent supplies base images and receives the result, and
- * its image store serves as the build cache. */
+/* Builds an image from a Dockerfile, inside the builder process (builder.h). The agent supplies
+ * base images and receives the result, and its image store serves as the build cache. */
 #ifndef SHOAL_BUILD_H
 #define SHOAL_BUILD_H
 
@@ -10,32 +9,45 @@
 #include <stdio.h>
 
 #include "base/error.h"
+#include "image/reference.h"
+
+/* What the build's pod imposes on RUN steps. See `struct runtime_container`. */
+struct build_confinement {
+    const char *cgroup_parent;
+    bool must_not_be_root, no_new_privs;
+    const char *const *caps_drop;
+    size_t caps_drop_count;
+};
 
 struct build_options {
-    const char *directory; /* The build context. */
-    const char *file;      /* NULL means the Dockerfile in `directory`. */
-    const char *target;    /* The stage to build; NULL for the last one. */
+    const char *context_dir;
+    const char *dockerfile, *ignore; /* The contents of the Dockerfile and of .dockerignore. */
+    const char *directory, *file;    /* The client's paths of the context and the Dockerfile. */
+    const char *target;              /* The stage to build; NULL for the last one. */
     const char *const *tags;
     size_t tags_count;
     /* JSON objects of strings, each of which may be NULL. Secrets are encoded in base64. */
     json_t *arguments, *labels, *secrets;
     bool without_cache;
-    bool quiet; /* Print only the image ID. */
-    /* The agent's data directory. The builder reads DATA_DIR/images and works in DATA_DIR/build. */
+    bool quiet;                 /* Print only the image ID. */
+    const char *namespace_name; /* The owner of the image and the cache; "" for the cluster. */
+    struct build_confinement confinement;
+    /* The build reads DATA_DIR/images, and works in DATA_DIR/build, which must exist. */
     const char *data_dir;
     FILE *out; /* Receives progress and step output. */
 
     void *context;
-    /* Asks the local agent to pull an image. */
-    int (*pull)(void *context, const char *image, struct error *error);
+    /* Gets the manifest digest of an image that the build may use, and has the agent store it. */
+    int (*resolve)(void *context, const char *image, char ret_digest[static IMAGE_DIGEST_BYTES_MAX],
+                   struct error *error);
     /* Sends the whole archive in `fd` to the agent. */
     int (*load)(void *context, int fd, struct error *error);
 };
 
 /* Builds the image, blocking until done. The whole file is planned and all base images are pulled
- * before the first step runs. Steps that succeed are cached even if the build fails. Moves the
- * process to a new mount namespace, so call it once, before starting any thread. Errors start with
- * "FILE:LINE: ". SIGINT and SIGTERM stop the running step. */
+ * before the first step runs. Steps that succeed are cached even if the build fails. Leaves mounts
+ * and files behind, for the sandbox to discard. Errors start with "FILE:LINE: ". SIGINT and SIGTERM
+ * stop the running step. */
 int build_image(const struct build_options *options, struct error *error);
 
 #endif

@@ -1,0 +1,151 @@
+/* The pods in which builds run, and their image (model/pod/build_pod.h). */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent_internal.h"
+#include "base/architecture.h"
+#include "base/bytes.h"
+#include "builds_internal.h"
+#include "image/archive.h"
+#include "model/pod/build_pod.h"
+#include "os/file.h"
+#include "pods/pod_table.h"
+#include "runtime/join.h"
+#include "submit.h"
+
+/* A client connects as soon as it sees that its pod is running. */
+#define ABANDONED_MS 30000
+
+/* ---- Pods */
+
+/* Finds the Pod object of a pod that no workload created. */
+static bool find_object(struct agent *agent, const uint8_t uid[static 16],
+                        char key[static MODEL_KEY_TEXT_BYTES_MAX], struct core_object *ret_object)
+{
+    const struct wire_assignment *assignment = core_assignment_of_pod(agent->core, uid);
+    if (assignment == NULL)
+        return false;
+    (void)snprintf(key, MODEL_KEY_TEXT_BYTES_MAX, "%.*s", (int)assignment->workload_key.size_bytes,
+                   (const char *)assignment->workload_key.data);
+    return model_key_kind(key) == &model_kind_pod && core_object(agent->core, key, ret_object) &&
+           memcmp(ret_object->uid, assignment->slot.workload_uid, sizeof(ret_object->uid)) == 0;
+}
+
+/* Also rejects the settings that the steps would silently lack. */
+static bool is_build_pod(const struct model_pod *spec)
+{
+    const struct model_container *container = &spec->containers[0];
+    return spec->containers_count == 1 && spec->init_containers_count == 0 &&
+           strcmp(container->image, MODEL_BUILD_IMAGE) == 0 && !spec->user_namespace &&
+           container->security.seccomp_profile[0] == '\0';
+}
+
+struct podspec *build_pod_read(struct agent *agent, const uint8_t uid[static 16],
+                               struct error *error)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    const struct agent_pod *pod = agent_pod_find(agent, uid);
+    /* Use the spec with which the pod started, because the object can be edited. */
+    struct podspec *podspec =
+        pod != NULL && pod->body.size_bytes > 0 && find_object(agent, uid, key, &object)
+            ? podspec_new(bytes_of_buf(&pod->body), error)
+            : NULL;
+    if (podspec != NULL && is_build_pod(&podspec->spec))
+        return podspec;
+    podspec_free(podspec);
+    (void)error_set(error, ERROR_INVALID,
+                    "a build needs a new Pod with one container of " MODEL_BUILD_IMAGE
+                    ", and without hostUsers or a Localhost seccomp profile");
+    return NULL;
+}
+
+bool build_pod_is_abandoned(struct agent *agent, const uint8_t uid[static 16])
+{
+    char id[RUNTIME_POD_ID_CHARS + 1], key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct runtime_status status;
+    struct core_object object;
+    struct error ignored = ERROR_INIT;
+    static const char image[] = "\"image\":\"" MODEL_BUILD_IMAGE "\"";
+    pod_id_format(uid, id);
+    return find_object(agent, uid, key, &object) &&
+           memmem(object.body.data, object.body.size_bytes, image, strlen(image)) != NULL &&
+           runtime_pod_status(agent->runtime, id, &status, &ignored) == 0 && !status.terminating &&
+           status.started_wall_ms + ABANDONED_MS < agent_now().wall_ms;
+}
+
+static void on_deleted(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    (void)user, (void)object;
+    if (code != ERROR_NONE && code != ERROR_NOT_FOUND && code != ERROR_CONFLICT)
+        agent_log("cannot delete the pod of a build: %s", message);
+}
+
+void build_pod_delete(struct agent *agent, const uint8_t uid[static 16])
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    if (!find_object(agent, uid, key, &object))
+        return;
+    const struct core_request request = {
+        .verb = CORE_DELETE, .key = key, .precondition_uid = object.uid};
+    host_submit(agent, &request, on_deleted, NULL);
+}
+
+/* ---- The image */
+
+static int write_files(int dir_fd, struct error *error)
+{
+    const struct bytes program = runtime_pause_program();
+    int fd = openat(dir_fd, "pause", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0755);
+    bool written = fd >= 0 && fd_write_all(fd, program.data, program.size_bytes) == 0 &&
+                   fchmod(fd, 0755) == 0 && fchmod(dir_fd, 0755) == 0;
+    fd_close(fd);
+    return written ? 0 : error_set_errno(error, errno, "cannot create " MODEL_BUILD_IMAGE);
+}
+
+static int add_image(struct image_archive *archive, const char *directory, struct error *error)
+{
+    static const char *const name = MODEL_BUILD_IMAGE;
+    struct image_created_layer layer;
+    char id[IMAGE_DIGEST_BYTES_MAX];
+    if (image_archive_add_layer(archive, directory, &layer, error) < 0)
+        return -1;
+    json_t *config =
+        json_pack("{s:s, s:s, s:{s:s, s:[s], s:[s]}, s:{s:s, s:[s]}}", "os", "linux",
+                  "architecture", ARCHITECTURE, "config", "User", "65534:65534", "Env", "PATH=/",
+                  "Cmd", "pause", "rootfs", "type", "layers", "diff_ids", layer.diff_id);
+    json_t *layers = json_pack("[{s:s, s:s, s:I}]", "mediaType", IMAGE_CREATED_LAYER_TYPE, "digest",
+                               layer.digest, "size", (json_int_t)layer.size_bytes);
+    int result = image_archive_add_image(archive, config, layers, &name, 1, id, error);
+    json_decref(config);
+    json_decref(layers);
+    return result < 0 ? -1 : image_archive_finish(archive, error);
+}
+
+int builds_create_pod_image(struct agent *agent, struct error *error)
+{
+    char directory[PATH_MAX];
+    struct image_archive archive = {.writer = NULL};
+    struct image_load_result loaded = {.references = {.items = NULL}};
+    /* The store empties this directory when it is opened. */
+    (void)snprintf(directory, sizeof(directory), "%s/images/tmp/pause-XXXXXX",
+                   agent->options->data_dir);
+    if (mkdtemp(directory) == NULL)
+        return error_set_errno(error, errno, "%s", directory);
+    int dir_fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool created = write_files(dir_fd, error) == 0 &&
+                   image_archive_open(&archive, dir_fd, error) == 0 &&
+                   add_image(&archive, directory, error) == 0 &&
+                   image_store_load_fd(agent->image_store, archive.fd, NULL, &loaded, error) == 0;
+    image_load_result_fini(&loaded);
+    image_archive_close(&archive);
+    (void)unlinkat(dir_fd, "pause", 0);
+    fd_close(dir_fd);
+    (void)rmdir(directory);
+    return created ? 0 : -1;
+}

@@ -1,0 +1,284 @@
+/* Starts a builder, and serves its requests for images (build/builder.h). */
+#include <errno.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/pidfd.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "agent_internal.h"
+#include "base/assert.h"
+#include "base/json_text.h"
+#include "build/builder.h"
+#include "builds_internal.h"
+#include "images/fetch.h"
+#include "images/namespace_images.h"
+#include "jobs.h"
+#include "model/pod/build_pod.h"
+#include "os/file.h"
+#include "pods/pod_table.h"
+#include "pods/pods.h"
+#include "runtime/join.h"
+
+/* ---- Starting */
+
+static json_t *array_of(const char *const *strings, size_t count)
+{
+    json_t *array = json_array();
+    for (size_t i = 0; i < count; i++)
+        (void)json_array_append_new(array, json_string(strings[i]));
+    return array;
+}
+
+/* Returns the agent's proxy variables. A namespace gets none that contains a password. */
+static json_t *proxies_for(const struct agent_build *build)
+{
+    static const char *const names[] = {MODEL_BUILD_PROXY_VARIABLES};
+    json_t *proxies = json_object();
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        const char *value = getenv(names[i]);
+        if (value != NULL && (build->namespace_name == NULL || strchr(value, '@') == NULL))
+            (void)json_object_set_new(proxies, names[i], json_string(value));
+    }
+    return proxies;
+}
+
+static json_t *setup_of(const struct agent_build *build, const struct runtime_join *join)
+{
+    const struct model_security *security = &build->podspec->spec.containers[0].security;
+    return json_pack("{s:s*, s:s+, s:s, s:s, s:s, s:s*, s:o, s:b, s:b, s:o, s:o}", "namespace",
+                     build->namespace_name, "images", build->agent->options->data_dir, "/images",
+                     "scratch", join->scratch_dir, "etc", join->etc_dir, "cgroup", join->cgroup,
+                     "unified", join->unified_dir, "v1",
+                     array_of(join->v1_dirs, join->v1_dirs_count), "nonRoot",
+                     (int)security->run_as_non_root, "noNewPrivileges",
+                     (int)security->no_new_privileges, "dropCapabilities",
+                     array_of(security->capabilities_drop.items, security->capabilities_drop.count),
+                     "proxies", proxies_for(build));
+}
+
+/* Returns 0 or an errno value. `fds` are the builder's descriptors, in order. */
+static int spawn(const int fds[static BUILDER_FD_END], pid_t *ret_pid)
+{
+    static char name[] = "shoal", role[] = BUILDER_ROLE;
+    static char *const argv[] = {name, role, NULL}, *const environment[] = {NULL};
+    posix_spawn_file_actions_t actions;
+    posix_spawnattr_t attributes;
+    sigset_t none;
+    int high = BUILDER_FD_END;
+    (void)sigemptyset(&none);
+    ASSERT(posix_spawn_file_actions_init(&actions) == 0 && posix_spawnattr_init(&attributes) == 0);
+    (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
+    (void)posix_spawnattr_setsigmask(&attributes, &none);
+    /* Duplicate in two steps, because sources and targets may overlap. */
+    for (int fd = 0; fd < BUILDER_FD_END; fd++)
+        high = fds[fd] >= high ? fds[fd] + 1 : high;
+    for (int fd = 0; fd < BUILDER_FD_END; fd++)
+        (void)posix_spawn_file_actions_adddup2(&actions, fds[fd], high + fd);
+    for (int fd = 0; fd < BUILDER_FD_END; fd++)
+        (void)posix_spawn_file_actions_adddup2(&actions, high + fd, fd);
+    (void)posix_spawn_file_actions_addclosefrom_np(&actions, BUILDER_FD_END);
+    int errnum = posix_spawn(ret_pid, "/proc/self/exe", &actions, &attributes, argv, environment);
+    (void)posix_spawn_file_actions_destroy(&actions);
+    (void)posix_spawnattr_destroy(&attributes);
+    return errnum;
+}
+
+static int start_in(struct agent_build *build, const struct runtime_join *join, struct error *error)
+{
+    int control[2];
+    if (mkdir(join->scratch_dir, 0700) < 0)
+        return errno == EEXIST
+                   ? error_set(error, ERROR_CONFLICT, "a pod can run only one build")
+                   : error_set_errno(error, errno, "cannot create the build's directory");
+    build->scratch_fd = open(join->scratch_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (build->scratch_fd < 0 || mkdirat(build->scratch_fd, BUILDER_WORK, 0700) < 0 ||
+        socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, control) < 0)
+        return error_set_errno(error, errno, "cannot prepare the build");
+    build->control_fd = control[0];
+    const int stream_fd = build->builder_fd;
+    int errnum =
+        spawn((int[]){stream_fd, stream_fd, stream_fd, control[1], join->netns_fd}, &build->pid);
+    (void)close(control[1]);
+    if (errnum == 0 && (build->pidfd = pidfd_open(build->pid, 0)) < 0) {
+        errnum = errno;
+        (void)kill(build->pid, SIGKILL);
+        (void)waitpid(build->pid, NULL, 0);
+    }
+    if (errnum != 0)
+        return error_set_errno(error, errnum, "cannot start the builder");
+    (void)close(stream_fd);
+    build->builder_fd = -1;
+    cache_mounts_lend(build);
+    builder_send(build->control_fd, setup_of(build, join));
+    return 0;
+}
+
+int builder_process_start(struct agent_build *build, struct error *error)
+{
+    struct arena arena;
+    struct runtime_join join;
+    arena_init(&arena, 0);
+    int result = runtime_join_container(build->agent->runtime, build->pod_id, &arena, &join, error);
+    if (result == 0) {
+        result = start_in(build, &join, error);
+        (void)close(join.netns_fd);
+    }
+    arena_fini(&arena);
+    return result;
+}
+
+/* ---- Base images */
+
+/* Bounds the pins of one build. A Dockerfile with this many base images is hardly real. */
+#define BASES_MAX 64
+
+struct lookup {
+    struct agent_build *build;
+    const char *name;
+    char stored[IMAGE_REFERENCE_BYTES_MAX];
+    struct fetch_request request; /* How to get the image if it was not found. */
+    char digest[IMAGE_DIGEST_BYTES_MAX];
+    struct error error;
+};
+
+/* Finds the image as a pod of the namespace would, and pins it for the lifetime of the build's pod.
+ * Runs on the event loop. */
+static void look_up(void *owner, void *context)
+{
+    struct agent *agent = owner;
+    struct lookup *lookup = context;
+    struct agent_build *build = lookup->build;
+    struct image_reference reference;
+    struct image *image = NULL;
+    char pin[PIN_NAME_BYTES];
+    const char *secrets = buf_text(&build->pull_secrets);
+    lookup->error = ERROR_INIT;
+    if (agent->closing || agent_pod_find(agent, build->pod_uid) == NULL) {
+        (void)error_set(&lookup->error, ERROR_UNAVAILABLE, "the build's pod was stopped");
+        return;
+    }
+    lookup->request =
+        (struct fetch_request){.image = namespace_images_resolve(agent, build->namespace_name,
+                                                                 lookup->name, "", lookup->stored),
+                               .secrets = secrets};
+    if (image_reference_parse(lookup->request.image, &reference, &lookup->error) < 0)
+        return;
+    (void)loaded_find(agent, &reference, &lookup->request.loaded);
+    if (namespace_images_find(agent, build->namespace_name, lookup->name, secrets, &image,
+                              &lookup->error) < 0)
+        return;
+    (void)snprintf(pin, sizeof(pin), "%s-base-%zu", build->pod_id, build->pins_count++);
+    (void)image_store_pin(agent->image_store, pin, image->id, &lookup->error);
+    (void)snprintf(lookup->digest, sizeof(lookup->digest), "%s", image->manifest_digest);
+    image_free(image);
+}
+
+static json_t *resolve(struct agent_build *build, const char *name, struct error *error)
+{
+    struct lookup lookup = {.build = build, .name = name};
+    struct peers_progress sender = {.node = 0};
+    if (build->pins_count == BASES_MAX) {
+        (void)error_set(error, ERROR_LIMIT, "a build is limited to %d base images", BASES_MAX);
+        return NULL;
+    }
+    jobs_call(build->agent->jobs, look_up, &lookup);
+    if (lookup.error.code == ERROR_NOT_FOUND) {
+        builder_send(build->control_fd, json_pack("{s:b}", "pulling", 1));
+        if (fetch_image(build->agent, &lookup.request, &build->progress, &sender, error) < 0)
+            return NULL;
+        jobs_call(build->agent->jobs, look_up, &lookup);
+    }
+    *error = lookup.error;
+    return error->code == ERROR_NONE ? json_pack("{s:s}", "digest", lookup.digest) : NULL;
+}
+
+/* ---- The result */
+
+struct result {
+    struct agent_build *build;
+    struct image_load_result loaded;
+    struct error error;
+};
+
+/* Notes the digest of the tagged image. The others are stages that are kept as the cache. */
+static void note_digest(struct agent_build *build, const struct image_strings *references)
+{
+    for (size_t i = 0; i < references->count; i++) {
+        struct image_reference reference;
+        struct image_known known;
+        struct error ignored = ERROR_INIT;
+        if (image_reference_parse(references->items[i], &reference, &ignored) == 0 &&
+            reference.name[0] != '\0' &&
+            image_store_has(build->agent->image_store, &reference, &known))
+            memcpy(build->digest, known.manifest_digest, sizeof(build->digest));
+    }
+}
+
+/* Runs on the event loop. */
+static void announce(void *owner, void *context)
+{
+    struct agent *agent = owner;
+    struct result *result = context;
+    struct agent_build *build = result->build;
+    struct image_strings *references = &result->loaded.references;
+    note_digest(build, references);
+    if (agent->closing || build->digest[0] == '\0' || build->is_announcing)
+        return;
+    build->is_announcing = true;
+    if (build->namespace_name == NULL)
+        loaded_announce(agent, references, build_on_announced, build);
+    else if (namespace_images_announce(agent, build->namespace_name, references, build_on_announced,
+                                       build, &result->error) < 0)
+        build->is_announcing = false;
+    pods_try_waiting(agent);
+}
+
+static json_t *load(struct agent_build *build, struct error *error)
+{
+    const struct image_load_options options = {.namespace_name = build->namespace_name,
+                                               .is_trusted = true};
+    struct result result = {.build = build};
+    int fd = openat(build->scratch_fd, BUILDER_ARCHIVE, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0) {
+        (void)error_set_errno(error, errno, "cannot open the built image");
+        return NULL;
+    }
+    int verdict =
+        image_store_load_fd(build->agent->image_store, fd, &options, &result.loaded, error);
+    (void)close(fd);
+    if (verdict < 0)
+        return NULL;
+    jobs_call(build->agent->jobs, announce, &result);
+    image_load_result_fini(&result.loaded);
+    *error = result.error;
+    return error->code == ERROR_NONE ? json_object() : NULL;
+}
+
+void builder_process_serve(void *context)
+{
+    struct agent_build *build = context;
+    json_t *request = NULL;
+    while ((request = builder_receive(build->control_fd, &build->builder_error)) != NULL) {
+        struct error error = ERROR_INIT;
+        const json_t *name = json_object_get(request, "resolve");
+        json_t *reply =
+            name != NULL ? resolve(build, json_text(name), &error) : load(build, &error);
+        if (reply != NULL)
+            builder_send(build->control_fd, reply);
+        else
+            builder_send_error(build->control_fd, &error);
+        json_decref(request);
+    }
+    if (build->builder_error.errnum == EPIPE)
+        build->builder_error = ERROR_INIT;
+    while (waitpid(build->pid, &build->wait_status, 0) < 0 && errno == EINTR)
+        ;
+    if (WIFEXITED(build->wait_status))
+        cache_mounts_return(build);
+}

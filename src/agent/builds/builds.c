@@ -1,0 +1,359 @@
+/* Connects the client of a build to its builder, and limits the number of builders. */
+#include <errno.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/pidfd.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+
+#include "agent_internal.h"
+#include "base/assert.h"
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "builds_internal.h"
+#include "images/namespace_images.h"
+#include "images/pull_secrets.h"
+#include "jobs.h"
+#include "model/pod/build_pod.h"
+#include "os/file.h"
+#include "pods/pod_table.h"
+#include "runtime/runtime.h"
+
+/* Concurrent builders on one node. Further builds wait. A build for the whole cluster does not wait
+ * for those of namespaces. */
+#define BUILDERS_MAX           8
+#define NAMESPACE_BUILDERS_MAX 2
+#define READ_BYTES             ((size_t)16 << 10)
+
+/* ---- Ending */
+
+static void on_closed(uv_handle_t *handle)
+{
+    struct agent_build *build = handle->data;
+    podspec_free(build->podspec);
+    buf_fini(&build->pull_secrets);
+    fd_close(build->pidfd);
+    fd_close(build->control_fd);
+    fd_close(build->scratch_fd);
+    mem_free(build);
+}
+
+static void report(struct agent_build *build)
+{
+    const struct api_exec_callbacks *client = &build->callbacks;
+    bool failed = build->error.code != ERROR_NONE;
+    if (!failed && build->digest[0] != '\0')
+        client->on_output(client->user, false, bytes_of_string(build->digest));
+    client->on_ended(client->user, failed ? -1 : 0, failed ? &build->error : NULL);
+}
+
+/* Frees the build once nothing is in progress, and the client has all output. */
+static void finish(struct agent_build *build)
+{
+    if (build->state != BUILD_ENDED || build->is_announcing ||
+        (build->has_client && !build->output_ended))
+        return;
+    TAILQ_REMOVE(&build->agent->builds->list, build, entry);
+    if (build->has_client)
+        report(build);
+    build->has_client = false;
+    uv_close((uv_handle_t *)&build->stream, on_closed);
+}
+
+static void start_soon(struct agent *agent);
+
+static void end(struct agent_build *build)
+{
+    build->state = BUILD_ENDED;
+    fd_close(build->builder_fd);
+    build->builder_fd = -1;
+    if (!build->agent->closing) {
+        build_pod_delete(build->agent, build->pod_uid);
+        start_soon(build->agent);
+    }
+    finish(build);
+}
+
+void build_on_announced(void *user, const struct error *error)
+{
+    struct agent_build *build = user;
+    build->is_announcing = false;
+    if (error != NULL)
+        build->error = *error;
+    finish(build);
+}
+
+/* Explains the failure of a builder that did not report one itself. */
+static void explain_exit(struct agent_build *build)
+{
+    struct runtime_status status;
+    struct error ignored = ERROR_INIT;
+    int code = WIFEXITED(build->wait_status) ? WEXITSTATUS(build->wait_status) : -1;
+    bool is_stopped =
+        runtime_pod_status(build->agent->runtime, build->pod_id, &status, &ignored) < 0;
+    if (!is_stopped && strcmp(status.reason, RUNTIME_EVICTED) == 0)
+        (void)error_set(&build->error, ERROR_LIMIT, "the build's pod was evicted: %s",
+                        status.message);
+    else if (is_stopped || status.terminating)
+        (void)error_set(&build->error, ERROR_UNAVAILABLE, "the build's pod was stopped");
+    else if (build->builder_error.code != ERROR_NONE)
+        build->error = build->builder_error;
+    else if (code == 128 + SIGKILL)
+        (void)error_set(&build->error, ERROR_LIMIT,
+                        "the builder was killed, probably for exceeding its memory limit");
+    else
+        (void)error_set(&build->error, ERROR_IO, "the builder failed (wait status 0x%x)",
+                        (unsigned int)build->wait_status);
+}
+
+static void on_builder_ended(void *context)
+{
+    struct agent_build *build = context;
+    if (build->wait_status != 0 && build->error.code == ERROR_NONE && !build->agent->closing)
+        explain_exit(build);
+    end(build);
+}
+
+static void cancel(struct agent_build *build, int signal_number)
+{
+    atomic_store(&build->progress.cancelled, true);
+    if (build->state == BUILD_RUNNING)
+        (void)pidfd_send_signal(build->pidfd, signal_number, NULL, 0);
+}
+
+/* ---- Starting */
+
+static bool may_start(const struct agent_build *build)
+{
+    size_t count = 0, own_count = 0;
+    const struct agent_build *other = NULL;
+    TAILQ_FOREACH (other, &build->agent->builds->list, entry) {
+        if (other->state != BUILD_RUNNING ||
+            (other->namespace_name == NULL) != (build->namespace_name == NULL))
+            continue;
+        count++;
+        own_count += build->namespace_name != NULL &&
+                     strcmp(other->namespace_name, build->namespace_name) == 0;
+    }
+    return count < BUILDERS_MAX && own_count < NAMESPACE_BUILDERS_MAX;
+}
+
+static void start(struct agent_build *build)
+{
+    if (builder_process_start(build, &build->error) < 0) {
+        end(build);
+        return;
+    }
+    build->state = BUILD_RUNNING;
+    if (jobs_start(build->agent->jobs, builder_process_serve, on_builder_ended, build))
+        return;
+    cancel(build, SIGKILL);
+    (void)waitpid(build->pid, NULL, 0);
+    (void)error_set(&build->error, ERROR_UNAVAILABLE, "the node cannot start a thread");
+    end(build);
+}
+
+static void on_start_timer(uv_timer_t *timer)
+{
+    static const char waiting[] = "waiting for other builds on this node\n";
+    struct agent *agent = timer->data;
+    struct agent_build *build = TAILQ_FIRST(&agent->builds->list), *next = NULL;
+    for (; build != NULL && !agent->closing; build = next) {
+        next = TAILQ_NEXT(build, entry);
+        if (build->state != BUILD_QUEUED)
+            continue;
+        if (may_start(build))
+            start(build);
+        else if (!build->has_waited)
+            build->has_waited = fd_write_all(build->builder_fd, waiting, strlen(waiting)) == 0;
+    }
+}
+
+static void start_soon(struct agent *agent)
+{
+    (void)uv_timer_start(&agent->builds->start_timer, on_start_timer, 0, 0);
+}
+
+/* ---- The client's streams */
+
+static void on_allocate(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *buffer)
+{
+    (void)handle, (void)suggested_bytes;
+    *buffer = uv_buf_init(mem_alloc(READ_BYTES, 1), READ_BYTES);
+}
+
+static void on_read(uv_stream_t *stream, ssize_t size_bytes, const uv_buf_t *buffer)
+{
+    struct agent_build *build = stream->data;
+    if (size_bytes > 0 && build->has_client)
+        build->callbacks.on_output(build->callbacks.user, true,
+                                   (struct bytes){(uint8_t *)buffer->base, (size_t)size_bytes});
+    mem_free(buffer->base);
+    if (size_bytes >= 0)
+        return;
+    build->output_ended = true;
+    (void)uv_read_stop(stream);
+    finish(build);
+}
+
+static void host_build_pause(void *context, void *handle, bool paused)
+{
+    struct agent_build *build = handle;
+    (void)context;
+    if (paused || build->output_ended)
+        (void)uv_read_stop((uv_stream_t *)&build->stream);
+    else
+        (void)uv_read_start((uv_stream_t *)&build->stream, on_allocate, on_read);
+}
+
+static size_t host_build_queued_bytes(void *context, void *handle)
+{
+    const struct agent_build *build = handle;
+    (void)context;
+    return uv_stream_get_write_queue_size((const uv_stream_t *)&build->stream);
+}
+
+static void on_written(uv_write_t *request, int status)
+{
+    struct agent_build *build = request->handle->data;
+    (void)status; /* A builder that has stopped reading reports why. */
+    mem_free(request);
+    if (build->has_client && host_build_queued_bytes(NULL, build) == 0)
+        build->callbacks.on_input_sent(build->callbacks.user);
+}
+
+static void host_build_write(void *context, void *handle, struct bytes data)
+{
+    struct agent_build *build = handle;
+    (void)context;
+    build->input_bytes += data.size_bytes;
+    if (build->input_bytes > MODEL_BUILD_INPUT_BYTES_MAX) {
+        (void)error_set(&build->error, ERROR_LIMIT,
+                        "the build context is larger than %u GiB; list what the build does not "
+                        "need in .dockerignore",
+                        (unsigned int)(MODEL_BUILD_INPUT_BYTES_MAX >> 30));
+        cancel(build, SIGKILL);
+        return;
+    }
+    if (data.size_bytes == 0)
+        return;
+    uv_write_t *request = mem_alloc(sizeof(*request) + data.size_bytes, 1);
+    const uv_buf_t buffer =
+        uv_buf_init(memcpy(request + 1, data.data, data.size_bytes), (unsigned int)data.size_bytes);
+    if (uv_write(request, (uv_stream_t *)&build->stream, &buffer, 1, on_written) < 0)
+        mem_free(request);
+}
+
+static void host_build_end_input(void *context, void *handle)
+{
+    struct agent_build *build = handle;
+    (void)context;
+    if (uv_is_writable((uv_stream_t *)&build->stream))
+        (void)uv_shutdown(&build->shutdown, (uv_stream_t *)&build->stream, NULL);
+}
+
+static void host_build_resize(void *context, void *handle, uint16_t rows, uint16_t columns)
+{
+    (void)context, (void)handle, (void)rows, (void)columns;
+}
+
+static void host_build_close(void *context, void *handle)
+{
+    struct agent_build *build = handle;
+    build->has_client = false;
+    host_build_pause(context, build, false); /* Drain the output, so that the builder can exit. */
+    cancel(build, SIGTERM);
+    if (build->state == BUILD_QUEUED)
+        end(build);
+    else
+        finish(build);
+}
+
+/* ---- Opening */
+
+static bool has_build(const struct agent *agent, const uint8_t pod_uid[static 16])
+{
+    const struct agent_build *build = NULL;
+    TAILQ_FOREACH (build, &agent->builds->list, entry)
+        if (memcmp(build->pod_uid, pod_uid, sizeof(build->pod_uid)) == 0)
+            return true;
+    return false;
+}
+
+static int host_build_open(void *context, const uint8_t pod_uid[static 16],
+                           const struct api_exec_options *options,
+                           const struct api_exec_callbacks *callbacks, void **ret_build,
+                           struct error *error)
+{
+    struct agent *agent = context;
+    int fds[2];
+    if (has_build(agent, pod_uid))
+        return error_set(error, ERROR_CONFLICT, "a build is already running in this pod");
+    if (!options->cluster_wide && namespace_images_check_support(agent, error) < 0)
+        return -1;
+    struct podspec *podspec = build_pod_read(agent, pod_uid, error);
+    if (podspec == NULL)
+        return -1;
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) < 0) {
+        podspec_free(podspec);
+        return error_set_errno(error, errno, "cannot create a socket pair");
+    }
+    struct agent_build *build = MEM_NEW(struct agent_build);
+    build->agent = agent;
+    build->podspec = podspec;
+    build->namespace_name = options->cluster_wide ? NULL : podspec->spec.namespace_name;
+    build->callbacks = *callbacks;
+    build->has_client = true;
+    build->builder_fd = fds[1];
+    build->pidfd = build->control_fd = build->scratch_fd = -1;
+    memcpy(build->pod_uid, pod_uid, sizeof(build->pod_uid));
+    pod_id_format(pod_uid, build->pod_id);
+    pull_secrets_list(agent, &podspec->spec, &build->pull_secrets);
+    ASSERT(uv_pipe_init(agent->loop, &build->stream, 0) == 0 &&
+           uv_pipe_open(&build->stream, fds[0]) == 0);
+    build->stream.data = build;
+    host_build_pause(agent, build, false);
+    TAILQ_INSERT_TAIL(&agent->builds->list, build, entry);
+    start_soon(agent);
+    *ret_build = build;
+    return 0;
+}
+
+const struct api_host_exec host_builds = {
+    .open = host_build_open,
+    .write = host_build_write,
+    .queued_bytes = host_build_queued_bytes,
+    .end_input = host_build_end_input,
+    .pause = host_build_pause,
+    .resize = host_build_resize,
+    .close = host_build_close,
+};
+
+/* ---- The subsystem */
+
+void builds_sweep(struct agent *agent)
+{
+    for (struct agent_pod *pod = NULL; (pod = pods_next(agent, pod)) != NULL;)
+        if (!has_build(agent, pod->uid) && build_pod_is_abandoned(agent, pod->uid))
+            build_pod_delete(agent, pod->uid);
+    cache_mounts_expire(agent);
+}
+
+void builds_init(struct agent *agent)
+{
+    agent->builds = MEM_NEW(struct builds);
+    TAILQ_INIT(&agent->builds->list);
+    agent_timer_init(agent, &agent->builds->start_timer);
+}
+
+void builds_close(struct agent *agent)
+{
+    struct agent_build *build = NULL;
+    TAILQ_FOREACH (build, &agent->builds->list, entry)
+        cancel(build, SIGKILL);
+}
+
+void builds_free(struct agent *agent)
+{
+    mem_free(agent->builds);
+}

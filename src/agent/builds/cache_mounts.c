@@ -1,0 +1,91 @@
+/* Keeps the directories of RUN --mount=type=cache between builds, in DATA_DIR/build/cache. Each
+ * namespace has one directory there, and the builds for the whole cluster have another. */
+#include <dirent.h>
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "agent_internal.h"
+#include "build/builder.h"
+#include "builds_internal.h"
+#include "dirtree/dirtree.h"
+#include "images/loaded_images.h"
+#include "model/encoding/json_field.h"
+#include "runtime/runtime.h"
+
+#define CLUSTER_NAME     "_cluster"
+#define CACHE_BYTES_MAX  ((uint64_t)10 << 30)
+#define UNUSED_S_MAX     ((uint64_t)7 * 24 * 3600)
+#define FREE_PERCENT_MIN 10
+#define MEASURE_MS_MAX   10000
+
+/* The name includes the namespace's UID, so that a later namespace does not inherit the cache. */
+static void format_name(struct agent *agent, const char *namespace_name, char name[static NAME_MAX])
+{
+    json_t *owner = NULL;
+    if (namespace_name == NULL)
+        (void)snprintf(name, NAME_MAX, CLUSTER_NAME);
+    else if (loaded_namespace_exists(agent, namespace_name, &owner))
+        (void)snprintf(name, NAME_MAX, "%s.%s", namespace_name, field_text(owner, "uid"));
+    else
+        (void)snprintf(name, NAME_MAX, "%s", namespace_name);
+    json_decref(owner);
+}
+
+void cache_mounts_lend(struct agent_build *build)
+{
+    static const char *const parents[] = {"build", "build/cache"};
+    char name[NAME_MAX];
+    const char *data_dir = build->agent->options->data_dir;
+    for (size_t i = 0; i < sizeof(parents) / sizeof(parents[0]); i++) {
+        (void)snprintf(build->cache_dir, sizeof(build->cache_dir), "%s/%s", data_dir, parents[i]);
+        (void)mkdir(build->cache_dir, 0700);
+    }
+    format_name(build->agent, build->namespace_name, name);
+    (void)snprintf(build->cache_dir, sizeof(build->cache_dir), "%s/build/cache/%s", data_dir, name);
+    (void)renameat(AT_FDCWD, build->cache_dir, build->scratch_fd, BUILDER_CACHE);
+}
+
+void cache_mounts_return(const struct agent_build *build)
+{
+    struct dirtree_size size = {.bytes = 0};
+    int work_fd = openat(build->scratch_fd, BUILDER_WORK, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (work_fd < 0)
+        return;
+    dirtree_measure(work_fd, "cache", MEASURE_MS_MAX, &size);
+    if (!size.is_incomplete && size.bytes <= CACHE_BYTES_MAX &&
+        renameat(work_fd, "cache", AT_FDCWD, build->cache_dir) == 0)
+        (void)utimensat(AT_FDCWD, build->cache_dir, NULL, 0);
+    (void)close(work_fd);
+}
+
+static bool is_wanted(struct agent *agent, int dir_fd, const char *name)
+{
+    char namespace_name[NAME_MAX], current[NAME_MAX];
+    struct stat status;
+    struct statvfs disk;
+    (void)snprintf(namespace_name, sizeof(namespace_name), "%.*s", (int)strcspn(name, "."), name);
+    bool is_cluster = strcmp(name, CLUSTER_NAME) == 0;
+    format_name(agent, is_cluster ? NULL : namespace_name, current);
+    return strcmp(name, current) == 0 && (is_cluster || strchr(name, '.') != NULL) &&
+           fstatat(dir_fd, name, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
+           (uint64_t)status.st_mtime + UNUSED_S_MAX > agent_now().wall_ms / 1000 &&
+           fstatvfs(dir_fd, &disk) == 0 && disk.f_bavail * 100 >= disk.f_blocks * FREE_PERCENT_MIN;
+}
+
+void cache_mounts_expire(struct agent *agent)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%s/build/cache", agent->options->data_dir);
+    DIR *directory = opendir(path);
+    if (directory == NULL)
+        return;
+    for (const struct dirent *entry = NULL; (entry = readdir(directory)) != NULL;)
+        if (entry->d_name[0] != '.' && !is_wanted(agent, dirfd(directory), entry->d_name))
+            (void)runtime_discard(agent->runtime, dirfd(directory), entry->d_name);
+    (void)closedir(directory);
+}

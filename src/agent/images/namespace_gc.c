@@ -1,0 +1,212 @@
+/* Garbage collects the images of namespaces (namespace_images.h). */
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent_internal.h"
+#include "image/store.h"
+#include "images_internal.h"
+#include "namespace_images.h"
+#include "prune.h"
+#include "ranking.h"
+#include "shoal/quarantine.h"
+
+#define OBJECTS_INTERVAL_MS 60000
+/* An image keeps its object for this long, because its tag or its workload may be on the way. */
+#define OBJECT_NEW_MS 600000
+/* The images whose use is checked in one run. A check reads all workloads of the namespace. */
+#define CHECKS_MAX 8
+
+/* Stored images without an object are the build cache. Each node keeps the newest of each namespace
+ * within these limits. */
+#define CACHE_COUNT_MAX 32
+#define CACHE_BYTES_MAX ((uint64_t)20 << 30)
+#define CACHE_S_MAX     ((uint64_t)7 * 24 * 3600)
+#define CACHE_NEW_S     120 /* A younger image may be about to get its object. */
+
+/* ---- Objects */
+
+struct search {
+    struct agent *agent;
+    const char *digest;
+    const char *removed_tag;
+    bool found;
+};
+
+static void check_tag(void *context, const struct loaded_image *image)
+{
+    struct search *search = context;
+    search->found = search->found || (image->is_tag && strcmp(image->digest, search->digest) == 0 &&
+                                      strcmp(image->name, search->removed_tag) != 0);
+}
+
+static bool check_text(struct search *search, struct bytes text)
+{
+    search->found =
+        search->found || (text.size_bytes > 0 && memmem(text.data, text.size_bytes, search->digest,
+                                                        strlen(search->digest)) != NULL);
+    return !search->found;
+}
+
+static bool check_pod(void *context, const struct wire_assignment *pod)
+{
+    const struct search *search = context;
+    for (size_t i = 0; i < pod->containers_count; i++)
+        (void)check_text(context, pod->containers[i].image_id);
+    return !search->found;
+}
+
+static bool check_object(void *context, const struct core_object *object)
+{
+    struct search *search = context;
+    if (check_text(search, object->body))
+        core_each_assignment_of(search->agent->core, object->uid, check_pod, search);
+    return !search->found;
+}
+
+static bool has_tag(struct search *search, const char *namespace_name)
+{
+    loaded_each_in(search->agent, namespace_name, check_tag, search);
+    return search->found;
+}
+
+/* Looks for the digest in workloads, in their revisions and in the status of their pods. */
+static bool is_used(struct search *search, const char *namespace_name)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    for (int kind = 0; kind < MODEL_KINDS_COUNT && !search->found; kind++) {
+        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+        if (info->namespaced && info != &model_kind_secret && info != &model_kind_configmap)
+            core_each_raw_object_after(search->agent->core,
+                                       model_key_prefix(info, namespace_name, prefix), "",
+                                       check_object, search);
+    }
+    return search->found;
+}
+
+static void on_deleted(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    (void)user, (void)object;
+    if (code != ERROR_NONE && code != ERROR_NOT_FOUND)
+        agent_log("cannot delete an unused image: %s", message);
+}
+
+void namespace_gc_release(struct agent *agent, const char *namespace_name, const char *digest,
+                          const char *removed_tag)
+{
+    char name[IMAGE_REFERENCE_BYTES_MAX];
+    struct image_reference reference;
+    struct error ignored = ERROR_INIT;
+    struct search search = {.agent = agent, .digest = digest, .removed_tag = removed_tag};
+    if (!has_tag(&search, namespace_name) && !is_used(&search, namespace_name) &&
+        image_reference_parse(image_namespace_name(namespace_name, digest, name), &reference,
+                              &ignored) == 0)
+        loaded_forget(agent, &reference, on_deleted, NULL);
+}
+
+struct candidates {
+    struct agent *agent;
+    struct image_strings names;
+};
+
+/* Only the first node in the digest's preference list decides about an image. */
+static void add_candidate(void *context, const struct loaded_image *image)
+{
+    struct candidates *candidates = context;
+    struct ranking first = {.digest = image->digest, .count_max = 1};
+    if (!image->is_tag && image->created_wall_ms + OBJECT_NEW_MS < agent_now().wall_ms &&
+        ranking_has(&first, ranking_add_members(&first, candidates->agent->core)))
+        image_strings_add(&candidates->names, image->name);
+}
+
+/* Checks a few images in each run, in rotation. Returns true after the last one. */
+static bool collect_objects(struct agent *agent)
+{
+    struct images *images = agent->images;
+    if (images->gc_names.count == 0) {
+        struct candidates candidates = {.agent = agent};
+        loaded_each_in(agent, NULL, add_candidate, &candidates);
+        images->gc_names = candidates.names;
+        images->gc_next = 0;
+    }
+    for (size_t i = 0; i < CHECKS_MAX && images->gc_next < images->gc_names.count; i++) {
+        char namespace_name[IMAGE_NAMESPACE_BYTES_MAX], digest[IMAGE_DIGEST_BYTES_MAX];
+        const char *name = images->gc_names.items[images->gc_next++];
+        (void)image_namespace_of(name, namespace_name);
+        (void)snprintf(digest, sizeof(digest), "sha256%s", strrchr(name, ':'));
+        if (image_digest_is_valid(digest))
+            namespace_gc_release(agent, namespace_name, digest, "");
+    }
+    if (images->gc_next < images->gc_names.count)
+        return false;
+    image_strings_fini(&images->gc_names);
+    return true;
+}
+
+/* ---- This node's copies */
+
+static int compare_newest_first(const void *a, const void *b)
+{
+    const struct image_summary *left = a, *right = b;
+    return (left->loaded_wall_s < right->loaded_wall_s) -
+           (left->loaded_wall_s > right->loaded_wall_s);
+}
+
+/* Counts the image toward its namespace in `usage`. Returns false if it does not fit. */
+static bool fits_in_cache(json_t *usage, const char *namespace_name,
+                          const struct image_summary *image)
+{
+    const json_t *before = json_object_get(usage, namespace_name);
+    json_int_t count = json_integer_value(json_array_get(before, 0)) + 1;
+    json_int_t size_bytes =
+        json_integer_value(json_array_get(before, 1)) + (json_int_t)image->size_bytes;
+    (void)json_object_set_new(usage, namespace_name, json_pack("[I, I]", count, size_bytes));
+    return count <= CACHE_COUNT_MAX && (uint64_t)size_bytes <= CACHE_BYTES_MAX;
+}
+
+static bool is_garbage(struct agent *agent, const struct image_summary *image, const char *name,
+                       json_t *usage)
+{
+    char namespace_name[IMAGE_NAMESPACE_BYTES_MAX];
+    struct image_reference reference;
+    struct loaded_image loaded;
+    struct error ignored = ERROR_INIT;
+    uint64_t now_wall_s = agent_now().wall_ms / 1000;
+    if (!image_namespace_of(name, namespace_name) || image->pins_count > 0 ||
+        image_reference_parse(name, &reference, &ignored) < 0 ||
+        loaded_find(agent, &reference, &loaded))
+        return false;
+    if (!loaded_namespace_exists(agent, namespace_name, NULL))
+        return true;
+    return (!fits_in_cache(usage, namespace_name, image) &&
+            image->loaded_wall_s + CACHE_NEW_S < now_wall_s) ||
+           image->loaded_wall_s + CACHE_S_MAX < now_wall_s;
+}
+
+static void collect_copies(struct agent *agent)
+{
+    struct image_list list;
+    struct image_strings garbage = {.items = NULL};
+    json_t *usage = json_object();
+    image_store_list(agent->image_store, &list);
+    if (list.count > 1)
+        qsort(list.items, list.count, sizeof(list.items[0]), compare_newest_first);
+    for (size_t i = 0; i < list.count; i++)
+        for (size_t j = 0; j < list.items[i].references.count; j++)
+            if (is_garbage(agent, &list.items[i], list.items[i].references.items[j], usage))
+                image_strings_add(&garbage, list.items[i].references.items[j]);
+    prune_copies(agent, &garbage);
+    json_decref(usage);
+    image_list_fini(&list);
+}
+
+void namespace_gc_run(struct agent *agent)
+{
+    boot_ms_t now_boot_ms = agent_now().boot_ms;
+    if (!core_synced(agent->core))
+        return;
+    collect_copies(agent);
+    if (now_boot_ms >= agent->images->gc_boot_ms && collect_objects(agent))
+        agent->images->gc_boot_ms = now_boot_ms + OBJECTS_INTERVAL_MS;
+}

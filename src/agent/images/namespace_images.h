@@ -1,0 +1,54 @@
+/* The images that belong to a namespace (docs/adr/0095, image/namespace.h).
+ *
+ * Each has a LoadedImage object under its stored name, which replicates it. Each of its tags is
+ * another LoadedImage object with the same digest, such as
+ * "namespaces.shoal.dev/shop/docker.io/library/web:latest". Tags are not in the store. */
+#ifndef SHOAL_AGENT_IMAGES_NAMESPACE_IMAGES_H
+#define SHOAL_AGENT_IMAGES_NAMESPACE_IMAGES_H
+
+#include "api/host/images.h"
+#include "image/namespace.h"
+#include "loaded_images.h"
+
+/* Limits for one namespace. A layer counts once for each image that has it. */
+#define NAMESPACE_IMAGES_COUNT_MAX 100
+#define NAMESPACE_IMAGES_TAGS_MAX  300
+#define NAMESPACE_IMAGES_BYTES_MAX ((uint64_t)100 << 30)
+
+/* Returns the name of the image that a pod of the namespace means by `name`: the stored name of one
+ * of the namespace's images, in `buffer`, or else `name` itself. A `pinned_digest` other than ""
+ * overrides the tag. `namespace_name` may be NULL. */
+const char *namespace_images_resolve(struct agent *agent, const char *namespace_name,
+                                     const char *name, const char *pinned_digest,
+                                     char buffer[static IMAGE_REFERENCE_BYTES_MAX]);
+/* Finds a stored image that the namespace may use without contacting a registry. A NULL namespace
+ * stands for a cluster administrator. Fails with ERROR_NOT_FOUND if the image must be fetched
+ * first, and with ERROR_DENIED if it belongs to another namespace. */
+int namespace_images_find(struct agent *agent, const char *namespace_name, const char *name,
+                          const char *secrets, struct image **ret_image, struct error *error);
+
+/* Fails while some node does not support these images, because it would let any pod use them. */
+int namespace_images_check_support(const struct agent *agent, struct error *error);
+/* Announces stored images under `tags`, each "NAME:TAG@DIGEST", like loaded_announce(). Fails
+ * without calling `done` if a tag is unsuitable or the namespace would exceed a limit. */
+int namespace_images_announce(struct agent *agent, const char *namespace_name,
+                              const struct image_strings *tags, loaded_done *done, void *user,
+                              struct error *error);
+
+/* Implement `struct api_host_images`. */
+void namespace_images_each(void *context, const char *namespace_name,
+                           void (*each)(void *user, const struct api_image *image), void *user);
+void namespace_images_remove(void *context, const char *namespace_name, const char *name,
+                             void (*reply)(void *user, enum error_code code, const char *message,
+                                           struct bytes object),
+                             void *user);
+
+/* ---- namespace_gc.c */
+/* Deletes the objects of images that have no tag and that no workload or revision uses, and this
+ * node's copies of images that have no object. Call it every few seconds. */
+void namespace_gc_run(struct agent *agent);
+/* Deletes the image's object unless a workload or a tag other than `removed_tag` refers to it. */
+void namespace_gc_release(struct agent *agent, const char *namespace_name, const char *digest,
+                          const char *removed_tag);
+
+#endif

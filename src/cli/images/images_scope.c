@@ -1,0 +1,110 @@
+/* Chooses between the images of a namespace and those of the cluster, and builds their paths. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "client/resource.h"
+#include "images.h"
+
+const struct cli_option images_options_namespace[] = {IMAGES_OPTION_NAMESPACE, {.name = NULL}};
+
+static int may_use_cluster(struct client *client, const char *verb, bool *ret_allowed,
+                           struct error *error)
+{
+    struct buf body = BUF_INIT;
+    json_t *review = NULL;
+    buf_printf(
+        &body,
+        "{\"apiVersion\":\"authorization.k8s.io/v1\",\"kind\":\"SelfSubjectAccessReview\","
+        "\"spec\":{\"nonResourceAttributes\":{\"path\":\"/shoal/v1/images\",\"verb\":\"%s\"}}}",
+        verb);
+    const struct client_request request = {
+        .method = "POST",
+        .path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews",
+        .content_type = "application/json",
+        .body = {body.data, body.size_bytes},
+    };
+    int result = client_call(client, &request, &review, error);
+    *ret_allowed = json_is_true(json_object_get(json_object_get(review, "status"), "allowed"));
+    json_decref(review);
+    buf_fini(&body);
+    return result;
+}
+
+int images_scope_open(struct cli *cli, const struct cli_arguments *arguments, const char *verb,
+                      struct images_scope *ret_scope, struct error *error)
+{
+    struct images_scope scope = {.cli = cli, .namespace_name = resource_namespace(arguments)};
+    bool is_cluster = cli_value(arguments, "namespace") == NULL &&
+                      strcmp(scope.namespace_name, MODEL_NAMESPACE_DEFAULT) == 0;
+    if (cli_connect(cli, arguments, &scope.client, error) < 0 ||
+        (is_cluster && !cli_target_is_local(cli) &&
+         may_use_cluster(scope.client, verb, &is_cluster, error) < 0))
+        return -1;
+    if (is_cluster)
+        scope.namespace_name = NULL;
+    *ret_scope = scope;
+    return 0;
+}
+
+void images_namespace_path(const char *namespace_name, const char *resource, struct buf *path)
+{
+    buf_append_text(path, "/apis/shoal.dev/v1/namespaces/");
+    resource_escape(path, namespace_name);
+    buf_printf(path, "/%s", resource);
+}
+
+void images_path(const struct images_scope *scope, struct buf *path)
+{
+    if (scope->namespace_name != NULL)
+        images_namespace_path(scope->namespace_name, "namespacedimages", path);
+    else
+        buf_append_text(path, "/shoal/v1/images");
+}
+
+static void blobs_path(const struct images_scope *scope, struct buf *path)
+{
+    if (scope->namespace_name != NULL)
+        images_namespace_path(scope->namespace_name, "imageblobs", path);
+    else
+        buf_append_text(path, "/shoal/v1/blobs");
+}
+
+void images_blob_path(const struct images_scope *scope, const char *image, const char *digest,
+                      uint64_t size_bytes, struct buf *path)
+{
+    blobs_path(scope, path);
+    buf_printf(path, "/%s?size=%" PRIu64 "&image=", digest, size_bytes);
+    resource_escape(path, image); /* With the image name, the agent can pull a missing blob. */
+}
+
+static int request_manifest(const struct images_scope *scope, const char *image,
+                            struct buf *manifest, struct error *error)
+{
+    struct client_response response;
+    struct buf path = BUF_INIT;
+    blobs_path(scope, &path);
+    buf_append_text(&path, "/manifest?of=");
+    resource_escape(&path, image);
+    const struct client_request request = {.method = "GET", .path = buf_text(&path)};
+    int result = client_request(scope->client, &request, &response, error);
+    buf_fini(&path);
+    if (result < 0)
+        return -1;
+    result = client_response_check(&response, error);
+    if (result == 0)
+        buf_append(manifest, response.body.data, response.body.size_bytes);
+    client_response_fini(&response);
+    return result;
+}
+
+int images_get_manifest(const struct images_scope *scope, const char *image, struct buf *manifest,
+                        struct error *error)
+{
+    struct buf node = BUF_INIT;
+    int result = request_manifest(scope, image, manifest, error);
+    if (result < 0 && error->code == ERROR_NOT_FOUND && scope->namespace_name != NULL &&
+        images_pull_one(scope, image, &node, error) == 0)
+        result = request_manifest(scope, image, manifest, error);
+    buf_fini(&node);
+    return result;
+}

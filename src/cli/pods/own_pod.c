@@ -1,0 +1,91 @@
+#include "own_pod.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "model/pod/status.h"
+#include "output/output.h"
+
+#define POLL_MS 50
+
+int own_pod_create(struct own_pod *pod, json_t *manifest, struct error *error)
+{
+    json_t *created = NULL;
+    struct buf path = BUF_INIT;
+    char *text = json_dumps(manifest, JSON_COMPACT);
+    resource_path(&model_kind_pod, pod->namespace_name, NULL, &path);
+    const struct client_request request = {
+        .method = "POST",
+        .path = buf_text(&path),
+        .content_type = "application/json",
+        .body = {(const uint8_t *)text, strlen(text)},
+    };
+    int result = client_call(pod->client, &request, &created, error);
+    buf_append_text(&pod->name, field_text(created, "metadata.name"));
+    json_decref(created);
+    free(text);
+    buf_fini(&path);
+    json_decref(manifest);
+    return result;
+}
+
+int own_pod_get(const struct own_pod *pod, json_t **ret_object, struct error *error)
+{
+    return resource_get(pod->client, &model_kind_pod, pod->namespace_name, buf_text(&pod->name),
+                        ret_object, error);
+}
+
+/* Returns true for pod statuses that are unlikely to clear up soon. */
+static bool is_fatal(const char *status)
+{
+    static const char *const reasons[] = {
+        "ErrImagePull",     "ImagePullBackOff",           "ErrImageNeverPull",
+        "InvalidImageName", "CreateContainerConfigError", "CreateContainerError"};
+    for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++)
+        if (strcmp(status, reasons[i]) == 0)
+            return true;
+    return false;
+}
+
+int own_pod_await_start(struct own_pod *pod, uint32_t timeout_ms, struct error *error)
+{
+    uint64_t deadline_ms = timeout_ms > 0 ? client_now_ms(pod->client) + timeout_ms : UINT64_MAX;
+    bool started = false;
+    int result = 0;
+    while (result == 0 && !started) {
+        json_t *object = NULL;
+        struct pod_state state;
+        result = own_pod_get(pod, &object, error);
+        if (result < 0)
+            break;
+        pod_state_of(object, pod->cli->io.now_wall_ms(), &state);
+        const char *message = pod_state_message(object);
+        started = strcmp(field_text(object, "status.phase"), "Running") == 0 || state.done;
+        if (!started && (is_fatal(state.status) || client_now_ms(pod->client) >= deadline_ms))
+            result = error_set(error, ERROR_UNAVAILABLE, "%s",
+                               message[0] != '\0' ? message : state.status);
+        else if (!started)
+            output_progress(pod->cli, "%s: %s %s", buf_text(&pod->name), state.status, message);
+        json_decref(object);
+        if (result == 0 && !started)
+            client_sleep(pod->client, POLL_MS);
+        if (client_is_interrupted(pod->client))
+            result = error_set(error, ERROR_DENIED, "interrupted");
+    }
+    output_progress_end(pod->cli);
+    return result;
+}
+
+int own_pod_delete(const struct own_pod *pod, struct error *error)
+{
+    struct buf path = BUF_INIT;
+    resource_path(&model_kind_pod, pod->namespace_name, buf_text(&pod->name), &path);
+    const struct client_request request = {.method = "DELETE", .path = buf_text(&path)};
+    int result = client_call(pod->client, &request, NULL, error);
+    buf_fini(&path);
+    if (result < 0 && error->code != ERROR_NOT_FOUND)
+        return error_prefix(error, "cannot delete pod %s", buf_text(&pod->name));
+    return 0;
+}

@@ -1,0 +1,49 @@
+/* The builder: the process in which one build runs (docs/adr/0094). The agent starts it as
+ * `<argv0> builder`. Its stdin and stdout carry the client's request and the progress
+ * (model/pod/build_pod.h). SIGTERM cancels the build.
+ *
+ * On BUILDER_FD_CONTROL, a SOCK_SEQPACKET socket, each message is a JSON object. The agent first
+ * sends the setup:
+ *
+ *   "namespace"                     the owner of the images; absent for the whole cluster
+ *   "images", "scratch", "etc"      the image store and the directories of runtime/join.h
+ *   "cgroup", "unified", "v1"       the container's cgroup, as in runtime/join.h
+ *   "nonRoot", "noNewPrivileges", "dropCapabilities"    the container's securityContext
+ *   "proxies"                       default values for the proxy variables
+ *
+ * The builder then sends:
+ *
+ *   {"resolve": IMAGE}   The agent replies with {"digest"}, after {"pulling": true} if it must
+ * pull.
+ *   {"load": true}       The agent loads SCRATCH/BUILDER_ARCHIVE and replies with {}.
+ *   {"error", "code"}    The build has failed. A reply can have this form too. */
+#ifndef SHOAL_BUILD_BUILDER_H
+#define SHOAL_BUILD_BUILDER_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#include "base/error.h"
+
+#define BUILDER_ROLE "builder"
+enum { BUILDER_FD_CONTROL = 3, BUILDER_FD_NETNS, BUILDER_FD_END };
+
+/* Paths in the scratch directory. The agent creates BUILDER_WORK, and may put the cache mounts of
+ * earlier builds in it. */
+#define BUILDER_WORK    "build"
+#define BUILDER_CACHE   BUILDER_WORK "/cache"
+#define BUILDER_ARCHIVE "archive.tar"
+
+/* Returns true if this process was started as a builder. Call it before starting any thread. */
+bool builder_wanted(int argc, char **argv);
+/* Runs the build and returns the exit code. */
+int builder_main(void);
+
+/* Sends a message and takes ownership of it. A lost peer shows in the next builder_receive(). */
+void builder_send(int fd, json_t *message);
+void builder_send_error(int fd, const struct error *error);
+/* Waits for a message, which the caller owns. Returns NULL if it reports an error, or with
+ * ERROR_UNAVAILABLE and `errnum` EPIPE if the peer has closed the socket. */
+json_t *builder_receive(int fd, struct error *error);
+
+#endif

@@ -1,0 +1,193 @@
+#include "build/builder.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "build_internal.h"
+#include "model/encoding/json_field.h"
+#include "model/pod/build_pod.h"
+#include "os/file.h"
+#include "runtime/root.h"
+#include "sandbox.h"
+#include "tar/tarball.h"
+
+#define CONTEXT_DIR SANDBOX_DATA_DIR "/context"
+
+/* ---- Requests to the agent */
+
+static int resolve(void *context, const char *image, char ret_digest[static IMAGE_DIGEST_BYTES_MAX],
+                   struct error *error)
+{
+    const json_t *request = context;
+    struct image_reference ignored;
+    if (image_reference_parse(image, &ignored, error) < 0)
+        return -1;
+    builder_send(BUILDER_FD_CONTROL, json_pack("{s:s}", "resolve", image));
+    json_t *reply = builder_receive(BUILDER_FD_CONTROL, error);
+    if (json_object_get(reply, "pulling") != NULL) {
+        if (!json_is_true(json_object_get(request, "quiet")))
+            (void)dprintf(STDOUT_FILENO, "pulling %s\n", image);
+        json_decref(reply);
+        reply = builder_receive(BUILDER_FD_CONTROL, error);
+    }
+    if (reply == NULL)
+        return error_prefix(error, "%s", image);
+    (void)snprintf(ret_digest, IMAGE_DIGEST_BYTES_MAX, "%s", field_text(reply, "digest"));
+    json_decref(reply);
+    return 0;
+}
+
+static int load(void *context, int fd, struct error *error)
+{
+    char path[FD_PATH_BYTES_MAX];
+    (void)context;
+    if (linkat(AT_FDCWD, fd_path(fd, path), AT_FDCWD, SANDBOX_DATA_DIR "/" BUILDER_ARCHIVE,
+               AT_SYMLINK_FOLLOW) < 0)
+        return error_set_errno(error, errno, "cannot pass the image to the agent");
+    builder_send(BUILDER_FD_CONTROL, json_pack("{s:b}", "load", 1));
+    json_t *reply = builder_receive(BUILDER_FD_CONTROL, error);
+    json_decref(reply);
+    return reply != NULL ? 0 : -1;
+}
+
+/* ---- The client's input */
+
+static bool has_only_strings(json_t *object)
+{
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach(object, name, value) if (!json_is_string(value)) return false;
+    return json_is_object(object);
+}
+
+static json_t *read_request(struct error *error)
+{
+    char size[MODEL_BUILD_SIZE_CHARS + 1] = "";
+    json_t *request = NULL;
+    (void)fd_read_full(STDIN_FILENO, size, MODEL_BUILD_SIZE_CHARS);
+    size_t size_bytes = strtoul(size, NULL, 16);
+    if (size_bytes > 0 && size_bytes <= MODEL_BUILD_REQUEST_BYTES_MAX) {
+        char *text = mem_alloc(size_bytes, 1);
+        if (fd_read_full(STDIN_FILENO, text, size_bytes) == (ssize_t)size_bytes)
+            request = json_loadb(text, size_bytes, 0, NULL);
+        mem_free(text);
+    }
+    if (has_only_strings(json_object_get(request, "arguments")) &&
+        has_only_strings(json_object_get(request, "labels")) &&
+        has_only_strings(json_object_get(request, "secrets")))
+        return request;
+    json_decref(request);
+    (void)error_set(error, ERROR_INVALID, "the build request is malformed or too large");
+    return NULL;
+}
+
+static void warn(void *user, const char *text)
+{
+    (void)user;
+    (void)dprintf(STDOUT_FILENO, "build context: %s\n", text);
+}
+
+static int receive_context(struct error *error)
+{
+    const struct tarball_target target = {
+        .path = CONTEXT_DIR, .all_links = true, .all_mode_bits = true};
+    if (tarball_unpack(STDIN_FILENO, &target, &(struct tarball_notes){.warn = warn}, error) < 0)
+        return error_prefix(error, "cannot receive the build context");
+    return 0;
+}
+
+/* Adds the agent's proxy variables unless the client has set any. The downloads of ADD use the
+ * same values as RUN. */
+static void choose_proxies(json_t *arguments, const json_t *setup)
+{
+    const char *name = NULL;
+    json_t *value = NULL;
+    bool has_proxy = false;
+    json_object_foreach(arguments, name, value) has_proxy = has_proxy || scope_is_proxy(name);
+    if (!has_proxy)
+        (void)json_object_update(arguments, json_object_get(setup, "proxies"));
+    json_object_foreach(arguments, name, value) if (scope_is_proxy(name))(void)
+        setenv(name, json_text(value), 1);
+}
+
+/* ---- The build */
+
+/* Returns the elements of a JSON array as strings. Free the result with mem_free(). */
+static const char **strings_of(const json_t *array)
+{
+    const char **strings = MEM_NEW_ARRAY(const char *, json_array_size(array) + 1);
+    for (size_t i = 0; i < json_array_size(array); i++)
+        strings[i] = json_text(json_array_get(array, i));
+    return strings;
+}
+
+static int build(const json_t *setup, json_t *request, struct error *error)
+{
+    const json_t *tags = json_object_get(request, "tags");
+    const json_t *dropped = json_object_get(setup, "dropCapabilities");
+    const char **tag_names = strings_of(tags), **dropped_names = strings_of(dropped);
+    const char *target = field_text(request, "target");
+    struct buf cgroup = BUF_INIT;
+    buf_printf(&cgroup, "%s/steps", field_text(setup, "cgroup"));
+    choose_proxies(json_object_get(request, "arguments"), setup);
+    const struct build_options options = {
+        .context_dir = CONTEXT_DIR,
+        .dockerfile = field_text(request, "dockerfile"),
+        .ignore = field_text(request, "ignore"),
+        .directory = field_text(request, "directory"),
+        .file = field_text(request, "file"),
+        .target = target[0] != '\0' ? target : NULL,
+        .tags = tag_names,
+        .tags_count = json_array_size(tags),
+        .arguments = json_object_get(request, "arguments"),
+        .labels = json_object_get(request, "labels"),
+        .secrets = json_object_get(request, "secrets"),
+        .without_cache = json_is_true(json_object_get(request, "noCache")),
+        .quiet = json_is_true(json_object_get(request, "quiet")),
+        .namespace_name = field_text(setup, "namespace"),
+        .confinement = {.cgroup_parent = buf_text(&cgroup),
+                        .must_not_be_root = json_is_true(json_object_get(setup, "nonRoot")),
+                        .no_new_privs = json_is_true(json_object_get(setup, "noNewPrivileges")),
+                        .caps_drop = dropped_names,
+                        .caps_drop_count = json_array_size(dropped)},
+        .data_dir = SANDBOX_DATA_DIR,
+        .out = stdout,
+        .context = request,
+        .resolve = resolve,
+        .load = load,
+    };
+    int result = build_image(&options, error);
+    buf_fini(&cgroup);
+    mem_free(tag_names);
+    mem_free(dropped_names);
+    return result;
+}
+
+bool builder_wanted(int argc, char **argv)
+{
+    return argc == 2 && strcmp(argv[1], BUILDER_ROLE) == 0 &&
+           fcntl(BUILDER_FD_CONTROL, F_SETFD, FD_CLOEXEC) == 0;
+}
+
+int builder_main(void)
+{
+    struct error error = ERROR_INIT;
+    json_t *request = NULL;
+    (void)signal(SIGPIPE, SIG_IGN);
+    json_t *setup = builder_receive(BUILDER_FD_CONTROL, &error);
+    /* Nothing from the client is read before the process is confined. */
+    bool built = setup != NULL && builder_sandbox_enter(setup, &error) == 0 &&
+                 (request = read_request(&error)) != NULL && receive_context(&error) == 0 &&
+                 build(setup, request, &error) == 0;
+    (void)fflush(stdout);
+    if (!built)
+        builder_send_error(BUILDER_FD_CONTROL, &error);
+    json_decref(request);
+    json_decref(setup);
+    return built ? EXIT_SUCCESS : EXIT_FAILURE;
+}
