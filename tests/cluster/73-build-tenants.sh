@@ -1,0 +1,178 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2016 # Conditions are passed to expect_soon as strings.
+# Builds by the users of a namespace, from m6, which has no agent.
+# shellcheck source=tests/lib/kubectl.sh
+source "$SHOAL_ROOT/tests/lib/kubectl.sh"
+
+# _tenant CREDENTIAL ARGUMENT...: runs shoal as an unprivileged user.
+_tenant() {
+    machine_exec m6 setpriv --reuid=65534 --regid=65534 --clear-groups env "KUBECONFIG=$MACHINES_DIR/shared/$1.conf" shoal "${@:2}"
+}
+
+# _given_tenants NAMESPACE...: creates each with a credential of the same name, and an empty $context.
+_given_tenants() {
+    local name
+    for name in "$@"; do
+        machine_exec m1 shoal create namespace "$name"
+        kubeconfig_make "$name" --role edit --namespace "$name"
+    done
+    context=$MACHINES_DIR/shared/context
+    mkdir -p "$context"
+}
+
+# _build CREDENTIAL STEPS [OPTION...]: builds the steps on top of BusyBox.
+_build() {
+    printf 'FROM shoal.example/busybox:1\n%s\n' "$2" >"$context/Dockerfile"
+    _tenant "$1" image build "${@:3}" "$context"
+}
+
+_build_pods() { machine_exec m1 shoal get pods -A -l shoal.dev/build -o name 2>/dev/null; }
+_build_node() { machine_exec m1 shoal get pods -A -l shoal.dev/build -o 'jsonpath={.items[0].spec.nodeName}'; }
+_image_objects() { machine_exec m1 shoal get images.shoal.dev -o json | jq -r '.items[].image | select(startswith("namespaces."))'; }
+
+_remove_tenants() {
+    local name
+    for name in "$@"; do
+        machine_exec m1 shoal access revoke "$name"
+        machine_exec m1 shoal delete namespace "$name"
+    done
+    expect_soon 30 "the images are deleted with their namespaces" eval '[[ -z $(_image_objects) ]]'
+    remove_added_images
+}
+
+case_a_tenant_builds_an_image_that_only_its_namespace_uses() {
+    local context
+    given_cluster
+    _given_tenants red
+    echo hello >"$context/greeting"
+    echo greeting >"$context/ignored"
+    chmod 0 "$context/ignored" # Reading it would fail the build.
+    echo ignored >"$context/.dockerignore"
+    _build red $'COPY . /files/\nRUN nslookup kubernetes.default.svc.cluster.local' -t shoal.example/busybox:1
+    expect_equal "the image in its namespace" hello "$(_tenant red run shoal.example/busybox:1 cat /files/greeting)"
+    expect_fail 1 machine_exec m2 shoal run shoal.example/busybox:1 cat /files/greeting
+    expect_match "the list" '^shoal.example/busybox:1 ' "$(_tenant red image list --no-headers)"
+    _remove_tenants red
+}
+
+_attack_the_node() {
+    local port=8099 address
+    machine_spawn m1 loopback python3 -m http.server --bind 127.0.0.1 "$port"
+    machine_spawn m6 web python3 -m http.server --directory "$context" "$port"
+    address=http://$(machine_address m6):$port/Dockerfile
+    await 30 machine_exec m1 curl -sf -o /dev/null "http://127.0.0.1:$port"
+    await 30 machine_exec m1 curl -s -o /dev/null "$address"
+
+    _build red "ADD $address /added"$'\n'"RUN wget -qO- $address && ! wget -T 2 http://127.0.0.1:$port"
+    expect_fail 1 _build red 'RUN true' --network host
+    expect_match "the host's network" 'hostNetwork' "$output"
+    printf 'FROM shoal.example/busybox:1\nRUN wget -O /dev/null http://127.0.0.1:%s\n' "$port" >"$context/Dockerfile"
+    machine_exec m1 shoal image build --network host "$context"
+
+    ln -s /etc/machine-id "$context/absolute"
+    ln -s ../images/index.json "$context/relative"
+    expect_fail 1 _build red 'COPY absolute /'
+    expect_fail 1 _build red 'COPY relative /'
+    rm -- "$context/absolute" "$context/relative"
+    _build red 'RUN test ! -e /var/lib/shoal && test ! -e /data && ! mount -t tmpfs none /tmp'
+
+    machine_exec m1 shoal apply -n red -f - <<'YAML'
+{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: closed}, spec: {podSelector: {}, policyTypes: [Egress]}}
+YAML
+    expect_fail 1 _build red "RUN timeout 3 wget -O- $address"
+    expect_match "RUN under a policy" 'RUN: exit status' "$output"
+    expect_fail 1 _build red "ADD $address /blocked"
+    machine_exec m1 shoal delete -n red networkpolicy closed
+    machine_signal m1 loopback TERM
+    machine_signal m6 web TERM
+}
+
+_attack_the_limits() {
+    expect_fail 1 _build red 'RUN head -c 300000000 /dev/zero | tail' --memory 100Mi
+    expect_match "the memory limit" 'out of memory|memory limit' "$output"
+    expect_fail 1 _build red 'RUN head -c 30000000 /dev/zero >/big && sleep 300' --disk 10Mi
+    expect_match "the disk limit" 'evicted' "$output"
+
+    machine_exec m1 shoal apply -n red -f - <<'YAML'
+{apiVersion: v1, kind: ResourceQuota, metadata: {name: small}, spec: {hard: {limits.memory: 1Gi}}}
+YAML
+    expect_fail 1 _build red 'RUN true'
+    expect_match "the quota" 'exceeded quota.*--memory' "$output"
+    machine_exec m1 shoal apply -n red -f - <<'YAML'
+{apiVersion: v1, kind: LimitRange, metadata: {name: small}, spec: {limits: [{type: Container, default: {memory: 200Mi}}]}}
+YAML
+    _build red 'RUN true'
+
+    machine_exec m1 shoal label namespace red pod-security.kubernetes.io/enforce=restricted
+    expect_fail 1 _build red 'RUN echo root'
+    expect_match "RUN as root in a restricted namespace" 'runAsNonRoot|root' "$output"
+    _build red $'USER 1000\nRUN grep "CapBnd:.0*$" /proc/self/status && grep "NoNewPrivs:.1" /proc/self/status'
+    machine_exec m1 shoal label namespace red pod-security.kubernetes.io/enforce-
+
+    kubeconfig_make viewer --role view --namespace red
+    expect_fail 1 _build viewer 'RUN true'
+    expect_match "a viewer" 'forbidden' "$output"
+    machine_exec m1 shoal access revoke viewer
+}
+
+_attack_another_namespace() {
+    local stored digest name steps=$'RUN --mount=type=cache,target=/c ls /c && touch /c/private && echo $RANDOM$$ >/value'
+    _build red "$steps" -t web
+    expect_match "the namespace's own cache" 'cached' "$(_build red "$steps" -t web)"
+    digest=$(_tenant red image list -o json | jq -r '.items[0].manifest')
+    stored=namespaces.shoal.dev/red:${digest#sha256:}
+    _tenant red image save web | _tenant red image load -
+    output=$(_build blue "$steps")
+    [[ $output != *cached* && $(grep -c private <<<"$output") == 1 ]] || fail "another namespace's cache was used: $output"
+    for name in "$stored" "$digest" "m1:9/web@$digest"; do
+        expect_fail 1 _build blue "COPY --from=$name /value /"
+        expect_fail 1 _tenant blue image save "$name" -o /dev/null
+        expect_fail 125 _tenant blue run "$name" cat /value
+    done
+    expect_fail 1 _tenant blue image rm web
+    expect_fail 1 _tenant blue image rm shoal.example/busybox:1
+    expect_fail 1 _tenant blue image list -n red
+    _tenant blue image load - <"$SHOAL_CACHE/images/busybox-1.tar"
+    _tenant blue run shoal.example/busybox:1 true
+    _tenant blue image rm shoal.example/busybox:1
+    machine_exec m1 shoal run shoal.example/busybox:1 true
+    _tenant red run web cat /value
+}
+
+# _start_endless_build: sets `node` once its step is running.
+_start_endless_build() {
+    printf 'FROM shoal.example/busybox:1\nRUN sleep 7777\n' >"$context/Dockerfile"
+    machine_spawn m6 build env "KUBECONFIG=$MACHINES_DIR/shared/red.conf" shoal image build "$context"
+    expect_soon 60 "the step runs" eval 'node=$(_build_node) && machine_exec "$node" pgrep -fx "sleep 7777"'
+    node=$(_build_node)
+}
+
+_expect_no_build() {
+    expect_soon 90 "$1: the pod is deleted" eval '[[ -z $(_build_pods) ]]'
+    expect_soon 30 "$1: no process is left" eval '! machine_exec "$node" pgrep -f "^sleep 7777|^shoal builder"'
+    expect_soon 30 "$1: no files are left" eval '[[ -z $(machine_exec "$node" find /var/lib/shoal -name scratch) ]]'
+}
+
+_interrupt_builds() {
+    local node
+    _start_endless_build
+    machine_signal m6 build KILL
+    _expect_no_build "the client was killed"
+
+    _start_endless_build
+    machine_signal m6 build STOP # Only the restarted agent can delete the pod now.
+    machine_signal "$node" agent KILL
+    cluster_agent_start "$node"
+    _expect_no_build "the agent was killed"
+    machine_signal m6 build KILL
+}
+
+case_a_tenant_cannot_break_out_of_a_build() {
+    local context
+    given_disposable_cluster
+    _given_tenants red blue
+    _attack_the_node
+    _attack_the_limits
+    _attack_another_namespace
+    _interrupt_builds
+}
