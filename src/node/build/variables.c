@@ -131,25 +131,28 @@ bool secret_find(const struct build *build, const char *id, struct buf *contents
     return text != NULL;
 }
 
-/* Without a build argument, a step uses the node's setting, unless that contains credentials. */
-static const char *proxy_value(const struct build *build, const char *const names[static 2])
+/* A build argument overrides even ENV, as in BuildKit. Without one, the node's setting is the
+ * default, unless it contains credentials. */
+static void add_proxy(const struct build *build, const char *const names[static 2], json_t *env)
 {
-    for (size_t i = 2; i > 0; i--)
-        if (json_object_get(build->options->arguments, names[i - 1]) != NULL)
-            return json_text(json_object_get(build->options->arguments, names[i - 1]));
-    const char *value = getenv(names[0]) != NULL ? getenv(names[0]) : getenv(names[1]);
-    return value != NULL && strchr(value, '@') == NULL ? value : "";
+    json_t *argument = json_object_get(build->options->arguments, names[1]);
+    if (argument == NULL)
+        argument = json_object_get(build->options->arguments, names[0]);
+    const char *preset = getenv(names[0]) != NULL ? getenv(names[0]) : getenv(names[1]);
+    for (size_t i = 0; i < 2; i++) {
+        if (json_string_length(argument) > 0)
+            (void)json_object_set(env, names[i], argument);
+        else if (argument == NULL && preset != NULL && strchr(preset, '@') == NULL &&
+                 json_object_get(env, names[i]) == NULL)
+            (void)json_object_set_new(env, names[i], json_string(preset));
+    }
 }
 
 json_t *step_environment(const struct build *build, const struct step *step)
 {
-    json_t *env = json_object();
-    for (size_t i = 0; i < PROXIES_COUNT; i++) {
-        const char *value = proxy_value(build, proxies[i]);
-        for (size_t j = 0; j < 2 && value[0] != '\0'; j++)
-            (void)json_object_set_new(env, proxies[i][j], json_string(value));
-    }
-    (void)json_object_update(env, step->env);
+    json_t *env = json_copy(step->env);
+    for (size_t i = 0; i < PROXIES_COUNT; i++)
+        add_proxy(build, proxies[i], env);
     for (size_t i = 0; i < step->mounts_count; i++) {
         const struct step_mount *mount = &step->mounts[i];
         struct buf value = BUF_INIT;
