@@ -161,6 +161,7 @@ static int build_all(struct build *build, struct error *error)
             (void)send_archive(build, &ignored);
         return -1;
     }
+    print_saving(build);
     if (add_image(build, &build->stages[build->target], build->options->tags_count, id, error) <
             0 ||
         cache_other_stages(build, &kept_count, error) < 0 || send_archive(build, error) < 0)

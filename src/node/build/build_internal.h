@@ -310,6 +310,8 @@ void print_output(struct build *build, const void *text, size_t size_bytes);
 void print_warning(struct build *build, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void print_step_result(struct build *build, const char *what);
+/* Announces the last phase, which takes a while for a large image. */
+void print_saving(struct build *build);
 void print_built(const struct build *build, const char *id);
 
 /* Prefixes `error` with the instruction's location and verb. Returns -1. */

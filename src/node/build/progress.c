@@ -48,6 +48,12 @@ void print_warning(struct build *build, const char *format, ...)
     buf_fini(&text);
 }
 
+void print_saving(struct build *build)
+{
+    static const char text[] = "saving the image\n";
+    print_output(build, text, strlen(text));
+}
+
 void print_built(const struct build *build, const char *id)
 {
     const struct build_options *options = build->options;
