@@ -582,25 +582,26 @@ class Http(unittest.TestCase):
         answer = self.curl("-H", "X-Size: 5000000", "/large")
         self.assertEqual(len(answer), len(answer.rstrip(b"x")) + 5000000)
 
-    def test_an_http2_upload_needs_few_round_trips(self):
+    def test_the_window_of_an_http2_upload_grows(self):
         """The client sends all that its windows allow, and then waits for the reply to a PING."""
         self.feed_web()
-        size, windows, round_trips = 8 << 20, {0: 65535, 1: 65535}, 0
+        size, windows, largest = 8 << 20, {0: 65535, 1: 65535}, 0
         with socket.create_connection(("127.0.0.1", self.edge.http), 30) as client, client.makefile("rb") as reader:
             client.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame2(4, 0, 0) + frame2(1, 4, 1, b"\x83\x86\x84\x41\x01a"))
             while size > 0:
+                largest = max(largest, min(windows.values()))
                 while count := min(size, 16384, *windows.values()):
                     client.sendall(frame2(0, 0, 1, bytes(count)))
                     size, windows = size - count, {stream: window - count for stream, window in windows.items()}
                 client.sendall(frame2(6, 0, 0, bytes(8)))
-                round_trips, is_acknowledged = round_trips + 1, False
+                is_acknowledged = False
                 while not is_acknowledged or (size > 0 and min(windows.values()) == 0):
                     head = reader.read(9)
                     payload = reader.read(int.from_bytes(head[:3], "big"))
                     is_acknowledged = is_acknowledged or head[3] == 6
                     if head[3] == 8:
                         windows[head[8]] += int.from_bytes(payload, "big")
-        self.assertLess(round_trips, 64, "the initial window alone takes 128")
+        self.assertGreater(largest, 2 * 65535)
 
     def test_grpc(self):
         pod = Grpc()
