@@ -39,11 +39,14 @@ static const struct {
     const char *heading;
     const struct cli_command *commands[24];
 } groups[] = {
+    {"Compose projects", {
+        &command_up,
+        &command_down,
+        &command_convert}},
     {"Objects", {
         &command_apply,
         &command_diff,
         &command_plan,
-        &command_convert,
         &command_create,
         &command_expose,
         &command_get,

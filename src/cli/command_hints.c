@@ -11,6 +11,7 @@ static const struct {
     {"build", "`shoal image build -t NAME DIR` builds an image from a Dockerfile"},
     {"cat", "`shoal get KIND NAME -o yaml` shows an object"},
     {"cluster-info", "`shoal status` shows the cluster"},
+    {"compose", "`shoal up` and `shoal down` run a Compose project"},
     {"config", "`shoal kubeconfig` writes a kubeconfig; --server or $SHOAL_SERVER selects the "
                "agent for `shoal`"},
     {"images", "`shoal image list` lists images"},

@@ -21,20 +21,26 @@ static struct compose_strings values_of(const struct cli_arguments *arguments, c
     return (struct compose_strings){.items = storage, .count = count};
 }
 
-struct compose_project *convert_load_project(struct cli *cli, const struct cli_arguments *arguments)
+struct compose_options convert_options(struct cli *cli, const struct cli_arguments *arguments,
+                                       struct convert_storage *storage)
 {
-    const char *files[ARGUMENTS_GIVEN_MAX], *env_files[ARGUMENTS_GIVEN_MAX],
-        *profiles[ARGUMENTS_GIVEN_MAX];
-    return compose_project_load(&(struct compose_options){
-        .files = values_of(arguments, "filename", files),
-        .env_files = values_of(arguments, "env-file", env_files),
-        .profiles = values_of(arguments, "profile", profiles),
+    return (struct compose_options){
+        .files = values_of(arguments, "filename", storage->files),
+        .env_files = values_of(arguments, "env-file", storage->env_files),
+        .profiles = values_of(arguments, "profile", storage->profiles),
         .project_name = cli_value(arguments, "project-name"),
         .project_directory = cli_value(arguments, "project-directory"),
         .environment = cli->io.environment,
         .in = cli->io.in,
         .err = cli->io.err,
-    });
+    };
+}
+
+struct compose_project *convert_load_project(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct convert_storage storage;
+    const struct compose_options loading = convert_options(cli, arguments, &storage);
+    return compose_project_load(&loading);
 }
 
 static int print(struct cli *cli, const json_t *objects, struct error *error)

@@ -2,6 +2,7 @@
 #ifndef SHOAL_CLI_OBJECTS_CONVERT_H
 #define SHOAL_CLI_OBJECTS_CONVERT_H
 
+#include "arguments.h"
 #include "cli_internal.h"
 #include "compose/project.h"
 
@@ -20,6 +21,14 @@
      .help = "Name for labels and images (default: the file's `name` or directory)"}
 /* clang-format on */
 
+struct convert_storage {
+    const char *files[ARGUMENTS_GIVEN_MAX], *env_files[ARGUMENTS_GIVEN_MAX],
+        *profiles[ARGUMENTS_GIVEN_MAX];
+};
+
+/* Returns the values of those options. The result points into `storage`. */
+struct compose_options convert_options(struct cli *cli, const struct cli_arguments *arguments,
+                                       struct convert_storage *storage);
 /* Loads the project that those options select. Returns NULL after printing the errors. */
 struct compose_project *convert_load_project(struct cli *cli,
                                              const struct cli_arguments *arguments);

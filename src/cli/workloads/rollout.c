@@ -104,8 +104,15 @@ static bool waits_for(const json_t *workload, const char *title, struct buf *tex
     return true;
 }
 
-/* Fails if the rollout made no progress for progressDeadlineSeconds or was rolled back. */
-static int check_progress(const json_t *workload, const char *title, struct error *error)
+bool rollout_is_complete(const json_t *workload)
+{
+    struct buf text = BUF_INIT;
+    bool waits = waits_for(workload, "", &text);
+    buf_fini(&text);
+    return !waits;
+}
+
+int rollout_check_progress(const json_t *workload, const char *title, struct error *error)
 {
     const json_t *progressing =
         field_find(field_at(workload, "status.conditions"), "type", "Progressing");
@@ -127,7 +134,7 @@ int rollout_follow(struct cli *cli, struct client *client, const struct resource
         result =
             resource_get(client, resource->kind, namespace_name, resource->name, &workload, error);
         if (result == 0)
-            result = check_progress(workload, buf_text(&title), error);
+            result = rollout_check_progress(workload, buf_text(&title), error);
         bool again = result == 0 && waits_for(workload, buf_text(&title), &text);
         json_decref(workload);
         if (result == 0 && !again)

@@ -9,5 +9,9 @@
  * ERROR_TIMEOUT. Without `wait`, prints the status once. */
 int rollout_follow(struct cli *cli, struct client *client, const struct resource *resource,
                    const char *namespace_name, uint64_t timeout_ms, bool wait, struct error *error);
+/* Returns true if all of the workload's pods run its current template and are available. */
+bool rollout_is_complete(const json_t *workload);
+/* Fails if the rollout made no progress for progressDeadlineSeconds or was rolled back. */
+int rollout_check_progress(const json_t *workload, const char *title, struct error *error);
 
 #endif

@@ -1,0 +1,191 @@
+#include "project.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "model/encoding/json_field.h"
+#include "model/pod/identity.h"
+#include "model/units/timestamp.h"
+#include "output/output.h"
+
+/* The kinds that a project can have. Objects of other kinds are never deleted, whatever their
+ * labels. */
+static const enum model_kind kinds[] = {
+    MODEL_KIND_DEPLOYMENT, MODEL_KIND_DAEMONSET, MODEL_KIND_JOB,
+    MODEL_KIND_INGRESS,    MODEL_KIND_SERVICE,   MODEL_KIND_NETWORKPOLICY,
+    MODEL_KIND_CONFIGMAP,  MODEL_KIND_SECRET,    MODEL_KIND_PERSISTENTVOLUMECLAIM,
+};
+
+int project_init(struct project *project, struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    const char *timeout = cli_value(arguments, "timeout");
+    *project = (struct project){.cli = cli,
+                                .namespace_name = resource_namespace(arguments),
+                                .is_dry_run = cli_flag(arguments, "dry-run", false),
+                                .timeout = timeout != NULL ? timeout : "10m"};
+    return duration_parse(project->timeout, &project->timeout_ms, &error) < 0
+               ? cli_usage_error(cli, arguments, "--timeout: %s", error.message)
+               : CLI_OK;
+}
+
+const struct model_kind_info *project_kind(const json_t *object)
+{
+    return model_kind_find_api(field_text(object, "apiVersion"), field_text(object, "kind"));
+}
+
+const char *project_name(const json_t *object)
+{
+    return field_text(object, "metadata.name");
+}
+
+json_t *project_find(const json_t *objects, const json_t *object)
+{
+    for (size_t i = 0; i < json_array_size(objects); i++) {
+        json_t *other = json_array_get(objects, i);
+        if (strcmp(project_name(other), project_name(object)) == 0 &&
+            project_kind(other) == project_kind(object))
+            return other;
+    }
+    return NULL;
+}
+
+void project_print(const struct project *project, const json_t *object, const char *result)
+{
+    struct buf title = BUF_INIT, plain = BUF_INIT;
+    resource_title(project_kind(object), project_name(object), &title);
+    buf_printf(&title, " %s%s", result, project->is_dry_run ? " (dry run)" : "");
+    output_plain(&plain, buf_text(&title));
+    output_progress_end(project->cli);
+    cli_print(project->cli, buf_text(&plain));
+    (void)fflush(project->cli->io.out);
+    buf_fini(&title);
+    buf_fini(&plain);
+}
+
+/* ---- Listing */
+
+/* An object with an owner is not the project's: its controller has copied the label. */
+static void add_unowned(json_t *objects, const struct model_kind_info *kind, const json_t *items)
+{
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        json_t *item = json_array_get(items, i);
+        if (json_array_size(field_at(item, "metadata.ownerReferences")) == 0 &&
+            json_object_set_new(item, "apiVersion", json_string(kind->api_version)) == 0 &&
+            json_object_set_new(item, "kind", json_string(kind->name)) == 0)
+            (void)json_array_append(objects, item);
+    }
+}
+
+int project_list(const struct project *project, json_t **ret_objects, struct error *error)
+{
+    struct buf query = BUF_INIT;
+    int result = 0;
+    buf_append_text(&query, "labelSelector=");
+    resource_escape(&query, COMPOSE_LABEL_PROJECT "=");
+    resource_escape(&query, project->compose->label);
+    buf_append_byte(&query, '&');
+    *ret_objects = json_array();
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]) && result == 0; i++) {
+        const struct model_kind_info *kind = model_kind_info(kinds[i]);
+        json_t *items = NULL;
+        result = resource_select(project->client, kind, project->namespace_name, buf_text(&query),
+                                 &items, error);
+        add_unowned(*ret_objects, kind, items);
+        json_decref(items);
+    }
+    buf_fini(&query);
+    return result;
+}
+
+int project_list_pods(const struct project *project, json_t **ret_pods, struct error *error)
+{
+    return resource_list(project->client, model_kind_info(MODEL_KIND_POD), project->namespace_name,
+                         ret_pods, error);
+}
+
+/* ---- Deleting */
+
+bool project_is_running_kind(const struct model_kind_info *kind)
+{
+    return model_kind_is_workload(kind) || kind->routes_to_pods;
+}
+
+bool project_is_supporting_kind(const struct model_kind_info *kind)
+{
+    return !project_is_running_kind(kind) && !kind->owns_volume_data;
+}
+
+static int delete_object(const struct project *project, const json_t *object, struct error *error)
+{
+    struct buf path = BUF_INIT;
+    json_t *options = json_pack("{s:s, s:{s:s}}", "propagationPolicy", "Background",
+                                "preconditions", "uid", field_text(object, "metadata.uid"));
+    char *body = json_dumps(options, JSON_COMPACT);
+    resource_path(project_kind(object), project->namespace_name, project_name(object), &path);
+    const struct client_request request = {
+        .method = "DELETE",
+        .path = buf_text(&path),
+        .content_type = "application/json",
+        .body = {(const uint8_t *)body, body != NULL ? strlen(body) : 0}};
+    int result = project->is_dry_run ? 0 : client_call(project->client, &request, NULL, error);
+    if (result < 0 && error->code == ERROR_NOT_FOUND)
+        result = 0;
+    if (result == 0)
+        project_print(project, object, "deleted");
+    free(body);
+    json_decref(options);
+    buf_fini(&path);
+    return result;
+}
+
+static const json_t *find_pod_of(const json_t *pods, const json_t *workloads)
+{
+    for (size_t i = 0; i < json_array_size(pods); i++)
+        for (size_t k = 0; k < json_array_size(workloads); k++)
+            if (model_pod_belongs_to(json_array_get(pods, i),
+                                     field_text(json_array_get(workloads, k), "metadata.uid")))
+                return json_array_get(pods, i);
+    return NULL;
+}
+
+static int await_pods(const struct project *project, const json_t *workloads, struct error *error)
+{
+    uint64_t until_ms = client_now_ms(project->client) + project->timeout_ms;
+    int result = 0;
+    for (bool is_left = true; is_left && result == 0;) {
+        json_t *pods = NULL;
+        result = project_list_pods(project, &pods, error);
+        const json_t *pod = find_pod_of(pods, workloads);
+        is_left = pod != NULL;
+        if (is_left && client_now_ms(project->client) >= until_ms) {
+            result = error_set(error, ERROR_TIMEOUT, "pod %s is still terminating after %s",
+                               project_name(pod), project->timeout);
+        } else if (is_left) {
+            output_progress(project->cli, "waiting for pods to terminate");
+            client_sleep(project->client, PROJECT_POLL_MS);
+        }
+        json_decref(pods);
+    }
+    output_progress_end(project->cli);
+    return result;
+}
+
+int project_delete(const struct project *project, const json_t *objects,
+                   bool (*is_chosen)(const struct model_kind_info *kind), struct error *error)
+{
+    json_t *workloads = json_array();
+    int result = 0;
+    for (size_t i = 0; i < json_array_size(objects) && result == 0; i++) {
+        json_t *object = json_array_get(objects, i);
+        if (!is_chosen(project_kind(object)))
+            continue;
+        result = delete_object(project, object, error);
+        if (model_kind_is_workload(project_kind(object)) && !project->is_dry_run)
+            (void)json_array_append(workloads, object);
+    }
+    if (result == 0 && json_array_size(workloads) > 0)
+        result = await_pods(project, workloads, error);
+    json_decref(workloads);
+    return result;
+}

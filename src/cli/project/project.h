@@ -1,0 +1,46 @@
+/* A Compose project in a namespace: what `shoal up` and `shoal down` share (docs/adr/0092). The
+ * cluster keeps no record of a project other than the label COMPOSE_LABEL_PROJECT. */
+#ifndef SHOAL_CLI_PROJECT_H
+#define SHOAL_CLI_PROJECT_H
+
+#include "client/resource.h"
+#include "compose/project.h"
+
+#define PROJECT_POLL_MS 250
+
+struct project {
+    struct cli *cli;
+    struct client *client;
+    struct compose_project *compose;
+    const char *namespace_name;
+    bool is_dry_run;
+    const char *timeout; /* As the user wrote it. */
+    uint64_t timeout_ms;
+};
+
+/* Parses --timeout, --dry-run and --namespace. Returns an exit code. */
+int project_init(struct project *project, struct cli *cli, const struct cli_arguments *arguments);
+
+/* `object` is a manifest, or an object from project_list(). */
+const struct model_kind_info *project_kind(const json_t *object);
+const char *project_name(const json_t *object);
+/* Returns the element of `objects` with the kind and name of `object`, or NULL. */
+json_t *project_find(const json_t *objects, const json_t *object);
+/* Prints a line such as "deployment.apps/web RESULT". */
+void project_print(const struct project *project, const json_t *object, const char *result);
+
+/* Gets a new array of the project's objects in the cluster, workloads first. */
+int project_list(const struct project *project, json_t **ret_objects, struct error *error);
+/* Gets a new array of the namespace's pods. */
+int project_list_pods(const struct project *project, json_t **ret_pods, struct error *error);
+
+/* Deletes those objects from project_list() that `is_chosen`, and waits until their pods are gone.
+ * An object that was replaced since it was listed is not deleted. */
+int project_delete(const struct project *project, const json_t *objects,
+                   bool (*is_chosen)(const struct model_kind_info *kind), struct error *error);
+/* Chooses workloads, and the Services that hold their ports. */
+bool project_is_running_kind(const struct model_kind_info *kind);
+/* Chooses everything else, except volumes. */
+bool project_is_supporting_kind(const struct model_kind_info *kind);
+
+#endif

@@ -1,0 +1,192 @@
+/* shoal up: builds, applies and prunes a Compose project, and waits until it is ready. */
+#include "up.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "objects/convert.h"
+#include "output/output.h"
+
+static const struct cli_option options[] = {
+    CONVERT_PROJECT_OPTIONS,
+    CLI_OPTION_NAMESPACE,
+    {.name = "build", .help = "Build images, reusing unchanged steps (default: true)"},
+    {.name = "no-build", .help = "Keep the images that the services run now"},
+    {.name = "quiet-build", .help = "Do not print the progress of builds"},
+    {.name = "no-deps", .help = "Do not include the dependencies of the named services"},
+    {.name = "force-recreate", .help = "Replace the pods even if nothing has changed"},
+    {.name = "remove-orphans",
+     .help = "Delete what is no longer in the file, except volumes (default: true)"},
+    {.name = "wait", .help = "Wait until all services are ready (default: true)"},
+    {.name = "timeout", .value = "DURATION", .help = "Time to wait (default: 10m)"},
+    {.name = "detach",
+     .letter = 'd',
+     .help = "Accepted for compatibility: logs are never attached"},
+    {.name = "dry-run", .help = "Show what would change, without building images"},
+    {.name = NULL},
+};
+
+/* ---- Selecting services */
+
+static int select_named(struct up *up, const char *name, struct error *error)
+{
+    for (size_t i = 0; i < up->services_count; i++)
+        if (strcmp(up->services[i].compose->name, name) == 0) {
+            up->services[i].stage = UP_WAITING;
+            return 0;
+        }
+    return error_set(error, ERROR_NOT_FOUND,
+                     "project %s has no active service %s; if it has a profile, add --profile",
+                     up->project.compose->name, name);
+}
+
+static int select_services(struct up *up, struct error *error)
+{
+    size_t names_count = cli_operands_count(up->arguments);
+    up->services_count = up->project.compose->services_count;
+    up->services = MEM_NEW_ARRAY(struct up_service, up->services_count + 1);
+    for (size_t i = 0; i < up->services_count; i++)
+        up->services[i] = (struct up_service){.compose = &up->project.compose->services[i],
+                                              .stage = names_count > 0 ? UP_SKIPPED : UP_WAITING,
+                                              .old_pods = json_object()};
+    for (size_t i = 0; i < names_count; i++)
+        if (select_named(up, cli_operand(up->arguments, i), error) < 0)
+            return -1;
+    /* Backward, because dependencies come first. */
+    for (size_t i = up->services_count; i-- > 0;) {
+        const struct compose_service *service = up->services[i].compose;
+        for (size_t k = 0; k < service->dependencies_count; k++) {
+            struct up_service *other = &up->services[service->dependencies[k].service];
+            other->must_complete |= service->dependencies[k].condition == COMPOSE_COMPLETED;
+            if (up->services[i].stage != UP_SKIPPED && !cli_flag(up->arguments, "no-deps", false))
+                other->stage = UP_WAITING;
+        }
+    }
+    return 0;
+}
+
+/* ---- Pruning */
+
+static void drop_listed(json_t *objects, const json_t *manifests)
+{
+    for (size_t i = json_array_size(objects); i-- > 0;)
+        if (project_find(manifests, json_array_get(objects, i)) != NULL)
+            (void)json_array_remove(objects, i);
+}
+
+/* As in Compose, a service whose profile is inactive is not an orphan. */
+static void drop_inactive(const struct up *up, json_t *orphans)
+{
+    static const char *const all[] = {"*"};
+    struct convert_storage storage;
+    struct compose_options loading = convert_options(up->project.cli, up->arguments, &storage);
+    char *notes = NULL;
+    size_t notes_bytes = 0;
+    loading.profiles = (struct compose_strings){.items = all, .count = 1};
+    loading.err = open_memstream(&notes, &notes_bytes);
+    struct compose_project *whole = loading.err != NULL ? compose_project_load(&loading) : NULL;
+    if (whole != NULL && compose_project_convert(whole) == 0) {
+        drop_listed(orphans, whole->objects);
+    } else {
+        output_warning(up->project.cli, "nothing is pruned: the project cannot be loaded with all "
+                                        "of its profiles, or was read from stdin");
+        (void)json_array_clear(orphans);
+    }
+    compose_project_free(whole);
+    if (loading.err != NULL)
+        (void)fclose(loading.err);
+    free(notes);
+}
+
+/* Gets a new array of the project's objects that are no longer in its files. */
+static int find_orphans(const struct up *up, json_t **ret_orphans, struct error *error)
+{
+    if (cli_operands_count(up->arguments) > 0 || !cli_flag(up->arguments, "remove-orphans", true))
+        return 0;
+    if (project_list(&up->project, ret_orphans, error) < 0)
+        return -1;
+    drop_listed(*ret_orphans, up->project.compose->objects);
+    if (json_array_size(*ret_orphans) > 0)
+        drop_inactive(up, *ret_orphans);
+    return 0;
+}
+
+static void print_unused_volumes(const struct up *up, const json_t *orphans)
+{
+    for (size_t i = 0; i < json_array_size(orphans); i++)
+        if (project_kind(json_array_get(orphans, i))->owns_volume_data)
+            project_print(&up->project, json_array_get(orphans, i),
+                          "kept, although no service uses it");
+}
+
+/* ---- The command */
+
+/* Orphaned workloads stop first, because a renamed service may take over their volumes and ports.
+ * Orphaned configuration goes last, because old pods use it until they are replaced. */
+static int deploy(struct up *up, struct error *error)
+{
+    const struct project *project = &up->project;
+    json_t *orphans = NULL;
+    bool has_failed = up_validate(up, error) < 0 || up_build(up, error) < 0 ||
+                      find_orphans(up, &orphans, error) < 0 ||
+                      project_delete(project, orphans, project_is_running_kind, error) < 0 ||
+                      up_apply_supporting(up, error) < 0 || up_start(up, error) < 0 ||
+                      project_delete(project, orphans, project_is_supporting_kind, error) < 0;
+    if (!has_failed)
+        print_unused_volumes(up, orphans);
+    json_decref(orphans);
+    return has_failed ? -1 : project->is_dry_run ? 0 : up_print_urls(up, error);
+}
+
+static void up_fini(struct up *up)
+{
+    for (size_t i = 0; i < up->services_count; i++) {
+        json_decref(up->services[i].live);
+        json_decref(up->services[i].old_pods);
+        buf_fini(&up->services[i].problem);
+        buf_fini(&up->services[i].crashed_pod);
+    }
+    mem_free(up->services);
+    json_decref(up->warnings);
+    compose_project_free(up->project.compose);
+}
+
+static int run_up(struct cli *cli, const struct cli_arguments *arguments)
+{
+    struct error error = ERROR_INIT;
+    struct up up = {.arguments = arguments};
+    if (cli_flag(arguments, "build", false) && cli_flag(arguments, "no-build", false))
+        return cli_usage_error(cli, arguments, "--build and --no-build exclude each other");
+    int code = project_init(&up.project, cli, arguments);
+    if (code != CLI_OK)
+        return code;
+    up.warnings = json_object();
+    up.project.compose = convert_load_project(cli, arguments);
+    if (up.project.compose == NULL || compose_project_convert(up.project.compose) < 0)
+        code = CLI_FAILURE;
+    else if (select_services(&up, &error) < 0 ||
+             cli_connect(cli, arguments, &up.project.client, &error) < 0 || deploy(&up, &error) < 0)
+        code = cli_fail(cli, &error);
+    up_fini(&up);
+    return code;
+}
+
+const struct cli_command command_up = {
+    .name = "up",
+    .synopsis = "[SERVICE...]",
+    .summary = "Build and start the services of a Compose project",
+    .description =
+        "Validates the whole project, builds its images, and starts its services in the order of\n"
+        "depends_on. Then waits until they are ready, and prints their URLs. Only services that\n"
+        "have changed are restarted. Services that are no longer in the file are deleted, unless\n"
+        "you name services. Volumes are never deleted.",
+    .examples = "shoal up\n"
+                "shoal up web            # only this service and its dependencies\n"
+                "shoal up -f compose.yaml -f production.yaml -n shop\n"
+                "shoal up --dry-run",
+    .options = options,
+    .operands = CLI_OPERANDS_OTHER,
+    .remote = true,
+    .run = run_up,
+};

@@ -1,0 +1,227 @@
+/* Validates and applies the objects of a project. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/patch.h"
+#include "model/encoding/json_field.h"
+#include "objects/apply.h"
+#include "output/output.h"
+#include "up.h"
+
+#define QUERY         "?fieldManager=shoal&fieldValidation=Strict&force=true"
+#define RESULT_BYTES  sizeof(((struct client_response *)NULL)->result)
+#define LABEL_PART_OF "app.kubernetes.io/part-of"
+
+static const char *label_of(const json_t *object, const char *key)
+{
+    return json_string_value(json_object_get(field_at(object, "metadata.labels"), key));
+}
+
+static int prefix_title(const json_t *object, struct error *error)
+{
+    struct buf title = BUF_INIT;
+    resource_title(project_kind(object), project_name(object), &title);
+    (void)error_prefix(error, "%s", buf_text(&title));
+    buf_fini(&title);
+    return -1;
+}
+
+static void print_warnings(const struct up *up, const struct client_response *response)
+{
+    for (size_t i = 0; i < response->warnings_count; i++)
+        if (json_object_get(up->warnings, response->warnings[i]) == NULL) {
+            (void)json_object_set_new(up->warnings, response->warnings[i], json_true());
+            output_warning(up->project.cli, response->warnings[i]);
+        }
+}
+
+struct applied {
+    json_t *object;            /* A new reference to the result. */
+    char result[RESULT_BYTES]; /* "created", "configured" or "unchanged". */
+};
+
+static int apply(const struct up *up, json_t *manifest, bool is_dry_run,
+                 struct applied *ret_applied, struct error *error)
+{
+    struct manifest_object item = {.object = {.source = manifest}};
+    struct client_response response;
+    *ret_applied = (struct applied){.object = NULL};
+    if (!model_key_set(&item.object.key, project_kind(manifest)->kind, up->project.namespace_name,
+                       project_name(manifest)))
+        return error_set(error, ERROR_INVALID, "the name or the namespace is invalid");
+    if (apply_request(up->project.client, &item, is_dry_run ? QUERY "&dryRun=All" : QUERY,
+                      &response, error) < 0)
+        return -1;
+    print_warnings(up, &response);
+    int result = client_response_check(&response, error);
+    if (result == 0)
+        ret_applied->object =
+            json_loadb(buf_text(&response.body), response.body.size_bytes, 0, NULL);
+    (void)snprintf(ret_applied->result, RESULT_BYTES, "%s",
+                   response.result[0] != '\0' ? response.result : "configured");
+    client_response_fini(&response);
+    return result;
+}
+
+/* Returns the service whose workload is `manifest`, or whose workload's name is in its label. */
+static struct up_service *service_of(const struct up *up, const json_t *manifest)
+{
+    const char *app = label_of(manifest, "app");
+    for (size_t i = 0; i < up->services_count; i++) {
+        const json_t *workload = up->services[i].compose->workload;
+        if (workload == manifest || (app != NULL && strcmp(app, project_name(workload)) == 0))
+            return &up->services[i];
+    }
+    return NULL;
+}
+
+static bool is_selected(const struct up *up, const json_t *manifest)
+{
+    const struct up_service *service = service_of(up, manifest);
+    return service == NULL || service->stage != UP_SKIPPED;
+}
+
+/* ---- Validation */
+
+/* Release 0.1 converted projects with only the part-of label. */
+static int check_owner(const struct project *project, const json_t *live, struct error *error)
+{
+    const char *owner = label_of(live, COMPOSE_LABEL_PROJECT);
+    if (owner == NULL)
+        owner = label_of(live, LABEL_PART_OF);
+    if (owner != NULL && strcmp(owner, project->compose->label) == 0)
+        return 0;
+    return error_set(error, ERROR_EXISTS,
+                     "it exists in namespace %s and belongs to %s%s; rename it in the Compose "
+                     "file, or choose another namespace with --namespace",
+                     project->namespace_name, owner != NULL ? "project " : "no project",
+                     owner != NULL ? owner : "");
+}
+
+/* A Job is replaced instead of updated, so it is validated as a new object. */
+static int try_manifest(const struct up *up, json_t *manifest, bool exists, struct error *error)
+{
+    struct applied applied;
+    json_t *tried = json_deep_copy(manifest);
+    if (exists && project_kind(manifest)->runs_to_completion)
+        (void)json_object_set_new(json_object_get(tried, "metadata"), "name",
+                                  json_sprintf("%.50s-dry-run", project_name(manifest)));
+    int result = apply(up, tried, true, &applied, error);
+    json_decref(applied.object);
+    json_decref(tried);
+    return result;
+}
+
+static int validate(struct up *up, json_t *manifest, struct error *error)
+{
+    const struct project *project = &up->project;
+    struct up_service *service = service_of(up, manifest);
+    json_t *live = NULL;
+    if (resource_get(project->client, project_kind(manifest), project->namespace_name,
+                     project_name(manifest), &live, error) < 0 &&
+        error->code != ERROR_NOT_FOUND)
+        return -1;
+    int result = live != NULL ? check_owner(project, live, error) : 0;
+    if (result == 0)
+        result = try_manifest(up, manifest, live != NULL, error);
+    if (service != NULL && service->compose->workload == manifest)
+        service->live = json_incref(live);
+    json_decref(live);
+    return result < 0 ? prefix_title(manifest, error) : 0;
+}
+
+int up_validate(struct up *up, struct error *error)
+{
+    const json_t *manifests = up->project.compose->objects;
+    for (size_t i = 0; i < json_array_size(manifests); i++) {
+        json_t *manifest = json_array_get(manifests, i);
+        if (is_selected(up, manifest) && validate(up, manifest, error) < 0)
+            return error_prefix(error, "nothing was changed");
+    }
+    return 0;
+}
+
+/* ---- Applying */
+
+int up_apply_supporting(struct up *up, struct error *error)
+{
+    const json_t *manifests = up->project.compose->objects;
+    for (size_t i = 0; i < json_array_size(manifests); i++) {
+        json_t *manifest = json_array_get(manifests, i);
+        struct applied applied;
+        if (model_kind_is_workload(project_kind(manifest)) || !is_selected(up, manifest))
+            continue;
+        if (apply(up, manifest, up->project.is_dry_run, &applied, error) < 0)
+            return prefix_title(manifest, error);
+        if (strcmp(applied.result, "unchanged") != 0)
+            project_print(&up->project, manifest, applied.result);
+        json_decref(applied.object);
+    }
+    return 0;
+}
+
+/* Returns true if the Job has failed, or if applying would change it. */
+static bool must_run_again(const struct up *up, const struct up_service *service)
+{
+    struct error error = ERROR_INIT;
+    struct applied applied;
+    if (strcmp(field_condition(service->live, "Failed"), "True") == 0)
+        return true;
+    bool is_changed = apply(up, service->compose->workload, true, &applied, &error) < 0
+                          ? error.code == ERROR_INVALID
+                          : strcmp(applied.result, "unchanged") != 0;
+    json_decref(applied.object);
+    return is_changed;
+}
+
+static int delete_job(const struct up *up, struct up_service *service, struct error *error)
+{
+    json_t *jobs = json_pack("[o]", service->live);
+    service->live = NULL;
+    int result = project_delete(&up->project, jobs, project_is_running_kind, error);
+    json_decref(jobs);
+    return result;
+}
+
+/* Sets the annotation of `rollout restart`. Later applies keep it, since its manager differs. */
+static int restart(const struct project *project, struct applied *applied, struct error *error)
+{
+    struct buf path = BUF_INIT, body = BUF_INIT;
+    resource_path(project_kind(applied->object), project->namespace_name,
+                  project_name(applied->object), &path);
+    buf_printf(&body,
+               "{\"spec\":{\"template\":{\"metadata\":{\"annotations\":{"
+               "\"kubectl.kubernetes.io/restartedAt\":\"%llu\"}}}}}",
+               (unsigned long long)project->cli->io.now_wall_ms());
+    const struct client_request request = {.method = "PATCH",
+                                           .path = buf_text(&path),
+                                           .content_type = PATCH_MERGE,
+                                           .body = {body.data, body.size_bytes}};
+    int result = project->is_dry_run ? 0 : client_call(project->client, &request, NULL, error);
+    (void)snprintf(applied->result, RESULT_BYTES, "restarted");
+    buf_fini(&path);
+    buf_fini(&body);
+    return result;
+}
+
+int up_apply_service(struct up *up, struct up_service *service, bool restarts, struct error *error)
+{
+    const struct project *project = &up->project;
+    json_t *manifest = service->compose->workload;
+    struct applied applied = {.result = "created"};
+    bool runs_again = service->live != NULL && project_kind(manifest)->runs_to_completion &&
+                      (restarts || must_run_again(up, service));
+    int result = runs_again ? delete_job(up, service, error) : 0;
+    if (result == 0 && !(runs_again && project->is_dry_run))
+        result = apply(up, manifest, project->is_dry_run, &applied, error);
+    service->is_replaced = !json_equal(field_at(service->live, "spec.template"),
+                                       field_at(applied.object, "spec.template"));
+    if (result == 0 && restarts && !service->is_replaced) {
+        service->is_replaced = true;
+        result = restart(project, &applied, error);
+    }
+    if (result == 0)
+        project_print(project, manifest, applied.result);
+    json_decref(applied.object);
+    return result < 0 ? prefix_title(manifest, error) : 0;
+}

@@ -1,0 +1,155 @@
+/* Builds the images of a project. */
+#include <errno.h>
+#include <string.h>
+#include <sys/mman.h>
+
+#include "base/base64.h"
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "images/images_build.h"
+#include "model/encoding/json_field.h"
+#include "os/file.h"
+#include "up.h"
+
+/* Owns what a `struct build_request` borrows. */
+struct inputs {
+    json_t *strings;
+    const char **pointers; /* The request's lists are consecutive parts of this array. */
+    size_t pointers_count;
+    int *fds; /* Files in memory, so that secrets never reach the disk. */
+    size_t fds_count;
+};
+
+/* Takes ownership of `string`. */
+static const char *keep(struct inputs *inputs, json_t *string)
+{
+    (void)json_array_append_new(inputs->strings, string);
+    return json_text(string);
+}
+
+/* Returns the path of a new file with these contents, or NULL. */
+static const char *keep_file(struct inputs *inputs, const void *data, size_t size_bytes,
+                             struct error *error)
+{
+    int fd = memfd_create("build-input", MFD_CLOEXEC);
+    inputs->fds[inputs->fds_count++] = fd;
+    if (fd >= 0 && fd_write_all(fd, data, size_bytes) == 0)
+        return keep(inputs, json_sprintf("/proc/self/fd/%d", fd));
+    (void)error_set_errno(error, errno, "cannot create a temporary file");
+    return NULL;
+}
+
+static const char *const *keep_pairs(struct inputs *inputs, json_t *map)
+{
+    const char *const *first = inputs->pointers + inputs->pointers_count;
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach(map, name, value)
+    {
+        inputs->pointers[inputs->pointers_count++] =
+            keep(inputs, json_sprintf("%s=%s", name, json_text(value)));
+    }
+    return first;
+}
+
+static int keep_secrets(struct inputs *inputs, json_t *secrets, struct error *error)
+{
+    const char *id = NULL;
+    json_t *encoded = NULL;
+    json_object_foreach(secrets, id, encoded)
+    {
+        struct buf contents = BUF_INIT;
+        base64_decode(json_text(encoded), &contents);
+        const char *path = keep_file(inputs, contents.data, contents.size_bytes, error);
+        buf_fini(&contents);
+        if (path == NULL)
+            return -1;
+        inputs->pointers[inputs->pointers_count++] =
+            keep(inputs, json_sprintf("id=%s,src=%s", id, path));
+    }
+    return 0;
+}
+
+static int fill_request(const struct compose_build *build, struct inputs *inputs,
+                        struct build_request *request, struct error *error)
+{
+    request->tags = inputs->pointers;
+    for (size_t i = 0; i < request->tags_count; i++)
+        inputs->pointers[inputs->pointers_count++] = json_text(json_array_get(build->tags, i));
+    request->arguments = keep_pairs(inputs, build->args);
+    request->labels = keep_pairs(inputs, build->labels);
+    request->secrets = inputs->pointers + inputs->pointers_count;
+    if (keep_secrets(inputs, build->secrets, error) < 0)
+        return -1;
+    if (build->dockerfile_inline == NULL)
+        return 0;
+    request->file =
+        keep_file(inputs, build->dockerfile_inline, strlen(build->dockerfile_inline), error);
+    return request->file != NULL ? 0 : -1;
+}
+
+static int build_image(struct up *up, const struct compose_build *build, struct buf *ret_reference,
+                       struct error *error)
+{
+    struct project *project = &up->project;
+    struct build_request request = {
+        .namespace_name = project->namespace_name,
+        .directory = build->context,
+        .file = build->dockerfile,
+        .target = build->target,
+        .tags_count = json_array_size(build->tags),
+        .arguments_count = json_object_size(build->args),
+        .labels_count = json_object_size(build->labels),
+        .secrets_count = json_object_size(build->secrets),
+        .no_cache = build->no_cache,
+        .quiet = cli_flag(up->arguments, "quiet-build", false),
+    };
+    struct inputs inputs = {
+        .strings = json_array(),
+        .pointers = MEM_NEW_ARRAY(const char *, request.tags_count + request.arguments_count +
+                                                    request.labels_count + request.secrets_count),
+        .fds = MEM_NEW_ARRAY(int, request.secrets_count + 1)};
+    bool has_failed =
+        fill_request(build, &inputs, &request, error) < 0 ||
+        cli_build_image(project->cli, up->arguments, &request, ret_reference, error) < 0 ||
+        cli_connect(project->cli, up->arguments, &project->client, error) < 0;
+    for (size_t i = 0; i < inputs.fds_count; i++)
+        fd_close(inputs.fds[i]);
+    mem_free(inputs.fds);
+    mem_free(inputs.pointers);
+    json_decref(inputs.strings);
+    return has_failed ? -1 : 0;
+}
+
+/* Keeps the image that the service runs now, so that skipping the build does not restart it. */
+static void keep_image(const struct up_service *service)
+{
+    const json_t *containers = field_at(service->live, "spec.template.spec.containers");
+    const char *image = field_text(json_array_get(containers, 0), "image");
+    if (image[0] != '\0')
+        compose_service_set_image(service->compose, image);
+}
+
+int up_build(struct up *up, struct error *error)
+{
+    bool builds = cli_flag(up->arguments, "build", true) &&
+                  !cli_flag(up->arguments, "no-build", false) && !up->project.is_dry_run;
+    for (size_t i = 0; i < up->services_count; i++) {
+        const struct up_service *service = &up->services[i];
+        struct buf reference = BUF_INIT;
+        if (service->stage == UP_SKIPPED || service->compose->build == NULL)
+            continue;
+        if (!builds) {
+            keep_image(service);
+            continue;
+        }
+        (void)fprintf(up->project.cli->io.out, "Building %s\n", service->compose->name);
+        int result = build_image(up, service->compose->build, &reference, error);
+        if (result == 0)
+            compose_service_set_image(service->compose, buf_text(&reference));
+        buf_fini(&reference);
+        if (result < 0)
+            return error_prefix(error, "cannot build %s", service->compose->name);
+    }
+    return 0;
+}

@@ -1,0 +1,219 @@
+/* Decides whether a service is ready, and explains why it is not. */
+#include <string.h>
+
+#include "model/encoding/json_field.h"
+#include "model/pod/identity.h"
+#include "model/pod/status.h"
+#include "output/output.h"
+#include "up.h"
+#include "workloads/rollout.h"
+
+/* A container without a health check is ready as soon as it runs, even if it is about to exit. */
+#define SETTLE_MS 2000
+/* A pod that gets further only for a moment between two failures has not recovered. */
+#define RECOVERY_MS 10000
+#define LOG_QUERY   "/log?tailLines=10&limitBytes=8192"
+
+/* The state of the pods of a service, without those that are being replaced. */
+struct census {
+    size_t count, started_count, healthy_count;
+    bool has_terminating;
+    int64_t restarts_count;
+    const json_t *troubled; /* A pod that has a problem, or NULL. */
+    struct pod_state troubled_state;
+};
+
+static const json_t *first_container(const json_t *pod)
+{
+    return json_array_get(field_at(pod, "status.containerStatuses"), 0);
+}
+
+static void count_pod(const struct up *up, const json_t *pod, struct census *census)
+{
+    struct pod_state state;
+    pod_state_of(pod, up->project.cli->io.now_wall_ms(), &state);
+    census->count++;
+    census->healthy_count += state.healthy;
+    census->started_count +=
+        state.done || state.restarts > 0 || field_at(first_container(pod), "state.running") != NULL;
+    census->restarts_count += state.restarts;
+    if (state.tone == TONE_BAD || field_text(pod, "spec.nodeName")[0] == '\0') {
+        census->troubled = pod;
+        census->troubled_state = state;
+    }
+}
+
+static struct census take_census(const struct up *up, const struct up_service *service,
+                                 const json_t *pods)
+{
+    struct census census = {.count = 0};
+    for (size_t i = 0; i < json_array_size(pods); i++) {
+        const json_t *pod = json_array_get(pods, i);
+        if (!model_pod_belongs_to(pod, field_text(service->live, "metadata.uid")))
+            continue;
+        if (field_at(pod, "metadata.deletionTimestamp") != NULL)
+            census.has_terminating = true;
+        else if (json_object_get(service->old_pods, field_text(pod, "metadata.uid")) == NULL)
+            count_pod(up, pod, &census);
+    }
+    return census;
+}
+
+/* Appends what `shoal why` shows for the first slot that is not ready. */
+static void query_why(const struct project *project, const json_t *workload, struct buf *reason)
+{
+    struct error ignored = ERROR_INIT;
+    struct buf path = BUF_INIT;
+    json_t *response = NULL;
+    resource_path(project_kind(workload), project->namespace_name, project_name(workload), &path);
+    buf_append_text(&path, "/why");
+    (void)client_get(project->client, buf_text(&path), &response, &ignored);
+    const json_t *slots = field_at(response, "slots");
+    for (size_t i = 0; i < json_array_size(slots) && reason->size_bytes == 0; i++)
+        output_plain(reason, field_text(json_array_get(slots, i), "reason"));
+    json_decref(response);
+    buf_fini(&path);
+}
+
+static void describe_problem(const struct up *up, struct up_service *service,
+                             const struct census *census)
+{
+    const json_t *pod = census->troubled;
+    buf_clear(&service->problem);
+    buf_clear(&service->crashed_pod);
+    if (census->has_terminating || (pod == NULL && census->count > 0))
+        return;
+    if (pod == NULL || field_text(pod, "spec.nodeName")[0] == '\0') {
+        query_why(&up->project, service->compose->workload, &service->problem);
+        return;
+    }
+    const char *message = pod_state_message(pod);
+    output_plain(&service->problem, census->troubled_state.status);
+    buf_append_text(&service->problem, message[0] != '\0' ? ": " : "");
+    output_plain(&service->problem, message);
+    if (field_at(first_container(pod), "lastState.terminated") != NULL ||
+        field_at(first_container(pod), "state.terminated") != NULL)
+        output_plain(&service->crashed_pod, project_name(pod));
+}
+
+/* Returns true if the workload has given up, and sets the problem if the pods show none. */
+static bool has_failed(struct up_service *service)
+{
+    struct error error = ERROR_INIT;
+    const json_t *failure =
+        field_find(field_at(service->live, "status.conditions"), "type", "Failed");
+    if (strcmp(field_text(failure, "status"), "True") == 0)
+        (void)error_set(&error, ERROR_IO, "%s", field_text(failure, "message"));
+    else if (rollout_check_progress(service->live, service->compose->name, &error) == 0)
+        return false;
+    if (service->problem.size_bytes == 0)
+        output_plain(&service->problem, error.message);
+    return true;
+}
+
+/* Like Compose, waits for a Job to complete only if another service depends on that. */
+static bool is_running(const struct up_service *service, const struct census *census)
+{
+    if (!project_kind(service->compose->workload)->runs_to_completion)
+        return rollout_is_complete(service->live) && census->healthy_count == census->count;
+    return !service->must_complete && census->count > 0 && census->healthy_count == census->count;
+}
+
+static void update_stage(const struct up *up, struct up_service *service,
+                         const struct census *census)
+{
+    uint64_t now_ms = client_now_ms(up->project.client);
+    bool is_complete = strcmp(field_condition(service->live, "Complete"), "True") == 0;
+    bool runs = is_running(service, census);
+    if (!runs || census->restarts_count != service->restarts_count)
+        service->ready_since_ms = 0;
+    if (runs && service->ready_since_ms == 0)
+        service->ready_since_ms = now_ms;
+    service->restarts_count = census->restarts_count;
+    service->has_started |= census->count > 0 && census->started_count == census->count;
+    bool is_undisturbed = !service->is_replaced && census->restarts_count == 0;
+    if (has_failed(service)) {
+        service->stage = UP_FAILED;
+    } else if (is_complete ||
+               (runs && (is_undisturbed || now_ms - service->ready_since_ms >= SETTLE_MS))) {
+        service->stage = UP_READY;
+        if (service->is_replaced)
+            project_print(&up->project, service->compose->workload,
+                          is_complete ? "completed" : "ready");
+    }
+}
+
+int up_poll(const struct up *up, struct up_service *service, const json_t *pods,
+            struct error *error)
+{
+    const json_t *workload = service->compose->workload;
+    json_decref(service->live);
+    service->live = NULL;
+    if (resource_get(up->project.client, project_kind(workload), up->project.namespace_name,
+                     project_name(workload), &service->live, error) < 0)
+        return -1;
+    const struct census census = take_census(up, service, pods);
+    uint64_t now_ms = client_now_ms(up->project.client);
+    if (census.troubled != NULL)
+        service->troubled_ms = now_ms;
+    if (census.troubled != NULL || now_ms - service->troubled_ms >= RECOVERY_MS)
+        describe_problem(up, service, &census);
+    update_stage(up, service, &census);
+    return 0;
+}
+
+static void print_lines(FILE *out, const char *text)
+{
+    struct buf line = BUF_INIT, plain = BUF_INIT;
+    while (*text != '\0') {
+        size_t length = strcspn(text, "\n");
+        buf_clear(&line);
+        buf_clear(&plain);
+        buf_append(&line, text, length);
+        output_plain(&plain, buf_text(&line));
+        (void)fprintf(out, "  | %s\n", buf_text(&plain));
+        text += length + (text[length] == '\n');
+    }
+    buf_fini(&line);
+    buf_fini(&plain);
+}
+
+/* Returns false if the log is empty or unavailable. */
+static bool print_log(const struct project *project, const char *pod, const char *query)
+{
+    struct error ignored = ERROR_INIT;
+    struct client_response response;
+    struct buf path = BUF_INIT;
+    bool has_log = false;
+    resource_path(model_kind_info(MODEL_KIND_POD), project->namespace_name, pod, &path);
+    buf_append_text(&path, query);
+    const struct client_request request = {.method = "GET", .path = buf_text(&path)};
+    if (client_request(project->client, &request, &response, &ignored) == 0) {
+        has_log = client_response_check(&response, &ignored) == 0 && response.body.size_bytes > 0;
+        if (has_log)
+            print_lines(project->cli->io.err, buf_text(&response.body));
+        client_response_fini(&response);
+    }
+    buf_fini(&path);
+    return has_log;
+}
+
+void up_explain(const struct up *up, const struct up_service *service)
+{
+    const struct project *project = &up->project;
+    const json_t *workload = service->compose->workload;
+    const char *pod = buf_text(&service->crashed_pod);
+    struct buf reason = BUF_INIT;
+    buf_append_text(&reason, buf_text(&service->problem));
+    if (reason.size_bytes == 0)
+        query_why(project, workload, &reason);
+    output_progress_end(project->cli);
+    (void)fprintf(project->cli->io.err, "Service %s is not ready%s%s\n", service->compose->name,
+                  reason.size_bytes > 0 ? ": " : "", buf_text(&reason));
+    if (pod[0] != '\0' && !print_log(project, pod, LOG_QUERY))
+        (void)print_log(project, pod, LOG_QUERY "&previous=true");
+    (void)fprintf(project->cli->io.err, "  For details, run: shoal %s %s/%s -n %s\n",
+                  pod[0] != '\0' ? "logs" : "why", project_kind(workload)->singular,
+                  project_name(workload), project->namespace_name);
+    buf_fini(&reason);
+}
