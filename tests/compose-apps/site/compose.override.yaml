@@ -1,0 +1,4 @@
+services:
+  web:
+    environment: {STAGE: development}
+    ports: ["8001:80"]
