@@ -49,15 +49,16 @@ case_unknown_commands_and_names_are_told() {
 }
 
 case_a_compose_project_runs_on_the_cluster() {
-    local n
+    local n file=$SHOAL_ROOT/examples/compose/compose.yaml
     given_cluster
-    machine_exec m1 shoal convert -f "$SHOAL_ROOT/examples/compose/compose.yaml" | machine_exec m2 shoal apply -f - ||
-        fail "the manifests are not taken"
+    expect_match "the URL" 'web +http://[0-9.]+:8080' "$(machine_exec m2 shoal up -f "$file")"
     expect_soon 20 "its pods are ready" eval '[[ $(pods m3 "[.items[] | select(ready)] | length") == 4 ]]'
     for n in 1 2 3; do
         expect_equal "visit $n" "Welcome, visitor $n" "$(machine_exec m6 curl -sS -m 5 "http://$(machine_address "m$n"):8080/cgi-bin/visits")"
     done
-    machine_exec m1 shoal delete deployment,service,configmap,pvc -l app.kubernetes.io/part-of=visitors
+    expect_no_match "the second run" 'created|configured|deleted' "$(machine_exec m2 shoal up -f "$file")"
+    expect_match "the volume" 'numbers kept' "$(machine_exec m2 shoal down -f "$file")"
+    expect_match "the volume" 'numbers deleted' "$(machine_exec m2 shoal down -f "$file" --volumes)"
     then_clean
 }
 

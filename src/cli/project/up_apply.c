@@ -52,7 +52,9 @@ static int apply(const struct up *up, json_t *manifest, bool is_dry_run,
     if (apply_request(up->project.client, &item, is_dry_run ? QUERY "&dryRun=All" : QUERY,
                       &response, error) < 0)
         return -1;
-    print_warnings(up, &response);
+    /* Validation can warn about conflicts with objects that are about to be pruned. */
+    if (is_dry_run == up->project.is_dry_run)
+        print_warnings(up, &response);
     int result = client_response_check(&response, error);
     if (result == 0)
         ret_applied->object =

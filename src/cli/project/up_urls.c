@@ -25,29 +25,40 @@ static const char *scheme_of(const struct compose_endpoint *endpoint)
     return endpoint->container_port == 443 || endpoint->container_port == 8443 ? "https" : "http";
 }
 
-/* Returns the first address of the Service that publishes the port, or NULL. */
-static const char *published_address(const json_t *objects, uint16_t port)
+/* Returns the Service that asks to publish the port, or NULL for a host port. */
+static const json_t *find_publisher(const json_t *objects, uint16_t port)
 {
     for (size_t i = 0; i < json_array_size(objects); i++) {
         const json_t *object = json_array_get(objects, i), *ports = field_at(object, "spec.ports");
-        const json_t *first = json_array_get(field_at(object, "status.loadBalancer.ingress"), 0);
-        for (size_t k = 0; k < json_array_size(ports) && field_text(first, "ip")[0] != '\0'; k++)
+        if (strcmp(field_text(object, "spec.type"), "LoadBalancer") != 0)
+            continue;
+        for (size_t k = 0; k < json_array_size(ports); k++)
             if (field_number(json_array_get(ports, k), "port", 0) == port)
-                return field_text(first, "ip");
+                return object;
     }
     return NULL;
 }
 
-static void add_row(struct table *table, const struct compose_service *service,
-                    const struct compose_endpoint *endpoint, const json_t *objects)
+/* Fails if another Service has the port. */
+static int add_row(struct table *table, const struct compose_service *service,
+                   const struct compose_endpoint *endpoint, const json_t *objects,
+                   struct error *error)
 {
-    const char *address = published_address(objects, endpoint->port);
+    const json_t *publisher = endpoint->host == NULL ? find_publisher(objects, endpoint->port) : NULL;
+    const char *address =
+        field_text(json_array_get(field_at(publisher, "status.loadBalancer.ingress"), 0), "ip");
+    if (publisher != NULL && address[0] == '\0')
+        return error_set(error, ERROR_CONFLICT,
+                         "service %s runs, but its port %u is in use by another Service; publish "
+                         "another port",
+                         service->name, endpoint->port);
     table_cell(table, TONE_NONE, "%s", service->name);
     if (endpoint->host != NULL)
         table_cell(table, TONE_BOLD, "%s://%s", scheme_of(endpoint), endpoint->host);
     else
         table_cell(table, TONE_BOLD, "%s://%s:%u", scheme_of(endpoint),
-                   address != NULL ? address : "NODE", endpoint->port);
+                   publisher != NULL ? address : "NODE", endpoint->port);
+    return 0;
 }
 
 static void await_certificate(const struct project *project, const json_t *ingress,
@@ -98,11 +109,11 @@ int up_print_urls(const struct up *up, struct error *error)
     TABLE_COLUMNS(&table, "SERVICE", "URL");
     for (size_t i = 0; i < up->services_count && result == 0; i++) {
         const struct compose_service *service = up->services[i].compose;
-        for (size_t k = 0; k < service->endpoints_count && up->services[i].stage != UP_SKIPPED;
-             k++, rows_count++)
-            add_row(&table, service, &service->endpoints[k], objects);
+        size_t count = up->services[i].stage != UP_SKIPPED ? service->endpoints_count : 0;
+        for (size_t k = 0; k < count && result == 0; k++, rows_count++)
+            result = add_row(&table, service, &service->endpoints[k], objects, error);
     }
-    if (rows_count > 0) {
+    if (result == 0 && rows_count > 0) {
         cli_print(up->project.cli, "");
         table_print(&table, up->project.cli, true);
     }

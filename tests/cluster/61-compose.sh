@@ -1,0 +1,83 @@
+# shellcheck shell=bash
+# `shoal up` and `shoal down`. tests/nightly/compose-apps compares them with Docker Compose.
+
+# compose_write PROJECT: replaces the project's file with stdin. SLEEPER stands for a service that does nothing.
+compose_write() {
+    mkdir -p "$MACHINES_DIR/shared/$1"
+    sed "s|SLEEPER|image: 'shoal.example/busybox:1', command: sleep 1000, init: true|g" >"$MACHINES_DIR/shared/$1/compose.yaml"
+}
+# compose_run PROJECT COMMAND...
+compose_run() { machine_exec m1 env -C "$MACHINES_DIR/shared/$1" shoal "${@:2}" </dev/null; }
+compose_pod() { pods m1 ".items[] | select(.metadata.labels.app == \"$1\" and .metadata.deletionTimestamp == null) | .metadata.uid"; }
+
+case_up_changes_only_what_the_file_changed() {
+    local before said
+    given_cluster
+    compose_write one <<'YAML'
+services:
+  kept: {SLEEPER, depends_on: {setup: {condition: service_completed_successfully}}}
+  setup: {image: 'shoal.example/busybox:1', command: 'true'}
+  edited: {SLEEPER, configs: [note]}
+  follower: {SLEEPER, depends_on: {edited: {condition: service_started, restart: true}}}
+  removed: {SLEEPER, volumes: ["data:/data"], ports: ["8081:80"]}
+  optional: {SLEEPER, profiles: [extra]}
+configs: {note: {content: first}}
+volumes: {data: {}}
+YAML
+    compose_run one up --profile extra
+    before=$(compose_pod kept && compose_pod setup && compose_pod optional)
+    said=$(compose_pod follower)
+    sed -i 's/first/second/; s/removed: .*/added: {image: "shoal.example\/web:1", ports: ["8081:8080"]}/' \
+        "$MACHINES_DIR/shared/one/compose.yaml"
+    expect_match "a dry run" 'removed deleted .dry run' "$(compose_run one up --dry-run)"
+    machine_exec m1 shoal get deployment removed
+    expect_match "the volume" 'data kept' "$(compose_run one up)"
+    expect_equal "the other pods" "$before" "$(compose_pod kept && compose_pod setup && compose_pod optional)"
+    expect_no_match "the pod that follows its dependency" "$said" "$(compose_pod follower)"
+    expect_equal "the configuration" second "$(machine_exec m1 shoal exec deployment/edited -- cat /note </dev/null)"
+    expect_soon 20 "the port has moved" machine_exec m6 curl -sSf -m 5 http://m2:8081/
+    expect_fail 1 machine_exec m1 shoal get deployment removed
+    sed -i "s/'true'/echo again/" "$MACHINES_DIR/shared/one/compose.yaml"
+    expect_match "a changed Job" 'setup deleted.*setup created.*setup completed' "$(compose_run one up)"
+    expect_match "a volume that is not in the file" 'data kept' "$(compose_run one down --volumes)"
+    machine_exec m1 shoal delete pvc -l shoal.dev/compose-project=one
+    then_clean
+}
+
+case_up_and_down_leave_other_projects_alone() {
+    local claim
+    given_cluster
+    compose_write one <<<'{services: {db: {SLEEPER, volumes: ["data:/data"]}}, volumes: {data: {}}}'
+    compose_write two <<<'{services: {app: {SLEEPER}, db: {SLEEPER}}}'
+    compose_run one up
+    expect_fail 1 compose_run two up
+    expect_match "the error" 'nothing was changed: deployment.apps/db|nothing was changed: service/db' "$output"
+    expect_match "the owner" 'belongs to project one' "$output"
+    expect_match "the other project" 'has nothing of project two' "$(compose_run two down --volumes 2>&1)"
+    claim=$(machine_exec m1 shoal get pvc -o 'jsonpath={.items[0].metadata.name}')
+    compose_write two <<<"{services: {app: {SLEEPER, volumes: ['$claim:/data:ro']}}, volumes: {$claim: {external: true}}}"
+    compose_run two up
+    expect_match "a volume in use" 'kept: pod app-' "$(compose_run one down --volumes)"
+    compose_run two down --volumes
+    expect_match "the volume" "$claim deleted" "$(compose_run one down --volumes)"
+    then_clean
+}
+
+case_up_explains_why_services_are_not_ready() {
+    given_cluster
+    compose_write one <<'YAML'
+services:
+  crashing: {image: 'shoal.example/busybox:1', command: "sh -c 'echo no such table; sleep 1; exit 3'", restart: always}
+  huge: {SLEEPER, mem_reservation: 4000g}
+  dependent: {SLEEPER, depends_on: [huge]}
+  hopeful: {SLEEPER, depends_on: {huge: {condition: service_started, required: false}}}
+YAML
+    expect_fail 1 compose_run one up
+    printf '%s\n' "$output"
+    expect_match "the crash" 'crashing is not ready.*\| no such table' "$output"
+    expect_match "the pending pod" 'huge is not ready: [^|]*memory' "$output"
+    expect_match "the optional dependency" 'hopeful ready' "$output"
+    expect_no_match "the required dependency" 'deployment.apps/dependent' "$output"
+    compose_run one down
+    then_clean
+}
