@@ -84,7 +84,7 @@ check_zones() {
 
 check_assets() {
     expect_output 'p {}' get 8010/styles/site.css
-    expect_output '1000:33 2750' inside app stat -c '%u:%g %a' /app/static
+    expect_output '1000:65534 2750' inside app stat -c '%u:%g %a' /app/static
     expect_equal "a volume with nocopy" '' "$(inside app ls /app/samples)"
     inside app sh -c 'echo changed >/app/static/css/site.css'
     project down

@@ -45,8 +45,10 @@ docker_start() {
     mkdir -p "$data"
     docker_share "$machine" "$DOCKER_ROOT" "$DOCKER_MOUNTED-packages"
     machine_exec "$machine" bash -euc "$(declare -f _docker_mount); _docker_mount \"\$@\"" - "$DOCKER_MOUNTED" "$data"
-    machine_spawn "$machine" dockerd chroot "$DOCKER_MOUNTED" \
-        dockerd --data-root "$data/data" --storage-driver overlay2 --exec-opt native.cgroupdriver=cgroupfs "$@"
+    # In a plain chroot, `docker exec` would enter the machine's root instead of the container's.
+    # shellcheck disable=SC2016 # The inner shell expands it.
+    machine_spawn "$machine" dockerd unshare --mount sh -c 'cd "$0" && pivot_root . mnt && /mnt/usr/bin/umount -l /mnt && exec "$@"' \
+        "$DOCKER_MOUNTED" dockerd --data-root "$data/data" --storage-driver overlay2 --exec-opt native.cgroupdriver=cgroupfs "$@"
     await 120 machine_exec "$machine" curl -sf --unix-socket /run/docker.sock http://docker/_ping || {
         tail -n 20 -- "$(machine_log "$machine" dockerd)" >&2
         die "dockerd did not start on $machine"

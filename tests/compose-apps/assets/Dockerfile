@@ -1,4 +1,4 @@
 FROM apps:1
 RUN mkdir -p /app/static/css /app/samples && cd /app && echo 'p {}' >static/css/site.css && ln -s css static/styles && \
-    echo sample >samples/one && chown -R 1000:33 static && chmod 2750 static
+    echo sample >samples/one && chown -R 1000:65534 static && chmod 2750 static
 USER 1000

@@ -1,10 +1,7 @@
 # Redis, reached by its container name on a port that is not declared. REDIS_PORT must not be set by a service link.
 services:
   web:
-    build:
-      dockerfile_inline: |
-        FROM apps:1
-        COPY --chmod=755 count /srv/cgi-bin/
+    build: {dockerfile: web.Dockerfile}
     command: busybox httpd -f -p 8000 -h /srv
     init: true
     ports: ["8003:8000"]

@@ -1,0 +1,2 @@
+FROM apps:1
+COPY count /srv/cgi-bin/
