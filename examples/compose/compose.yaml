@@ -1,5 +1,5 @@
 # A Docker Compose project. To run it on a cluster:
-#   shoal convert -f examples/compose/compose.yaml > visitors.yaml && shoal apply -f visitors.yaml
+#   shoal up -f examples/compose/compose.yaml
 # Every node then serves the same visitor count at http://NODE:8080/cgi-bin/visits.
 name: visitors
 services:
