@@ -81,3 +81,44 @@ YAML
     compose_run one down
     then_clean
 }
+
+# compose_editor COMMAND...: runs shoal in the project "one", without root and outside the cluster.
+compose_editor() {
+    machine_exec m6 setpriv --reuid 65534 --regid 65534 --clear-groups env -C "$MACHINES_DIR/shared/one" \
+        KUBECONFIG="$MACHINES_DIR/shared/editor.conf" TOKEN=herring shoal "$@" </dev/null
+}
+
+case_up_builds_for_the_editor_of_one_namespace() {
+    local before
+    given_disposable_cluster
+    machine_exec m1 shoal create namespace team
+    machine_exec m1 shoal access create editor --role edit --namespace team
+    machine_exec m1 shoal kubeconfig --access editor >"$MACHINES_DIR/shared/editor.conf"
+    chown 65534 "$MACHINES_DIR/shared/editor.conf"
+    compose_write one <<'YAML'
+services:
+  web:
+    build:
+      secrets: [token]
+      dockerfile_inline: |
+        FROM shoal.example/busybox:1
+        RUN --mount=type=secret,id=token mkdir /site && cat /run/secrets/token >/site/index.html
+    command: httpd -f -p 8000 -h /site
+    init: true
+    volumes: ["site:/site"]
+    ports: ["8081:8000"]
+secrets: {token: {environment: TOKEN}}
+volumes: {site: {}}
+YAML
+    expect_match "the URL" 'web +http://[0-9.]+:8081' "$(compose_editor up)"
+    expect_soon 20 "the page" eval '[[ $(machine_exec m6 curl -sS -m 5 http://m3:8081/) == herring ]]'
+    before=$(compose_editor get pods -o name)
+    compose_editor up
+    compose_editor up --no-build
+    expect_equal "the pods" "$before" "$(compose_editor get pods -o name)"
+    compose_write two <<<'{services: {other: {SLEEPER, ports: ["8081:80"]}}}'
+    expect_fail 1 compose_run two up
+    expect_match "a port that is taken" 'port 8081 is in use' "$output"
+    compose_editor down --volumes
+    expect_equal "what is left" '' "$(machine_exec m1 shoal get deployment,service,secret,pvc -n team -o name 2>/dev/null)"
+}

@@ -44,7 +44,8 @@ static int add_row(struct table *table, const struct compose_service *service,
                    const struct compose_endpoint *endpoint, const json_t *objects,
                    struct error *error)
 {
-    const json_t *publisher = endpoint->host == NULL ? find_publisher(objects, endpoint->port) : NULL;
+    const json_t *publisher =
+        endpoint->host == NULL ? find_publisher(objects, endpoint->port) : NULL;
     const char *address =
         field_text(json_array_get(field_at(publisher, "status.loadBalancer.ingress"), 0), "ip");
     if (publisher != NULL && address[0] == '\0')

@@ -1,0 +1,96 @@
+/* Tests what `up` and `down` refuse to change. tests/cluster/61-compose.sh runs them for real. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "fake.h"
+
+#define CORE     "/api/v1/namespaces/default/"
+#define METADATA "\"metadata\":{\"uid\":\"1\",\"name\":"
+#define NOTHING                                                                                    \
+    {                                                                                              \
+        .status = 200, .body = "{\"items\":[]}"                                                    \
+    }
+/* The lists of all kinds before ConfigMaps. */
+#define NO_WORKLOADS NOTHING, NOTHING, NOTHING, NOTHING, NOTHING, NOTHING
+
+static const char *project_file(void)
+{
+    return fake_file("compose.yaml", "name: shop\n"
+                                     "services: {db: {image: 'db:1', volumes: ['data:/data']}}\n"
+                                     "volumes: {data: {}}\n");
+}
+
+START_TEST(up_refuses_the_volume_of_another_project)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET " CORE "persistentvolumeclaims/data",
+         .status = 200,
+         .body = "{" METADATA "\"data\",\"labels\":{\"shoal.dev/compose-project\":\"blog\"}}}"},
+    };
+    struct fake_run run = FAKE_RUN(script, "up", "-f", project_file());
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, "nothing was changed: persistentvolumeclaim/data");
+    EXPECT_HAS(run.err, "belongs to project blog");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(up_rejects_an_unknown_service)
+{
+    struct fake_run run = FAKE_RUN_ALONE("up", "-f", project_file(), "web");
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, "project shop has no active service web");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(down_keeps_volumes_and_owned_objects)
+{
+    static const struct fake_exchange script[] = {
+        NO_WORKLOADS,
+        {.status = 200, .body = "{\"items\":[{" METADATA "\"files\"}}]}"},
+        {.status = 200, .body = "{\"items\":[{" METADATA "\"tls\",\"ownerReferences\":[{}]}}]}"},
+        {.status = 200, .body = "{\"items\":[{" METADATA "\"data\"}}]}"},
+        {.request = "DELETE " CORE "configmaps/files",
+         .contains = "\"preconditions\":{\"uid\":\"1\"}",
+         .status = 200},
+    };
+    struct fake_run run = FAKE_RUN(script, "down", "-f", project_file());
+    ck_assert_int_eq(run.code, 0);
+    EXPECT_HAS(run.out, "persistentvolumeclaim/data kept; `shoal down --volumes`");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(down_deletes_only_the_volumes_in_the_file)
+{
+    static const struct fake_exchange script[] = {
+        NO_WORKLOADS,
+        NOTHING,
+        NOTHING,
+        {.status = 200, .body = "{\"items\":[{" METADATA "\"data\"}},{" METADATA "\"old\"}}]}"},
+        NOTHING, /* The pods. */
+        {.request = "DELETE " CORE "persistentvolumeclaims/data", .status = 200},
+    };
+    struct fake_run run = FAKE_RUN(script, "down", "-f", project_file(), "--volumes");
+    ck_assert_int_eq(run.code, 0);
+    EXPECT_HAS(run.out, "persistentvolumeclaim/old kept");
+    fake_run_fini(&run);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("cli/project");
+    TCase *tests = tcase_create("project");
+    tcase_add_test(tests, up_refuses_the_volume_of_another_project);
+    tcase_add_test(tests, up_rejects_an_unknown_service);
+    tcase_add_test(tests, down_keeps_volumes_and_owned_objects);
+    tcase_add_test(tests, down_deletes_only_the_volumes_in_the_file);
+    suite_add_tcase(suite, tests);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed_count = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed_count == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
