@@ -61,8 +61,13 @@ check_sessions() {
         $(touch /scratch/a && ! touch /tmp/a && echo read-only) $(grep -E "CapBnd|NoNewPrivs" /proc/1/status | cut -f2)'
 }
 
-_recorded() { inside broker mosquitto_pub -t sensors/tide -m high && tail -n 1 "$directory/records/all"; }
-check_sensors() { expect_output 'sensors/tide high' _recorded; }
+_recorded() { inside broker mosquitto_pub -t sensors/tide -m high && inside recorder tail -n 1 /records/all; }
+check_sensors() {
+    expect_output 'sensors/tide high' _recorded
+    project down --volumes
+    project up
+    expect_output 'sensors/tide high' inside recorder head -n 1 /records/all
+}
 
 check_migration() {
     expect_output 7 get 8008/

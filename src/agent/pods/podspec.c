@@ -15,9 +15,11 @@
 #include "model/kind.h"
 #include "model/pod/process.h"
 #include "model/pod/seed_volumes.h"
+#include "model/pod/user.h"
 #include "pod_table.h"
 #include "resolv_conf.h"
 #include "secret_dir.h"
+#include "volume/volume.h"
 
 /* Size limit of an expanded pod: the runtime's maximum, plus space for the pod's tables. */
 #define EXPANDED_BYTES_MAX (4 * RUNTIME_POD_BYTES_MAX)
@@ -264,6 +266,16 @@ static int build_writable_dirs(const struct image *image, struct runtime_contain
     return 0;
 }
 
+static const char *user_of(const struct podspec *podspec, const struct model_container *spec,
+                           const struct image *image)
+{
+    const char *value = model_pairs_get(&podspec->spec.annotations, MODEL_ANNOTATION_USER);
+    size_t length = strlen(spec->name);
+    return value != NULL && string_has_prefix(value, spec->name) && value[length] == '='
+               ? value + length + 1
+               : image->config.user;
+}
+
 static int build_container(struct podspec *podspec, const struct podspec_place *place, size_t index,
                            struct runtime_container *container, struct error *error)
 {
@@ -287,7 +299,7 @@ static int build_container(struct podspec *podspec, const struct podspec_place *
         .cwd = spec->working_directory[0] != '\0'     ? spec->working_directory
                : image->config.working_dir[0] != '\0' ? image->config.working_dir
                                                       : NULL,
-        .user = image->config.user,
+        .user = user_of(podspec, spec, image),
         .resources = {.cpu_request_milli = milli_of(spec->resources.cpu_request_milli),
                       .cpu_limit_milli = milli_of(spec->resources.cpu_limit_milli),
                       .memory_limit_bytes = spec->resources.memory_limit_bytes,
@@ -375,8 +387,7 @@ static void build_image(const struct image *image, struct runtime_volume *volume
 static bool can_be_seeded(const struct runtime_volume *volume, const char *data_dir)
 {
     return volume->kind == RUNTIME_VOLUME_EMPTY_DIR ||
-           (volume->persistent && string_has_prefix(volume->host_path, data_dir) &&
-            string_has_prefix(volume->host_path + strlen(data_dir), "/volumes/"));
+           (volume->persistent && volume_owns_path(data_dir, volume->host_path));
 }
 
 static int build_volumes(struct podspec *podspec, const struct podspec_place *place,

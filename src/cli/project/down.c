@@ -42,7 +42,10 @@ static void explain_keeping(const struct project *project, const json_t *claim, 
                             bool deletes_volumes, struct buf *reason)
 {
     const json_t *user = find_user(pods, claim);
-    if (!deletes_volumes)
+    if (json_object_get(field_at(claim, "metadata.annotations"), COMPOSE_ANNOTATION_BIND) != NULL)
+        buf_printf(reason, "kept, like any bind mount; `shoal delete pvc %s` deletes its data",
+                   project_name(claim));
+    else if (!deletes_volumes)
         buf_append_text(reason, "kept; `shoal down --volumes` deletes its data");
     else if (project_find(project->compose->objects, claim) == NULL)
         buf_printf(reason,

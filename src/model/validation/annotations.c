@@ -21,6 +21,7 @@
 #include "model/pipeline/pipeline.h"
 #include "model/pod/seed_volumes.h"
 #include "model/pod/snapshot_hooks.h"
+#include "model/pod/user.h"
 #include "model/schema/limits.h"
 #include "model/units/timestamp.h"
 #include "model/validation/suggest.h"
@@ -28,6 +29,8 @@
 #define PREFIX "shoal.dev/"
 /* Enough for any 64-bit number. */
 #define NUMBER_DIGITS_MAX 20
+/* Enough for the names of a container, a user and a group. */
+#define USER_CHARS_MAX 255
 
 /* Maximum canary-weight-total. Ingress validation later checks the steps against the Ingress's own
  * total. */
@@ -89,6 +92,12 @@ static bool is_images(const char *text)
         text += length + (text[length] == ' ');
     }
     return true;
+}
+
+static bool is_user(const char *text)
+{
+    const char *user = strchr(text, '=');
+    return user != NULL && user != text && user[1] != '\0' && strlen(text) <= USER_CHARS_MAX;
 }
 
 static bool is_files(const char *text)
@@ -188,6 +197,7 @@ static const struct known table[] = {
      .expected = "at most 20 increasing weights, each but the last with a pause, such as \"5:10m, "
                  "25:30m, 100\""},
     {.name = MODEL_ANNOTATION_SEED_VOLUMES},
+    {MODEL_ANNOTATION_USER, .fits = is_user, .expected = "CONTAINER=USER or CONTAINER=USER:GROUP"},
     {MODEL_HOOK_PRE, COMMAND},
     {MODEL_HOOK_POST, COMMAND},
     {.name = MODEL_HOOK_CONTAINER},
@@ -218,6 +228,7 @@ static const struct known table[] = {
     {PREFIX "fencing-token", NUMBER},
     {PREFIX "slot", NUMBER},
     {PREFIX "adopted", FLAG},
+    {PREFIX "compose-bind", FLAG},
     {MODEL_ANNOTATION_ADOPTING, FLAG},
     /* `model_check_volume_policy` checks the values of these. */
     {MODEL_VOLUME_REPLICAS, .is_for_claims = true},

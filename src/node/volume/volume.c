@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/ascii.h"
 #include "dirtree/dirtree.h"
 #include "os/file.h"
 #include "volume_internal.h"
@@ -152,6 +153,12 @@ bool volume_find(const char *data_dir, const char *name, struct buf *path)
         buf_append(path, text.data, text.size_bytes);
     buf_fini(&text);
     return exists;
+}
+
+bool volume_owns_path(const char *data_dir, const char *path)
+{
+    return string_has_prefix(path, data_dir) &&
+           string_has_prefix(path + strlen(data_dir), "/" VOLUMES "/");
 }
 
 /* ---- Listing */

@@ -129,7 +129,11 @@ static void mount_claim(struct service *service, const char *from, struct mount 
     char name[NAME_BYTES_MAX];
     convert_name(name, "%s-dir%s", conversion->project->name, portable_part(conversion, root));
     mount.subpath = from + strlen(root) + (from[strlen(root)] == '/');
-    volumes_add_storage(service, (struct manifest){.name = name, .origin = root}, &mount, path);
+    json_t *annotations = json_pack("{s:s}", COMPOSE_ANNOTATION_BIND, "true");
+    volumes_add_storage(service,
+                        (struct manifest){.name = name, .origin = root, .annotations = annotations},
+                        &mount, path);
+    json_decref(annotations);
     source_note(service->source, path, "what is written to %s is kept in the volume %s",
                 mount.target, name);
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "convert/convert.h"
+#include "model/pod/user.h"
 
 #define HEALTH_INTERVAL_S 30 /* Docker's defaults. */
 #define HEALTH_TIMEOUT_S  30
@@ -58,16 +59,15 @@ json_t *container_numeric_id(const char *text)
 void container_user(struct service *service, json_t *value, const struct model_path *path)
 {
     static const char *const fields[] = {"runAsUser", "runAsGroup"};
+    (void)path;
     json_t *parts = split_text(json_text(value), ":");
     for (size_t i = 0; i < 2; i++) {
         json_t *id = container_numeric_id(text_at(parts, i));
         if (id != NULL)
             put(security_of(service), fields[i], id);
         else if (text_at(parts, i)[0] != '\0')
-            source_note(service->source, path,
-                        "'%.40s' is ignored, so the image's default is used: pods need numeric "
-                        "IDs, which `id NAME` prints in the container",
-                        text_at(parts, i));
+            put(service->pod_annotations, MODEL_ANNOTATION_USER,
+                json_sprintf("%s=%s", field_text(service->container, "name"), json_text(value)));
     }
     json_decref(parts);
 }

@@ -327,7 +327,7 @@ const struct spec_field spec_service[] = {
     {IS("tty", BOOLEAN, 0), HONORED(container_terminal, NULL)},
     {IS("ulimits", INTEGER, NAMED | REPLACE), .fields = spec_ulimit, WARNED(NO_SUCH_LIMIT)},
     {IS("use_api_socket", BOOLEAN, 0), REJECTED("nodes do not run Docker")},
-    {IS("user", TEXT, 0), HONORED(container_user, "numeric IDs and `root`; names cause a note")},
+    {IS("user", TEXT, 0), HONORED(container_user, "names become the annotation `shoal.dev/user`")},
     {IS("userns_mode", TEXT, 0), WARNED("pods use the user namespace of the host")},
     {IS("uts", TEXT, 0), WARNED("each pod has its own host name")},
     {MAP("volumes", mount, LIST), .expand = expand_volume, .identify = identify_target,

@@ -15,6 +15,8 @@
 
 /* The label of every object of a project. Its value is `compose_project.label`. */
 #define COMPOSE_LABEL_PROJECT "shoal.dev/compose-project"
+/* Marks a PVC that takes the place of a bind mount. Compose never deletes such a directory. */
+#define COMPOSE_ANNOTATION_BIND "shoal.dev/compose-bind"
 
 struct compose_strings {
     const char *const *items;
