@@ -8,7 +8,7 @@ const VERSIONS = {
   'batch/v1': { jobs: 'Job', cronjobs: 'CronJob' },
   'discovery.k8s.io/v1': { endpointslices: 'EndpointSlice' },
   'networking.k8s.io/v1': { ingresses: 'Ingress' },
-  'shoal.dev/v1': { pipelines: 'Pipeline', pipelineruns: 'PipelineRun' },
+  'shoal.dev/v1': { pipelines: 'Pipeline', pipelineruns: 'PipelineRun', namespacedimages: 'NamespacedImage' },
 };
 
 // Maps a plural name to { kind, apiVersion, group, namespaced }.

@@ -1,8 +1,9 @@
-// The images that pods use, and those that a node stores.
-import { Age } from '../components.js';
-import { html } from '../known.js';
+// The images that pods use, those that belong to a namespace, and those that a node stores.
+import { Age, Panel } from '../components.js';
+import { html, unavailable } from '../known.js';
 import { bytes, containerStatuses, podState } from '../model.js';
-import { canCall, scope, session } from '../session.js';
+import { resourcePath } from '../resources.js';
+import { can, canCall, scope, session } from '../session.js';
 import { all, poll } from '../store.js';
 import { List } from '../table.js';
 
@@ -25,9 +26,19 @@ const InUse = () => html`<${List} title="Images in use" read=${imagesInUse} iden
     scope.value === '' && ['Namespaces', 2, ({ uses }) => distinct(uses, ({ pod }) => pod.metadata.namespace).join(', ')],
     ['Nodes', 2, ({ uses }) => distinct(uses, ({ pod }) => pod.spec?.nodeName).join(', ')], ['>Containers', 1.2, ({ uses }) => uses.length]]} />`;
 
-const Stored = () => html`<${List} title=${`Images on ${session.value.node}`} description="Each node stores the images that it needs, and shares them with the others."
-  read=${() => poll(IMAGES_PATH, POLL_MS).items} identify=${({ id }) => id} textOf=${({ references }) => references} empty="This node stores no images."
-  columns=${[['Names', 4, ({ references }) => references.split(/\s+/).map((name) => html`<div><code>${name}</code></div>`)], ['Digest', 1.8, ({ manifest }) => short(manifest)],
-    ['>Size', 1.4, ({ sizeBytes }) => bytes(sizeBytes)], ['>Containers', 1.4, ({ containers }) => containers], ['>Age', 1, ({ loadedAt }) => html`<${Age} time=${loadedAt} />`]]} />`;
+const names = ({ references }) => (references ? references.split(' ').map((name) => html`<div><code>${name}</code></div>`) : html`<small>Unnamed</small>`);
 
-export const Images = () => html`<${InUse} />${canCall('get', IMAGES_PATH) && html`<${Stored} />`}`;
+const ImageList = ({ path, columns = [], ...list }) => html`<${List} ...${list} identify=${({ id }) => id} textOf=${({ references }) => references}
+  read=${() => (poll(path, POLL_MS) ?? unavailable('This node cannot list these images.')).items} columns=${[['Names', 4, names], ['Digest', 1.8, ({ manifest }) => short(manifest)],
+    ['>Size', 1.4, ({ sizeBytes }) => bytes(sizeBytes)], ...columns, ['>Age', 1, ({ loadedAt }) => html`<${Age} time=${loadedAt} />`]]} />`;
+
+function OfNamespace() {
+  if (scope.value === '') return html`<${Panel} title="Images of a namespace" description="Choose a namespace to see the images that were built or loaded in it." />`;
+  return can('list', 'namespacedimages') && html`<${ImageList} title=${`Images of ${scope.value}`} path=${resourcePath('namespacedimages', scope.value)}
+    description="These images were built or loaded in this namespace, and only its pods can use them." empty="No images." />`;
+}
+
+const OnNode = () => canCall('get', IMAGES_PATH) && html`<${ImageList} title=${`Images on ${session.value.node}`} path=${IMAGES_PATH} empty="This node stores no images."
+  description="Each node stores the images that it needs, and shares them with the others." columns=${[['>Containers', 1.4, ({ containers }) => containers]]} />`;
+
+export const Images = () => html`<${InUse} /><${OfNamespace} /><${OnNode} />`;
