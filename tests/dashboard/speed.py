@@ -6,7 +6,7 @@ import re
 import sys
 import time
 
-from chromium import await_loaded, await_text, console_errors, login_link, open_browser, shoal
+from chromium import await_loaded, await_text, await_true, console_errors, login_link, open_browser, shoal
 
 PAUSE_FILE = "/run/pause-node"  # The test script keeps m4 paused while this file exists.
 SEEN_S_MAX = 1
@@ -96,12 +96,11 @@ def scale(count):
     shoal("scale", "deployment/crowd", "--replicas", str(count))
 
 
-def await_suspicion():
-    """Asks the test script to pause a node. Returns the time at which the agent suspects that node."""
+def await_failure():
+    """Asks the test script to pause a node. Returns the time at which the agent has declared it dead."""
     with open(PAUSE_FILE, "w", encoding="ascii"):
         pass
-    while not re.search(r"^m4 .* suspect ", shoal("gossip", "status"), re.M):
-        pass
+    await_true("m4 is dead", lambda: re.search(r"^m4 .* dead ", shoal("gossip", "status"), re.M))
     return time.time()
 
 
@@ -139,7 +138,7 @@ def main():
             visit.moves(f"{title}, while pods stop", STAY)
             scale(count)
             visit.moves(f"{title}, while pods start", STAY)
-        visit.sees("gossip", "gossip", "m4suspect", await_suspicion)  # The text of two adjacent cells.
+        visit.sees("gossip", "gossip", "m4dead", await_failure)  # The text of two adjacent cells.
         os.remove(PAUSE_FILE)
         visit.faults += console_errors(browser)
     if visit.faults:
