@@ -10,7 +10,7 @@ _dashboard_request() {
 case_a_dashboard_session_works_on_every_node_until_logout() {
     local link session
     given_cluster
-    expect_match "the page" "<title>Shoal</title>" "$(_dashboard_request m4 /dashboard/ "")"
+    expect_match "the page" "<title>Shoal</title>" "$(_dashboard_request m4 /dashboard/ none)"
     link=$(machine_exec m2 shoal dashboard | sed -n 's/.*#login=//p')
     session=$(_dashboard_request m2 /shoal/v1/session "$link" -X POST | jq -r .token)
     expect_soon 20 "another node accepts the session" eval '_dashboard_request m3 /api/v1/nodes "$session" | grep NodeList'
