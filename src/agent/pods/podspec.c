@@ -387,7 +387,7 @@ static void build_image(const struct image *image, struct runtime_volume *volume
 static bool can_be_seeded(const struct runtime_volume *volume, const char *data_dir)
 {
     return volume->kind == RUNTIME_VOLUME_EMPTY_DIR ||
-           (volume->persistent && volume_owns_path(data_dir, volume->host_path));
+           (volume->persistent && volume_is_data_path(data_dir, volume->host_path));
 }
 
 static int build_volumes(struct podspec *podspec, const struct podspec_place *place,

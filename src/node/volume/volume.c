@@ -155,10 +155,14 @@ bool volume_find(const char *data_dir, const char *name, struct buf *path)
     return exists;
 }
 
-bool volume_owns_path(const char *data_dir, const char *path)
+bool volume_is_data_path(const char *data_dir, const char *path)
 {
-    return string_has_prefix(path, data_dir) &&
-           string_has_prefix(path + strlen(data_dir), "/" VOLUMES "/");
+    if (!string_has_prefix(path, data_dir) ||
+        !string_has_prefix(path + strlen(data_dir), "/" VOLUMES "/"))
+        return false;
+    const char *name = path + strlen(data_dir) + strlen("/" VOLUMES "/");
+    size_t name_chars = strcspn(name, "/");
+    return name_chars > 0 && name[0] != '.' && strcmp(name + name_chars, "/" DATA) == 0;
 }
 
 /* ---- Listing */

@@ -334,6 +334,20 @@ START_TEST(a_moved_volume_is_not_recreated)
 }
 END_TEST
 
+START_TEST(only_the_top_of_a_volume_is_a_data_path)
+{
+    static const char *const others[] = {"/d",
+                                         "/e/volumes/a/data",
+                                         "/d/volumes/a",
+                                         "/d/volumes//data",
+                                         "/d/volumes/../data",
+                                         "/d/volumes/a/data/data"};
+    ck_assert(volume_is_data_path("/d", "/d/volumes/a/data"));
+    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+        ck_assert_msg(!volume_is_data_path("/d", others[i]), "%s", others[i]);
+}
+END_TEST
+
 START_TEST(names_cannot_escape_the_directory)
 {
     static const char *const names[] = {"", ".", "..", ".trash", "../a", "a/b"};
@@ -362,6 +376,7 @@ int main(void)
     tcase_add_test(tcase, a_volume_is_received_from_another_node);
     tcase_add_test(tcase, a_capture_becomes_a_volume);
     tcase_add_test(tcase, a_moved_volume_is_not_recreated);
+    tcase_add_test(tcase, only_the_top_of_a_volume_is_a_data_path);
     tcase_add_test(tcase, names_cannot_escape_the_directory);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

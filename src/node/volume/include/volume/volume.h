@@ -36,8 +36,8 @@
 /* Appends the path of the volume's data. Returns false and appends nothing if it does not exist.
  * Fast. */
 bool volume_find(const char *data_dir, const char *name, struct buf *path);
-/* Returns true if `path` is below the directory of all volumes. */
-bool volume_owns_path(const char *data_dir, const char *path);
+/* Returns true if `path` has the form that volume_find() returns. Does not access the disk. */
+bool volume_is_data_path(const char *data_dir, const char *path);
 /* Reads the volume's `about` file into `data`. The result is empty if it cannot be read. Fast. */
 struct bytes volume_about(const char *data_dir, const char *name,
                           uint8_t data[static VOLUME_ABOUT_BYTES_MAX]);
