@@ -101,14 +101,19 @@ static int apply_group(const char *path, gid_t group, struct error *error)
     return result;
 }
 
+/* A canceled job takes no further step, because its volumes may serve another pod by now. */
+static bool should_continue(const struct volume_job *job)
+{
+    return job->error.code == ERROR_NONE && !atomic_load(&job->is_canceled);
+}
+
 static void run(struct worker_job *worker_job)
 {
     struct volume_job *job = WORKER_JOB_OWNER(worker_job, struct volume_job);
-    int result = 0;
-    for (size_t i = 0; i < job->seeds_count && result == 0; i++)
-        result = seed_volume(&job->seeds[i], &job->error);
-    for (size_t i = 0; i < job->group_paths_count && result == 0; i++)
-        result = apply_group(job->group_paths[i], job->group, &job->error);
+    for (size_t i = 0; i < job->seeds_count && should_continue(job); i++)
+        (void)seed_volume(&job->seeds[i], &job->error);
+    for (size_t i = 0; i < job->group_paths_count && should_continue(job); i++)
+        (void)apply_group(job->group_paths[i], job->group, &job->error);
 }
 
 static void done(struct worker_job *worker_job, bool closing)
