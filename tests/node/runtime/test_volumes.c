@@ -367,6 +367,34 @@ START_TEST(a_mount_during_a_start_is_propagated)
 }
 END_TEST
 
+START_TEST(the_console_is_not_propagated_to_the_host)
+{
+    const struct runtime_mount mounts[] = {
+        {.volume = "dev", .target = "/dev", .propagation = RUNTIME_PROPAGATION_NODE},
+        {.volume = "pts", .target = "/dev/pts"}};
+    const struct runtime_volume volumes[] = {
+        {.name = "dev", .kind = RUNTIME_VOLUME_HOST_PATH, .host_path = shared_dir},
+        {.name = "pts", .kind = RUNTIME_VOLUME_HOST_PATH, .host_path = "/dev/pts"}};
+    const size_t consoles_count = count_mounts("/console ");
+    char path[300];
+    struct rig_spec spec;
+    make_shared_dir(MS_SHARED);
+    snprintf(path, sizeof(path), "%s/ptmx", shared_dir);
+    ck_assert_int_eq(mknod(path, S_IFCHR | 0666, makedev(5, 2)), 0);
+    rig_script(&rig, &spec, 1, "exec sleep 1000");
+    spec.pod.volumes = volumes;
+    spec.pod.volumes_count = spec.containers[0].mounts_count = 2;
+    spec.containers[0].mounts = mounts;
+    spec.containers[0].privileged = spec.containers[0].terminal = true;
+    rig_start(&rig, &spec);
+    rig_wait_running(&rig, 1);
+    ck_assert_uint_eq(count_mounts("/console "), consoles_count);
+    rig_stop(&rig, 1, 0);
+    rig_wait_gone(&rig, 1);
+    ck_assert_int_eq(umount(shared_dir), 0);
+}
+END_TEST
+
 /* ---- Seeding */
 
 static char volume_dir[256];
@@ -483,6 +511,7 @@ static Suite *suite(void)
     tcase_add_loop_test(c, a_pod_sees_mounts_from_its_container, RUNTIME_VOLUME_EMPTY_DIR,
                         RUNTIME_VOLUME_HOST_PATH + 1);
     tcase_add_test(c, a_mount_during_a_start_is_propagated);
+    tcase_add_test(c, the_console_is_not_propagated_to_the_host);
     tcase_add_loop_test(c, an_empty_volume_gets_the_files_of_the_image, 0, 2);
     tcase_add_test(c, a_volume_with_data_is_not_seeded);
     tcase_add_test(c, a_committed_seed_is_finished_and_replaces_nothing);

@@ -13,6 +13,7 @@
 
 #include "mount_tree.h"
 #include "os/file.h"
+#include "propagation.h"
 #include "runtime/root.h"
 #include "setup.h"
 #include "tar/writer.h"
@@ -52,13 +53,15 @@ static int set_stdio(const struct child_fds *fds, struct step_failure *failure)
 }
 
 /* Makes the terminal available as /dev/console, to which init systems write. This is not possible
- * if a read-only volume covers /dev. */
+ * if a read-only volume covers /dev. On a Bidirectional volume, it would replace the host's
+ * console.
+ */
 static void mount_console(void)
 {
     int root_fd = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC);
     int target_fd = root_open_file(root_fd, "/dev/console");
     int tree_fd = tree_copy(STDIN_FILENO, 0);
-    if (target_fd >= 0 && tree_fd >= 0)
+    if (target_fd >= 0 && tree_fd >= 0 && !propagation_is_on(target_fd))
         (void)tree_attach(tree_fd, target_fd, 0);
     fd_close(tree_fd);
     fd_close(target_fd);
