@@ -23,6 +23,7 @@
 /* The agent options that say where to clean up. They point into `text` or to constants. */
 struct installation {
     const char *data_dir, *run_dir, *cgroup_parent;
+    const char *log_dir; /* NULL for the default. */
     char text[FLAGS_BYTES_MAX];
 };
 
@@ -32,6 +33,8 @@ static const char **find_setting(struct installation *installation, const char *
         return &installation->data_dir;
     if (strcmp(option, "--run-dir") == 0)
         return &installation->run_dir;
+    if (strcmp(option, "--log-dir") == 0)
+        return &installation->log_dir;
     return strcmp(option, "--cgroup-parent") == 0 ? &installation->cgroup_parent : NULL;
 }
 
@@ -134,6 +137,11 @@ static int run_uninstall(struct cli *cli, const struct cli_arguments *arguments)
     buf_printf(&message,
                "Shoal is uninstalled. The node's state, keys and volumes are still in %s.",
                installation.data_dir);
+    const char *log_dir = installation.log_dir;
+    if (log_dir == NULL && strcmp(installation.data_dir, AGENT_DATA_DIR_DEFAULT) == 0)
+        log_dir = AGENT_LOG_DIR_DEFAULT;
+    if (log_dir != NULL)
+        buf_printf(&message, " Container logs are still in %s/{pods,containers,shoal}.", log_dir);
     cli_print(cli, buf_text(&message));
     buf_fini(&message);
     return CLI_OK;
