@@ -12,6 +12,7 @@
 #include "metrics.h"
 #include "network/policies.h"
 #include "problems.h"
+#include "runtime/log.h"
 #include "transport/net.h"
 
 #define CHECK_MS 2000
@@ -91,6 +92,11 @@ static void on_timer(uv_timer_t *timer)
     agent_problem(agent, "DiskFull", PROBLEM_ERROR,
                   disk_is_low(agent->disk)
                       ? "the disk is full, so the node accepts only deletions; free some space"
+                      : NULL);
+    agent_problem(agent, "LogDiskFull", PROBLEM_WARNING,
+                  agent->runtime != NULL && runtime_log_disk_is_low(agent->runtime)
+                      ? "the disk for container logs is almost full, so output may be lost; free "
+                        "some space, or change --log-dir or --log-file-size"
                       : NULL);
     check_limits(agent);
     peer_file_update(agent);

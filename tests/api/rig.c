@@ -219,6 +219,12 @@ static int log_read(void *context, void *opened, struct buf *out, size_t size_by
     return 0;
 }
 
+static struct log_usage log_usage(void *context)
+{
+    (void)context;
+    return (struct log_usage){.archives_count = 0};
+}
+
 static void log_close(void *context, void *log)
 {
     struct rig *rig = context;
@@ -571,7 +577,8 @@ static const struct rig_host fakes = {
              .open_archive = log_open_archive,
              .each = log_each,
              .read = log_read,
-             .close = log_close},
+             .close = log_close,
+             .usage = log_usage},
     .usage = {.each_pod = usage_each, .node = usage_node, .history = usage_hour},
     .metrics = {.measure_limits = measure_limits,
                 .each_counter = counter_each,

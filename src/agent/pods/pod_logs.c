@@ -81,12 +81,19 @@ static void pod_logs_close(void *context, void *log)
     runtime_log_close(log);
 }
 
+static struct log_usage pod_logs_usage(void *context)
+{
+    const struct agent *agent = context;
+    return agent->runtime != NULL ? runtime_log_usage(agent->runtime) : (struct log_usage){0};
+}
+
 const struct api_host_logs host_logs = {
     .open = pod_logs_open,
     .open_archive = pod_logs_open_archive,
     .each = pod_logs_each,
     .read = pod_logs_read,
     .close = pod_logs_close,
+    .usage = pod_logs_usage,
 };
 
 void pod_logs_set_origin(struct agent *agent, const uint8_t uid[static 16], struct podspec *podspec)

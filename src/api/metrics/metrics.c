@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/host/images.h"
+#include "api/host/logs.h"
 #include "api/host/metrics.h"
 #include "core_stats.h"
 #include "metrics.h"
@@ -130,6 +131,20 @@ static void put_prefetch(struct buf *out, const struct api_host *host)
            prefetch.failures_count);
 }
 
+static void put_logs(struct buf *out, const struct api_host *host)
+{
+    const struct log_usage usage = host->logs->usage(host->context);
+    single(out, "retained_logs", true,
+           "Deleted pods and earlier restarts whose logs this node retains.", usage.archives_count);
+    single(out, "retained_logs_max", true,
+           "Deleted pods and earlier restarts whose logs this node may retain.",
+           usage.archives_max);
+    single(out, "retained_logs_used_bytes", true, "Disk space that retained logs use.",
+           usage.size_bytes);
+    single(out, "retained_logs_budget_bytes", true, "Disk space that retained logs may use.",
+           usage.budget_bytes);
+}
+
 static bool put_own_problems(void *context, const struct core_member *member)
 {
     struct buf *out = context;
@@ -206,6 +221,7 @@ static void put_agent(const struct api_host *host, struct buf *out)
     put_stats(out, &stats);
     put_limits(out, host);
     put_prefetch(out, host);
+    put_logs(out, host);
     heading(out, "problem", true, "1 for each current problem of this node.");
     core_each_member(host->core, put_own_problems, out);
     put_verdicts(out, &stats);

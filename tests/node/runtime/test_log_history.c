@@ -144,6 +144,9 @@ START_TEST(the_largest_namespace_loses_its_oldest_logs)
     run_and_remove(4, "noisy", "echo six; head -c 100000 /dev/zero");
     expect_archives("quiet", "old\n");
     expect_archives("noisy", "six\ntwo\n");
+    const struct log_usage usage = runtime_log_usage(rig.runtime);
+    ck_assert_uint_eq(usage.archives_count, 3);
+    ck_assert(usage.size_bytes > 200000 && usage.size_bytes <= usage.budget_bytes);
 }
 END_TEST
 
@@ -157,17 +160,45 @@ START_TEST(logs_expire)
 }
 END_TEST
 
-START_TEST(logs_yield_to_a_full_disk)
+static void write_ballast(size_t size_bytes)
 {
     char path[300];
+    snprintf(path, sizeof(path), "%s/ballast", log_dir);
+    char *ballast = memset(mem_alloc(1, size_bytes + 1), 'x', size_bytes);
+    ck_assert_int_eq(fs_write_text(path, ballast, 0600), 0);
+    mem_free(ballast);
+}
+
+START_TEST(logs_yield_to_a_full_disk)
+{
     rig_open(&rig);
     run_and_remove(1, "a", "echo old");
     expect_archives("a", "old\n");
-    snprintf(path, sizeof(path), "%s/ballast", log_dir);
-    char *ballast = memset(mem_alloc(1, 1900 * KIB + 1), 'x', 1900 * KIB);
-    ck_assert_int_eq(fs_write_text(path, ballast, 0600), 0);
-    mem_free(ballast);
+    write_ballast(1900 * KIB);
     rig_wait(&rig, has_no_archives, NULL, "the deletion");
+}
+END_TEST
+
+static bool is_disk_low(struct rig *unused, void *user)
+{
+    (void)unused, (void)user;
+    return runtime_log_disk_is_low(rig.runtime);
+}
+
+START_TEST(new_pods_avoid_a_full_log_disk)
+{
+    struct rig_spec spec;
+    write_ballast(2048 * KIB);
+    rig_open(&rig);
+    rig_script(&rig, &spec, 1, "echo kept");
+    start(&spec, "a");
+    rig_wait(&rig, is_disk_low, NULL, "the warning");
+    rig_wait_terminated(&rig, 1);
+    char *text = rig_log(&rig, 1, "main");
+    ck_assert_str_eq(text, "kept\n");
+    mem_free(text);
+    rig_stop(&rig, 1, 0);
+    rig_wait_gone(&rig, 1);
 }
 END_TEST
 
@@ -197,6 +228,7 @@ static Suite *suite(void)
     tcase_add_test(c, the_largest_namespace_loses_its_oldest_logs);
     tcase_add_test(c, logs_expire);
     tcase_add_test(c, logs_yield_to_a_full_disk);
+    tcase_add_test(c, new_pods_avoid_a_full_log_disk);
     tcase_add_test(c, the_longest_names_fit);
     suite_add_tcase(s, c);
     return s;

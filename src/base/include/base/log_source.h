@@ -26,4 +26,10 @@ struct log_source {
 /* Returns false to stop. `source` is valid only during the call. */
 typedef bool (*log_source_visit)(void *context, const struct log_source *source);
 
+/* A node's archives, and their limits. */
+struct log_usage {
+    uint64_t archives_count, archives_max;
+    uint64_t size_bytes, budget_bytes;
+};
+
 #endif

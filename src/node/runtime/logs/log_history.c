@@ -23,6 +23,7 @@ struct log_history {
     LIST_HEAD(, share) shares;
     uint64_t size_bytes, count;
     bool is_loaded;
+    bool is_disk_low;
     /* Archives that were added while loading. The loader may also find them. */
     struct log_archives early;
 };
@@ -109,6 +110,19 @@ bool log_history_is_empty(const struct runtime *runtime)
     return runtime->log_history->count == 0;
 }
 
+struct log_usage runtime_log_usage(const struct runtime *runtime)
+{
+    return (struct log_usage){.archives_count = runtime->log_history->count,
+                              .archives_max = LOG_ARCHIVES_MAX,
+                              .size_bytes = runtime->log_history->size_bytes,
+                              .budget_bytes = runtime->log_budget_bytes};
+}
+
+bool runtime_log_disk_is_low(const struct runtime *runtime)
+{
+    return runtime->log_history->is_disk_low;
+}
+
 /* ---- Retention */
 
 static void run_delete(struct worker_job *worker_job)
@@ -167,9 +181,10 @@ static uint64_t allowance(uint64_t used, uint64_t weight, uint64_t free, uint64_
     return used > excess ? used - excess : 0;
 }
 
-void log_history_trim(struct runtime *runtime, const struct evict_disk *disk)
+void log_history_trim(struct runtime *runtime, const struct evict_disk *disk, bool is_separate)
 {
-    const struct log_history *history = runtime->log_history;
+    struct log_history *history = runtime->log_history;
+    history->is_disk_low = is_separate && evict_is_low(disk);
     enforce(
         runtime,
         allowance(history->size_bytes, 1, disk->free_bytes, disk->total_bytes, EVICT_FREE_PERCENT),

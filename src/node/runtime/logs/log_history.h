@@ -20,7 +20,8 @@ void log_history_add(struct runtime *runtime, struct log_archives *archives);
 const struct log_archive *log_history_find(const struct runtime *runtime,
                                            const char *namespace_name, const char *id);
 /* Deletes the archives that have expired, and as many more as the file system of the logs needs to
- * stay clear of disk pressure. Later background jobs see the space as free. */
-void log_history_trim(struct runtime *runtime, const struct evict_disk *disk);
+ * stay clear of disk pressure. Later background jobs see the space as free. `is_separate` is false
+ * if that file system also holds the data directory. */
+void log_history_trim(struct runtime *runtime, const struct evict_disk *disk, bool is_separate);
 
 #endif

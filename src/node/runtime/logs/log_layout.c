@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 
 #include "base/ascii.h"
 #include "base/container_id.h"
@@ -68,6 +69,14 @@ static int create_parents(const struct runtime *runtime)
     return fs_create_dirs(path, 0755);
 }
 
+/* Returns false if less than 1% of the space or inodes in LOG_DIR is free. */
+static bool has_room(const struct runtime *runtime)
+{
+    struct statvfs disk;
+    return statvfs(runtime->log_dir, &disk) == 0 && disk.f_bavail >= disk.f_blocks / 100 &&
+           disk.f_favail >= disk.f_files / 100;
+}
+
 /* Creates the directory in LOG_DIR. The link comes first, so that a crash leaves no directory
  * without an owner. */
 static int create_published(const struct managed_pod *pod, const char *own)
@@ -77,7 +86,7 @@ static int create_published(const struct managed_pod *pod, const char *own)
     format_directory(pod, pod->spec.uid, path);
     if (lstat(path, &status) == 0) /* An earlier instance of this Pod is still stopping. */
         format_directory(pod, pod->spec.id, path);
-    if (create_parents(pod->runtime) < 0 || symlink(path, own) < 0)
+    if (create_parents(pod->runtime) < 0 || !has_room(pod->runtime) || symlink(path, own) < 0)
         return -1;
     if (mkdir(path, 0750) == 0 || errno == EEXIST)
         return 0;

@@ -12,7 +12,7 @@
 #include "runtime_internal.h"
 
 /* Creates the pod's log directory, unless it exists. Falls back to the data directory if LOG_DIR is
- * unusable. */
+ * unusable or full. */
 int log_layout_create(const struct managed_pod *pod, struct error *error);
 /* Creates the link to the log of one attempt. */
 void log_layout_link(const struct managed_pod *pod, const char *container, uint32_t attempt);

@@ -35,7 +35,8 @@ int logger_open(struct logger *logger, const char *path, uint64_t bytes_max, uin
         (struct logger){.path = mem_strdup(path), .bytes_max = bytes_max, .files_max = files_max};
     log_splitter_init(&logger->splitters[LOG_STDOUT], LOG_STDOUT);
     log_splitter_init(&logger->splitters[LOG_STDERR], LOG_STDERR);
-    return open_file(logger);
+    /* A full disk must not keep the container from starting. Each write tries again. */
+    return open_file(logger) < 0 && errno != ENOSPC ? -1 : 0;
 }
 
 /* Renames path to path.1, path.1 to path.2 and so on, dropping the oldest file. */

@@ -5,12 +5,14 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 
 #include "base/memory.h"
 #include "dirtree/dirtree.h"
 #include "logs/log_history.h"
 #include "policy/evict.h"
+#include "runtime/log.h"
 #include "runtime_internal.h"
 
 /* Measure at least this often while usage changes, because space freed elsewhere can hide a pod's
@@ -31,6 +33,7 @@ struct eviction_job {
     struct arena arena; /* Holds the memory of `pods`. */
     struct evict_disk disk;
     struct evict_disk log_disk; /* All zeros if unknown. */
+    bool has_log_disk;          /* The logs are on a file system of their own. */
     bool failed;
     /* Used only when the job measures pods. */
     struct evict_pod *pods;
@@ -58,11 +61,19 @@ static int stat_disk(const char *path, struct evict_disk *disk)
     return 0;
 }
 
+static bool are_on_different_disks(const char *a, const char *b)
+{
+    struct stat left, right;
+    return stat(a, &left) == 0 && stat(b, &right) == 0 && left.st_dev != right.st_dev;
+}
+
 static void run_check(struct worker_job *worker_job)
 {
     struct eviction_job *job = WORKER_JOB_OWNER(worker_job, struct eviction_job);
     job->failed = stat_disk(job->runtime->data_dir, &job->disk) < 0;
-    if (stat_disk(job->runtime->log_dir, &job->log_disk) < 0)
+    job->has_log_disk = are_on_different_disks(job->runtime->data_dir, job->runtime->log_dir) &&
+                        stat_disk(job->runtime->log_dir, &job->log_disk) == 0;
+    if (!job->has_log_disk)
         job->log_disk = job->disk;
 }
 
@@ -133,8 +144,8 @@ void eviction_begin(struct runtime *runtime)
 {
     /* Keep checking under disk pressure even without pods, because the node gets none until the
      * pressure clears. */
-    bool is_needed =
-        runtime->pods_count > 0 || runtime->eviction.is_low || !log_history_is_empty(runtime);
+    bool is_needed = runtime->pods_count > 0 || runtime->eviction.is_low ||
+                     !log_history_is_empty(runtime) || runtime_log_disk_is_low(runtime);
     if (is_needed && !runtime->eviction.running && !runtime->eviction_timer.is_set)
         deadline_set(&runtime->deadlines, &runtime->eviction_timer, runtime->disk_interval_ms);
 }
@@ -144,6 +155,13 @@ static void finish(struct eviction_job *job)
     job->runtime->eviction.running = false;
     eviction_begin(job->runtime);
     job_free(job);
+}
+
+/* Returns the usage of all file systems that pods' limits apply to. */
+static uint64_t total_used_bytes(const struct eviction_job *job)
+{
+    uint64_t log_bytes = job->log_disk.total_bytes - job->log_disk.free_bytes;
+    return job->disk.total_bytes - job->disk.free_bytes + (job->has_log_disk ? log_bytes : 0);
 }
 
 static void evict(struct eviction_job *job, size_t index, const char *why)
@@ -175,7 +193,7 @@ static void measured(struct worker_job *worker_job, bool closing)
     if (largest < job->pods_count)
         evict(job, largest, why);
     eviction->measured_at_ms = uv_now(job->runtime->loop);
-    eviction->measured_used_bytes = job->disk.total_bytes - job->disk.free_bytes;
+    eviction->measured_used_bytes = total_used_bytes(job);
     eviction->pods_begun_count = job->pods_begun_count;
     finish(job);
 }
@@ -250,10 +268,9 @@ static void report_pressure(struct runtime *runtime, const struct evict_disk *di
 }
 
 /* Returns true if a pod may have exceeded its limit since the last measurement. */
-static bool is_outdated(const struct runtime *runtime, const struct evict_disk *disk)
+static bool is_outdated(const struct runtime *runtime, uint64_t used_bytes)
 {
     const struct eviction *eviction = &runtime->eviction;
-    uint64_t used_bytes = disk->total_bytes - disk->free_bytes;
     if (eviction->measured_at_ms == 0 || eviction->pods_begun_count != runtime->pods_begun_count)
         return true;
     if (used_bytes > eviction->measured_used_bytes &&
@@ -280,11 +297,12 @@ static void checked(struct worker_job *worker_job, bool closing)
         job_free(job);
         return;
     }
-    log_history_trim(runtime, &job->log_disk);
+    log_history_trim(runtime, &job->log_disk, job->has_log_disk);
     bool is_low = !job->failed && evict_is_low(&job->disk);
     if (!job->failed)
         report_pressure(runtime, &job->disk, is_low);
-    if (is_low || (!job->failed && is_outdated(runtime, &job->disk) && any_limits(runtime)))
+    if (is_low ||
+        (!job->failed && is_outdated(runtime, total_used_bytes(job)) && any_limits(runtime)))
         measure(job, is_low);
     else
         finish(job);

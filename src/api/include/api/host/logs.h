@@ -30,6 +30,7 @@ struct api_host_logs {
     int (*read)(void *context, void *log, struct buf *out, size_t size_bytes_max,
                 enum api_log_state *ret_state, struct error *error);
     void (*close)(void *context, void *log);
+    struct log_usage (*usage)(void *context);
 };
 
 #endif

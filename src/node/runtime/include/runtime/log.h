@@ -56,6 +56,11 @@ void runtime_log_close(struct runtime_log *log);
 bool runtime_each_log(struct runtime *runtime, const char *namespace_name, const char *after,
                       log_source_visit visit, void *context);
 
+struct log_usage runtime_log_usage(const struct runtime *runtime);
+/* Returns true if the logs have a file system of their own, and it was almost full at the last
+ * check. */
+bool runtime_log_disk_is_low(const struct runtime *runtime);
+
 /* Calls `describe` for each adopted pod that has no `log_origin`, because an earlier release
  * started it, and links its logs into the log directory. */
 typedef void runtime_log_origin_fn(void *context, const struct runtime_pod *pod,
