@@ -41,7 +41,7 @@ def shows_what_the_cli_shows(browser):
 def filters_by_namespace(browser):
     visit(browser, "", "storefront")
     Select(browser.find_element("tag name", "select")).select_by_value("default")
-    await_text(browser, "problems in default")
+    await_text(browser, " in default")
     await_loaded(browser)
     check("site" in text(browser) and "storefront" not in text(browser), "the filter shows another namespace")
     Select(browser.find_element("tag name", "select")).select_by_value("")
@@ -123,7 +123,7 @@ def main():
             visit(browser, route, word)
             screenshot(browser, f"admin-{name}")
             screenshot(browser, f"admin-{name}", dark=True, width=390)
-        for step in (filters_by_namespace, shows_what_the_cli_shows, applies_a_manifest_and_opens_a_shell, changes_workloads_and_nodes,
+        for step in (shows_what_the_cli_shows, filters_by_namespace, applies_a_manifest_and_opens_a_shell, changes_workloads_and_nodes,
                      reveals_secrets_and_manages_credentials, runs_a_pipeline_by_keyboard):
             step(browser)
         errors = console_errors(browser)

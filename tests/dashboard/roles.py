@@ -51,6 +51,7 @@ def a_viewer_sees_one_namespace_and_changes_nothing(browser):
         screenshot(browser, f"viewer-{name}")
         check(not re.search(r"\bsite\b|\bdefault\b(?!-)|cluster is healthy", text(browser)), f"{name} shows something outside the namespace")
         check(not texts(browser, "main button") and not texts(browser, "a[href^='#/node'], .forbidden"), f"{name} offers something that is forbidden")
+    visit(browser, "images", "shoal.example/web:1")  # Only the namespace's own images include it.
     check(texts(browser, "option") == ["shop"], "the filter offers other namespaces")
     check(not {"Gossip", "Credentials", "Apply"} & set(texts(browser, "nav a")), "the menu offers something that is forbidden")
     errors = console_errors(browser)
