@@ -80,6 +80,8 @@ bool loaded_find(struct agent *agent, const struct image_reference *reference,
     struct core_object object;
     char name[IMAGE_REFERENCE_BYTES_MAX];
     char key[MODEL_KEY_TEXT_BYTES_MAX];
+    if (reference->name[0] == '\0')
+        return false; /* An image that is named only by digest can come from any source. */
     struct image_reference tagged = *reference;
     tagged.digest[0] = '\0';
     if (tagged.tag[0] == '\0')
