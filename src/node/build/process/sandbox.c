@@ -87,7 +87,8 @@ static int move_to(const char *directory, const char *leaf, const char *pid, str
 }
 
 /* Cgroup v2 gives controllers to the children of a cgroup, such as those of RUN steps, only if it
- * has no processes itself (cgroups(7)). */
+ * has no processes itself (cgroups(7)). Call this in the host's PID namespace, where the container's
+ * process is visible. */
 static int vacate(const char *directory, struct error *error)
 {
     char path[PATH_MAX], pids[256], *rest = NULL;
@@ -108,10 +109,7 @@ static int join_cgroups(const json_t *setup, struct error *error)
         if (move_to(json_text(json_array_get(v1, i)), ".", "0", error) < 0)
             return -1;
     (void)file_write_setting("/proc/self/oom_score_adj", OOM_SCORE_ADJ);
-    return unified[0] != '\0' &&
-                   (vacate(unified, error) < 0 || move_to(unified, "builder", "0", error) < 0)
-               ? -1
-               : 0;
+    return unified[0] != '\0' ? move_to(unified, "builder", "0", error) : 0;
 }
 
 /* ---- The root directory. Targets are relative to it, because it is the current directory. */
@@ -192,7 +190,10 @@ static int create_root(const json_t *setup, struct error *error)
 
 int builder_sandbox_enter(const json_t *setup, struct error *error)
 {
+    const char *unified = field_text(setup, "unified");
     (void)umask(022);
+    if (unified[0] != '\0' && vacate(unified, error) < 0)
+        return -1;
     return fork_namespaces(error) < 0 || join_cgroups(setup, error) < 0 ||
                    create_root(setup, error) < 0
                ? -1
