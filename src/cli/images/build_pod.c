@@ -35,7 +35,7 @@ static json_t *resources_of(const struct own_pod *pod, const struct build_reques
 }
 
 /* The build cache is on one node. Use the node that responds, which rarely changes: always if the
- * command runs on that node, and otherwise if the pod fits there. */
+ * command runs on that node, even a cordoned one, and otherwise if the pod fits there. */
 static int choose_node(const struct own_pod *pod, json_t *spec, struct error *error)
 {
     struct buf path = BUF_INIT;
@@ -46,7 +46,8 @@ static int choose_node(const struct own_pod *pod, json_t *spec, struct error *er
     if (result < 0 && error->code == ERROR_NOT_FOUND)
         (void)error_prefix(error, "the agent may be too old to build; upgrade it");
     else if (cli_target_is_local(pod->cli))
-        (void)json_object_set_new(spec, "nodeName", json_string(node));
+        (void)json_object_update_new(spec, json_pack("{s:s, s:[{s:s}]}", "nodeName", node,
+                                                     "tolerations", "operator", "Exists"));
     else
         (void)json_object_set_new(
             spec, "affinity",
