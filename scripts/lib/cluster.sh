@@ -136,9 +136,11 @@ page() {
 # load_begin NAME [--keep] [--patience SECONDS] RATE URL...: starts sending requests from NAME with requests.py.
 # load_end NAME: stops sending, and prints the last failures and "N requests, M failed".
 load_begin() {
-    cp -- "$SHOAL_ROOT/scripts/lib/requests.py" "$MACHINES_DIR/shared/"
+    # Each machine has its own copy, because another's generator may be about to read the file.
+    local script=$MACHINES_DIR/shared/requests-$1.py
+    cp -- "$SHOAL_ROOT/scripts/lib/requests.py" "$script"
     : >"$(machine_log "$1" load)"
-    machine_spawn "$1" load python3 "$MACHINES_DIR/shared/requests.py" "${@:2}"
+    machine_spawn "$1" load python3 "$script" "${@:2}"
 }
 load_end() {
     machine_signal "$1" load TERM
