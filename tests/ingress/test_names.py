@@ -10,8 +10,9 @@ import sys
 import threading
 import time
 import unittest
+import unittest.mock
 
-from rig import BEGIN, DOMAIN, END, NAME, Edge, address, frame, name, text
+from rig import BEGIN, DOMAIN, END, NAME, RESOLVER, Edge, address, frame, name, text
 
 EXE = sys.argv.pop(1)
 
@@ -133,6 +134,65 @@ class Names(unittest.TestCase):
         thread.join()
         old.wait(10)
         self.assertEqual(set(codes), {0})
+
+
+@unittest.skipUnless(os.geteuid() == 0, "binds port 53")
+class Forwarding(unittest.TestCase):
+    def setUp(self):
+        self.server = self.bind(socket.inet_ntoa(b"\x7f" + bytes(random.choices(range(1, 255), k=3))), 53)
+
+    def bind(self, ip, port=0):
+        udp = self.enterContext(socket.socket(socket.AF_INET, socket.SOCK_DGRAM))
+        udp.settimeout(30)
+        udp.bind((ip, port))
+        return udp
+
+    def start(self):
+        edge = Edge(EXE)
+        self.addCleanup(edge.close)
+        resolver = f"nameserver {self.server.getsockname()[0]}\noptions timeout:30\n".encode()
+        edge.feed(frame(BEGIN), frame(DOMAIN, b"", text("cluster.local")), frame(RESOLVER, b"", resolver), frame(END))
+        self.address = edge.sockets[1].getsockname()
+
+    def send(self, client, *queries):
+        """Returns once the proxy has read the queries, with the codes of any replies."""
+        marker, codes = question("cluster.local"), []
+        for query in (*queries, marker):
+            client.sendto(query, self.address)
+        while not (reply := client.recv(4096))[12:].startswith(marker[12:]):
+            codes.append(reply[3] & 15)
+        return codes
+
+    def answer(self, query, source):
+        self.server.sendto(query[:2] + b"\x81\x83" + query[4:], source)
+
+    def test_equal_queries_are_forwarded_once(self):
+        self.start()
+        client, queries = self.bind("127.0.0.1"), [question("a.example") for _ in range(10)]
+        self.send(client, *queries)
+        self.answer(*self.server.recvfrom(4096))
+        self.assertEqual([client.recv(4096)[:4] for _ in queries], [query[:2] + b"\x81\x83" for query in queries])
+
+    def test_a_pod_cannot_probe_for_the_id(self):
+        self.start()
+        client = self.bind("127.0.0.1")
+        self.send(client, question("a.example"))
+        self.assertEqual(self.send(client, self.server.recv(4096)), [])
+
+    def test_its_own_query_is_refused(self):
+        with unittest.mock.patch("rig.same_port", return_value=(self.server, socket.create_server(("127.0.0.1", 0)))):
+            self.start()
+        client = self.bind("127.0.0.1")
+        client.sendto(question("a.example"), self.address)
+        self.assertEqual(client.recv(4096)[3] & 15, 5)
+
+    def test_busy_pods_leave_room_for_others(self):
+        self.start()
+        for pod in range(2, 7):
+            client = self.bind(f"127.0.0.{pod}")
+            for _ in range(9):
+                self.send(client, *[question("a.example")] * 64)
+        self.assertEqual(self.send(self.bind("127.0.0.1"), question("b.example")), [])
 
 
 if __name__ == "__main__":

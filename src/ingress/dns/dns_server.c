@@ -16,9 +16,11 @@
 #define DATAGRAMS_MAX 64
 /* Time limit for each name of a search. A pod's resolver waits 5 s before it repeats its query. */
 #define SEARCH_WAIT_MS 4500
-/* Maximum pending queries of one client, a quarter of those of all clients. Clients are told apart
- * by the last byte of their address, which is exact for the default pod range. */
-#define CLIENT_WAITING_MAX 512
+/* Maximum pending queries. A client may use a quarter of what the others leave, so that a few busy
+ * ones cannot lock out the rest. Clients are told apart by the last byte of their address, which is
+ * exact for the default pod range. */
+#define WAITING_MAX   2048
+#define SHARE_DIVISOR 4
 
 struct dns_server {
     uv_loop_t *loop;
@@ -51,6 +53,11 @@ struct waiting {
 static const uint8_t *ip_of(const struct dns_requester *requester)
 {
     return (const uint8_t *)&((const struct sockaddr_in *)&requester->address)->sin_addr;
+}
+
+static uint16_t port_of(const struct dns_requester *requester)
+{
+    return ntohs(((const struct sockaddr_in *)&requester->address)->sin_port);
 }
 
 static void send_reply(struct dns_server *dns_server, const struct dns_requester *requester)
@@ -130,7 +137,8 @@ static void forward_query(struct dns_server *dns_server, const struct dns_reques
                           size_t bytes_max)
 {
     size_t *client_count = &dns_server->waiting_by_client[ip_of(requester)[3]];
-    if (*client_count >= CLIENT_WAITING_MAX) {
+    size_t others_count = dns_server->waiting_count - *client_count;
+    if (SHARE_DIVISOR * *client_count >= WAITING_MAX - others_count) {
         dns_reply_error(query, DNS_CODE_SERVER_FAILED, &dns_server->reply);
         send_reply(dns_server, requester);
         return;
@@ -181,7 +189,7 @@ static void take_query(void *context, const struct dns_requester *requester, str
     size_t bytes_max = requester->client != NULL ? DNS_MESSAGE_BYTES_MAX : query.reply_bytes_max;
     if (code == DNS_CODE_OK && !dns_server->has_domain)
         code = DNS_CODE_SERVER_FAILED;
-    if (code == DNS_CODE_OK && upstream_is_own(dns_server->upstream, &query))
+    if (code == DNS_CODE_OK && upstream_is_own(dns_server->upstream, &query, port_of(requester)))
         code = DNS_CODE_REFUSED;
     if (code != DNS_CODE_OK) {
         dns_reply_error(&query, code, &dns_server->reply);
@@ -221,7 +229,7 @@ struct dns_server *dns_server_new(uv_loop_t *loop, int udp_fd, int tcp_fd, uint6
                                       .clients = dns_zone_new(seed),
                                       .seed = seed,
                                       .cache = dns_cache_new(seed),
-                                      .upstream = upstream_new(loop),
+                                      .upstream = upstream_new(loop, seed),
                                       .udp_fd = udp_fd,
                                       .tcp_fd = tcp_fd};
     buf_init(&dns_server->reply, DNS_MESSAGE_BYTES_MAX + DNS_REPLY_SLACK_BYTES);

@@ -88,6 +88,14 @@ bool server_socket_send(struct server_socket *socket, struct bytes message)
     return uv_poll_start(&socket->poll, UV_WRITABLE, on_connected) == 0;
 }
 
+uint16_t server_socket_port(const struct server_socket *socket)
+{
+    struct sockaddr_in6 address = {0}; /* An IPv4 address has its port at the same offset. */
+    socklen_t size_bytes = sizeof(address);
+    (void)getsockname(socket->fd, (struct sockaddr *)&address, &size_bytes);
+    return ntohs(address.sin6_port);
+}
+
 /* Works like if_nametoindex(3), which would open a kind of socket that the sandbox forbids. */
 static uint32_t interface_index(int fd, const struct dns_server_address *server)
 {

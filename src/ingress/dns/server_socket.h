@@ -18,6 +18,7 @@ struct server_socket *server_socket_open(uv_loop_t *loop, const struct dns_serve
                                          bool is_tcp, server_socket_fn *received, void *user);
 /* Returns false if the socket has failed. Call it only once for a TCP socket. */
 bool server_socket_send(struct server_socket *socket, struct bytes message);
-void server_socket_close(struct server_socket *socket); /* Accepts NULL. */
+uint16_t server_socket_port(const struct server_socket *socket); /* The local port. */
+void server_socket_close(struct server_socket *socket);          /* Accepts NULL. */
 
 #endif

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "base/memory.h"
 #include "server_socket.h"
 
@@ -17,10 +18,8 @@
  * have different records. */
 #define NEXT_AFTER_SILENT_MS 200
 /* Each server gets at least a second query, which has no EDNS if the first one failed. */
-#define ATTEMPTS_MIN 2
-#define WAIT_MS_MAX  30000
-/* Maximum pending queries. Further ones fail, and their clients retry. */
-#define QUESTIONS_MAX 2048
+#define ATTEMPTS_MIN  2
+#define WAIT_MS_MAX   30000
 #define BUCKETS_COUNT 256
 
 struct question;
@@ -33,35 +32,43 @@ struct attempt {
     uint64_t sent_ms;
 };
 
+struct caller {
+    STAILQ_ENTRY(caller) entry;
+    upstream_fn *done;
+    void *user;
+};
+
 struct question {
     uv_timer_t timer;
     LIST_ENTRY(question) in_bucket;
     struct upstream *upstream;
     struct dns_query query;
+    uint64_t wait_ms_max, config_revision;
     struct attempt attempts[DNS_SERVERS_MAX]; /* By the index of the server. */
     size_t first, sent_count;
     struct attempt *latest;
     uint64_t deadline_ms;
     struct buf fallback; /* The result if no final response arrives. */
-    upstream_fn *done;
-    void *user;
+    STAILQ_HEAD(, caller) callers;
 };
 
 struct upstream {
     uv_loop_t *loop;
     struct dns_config config; /* Has no servers until configured. */
+    uint64_t config_revision, seed;
     struct {
         uint64_t heard_ms;
         bool is_silent;
     } servers[DNS_SERVERS_MAX];
-    LIST_HEAD(, question) buckets[BUCKETS_COUNT]; /* By query ID. */
-    size_t questions_count, rotation;
+    LIST_HEAD(, question) buckets[BUCKETS_COUNT]; /* By name. */
+    size_t rotation;
 };
 
-struct upstream *upstream_new(uv_loop_t *loop)
+struct upstream *upstream_new(uv_loop_t *loop, uint64_t seed)
 {
     struct upstream *upstream = MEM_NEW(struct upstream);
     upstream->loop = loop;
+    upstream->seed = seed;
     return upstream;
 }
 
@@ -69,6 +76,7 @@ bool upstream_configure(struct upstream *upstream, const struct dns_config *conf
 {
     bool changed = memcmp(upstream->config.servers, config->servers, sizeof(config->servers)) != 0;
     upstream->config = *config;
+    upstream->config_revision++;
     if (changed)
         memset(upstream->servers, 0, sizeof(upstream->servers));
     return changed;
@@ -97,9 +105,13 @@ static void finish(struct question *question, struct bytes answer)
     for (size_t i = 0; i < DNS_SERVERS_MAX; i++)
         stop_attempt(&question->attempts[i]);
     LIST_REMOVE(question, in_bucket);
-    question->upstream->questions_count--;
     uv_close((uv_handle_t *)&question->timer, on_timer_closed);
-    question->done(question->user, answer);
+    while (!STAILQ_EMPTY(&question->callers)) {
+        struct caller *caller = STAILQ_FIRST(&question->callers);
+        STAILQ_REMOVE_HEAD(&question->callers, entry);
+        caller->done(caller->user, answer);
+        mem_free(caller);
+    }
 }
 
 static void on_response(void *user, struct bytes packet);
@@ -110,6 +122,7 @@ static bool send_query(struct attempt *attempt)
 {
     struct question *question = attempt->question;
     struct upstream *upstream = question->upstream;
+    struct dns_query query = question->query;
     struct buf packet = BUF_INIT;
     if (attempt->socket != NULL && attempt->uses_tcp)
         return true;
@@ -117,8 +130,8 @@ static bool send_query(struct attempt *attempt)
         attempt->socket =
             server_socket_open(upstream->loop, &upstream->config.servers[server_of(attempt)],
                                attempt->uses_tcp, on_response, attempt);
-    question->query.has_edns = attempt->uses_edns;
-    dns_query_write(&question->query, &packet);
+    query.has_edns = attempt->uses_edns;
+    dns_query_write(&query, &packet);
     if (attempt->socket != NULL && !server_socket_send(attempt->socket, bytes_of_buf(&packet)))
         stop_attempt(attempt);
     buf_fini(&packet);
@@ -199,45 +212,87 @@ static void on_response(void *user, struct bytes packet)
         try_next(question);
 }
 
-void upstream_query(struct upstream *upstream, const struct dns_query *query, uint64_t wait_ms_max,
-                    upstream_fn *done, void *user)
+static size_t bucket_of(const struct upstream *upstream, const struct dns_name *name)
+{
+    return hash64(name->data, name->size_bytes, upstream->seed) % BUCKETS_COUNT;
+}
+
+static struct question *find_same(const struct upstream *upstream, const struct dns_query *query,
+                                  uint64_t wait_ms_max)
+{
+    struct question *question;
+    LIST_FOREACH (question, &upstream->buckets[bucket_of(upstream, &query->name)], in_bucket) {
+        const struct dns_query *other = &question->query;
+        if (other->type == query->type && other->has_edns == query->has_edns &&
+            other->wants_dnssec == query->wants_dnssec &&
+            other->checking_disabled == query->checking_disabled &&
+            question->wait_ms_max == wait_ms_max &&
+            question->config_revision == upstream->config_revision &&
+            dns_name_equal(&other->name, &query->name))
+            return question;
+    }
+    return NULL;
+}
+
+static struct question *question_new(struct upstream *upstream, const struct dns_query *query,
+                                     uint64_t wait_ms_max)
 {
     const struct dns_config *config = &upstream->config;
-    uint16_t id;
-    if (upstream->questions_count >= QUESTIONS_MAX ||
-        getrandom(&id, sizeof(id), 0) != (ssize_t)sizeof(id)) {
-        done(user, (struct bytes){0});
-        return;
-    }
     uint64_t wait_ms =
         (uint64_t)1000 * config->timeout_s * config->attempts_count * config->servers_count;
     wait_ms = wait_ms < wait_ms_max ? wait_ms : wait_ms_max;
     struct question *question = MEM_NEW(struct question);
     *question = (struct question){.upstream = upstream,
                                   .query = *query,
+                                  .wait_ms_max = wait_ms_max,
+                                  .config_revision = upstream->config_revision,
                                   .first = config->rotates ? upstream->rotation++ : 0,
                                   .deadline_ms = uv_now(upstream->loop) +
-                                                 (wait_ms < WAIT_MS_MAX ? wait_ms : WAIT_MS_MAX),
-                                  .done = done,
-                                  .user = user};
-    question->query.id = id;
+                                                 (wait_ms < WAIT_MS_MAX ? wait_ms : WAIT_MS_MAX)};
     for (size_t i = 0; i < DNS_SERVERS_MAX; i++)
         question->attempts[i] = (struct attempt){.question = question,
                                                  .uses_edns = config->uses_edns || query->has_edns,
                                                  .uses_tcp = config->uses_tcp};
+    STAILQ_INIT(&question->callers);
     ASSERT(uv_timer_init(upstream->loop, &question->timer) == 0);
     question->timer.data = question;
-    LIST_INSERT_HEAD(&upstream->buckets[id % BUCKETS_COUNT], question, in_bucket);
-    upstream->questions_count++;
-    try_next(question);
+    LIST_INSERT_HEAD(&upstream->buckets[bucket_of(upstream, &query->name)], question, in_bucket);
+    return question;
 }
 
-bool upstream_is_own(const struct upstream *upstream, const struct dns_query *query)
+static void add_caller(struct question *question, upstream_fn *done, void *user)
+{
+    struct caller *caller = MEM_NEW(struct caller);
+    *caller = (struct caller){.done = done, .user = user};
+    STAILQ_INSERT_TAIL(&question->callers, caller, entry);
+}
+
+void upstream_query(struct upstream *upstream, const struct dns_query *query, uint64_t wait_ms_max,
+                    upstream_fn *done, void *user)
+{
+    struct question *question = find_same(upstream, query, wait_ms_max);
+    if (question != NULL) {
+        add_caller(question, done, user);
+        return;
+    }
+    question = question_new(upstream, query, wait_ms_max);
+    add_caller(question, done, user);
+    if (getrandom(&question->query.id, sizeof(query->id), 0) == (ssize_t)sizeof(query->id))
+        try_next(question);
+    else
+        finish(question, (struct bytes){0});
+}
+
+/* The port must match as well. Otherwise, the result would tell any pod that it has guessed the ID.
+ */
+bool upstream_is_own(const struct upstream *upstream, const struct dns_query *query,
+                     uint16_t source_port)
 {
     const struct question *question;
-    LIST_FOREACH (question, &upstream->buckets[query->id % BUCKETS_COUNT], in_bucket)
-        if (question->query.id == query->id && question->query.type == query->type &&
-            dns_name_equal(&question->query.name, &query->name))
-            return true;
+    LIST_FOREACH (question, &upstream->buckets[bucket_of(upstream, &query->name)], in_bucket)
+        for (size_t i = 0; i < DNS_SERVERS_MAX && question->query.id == query->id; i++)
+            if (question->attempts[i].socket != NULL &&
+                server_socket_port(question->attempts[i].socket) == source_port)
+                return true;
     return false;
 }

@@ -13,7 +13,7 @@
 
 struct upstream;
 
-struct upstream *upstream_new(uv_loop_t *loop);
+struct upstream *upstream_new(uv_loop_t *loop, uint64_t seed);
 /* Sets the servers and options for later queries. Returns true if the servers changed. */
 bool upstream_configure(struct upstream *upstream, const struct dns_config *config);
 
@@ -21,10 +21,12 @@ bool upstream_configure(struct upstream *upstream, const struct dns_config *conf
  * empty if no server responded. Called once, possibly from within `upstream_query`. */
 typedef void upstream_fn(void *user, struct bytes answer);
 /* Sends `query` (see `dns_query_write`) with a random ID. It fails after the time that the host's
- * resolver would wait, or after `wait_ms_max` if that is shorter. */
+ * resolver would wait, or after `wait_ms_max` if that is shorter. Equal queries share one upstream
+ * query, because each would give a forged response another chance to match (RFC 5452 5). */
 void upstream_query(struct upstream *upstream, const struct dns_query *query, uint64_t wait_ms_max,
                     upstream_fn *done, void *user);
 /* Returns true if this process sent the query. That happens if the host lists this DNS server. */
-bool upstream_is_own(const struct upstream *upstream, const struct dns_query *query);
+bool upstream_is_own(const struct upstream *upstream, const struct dns_query *query,
+                     uint16_t source_port);
 
 #endif
