@@ -4,6 +4,7 @@
 import collections
 import contextlib
 import ctypes
+import fcntl
 import http.client
 import http.server
 import resource
@@ -15,6 +16,7 @@ import struct
 import subprocess
 import sys
 import tempfile
+import termios
 import threading
 import time
 import unittest
@@ -422,6 +424,45 @@ class Http(unittest.TestCase):
             self.assertIn(b" 502 ", other_client.recv(4096))
             alive.sendall(b"HTTP/1.1 204 No Content\r\n\r\n")
             self.assertIn(b" 204 ", client.recv(4096))
+
+    def test_a_slow_client_gets_all_that_a_dead_pod_sent(self):
+        """The client reads nothing until the proxy has given up on a pod that died with nothing in transit."""
+        with socket.create_server(("127.0.0.1", 0)) as pod, contextlib.ExitStack() as stack:
+            self.feed(backend("web", pod.getsockname()), routes("a", ("", "/", False, "web")))
+            pairs = []
+            for _ in range(2):
+                client = stack.enter_context(socket.create_connection(("127.0.0.1", self.edge.http), 30))
+                client.sendall(b"POST / HTTP/1.1\r\nHost: a\r\n\r\n")
+                pairs.append((client, stack.enter_context(pod.accept()[0])))
+                pairs[-1][1].recv(4096)
+            (client, sender), (other_client, silent) = pairs
+            sender.sendall(b"HTTP/1.1 200 OK\r\n\r\n")
+            sender.settimeout(0.5)
+            sent = 0
+            with contextlib.suppress(TimeoutError):
+                while True:
+                    sent += sender.send(b"x" * 65536)
+            drop_packets(sender)
+            sent -= struct.unpack("i", fcntl.ioctl(sender, termios.TIOCOUTQ, bytes(4)))[0]
+            drop_packets(silent)
+            self.feed()
+            self.assertIn(b" 502 ", other_client.recv(4096))
+            received = 0
+            while received < sent and (piece := client.recv(1 << 20)):
+                received += piece.count(b"x")
+            self.assertGreaterEqual(received, sent)
+
+    def test_an_upload_that_cannot_be_retried_avoids_an_old_connection(self):
+        with socket.create_server(("127.0.0.1", 0)) as pod, socket.create_connection(("127.0.0.1", self.edge.http), 30) as client:
+            self.feed(backend("web", pod.getsockname()), routes("a", ("", "/", False, "web")))
+            client.sendall(b"GET / HTTP/1.1\r\nHost: a\r\n\r\n")
+            with pod.accept()[0] as old:
+                old.recv(4096)
+                old.sendall(b"HTTP/1.1 204 No Content\r\n\r\n")
+                client.recv(4096)
+                time.sleep(1.5)
+                client.sendall(b"PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 100000\r\n\r\n")
+                self.assertIn(pod, select.select([pod, old], [], [], 30)[0])
 
     def test_slow_ones_are_ended(self):
         self.feed_web(silence_ms=1000)

@@ -136,8 +136,20 @@ static void send_body(struct downstream *client)
         send_input(client);
 }
 
+/* A pod may leave a body unread for as long as the route allows. Other requests keep the default,
+ * so that they are retried if the pod becomes unreachable while its node stays a member. */
+static int unread_ms_max(const struct downstream *client)
+{
+    uint64_t timeout_ms = client->target->timeout_ms;
+    if (client->request_body.body == HTTP1_BODY_NONE || timeout_ms < STREAM_TIMEOUT_MS)
+        return STREAM_TIMEOUT_MS;
+    return timeout_ms < INT_MAX ? (int)timeout_ms : INT_MAX;
+}
+
 static void send_request(struct downstream *client)
 {
+    if (client->pod != NULL)
+        stream_set_timeout(client->upstream, unread_ms_max(client));
     client->state = CLIENT_EXCHANGE;
     renew_deadline(client);
     stream_write(client->upstream, (struct bytes){client->sent.data, client->sent.size_bytes});
@@ -160,6 +172,15 @@ static struct pod *choose_pod(struct downstream *client)
     return backend_choose(backends, client->backend, client->request);
 }
 
+/* Returns true if the request could be repeated even after all of its body has been sent. */
+static bool is_repeatable(const struct downstream *client)
+{
+    const struct http1_framing *body = &client->request_body;
+    return client->idempotent &&
+           (body->done || (body->body == HTTP1_BODY_SIZED &&
+                           client->sent.size_bytes + body->left_bytes <= SENT_BYTES_MAX));
+}
+
 void exchange_begin(struct downstream *client)
 {
     struct backends *backends = client->http->backends;
@@ -173,7 +194,7 @@ void exchange_begin(struct downstream *client)
     client->tries++;
     if (!client->target->pods_speak_h2)
         client->upstream = pod_take_idle(backends, client->pod,
-                                         client->idempotent ? UINT64_MAX : UNSAFE_IDLE_MS_MAX);
+                                         is_repeatable(client) ? UINT64_MAX : UNSAFE_IDLE_MS_MAX);
     client->reused = client->upstream != NULL;
     if (client->reused) {
         stream_set_events(client->upstream, &events);
@@ -366,11 +387,7 @@ static void take_verdict(struct downstream *client)
 
 static void on_connected(void *user)
 {
-    struct downstream *client = user;
-    uint64_t timeout_ms = client->target->timeout_ms;
-    /* A pod may leave the body unread for as long as the route allows. */
-    stream_set_timeout(client->upstream, timeout_ms < INT_MAX ? (int)timeout_ms : INT_MAX);
-    send_request(client);
+    send_request(user);
 }
 
 static void on_received(void *user, struct bytes data)

@@ -8,6 +8,7 @@
 #include <bsd/sys/queue.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <sys/ioctl.h>
 
 #include "base/assert.h"
 #include "base/hash.h"
@@ -32,10 +33,9 @@
 #define FLUSH_MS          60000
 #define SENDING_COUNT_MAX 1024
 #define KEEPALIVE_S       60
-/* Keepalive probes repeat at this interval. The peer is considered dead after UNACKED_MS
+/* Keepalive probes repeat at this interval. The peer is considered dead after the stream's timeout
  * (tcp(7)). */
 #define KEEPALIVE_INTERVAL_S 10
-#define UNACKED_MS           30000
 /* `stream_probe` gives up after this many probes or retransmissions. The latter start after 200 ms,
  * with exponential backoff. */
 #define PROBES_MAX          3
@@ -53,6 +53,7 @@ struct stream {
     struct stream_owner *owner; /* May be NULL. */
     SSL *ssl;                   /* May be NULL. */
     int64_t tls_bytes;          /* Memory that OpenSSL allocated for this stream. */
+    int timeout_ms;
     size_t unsent_bytes, writes_count, read_bytes_max;
     /* Only for accepted streams: */
     bool accepted;
@@ -378,7 +379,7 @@ static void set_options(struct stream *stream)
         (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
         (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_bytes, sizeof(unsent_bytes));
     }
-    stream_set_timeout(stream, UNACKED_MS);
+    stream_set_timeout(stream, STREAM_TIMEOUT_MS);
 }
 
 /* Gets the peer's address in the format of `struct address`. */
@@ -483,8 +484,10 @@ struct stream *stream_open(uv_loop_t *loop, int fd, const struct stream_events *
 void stream_set_timeout(struct stream *stream, int timeout_ms)
 {
     int fd;
-    if (stream->part == NULL && uv_fileno((uv_handle_t *)&stream->tcp, &fd) == 0)
+    if (stream->part == NULL && timeout_ms != stream->timeout_ms &&
+        uv_fileno((uv_handle_t *)&stream->tcp, &fd) == 0)
         (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(timeout_ms));
+    stream->timeout_ms = timeout_ms;
 }
 
 bool stream_probe(struct stream *stream)
@@ -492,11 +495,14 @@ bool stream_probe(struct stream *stream)
     static const int interval_s = 1;
     struct tcp_info info = {0};
     socklen_t size_bytes = sizeof(info);
-    int fd;
+    int fd, unread_bytes;
     if (stream->part != NULL)
         return stream->part->probe(stream->part_user);
     if (uv_fileno((uv_handle_t *)&stream->tcp, &fd) < 0)
         return false;
+    /* A pod may have exited while its complete response still waits for a slow client. */
+    if (ioctl(fd, FIONREAD, &unread_bytes) == 0 && unread_bytes > 0)
+        return true;
     if (!stream->is_probed) {
         (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
         (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &interval_s, sizeof(interval_s));

@@ -13,6 +13,8 @@
 #include "base/buf.h"
 #include "routing/budget.h"
 
+#define STREAM_TIMEOUT_MS 30000 /* The default of `stream_set_timeout`. */
+
 struct stream;
 typedef struct ssl_st SSL;
 
@@ -74,7 +76,7 @@ struct stream *stream_open(uv_loop_t *loop, int fd, const struct stream_events *
 /* Sets how long sent data may stay unacknowledged or unread (TCP_USER_TIMEOUT). */
 void stream_set_timeout(struct stream *stream, int timeout_ms);
 /* Starts sending a TCP keepalive probe every second. Returns false once the peer's host has
- * acknowledged nothing for about 3 s. */
+ * acknowledged nothing for about 3 s, and all that it sent has been read. */
 bool stream_probe(struct stream *stream);
 
 /* Per-connection state that stays attached to a stream even when its event callbacks are
