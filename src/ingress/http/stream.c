@@ -2,28 +2,20 @@
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <string.h>
 
-#include <bsd/sys/queue.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
-#include <sys/ioctl.h>
 
 #include "base/assert.h"
-#include "base/hash.h"
 #include "base/memory.h"
+#include "stream_internal.h"
 #include "tls_memory.h"
 
 #define READ_BYTES       ((size_t)64 << 10)
 #define SMALL_READ_BYTES ((size_t)8 << 10)
 /* Unsent bytes at which a stream is full; small, because the kernel has its own buffer. */
 #define FULL_BYTES ((size_t)4 << 10)
-/* Limits what the kernel holds beyond the bytes in flight (TCP_NOTSENT_LOWAT). */
-#define KERNEL_UNSENT_BYTES (256 << 10)
-/* Maximum memory of a TLS session that counts toward BUDGET_STATE. The rest counts toward
- * BUDGET_BUFFERS. */
-#define TLS_STATE_BYTES ((size_t)20 << 10)
 /* A memory BIO never shrinks, so it is replaced after it has held more than this many bytes. */
 #define BIO_KEPT_BYTES 2048
 /* How long a finished stream waits for the peer to close. */
@@ -32,57 +24,13 @@
  * count as clients, so their number is limited. */
 #define FLUSH_MS          60000
 #define SENDING_COUNT_MAX 1024
-#define KEEPALIVE_S       60
-/* Keepalive probes repeat at this interval. The peer is considered dead after the stream's timeout
- * (tcp(7)). */
-#define KEEPALIVE_INTERVAL_S 10
-/* `stream_probe` gives up after this many probes or retransmissions. The latter start after 200 ms,
- * with exponential backoff. */
-#define PROBES_MAX          3
-#define RETRANSMISSIONS_MAX 4
-
-struct stream {
-    uv_tcp_t tcp;
-    uv_timer_t linger;
-    uv_shutdown_t shutdown;
-    int handles_count; /* Open handles. The stream is freed when the last closes. */
-    struct stream_events events;
-    /* Set for a virtual stream, whose `tcp` is unused; NULL for a real connection. */
-    const struct stream_part *part;
-    void *part_user;
-    struct stream_owner *owner; /* May be NULL. */
-    SSL *ssl;                   /* May be NULL. */
-    int64_t tls_bytes;          /* Memory that OpenSSL allocated for this stream. */
-    int timeout_ms;
-    size_t unsent_bytes, writes_count, read_bytes_max;
-    /* Only for accepted streams: */
-    bool accepted;
-    LIST_ENTRY(stream) entry;
-    uint64_t progress_ms, address_hash;
-    struct budget_usage *usage;
-    bool is_probed, was_full, paused, finishing, closed;
-};
-
-struct write {
-    uv_write_t request;
-    struct stream *stream;
-    size_t size_bytes;
-    uint8_t data[];
-};
 
 /* One buffer serves all reads, because data is consumed immediately. */
 static char read_bytes[READ_BYTES];
 
 static size_t sending_count; /* Streams with unsent bytes. */
 
-static LIST_HEAD(, stream) accepted;
-static size_t accepted_count;
 static bool uses_small_reads;
-static struct {
-    size_t left_bytes;
-    void (*due)(void *context); /* NULL if no callback is pending. */
-    void *context;
-} traffic;
 
 size_t stream_sending_count(void)
 {
@@ -103,10 +51,8 @@ void stream_close(struct stream *stream)
     if (stream == NULL || stream->closed)
         return;
     stream->closed = true;
-    if (stream->accepted) {
-        LIST_REMOVE(stream, entry);
-        accepted_count--;
-    }
+    if (stream->accepted)
+        stream_untrack(stream);
     if (stream->part == NULL && stream->owner != NULL)
         stream->owner->closed(stream->owner);
     stream->owner = NULL;
@@ -121,7 +67,7 @@ void stream_close(struct stream *stream)
 
 static void on_written(uv_write_t *request, int status)
 {
-    struct write *write = request->data;
+    struct stream_write *write = request->data;
     struct stream *stream = write->stream;
     stream->unsent_bytes -= write->size_bytes;
     stream->writes_count--;
@@ -147,7 +93,7 @@ static void send_raw(struct stream *stream, const uint8_t *data, size_t size_byt
     if (sent_bytes == size_bytes)
         return;
     size_bytes -= sent_bytes;
-    struct write *write = mem_alloc(1, sizeof(*write) + size_bytes);
+    struct stream_write *write = mem_alloc(1, sizeof(*write) + size_bytes);
     write->stream = stream;
     write->size_bytes = size_bytes;
     write->request.data = write;
@@ -291,11 +237,7 @@ static void on_read(uv_stream_t *handle, ssize_t count, const uv_buf_t *buffer)
     } else {
         notify_data(stream, buffer->base, (size_t)count);
     }
-    void (*due)(void *context) = traffic.due;
-    if (due != NULL && traffic.left_bytes == 0) {
-        traffic.due = NULL;
-        due(traffic.context);
-    }
+    stream_check_traffic();
 }
 
 void stream_pause(struct stream *stream)
@@ -367,43 +309,6 @@ static struct stream *stream_new(uv_loop_t *loop, const struct stream_events *ev
     return stream;
 }
 
-/* Disables Nagle's algorithm and enables detection of dead peers. */
-static void set_options(struct stream *stream)
-{
-    static const int interval_s = KEEPALIVE_INTERVAL_S;
-    static const int unsent_bytes = KERNEL_UNSENT_BYTES;
-    int fd;
-    (void)uv_tcp_nodelay(&stream->tcp, 1);
-    (void)uv_tcp_keepalive(&stream->tcp, 1, KEEPALIVE_S);
-    if (uv_fileno((uv_handle_t *)&stream->tcp, &fd) == 0) {
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_bytes, sizeof(unsent_bytes));
-    }
-    stream_set_timeout(stream, STREAM_TIMEOUT_MS);
-}
-
-/* Gets the peer's address in the format of `struct address`. */
-static void peer_ip(const struct stream *stream, uint8_t ret_ip[static 16])
-{
-    struct sockaddr_storage address = {0};
-    struct in6_addr ip = {.s6_addr = {[10] = 0xff, [11] = 0xff}};
-    int size_bytes = sizeof(address);
-    (void)uv_tcp_getpeername(&stream->tcp, (struct sockaddr *)&address, &size_bytes);
-    if (address.ss_family == AF_INET6)
-        ip = ((struct sockaddr_in6 *)&address)->sin6_addr;
-    else
-        memcpy(ip.s6_addr + 12, &((struct sockaddr_in *)&address)->sin_addr, 4);
-    memcpy(ret_ip, ip.s6_addr, sizeof(ip.s6_addr));
-}
-
-/* Only the /64 of an IPv6 address counts, because a client controls that prefix. */
-void stream_set_client(struct stream *stream, const uint8_t ip[static 16])
-{
-    struct in6_addr v6;
-    memcpy(&v6, ip, sizeof(v6));
-    stream->address_hash = hash64(ip, IN6_IS_ADDR_V4MAPPED(&v6) ? 16 : 8, 0);
-}
-
 void stream_restart(struct stream *stream, SSL *ssl, struct bytes data)
 {
     stream->ssl = ssl;
@@ -421,18 +326,12 @@ void stream_restart(struct stream *stream, SSL *ssl, struct bytes data)
 struct stream *stream_accept(uv_stream_t *listener, const struct stream_events *events)
 {
     struct stream *stream = stream_new(listener->loop, events);
-    uint8_t ip[16];
     if (uv_accept(listener, (uv_stream_t *)&stream->tcp) < 0) {
         stream_close(stream);
         return NULL;
     }
-    stream->accepted = true;
-    peer_ip(stream, ip);
-    stream_set_client(stream, ip);
-    stream_note_progress(stream);
-    LIST_INSERT_HEAD(&accepted, stream, entry);
-    accepted_count++;
-    set_options(stream);
+    stream_track(stream);
+    stream_set_options(stream);
     ASSERT(uv_read_start((uv_stream_t *)&stream->tcp, on_alloc, on_read) == 0);
     return stream;
 }
@@ -447,7 +346,7 @@ static void on_connected(uv_connect_t *request, int status)
         notify_end(stream);
         return;
     }
-    set_options(stream);
+    stream_set_options(stream);
     ASSERT(uv_read_start((uv_stream_t *)&stream->tcp, on_alloc, on_read) == 0);
     if (stream->events.connected != NULL)
         stream->events.connected(stream->events.user);
@@ -479,37 +378,6 @@ struct stream *stream_open(uv_loop_t *loop, int fd, const struct stream_events *
     ASSERT(uv_tcp_open(&stream->tcp, fd) == 0);
     ASSERT(uv_read_start((uv_stream_t *)&stream->tcp, on_alloc, on_read) == 0);
     return stream;
-}
-
-void stream_set_timeout(struct stream *stream, int timeout_ms)
-{
-    int fd;
-    if (stream->part == NULL && timeout_ms != stream->timeout_ms &&
-        uv_fileno((uv_handle_t *)&stream->tcp, &fd) == 0)
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(timeout_ms));
-    stream->timeout_ms = timeout_ms;
-}
-
-bool stream_probe(struct stream *stream)
-{
-    static const int interval_s = 1;
-    struct tcp_info info = {0};
-    socklen_t size_bytes = sizeof(info);
-    int fd, unread_bytes;
-    if (stream->part != NULL)
-        return stream->part->probe(stream->part_user);
-    if (uv_fileno((uv_handle_t *)&stream->tcp, &fd) < 0)
-        return false;
-    /* A pod may have exited while its complete response still waits for a slow client. */
-    if (ioctl(fd, FIONREAD, &unread_bytes) == 0 && unread_bytes > 0)
-        return true;
-    if (!stream->is_probed) {
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(interval_s));
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &interval_s, sizeof(interval_s));
-    }
-    stream->is_probed = true;
-    (void)getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size_bytes);
-    return info.tcpi_probes < PROBES_MAX && info.tcpi_retransmits < RETRANSMISSIONS_MAX;
 }
 
 void stream_set_owner(struct stream *stream, struct stream_owner *owner)
@@ -559,23 +427,6 @@ void stream_part_ended(struct stream *stream)
 
 /* ---- Memory */
 
-static size_t tls_state_bytes(const struct stream *stream)
-{
-    size_t size_bytes = stream->tls_bytes > 0 ? (size_t)stream->tls_bytes : 0;
-    return size_bytes < TLS_STATE_BYTES ? size_bytes : TLS_STATE_BYTES;
-}
-
-size_t stream_buffered_bytes(const struct stream *stream)
-{
-    if (stream->part != NULL)
-        return !stream->closed && stream->part->buffered_bytes != NULL
-                   ? stream->part->buffered_bytes(stream->part_user)
-                   : 0;
-    size_t tls_bytes = stream->tls_bytes > 0 ? (size_t)stream->tls_bytes : 0;
-    return stream->unsent_bytes + stream->writes_count * sizeof(struct write) + tls_bytes -
-           tls_state_bytes(stream);
-}
-
 void stream_limit_reads(struct stream *stream, size_t size_bytes)
 {
     ASSERT(size_bytes <= READ_BYTES);
@@ -585,49 +436,6 @@ void stream_limit_reads(struct stream *stream, size_t size_bytes)
 void stream_set_small_reads(bool small_reads)
 {
     uses_small_reads = small_reads;
-}
-
-void stream_note_progress(struct stream *stream)
-{
-    if (stream != NULL)
-        stream->progress_ms = uv_now(stream->linger.loop);
-}
-
-void stream_after_traffic(size_t size_bytes, void (*due)(void *context), void *context)
-{
-    traffic.left_bytes = size_bytes;
-    traffic.due = due;
-    traffic.context = context;
-}
-
-void stream_note_traffic(size_t size_bytes)
-{
-    traffic.left_bytes -= size_bytes < traffic.left_bytes ? size_bytes : traffic.left_bytes;
-}
-
-struct budget_usage *stream_measure_begin(size_t *ret_count)
-{
-    struct budget_usage *usages = MEM_NEW_ARRAY(struct budget_usage, accepted_count);
-    struct stream *stream;
-    size_t count = 0;
-    LIST_FOREACH (stream, &accepted, entry) {
-        stream->usage = &usages[count++];
-        *stream->usage = (struct budget_usage){
-            .bytes = {[BUDGET_BUFFERS] = stream_buffered_bytes(stream),
-                      [BUDGET_STATE] = sizeof(*stream) + tls_state_bytes(stream)},
-            .stalled_ms = uv_now(stream->linger.loop) - stream->progress_ms,
-            .address_hash = stream->address_hash,
-            .is_preferred = stream->owner != NULL && stream->owner->is_preferred,
-            .connection = stream};
-    }
-    *ret_count = count;
-    return usages;
-}
-
-struct budget_usage *stream_usage(const struct stream *stream)
-{
-    ASSERT(stream->accepted && !stream->closed);
-    return stream->usage;
 }
 
 /* Uses a TCP reset, which also frees the kernel's buffers. */
@@ -646,14 +454,4 @@ void stream_abort(struct stream *stream)
         SSL_free(stream->ssl);
         stream->ssl = NULL;
     }
-}
-
-void stream_peer(const struct stream *stream, char text[static 46])
-{
-    struct in6_addr ip;
-    peer_ip(stream, ip.s6_addr);
-    if (IN6_IS_ADDR_V4MAPPED(&ip))
-        (void)inet_ntop(AF_INET, &ip.s6_addr[12], text, 46);
-    else
-        (void)inet_ntop(AF_INET6, &ip, text, 46);
 }

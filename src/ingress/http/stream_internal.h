@@ -1,0 +1,57 @@
+/* State shared by stream.c, stream_memory.c and stream_socket.c. */
+#ifndef SHOAL_INGRESS_HTTP_STREAM_INTERNAL_H
+#define SHOAL_INGRESS_HTTP_STREAM_INTERNAL_H
+
+#include <bsd/sys/queue.h>
+
+#include "stream.h"
+
+/* Maximum memory of a TLS session that counts toward BUDGET_STATE. The rest counts toward
+ * BUDGET_BUFFERS. */
+#define TLS_STATE_BYTES ((size_t)20 << 10)
+
+struct stream {
+    uv_tcp_t tcp;
+    uv_timer_t linger;
+    uv_shutdown_t shutdown;
+    int handles_count; /* Open handles. The stream is freed when the last closes. */
+    struct stream_events events;
+    /* Set for a virtual stream, whose `tcp` is unused; NULL for a real connection. */
+    const struct stream_part *part;
+    void *part_user;
+    struct stream_owner *owner; /* May be NULL. */
+    SSL *ssl;                   /* May be NULL. */
+    int64_t tls_bytes;          /* Memory that OpenSSL allocated for this stream. */
+    int timeout_ms;
+    size_t unsent_bytes, writes_count, read_bytes_max;
+    /* Only for accepted streams: */
+    bool accepted;
+    LIST_ENTRY(stream) entry;
+    uint64_t progress_ms, address_hash;
+    struct budget_usage *usage;
+    bool is_probed, was_full, paused, finishing, closed;
+};
+
+struct stream_write {
+    uv_write_t request;
+    struct stream *stream;
+    size_t size_bytes;
+    uint8_t data[];
+};
+
+/* ---- stream_memory.c */
+
+/* Includes a newly accepted stream in measurements, until `stream_untrack`. */
+void stream_track(struct stream *stream);
+void stream_untrack(struct stream *stream);
+/* Calls the callback of `stream_after_traffic` if it is due. */
+void stream_check_traffic(void);
+
+/* ---- stream_socket.c */
+
+/* Disables Nagle's algorithm and enables detection of dead peers. */
+void stream_set_options(struct stream *stream);
+/* Gets the peer's address in the format of `struct address`. */
+void stream_peer_ip(const struct stream *stream, uint8_t ret_ip[static 16]);
+
+#endif
