@@ -302,7 +302,9 @@ static int step_result(const struct runner *runner, struct error *error)
     if (disk_is_full(runner->build))
         return error_set(error, ERROR_NO_SPACE, "exit status %d; the disk of %s is full",
                          last->exit_code, runner->build->work_dir);
-    return error_set(error, ERROR_INVALID, "exit status %d", last->exit_code);
+    return error_set(
+        error, ERROR_INVALID, "exit status %d%s", last->exit_code,
+        last->exit_code == 128 + SIGKILL ? "; the build may have exceeded its memory limit" : "");
 }
 
 bool runner_is_interrupted(struct runner *runner)
