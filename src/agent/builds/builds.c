@@ -50,14 +50,16 @@ static void report(struct agent_build *build)
 /* Frees the build once nothing is in progress, and the client has all output. */
 static void finish(struct agent_build *build)
 {
-    if (build->state != BUILD_ENDED || build->is_announcing ||
-        (build->has_client && !build->output_ended))
+    bool is_closing = build->agent->closing;
+    if (build->state != BUILD_ENDED || uv_is_closing((uv_handle_t *)&build->stream) ||
+        (!is_closing && (build->is_announcing || (build->has_client && !build->output_ended))))
         return;
     TAILQ_REMOVE(&build->agent->builds->list, build, entry);
     if (build->has_client)
         report(build);
     build->has_client = false;
-    uv_close((uv_handle_t *)&build->stream, on_closed);
+    /* During a shutdown an announcement may or may not end, so the build must outlive it. */
+    uv_close((uv_handle_t *)&build->stream, build->is_announcing ? NULL : on_closed);
 }
 
 static void start_soon(struct agent *agent);
@@ -348,9 +350,14 @@ void builds_init(struct agent *agent)
 
 void builds_close(struct agent *agent)
 {
-    struct agent_build *build = NULL;
-    TAILQ_FOREACH (build, &agent->builds->list, entry)
+    struct agent_build *build = TAILQ_FIRST(&agent->builds->list), *next = NULL;
+    for (; build != NULL; build = next) {
+        next = TAILQ_NEXT(build, entry);
+        (void)error_set(&build->error, ERROR_UNAVAILABLE, "the node's agent is stopping");
         cancel(build, SIGKILL);
+        if (build->state != BUILD_RUNNING)
+            end(build);
+    }
 }
 
 void builds_free(struct agent *agent)
