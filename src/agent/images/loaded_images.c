@@ -11,11 +11,13 @@
 #include "base/architecture.h"
 #include "base/ascii.h"
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "image/digest.h"
 #include "image/namespace.h"
 #include "images_internal.h"
 #include "jobs.h"
+#include "model/encoding/json_field.h"
 #include "model/object/namespace.h"
 #include "model/object/owner.h"
 #include "model/pipeline/pipeline.h"
@@ -62,6 +64,7 @@ bool loaded_parse(const struct core_object *object, struct loaded_image *ret_ima
             .node = node != NULL ? strtoull(node, NULL, 16) : 0,
             .size_bytes = (uint64_t)json_integer_value(json_object_get(root, "sizeBytes")),
             .created_wall_ms = object->created_wall_ms,
+            .has_owner = field_at(root, "metadata.ownerReferences") != NULL,
             .is_tag = string_has_prefix(name, IMAGE_NAMESPACE_PREFIX) &&
                       strchr(name + strlen(IMAGE_NAMESPACE_PREFIX), '/') != NULL,
         };
@@ -312,6 +315,32 @@ void loaded_forget(struct agent *agent, const struct image_reference *reference,
     format_key(image_reference_format(reference, name), key);
     const struct core_request request = {.verb = CORE_DELETE, .key = key};
     host_submit(agent, &request, reply, user);
+}
+
+static void on_adopted(void *user, enum error_code code, const char *message, struct bytes object)
+{
+    (void)user, (void)code, (void)message, (void)object; /* The next pass tries again. */
+}
+
+void loaded_adopt(struct agent *agent, const char *name)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object object;
+    format_key(name, key);
+    if (!core_object(agent->core, key, &object))
+        return;
+    json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
+    (void)json_object_set_new(json, "metadata", metadata_of(agent, name, key));
+    char *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
+    if (text != NULL && field_at(json, "metadata.ownerReferences") != NULL)
+        host_submit(agent,
+                    &(struct core_request){.verb = CORE_APPLY,
+                                           .key = key,
+                                           .body = bytes_of_string(text),
+                                           .precondition_hlc = object.version.hlc},
+                    on_adopted, NULL);
+    free(text);
+    json_decref(json);
 }
 
 /* ---- Keeping replicas */

@@ -22,7 +22,8 @@ struct loaded_image {
     uint64_t node;                        /* The node where it was loaded. */
     uint64_t size_bytes;                  /* Disk usage; 0 unless the image is a namespace's. */
     uint64_t created_wall_ms;             /* When the object was created. */
-    bool is_tag;                          /* A tag of a namespace's image (namespace_images.h). */
+    bool has_owner;
+    bool is_tag; /* A tag of a namespace's image (namespace_images.h). */
 };
 
 /* Returns false unless the object, which any node may have written, is a valid LoadedImage. */
@@ -54,6 +55,10 @@ void loaded_forget(struct agent *agent, const struct image_reference *reference,
                    void (*reply)(void *user, enum error_code code, const char *message,
                                  struct bytes object),
                    void *user);
+
+/* Makes the Namespace the owner of an object that was written before it existed, as in a restore.
+ */
+void loaded_adopt(struct agent *agent, const char *name);
 
 /* Fetches the images that this node should keep. Runs periodically and after a LoadedImage
  * changes. */

@@ -7,6 +7,7 @@
 #include "agent_internal.h"
 #include "image/store.h"
 #include "images_internal.h"
+#include "model/object/namespace.h"
 #include "namespace_images.h"
 #include "prune.h"
 #include "ranking.h"
@@ -107,7 +108,8 @@ void namespace_gc_release(struct agent *agent, const char *namespace_name, const
 
 struct candidates {
     struct agent *agent;
-    struct image_strings names;
+    struct image_strings names;   /* The images that may be unused. */
+    struct image_strings orphans; /* The objects that their namespace does not own yet. */
 };
 
 /* Only the first node in the digest's preference list decides about an image. */
@@ -115,9 +117,13 @@ static void add_candidate(void *context, const struct loaded_image *image)
 {
     struct candidates *candidates = context;
     struct ranking first = {.digest = image->digest, .count_max = 1};
-    if (!image->is_tag && image->created_wall_ms + OBJECT_NEW_MS < agent_now().wall_ms &&
+    bool is_old = !image->is_tag && image->created_wall_ms + OBJECT_NEW_MS < agent_now().wall_ms;
+    char namespace_name[IMAGE_NAMESPACE_BYTES_MAX];
+    (void)image_namespace_of(image->name, namespace_name);
+    bool is_orphan = !image->has_owner && !namespace_is_builtin(namespace_name);
+    if ((is_old || is_orphan) &&
         ranking_has(&first, ranking_add_members(&first, candidates->agent->core)))
-        image_strings_add(&candidates->names, image->name);
+        image_strings_add(is_orphan ? &candidates->orphans : &candidates->names, image->name);
 }
 
 /* Checks a few images in each run, in rotation. Returns true after the last one. */
@@ -127,6 +133,9 @@ static bool collect_objects(struct agent *agent)
     if (images->gc_names.count == 0) {
         struct candidates candidates = {.agent = agent};
         loaded_each_in(agent, NULL, add_candidate, &candidates);
+        for (size_t i = 0; i < candidates.orphans.count; i++)
+            loaded_adopt(agent, candidates.orphans.items[i]);
+        image_strings_fini(&candidates.orphans);
         images->gc_names = candidates.names;
         images->gc_next = 0;
     }
@@ -175,7 +184,8 @@ static bool is_garbage(struct agent *agent, const struct image_summary *image, c
     uint64_t now_wall_s = agent_now().wall_ms / 1000;
     if (!image_namespace_of(name, namespace_name) || image->pins_count > 0 ||
         image_reference_parse(name, &reference, &ignored) < 0 ||
-        loaded_find(agent, &reference, &loaded))
+        (loaded_find(agent, &reference, &loaded) &&
+         strcmp(loaded.digest, image->manifest_digest) == 0))
         return false;
     if (!loaded_namespace_exists(agent, namespace_name, NULL))
         return true;

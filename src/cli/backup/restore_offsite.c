@@ -59,6 +59,8 @@ static void adapt_all(json_t *lines)
 
 /* ---- Images */
 
+#define NAMESPACE_IMAGE_PREFIX "namespaces.shoal.dev/" /* See image/namespace.h. */
+
 /* Adds the strings that follow `prefix` in a JSON text to `names`, with a tag. Each name has the
  * set of namespaces that use it. */
 static void collect_names(const char *text, const char *prefix, const char *namespace_name,
@@ -95,10 +97,27 @@ static json_t *find_used_images(const struct backup_objects *objects)
     return names;
 }
 
+/* Returns a new set with the namespace at the start of `name`, if that runs any image. A namespace
+ * gets back all of its own images, because its workloads can name them by tag or by digest. */
+static json_t *find_owner(json_t *names, const char *name)
+{
+    size_t length = strcspn(name, "/:");
+    const char *image = NULL;
+    json_t *users = NULL, *owner = json_object();
+    json_object_foreach(names, image, users)
+    {
+        if (json_object_getn(users, name, length) != NULL)
+            (void)json_object_setn_new(owner, name, length, json_true());
+    }
+    return owner;
+}
+
 /* Returns a new set of the namespaces that use the image. A manifest may omit the start of a full
  * name such as "docker.io/library/web:1". */
-static json_t *find_users(const json_t *names, const char *image)
+static json_t *find_users(json_t *names, const char *image)
 {
+    if (string_has_prefix(image, NAMESPACE_IMAGE_PREFIX))
+        return find_owner(names, image + strlen(NAMESPACE_IMAGE_PREFIX));
     json_t *users = json_object();
     while (image != NULL) {
         const char *slash = strchr(image, '/');
