@@ -51,6 +51,7 @@ case_a_tenant_builds_an_image_that_only_its_namespace_uses() {
     _build red $'COPY . /files/\nRUN nslookup kubernetes.default.svc.cluster.local' -t shoal.example/busybox:1
     expect_equal "the image in its namespace" hello "$(_tenant red run shoal.example/busybox:1 cat /files/greeting)"
     expect_fail 1 machine_exec m2 shoal run shoal.example/busybox:1 cat /files/greeting
+    expect_fail 1 _tenant red image pull "sha256:$(printf '0%.0s' {1..64})"
     expect_match "the list" '^shoal.example/busybox:1 ' "$(_tenant red image list --no-headers)"
     _remove_tenants red
 }
@@ -63,7 +64,7 @@ _attack_the_node() {
     await 30 machine_exec m1 curl -sf -o /dev/null "http://127.0.0.1:$port"
     await 30 machine_exec m1 curl -s -o /dev/null "$address"
 
-    _build red "ADD $address /added"$'\n'"RUN wget -qO- $address && ! wget -T 2 http://127.0.0.1:$port"
+    _build red "ADD $address /added"$'\n'"RUN wget -qO- $address && ! timeout 5 wget -O- http://127.0.0.1:$port"
     expect_fail 1 _build red 'RUN true' --network host
     expect_match "the host's network" 'hostNetwork' "$output"
     printf 'FROM shoal.example/busybox:1\nRUN wget -O /dev/null http://127.0.0.1:%s\n' "$port" >"$context/Dockerfile"
@@ -79,8 +80,8 @@ _attack_the_node() {
     machine_exec m1 shoal apply -n red -f - <<'YAML'
 {apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: closed}, spec: {podSelector: {}, policyTypes: [Egress]}}
 YAML
-    expect_fail 1 _build red "RUN timeout 3 wget -O- $address"
-    expect_match "RUN under a policy" 'RUN: exit status' "$output"
+    expect_fail 1 _build red "RUN timeout 3 wget -O- $address || exit 9"
+    expect_match "RUN under a policy" 'RUN: exit status 9' "$output"
     expect_fail 1 _build red "ADD $address /blocked"
     machine_exec m1 shoal delete -n red networkpolicy closed
     machine_signal m1 loopback TERM
@@ -158,6 +159,11 @@ _interrupt_builds() {
     _start_endless_build
     machine_signal m6 build KILL
     _expect_no_build "the client was killed"
+
+    _start_endless_build
+    machine_signal "$node" agent TERM
+    cluster_agent_start "$node"
+    _expect_no_build "the agent was stopped"
 
     _start_endless_build
     machine_signal m6 build STOP # Only the restarted agent can delete the pod now.
