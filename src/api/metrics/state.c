@@ -3,7 +3,6 @@
  * reports anything else. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/memory.h"
@@ -26,6 +25,7 @@ struct scrape {
     bool has_advanced, is_paused;       /* In the current slice. */
     char after[MODEL_KEY_TEXT_BYTES_MAX];
     struct core_assignment_cursor assignment;
+    uint64_t after_node;
 };
 
 static bool may_continue(struct scrape *scrape)
@@ -103,12 +103,12 @@ static bool visit_member(void *context, const struct core_member *member)
 {
     struct scrape *scrape = context;
     char name[256], id[17];
-    if (member->node <= strtoull(scrape->after, NULL, 10) || member->status == CORE_MEMBER_LEFT ||
+    if (member->node <= scrape->after_node || member->status == CORE_MEMBER_LEFT ||
         member->banned)
         return true;
     if (!may_continue(scrape))
         return false;
-    (void)snprintf(scrape->after, sizeof(scrape->after), "%" PRIu64, member->node);
+    scrape->after_node = member->node;
     if (!is_reporter(scrape, member->node, nodes_name(scrape->api, member->node, name)))
         return true;
     /* After a reinstallation, the name belongs to the new node. */

@@ -1,7 +1,5 @@
 /* The problems of nodes and of the cluster as a whole. */
-#include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "alerts/alerts.h"
@@ -38,16 +36,22 @@ static const struct problem_type receiver_failing = {
 
 /* ---- Nodes that are down */
 
-static bool is_down(const struct core_member *member)
+static bool is_down(struct api *api, const struct core_member *member)
 {
-    return member->status != CORE_MEMBER_ALIVE && member->status != CORE_MEMBER_LEFT &&
-           !member->banned;
+    char name[256];
+    uint64_t successor = 0;
+    if (member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_LEFT || member->banned)
+        return false;
+    /* A live node with the same name means that the host was reinstalled. The new node reports
+     * anything that it lacks, such as a volume. */
+    return member->status != CORE_MEMBER_DEAD ||
+           nodes_count_named(api, nodes_name(api, member->node, name), true, &successor) == 0;
 }
 
 bool node_is_down(struct api *api, uint64_t node)
 {
     struct core_member member;
-    return core_member(api->host.core, node, &member) && is_down(&member);
+    return core_member(api->host.core, node, &member) && is_down(api, &member);
 }
 
 static void add_down_node(struct problem_scan *scan, const struct core_member *member,
@@ -76,15 +80,14 @@ static bool visit_member(void *context, const struct core_member *member)
 {
     struct problem_scan *scan = context;
     char name[256], label[264];
-    uint64_t successor = 0;
-    scan->nodes_count += member->status != CORE_MEMBER_LEFT && !member->banned;
-    if (!is_down(member))
+    if (member->node <= scan->after_node)
         return true;
+    if (!scan_may_continue(scan))
+        return false;
+    scan->after_node = member->node;
+    scan->nodes_count += member->status != CORE_MEMBER_LEFT && !member->banned;
     (void)snprintf(label, sizeof(label), "node %s", nodes_name(scan->api, member->node, name));
-    /* A live node with the same name means that the host was reinstalled. The new node reports
-     * anything that it lacks, such as a volume. */
-    if (member->status != CORE_MEMBER_DEAD ||
-        nodes_count_named(scan->api, name, true, &successor) == 0)
+    if (is_down(scan->api, member))
         add_down_node(scan, member,
                       (struct finding){.kind = &model_kind_node, .name = name, .label = label});
     return true;
@@ -105,6 +108,8 @@ void diagnose_membership(struct problem_scan *scan)
     const struct core *core = scan->api->host.core;
     struct core_stats stats;
     core_each_member(core, visit_member, scan);
+    if (scan->is_paused)
+        return;
     core_stats(core, &stats);
     if (stats.holding)
         scan_add(scan,
@@ -168,11 +173,11 @@ static void add_conditions(struct problem_scan *scan, const struct core_member *
 static bool visit_live_member(void *context, const struct core_member *member)
 {
     struct problem_scan *scan = context;
-    if (member->status != CORE_MEMBER_ALIVE || member->node <= strtoull(scan->after, NULL, 10))
+    if (member->status != CORE_MEMBER_ALIVE || member->node <= scan->after_node)
         return true;
     if (!scan_may_continue(scan))
         return false;
-    (void)snprintf(scan->after, sizeof(scan->after), "%" PRIu64, member->node);
+    scan->after_node = member->node;
     add_conditions(scan, member);
     return true;
 }

@@ -9,8 +9,8 @@
 
 /* The Services to refresh between two checks of the budget. */
 #define SERVICES_MAX 50
-/* A failure is detected within this time. */
-#define DETECTION_MS 10000
+/* Allows for differences between clocks. */
+#define SLACK_MS 2000
 
 static void refresh_services(struct problem_scan *scan)
 {
@@ -59,7 +59,7 @@ wall_ms_t scan_now_wall_ms(const struct problem_scan *scan)
 
 uint64_t scan_outage_after(const struct problem_scan *scan, const struct core_object *object)
 {
-    return object->version.hlc >> 16 <= scan->down_wall_ms + DETECTION_MS ? scan->down_node : 0;
+    return object->version.hlc >> 16 <= scan->down_wall_ms + SLACK_MS ? scan->down_node : 0;
 }
 
 static bool visit_object(void *context, const struct core_object *object)
@@ -103,6 +103,7 @@ const struct problem_list *problem_scan_continue(struct problem_scan *scan)
         if (scan->is_paused)
             return NULL;
         scan->after[0] = '\0';
+        scan->after_node = 0;
     }
     return &scan->list;
 }

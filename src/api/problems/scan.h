@@ -16,7 +16,9 @@ struct problem_scan {
     struct problem_list list;
     size_t stage;
     bool has_advanced, is_paused; /* In the current call. */
+    /* Where the stage continues. */
     char after[MODEL_KEY_TEXT_BYTES_MAX];
+    uint64_t after_node;
     struct core_assignment_cursor assignment;
     size_t nodes_count;
     /* The node that went down last, among those that are still down; 0 if there is none. */
