@@ -18,6 +18,8 @@ TLS_A_SECOND = 100
 TLS_THREADS = 8
 WATCHES = 500
 PODS_PATH = "/api/v1/pods"
+# These requests visit every pod as well.
+SCAN_PATHS = ["/shoal/v1/problems", "/metrics"]
 TURN_US_MAX = 20000
 # `gossip status` reports the longest event loop iteration within this window.
 WINDOW_S = 62
@@ -80,6 +82,9 @@ def measure_reads(cluster, table):
     cpu = fleets.cpu_s(cluster.measured[0].agent_pid) - cpu
     table.add("list of all pods: median, size", f"{milliseconds(took, 0.5)} {size / 1e6:.1f} MB", "<= 100 ms")
     table.add("  agent CPU time per list", f"{1000 * cpu / LISTS:.0f} ms")
+    for path in SCAN_PATHS:
+        took, size = timed(client, path, LISTS)
+        table.add(f"{path}: median, size", f"{milliseconds(took, 0.5)} {size / 1e6:.1f} MB")
 
 
 def health(cluster):
@@ -118,6 +123,7 @@ def measure_storm(cluster, table, seconds):
         while time.monotonic() < end:
             client.get(PODS_PATH)
             lists.append(1)
+            client.get(SCAN_PATHS[len(lists) % len(SCAN_PATHS)])
 
     def come(first):
         for number in range(first, seconds * TLS_A_SECOND, TLS_THREADS):

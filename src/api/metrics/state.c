@@ -103,8 +103,7 @@ static bool visit_member(void *context, const struct core_member *member)
 {
     struct scrape *scrape = context;
     char name[256], id[17];
-    if (member->node <= scrape->after_node || member->status == CORE_MEMBER_LEFT ||
-        member->banned)
+    if (member->node <= scrape->after_node || member->status == CORE_MEMBER_LEFT || member->banned)
         return true;
     if (!may_continue(scrape))
         return false;

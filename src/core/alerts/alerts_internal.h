@@ -22,8 +22,10 @@ struct sighting {
     struct alert_text text;
     uint32_t hold_s;
     uint64_t progress;
-    boot_ms_t first_boot_ms, last_boot_ms;
+    boot_ms_t first_boot_ms;
+    boot_ms_t last_boot_ms; /* When it was last seen and not suppressed; 0 if never. */
     bool is_present, is_suppressed;
+    bool was_present; /* In the previous update, which may be longer ago than the hold time. */
 };
 RB_HEAD(sightings, sighting);
 

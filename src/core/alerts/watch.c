@@ -1,5 +1,5 @@
-/* Measures how long each problem has lasted. A problem that disappears for less than its hold time
- * has not ended, because a container in a crash loop runs now and then. */
+/* Measures how long each problem has lasted. A problem that disappears or is suppressed for less
+ * than its hold time keeps its age, because a container in a crash loop runs now and then. */
 #include <string.h>
 
 #include "alerts_internal.h"
@@ -64,6 +64,12 @@ static bool is_due(const struct sighting *sighting)
            sighting->last_boot_ms - sighting->first_boot_ms >= (uint64_t)sighting->hold_s * 1000;
 }
 
+static bool has_lapsed(const struct sighting *sighting, boot_ms_t now_boot_ms)
+{
+    return sighting->last_boot_ms == 0 ||
+           now_boot_ms >= sighting->last_boot_ms + (uint64_t)sighting->hold_s * 1000;
+}
+
 static void drop(struct watch *watch, struct sighting *sighting)
 {
     RB_REMOVE(sightings, &watch->sightings, sighting);
@@ -83,13 +89,17 @@ static void note(struct watch *watch, boot_ms_t now_boot_ms, const struct alerts
     *sighting = (struct sighting){.hold_s = problem->hold_s,
                                   .progress = problem->progress,
                                   .first_boot_ms = now_boot_ms,
-                                  .last_boot_ms = now_boot_ms,
+                                  .last_boot_ms = problem->is_suppressed ? 0 : now_boot_ms,
                                   .is_present = true,
                                   .is_suppressed = problem->is_suppressed};
     alert_text_set(&sighting->text, problem);
     struct sighting *before = RB_FIND(sightings, &watch->sightings, sighting);
-    if (before != NULL && !before->is_suppressed && before->progress == problem->progress)
+    if (before != NULL && before->progress == problem->progress &&
+        ((before->was_present && !before->is_suppressed) || !has_lapsed(before, now_boot_ms))) {
         sighting->first_boot_ms = before->first_boot_ms;
+        if (problem->is_suppressed)
+            sighting->last_boot_ms = before->last_boot_ms;
+    }
     if (before != NULL)
         drop(watch, before);
     RB_INSERT(sightings, &watch->sightings, sighting);
@@ -110,8 +120,7 @@ static void drop_ended(struct watch *watch, boot_ms_t now_boot_ms)
             continue;
         if (kept != NULL && strcmp(kept->text.namespace_name, at->text.namespace_name) != 0)
             absent_count = 0;
-        if (now_boot_ms >= at->last_boot_ms + (uint64_t)at->hold_s * 1000 ||
-            absent_count++ >= ABSENT_MAX)
+        if (has_lapsed(at, now_boot_ms) || absent_count++ >= ABSENT_MAX)
             drop(watch, at);
         else
             kept = at;
@@ -123,8 +132,10 @@ void watch_update(struct watch *watch, boot_ms_t now_boot_ms, const struct alert
 {
     struct sighting *sighting;
     forget_hidden(watch);
-    RB_FOREACH (sighting, sightings, &watch->sightings)
+    RB_FOREACH (sighting, sightings, &watch->sightings) {
+        sighting->was_present = sighting->is_present;
         sighting->is_present = false;
+    }
     for (size_t i = 0; i < count; i++)
         note(watch, now_boot_ms, &problems[i]);
     drop_ended(watch, now_boot_ms);

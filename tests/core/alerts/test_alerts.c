@@ -183,6 +183,20 @@ START_TEST(progress_and_causes_delay_a_start_but_cause_no_end)
 }
 END_TEST
 
+/* A pod that cannot start moves from node to node, and each replacement is new for a moment. */
+START_TEST(a_brief_routine_state_does_not_restart_the_hold_time)
+{
+    struct alerts_problem *problem = add("shop", WEB);
+    for (int i = 0; i < 4; i++) {
+        problem->is_suppressed = true;
+        run(1);
+        problem->is_suppressed = false;
+        run(4);
+    }
+    EXPECT_SENT(1, 0);
+}
+END_TEST
+
 START_TEST(a_receiver_that_was_down_gets_the_start_and_then_the_end)
 {
     receiver_fails = true;
@@ -294,6 +308,7 @@ int main(void)
     tcase_add_test(tcase, a_problem_is_sent_once_at_each_end_also_across_restarts);
     tcase_add_loop_test(tcase, a_flapping_problem_causes_few_alerts, 0, 3);
     tcase_add_test(tcase, progress_and_causes_delay_a_start_but_cause_no_end);
+    tcase_add_test(tcase, a_brief_routine_state_does_not_restart_the_hold_time);
     tcase_add_test(tcase, a_receiver_that_was_down_gets_the_start_and_then_the_end);
     tcase_add_test(tcase, alerts_are_sent_although_nothing_can_be_written);
     tcase_add_test(tcase, a_tenant_cannot_flood_by_replacing_its_problems);
