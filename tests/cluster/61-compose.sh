@@ -1,5 +1,6 @@
 # shellcheck shell=bash
 # `shoal up` and `shoal down`. tests/nightly/compose-apps compares them with Docker Compose.
+# shellcheck disable=SC2016 # Conditions are passed to expect_soon as strings.
 
 # compose_write PROJECT: replaces the project's file with stdin. SLEEPER stands for a service that does nothing.
 compose_write() {
@@ -121,4 +122,36 @@ YAML
     expect_match "a port that is taken" 'port 8081 is in use' "$output"
     compose_editor down --volumes
     expect_equal "what is left" '' "$(machine_exec m1 shoal get deployment,service,secret,pvc -n team -o name 2>/dev/null)"
+}
+
+case_directories_of_the_host_are_never_seeded() {
+    local host=$MACHINES_DIR/shared/host name said
+    given_disposable_cluster
+    mkdir -p "$host"/{direct,static}
+    said=$(machine_exec m1 shoal apply -f - 2>&1 <<YAML
+apiVersion: v1
+kind: PersistentVolume
+metadata: {name: static}
+spec: {capacity: {storage: 1Mi}, accessModes: [ReadWriteOnce], hostPath: {path: $host/static}}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: static}
+spec: {volumeName: static, storageClassName: "", accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: seeded, annotations: {shoal.dev/seed-volumes: "direct,static,own"}}
+spec:
+  volumes: [{name: direct, hostPath: {path: $host/direct}}, {name: static, persistentVolumeClaim: {claimName: static}}, {name: own, emptyDir: {}}]
+  containers:
+$(for name in direct static own; do
+        echo "  - {name: $name, image: 'shoal.example/busybox:1', command: [sleep, '1000'], volumeMounts: [{name: $name, mountPath: /etc}]}"
+    done)
+YAML
+    )
+    expect_match "the warning" 'volumes.0.: .*only a PVC or an emptyDir' "$said"
+    await_ready m1 1
+    machine_exec m1 shoal exec seeded -c own -- test -e /etc/passwd </dev/null
+    expect_equal "copies on the host" '' "$(find "$host" -name passwd -o -name '*.seed')"
 }

@@ -123,6 +123,7 @@ static int validate(struct up *up, json_t *manifest, struct error *error)
                      project_name(manifest), &live, error) < 0 &&
         error->code != ERROR_NOT_FOUND)
         return -1;
+    *error = ERROR_INIT;
     int result = live != NULL ? check_owner(project, live, error) : 0;
     if (result == 0)
         result = try_manifest(up, manifest, live != NULL, error);

@@ -28,10 +28,13 @@ static const json_t *first_container(const json_t *pod)
     return json_array_get(field_at(pod, "status.containerStatuses"), 0);
 }
 
-static void count_pod(const struct up *up, const json_t *pod, struct census *census)
+static void count_pod(const struct up *up, const struct up_service *service, const json_t *pod,
+                      struct census *census)
 {
     struct pod_state state;
     pod_state_of(pod, up->project.cli->io.now_wall_ms(), &state);
+    if (state.done && !project_kind(service->compose->workload)->runs_to_completion)
+        return; /* An evicted pod stays listed after it was replaced. */
     census->count++;
     census->healthy_count += state.healthy;
     census->started_count +=
@@ -54,7 +57,7 @@ static struct census take_census(const struct up *up, const struct up_service *s
         if (field_at(pod, "metadata.deletionTimestamp") != NULL)
             census.has_terminating = true;
         else if (json_object_get(service->old_pods, field_text(pod, "metadata.uid")) == NULL)
-            count_pod(up, pod, &census);
+            count_pod(up, service, pod, &census);
     }
     return census;
 }
