@@ -12,8 +12,7 @@ static const struct {
     {"cat", "`shoal get KIND NAME -o yaml` shows an object"},
     {"cluster-info", "`shoal status` shows the cluster"},
     {"compose", "`shoal up` and `shoal down` run a Compose project"},
-    {"config", "`shoal kubeconfig` writes a kubeconfig; --server or $SHOAL_SERVER selects the "
-               "agent for `shoal`"},
+    {"config", "`shoal kubeconfig merge` adds a cluster to your kubeconfig; --context selects one"},
     {"images", "`shoal image list` lists images"},
     {"info", "`shoal status` shows the cluster"},
     {"inspect", "`shoal describe KIND NAME` and `shoal get KIND NAME -o yaml` show details"},

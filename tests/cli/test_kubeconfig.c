@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "fake.h"
 #include "os/file.h"
@@ -147,6 +148,78 @@ START_TEST(merging_respects_a_lock_and_a_damaged_file)
 }
 END_TEST
 
+/* A cluster that was restored from another's backup has the same certificate authority. */
+START_TEST(a_token_is_not_sent_to_a_cluster_that_shares_the_authority)
+{
+    fake_kubeconfig_variable = both_files(
+        SHOAL_CONFIG,
+        "clusters: [{name: c, cluster: {server: 'https://c', certificate-authority-data: QQ==}}]\n"
+        "contexts: [{name: c, context: {cluster: c, user: bob}}]\n");
+    expect_success(FAKE_RUN(any_list, "--context", "m1", "get", "pods"));
+    ck_assert_str_eq(fake_server, "https://m1 https://m2 token=t0ken");
+}
+END_TEST
+
+START_TEST(an_alias_of_the_shared_context_is_not_a_node)
+{
+    fake_input = SHOAL_CONFIG;
+    fake_kubeconfig_variable =
+        fake_file("config", "contexts: [{name: dev, context: {cluster: prod, user: prod}}]\n");
+    expect_success(FAKE_RUN_ALONE("kubeconfig", "merge", "-", "--name", "prod"));
+    expect_failure(FAKE_RUN_ALONE("leave", "--context", "dev"), "acts on one node");
+    expect_failure(FAKE_RUN_ALONE("lease", "reset", "--voters-are-lost", "--context", "prod"),
+                   "acts on one node");
+}
+END_TEST
+
+/* OpenShift names its contexts NAMESPACE/SERVER/USER. */
+START_TEST(merging_leaves_other_clusters_alone)
+{
+    struct error error = ERROR_INIT;
+    struct buf text = BUF_INIT;
+    const char *file = fake_kubeconfig_variable =
+        fake_file("config", "contexts: [{name: shoal/api/me, context: {cluster: api, user: me}}]");
+    fake_input = SHOAL_CONFIG;
+    expect_success(FAKE_RUN_ALONE("kubeconfig", "merge", "-"));
+    fake_input = "clusters:\n"
+                 "- {name: m3, cluster: {server: 'https://m3', certificate-authority-data: QQ==}}\n"
+                 "- {name: eks, cluster: {server: 'https://e', certificate-authority-data: Qg==}}\n"
+                 "contexts: [{name: m3, context: {cluster: m3, user: alice}}]\n"
+                 "users: [{name: alice, user: {token: t0ken}}]\n"
+                 "current-context: m3\n";
+    expect_success(FAKE_RUN_ALONE("kubeconfig", "merge", "-"));
+    ck_assert_int_eq(file_read_optional(file, 65536, &text, &error), 0);
+    EXPECT_HAS(buf_text(&text), "shoal/api/me");
+    EXPECT_HAS(buf_text(&text), "shoal/m3");
+    EXPECT_HAS_NOT(buf_text(&text), "m1");
+    EXPECT_HAS_NOT(buf_text(&text), "eks");
+    buf_fini(&text);
+}
+END_TEST
+
+START_TEST(merging_keeps_the_owner_and_replaces_only_files)
+{
+    struct stat before, after;
+    const char *file = fake_kubeconfig_variable = fake_file("config", "");
+    fake_input = SHOAL_CONFIG;
+    ck_assert(geteuid() != 0 || chown(file, 1000, 1000) == 0);
+    ck_assert_int_eq(stat(file, &before), 0);
+    expect_success(FAKE_RUN_ALONE("kubeconfig", "merge", "-"));
+    ck_assert(stat(file, &after) == 0 && after.st_uid == before.st_uid);
+    expect_failure(FAKE_RUN_ALONE("kubeconfig", "merge", "-", "--kubeconfig", file), "--into");
+    expect_failure(FAKE_RUN_ALONE("kubeconfig", "merge", "-", "--into", fake_directory()),
+                   "not a regular file");
+}
+END_TEST
+
+START_TEST(impersonation_is_not_ignored)
+{
+    fake_kubeconfig_variable =
+        both_files("users: [{name: alice, user: {token: t0ken, as: bob}}]", SHOAL_CONFIG);
+    expect_failure(FAKE_RUN_ALONE("get", "pods"), "impersonation");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("cli/kubeconfig");
@@ -158,6 +231,11 @@ int main(void)
     tcase_add_test(tcase, a_node_is_never_chosen_implicitly_to_leave);
     tcase_add_test(tcase, merging_keeps_other_entries_and_can_be_repeated);
     tcase_add_test(tcase, merging_respects_a_lock_and_a_damaged_file);
+    tcase_add_test(tcase, a_token_is_not_sent_to_a_cluster_that_shares_the_authority);
+    tcase_add_test(tcase, an_alias_of_the_shared_context_is_not_a_node);
+    tcase_add_test(tcase, merging_leaves_other_clusters_alone);
+    tcase_add_test(tcase, merging_keeps_the_owner_and_replaces_only_files);
+    tcase_add_test(tcase, impersonation_is_not_ignored);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

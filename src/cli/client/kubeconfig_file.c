@@ -5,6 +5,7 @@
 
 #include "base/ascii.h"
 #include "base/base64.h"
+#include "base/json_text.h"
 #include "base/memory.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/yaml_reader.h"
@@ -118,6 +119,8 @@ static int read_token(const json_t *user, struct buf *token, struct error *error
 {
     const char *file = optional_text(user, "tokenFile");
     struct buf text = BUF_INIT;
+    if (optional_text(user, "as") != NULL)
+        return error_set(error, ERROR_UNSUPPORTED, "impersonation (\"as\") is not supported");
     if (file == NULL)
         buf_append_text(&text, field_text(user, "token"));
     int result =
@@ -160,7 +163,7 @@ static void add_url(struct cli_server *server, const char *url)
         server->urls[server->urls_count++] = url;
 }
 
-static int select_cluster(const json_t *config, const json_t *cluster,
+static int select_cluster(const json_t *config, const json_t *cluster, const char *user,
                           struct kubeconfig_context *context, struct error *error)
 {
     struct cli_server *server = &context->server;
@@ -173,27 +176,32 @@ static int select_cluster(const json_t *config, const json_t *cluster,
     server->tls_name = optional_text(cluster, "tls-server-name");
     server->skip_verify = field_true(cluster, "insecure-skip-tls-verify");
     add_url(server, server->address);
-    json_array_foreach(json_object_get(config, "clusters"), index, entry)
+    json_array_foreach(json_object_get(config, "contexts"), index, entry)
     {
-        const json_t *other = json_object_get(entry, "cluster");
+        const json_t *other =
+            find(config, "clusters", field_text(entry, "context.cluster"), "cluster");
         const char *url = field_text(other, "server");
-        if (!server->skip_verify && has_same_authority(cluster, other) &&
-            string_has_prefix(url, "https://"))
+        if (!server->skip_verify && strcmp(field_text(entry, "context.user"), user) == 0 &&
+            has_same_authority(cluster, other) && string_has_prefix(url, "https://"))
             add_url(server, url);
     }
     return 0;
 }
 
-static bool is_node_context(const json_t *config, const char *name)
+/* Returns true if `entry` has the name that merging gives to a node of the cluster `name`. */
+static bool is_named_below(const json_t *entry, const char *name)
 {
-    const json_t *entry = NULL;
-    size_t index = 0;
-    json_array_foreach(json_object_get(config, "contexts"), index, entry)
-    {
-        const char *other = field_text(entry, "name");
-        if (string_has_prefix(other, name) && other[strlen(name)] == '/')
+    const char *other = field_text(entry, "name");
+    return string_has_prefix(other, name) && other[strlen(name)] == '/';
+}
+
+/* Takes the name of a cluster entry, because users rename and copy contexts. */
+static bool is_node(const json_t *config, const char *name)
+{
+    const json_t *clusters = json_object_get(config, "clusters");
+    for (size_t i = 0; i < json_array_size(clusters); i++)
+        if (is_named_below(json_array_get(clusters, i), name))
             return false;
-    }
     return strcmp(name, KUBECONFIG_SHARED_CONTEXT) != 0;
 }
 
@@ -210,11 +218,11 @@ int kubeconfig_select(const json_t *config, const char *name,
     if (context == NULL || cluster == NULL)
         return error_set(error, ERROR_NOT_FOUND, "%scontext \"%.200s\" does not exist",
                          context != NULL ? "the cluster of " : "", name);
-    ret_context->is_node = is_node_context(config, name);
+    const char *user = field_text(context, "user");
+    ret_context->is_node = is_node(config, field_text(context, "cluster"));
     ret_context->namespace_name = optional_text(context, "namespace");
-    if (read_token(find(config, "users", field_text(context, "user"), "user"), &ret_context->token,
-                   error) < 0 ||
-        select_cluster(config, cluster, ret_context, error) < 0)
+    if (read_token(find(config, "users", user, "user"), &ret_context->token, error) < 0 ||
+        select_cluster(config, cluster, user, ret_context, error) < 0)
         return error_prefix(error, "context \"%.200s\"", name);
     ret_context->server.token = buf_text(&ret_context->token);
     return 0;
@@ -228,15 +236,31 @@ void kubeconfig_context_fini(struct kubeconfig_context *context)
 
 /* ---- Merging */
 
-static void remove_entries(json_t *list, const char *name)
+static void remove_entry(json_t *config, const char *list, const char *name)
 {
-    size_t size_bytes = strlen(name);
-    for (size_t i = json_array_size(list); i-- > 0;) {
-        const char *other = field_text(json_array_get(list, i), "name");
-        if (strncmp(other, name, size_bytes) == 0 &&
-            (other[size_bytes] == '\0' || other[size_bytes] == '/'))
-            (void)json_array_remove(list, i);
+    json_t *entries = json_object_get(config, list);
+    for (size_t i = json_array_size(entries); i-- > 0;)
+        if (strcmp(field_text(json_array_get(entries, i), "name"), name) == 0)
+            (void)json_array_remove(entries, i);
+}
+
+/* Removes what an earlier merge added. Other tools put slashes in names too, so the name of a
+ * context does not prove that. */
+static void remove_merged(json_t *config, const char *name)
+{
+    json_t *contexts = json_copy(json_object_get(config, "contexts")), *entry = NULL;
+    size_t index = 0;
+    json_array_foreach(contexts, index, entry)
+    {
+        const char *node = field_text(entry, "name");
+        if (is_named_below(entry, name) && strcmp(field_text(entry, "context.user"), name) == 0 &&
+            strcmp(field_text(entry, "context.cluster"), node) == 0) {
+            remove_entry(config, "clusters", node);
+            remove_entry(config, "contexts", node);
+        }
     }
+    json_decref(contexts);
+    remove_entry(config, "users", name);
 }
 
 /* Copies only the listed fields, so that a file from elsewhere cannot make kubectl run a program or
@@ -255,6 +279,8 @@ static void add_context(json_t *config, json_t *name, const json_t *cluster, con
                         const char *namespace_name)
 {
     static const char *const keys[] = {"server", CA_DATA, "tls-server-name", NULL};
+    remove_entry(config, "clusters", json_text(name));
+    remove_entry(config, "contexts", json_text(name));
     (void)json_array_append_new(
         json_object_get(config, "clusters"),
         json_pack("{s:O, s:o}", "name", name, "cluster", copy_fields(cluster, keys)));
@@ -294,13 +320,13 @@ int kubeconfig_merge(json_t *config, const json_t *added, const char *name, bool
     const char *namespace_name = optional_text(context, "namespace");
     if (namespace_name == NULL && !replace)
         namespace_name = optional_text(previous, "namespace");
-    for (size_t i = 0; i < LISTS_COUNT; i++)
-        remove_entries(json_object_get(config, lists[i]), name);
+    remove_merged(config, name);
     add_context(config, json_string(name), cluster, name, namespace_name);
     json_array_foreach(json_object_get(added, "clusters"), index, entry)
     {
         const json_t *node = json_object_get(entry, "cluster");
-        if (strcmp(field_text(entry, "name"), KUBECONFIG_SHARED_CONTEXT) != 0)
+        if (strcmp(field_text(entry, "name"), KUBECONFIG_SHARED_CONTEXT) != 0 &&
+            has_same_authority(cluster, node))
             add_context(config, json_sprintf("%s/%s", name, field_text(entry, "name")), node, name,
                         namespace_name);
     }

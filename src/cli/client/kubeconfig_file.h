@@ -30,8 +30,8 @@ struct kubeconfig_context {
 };
 
 /* Resolves the context `name`, or the current context if it is NULL. The context's own server comes
- * first. The other servers with the same certificate authority follow, because they belong to the
- * same cluster. Free `ret_context` with kubeconfig_context_fini(), even after a failure. */
+ * first. The servers of other contexts follow if they have the same user and certificate
+ * authority. Free `ret_context` with kubeconfig_context_fini(), even after a failure. */
 int kubeconfig_select(const json_t *config, const char *name,
                       struct kubeconfig_context *ret_context, struct error *error);
 void kubeconfig_context_fini(struct kubeconfig_context *context);

@@ -239,10 +239,17 @@ static int merge_into(const struct cli_arguments *arguments, const char *path, c
                       const json_t *added, struct error *error)
 {
     struct buf lock = BUF_INIT;
+    struct stat old;
+    bool exists = stat(path, &old) == 0;
+    if (exists && !S_ISREG(old.st_mode))
+        return error_set(error, ERROR_INVALID, "%s is not a regular file", path);
     buf_printf(&lock, "%s.lock", path);
     int fd = open(buf_text(&lock), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     int result = fd < 0 ? error_set_errno(error, errno, "cannot create %s", buf_text(&lock))
                         : write_merged(arguments, path, name, added, fd, error);
+    /* Under sudo, the user would lose access to their own file. */
+    if (result == 0 && exists && geteuid() == 0 && fchown(fd, old.st_uid, old.st_gid) < 0)
+        result = error_set_errno(error, errno, "cannot keep the owner of %s", path);
     if (result == 0 && rename(buf_text(&lock), path) < 0)
         result = error_set_errno(error, errno, "cannot replace %s", path);
     if (result < 0 && fd >= 0)
@@ -265,6 +272,8 @@ static int run_merge(struct cli *cli, const struct cli_arguments *arguments)
     if (has_file &&
         (cli_value(arguments, "access") != NULL || cli_value(arguments, "dns-name") != NULL))
         return cli_usage_error(cli, arguments, "--access and --dns-name do not apply to a file");
+    if (has_file && cli_value(arguments, "kubeconfig") != NULL)
+        return cli_usage_error(cli, arguments, "name the file to change with --into");
     if (name[0] == '\0' || name[strspn(name, NAME_CHARACTERS)] != '\0')
         return cli_usage_error(cli, arguments, "--name may contain only letters, digits and .-_@");
     int result = find_destination(cli, arguments, &path, &error);

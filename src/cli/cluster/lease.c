@@ -266,5 +266,6 @@ const struct cli_command command_lease_reset = {
     .examples = "shoal lease reset --voters-are-lost",
     .options = reset_options,
     .remote = true,
+    .acts_on_one_node = true,
     .run = run_reset,
 };
