@@ -122,6 +122,18 @@ START_TEST(test_edit)
 }
 END_TEST
 
+START_TEST(test_a_long_edit_is_saved_over_a_new_connection)
+{
+    static const struct fake_exchange script[] = {{.status = 200, .body = CONFIG("1", "blue")},
+                                                  {.status = 200, .body = "{}"}};
+    fake_editor = "sleep 5; sed -i s/blue/red/";
+    struct fake_run run = FAKE_RUN(script, "edit", "configmap", "c");
+    ck_assert_str_eq(run.out, "configmap/c edited\n");
+    ck_assert_uint_eq(run.opened_count, 2);
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(test_explain)
 {
     struct fake_run run = FAKE_RUN_ALONE("explain", "deployment.spec.replicas");
@@ -308,6 +320,11 @@ int main(void)
     tcase_add_test(tcase, test_expose);
     tcase_add_test(tcase, test_delete_by_labels);
     suite_add_tcase(suite, tcase);
+    TCase *large = tcase_create("large");
+    tcase_set_tags(large, "large");
+    tcase_set_timeout(large, 50);
+    tcase_add_test(large, test_a_long_edit_is_saved_over_a_new_connection);
+    suite_add_tcase(suite, large);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
     int failed = srunner_ntests_failed(runner);

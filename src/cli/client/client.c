@@ -18,6 +18,9 @@
  * about a minute to receive the largest state at 100 Mbit/s. */
 #define RETRY_MS_MAX   300000
 #define RETRY_PAUSE_MS 250
+/* The agent or a NAT gateway may have dropped an idle connection, and a write is never repeated.
+ * A write therefore gets a new connection after this time. */
+#define WRITE_REUSE_MS_MAX 5000
 
 struct client {
     void (*on_wait)(void *context, const char *reason);
@@ -31,6 +34,7 @@ struct client {
     char *token;   /* The bearer token, or NULL. */
     struct cli_transport transport;
     void *stream; /* NULL when not connected. */
+    uint64_t idle_since_ms;
     struct http_response http;
     /* The exchange in progress. */
     const struct client_request *request;
@@ -297,6 +301,7 @@ static int exchange(struct client *client, const struct client_request *request,
     while (!client->done)
         ASSERT(uv_run(&client->loop, UV_RUN_ONCE) != 0 || client->done);
     client->request = NULL;
+    client->idle_since_ms = client_now_ms(client);
     if (client->failed)
         *error = client->error;
     return client->failed ? -1 : 0;
@@ -358,6 +363,9 @@ static bool should_repeat(struct client *client, const struct client_request *re
 static int request_once(struct client *client, const struct client_request *request,
                         struct client_response *ret_response, struct error *error)
 {
+    if (client_now_ms(client) - client->idle_since_ms >= WRITE_REUSE_MS_MAX &&
+        strcmp(request->method, "GET") != 0)
+        drop_stream(client);
     bool was_reused = client->stream != NULL;
     if (exchange(client, request, error) < 0 &&
         (!should_repeat(client, request, was_reused, error) ||
