@@ -38,11 +38,15 @@ static void append_encoded(struct buf *out, const char *text)
 static void append_parameters(const struct endpoint *endpoint, const struct challenge *challenge,
                               struct buf *out)
 {
+    const char *actions = strrchr(challenge->scope, ':');
     buf_append_text(out, "service=");
     append_encoded(out, challenge->service);
     buf_append_text(out, "&scope=");
     if (challenge->scope[0] != '\0') {
         append_encoded(out, challenge->scope);
+        /* A push begins with a read. A write with a read-only token may get 403, not 401. */
+        if (endpoint->pushes && actions != NULL && strcmp(actions, ":pull") == 0)
+            append_encoded(out, ",push");
     } else {
         buf_append_text(out, "repository%3A");
         append_encoded(out, endpoint->repository);

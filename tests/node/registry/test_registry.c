@@ -62,6 +62,11 @@ static void take_turn(int fd, const struct turn *turn)
         size_bytes += (size_t)size;
         request[size_bytes] = '\0';
     }
+    /* Closing with unread data would reset the connection. */
+    const char *length = strstr(request, "Content-Length: "), *body = strstr(request, "\r\n\r\n");
+    size_t body_bytes = length != NULL ? strtoul(strchr(length, ' '), NULL, 10) : 0;
+    if (body != NULL && body_bytes > strlen(body + 4))
+        (void)recv(fd, text, body_bytes - strlen(body + 4), MSG_WAITALL);
     fill_in(turn->request, text, sizeof(text));
     bool wrong = strstr(request, text) == NULL ||
                  (turn->not_request != NULL && strstr(request, turn->not_request) != NULL);
@@ -382,6 +387,50 @@ START_TEST(a_local_registry_must_be_listed)
 }
 END_TEST
 
+static int write_config_blob(void *context, const char *digest, uint64_t size_bytes, int fd,
+                             struct error *ret_error)
+{
+    (void)context, (void)digest, (void)ret_error;
+    return write(fd, "{}", 2) == (ssize_t)size_bytes ? 0 : -1;
+}
+
+#define EMPTY_DIGEST "sha256:44136fa355b3678a1146ad16f7e8649e94fb4fc21fe77e8310c060f61caaff8a"
+#define CHALLENGE(actions)                                                                         \
+    "HTTP/1.1 401 Unauthorized\r\nWWW-Authenticate: Bearer realm=\"http://127.0.0.1:%d/token\","   \
+    "service=\"r\",scope=\"repository:lib/web:" actions "\"\r\n\r\n"
+#define CREATED "HTTP/1.1 201 Created\r\n\r\n"
+
+/* The first challenge is for a read. The token expires during the upload. */
+START_TEST(a_push_asks_for_a_token_that_allows_it)
+{
+    static const char manifest[] = "{\"config\":{\"digest\":\"" EMPTY_DIGEST "\",\"size\":2}}";
+    static const struct turn turns[] = {
+        {"GET /v2/lib/web/blobs/" EMPTY_DIGEST, "Authorization", CHALLENGE("pull")},
+        {"&scope=repository%3Alib%2Fweb%3Apull%2Cpush ", NULL, OK("{\"token\":\"T1\"}")},
+        {"Authorization: Bearer T1\r\n", NULL, "HTTP/1.1 404 Not Found\r\n\r\n"},
+        {"POST /v2/lib/web/blobs/uploads/ ", NULL,
+         "HTTP/1.1 202 Accepted\r\nLocation: /up?state=1\r\n\r\n"},
+        {"PUT /up?state=1&digest=" EMPTY_DIGEST, NULL, CHALLENGE("push,pull")},
+        {BASIC, NULL, OK("{\"token\":\"T2\"}")},
+        {"Authorization: Bearer T2\r\nContent-Length: 2\r\n", NULL, CREATED},
+        {"PUT /v2/lib/web/manifests/1 ", "Basic", CREATED},
+    };
+    char name[64], digest[IMAGE_DIGEST_BYTES_MAX];
+    begin(turns, COUNT(turns));
+    (void)snprintf(name, sizeof(name), "127.0.0.1:%d/lib/web:1", server.port);
+    const struct registry_push push = {
+        .reference = name,
+        .manifest = {(const uint8_t *)manifest, strlen(manifest)},
+        .login = json_pack("{s:s, s:s}", "username", "me", "password", "secret"),
+        .temporary_dir = "/tmp",
+        .write_blob = write_config_blob};
+    int result = registry_push(&(struct registry_options){.logins = NULL}, &push, digest, &error);
+    end();
+    ck_assert_msg(result == 0, "%s", error.message);
+    json_decref(push.login);
+}
+END_TEST
+
 int main(void)
 {
     (void)signal(SIGPIPE, SIG_IGN);
@@ -398,6 +447,7 @@ int main(void)
     tcase_add_test(tcase, a_busy_registry_gets_a_backoff);
     tcase_add_test(tcase, redirect_loops_are_rejected);
     tcase_add_test(tcase, mirrors_are_tried_first);
+    tcase_add_test(tcase, a_push_asks_for_a_token_that_allows_it);
     tcase_add_loop_test(tcase, a_wrong_configuration_is_rejected, 0, COUNT(configs));
     tcase_add_loop_test(tcase, a_local_registry_must_be_listed, 0,
                         sizeof(unlisted) / sizeof(unlisted[0]));
