@@ -150,6 +150,22 @@ START_TEST(the_largest_namespace_loses_its_oldest_logs)
 }
 END_TEST
 
+/* Reading a directory stands in for an I/O error. */
+START_TEST(a_read_error_does_not_delete_an_archive)
+{
+    char path[300];
+    snprintf(path, sizeof(path), "%s/shoal/%064d/pod.json", log_dir, 1);
+    ck_assert_int_eq(fs_create_dirs(path, 0700), 0);
+    snprintf(path, sizeof(path), "%s/shoal/%064d/main", log_dir, 2);
+    ck_assert_int_eq(fs_create_dirs(path, 0700), 0);
+    rig_open(&rig);
+    run_and_remove(1, "a", "echo new");
+    expect_archives("a", "new\n");
+    ck_assert_uint_eq(count_files("shoal/0*1/pod.json"), 1);
+    ck_assert_uint_eq(count_files("shoal/0*2/main"), 0);
+}
+END_TEST
+
 START_TEST(logs_expire)
 {
     rig.config.log_retention_ms = 200;
@@ -230,6 +246,7 @@ static Suite *suite(void)
     tcase_add_test(c, logs_yield_to_a_full_disk);
     tcase_add_test(c, new_pods_avoid_a_full_log_disk);
     tcase_add_test(c, the_longest_names_fit);
+    tcase_add_test(c, a_read_error_does_not_delete_an_archive);
     suite_add_tcase(s, c);
     return s;
 }

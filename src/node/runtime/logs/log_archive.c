@@ -1,6 +1,7 @@
 #include "log_archive.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -275,10 +276,18 @@ void log_archive_attempts(const struct managed_pod *pod, const struct log_source
 
 /* ---- Loading */
 
-static struct log_archive *read_description(int dir_fd, const char *path)
+/* Sets `*failed` after an error that may be temporary, and otherwise leaves it unchanged. */
+static bool read_text(int dir_fd, const char *name, char *ret_text, size_t size_bytes, bool *failed)
+{
+    ssize_t count = file_read_string(dir_fd, name, ret_text, size_bytes);
+    *failed = *failed || (count < 0 && errno != ENOENT);
+    return count > 0;
+}
+
+static struct log_archive *read_description(int dir_fd, const char *path, bool *failed)
 {
     char text[DESCRIPTION_BYTES_MAX + 1];
-    (void)file_read_string(dir_fd, DESCRIPTION_NAME, text, sizeof(text));
+    (void)read_text(dir_fd, DESCRIPTION_NAME, text, sizeof(text), failed);
     json_t *json = json_loads(text, 0, NULL);
     const struct log_source source = {
         .namespace_name = json_text(json_object_get(json, "namespace")),
@@ -297,12 +306,12 @@ static struct log_archive *read_description(int dir_fd, const char *path)
 
 /* Reads the file "pod" of release 0.1: "NAMESPACE/NAME", and on the second line the name of the
  * only main container, if there was only one. */
-static struct log_archive *read_old_description(int dir_fd, const char *path)
+static struct log_archive *read_old_description(int dir_fd, const char *path, bool *failed)
 {
     char text[1024], containers[RUNTIME_NAME_CHARS_MAX + 2] = "";
     char *rest = text;
     struct stat status;
-    if (file_read_string(dir_fd, "pod", text, sizeof(text)) <= 0 || fstat(dir_fd, &status) < 0)
+    if (!read_text(dir_fd, "pod", text, sizeof(text), failed) || fstat(dir_fd, &status) < 0)
         return NULL;
     struct log_source source = {.pod_uid = "",
                                 .origin = "",
@@ -324,11 +333,12 @@ static struct log_archive *load_archive(const char *path)
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0)
         return NULL;
-    struct log_archive *archive = read_description(fd, path);
+    bool failed = false;
+    struct log_archive *archive = read_description(fd, path, &failed);
     if (archive == NULL)
-        archive = read_old_description(fd, path);
+        archive = read_old_description(fd, path, &failed);
     close(fd);
-    if (archive == NULL)
+    if (archive == NULL && !failed)
         remove_tree(path);
     return archive;
 }

@@ -36,7 +36,8 @@ void log_archive_attempts(const struct managed_pod *pod, const struct log_source
                           const struct runtime_container *container, uint32_t attempt,
                           struct log_archives *archives);
 
-/* Appends all archives on disk, oldest first. Deletes those that are unreadable. */
+/* Appends all archives on disk, oldest first. Deletes those whose description is missing or
+ * damaged. One that cannot be read is left for the next start. */
 void log_archives_load(const struct runtime *runtime, struct log_archives *archives);
 void log_archive_delete(const struct log_archive *archive);
 void log_archives_free(struct log_archives *archives);
