@@ -502,6 +502,27 @@ START_TEST(test_logs_of_a_deleted_workload)
 }
 END_TEST
 
+START_TEST(test_logs_of_a_node_that_fails_between_pages)
+{
+    static const struct fake_exchange script[] = {
+        {.status = 404, .body = "{}"},
+        {.request = LOG_LIST,
+         .status = 200,
+         .body = "{\"scope\":\"s\",\"pages\":[{\"node\":\"e\",\"continue\":\"1\",\"items\":[]},"
+                 "{\"node\":\"f\",\"items\":[" LOG_ARCHIVE("old", "1") "]}]}"},
+        {.status = 502, .body = "{\"message\":\"m2 is down\"}"},
+        {.request = "GET " PODS "/old" LOG_QUERY,
+         .status = 200,
+         .body = "2026-01-31T11:59:01.000000000Z one\n"},
+    };
+    struct fake_run run = FAKE_RUN(script, "logs", "deployment/web", "--since", "1m");
+    ck_assert_str_eq(run.err, "shoal: some logs of one node may be missing: m2 is down\n");
+    EXPECT_HAS(run.out, "one\n");
+    ck_assert_int_eq(run.code, 0);
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(test_image_load)
 {
     static const struct fake_exchange script[] = {
@@ -676,6 +697,7 @@ int main(void)
     tcase_add_test(tcase, test_image_removal);
     tcase_add_loop_test(tcase, test_image_save, 0, 2);
     tcase_add_test(tcase, test_version);
+    tcase_add_test(tcase, test_logs_of_a_node_that_fails_between_pages);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -117,9 +117,10 @@ static void take_page(struct history *history, const json_t *page)
     buf_fini(&archive);
 }
 
-/* Takes a node's first page, and requests the others. */
-static int take_pages(struct history *history, json_t *first, struct error *error)
+/* Takes a node's first page, and requests the others. A node that fails causes only a warning. */
+static void take_pages(struct history *history, json_t *first, FILE *err)
 {
+    struct error error = ERROR_INIT;
     json_t *page = json_incref(first);
     struct buf path = BUF_INIT;
     int result = 0;
@@ -134,11 +135,12 @@ static int take_pages(struct history *history, json_t *first, struct error *erro
         append_parameter(&path, "continue", field_text(page, "continue"));
         json_decref(page);
         page = NULL;
-        result = client_get(history->client, buf_text(&path), &page, error);
+        result = client_get(history->client, buf_text(&path), &page, &error);
     }
+    if (result < 0)
+        (void)fprintf(err, "shoal: some logs of one node may be missing: %s\n", error.message);
     json_decref(page);
     buf_fini(&path);
-    return result;
 }
 
 static int list_logs(struct history *history, FILE *err, struct error *error)
@@ -152,8 +154,8 @@ static int list_logs(struct history *history, FILE *err, struct error *error)
     const json_t *pages = json_object_get(list, "pages"),
                  *missing = json_object_get(list, "unavailable");
     history->scope = field_text(list, "scope");
-    for (size_t i = 0; i < json_array_size(pages) && result == 0; i++)
-        result = take_pages(history, json_array_get(pages, i), error);
+    for (size_t i = 0; i < json_array_size(pages); i++)
+        take_pages(history, json_array_get(pages, i), err);
     for (size_t i = 0; i < json_array_size(missing); i++)
         (void)fprintf(err, "shoal: node %s did not respond, so its logs may be missing\n",
                       json_text(json_array_get(missing, i)));
