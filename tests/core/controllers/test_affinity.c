@@ -161,6 +161,26 @@ START_TEST(a_violated_spread_is_repaired)
 }
 END_TEST
 
+/* One zone has one node, and the other has three. */
+START_TEST(spreading_over_nodes_keeps_a_preferred_spread_over_zones)
+{
+    world_label(&world, 3);
+    world_kill(&world, 1);
+    world_kill(&world, 2);
+    world_run(&world, 40000);
+    world_apply(&world, 0,
+                &(struct world_spec){
+                    .replicas = 4,
+                    .image = 1,
+                    .pod = SPREAD("\"whenUnsatisfiable\":\"ScheduleAnyway\"," ALL "," ZONE)});
+    world_run(&world, 2000);
+    ck_assert_uint_eq(world_count(&world, 1, 0).ready, 2);
+    world_run(&world, 40000);
+    ck_assert_uint_eq(world_count(&world, 1, 0).ready, 2);
+    ck_assert_uint_eq(world.pods_started, 4);
+}
+END_TEST
+
 /* Two peers concurrently place pods that conflict. Both start, and the newer one then moves. */
 START_TEST(concurrently_placed_conflicting_pods_separate)
 {
@@ -239,6 +259,7 @@ int main(void)
     tcase_add_test(tcase, a_violated_spread_is_repaired);
     tcase_add_loop_test(tcase, concurrently_placed_conflicting_pods_separate, 0, 2);
     tcase_add_test(tcase, a_rollout_replaces_a_pod_that_was_to_move);
+    tcase_add_test(tcase, spreading_over_nodes_keeps_a_preferred_spread_over_zones);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
