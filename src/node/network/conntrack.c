@@ -18,6 +18,7 @@
 
 /* CTA_FILTER_ORIG_FLAGS bits that filter a conntrack dump (the kernel's
  * net/netfilter/nf_internals.h, since Linux 5.8). */
+#define FILTER_DESTINATION_IP   (1u << 1)
 #define FILTER_PROTOCOL         (1u << 3)
 #define FILTER_DESTINATION_PORT (1u << 5)
 
@@ -33,18 +34,25 @@ static struct nl_msg *new_message(int type, int flags)
     return message;
 }
 
-static int request_flows(struct nl_sock *socket, uint16_t port)
+/* Requests the UDP flows to `port`, or those to `ip` if `port` is 0. */
+static int request_flows(struct nl_sock *socket, uint32_t ip, uint16_t port)
 {
     struct nl_msg *message = new_message(IPCTNL_MSG_CT_GET, NLM_F_DUMP);
     struct nlattr *tuple = nla_nest_start(message, CTA_TUPLE_ORIG | NLA_F_NESTED);
+    if (port == 0) {
+        struct nlattr *address = nla_nest_start(message, CTA_TUPLE_IP | NLA_F_NESTED);
+        ASSERT(nla_put_u32(message, CTA_IP_V4_DST, htonl(ip)) == 0);
+        nla_nest_end(message, address);
+    }
     struct nlattr *protocol = nla_nest_start(message, CTA_TUPLE_PROTO | NLA_F_NESTED);
     ASSERT(nla_put_u8(message, CTA_PROTO_NUM, IPPROTO_UDP) == 0 &&
            nla_put_u16(message, CTA_PROTO_DST_PORT, htons(port)) == 0);
     nla_nest_end(message, protocol);
     nla_nest_end(message, tuple);
     struct nlattr *filter = nla_nest_start(message, CTA_FILTER | NLA_F_NESTED);
-    ASSERT(nla_put_u32(message, CTA_FILTER_ORIG_FLAGS, FILTER_PROTOCOL | FILTER_DESTINATION_PORT) ==
-           0);
+    ASSERT(nla_put_u32(message, CTA_FILTER_ORIG_FLAGS,
+                       FILTER_PROTOCOL |
+                           (port != 0 ? FILTER_DESTINATION_PORT : FILTER_DESTINATION_IP)) == 0);
     nla_nest_end(message, filter);
     int code = nl_send_auto(socket, message);
     nlmsg_free(message);
@@ -102,7 +110,8 @@ static bool is_stale(const struct podnet *podnet, const struct frontend *fronten
             : !podnet_is_frontend_address(podnet, to, frontend->port) || !is_local_address(to))
         return false;
     for (uint32_t i = 0; i < frontend->buckets_count; i++)
-        if (frontend->buckets[i].ip == reply_source && frontend->buckets[i].port == port)
+        if (frontend->buckets[i].ip == reply_source &&
+            (frontend->protocol == PODNET_ALL_PORTS || frontend->buckets[i].port == port))
             return false;
     return true;
 }
@@ -142,7 +151,8 @@ static bool read_flows(struct podnet *podnet, const struct frontend *frontend)
 
 static void forget(struct podnet *podnet, uint16_t port, const struct frontend *frontend)
 {
-    if (podnet->flows_socket == NULL || request_flows(podnet->flows_socket, port) < 0)
+    uint32_t ip = frontend != NULL ? frontend->ip : 0;
+    if (podnet->flows_socket == NULL || request_flows(podnet->flows_socket, ip, port) < 0)
         return;
     /* No need to poll: each read makes the kernel queue the next part of the dump. */
     while (read_flows(podnet, frontend)) {

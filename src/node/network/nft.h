@@ -175,6 +175,7 @@ void nft_count(struct nft *nft, const char *counter);
 
 /* Applies DNAT to the address and port in the registers. */
 void nft_translate_destination(struct nft *nft, uint32_t address_reg, uint32_t port_reg);
+void nft_translate_destination_address(struct nft *nft, uint32_t address_reg); /* Keeps the port. */
 void nft_translate_source(struct nft *nft, uint32_t address_reg);
 /* Masquerades with a source port in the given range (2 bytes each, in network byte order). */
 void nft_masquerade(struct nft *nft, uint32_t first_port_reg, uint32_t last_port_reg);

@@ -327,13 +327,23 @@ void nft_translate_destination(struct nft *nft, uint32_t address_reg, uint32_t p
     end(nft, expression);
 }
 
-void nft_translate_source(struct nft *nft, uint32_t address_reg)
+static void translate_address(struct nft *nft, uint32_t type, uint32_t address_reg)
 {
     struct expression expression = begin(nft, "nat");
-    nft_put_u32(nft->message, NFTA_NAT_TYPE, NFT_NAT_SNAT);
+    nft_put_u32(nft->message, NFTA_NAT_TYPE, type);
     nft_put_u32(nft->message, NFTA_NAT_FAMILY, NFPROTO_IPV4);
     nft_put_u32(nft->message, NFTA_NAT_REG_ADDR_MIN, register_number(address_reg));
     end(nft, expression);
+}
+
+void nft_translate_destination_address(struct nft *nft, uint32_t address_reg)
+{
+    translate_address(nft, NFT_NAT_DNAT, address_reg);
+}
+
+void nft_translate_source(struct nft *nft, uint32_t address_reg)
+{
+    translate_address(nft, NFT_NAT_SNAT, address_reg);
 }
 
 /* Uses fully random ports. Otherwise two pods that send from the same port at once, as DNS clients

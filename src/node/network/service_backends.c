@@ -213,17 +213,34 @@ static void finish(struct podnet *podnet, struct nft *nft, const uint8_t id[stat
         memcpy(&podnet->frontends[place], change->new, change->new_count * sizeof(change->new[0]));
 }
 
+static bool has_lost_buckets(const struct frontend *before, const struct frontend *after)
+{
+    for (uint32_t i = 0; before != NULL && i < before->buckets_count; i++)
+        if (!keeps_bucket(before, after, i))
+            return true;
+    return false;
+}
+
+static bool has_udp(const struct frontend *frontend)
+{
+    return frontend->protocol == IPPROTO_UDP || frontend->protocol == PODNET_ALL_PORTS;
+}
+
 /* Deletes the UDP flows of removed backends. */
 static void forget_flows(struct podnet *podnet, const struct change *change)
 {
-    for (size_t i = 0; i < change->new_count; i++)
-        if (change->new[i].protocol == IPPROTO_UDP)
-            podnet_forget_frontend_flows(podnet, &change->new[i]);
+    for (size_t i = 0; i < change->new_count; i++) {
+        const struct frontend *after = &change->new[i];
+        /* Each search walks the kernel's whole table, and frontends for all ports are common. */
+        if (after->protocol == IPPROTO_UDP ||
+            (after->protocol == PODNET_ALL_PORTS &&
+             has_lost_buckets(find_same(change->old, change->old_count, after), after)))
+            podnet_forget_frontend_flows(podnet, after);
+    }
     for (size_t i = 0; i < change->old_count; i++) {
         struct frontend gone = change->old[i];
         gone.buckets_count = 0;
-        if (gone.protocol == IPPROTO_UDP &&
-            find_same(change->new, change->new_count, &gone) == NULL)
+        if (has_udp(&gone) && find_same(change->new, change->new_count, &gone) == NULL)
             podnet_forget_frontend_flows(podnet, &gone);
     }
 }
@@ -282,7 +299,7 @@ int podnet_sync_frontends(struct podnet *podnet, struct error *error)
     int result = is_new ? podnet_write_frontends(podnet, error) : 0;
     podnet->frontends_synced = result == 0;
     for (size_t i = 0; i < podnet->frontends_count && is_new && result == 0; i++)
-        if (podnet->frontends[i].protocol == IPPROTO_UDP)
+        if (has_udp(&podnet->frontends[i]))
             podnet_forget_frontend_flows(podnet, &podnet->frontends[i]);
     pthread_mutex_unlock(&podnet->lock);
     return result;

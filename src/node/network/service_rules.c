@@ -9,8 +9,10 @@
  *       ip daddr 10.1.2.1 th dport 53 return   # DNS on the gateway, TCP and UDP
  *       dnat ip to 0.0.0.0 . meta l4proto . th dport . numgen random ... map @buckets }
  *   chain inside { the same with 0.0.0.1 }     # ports only for the host and its pods
+ *   chain all-ports { dnat ip to ip daddr . numgen random ... map @addresses }
  *   chain prerouting { type nat hook prerouting priority dstnat + 1;
  *       ip daddr 10.96.0.0/12 jump virtual
+ *       iifname "sh*" ip daddr 10.96.0.0/12 jump all-ports
  *       ip daddr != 127.0.0.0/8 fib daddr type local jump machine
  *       iifname "sh*" ip daddr != 127.0.0.0/8 fib daddr type local jump inside }
  *   chain output { type nat hook output priority -99; the same, without iifname }
@@ -21,6 +23,7 @@
  *   chain postrouting { type nat hook postrouting priority srcnat + 1;   # after pod_rules.c
  *       ct status dnat ct original ip daddr . meta l4proto . ct original proto-dst
  *           @masqueraded masquerade
+ *       ct status dnat ct original ip daddr @masqueraded-addresses masquerade
  *       ct status dnat 0.0.0.0 . meta l4proto . ct original proto-dst @masqueraded masquerade }
  *   chain forward { type filter hook forward priority filter - 2;
  *       oifname "shoal0" ip daddr 10.96.0.0/12 jump refuse }   # no backends
@@ -58,6 +61,17 @@ static const struct nft_set buckets_map = {
     .data_type = NFT_TYPE_2(NFT_TYPE_ADDRESS, NFT_TYPE_PORT),
     .data_bytes = 8};
 
+/* The buckets of frontends for all ports, which have no port to translate. */
+static const struct nft_set addresses_map = {.name = "addresses",
+                                             .key_type =
+                                                 NFT_TYPE_2(NFT_TYPE_ADDRESS, NFT_TYPE_MARK),
+                                             .key_bytes = 8,
+                                             .data_type = NFT_TYPE_ADDRESS,
+                                             .data_bytes = 4};
+
+static const struct nft_set masqueraded_addresses_set = {
+    .name = "masqueraded-addresses", .key_type = NFT_TYPE_ADDRESS, .key_bytes = 4};
+
 static const struct nft_set masqueraded_set = {
     .name = "masqueraded",
     .key_type = NFT_TYPE_3(NFT_TYPE_ADDRESS, NFT_TYPE_PROTOCOL, NFT_TYPE_PORT),
@@ -67,6 +81,7 @@ static const struct nft_chain chains[] = {
     {.name = "virtual"},
     {.name = "machine"},
     {.name = "inside"},
+    {.name = "all-ports"},
     {.name = "refuse"},
     {.name = "prerouting",
      .type = "nat",
@@ -163,6 +178,24 @@ static void put_spreads(struct nft *nft, const char *chain)
         put_sticky_spread(nft, chain, spreads[i].buckets);
 }
 
+static void put_all_ports(const struct podnet *podnet, struct nft *nft)
+{
+    for (size_t i = 0; i < SPREADS_COUNT; i++) {
+        nft_rule_begin(nft, "all-ports");
+        nft_load_address(nft, NFT_DESTINATION, 0);
+        nft_load_random(nft, spreads[i].buckets, spreads[i].buckets, 1);
+        nft_lookup(nft, addresses_map.name, 0, 0);
+        nft_translate_destination_address(nft, 0);
+        nft_rule_end(nft);
+    }
+    nft_rule_begin(nft, "postrouting");
+    nft_match_status(nft, IPS_DST_NAT);
+    nft_load_original_address(nft, 0);
+    nft_match_set(nft, masqueraded_addresses_set.name, 0, true);
+    podnet_masquerade(podnet, nft);
+    nft_rule_end(nft);
+}
+
 bool podnet_is_frontend_address(const struct podnet *podnet, uint32_t ip, uint16_t port)
 {
     return ip >> 24 != LOOPBACK_NETWORK >> 24 &&
@@ -194,13 +227,22 @@ static void put_local_jump(struct nft *nft, const char *chain, const char *input
     nft_rule_end(nft);
 }
 
+static void put_virtual_jump(const struct podnet *podnet, struct nft *nft, const char *chain,
+                             const char *input, const char *to)
+{
+    nft_rule_begin(nft, chain);
+    if (input != NULL)
+        nft_match_input(nft, input);
+    nft_match_address(nft, NFT_DESTINATION, podnet->virtual_network, podnet->virtual_bits, true);
+    nft_verdict(nft, NFT_JUMP, to);
+    nft_rule_end(nft);
+}
+
 static void put_jumps(const struct podnet *podnet, struct nft *nft, const char *chain,
                       const char *inside_input)
 {
-    nft_rule_begin(nft, chain);
-    nft_match_address(nft, NFT_DESTINATION, podnet->virtual_network, podnet->virtual_bits, true);
-    nft_verdict(nft, NFT_JUMP, "virtual");
-    nft_rule_end(nft);
+    put_virtual_jump(podnet, nft, chain, NULL, "virtual");
+    put_virtual_jump(podnet, nft, chain, inside_input, "all-ports");
     put_local_jump(nft, chain, NULL, "machine");
     put_local_jump(nft, chain, inside_input, "inside");
 }
@@ -243,6 +285,7 @@ static void put_rules(const struct podnet *podnet, struct nft *nft)
     put_local_jump(nft, "floating-output", NULL, "virtual");
     put_masquerade(podnet, nft, false);
     put_masquerade(podnet, nft, true);
+    put_all_ports(podnet, nft);
     put_rejection(podnet, nft, "forward");
     put_rejection(podnet, nft, "outgoing");
     nft_rule_begin(nft, "refuse");
@@ -272,6 +315,19 @@ struct bucket_element {
     } data;
 };
 
+static void put_element(struct nft *nft, const struct nft_set *set, const void *key,
+                        const void *data, bool add)
+{
+    const struct nft_element element = {.key = key,
+                                        .key_bytes = set->key_bytes,
+                                        .data = add ? data : NULL,
+                                        .data_bytes = add ? set->data_bytes : 0};
+    if (add)
+        nft_element_add(nft, set->name, &element);
+    else
+        nft_element_delete(nft, set->name, &element);
+}
+
 void podnet_put_bucket(struct nft *nft, const struct frontend *frontend, uint32_t index, bool add)
 {
     const struct podnet_backend *backend = &frontend->buckets[index];
@@ -283,14 +339,11 @@ void podnet_put_bucket(struct nft *nft, const struct frontend *frontend, uint32_
         .number = offset + index,
         .data = {.ip = htonl(backend->ip), .port = {htons(backend->port)}},
     };
-    const struct nft_element element = {.key = &storage,
-                                        .key_bytes = 16,
-                                        .data = add ? &storage.data : NULL,
-                                        .data_bytes = add ? sizeof(storage.data) : 0};
-    if (add)
-        nft_element_add(nft, buckets_map.name, &element);
+    if (frontend->protocol == PODNET_ALL_PORTS)
+        put_element(nft, &addresses_map, (uint32_t[]){storage.frontend.ip, storage.number},
+                    &storage.data.ip, add);
     else
-        nft_element_delete(nft, buckets_map.name, &element);
+        put_element(nft, &buckets_map, &storage, &storage.data, add);
 }
 
 void podnet_put_masqueraded(struct nft *nft, const struct frontend *frontend, bool add)
@@ -298,11 +351,9 @@ void podnet_put_masqueraded(struct nft *nft, const struct frontend *frontend, bo
     const struct frontend_key storage = {.ip = htonl(frontend->ip),
                                          .protocol = {frontend->protocol},
                                          .port = {htons(frontend->port)}};
-    const struct nft_element element = {.key = &storage, .key_bytes = masqueraded_set.key_bytes};
-    if (add)
-        nft_element_add(nft, masqueraded_set.name, &element);
-    else
-        nft_element_delete(nft, masqueraded_set.name, &element);
+    put_element(
+        nft, frontend->protocol == PODNET_ALL_PORTS ? &masqueraded_addresses_set : &masqueraded_set,
+        &storage, NULL, add);
 }
 
 /* ---- Table */
@@ -332,6 +383,8 @@ int podnet_write_frontends(struct podnet *podnet, struct error *error)
     nft_table(&nft);
     nft_set(&nft, &buckets_map);
     nft_set(&nft, &masqueraded_set);
+    nft_set(&nft, &addresses_map);
+    nft_set(&nft, &masqueraded_addresses_set);
     podnet_put_affinity_maps(&nft);
     for (size_t i = 0; i < sizeof(chains) / sizeof(chains[0]); i++)
         nft_chain(&nft, &chains[i]);

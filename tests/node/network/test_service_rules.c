@@ -375,6 +375,63 @@ START_TEST(udp_clients_follow_backend_changes)
 }
 END_TEST
 
+static struct podnet_frontend all_ports(struct fixture *fixture, size_t backends_count)
+{
+    struct podnet_frontend frontend = virtual_port(fixture, backends_count);
+    frontend.protocol = PODNET_ALL_PORTS;
+    frontend.port = fixture->backends[0].port = fixture->backends[1].port = 0;
+    return frontend;
+}
+
+START_TEST(all_ports_are_open_only_to_the_node_and_its_pods)
+{
+    struct fixture fixture;
+    set_up(&fixture, SOCK_STREAM);
+    struct podnet_frontend frontend = all_ports(&fixture, PODS_COUNT);
+    set(&fixture, 1, &frontend);
+    const int namespaces[] = {fixture.client, fixture.node, fixture.pods[0]};
+    for (size_t i = 0; i < 3; i++) {
+        int first = share_of_first(&fixture, namespaces[i], &fixture.virtual_address, 80, 40);
+        ck_assert_msg(first > 0 && first < 40, "%d", first);
+    }
+    ck_assert_int_eq(system("nft list ruleset >/dev/null"), 0);
+    netns_enter(fixture.world);
+    ck_assert_int_eq(
+        system("ip route add 10.96.0.1 $(ip -o route get 10.77.1.2 | grep -o 'dev [^ ]*') "
+               "via 10.77.1.2 onlink"),
+        0);
+    netns_enter(fixture.node);
+    ck_assert_int_ne(netns_connect(fixture.world, &fixture.virtual_address, 80), 0);
+    /* A frontend for one port takes precedence, and is open to other hosts. */
+    const struct podnet_backend second = {.ip = fixture.backends[1].ip, .port = 80};
+    struct podnet_frontend one_port = virtual_port(&fixture, 1);
+    one_port.backends = &second;
+    set(&fixture, 2, &one_port);
+    ck_assert_int_eq(share_of_first(&fixture, fixture.client, &fixture.virtual_address, 8000, 5),
+                     0);
+    ck_assert_int_eq(share_of_first(&fixture, fixture.world, &fixture.virtual_address, 8000, 1), 0);
+    set(&fixture, 1, NULL);
+    ck_assert_int_eq(netns_connect(fixture.client, &fixture.virtual_address, 80), ECONNREFUSED);
+    tear_down(&fixture);
+}
+END_TEST
+
+START_TEST(udp_clients_of_all_ports_follow_backend_changes)
+{
+    struct fixture fixture;
+    set_up(&fixture, SOCK_DGRAM);
+    struct podnet_frontend frontend = all_ports(&fixture, 1);
+    set(&fixture, 1, &frontend);
+    int client = netns_client(fixture.client, &fixture.virtual_address, 80);
+    expect_datagram(client, fixture.listeners[0]);
+    frontend.backends = &fixture.backends[1];
+    frontend.masqueraded = true;
+    set(&fixture, 1, &frontend);
+    expect_datagram(client, fixture.listeners[1]);
+    tear_down(&fixture);
+}
+END_TEST
+
 /* The pods' DNS server listens on the gateway, and systemd-resolved on a loopback address. */
 START_TEST(port_53_is_shared_with_the_pod_dns_server)
 {
@@ -449,6 +506,8 @@ int main(void)
     tcase_add_test(tcase, the_previous_table_stays_until_the_new_agent_is_ready);
     tcase_add_test(tcase, removed_rules_are_restored);
     tcase_add_test(tcase, udp_clients_follow_backend_changes);
+    tcase_add_test(tcase, all_ports_are_open_only_to_the_node_and_its_pods);
+    tcase_add_test(tcase, udp_clients_of_all_ports_follow_backend_changes);
     tcase_add_loop_test(tcase, port_53_is_shared_with_the_pod_dns_server, 0, 2);
     tcase_add_test(tcase, the_dns_server_keeps_its_port_when_the_gateway_moves);
     suite_add_tcase(suite, tcase);

@@ -152,6 +152,10 @@ struct podnet_backend {
     uint32_t ip;
     uint16_t port;
 };
+/* As the protocol of a frontend in the Service range: it takes whatever else this host and its pods
+ * send to the address, and keeps the port. Its own port and those of its backends must be 0, and it
+ * must not be sticky. */
+#define PODNET_ALL_PORTS 0
 /* A Service address and port that is load-balanced across backends. */
 struct podnet_frontend {
     /* In host byte order. 0 means every host address except loopback. For port 53, the gateway IP
