@@ -44,6 +44,8 @@
 #define CORE_FEATURE_OFFSITE_BACKUP 11
 /* The node can send alerts, and reseals their receivers in a key rotation (docs/adr/0100). */
 #define CORE_FEATURE_ALERTS 11
+/* The node honors the annotations that Compose projects need (docs/adr/0091). */
+#define CORE_FEATURE_COMPOSE 11
 /* The node keeps the images of a namespace from other namespaces (docs/adr/0095). */
 #define CORE_FEATURE_NAMESPACE_IMAGES 11
 

@@ -17,6 +17,9 @@ foreach name : ['limits', 'walkers']
 endforeach
 test('agent/image_scope', executable('test_agent_image_scope', 'test_image_scope.c', c_args: gnu_source,
   include_directories: agent_test_inc, dependencies: [agent_test_deps, dirtree_dep]), suite: 'unit', timeout: 60)
+test('agent/compose_settings', executable('test_agent_compose_settings', 'test_compose_settings.c',
+  include_directories: [agent_test_inc, include_directories('../../src/node/image')], dependencies: agent_test_deps),
+  suite: 'unit', timeout: 60)
 test('agent/crashes', executable('test_agent_crashes', 'test_crashes.c',
   include_directories: agent_test_inc, dependencies: agent_test_deps, c_args: gnu_source), suite: 'unit', timeout: 60)
 test('agent/snapshot_store', executable('test_agent_snapshot_store', 'test_snapshot_store.c', c_args: gnu_source,

@@ -133,12 +133,15 @@ static void put_port(struct service_feed *feed, const struct service *service, s
     const struct model_service *spec = service->spec;
     const bool floats = service->floating_ip != 0 && !service->over_budget &&
                         !floating_is_host_address(feed->agent, service->floating_ip);
+    /* A frontend of its own would open the port to other hosts that route to the cluster IP. */
+    const bool is_covered = spec->all_ports && !spec->client_affinity &&
+                            spec->ports[port].target_port == spec->ports[port].port;
     const struct {
         uint32_t ip;
         uint16_t port;
         bool local;
     } places[] = {
-        {service->cluster_ip, service->cluster_ip != 0 ? spec->ports[port].port : 0,
+        {service->cluster_ip, service->cluster_ip != 0 && !is_covered ? spec->ports[port].port : 0,
          spec->internal_local},
         {0, service->node_ports[port], spec->external_local},
         {service->floating_ip, floats ? spec->ports[port].port : service->balancer_ports[port],
@@ -164,6 +167,27 @@ static void put_port(struct service_feed *feed, const struct service *service, s
         if (frontend->inside_only)
             put_backends(feed, service, port, SELECT_READY, frontend);
     }
+}
+
+/* Forwards all ports of the cluster IP. If no pod is ready, any will do: services often reach each
+ * other before their health checks pass. */
+static void put_all_ports(struct service_feed *feed, const struct service *service,
+                          struct podnet_owner *owner)
+{
+    struct podnet_backend *backends =
+        arena_alloc(&feed->arena, service->endpoints_count + 1, sizeof(backends[0]));
+    struct podnet_frontend *frontend = &owner->frontends[owner->frontends_count++];
+    *frontend = (struct podnet_frontend){
+        .ip = service->cluster_ip, .protocol = PODNET_ALL_PORTS, .backends = backends};
+    for (int pass = 0; pass < 2 && frontend->backends_count == 0; pass++)
+        for (size_t i = 0; i < service->endpoints_count; i++) {
+            const struct service_endpoint *endpoint = &service->endpoints[i];
+            if ((pass == 0 && !endpoint->ready) || endpoint->pod_name[0] == '\0' ||
+                (service->spec->internal_local && !is_local(feed, endpoint)))
+                continue;
+            backends[frontend->backends_count++] = (struct podnet_backend){.ip = endpoint->ip};
+            frontend->masqueraded = frontend->masqueraded || is_outside_pod_network(feed, endpoint);
+        }
 }
 
 /* Appends an owner with room for `frontends_max` frontends. Its ID derives from the name, because
@@ -193,7 +217,9 @@ static bool visit(void *context, const struct service *service)
     struct service_feed *feed = context;
     size_t ports_count = service->spec != NULL ? service->spec->ports_count : 0;
     struct podnet_owner *owner =
-        add_owner(feed, service->namespace_name, service->name, 3 * ports_count);
+        add_owner(feed, service->namespace_name, service->name, 3 * ports_count + 1);
+    if (service->spec != NULL && service->spec->all_ports && service->cluster_ip != 0)
+        put_all_ports(feed, service, owner);
     for (size_t i = 0; i < ports_count; i++)
         put_port(feed, service, i, owner);
     return true;

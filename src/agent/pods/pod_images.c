@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "compose_settings.h"
 #include "configs.h"
 #include "devices.h"
 #include "host_info.h"
@@ -276,6 +277,8 @@ int podspec_build(struct agent *agent, struct agent_pod *pod, struct podspec **r
         devices_grant(agent->pods->devices, agent->runtime, podspec, error) == 0 &&
         podspec_choose_users(agent, podspec, &place, error) == 0 &&
         podspec_translate(podspec, &place, error) == 0) {
+        compose_settings_apply(podspec);
+        compose_settings_warn(podspec, pod->warning, sizeof(pod->warning));
         if (configs_write(agent, pod, &podspec, error) == 0) {
             *ret_podspec = podspec;
             return 0;

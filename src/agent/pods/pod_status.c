@@ -189,6 +189,18 @@ static void name_devices(const struct runtime_container_status *from, struct pod
     }
 }
 
+/* Gives the first container the pod's warning once it is ready, when it has no other message. */
+static void add_warning(const struct agent_pod *pod, struct pod_status *report, size_t count)
+{
+    size_t first = 0;
+    while (first < count && report->containers[first].init)
+        first++;
+    if (pod != NULL && first < count && report->containers[first].ready &&
+        report->containers[first].message.size_bytes == 0)
+        report->containers[first].message =
+            utf8_prefix(pod->warning, WIRE_CONTAINER_STATUS_MESSAGE_BYTES_MAX);
+}
+
 void pod_status_from_runtime(struct agent *agent, const struct runtime_status *status,
                              struct pod_status *report, struct core_pod *ret_pod)
 {
@@ -211,6 +223,7 @@ void pod_status_from_runtime(struct agent *agent, const struct runtime_status *s
             report->containers[i].image_id =
                 utf8_prefix(report->image_ids[i], WIRE_CONTAINER_STATUS_IMAGE_ID_BYTES_MAX);
     }
+    add_warning(agent_pod_find(agent, uid), report, count);
     *ret_pod = (struct core_pod){
         .state = state_of(status),
         .ready = status->ready,

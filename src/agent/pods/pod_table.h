@@ -26,7 +26,9 @@ struct agent_pod {
     struct buf body;                       /* The workload's canonical JSON. */
     char reason[RUNTIME_REASON_BYTES_MAX]; /* The waiting reason last reported to the core. */
     char message[RUNTIME_MESSAGE_BYTES_MAX];
-    struct pull **pulls; /* Pulls that the pod is waiting for. */
+    char
+        warning[RUNTIME_MESSAGE_BYTES_MAX]; /* See compose_settings.h. Lost when the agent exits. */
+    struct pull **pulls;                    /* Pulls that the pod is waiting for. */
     size_t pulls_count;
     boot_ms_t retry_boot_ms; /* Earliest retry after the runtime rejected the pod, or 0. */
     uint64_t retry_pause_ms;

@@ -588,7 +588,7 @@ int podspec_translate(struct podspec *podspec, const struct podspec_place *place
         if (build_container(podspec, place, i, &containers[i], error) < 0 ||
             check_size(podspec, error) < 0)
             return -1;
-    podspec->pod.containers = containers;
+    podspec->pod.containers = podspec->containers = containers;
     podspec->pod.containers_count = count;
     return 0;
 }

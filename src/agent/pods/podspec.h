@@ -48,9 +48,10 @@ struct podspec {
     struct arena arena;
     char id[RUNTIME_POD_ID_CHARS + 1];
     char uid[37];
-    struct model_pod_facts facts; /* Set by `podspec_set_facts`. */
-    uint32_t users_base;          /* Set by `podspec_set_facts`. */
-    struct runtime_pod pod;       /* Set by `podspec_translate`. */
+    struct model_pod_facts facts;         /* Set by `podspec_set_facts`. */
+    uint32_t users_base;                  /* Set by `podspec_set_facts`. */
+    struct runtime_container *containers; /* Those of `pod`. */
+    struct runtime_pod pod;               /* Set by `podspec_translate`. */
 };
 
 /* The pod's identity and the node that it runs on. */

@@ -4,11 +4,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/ascii.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
+#include "model/pod/compose_settings.h"
 
 #define TEXT_BYTES_MAX 1024
 
@@ -114,6 +116,9 @@ static void note_container(struct fact_scan *fact_scan,
         note_start(fact_scan, container);
     if (container->state == WIRE_CONTAINER_STATE_RUNNING && !container->ready && message[0] != '\0')
         note(fact_scan, true, "Unhealthy", hash64(message, strlen(message), 0), "%s", message);
+    if (container->state == WIRE_CONTAINER_STATE_RUNNING && container->ready &&
+        string_has_prefix(message, MODEL_UNMOUNTED_VOLUME_PREFIX))
+        note(fact_scan, true, MODEL_UNMOUNTED_VOLUME_REASON, 0, "%s", message);
     if (container->state == WIRE_CONTAINER_STATE_TERMINATED && container->exit_code != 0)
         note(fact_scan, true, "Failed", container->started_wall_ms,
              "Container %s exited with code %lld: %s", name, (long long)container->exit_code,

@@ -263,11 +263,13 @@ static const char *wanted_address(const json_t *spec)
     return single[0] == '\0' && first != NULL ? first : single;
 }
 
-static void complete_address(const struct writing *writing, bool external)
+static void complete_address(const struct writing *writing, bool external, bool all_ports)
 {
     const char *given = wanted_address(writing->spec);
     json_t *stored = field_at(writing->stored, "clusterIP");
     json_t *shown = NULL;
+    if (all_ports && strcmp(json_text(stored), "None") == 0)
+        stored = NULL;
     if (writing->current != NULL && writing->current->cluster_ip != 0)
         shown = present_ipv4(writing->current->cluster_ip);
     bool same = given[0] == '\0' || (shown != NULL && strcmp(given, json_text(shown)) == 0);
@@ -482,7 +484,7 @@ bool service_choose(struct api_connection *connection, const struct resource_pat
         drop_leftovers(&writing, external, on_nodes);
     for (size_t i = 0; i < json_array_size(ports) && on_nodes; i++)
         excuse_node_port(connection, json_array_get(ports, i));
-    complete_address(&writing, external);
+    complete_address(&writing, external, model_service_wants_all_ports(json));
     for (size_t i = 0; i < json_array_size(ports); i++)
         if (json_is_object(json_array_get(ports, i)))
             complete_port(&writing, json_array_get(ports, i), i, on_nodes);

@@ -9,9 +9,12 @@
 #include "later_pods.h"
 #include "model/admission/pod_security.h"
 #include "model/decode/ingress.h"
+#include "model/decode/service.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
+#include "model/pod/compose_settings.h"
+#include "model/pod/user.h"
 #include "port_conflicts.h"
 #include "runtime_classes.h"
 #include "shared_volume_warning.h"
@@ -233,6 +236,11 @@ static bool values_are_supported(struct api_connection *connection,
         {"\"" MODEL_INGRESS_ANNOTATION "denylist-source-range\":", "denylist-source-range",
          CORE_FEATURE_INGRESS_ACCESS},
         {"\"activeDeadlineSeconds\":0", "a deadline of 0 seconds", CORE_FEATURE_MORE_JOB_VALUES},
+        {"\"" MODEL_ANNOTATION_ALL_PORTS "\":\"true\"", MODEL_ANNOTATION_ALL_PORTS,
+         CORE_FEATURE_COMPOSE},
+        {"\"" MODEL_ANNOTATION_USER "\":", MODEL_ANNOTATION_USER, CORE_FEATURE_COMPOSE},
+        {"\"" MODEL_ANNOTATION_IMAGE_HEALTH_CHECK "\":\"true\"",
+         MODEL_ANNOTATION_IMAGE_HEALTH_CHECK, CORE_FEATURE_COMPOSE},
     };
     for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
         if (strstr(object->canonical, values[i].text) != NULL &&

@@ -268,11 +268,12 @@ static size_t rules_cost(const struct model_service *spec, size_t endpoints_coun
 {
     size_t buckets =
         endpoints_count > 1 ? BUCKETS_PER_ENDPOINT * (endpoints_count - 1) : endpoints_count;
-    size_t cost = 0;
+    buckets = buckets < BUCKETS_MAX ? buckets : BUCKETS_MAX;
+    size_t cost = spec->all_ports ? PORT_COST + buckets : 0;
     for (size_t i = 0; i < spec->ports_count; i++) {
         size_t frontends = (size_t)(spec->cluster_ip != 0) + (spec->ports[i].node_port != 0) +
                            (spec->type == MODEL_SERVICE_LOAD_BALANCER);
-        cost += PORT_COST + frontends * (buckets < BUCKETS_MAX ? buckets : BUCKETS_MAX);
+        cost += PORT_COST + frontends * buckets;
     }
     return cost;
 }

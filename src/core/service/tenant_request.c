@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/address_scope.h"
+#include "base/big_endian.h"
 #include "base/integer.h"
 #include "base/ranges.h"
 #include "pod_index.h"
@@ -160,12 +161,17 @@ static bool choose_endpoint(const struct service *service, struct address *to)
             const struct service_endpoint *endpoint = &service->endpoints[j];
             if (!endpoint->ready || endpoint->ports[i] == 0)
                 continue;
-            for (size_t k = 0; k < 4; k++)
-                to->ip[12 + k] = (uint8_t)(endpoint->ip >> (24 - 8 * k));
+            store_be(to->ip + 12, endpoint->ip, 4);
             to->port = endpoint->ports[i];
             return true;
         }
     }
+    bool all_ports = service->spec->all_ports && ip_of(to) == service->cluster_ip;
+    for (size_t i = 0; all_ports && i < service->endpoints_count; i++)
+        if (service->endpoints[i].ready && service->endpoints[i].pod_name[0] != '\0') {
+            store_be(to->ip + 12, service->endpoints[i].ip, 4);
+            return true;
+        }
     return false;
 }
 

@@ -85,6 +85,13 @@ static void decode_floating_ip(const json_t *root, struct model_service *service
         service->floating_ip == model_ipv4_parse(field_text(root, "spec.loadBalancerIP"));
 }
 
+bool model_service_wants_all_ports(const json_t *service)
+{
+    const char *value =
+        model_json_text(field_at(service, "metadata.annotations"), MODEL_ANNOTATION_ALL_PORTS);
+    return value != NULL && strcmp(value, "true") == 0;
+}
+
 int model_service_decode(struct bytes canonical, struct model_service *ret_service,
                          struct error *error)
 {
@@ -120,6 +127,8 @@ int model_service_decode(struct bytes canonical, struct model_service *ret_servi
     };
     decode_ports(&decoder, spec, &service);
     decode_floating_ip(root, &service);
+    service.all_ports = model_service_wants_all_ports(root) && service.cluster_ip != 0 &&
+                        service.selector.count > 0;
     json_decref(root);
     if (model_decode_end(&decoder, error) != 0)
         return -1;

@@ -11,6 +11,7 @@
 #include "formats.h"
 #include "model/decode/address_pool.h"
 #include "model/decode/ingress.h"
+#include "model/decode/service.h"
 #include "model/decode/workload.h"
 #include "model/object/acme.h"
 #include "model/object/canary.h"
@@ -19,6 +20,7 @@
 #include "model/object/volume_policy.h"
 #include "model/pipeline/grid.h"
 #include "model/pipeline/pipeline.h"
+#include "model/pod/compose_settings.h"
 #include "model/pod/seed_volumes.h"
 #include "model/pod/snapshot_hooks.h"
 #include "model/pod/user.h"
@@ -188,6 +190,8 @@ static const struct known table[] = {
     {MODEL_ANNOTATION_PLACEMENT, .choices = {"spread", "pack"}},
     {MODEL_ANNOTATION_REBALANCE, .choices = {"always", "never"}},
     {MODEL_ANNOTATION_UNDO, FLAG},
+    {MODEL_ANNOTATION_ALL_PORTS, FLAG},
+    {MODEL_ANNOTATION_IMAGE_HEALTH_CHECK, FLAG},
     {PREFIX "gang", FLAG},
     {PREFIX "restart-on-change", FLAG},
     {MODEL_ANNOTATION_CANARY_MIRROR, FLAG},
@@ -241,7 +245,7 @@ static const struct known table[] = {
     {MODEL_LABEL_RUN, .is_label = true},
     {MODEL_LABEL_STEP, .fits = is_step_name, .expected = "the name of a step", .is_label = true},
     {MODEL_LABEL_SNAPSHOT_OF, .is_label = true},
-    {PREFIX "compose-project", .is_label = true},
+    {MODEL_LABEL_COMPOSE_PROJECT, .is_label = true},
 };
 
 static bool is_in_claim(const struct model_checker *checker)

@@ -61,10 +61,6 @@ static void check_ports(struct model_checker *checker, const json_t *spec,
 {
     const json_t *ports = json_object_get(spec, "ports");
     size_t count = json_array_size(ports);
-    if (count == 0 && !is(spec, "type", "ExternalName") && !is(spec, "clusterIP", "None") &&
-        model_check_has_no_errors(checker))
-        model_check_report(checker, MODEL_PATH_KEY(path, "ports"), MODEL_REASON_REQUIRED,
-                           "is required, for example [{port: 80}]");
     for (size_t i = 0; i < count; i++) {
         const struct model_path *list = MODEL_PATH_KEY(path, "ports");
         const json_t *port = json_array_get(ports, i);
@@ -166,12 +162,29 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
 
 static void check(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
+    const json_t *spec = json_object_get(object, "spec");
+    const struct model_path *at = MODEL_PATH_KEY(path, "spec");
+    bool has_address = !is(spec, "type", "ExternalName") && !is(spec, "clusterIP", "None");
+    bool all_ports = model_service_wants_all_ports(object);
+    if (all_ports && (!has_address || json_object_size(json_object_get(spec, "selector")) == 0)) {
+        model_check_warn(checker, at,
+                         MODEL_ANNOTATION_ALL_PORTS " is ignored: it requires a selector and a "
+                                                    "cluster IP");
+        all_ports = false;
+    }
+    if (json_array_size(json_object_get(spec, "ports")) == 0 && has_address &&
+        (!all_ports || has_node_ports(spec)) && model_check_has_no_errors(checker))
+        model_check_report(checker, MODEL_PATH_KEY(at, "ports"), MODEL_REASON_REQUIRED,
+                           "is required, for example [{port: 80}]");
     model_check_foreign_annotations(checker, object, false, path);
 }
 
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
     const json_t *was = json_object_get(before, "spec"), *now = json_object_get(after, "spec");
+    /* Release 0.1 opened all ports of a Compose service with a headless Service. */
+    if (is(was, "clusterIP", "None") && model_service_wants_all_ports(after))
+        return;
     if (!is(was, "type", "ExternalName") && !is(now, "type", "ExternalName") &&
         strcmp(field_text(was, "clusterIP"), field_text(now, "clusterIP")) != 0)
         model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, "spec.clusterIPs[0]"),

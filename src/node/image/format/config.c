@@ -16,6 +16,7 @@ void config_fini(struct image_config *config)
     image_strings_fini(&config->command);
     image_strings_fini(&config->env);
     image_strings_fini(&config->volumes);
+    image_strings_fini(&config->health_check.command);
     mem_free(config->working_dir);
     mem_free(config->user);
     mem_free(config->stop_signal);
@@ -53,6 +54,39 @@ static int parse_volumes(const json_t *settings, struct image_strings *paths, st
     return 0;
 }
 
+static uint64_t positive_at(const json_t *object, const char *key)
+{
+    json_int_t number = json_integer_value(json_object_get(object, key));
+    return number > 0 ? (uint64_t)number : 0;
+}
+
+/* A malformed check counts as none, because it is not part of the OCI specification. */
+static void parse_health_check(const json_t *settings, struct image_health_check *check)
+{
+    const json_t *object = json_object_get(settings, "Healthcheck");
+    struct image_strings test = {.items = NULL};
+    struct error ignored = ERROR_INIT;
+    bool is_valid = json_get_strings(object, "Test", &test, &ignored) == 0 && test.count > 1 &&
+                    test.items[1][0] != '\0';
+    if (is_valid && strcmp(test.items[0], "CMD-SHELL") == 0) {
+        is_valid = json_get_strings(settings, "Shell", &check->command, &ignored) == 0;
+        if (check->command.count == 0) {
+            image_strings_add(&check->command, "/bin/sh");
+            image_strings_add(&check->command, "-c");
+        }
+    } else {
+        is_valid = is_valid && strcmp(test.items[0], "CMD") == 0;
+    }
+    for (size_t i = 1; is_valid && i < test.count; i++)
+        image_strings_add(&check->command, test.items[i]);
+    if (!is_valid)
+        image_strings_fini(&check->command);
+    check->interval_ms = positive_at(object, "Interval") / 1000000;
+    check->timeout_ms = positive_at(object, "Timeout") / 1000000;
+    check->retries = positive_at(object, "Retries");
+    image_strings_fini(&test);
+}
+
 static int parse_settings(const json_t *root, struct image_config *config, struct error *error)
 {
     json_t *settings = NULL;
@@ -65,6 +99,7 @@ static int parse_settings(const json_t *root, struct image_config *config, struc
         json_copy_text(settings, "User", &config->user, error) < 0 ||
         json_copy_text(settings, "StopSignal", &config->stop_signal, error) < 0)
         return -1;
+    parse_health_check(settings, &config->health_check);
     return check_unused(settings, error);
 }
 

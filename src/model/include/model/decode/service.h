@@ -7,6 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include <jansson.h>
+
 #include "base/buf.h"
 #include "base/error.h"
 #include "model/types.h"
@@ -17,6 +19,9 @@
 #define MODEL_NODE_PORT_MIN       30000
 #define MODEL_NODE_PORT_MAX       32767
 #define MODEL_SERVICE_PORTS_MAX   100
+
+/* With "true", the cluster IP forwards every port to the same port of the selected pods. */
+#define MODEL_ANNOTATION_ALL_PORTS "shoal.dev/all-ports"
 
 /* The built-in Service for the API, at the address that most Kubernetes clusters use. No stored
  * Service may use its name or address, because pods send their tokens there. */
@@ -65,6 +70,7 @@ struct model_service {
     /* 0 if the timeout is the default of three hours or longer. Such affinity does not expire. */
     uint32_t affinity_timeout_s;
     bool publish_not_ready;
+    bool all_ports; /* See MODEL_ANNOTATION_ALL_PORTS. Implies a cluster IP and a selector. */
     /* externalTrafficPolicy or internalTrafficPolicy is Local. */
     bool external_local, internal_local;
     /* The stored floating address of a LoadBalancer, in host byte order, or 0. A Service that has
@@ -75,6 +81,8 @@ struct model_service {
     void *memory;
 };
 
+/* Returns true if a Service has MODEL_ANNOTATION_ALL_PORTS set to "true". */
+bool model_service_wants_all_ports(const json_t *service);
 /* `canonical` is one canonical Service. */
 int model_service_decode(struct bytes canonical, struct model_service *ret_service,
                          struct error *error);

@@ -18,6 +18,12 @@ void image_strings_add(struct image_strings *strings, const char *text);
 void image_strings_fini(struct image_strings *strings); /* Leaves an empty list. */
 void image_strings_sort(struct image_strings *strings);
 
+/* A HEALTHCHECK instruction (Docker's image specification). A number is 0 if it is not set. */
+struct image_health_check {
+    struct image_strings command; /* Includes the shell, if any. Empty if there is no check. */
+    uint64_t interval_ms, timeout_ms, retries;
+};
+
 /* The parts of an image configuration (OCI image-spec 1.1, config.md) that Shoal uses. Absent
  * strings are "", never NULL. */
 struct image_config {
@@ -25,11 +31,12 @@ struct image_config {
     struct image_strings command; /* `Cmd` */
     struct image_strings env;     /* "KEY=value" */
     struct image_strings volumes; /* The paths of VOLUME instructions. */
-    char *working_dir;            /* "" means "/" */
-    char *user;                   /* "user[:group]", as names or numbers */
-    char *stop_signal;            /* "SIGTERM", "15" or "" */
-    char *architecture;           /* "amd64" */
-    char *os;                     /* "linux" */
+    struct image_health_check health_check;
+    char *working_dir;  /* "" means "/" */
+    char *user;         /* "user[:group]", as names or numbers */
+    char *stop_signal;  /* "SIGTERM", "15" or "" */
+    char *architecture; /* "amd64" */
+    char *os;           /* "linux" */
 };
 
 struct image {

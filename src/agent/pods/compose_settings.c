@@ -1,0 +1,88 @@
+#include "compose_settings.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "model/pod/compose_settings.h"
+
+#define HEALTH_INTERVAL_MS 30000 /* Docker's defaults. */
+#define HEALTH_TIMEOUT_MS  30000
+#define HEALTH_RETRIES     3
+/* A server that starts quickly should not wait 30 s for traffic, and an image must not keep the
+ * node busy. */
+#define PERIOD_MS_MIN 1000
+#define PERIOD_MS_MAX 5000
+
+/* Returns `otherwise` if `value` is 0. */
+static uint32_t setting_of(uint64_t value, uint32_t otherwise)
+{
+    return value == 0 ? otherwise : value < INT32_MAX ? (uint32_t)value : INT32_MAX;
+}
+
+static struct runtime_probe probe_of(const struct image_health_check *check)
+{
+    uint32_t interval_ms = setting_of(check->interval_ms, HEALTH_INTERVAL_MS);
+    uint32_t period_ms = interval_ms < PERIOD_MS_MIN   ? PERIOD_MS_MIN
+                         : interval_ms > PERIOD_MS_MAX ? PERIOD_MS_MAX
+                                                       : interval_ms;
+    /* The check must fail for as long as it would at the full interval. */
+    uint64_t failing_ms = (uint64_t)(setting_of(check->retries, HEALTH_RETRIES) - 1) * interval_ms;
+    return (struct runtime_probe){.action = {.kind = RUNTIME_ACTION_EXEC,
+                                             .argv = (const char *const *)check->command.items,
+                                             .argv_count = check->command.count},
+                                  .period_ms = period_ms,
+                                  .timeout_ms = setting_of(check->timeout_ms, HEALTH_TIMEOUT_MS),
+                                  .success_threshold = 1,
+                                  .failure_threshold = setting_of(failing_ms / period_ms + 1, 1)};
+}
+
+void compose_settings_apply(struct podspec *podspec)
+{
+    const char *checks =
+        model_pairs_get(&podspec->spec.annotations, MODEL_ANNOTATION_IMAGE_HEALTH_CHECK);
+    size_t first = podspec->spec.init_containers_count;
+    const struct image_health_check *check = &podspec->images[first]->config.health_check;
+    struct runtime_container *container = &podspec->containers[first];
+    if (checks != NULL && strcmp(checks, "true") == 0 && check->command.count > 0 &&
+        container->readiness_probe.action.kind == RUNTIME_ACTION_NONE)
+        container->readiness_probe = probe_of(check);
+}
+
+static size_t trimmed_length(const char *path)
+{
+    size_t length = strlen(path);
+    while (length > 0 && path[length - 1] == '/')
+        length--;
+    return length;
+}
+
+/* Docker would hide a mount above the VOLUME, but here it keeps the data. */
+static bool is_mounted(const struct runtime_container *container, const char *path)
+{
+    for (size_t i = 0; i < container->mounts_count; i++) {
+        size_t length = trimmed_length(container->mounts[i].target);
+        if (strncmp(path, container->mounts[i].target, length) == 0 &&
+            (path[length] == '\0' || path[length] == '/'))
+            return true;
+    }
+    return false;
+}
+
+void compose_settings_warn(const struct podspec *podspec, char *ret_warning, size_t size_bytes)
+{
+    size_t first = podspec->spec.init_containers_count;
+    const struct image_strings *volumes = &podspec->images[first]->config.volumes;
+    struct buf paths = BUF_INIT;
+    ret_warning[0] = '\0';
+    if (model_pairs_get(&podspec->spec.labels, MODEL_LABEL_COMPOSE_PROJECT) == NULL)
+        return;
+    for (size_t i = 0; i < volumes->count && paths.size_bytes < size_bytes; i++)
+        if (!is_mounted(&podspec->containers[first], volumes->items[i]))
+            buf_printf(&paths, "%s%s", paths.size_bytes > 0 ? ", " : "", volumes->items[i]);
+    if (paths.size_bytes > 0)
+        (void)snprintf(ret_warning, size_bytes,
+                       MODEL_UNMOUNTED_VOLUME_PREFIX
+                       " whose data is lost with this pod; to keep it, list under `volumes`: %s",
+                       buf_text(&paths));
+    buf_fini(&paths);
+}

@@ -1,0 +1,15 @@
+/* Settings of a Compose service that a pod spec cannot express, because they depend on the image
+ * (docs/adr/0091). They apply to the pod's first container. */
+#ifndef SHOAL_MODEL_POD_COMPOSE_SETTINGS_H
+#define SHOAL_MODEL_POD_COMPOSE_SETTINGS_H
+
+/* With "true", the image's HEALTHCHECK is the readiness probe, unless the container has one. */
+#define MODEL_ANNOTATION_IMAGE_HEALTH_CHECK "shoal.dev/image-health-check"
+
+/* A pod with this label gets an Event if nothing is mounted at a VOLUME of its image. Its node
+ * reports that in the message of the ready container. */
+#define MODEL_LABEL_COMPOSE_PROJECT   "shoal.dev/compose-project"
+#define MODEL_UNMOUNTED_VOLUME_REASON "UnmountedVolume"
+#define MODEL_UNMOUNTED_VOLUME_PREFIX "The image declares a VOLUME"
+
+#endif

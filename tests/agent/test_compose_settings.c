@@ -1,0 +1,109 @@
+/* Tests the settings of a pod that come from its image's HEALTHCHECK and VOLUME instructions. */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "format/config.h"
+#include "pods/compose_settings.h"
+#include "string_list.h"
+
+#define POD(metadata)                                                                              \
+    "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{" metadata                              \
+    "\"name\":\"p\",\"namespace\":\"n\"},\"spec\":{\"containers\":[{\"command\":[\"run\"],"        \
+    "\"image\":\"i\",\"name\":\"c\",\"volumeMounts\":[{\"mountPath\":\"/data/\",\"name\":\"v\"}]}" \
+    "],\"volumes\":[{\"emptyDir\":{},\"name\":\"v\"}]}}"
+#define CHECKED "\"annotations\":{\"shoal.dev/image-health-check\":\"true\"},"
+#define COMPOSE "\"labels\":{\"shoal.dev/compose-project\":\"shop\"},"
+
+/* `settings` are the members of the image's "config". */
+static struct podspec *translate(const char *pod, const char *settings)
+{
+    static const uint8_t uid[16];
+    const struct podspec_place place = {.uid = uid,
+                                        .key = "n/p",
+                                        .node_name = "node",
+                                        .host_ip = "192.0.2.1",
+                                        .pods_memory_bytes = 1 << 30};
+    struct error error = ERROR_INIT;
+    struct image_strings layers = {.items = NULL};
+    struct buf text = BUF_INIT;
+    struct podspec *podspec =
+        podspec_new((struct bytes){(const uint8_t *)pod, strlen(pod)}, &error);
+    ck_assert_msg(podspec != NULL, "%s", error.message);
+    struct image *image = podspec->images[podspec->images_count++] = MEM_NEW(struct image);
+    buf_printf(&text, "{\"rootfs\":{\"type\":\"layers\"},\"config\":{%s}}", settings);
+    ck_assert_msg(config_parse(buf_text(&text), text.size_bytes, &image->config, &layers, &error) ==
+                          0 &&
+                      podspec_translate(podspec, &place, &error) == 0,
+                  "%s", error.message);
+    compose_settings_apply(podspec);
+    image_strings_fini(&layers);
+    buf_fini(&text);
+    return podspec;
+}
+
+static const struct {
+    const char *pod, *settings, *command;
+    uint32_t period_ms, failure_threshold;
+} checks[] = {
+    {POD(CHECKED), "\"Healthcheck\":{\"Test\":[\"CMD\",\"a\",\"b\"]}", "a|b|", 5000, 13},
+    {POD(CHECKED), "\"Healthcheck\":{\"Test\":[\"CMD-SHELL\",\"a\"],\"Interval\":2000000000}",
+     "/bin/sh|-c|a|", 2000, 3},
+    {POD(CHECKED),
+     "\"Shell\":[\"s\"],\"Healthcheck\":{\"Test\":[\"CMD-SHELL\",\"a\"],\"Interval\":1000000}",
+     "s|a|", 1000, 1},
+    {POD(CHECKED),
+     "\"Healthcheck\":{\"Test\":[\"CMD\",\"a\"],\"Interval\":9000000000000000000,"
+     "\"Retries\":9000000000000000000}",
+     "a|", 5000, INT32_MAX},
+    {POD(CHECKED), "\"Healthcheck\":{\"Test\":[\"NONE\"]}", "", 0, 0},
+    {POD(CHECKED), "\"Healthcheck\":{\"Test\":[\"CMD\",1]}", "", 0, 0},
+    {POD(CHECKED), "\"Healthcheck\":7", "", 0, 0},
+    {POD(""), "\"Healthcheck\":{\"Test\":[\"CMD\",\"a\"]}", "", 0, 0},
+};
+
+START_TEST(the_health_check_becomes_a_probe)
+{
+    struct podspec *podspec = translate(checks[_i].pod, checks[_i].settings);
+    const struct runtime_probe *probe = &podspec->pod.containers[0].readiness_probe;
+    struct buf command = BUF_INIT;
+    for (size_t i = 0; i < probe->action.argv_count; i++)
+        buf_printf(&command, "%s|", probe->action.argv[i]);
+    ck_assert_str_eq(buf_text(&command), checks[_i].command);
+    ck_assert_uint_eq(probe->period_ms, checks[_i].period_ms);
+    ck_assert_uint_eq(probe->failure_threshold, checks[_i].failure_threshold);
+    buf_fini(&command);
+    podspec_free(podspec);
+}
+END_TEST
+
+START_TEST(only_unmounted_volumes_of_compose_services_cause_a_warning)
+{
+    static const char volumes[] = "\"Volumes\":{\"/data\":{},\"/data/a\":{},\"/database\":{}}";
+    char warning[256];
+    struct podspec *podspec = translate(POD(COMPOSE), volumes);
+    compose_settings_warn(podspec, warning, sizeof(warning));
+    ck_assert_pstr_eq(strrchr(warning, ':'), ": /database");
+    podspec_free(podspec);
+    podspec = translate(POD(""), volumes);
+    compose_settings_warn(podspec, warning, sizeof(warning));
+    ck_assert_str_eq(warning, "");
+    podspec_free(podspec);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("agent/compose_settings");
+    TCase *tcase = tcase_create("compose_settings");
+    tcase_add_loop_test(tcase, the_health_check_becomes_a_probe, 0,
+                        sizeof(checks) / sizeof(checks[0]));
+    tcase_add_test(tcase, only_unmounted_volumes_of_compose_services_cause_a_warning);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed_count = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed_count == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
