@@ -252,6 +252,21 @@ START_TEST(a_changed_value_or_file_changes_the_pod_template)
 END_TEST
 
 /* Each line or file doubles the size of the previous one. */
+START_TEST(a_link_does_not_copy_other_files)
+{
+    char *output = NULL;
+    write_file("../notes", "hunter2\n");
+    write_file("conf/a", "1\n");
+    write_file("compose.yaml", "services: {web: {image: i, volumes: ['./conf:/conf:ro']}}\n");
+    ck_assert_int_eq(symlink("../../notes", "conf/b"), 0);
+    compose_project_free(run(true, &output));
+    ck_assert_msg(strstr(output, "conf/b is a link that leaves") != NULL &&
+                      strstr(output, "hunter2") == NULL,
+                  "%s", output);
+    free(output);
+}
+END_TEST
+
 START_TEST(exponential_projects_are_rejected)
 {
     static const char *const messages[] = {"values in one file", "expands to more",
@@ -287,6 +302,7 @@ int main(void)
     tcase_add_checked_fixture(generated, enter_directory, leave_directory);
     tcase_add_test(generated, services_are_described_in_dependency_order);
     tcase_add_loop_test(generated, a_changed_value_or_file_changes_the_pod_template, 0, 5);
+    tcase_add_test(generated, a_link_does_not_copy_other_files);
     tcase_add_loop_test(generated, exponential_projects_are_rejected, 0, 3);
     suite_add_tcase(suite, archived);
     suite_add_tcase(suite, generated);

@@ -138,6 +138,13 @@ static void mount_claim(struct service *service, const char *from, struct mount 
                 mount.target, name);
 }
 
+static void mount_copy(struct service *service, const char *from, struct files files,
+                       const char *target, bool one_by_one, const struct model_path *path)
+{
+    files.is_private = copies_note_foreign(service, from, path) || files.is_private;
+    copies_mount(service, &files, target, one_by_one, path);
+}
+
 static void mount_directory(struct service *service, const char *from, const struct files *files,
                             const struct mount *mount, const struct model_path *path)
 {
@@ -149,11 +156,11 @@ static void mount_directory(struct service *service, const char *from, const str
     } else if (is_written) {
         mount_claim(service, from, *mount, path);
         if (!is_empty)
-            copies_mount(service, files, mount->target, true, path);
+            mount_copy(service, from, *files, mount->target, true, path);
     } else if (is_empty) {
         volumes_add(service, mount->target, "emptyDir", json_object(), mount);
     } else {
-        copies_mount(service, files, mount->target, false, path);
+        mount_copy(service, from, *files, mount->target, false, path);
     }
     if (!mount->read_only && !is_empty && !files->has_data)
         source_note(service->source, path,
@@ -172,7 +179,7 @@ static void mount_file(struct service *service, const char *from, const struct f
         binds_mount_host(service, from, "File", mount, path);
         return;
     }
-    copies_mount(service, files, mount->target, false, path);
+    mount_copy(service, from, *files, mount->target, false, path);
     if (!mount->read_only)
         source_note(service->source, path,
                     "%s is copied, and is read-only; add :ro, or use a named volume if the service "

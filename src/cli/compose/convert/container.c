@@ -143,7 +143,9 @@ void container_health(struct service *service, json_t *value, const struct model
     if (has_key(value, "disable") || strcmp(text_at(test, 0), "NONE") == 0)
         return;
     if (json_array_size(test) < 2) {
-        source_note(service->source, path, "ignored: set `test`; the image's check is not used");
+        if (json_object_size(value) > 0)
+            source_note(service->source, path,
+                        "without a `test`, the image's check runs with the image's settings");
         return;
     }
     int64_t interval_s = convert_seconds(json_object_get(value, "interval"), HEALTH_INTERVAL_S);

@@ -167,6 +167,10 @@ struct files {
 /* Fails with ERROR_LIMIT if there is too much, or something other than files and directories. The
  * caller releases `ret_files->items`, even on failure. */
 int copies_read(const char *path, struct files *ret_files, struct error *error);
+/* Returns true, after a note, if a file or directory that is about to be copied is outside the
+ * project. Its copy must be a Secret. */
+bool copies_note_foreign(const struct service *service, const char *from,
+                         const struct model_path *path);
 /* Mounts the files read-only. With `one_by_one`, they leave their directory visible. */
 void copies_mount(struct service *service, const struct files *files, const char *target,
                   bool one_by_one, const struct model_path *path);

@@ -37,10 +37,48 @@ static bool looks_like_data(const char *name, const struct buf *content, bool is
     return (is_alone && is_opaque) || (ending != NULL && string_in_list(ending, endings));
 }
 
-static bool looks_private(const char *name, const struct stat *info, const struct buf *content)
+static bool has_private_word(const char *text)
 {
-    return !(info->st_mode & S_IROTH) || strstr(name, ".env") != NULL ||
-           strstr(buf_text(content), "PRIVATE KEY-----") != NULL;
+    static const char *const words[] = {"private key", "passw",   "secret", "token",
+                                        "credential",  "api_key", "apikey", NULL};
+    for (const char *const *word = words; *word != NULL; word++)
+        if (strcasestr(text, *word) != NULL)
+            return true;
+    return false;
+}
+
+/* Users with the role `view` can read a ConfigMap, so doubtful files count as private. */
+static bool looks_private(const char *path, const struct buf *content)
+{
+    static const char *const endings[] = {".key", ".p12", ".pfx", ".jks", NULL};
+    const char *name = strrchr(path, '/') + 1, *ending = strrchr(name, '.');
+    struct stat info;
+    return stat(path, &info) < 0 || !(info.st_mode & S_IROTH) || strstr(name, ".env") != NULL ||
+           (ending != NULL && string_in_list(ending, endings)) || has_private_word(name) ||
+           has_private_word(buf_text(content));
+}
+
+/* Returns true if `path` is in `directory` after symbolic links are resolved. */
+static bool really_is_within(const char *path, const char *directory)
+{
+    char *real_path = realpath(path, NULL), *real_directory = realpath(directory, NULL);
+    bool is_within =
+        real_path != NULL && real_directory != NULL && path_is_within(real_path, real_directory);
+    free(real_path);
+    free(real_directory);
+    return is_within;
+}
+
+bool copies_note_foreign(const struct service *service, const char *from,
+                         const struct model_path *path)
+{
+    if (really_is_within(from, service->conversion->project->directory))
+        return false;
+    char *real_path = realpath(from, NULL);
+    source_note(service->source, path, "%s is outside the project, and is copied to a Secret",
+                real_path != NULL ? real_path : from);
+    free(real_path);
+    return true;
 }
 
 static int read_file(const char *path, const char *relative, const struct stat *info,
@@ -55,7 +93,7 @@ static int read_file(const char *path, const char *relative, const struct stat *
     bool is_executable = (info->st_mode & S_IXUSR) || string_has_prefix(buf_text(&content), "#!/");
     files->size_bytes += content.size_bytes;
     files->has_data = files->has_data || looks_like_data(name, &content, !files->is_directory);
-    files->is_private = files->is_private || looks_private(name, info, &content);
+    files->is_private = files->is_private || looks_private(path, &content);
     json_t *item = json_pack("{s:s, s:o, s:i}", "path", relative, "data",
                              copies_encode(bytes_of_buf(&content)), "mode",
                              is_executable ? MODE_EXECUTABLE : MODE_PLAIN);
@@ -71,20 +109,21 @@ static int is_copied(const struct dirent *entry)
     return !string_in_list(entry->d_name, skipped);
 }
 
-/* `root_length` is the length of the part of `path` that the relative paths omit. */
-static int read_entry(const char *path, size_t root_length, struct files *files,
-                      struct error *error)
+static int read_entry(const char *path, const char *root, struct files *files, struct error *error)
 {
     struct stat info;
     struct dirent **entries = NULL;
     if (stat(path, &info) < 0)
         return error_set_errno(error, errno, "cannot read %s", path);
+    /* Docker would resolve such a link in the container, and never read this computer's file. */
+    if (!really_is_within(path, root))
+        return error_set(error, ERROR_LIMIT, "%s is a link that leaves the directory", path);
     if (++files->entries_count > ENTRIES_MAX ||
         (S_ISREG(info.st_mode) && files->size_bytes + (size_t)info.st_size > COPIED_BYTES_MAX))
-        return error_set(error, ERROR_LIMIT, "%.*s has more than %d files or %zu KiB",
-                         (int)root_length, path, ENTRIES_MAX, COPIED_BYTES_MAX >> 10);
+        return error_set(error, ERROR_LIMIT, "%s has more than %d files or %zu KiB", root,
+                         ENTRIES_MAX, COPIED_BYTES_MAX >> 10);
     if (S_ISREG(info.st_mode))
-        return read_file(path, files->is_directory ? path + root_length + 1 : "", &info, files,
+        return read_file(path, files->is_directory ? path + strlen(root) + 1 : "", &info, files,
                          error);
     if (!S_ISDIR(info.st_mode))
         return error_set(error, ERROR_LIMIT, "%s is not a file or directory", path);
@@ -95,7 +134,7 @@ static int read_entry(const char *path, size_t root_length, struct files *files,
         struct buf child = BUF_INIT;
         buf_printf(&child, "%s/%s", path, entries[i]->d_name);
         if (result == 0)
-            result = read_entry(buf_text(&child), root_length, files, error);
+            result = read_entry(buf_text(&child), root, files, error);
         buf_fini(&child);
         free(entries[i]);
     }
@@ -106,7 +145,7 @@ static int read_entry(const char *path, size_t root_length, struct files *files,
 int copies_read(const char *path, struct files *ret_files, struct error *error)
 {
     *ret_files = (struct files){.items = json_array()};
-    return read_entry(path, strlen(path), ret_files, error);
+    return read_entry(path, path, ret_files, error);
 }
 
 /* ---- Objects */
@@ -231,7 +270,11 @@ static void mount_shared(struct service *service, const char *section, const jso
     if (!has_key(resource, "external") &&
         copies_content(service->source, resource, path, &content)) {
         json_t *encoded = copies_encode(bytes_of_buf(&content));
-        is_secret = is_secret || source_is_private(service->source, buf_text(&content));
+        const char *file = field_text(resource, "file");
+        bool is_foreign = file[0] != '\0' && copies_note_foreign(service, file, path);
+        is_secret = is_secret || is_foreign ||
+                    source_is_private(service->source, buf_text(&content)) ||
+                    (file[0] != '\0' && looks_private(file, &content));
         manifest.body = json_object();
         store(manifest.body, is_secret, key, encoded);
         json_decref(encoded);

@@ -1,10 +1,38 @@
-/* Connects the services with each other. Each name of a service is a headless Service, which
- * resolves to the pods themselves, so that all of their ports are open. Networks become
- * NetworkPolicies. */
+/* Connects the services with each other. Each name of a service is a Service whose cluster IP
+ * forwards all ports. Networks become NetworkPolicies. */
+#include <stdlib.h>
+
 #include "convert/convert.h"
 #include "load/load.h"
+#include "model/decode/service.h"
+
+#define LISTED_PORTS_MAX 20 /* Each counts against the namespace's budget, for each name. */
 
 /* ---- Names */
+
+static void list_port(json_t *ports, long number, bool is_udp)
+{
+    json_t *name = json_sprintf("%s-%ld", is_udp ? "udp" : "tcp", number);
+    if (number > 0 && number <= UINT16_MAX && json_array_size(ports) < LISTED_PORTS_MAX &&
+        field_find(ports, "name", json_text(name)) == NULL)
+        push(ports, json_pack("{s:O, s:i, s:s}", "name", name, "port", (int)number, "protocol",
+                              is_udp ? "UDP" : "TCP"));
+    json_decref(name);
+}
+
+/* Lists the declared ports, so that Ingresses and `port-forward` can refer to them. */
+static void list_ports(const json_t *model, json_t *spec)
+{
+    json_t *ports = json_array(), *item = NULL;
+    size_t index = 0;
+    json_array_foreach(json_object_get(model, "ports"), index, item)
+        list_port(ports, (long)field_number(item, "target", 0), text_is(item, "protocol", "udp"));
+    json_array_foreach(json_object_get(model, "expose"), index, item) list_port(
+        ports, strtol(json_text(item), NULL, 10), strstr(json_text(item), "/udp") != NULL);
+    if (json_array_size(ports) > 0)
+        put(spec, "ports", json_incref(ports));
+    json_decref(ports);
+}
 
 /* Gives the service `target` the name `alias`. A name that is `optional` yields to other services.
  */
@@ -25,18 +53,25 @@ static void add_name(struct conversion *conversion, const char *alias, const cha
     /* The cluster's DNS server ignores case, and takes "_" for "-". */
     if (strchr(alias, '.') != NULL || strlen(name) != strlen(alias))
         source_note(conversion->source, path, "other services must use the name %s", name);
-    json_t *spec = json_pack("{s:s, s:o}", "clusterIP", "None", "selector",
-                             convert_selector(conversion, target));
-    /* A name resolves before the health check passes, unless other replicas can do the work. */
-    if (has_key(model, "healthcheck") && replicas_of(model) == 1)
+    json_t *spec = json_pack("{s:o}", "selector", convert_selector(conversion, target));
+    json_t *annotations = json_object();
+    list_ports(model, spec);
+    if (text_is(model, "deploy.endpoint_mode", "dnsrr")) {
+        put(spec, "clusterIP", json_string("None"));
+        /* As in Compose, the name resolves before the health check passes. */
         put(spec, "publishNotReadyAddresses", json_true());
+    } else {
+        put(annotations, MODEL_ANNOTATION_ALL_PORTS, json_string("true"));
+    }
     (void)convert_emit(conversion,
                        &(struct manifest){.kind = "Service",
                                           .name = name,
                                           .app = app,
                                           .origin = target,
+                                          .annotations = annotations,
                                           .body = json_pack("{s:o}", "spec", spec)},
                        path);
+    json_decref(annotations);
 }
 
 static void add_aliases(struct conversion *conversion, const char *name, const json_t *service,

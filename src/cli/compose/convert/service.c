@@ -7,6 +7,7 @@
 #include "convert/convert.h"
 #include "load/load.h"
 #include "model/object/revision.h"
+#include "model/pod/compose_settings.h"
 
 #define ANNOTATION_CHECKSUM   "shoal.dev/config-checksum"
 #define CHECKSUM_BYTES        8
@@ -46,7 +47,8 @@ void service_dependencies(struct service *service, json_t *value, const struct m
             continue;
         if (condition_of(item) == COMPOSE_HEALTHY && field_at(other, "healthcheck.test") == NULL)
             source_note(service->source, MODEL_PATH_KEY(path, name),
-                        "%s counts as healthy once it runs; give it a `healthcheck.test`", name);
+                        "unless its image has a HEALTHCHECK, %s counts as healthy once it runs",
+                        name);
         result->dependencies[result->dependencies_count++] = (struct compose_dependency){
             .service = (size_t)json_integer_value(json_object_get(conversion->order, name)),
             .condition = condition_of(item),
@@ -123,6 +125,25 @@ static enum service_kind choose_kind(const struct service *service, const struct
 }
 
 /* ---- The workload */
+
+/* Compose sends traffic to unhealthy containers too, so the checks of many images fail unnoticed.
+ * The image's check is therefore used only if the project refers to it. */
+static void use_image_health_check(struct service *service)
+{
+    const json_t *check = json_object_get(service->model, "healthcheck");
+    if ((check != NULL || is_awaited(service, COMPOSE_HEALTHY)) && !has_key(check, "disable") &&
+        json_array_size(json_object_get(check, "test")) == 0)
+        put(service->pod_annotations, MODEL_ANNOTATION_IMAGE_HEALTH_CHECK, json_string("true"));
+}
+
+/* A server such as Kafka listens on the name of its service, which it can do only if /etc/hosts
+ * maps that to the pod. Replicas keep their distinct host names. */
+static void add_default_hostname(struct service *service)
+{
+    if (service->kind == SERVICE_DEPLOYMENT && replicas_of(service->model) == 1 &&
+        !has_key(service->pod, "hostNetwork"))
+        (void)put_default(service->pod, "hostname", json_string(service->name));
+}
 
 static void finish_job(struct service *service)
 {
@@ -247,6 +268,8 @@ void service_convert(struct conversion *conversion, const char *name,
     convert_fields(service.source, &service, spec_find(spec_project, "services")->fields, model,
                    path);
     environment_finish(&service, path);
+    use_image_health_check(&service);
+    add_default_hostname(&service);
     if (service.kind == SERVICE_JOB)
         finish_job(&service);
     else

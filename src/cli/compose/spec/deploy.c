@@ -132,7 +132,7 @@ static const struct spec_field rollback[] = {
 };
 
 const struct spec_field spec_deploy[] = {
-    {IS("endpoint_mode", TEXT, 0), WARNED("a service's name resolves to its pods")},
+    {IS("endpoint_mode", TEXT, 0), HONORED(NULL, "`dnsrr` is a headless Service")},
     {IS("labels", PAIRS, 0), HONORED(service_workload_labels, "annotations of the workload")},
     {IS("mode", TEXT, 0), HONORED(NULL, "`replicated`, `global` or `replicated-job`")},
     {MAP("placement", placement, ALWAYS)},
