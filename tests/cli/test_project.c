@@ -35,6 +35,26 @@ START_TEST(up_refuses_the_volume_of_another_project)
 }
 END_TEST
 
+START_TEST(up_refuses_to_switch_the_storage_of_a_service)
+{
+    static const struct fake_exchange script[] = {
+        {.status = 404},
+        {.status = 200, .body = "{}"}, /* The PVC. */
+        {.status = 404},
+        {.status = 200, .body = "{}"}, /* The Service. */
+        {.status = 200,
+         .body = "{" METADATA "\"db\",\"labels\":{\"shoal.dev/compose-project\":\"shop\"}},"
+                 "\"spec\":{\"template\":{\"spec\":{\"containers\":[{\"volumeMounts\":["
+                 "{\"name\":\"v\",\"mountPath\":\"/data\"}]}],"
+                 "\"volumes\":[{\"name\":\"v\",\"hostPath\":{\"path\":\"/srv\"}}]}}}}"},
+    };
+    struct fake_run run = FAKE_RUN(script, "up", "-f", project_file());
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, "its data at /data is in /srv of its node, but it would get volume data");
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(up_rejects_an_unknown_service)
 {
     struct fake_run run = FAKE_RUN_ALONE("up", "-f", project_file(), "web");
@@ -84,6 +104,7 @@ int main(void)
     Suite *suite = suite_create("cli/project");
     TCase *tests = tcase_create("project");
     tcase_add_test(tests, up_refuses_the_volume_of_another_project);
+    tcase_add_test(tests, up_refuses_to_switch_the_storage_of_a_service);
     tcase_add_test(tests, up_rejects_an_unknown_service);
     tcase_add_test(tests, down_keeps_volumes_and_owned_objects);
     tcase_add_test(tests, down_deletes_only_the_volumes_in_the_file);

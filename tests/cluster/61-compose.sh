@@ -45,6 +45,47 @@ YAML
     then_clean
 }
 
+case_compose_names_keep_their_addresses() {
+    local address before
+    given_disposable_cluster
+    # The Services of release 0.1: a LoadBalancer, and a headless one for a service without ports.
+    machine_exec m1 shoal apply -f - <<'YAML'
+{apiVersion: v1, kind: Service, metadata: {name: web, labels: {app.kubernetes.io/part-of: one}},
+  spec: {clusterIP: None, selector: {app: web}}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: proxy, labels: {app.kubernetes.io/part-of: one}},
+  spec: {type: LoadBalancer, selector: {app: proxy}, ports: [{name: tcp-8081, port: 8081}]}}
+YAML
+    compose_write one <<'YAML'
+services:
+  web:
+    build:
+      dockerfile_inline: |
+        FROM shoal.example/busybox:1
+        VOLUME /site
+        HEALTHCHECK --interval=1s CMD test -e /site/ready
+    command: sh -c 'mkdir -p /site; echo first >/site/index.html; httpd -p 8000 -h /site; sleep 4; touch /site/ready; sleep 1000'
+    init: true
+    networks: [back]
+  proxy: {SLEEPER, ports: ["8081:8081"], networks: [back, front], depends_on: {web: {condition: service_healthy}}}
+  outsider: {SLEEPER, networks: [front]}
+networks: {back: {internal: true}, front: {}}
+YAML
+    expect_match "the warning" 'service web: The image declares a VOLUME.*: /site' "$(compose_run one up 2>&1)"
+    before=$(pods m1 '[.items[] | {(.metadata.labels.app): (.status.containerStatuses[0].state.running.startedAt | fromdate)}] | add | .proxy - .web')
+    ((before >= 4)) || fail "proxy started $before s after web, which was not healthy yet"
+    address=$(machine_exec m1 shoal get service web -o 'jsonpath={.spec.clusterIP}')
+    fetch() { machine_exec m1 shoal exec "deployment/$1" -- timeout 2 wget -q -O - "http://$2:8000/" </dev/null; }
+    expect_soon 20 "the name leads to an unlisted port" fetch proxy web
+    expect_match "the address" "$address" "$(machine_exec m1 shoal exec deployment/proxy -- nslookup web.default.svc.cluster.local </dev/null)"
+    ! fetch outsider "$address" || fail "the cluster IP bypasses the NetworkPolicy"
+    before=$(compose_pod proxy)
+    sed -i 's/first/second/' "$MACHINES_DIR/shared/one/compose.yaml"
+    compose_run one up --no-build
+    expect_soon 20 "the old address leads to the new pod" eval '[[ $(fetch proxy "$address") == second ]]'
+    expect_equal "the client" "$before" "$(compose_pod proxy)"
+}
+
 case_up_and_down_leave_other_projects_alone() {
     local claim
     given_cluster

@@ -135,6 +135,8 @@ static int deploy(struct up *up, struct error *error)
                       project_delete(project, orphans, project_is_supporting_kind, error) < 0;
     if (!has_failed)
         print_unused_volumes(up, orphans);
+    if (!has_failed && !project->is_dry_run)
+        up_warn_unmounted(up);
     json_decref(orphans);
     return has_failed ? -1 : project->is_dry_run ? 0 : up_print_urls(up, error);
 }

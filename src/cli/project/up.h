@@ -59,6 +59,13 @@ int up_poll(const struct up *up, struct up_service *service, const json_t *pods,
 /* Prints why the service is not ready, with the end of a crashed container's log. */
 void up_explain(const struct up *up, const struct up_service *service);
 
+/* up_volumes.c: fails if a path at which the `live` workload writes data would show other storage.
+ * What a bind mount becomes depends on the local files, so it can change although the Compose file
+ * has not. `live` may be NULL. */
+int up_check_storage(const json_t *live, const json_t *manifest, struct error *error);
+/* Prints the nodes' warnings about VOLUMEs without a mount. */
+void up_warn_unmounted(const struct up *up);
+
 /* up_urls.c: waits briefly for certificates, and prints how to reach the selected services. */
 int up_print_urls(const struct up *up, struct error *error);
 

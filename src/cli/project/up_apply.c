@@ -126,6 +126,8 @@ static int validate(struct up *up, json_t *manifest, struct error *error)
     *error = ERROR_INIT;
     int result = live != NULL ? check_owner(project, live, error) : 0;
     if (result == 0)
+        result = up_check_storage(live, manifest, error);
+    if (result == 0)
         result = try_manifest(up, manifest, live != NULL, error);
     if (service != NULL && service->compose->workload == manifest)
         service->live = json_incref(live);

@@ -1,0 +1,92 @@
+/* Keeps a service from losing sight of its data without notice. */
+#include <string.h>
+
+#include "model/encoding/json_field.h"
+#include "model/pod/compose_settings.h"
+#include "model/pod/identity.h"
+#include "output/output.h"
+#include "up.h"
+
+static const json_t *mounts_of(const json_t *workload)
+{
+    return field_at(json_array_get(field_at(workload, "spec.template.spec.containers"), 0),
+                    "volumeMounts");
+}
+
+/* Appends where a mount keeps its data. Appends nothing if that does not outlive the pod. */
+static void describe_storage(const json_t *workload, const json_t *mount, struct buf *text)
+{
+    const json_t *volume = field_find(field_at(workload, "spec.template.spec.volumes"), "name",
+                                      field_text(mount, "name"));
+    const char *claim = field_text(volume, "persistentVolumeClaim.claimName");
+    const char *host_path = field_text(volume, "hostPath.path");
+    if (claim[0] != '\0')
+        buf_printf(text, "volume %s", claim);
+    else if (host_path[0] != '\0')
+        buf_printf(text, "%s of its node", host_path);
+    if (text->size_bytes > 0 && field_text(mount, "subPath")[0] != '\0')
+        buf_printf(text, ", directory %s", field_text(mount, "subPath"));
+}
+
+static int check_mount(const json_t *live, const json_t *old_mount, const json_t *manifest,
+                       struct error *error)
+{
+    const char *target = field_text(old_mount, "mountPath");
+    const json_t *new_mount = field_find(mounts_of(manifest), "mountPath", target);
+    struct buf before = BUF_INIT, after = BUF_INIT;
+    int result = 0;
+    if (new_mount == NULL || field_true(old_mount, "readOnly"))
+        return 0;
+    describe_storage(live, old_mount, &before);
+    describe_storage(manifest, new_mount, &after);
+    if (before.size_bytes > 0 && strcmp(buf_text(&before), buf_text(&after)) != 0)
+        result = error_set(error, ERROR_CONFLICT,
+                           "its data at %s is in %s, but it would get %s instead; if that is "
+                           "intended, delete this workload first",
+                           target, buf_text(&before),
+                           after.size_bytes > 0 ? buf_text(&after) : "temporary or copied files");
+    buf_fini(&before);
+    buf_fini(&after);
+    return result;
+}
+
+int up_check_storage(const json_t *live, const json_t *manifest, struct error *error)
+{
+    const json_t *mounts = mounts_of(live);
+    for (size_t i = 0; i < json_array_size(mounts); i++)
+        if (check_mount(live, json_array_get(mounts, i), manifest, error) < 0)
+            return -1;
+    return 0;
+}
+
+static void warn_service(const struct up *up, const struct up_service *service, const json_t *pods,
+                         const json_t *events)
+{
+    for (size_t i = 0; i < json_array_size(events); i++) {
+        const json_t *event = json_array_get(events, i);
+        const json_t *pod =
+            field_find(pods, "metadata.uid", field_text(event, "involvedObject.uid"));
+        if (pod == NULL || !model_pod_belongs_to(pod, field_text(service->live, "metadata.uid")))
+            continue;
+        struct buf text = BUF_INIT;
+        buf_printf(&text, "service %s: %s", service->compose->name, field_text(event, "message"));
+        output_warning(up->project.cli, buf_text(&text));
+        buf_fini(&text);
+        return;
+    }
+}
+
+void up_warn_unmounted(const struct up *up)
+{
+    const struct project *project = &up->project;
+    struct error ignored = ERROR_INIT;
+    json_t *events = NULL, *pods = NULL;
+    if (resource_select(project->client, model_kind_info(MODEL_KIND_EVENT), project->namespace_name,
+                        "fieldSelector=reason%3D" MODEL_UNMOUNTED_VOLUME_REASON "&", &events,
+                        &ignored) == 0 &&
+        json_array_size(events) > 0 && project_list_pods(project, &pods, &ignored) == 0)
+        for (size_t i = 0; i < up->services_count; i++)
+            warn_service(up, &up->services[i], pods, events);
+    json_decref(events);
+    json_decref(pods);
+}
