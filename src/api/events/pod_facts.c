@@ -121,8 +121,8 @@ static void note_container(struct fact_scan *fact_scan,
         note(fact_scan, true, MODEL_UNMOUNTED_VOLUME_REASON, 0, "%s", message);
     if (container->state == WIRE_CONTAINER_STATE_TERMINATED && container->exit_code != 0)
         note(fact_scan, true, "Failed", container->started_wall_ms,
-             "Container %s exited with code %lld: %s", name, (long long)container->exit_code,
-             message);
+             "Container %s exited with code %lld%s%s", name, (long long)container->exit_code,
+             message[0] != '\0' ? ": " : "", message);
     fact_scan->event.container = "";
 }
 
