@@ -24,7 +24,8 @@
 #define PODS_PER_STEP_MAX 16
 /* Timeout of an offer. A node that does not accept in time is assumed to have enough pods. */
 #define RESPONSE_MS 1000
-/* A move is canceled if the new pod is not Ready within this time. */
+/* A move is canceled if the new pod is not Ready within this time. Each repeated attempt to spread
+ * replicas doubles it, because a model server may need many minutes. */
 #define READY_MS 60000
 
 void balance_members_changed(struct control *control, boot_ms_t now_boot_ms)
@@ -343,7 +344,9 @@ bool balance_accepts(const struct reconcile_context *ctx, const struct control_w
 bool balance_timed_out(const struct reconcile_context *ctx, struct control_workload *workload,
                        struct control_pod *pod, bool is_followed)
 {
-    boot_ms_t until_boot_ms = pod->offered_boot_ms + (is_followed ? READY_MS : RESPONSE_MS);
+    uint32_t attempts_count = workload->respread.attempts_count;
+    uint64_t ready_ms = (uint64_t)READY_MS << (attempts_count > 1 ? attempts_count - 1 : 0);
+    boot_ms_t until_boot_ms = pod->offered_boot_ms + (is_followed ? ready_ms : RESPONSE_MS);
     if (ctx->view->now.boot_ms >= until_boot_ms)
         return true;
     workload_schedule(ctx->control, workload, until_boot_ms);
