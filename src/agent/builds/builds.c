@@ -96,6 +96,8 @@ static void explain_exit(struct agent_build *build)
     if (!is_stopped && strcmp(status.reason, RUNTIME_EVICTED) == 0)
         (void)error_set(&build->error, ERROR_LIMIT, "the build's pod was evicted: %s",
                         status.message);
+    else if (!is_stopped && strcmp(status.containers[0].last.reason, "OOMKilled") == 0)
+        (void)error_set(&build->error, ERROR_LIMIT, "the build exceeded its memory limit");
     else if (is_stopped || status.terminating)
         (void)error_set(&build->error, ERROR_UNAVAILABLE, "the build's pod was stopped");
     else if (build->builder_error.code != ERROR_NONE)
