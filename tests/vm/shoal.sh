@@ -141,6 +141,11 @@ uid=$(sed -n 's/^Uid:[[:space:]]*\([0-9]*\).*/\1/p' "/proc/$(running 'sleep 3000
 [ "$uid" -ge 1879048192 ] || fail "its root is user $uid here"
 say "ok: its root is user $uid here"
 
+mkdir /run/context
+printf 'FROM shoal.example/busybox:1\nRUN grep 4096 /sys/fs/cgroup/pids.max\nRUN head -c 200000000 /dev/zero | tail\n' >/run/context/Dockerfile
+shoal image build --memory 100Mi /run/context 2>&1 | grep "^shoal: .*memory" || fail "a build within its limit"
+say "ok: the steps of a build share the limit of its pod"
+
 kill -9 "$agent"
 # The containers keep running, and the next agent adopts them.
 worker=$(running 'sleep 1000')
