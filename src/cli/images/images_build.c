@@ -37,7 +37,7 @@ static const struct cli_option options[] = {
     {.name = "no-cache", .help = "Do not use the build cache"},
     {.name = "network",
      .value = "default|host",
-     .help = "Network of the steps; host is for cluster administrators (default: the pod's)"},
+     .help = "Network of the steps; host is for cluster administrators"},
     {.name = "cpus", .value = "NUMBER", .help = "CPU limit (default: 4, or the LimitRange's)"},
     {.name = "memory", .value = "SIZE", .help = "Memory limit (default: 4Gi, or the LimitRange's)"},
     {.name = "disk", .value = "SIZE", .help = "Disk limit (default: 64Gi, or the LimitRange's)"},
