@@ -180,7 +180,8 @@ bool __wrap_podnet_key(struct podnet *podnet, uint8_t ret_key[static PODNET_KEY_
     return false;
 }
 
-/* Services, DNS and metering are disabled too. */
+/* Services, DNS, floating addresses and metering are disabled too. */
+void __wrap_floating_open(struct agent *agent);
 void __wrap_services_open(struct agent *agent);
 void __wrap_ingress_proxy_open(struct agent *agent);
 void __wrap_usage_open(struct agent *agent);
@@ -191,6 +192,11 @@ void __wrap_services_open(struct agent *agent)
 }
 
 void __wrap_ingress_proxy_open(struct agent *agent)
+{
+    (void)agent;
+}
+
+void __wrap_floating_open(struct agent *agent)
 {
     (void)agent;
 }
