@@ -325,6 +325,7 @@ START_TEST(a_host_port_does_not_take_the_port_of_a_service)
     rig_turn(&rig, 1000);
     ck_assert_int_eq(as(tenant, "POST", PODS, PUBLISHING("a", 5432)), 403);
     ck_assert_int_eq(as(tenant, "POST", PODS, PUBLISHING("b", 30432)), 403);
+    ck_assert_int_eq(as(tenant, "POST", PODS, PUBLISHING("api", 6443)), 403);
     ck_assert_int_eq(as(tenant, "POST", PODS, PUBLISHING("c", 8080)), 201);
     ck_assert_int_eq(as(tenant, "POST", "/apis/batch/v1/namespaces/default/cronjobs",
                         "{\"metadata\":{\"name\":\"c\"},\"spec\":{\"schedule\":\"* * * * *\","

@@ -22,6 +22,14 @@ static bool is_ingress_port(const struct services *services, enum model_protocol
     return protocol == MODEL_PROTOCOL_TCP && port != 0 && (port == ports[0] || port == ports[1]);
 }
 
+static bool is_api_port(struct write_check *check, const struct model_host_port *port)
+{
+    struct core_member self;
+    return port->protocol == MODEL_PROTOCOL_TCP &&
+           core_member(check->core, relay_self(check->connection->api), &self) &&
+           port->port == self.record->api_port;
+}
+
 static void check_ingress(struct write_check *check)
 {
     struct model_ingress ingress;
@@ -103,7 +111,8 @@ static bool has_host_port(const struct model_workload *workload, const struct mo
 }
 
 /* Rejects a host port that would take traffic from the ingress proxy or a Service. The whole node
- * port range is reserved, because node ports are allocated without regard to host ports. */
+ * port range is reserved, because node ports are allocated without regard to host ports. The API
+ * does not listen on every address, so a pod could otherwise imitate its login page on another. */
 static void check_host_port(struct write_check *check, const struct model_workload *stored,
                             const struct model_host_port *port)
 {
@@ -113,6 +122,11 @@ static void check_host_port(struct write_check *check, const struct model_worklo
         buf_printf(&check->reason,
                    "hostPort %u is reserved for Ingresses, and only a cluster administrator can "
                    "use it; use an Ingress or another port",
+                   port->port);
+    else if (is_api_port(check, port))
+        buf_printf(&check->reason,
+                   "hostPort %u is reserved for the API, and only a cluster administrator can use "
+                   "it; use another port",
                    port->port);
     else if (port->port >= MODEL_NODE_PORT_MIN && port->port <= MODEL_NODE_PORT_MAX)
         buf_printf(&check->reason,
