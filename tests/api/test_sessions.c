@@ -173,11 +173,47 @@ START_TEST(logins_replace_the_oldest_session_of_their_user)
     size_t slots_count = 0;
     for (int i = 0; i < 20; i++) {
         ck_assert_int_eq(as(session, "GET", PODS), i < 8 ? 200 : 401);
-        rig_turn(&rig, 10);
+        let_pass(2000);
         log_in(credential, SESSION, latest);
     }
     core_each_object(rig.core, "sessions.shoal.dev/", count_object, &slots_count);
     ck_assert_uint_eq(slots_count, 8);
+}
+END_TEST
+
+/* Even a pod's default token may log in, and every login is a write to all nodes. */
+START_TEST(logins_are_throttled)
+{
+    static const char *const urls[] = {SESSION, SESSION "?link=true", SESSION};
+    char latest[TOKEN_BYTES];
+    for (int i = 1; i < 8; i++) {
+        log_in(credential, urls[_i], latest);
+        if (_i == 2)
+            ck_assert_int_eq(as(latest, "DELETE", SESSION), 200);
+    }
+    ck_assert_int_eq(as(credential, "POST", urls[_i]), 429);
+    ck_assert_int_eq(as(session, "GET", PODS), 200);
+    as_admin("POST", SESSION, NULL, 200);
+    let_pass(10000);
+    log_in(credential, urls[_i], latest);
+}
+END_TEST
+
+START_TEST(impersonation_does_not_outlive_the_session)
+{
+    struct rig_connection watch;
+    char header[TOKEN_BYTES + 64];
+    as_admin("POST", SESSION, NULL, 200);
+    (void)snprintf(header, sizeof(header),
+                   "Authorization: Bearer %s\r\nImpersonate-User: alice\r\n",
+                   at(&response, "token"));
+    rig_connect_as(&rig, &watch, RIG_GUARDED);
+    put_request(&watch, "GET", PODS "?watch=1", header, "");
+    rig_turn(&rig, 10);
+    ck_assert(!watch.aborted);
+    let_pass(12 * HOUR_MS);
+    ck_assert(watch.aborted);
+    rig_hang_up(&watch);
 }
 END_TEST
 
@@ -240,6 +276,8 @@ int main(void)
     tcase_add_test(tcase, a_session_cannot_be_extended_forged_or_sent_to_a_pod);
     tcase_add_test(tcase, a_link_starts_one_session_and_nothing_else);
     tcase_add_test(tcase, logins_replace_the_oldest_session_of_their_user);
+    tcase_add_loop_test(tcase, logins_are_throttled, 0, 3);
+    tcase_add_test(tcase, impersonation_does_not_outlive_the_session);
     tcase_add_test(tcase, a_websocket_offers_its_token_as_a_subprotocol);
     tcase_add_test(tcase, users_learn_only_their_own_namespaces);
     tcase_add_test(tcase, the_page_is_public_and_confined);

@@ -360,8 +360,11 @@ static void impersonate(struct api_connection *connection)
                                 (group[0] == '\0' || strncmp(group, "system:", 7) == 0);
     if (!connection->impersonating)
         return;
+    const struct access_user caller = *user;
     access_find_name(connection->api, buf_text(&request->as_user), user);
-    user->ends_wall_ms = 0;
+    /* The request still ends with the caller's token. */
+    user->ends_wall_ms = caller.ends_wall_ms;
+    user->bound_hash = caller.bound_hash;
     if (strcmp(group, "system:masters") == 0)
         user->role = ACCESS_ADMIN;
 }

@@ -128,8 +128,9 @@ bool access_allows(struct api_connection *connection)
         return false;
     }
     if (access_is_allowed(connection)) {
+        /* Requests that any pod may send could flood the log, so their handlers decide. */
         if (attrs.path != NULL && request->route != NULL && request->method != HTTP1_GET &&
-            !connection->user.is_node)
+            request->rule != RULE_AUTHENTICATED && !connection->user.is_node)
             access_log(connection, http1_method_str(request->method), request->path);
         return true;
     }

@@ -24,6 +24,9 @@
 #define LINK_MS    (5 * UINT64_C(60000))
 /* A further login ends the user's oldest session. */
 #define USER_SESSIONS_MAX 8
+/* A slot is not reused for this long, and a user may fill only USER_SESSIONS_MAX in that time. Any
+ * pod can log in with its token, and must not flood the cluster with writes. */
+#define RECENT_MS 10000
 /* For the users of one namespace, and for all cluster-wide users. A login parses all slots. */
 #define SLOTS_MAX 512
 /* How long a login or logout waits for a node that does not respond. */
@@ -131,10 +134,17 @@ bool session_find_user(struct api *api, const struct request *request, const cha
 struct choice {
     const char *user;
     wall_ms_t now_wall_ms, oldest_wall_ms;
-    size_t own_count;
+    size_t own_count, recent_count;            /* The user's open sessions, and recent logins. */
     char oldest[KEY_BYTES], vacant[KEY_BYTES]; /* The user's oldest session, and an ended one. */
     unsigned long next_number;
 };
+
+/* The slot may come from a node whose clock is ahead. */
+static bool is_recent(const json_t *slot, wall_ms_t now_wall_ms)
+{
+    wall_ms_t started_wall_ms = (wall_ms_t)field_number(slot, "started", 0);
+    return now_wall_ms < started_wall_ms + RECENT_MS && started_wall_ms < now_wall_ms + RECENT_MS;
+}
 
 static bool consider_slot(void *context, const struct core_object *object)
 {
@@ -143,37 +153,51 @@ static bool consider_slot(void *context, const struct core_object *object)
     unsigned long number = strtoul(strrchr(object->key, '.') + 1, NULL, 10);
     if (number >= choice->next_number)
         choice->next_number = number + 1;
-    if (end_of(slot) <= choice->now_wall_ms) {
+    bool is_open = end_of(slot) > choice->now_wall_ms;
+    bool is_own = strcmp(field_text(slot, "user"), choice->user) == 0;
+    choice->own_count += is_own && is_open;
+    if (is_recent(slot, choice->now_wall_ms)) {
+        choice->recent_count += is_own;
+    } else if (!is_open) {
         (void)snprintf(choice->vacant, KEY_BYTES, "%s", object->key);
-    } else if (strcmp(field_text(slot, "user"), choice->user) == 0) {
-        if (choice->own_count++ == 0 || end_of(slot) < choice->oldest_wall_ms) {
-            choice->oldest_wall_ms = end_of(slot);
-            (void)snprintf(choice->oldest, KEY_BYTES, "%s", object->key);
-        }
+    } else if (is_own && end_of(slot) < choice->oldest_wall_ms) {
+        choice->oldest_wall_ms = end_of(slot);
+        (void)snprintf(choice->oldest, KEY_BYTES, "%s", object->key);
     }
     json_decref(slot);
     return true;
 }
 
-/* Returns false if all slots of the user's namespace are in use. */
-static bool choose_slot(struct api *api, const struct access_user *user,
-                        char ret_key[static KEY_BYTES])
+/* Responds with 429 and returns false if the user cannot have a slot now. */
+static bool choose_slot(struct api_connection *connection, char ret_key[static KEY_BYTES])
 {
-    struct choice choice = {.user = user->name, .now_wall_ms = now_of(api)};
+    struct api *api = connection->api;
+    const struct access_user *user = &connection->user;
+    struct choice choice = {
+        .user = user->name, .now_wall_ms = now_of(api), .oldest_wall_ms = UINT64_MAX};
     const char *tenant = string_has_prefix(user->name, TOKEN_ACCOUNT)
                              ? user->name + strlen(TOKEN_ACCOUNT)
                              : user->namespace_name;
     (void)snprintf(ret_key, KEY_BYTES, SESSION_PREFIX "%.*s.", (int)strcspn(tenant, ":"), tenant);
     core_each_object(api->host.core, ret_key, consider_slot, &choice);
     size_t length = strlen(ret_key);
-    if (choice.own_count >= USER_SESSIONS_MAX)
-        memcpy(ret_key, choice.oldest, KEY_BYTES);
-    else if (choice.vacant[0] != '\0')
-        memcpy(ret_key, choice.vacant, KEY_BYTES);
-    else if (choice.next_number < SLOTS_MAX)
-        (void)snprintf(ret_key + length, KEY_BYTES - length, "%lu", choice.next_number);
-    else
+    if (choice.recent_count >= USER_SESSIONS_MAX) {
+        respond_failure(connection, 429, "TooManyRequests", NULL,
+                        "too many logins; try again in %d seconds", RECENT_MS / 1000);
         return false;
+    }
+    if (choice.own_count >= USER_SESSIONS_MAX) {
+        memcpy(ret_key, choice.oldest, KEY_BYTES);
+    } else if (choice.vacant[0] != '\0') {
+        memcpy(ret_key, choice.vacant, KEY_BYTES);
+    } else if (choice.next_number < SLOTS_MAX) {
+        (void)snprintf(ret_key + length, KEY_BYTES - length, "%lu", choice.next_number);
+    } else {
+        respond_failure(connection, 429, "TooManyRequests", NULL,
+                        "the limit of %d sessions is reached; ask other users to log out",
+                        SLOTS_MAX);
+        return false;
+    }
     return true;
 }
 
@@ -190,6 +214,7 @@ static void store(struct api_connection *connection, const char *key, const json
                                          .body = bytes_of_string(text),
                                          .ack = CORE_ACK_SHOWN,
                                          .ack_timeout_ms = ACK_MS};
+    access_log(connection, http1_method_str(connection->request.method), SESSION_PATH);
     pending_submit_json(connection, &request, response);
     free(text);
 }
@@ -204,9 +229,10 @@ static void start(struct api_connection *connection, const char *key, const char
     struct buf sealed = BUF_INIT, token = BUF_INIT;
     api->host.random(api->host.context, salt, sizeof(salt));
     hex_encode(salt, sizeof(salt), salt_text);
-    json_t *slot = json_pack("{s:I, s:b, s:s, s:s}", "ends",
+    json_t *slot = json_pack("{s:I, s:b, s:s, s:I, s:s}", "ends",
                              (json_int_t)(now_of(api) + (is_link ? LINK_MS : SESSION_MS)), "link",
-                             (int)is_link, "salt", salt_text, "user", connection->user.name);
+                             (int)is_link, "salt", salt_text, "started", (json_int_t)now_of(api),
+                             "user", connection->user.name);
     if (derive_secret(api, slot, secret)) {
         seal_text(secret, key, bytes_of_string(original), &sealed);
         buf_printf(&token, SESSION_TOKEN_PREFIX "%s~", key + strlen(SESSION_PREFIX));
@@ -247,11 +273,7 @@ void session_create(struct api_connection *connection)
     else if (string_has_prefix(token, SESSION_TOKEN_PREFIX))
         respond_failure(connection, 400, "BadRequest", NULL,
                         "a session cannot be extended; log in again with your token");
-    else if (!choose_slot(connection->api, &connection->user, session.key))
-        respond_failure(connection, 429, "TooManyRequests", NULL,
-                        "the limit of %d sessions is reached; ask other users to log out",
-                        SLOTS_MAX);
-    else
+    else if (choose_slot(connection, session.key))
         start(connection, session.key, token, is_link);
     session_fini(&session);
     buf_fini(&storage);
@@ -261,13 +283,16 @@ void session_delete(struct api_connection *connection)
 {
     struct buf storage = BUF_INIT;
     struct session session;
-    json_t *empty = json_object();
-    if (session_open(connection->api, token_of(connection, &storage), &session))
-        store(connection, session.key, empty, json_pack("{s:s}", "kind", "Session"));
+    bool is_open = session_open(connection->api, token_of(connection, &storage), &session);
+    json_t *ended =
+        json_pack("{s:I, s:s}", "started", (json_int_t)field_number(session.slot, "started", 0),
+                  "user", field_text(session.slot, "user"));
+    if (is_open)
+        store(connection, session.key, ended, json_pack("{s:s}", "kind", "Session"));
     else
         respond_failure(connection, 400, "BadRequest", NULL,
                         "the token is not a session; to revoke it, use `shoal access revoke`");
-    json_decref(empty);
+    json_decref(ended);
     session_fini(&session);
     buf_fini(&storage);
 }

@@ -8,7 +8,7 @@
 
 #define SESSION_PATH "/shoal/v1/session"
 /* Key prefix of session slots, followed by "NAMESPACE.NUMBER". Their body is {"ends": wall ms,
- * "link": bool, "salt": hex, "user": name}, or {} after a logout. */
+ * "link": bool, "salt": hex, "started": wall ms, "user": name}. A logout keeps the last two. */
 #define SESSION_PREFIX       "sessions.shoal.dev//"
 #define SESSION_TOKEN_PREFIX "session~"
 
