@@ -20,6 +20,7 @@ export async function followLoginLink() {
   }
 }
 
+// The token is not in a password field: many password managers ignore the port, and would offer it to a tenant's page on this host.
 export function Login() {
   const [busy, setBusy] = useState(false);
   const submit = async (event) => {
@@ -32,7 +33,7 @@ export function Login() {
   };
   return html`<form class="login panel fields" onSubmit=${submit}><h1 class="brand"><${Logo} />Shoal</h1>
     ${loginNotice.value && html`<p class="error" role="alert">${loginNotice.value}</p>`}
-    <label>Token<input name="token" type="password" required autofocus autocomplete="current-password" /></label>
+    <label>Token<input name="token" required autofocus autocomplete="off" autocapitalize="off" spellcheck=${false} /></label>
     <button class="primary" disabled=${busy}>Log in</button>
     <p class="description">Ask an administrator for a token from <code>shoal access create</code>, or use a ServiceAccount token.${' '}
       On a node, <code>shoal dashboard</code> prints a login link.</p></form>`;
