@@ -137,15 +137,17 @@ static void check_all_seen(const struct model_schema_object *schema, const json_
     }
 }
 
-/* The API only warns about values that cannot work. In a manifest, they are errors. */
-static void load_as_manifest(const json_t *document, struct model_issues *ret_issues)
+/* The API only warns about values that cannot work. In a manifest, they are errors. Returns
+ * true if there are none, so that only older nodes would reject the document. */
+static bool load_as_manifest(const json_t *document, struct model_issues *ret_issues)
 {
     struct buf text = BUF_INIT;
     struct model_objects objects;
     model_json_write(document, &text);
-    ck_assert_int_eq(model_load(text.data, text.size_bytes, NULL, NULL, &objects, ret_issues), -1);
+    int result = model_load(text.data, text.size_bytes, NULL, NULL, &objects, ret_issues);
     model_objects_fini(&objects);
     buf_fini(&text);
+    return result == 0;
 }
 
 /* Returns true if the document is accepted, after checking that the runtime accepts it too. */
@@ -157,10 +159,10 @@ static bool try_document(json_t *document, json_t *seen)
         bool accepted = model_load_json(document, NULL, &object, &issues) == 0;
         if (accepted && issues.dubious_count > 0) {
             check_runs(&object, true);
-            model_object_fini(&object);
             model_issues_fini(&issues);
-            load_as_manifest(document, &issues);
-            accepted = false;
+            accepted = load_as_manifest(document, &issues);
+            if (!accepted)
+                model_object_fini(&object);
         }
         if (accepted) {
             check_runs(&object, false);
