@@ -297,5 +297,7 @@ int session_call(struct cli *cli, struct client *client, const char *path, FILE 
     }
     if (code == CLI_OK)
         return 0;
-    return result < 0 ? -1 : error_set(error, ERROR_UNAVAILABLE, "lost the connection to the node");
+    return result < 0 && !session.begun
+               ? -1
+               : error_set(error, ERROR_UNAVAILABLE, "lost the connection to the node");
 }
