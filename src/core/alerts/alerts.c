@@ -178,7 +178,8 @@ static struct message message_of(const struct alerts *alerts, enum alerts_format
                             .lifetime_ms = lifetime_ms};
 }
 
-/* Puts everything that is pending into one request. */
+/* Puts what is pending into one request, as far as it fits. The keys of the cluster's own problems
+ * sort first. */
 static bool plan_post(struct alerts *alerts, struct receiver *receiver, struct instant now,
                       struct alerts_action *action)
 {
@@ -189,7 +190,7 @@ static bool plan_post(struct alerts *alerts, struct receiver *receiver, struct i
         now.boot_ms < receiver->post_boot_ms)
         return false;
     OUTBOX_FOREACH (alert, &receiver->outbox) {
-        alert->in_flight = alert_pending(alert);
+        alert->in_flight = message_is_full(&message) ? ALERT_NOTHING : alert_pending(alert);
         if (alert->in_flight != ALERT_NOTHING)
             message_add(&message, alert, alert->in_flight);
         else if (refreshes && alert->ended_wall_ms == 0)

@@ -116,6 +116,8 @@ struct message {
     uint64_t lifetime_ms; /* After which Alertmanager ends a firing alert that is not repeated. */
     json_t *items;
 };
+/* Returns true if further alerts must wait for the next message. */
+bool message_is_full(const struct message *message);
 void message_add(struct message *message, const struct alert *alert, enum alert_event event);
 /* Appends the request body, and releases the items. */
 void message_finish(struct message *message, struct buf *body);

@@ -6,7 +6,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_writer.h"
 
-/* Slack recommends at most 4,000 characters in a message. */
+/* Slack recommends at most 4,000 characters in a message. The last item may exceed this limit. */
 #define SLACK_BYTES_MAX 3000
 
 /* ---- Generic */
@@ -33,7 +33,7 @@ static json_t *generic_body(const struct message *message)
 
 /* ---- Slack's incoming webhooks (api.slack.com/reference/surfaces/formatting) */
 
-/* Appends text that cannot mention a user or channel, link, or leave its code span. */
+/* Appends text that cannot mention a user or channel, disguise a link, or leave its code span. */
 static void append_escaped(struct buf *line, const char *text, bool is_code)
 {
     for (; *text != '\0'; text++) {
@@ -69,16 +69,12 @@ static json_t *slack_item(const struct message *message, const struct alert *ale
     return item;
 }
 
-/* The keys of the cluster's own problems sort first, so tenants cannot push them out. */
 static json_t *slack_body(const struct message *message)
 {
-    size_t count = json_array_size(message->items), i = 0;
     struct buf text = BUF_INIT;
     buf_printf(&text, "Shoal cluster %.8s", message->cluster_id);
-    for (; i < count && text.size_bytes < SLACK_BYTES_MAX; i++)
+    for (size_t i = 0; i < json_array_size(message->items); i++)
         buf_printf(&text, "\n%s", json_text(json_array_get(message->items, i)));
-    if (i < count)
-        buf_printf(&text, "\nand %zu more; see `shoal status`", count - i);
     json_t *body = json_pack("{s:s}", "text", buf_text(&text));
     buf_fini(&text);
     return body;
@@ -119,6 +115,14 @@ static const struct {
     [ALERTS_SLACK] = {slack_item, slack_body},
     [ALERTS_ALERTMANAGER] = {alertmanager_item, alertmanager_body},
 };
+
+bool message_is_full(const struct message *message)
+{
+    size_t size_bytes = 0;
+    for (size_t i = 0; i < json_array_size(message->items) && message->format == ALERTS_SLACK; i++)
+        size_bytes += json_string_length(json_array_get(message->items, i));
+    return size_bytes >= SLACK_BYTES_MAX;
+}
 
 void message_add(struct message *message, const struct alert *alert, enum alert_event event)
 {

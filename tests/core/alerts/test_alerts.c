@@ -266,6 +266,21 @@ START_TEST(a_tenant_cannot_forge_lines_or_mentions_in_slack)
 }
 END_TEST
 
+START_TEST(a_tenant_cannot_push_other_alerts_out_of_slack)
+{
+    char long_text[500] = "";
+    memset(long_text, '&', sizeof(long_text) - 1);
+    set_receiver("{\"format\":\"slack\"}");
+    add_many(1, 5);
+    for (size_t i = 0; i < problems_count; i++)
+        problems[i].summary = long_text;
+    (void)add("shop", WEB);
+    run(40);
+    ck_assert_uint_eq(occurrences("*Problem*"), 6);
+    ck_assert_uint_eq(occurrences(WEB), 1);
+}
+END_TEST
+
 START_TEST(alertmanager_is_reminded_until_the_end)
 {
     set_receiver("{\"format\":\"alertmanager\"}");
@@ -314,6 +329,7 @@ int main(void)
     tcase_add_test(tcase, a_tenant_cannot_flood_by_replacing_its_problems);
     tcase_add_test(tcase, a_storm_is_one_request_and_leaves_room_for_the_cluster);
     tcase_add_test(tcase, a_tenant_cannot_forge_lines_or_mentions_in_slack);
+    tcase_add_test(tcase, a_tenant_cannot_push_other_alerts_out_of_slack);
     tcase_add_test(tcase, alertmanager_is_reminded_until_the_end);
     tcase_add_test(tcase, a_removed_receiver_leaves_nothing_behind);
     suite_add_tcase(suite, tcase);
