@@ -231,6 +231,28 @@ START_TEST(test_status_of_a_user_with_one_namespace)
 }
 END_TEST
 
+START_TEST(test_status_as_json_includes_the_objects)
+{
+    static const struct fake_exchange script[] = {
+        {.status = 200, .body = REPORT("default", "")},
+        EMPTY,
+        EMPTY,
+        EMPTY,
+        EMPTY,
+        EMPTY,
+        EMPTY,
+        EMPTY,
+        EMPTY,
+        EMPTY,
+        EMPTY,
+    };
+    struct fake_run run = FAKE_RUN(script, "status", "-o", "json");
+    EXPECT_HAS(run.out, "\"ingresses\": [],\n  \"jobs\": []");
+    EXPECT_HAS(run.out, "\"services\": []");
+    fake_run_fini(&run);
+}
+END_TEST
+
 /* A RoleBinding grants only Deployments, in the default namespace. */
 START_TEST(test_status_of_a_user_with_a_binding)
 {
@@ -683,6 +705,7 @@ int main(void)
     tcase_add_test(tcase, test_describe_deployment_and_node);
     tcase_add_test(tcase, test_status);
     tcase_add_test(tcase, test_status_of_a_user_with_one_namespace);
+    tcase_add_test(tcase, test_status_as_json_includes_the_objects);
     tcase_add_test(tcase, test_status_of_a_user_with_a_binding);
     tcase_add_test(tcase, test_status_of_an_older_agent);
     tcase_add_loop_test(tcase, test_status_check, 0, sizeof(checks) / sizeof(checks[0]));

@@ -9,9 +9,11 @@
 #include "model/kind.h"
 #include "problems.h"
 
-/* The kinds in `status.lists`. The long-running workloads come first. */
+/* The kinds in `status.lists`. The long-running workloads come first, and the kinds that only the
+ * JSON output includes come last. */
 #define STATUS_WORKLOAD_KINDS_COUNT 5
-#define STATUS_KINDS_COUNT          6
+#define STATUS_SHOWN_KINDS_COUNT    6
+#define STATUS_KINDS_COUNT          9
 extern const struct model_kind_info *const status_kinds[STATUS_KINDS_COUNT];
 
 /* A JSON member is NULL if the user may not read it, or if it is outside the namespace. */

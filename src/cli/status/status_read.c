@@ -7,8 +7,15 @@
 #include "status.h"
 
 const struct model_kind_info *const status_kinds[STATUS_KINDS_COUNT] = {
-    &model_kind_deployment, &model_kind_statefulset,           &model_kind_daemonset,
-    &model_kind_replicaset, &model_kind_replicationcontroller, &model_kind_persistentvolumeclaim};
+    &model_kind_deployment,
+    &model_kind_statefulset,
+    &model_kind_daemonset,
+    &model_kind_replicaset,
+    &model_kind_replicationcontroller,
+    &model_kind_persistentvolumeclaim,
+    &model_kind_job,
+    &model_kind_ingress,
+    &model_kind_service};
 
 bool status_is_revision(const struct model_kind_info *kind, const json_t *workload)
 {
@@ -148,10 +155,12 @@ int status_read(struct status *status, struct client *client, const struct cli_a
                 struct error *error)
 {
     const char *fallback = resource_namespace(arguments);
+    const bool needs_all =
+        cli_value(arguments, "output") != NULL && !cli_flag(arguments, "problems", false);
     if (read_report(status, client, cli_value(arguments, "namespace"), error) < 0 ||
         (status->namespace_name[0] == '\0' && read_nodes(status, client, error) < 0))
         return -1;
-    for (size_t i = 0; i < STATUS_KINDS_COUNT; i++) {
+    for (size_t i = 0; i < (needs_all ? STATUS_KINDS_COUNT : STATUS_SHOWN_KINDS_COUNT); i++) {
         json_t *list = NULL;
         if (read_objects(status, client, status_kinds[i], fallback, &list, error) < 0)
             return -1;
