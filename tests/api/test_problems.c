@@ -79,6 +79,35 @@ static void add_ingress(const char *namespace_name, const char *name)
     again("POST", url, body, 201);
 }
 
+static void add_deployment(const char *name, const char *more_spec)
+{
+    char body[512];
+    (void)snprintf(
+        body, sizeof(body),
+        "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"selector\":{\"matchLabels\":{\"a\":"
+        "\"%s\"}},\"template\":{\"metadata\":{\"labels\":{\"a\":\"%s\"}},\"spec\":" POD_SPEC
+        "%s}}}}",
+        name, name, name, more_spec);
+    again("POST", DEPLOYMENTS, body, 201);
+}
+
+/* Announces the node n2, which then never responds. */
+static void lose_node(void)
+{
+    struct buf payload = BUF_INIT;
+    struct wire_member member;
+    wire_member_init(&member);
+    member.node = 0x22;
+    member.generation = 1;
+    member.name = (struct bytes)TEXT("n2");
+    member.address = (struct wire_address){.ip = {[10] = 0xff, 0xff, 10, 0, 0, 2}, .port = 7600};
+    wire_put_member(&payload, &member);
+    rig_datagram(&rig, member.node, (struct bytes){payload.data, payload.size_bytes});
+    buf_fini(&payload);
+    for (int i = 0; i < 600; i++)
+        rig_turn(&rig, 100);
+}
+
 START_TEST(a_healthy_cluster_has_no_problems)
 {
     again("POST", DEPLOYMENTS, DEPLOYMENT("web", 2), 201);
@@ -133,6 +162,9 @@ START_TEST(a_failed_job_is_a_problem)
           "\"spec\":" POD_SPEC ",\"restartPolicy\":\"Never\"}}}}",
           201);
     (void)expect_problem("namespace/default/job/j/JobFailed");
+    rig_turn(&rig, 600000);
+    lose_node();
+    ck_assert_ptr_null(field_at(expect_problem("namespace/default/job/j/JobFailed"), "causedBy"));
 }
 END_TEST
 
@@ -149,6 +181,20 @@ START_TEST(an_ingress_without_ready_pods_names_the_cause)
     again("POST", DEPLOYMENTS, DEPLOYMENT("web", 1), 201);
     ck_assert_str_eq(field_text(expect_problem(key), "causedBy"), WEB_KEY "PodsNotReady");
     ck_assert_uint_eq(items_count(), 2);
+}
+END_TEST
+
+START_TEST(the_clients_of_a_workload_that_lost_its_node_follow_from_that_node)
+{
+    rig.pods_become = &crashing;
+    add_deployment("web", "");
+    add_deployment("db", ",\"nodeName\":\"n2\"");
+    ck_assert_ptr_null(field_at(expect_problem(WEB_KEY "PodsNotReady"), "causedBy"));
+    lose_node();
+    ck_assert_str_eq(field_text(expect_problem(WEB_KEY "PodsNotReady"), "causedBy"),
+                     "cluster/node/n2/NodeDown");
+    again("DELETE", DEPLOYMENTS "/db", NULL, 200);
+    ck_assert_ptr_null(field_at(expect_problem(WEB_KEY "PodsNotReady"), "causedBy"));
 }
 END_TEST
 
@@ -218,6 +264,7 @@ int main(void)
     tcase_add_test(tcase, a_healthy_cluster_has_no_problems);
     tcase_add_test(tcase, failing_pods_are_one_problem_of_their_workload);
     tcase_add_test(tcase, replicas_that_fit_nowhere_are_grouped_by_reason);
+    tcase_add_test(tcase, the_clients_of_a_workload_that_lost_its_node_follow_from_that_node);
     tcase_add_test(tcase, a_failed_job_is_a_problem);
     tcase_add_test(tcase, an_ingress_without_ready_pods_names_the_cause);
     tcase_add_loop_test(tcase, users_see_only_what_they_may_read, 0,

@@ -133,7 +133,8 @@ static void add_condition(struct problem_scan *scan, struct finding finding,
                           const struct problem_type *type, const char *effect, struct bytes detail)
 {
     /* The reasons that other nodes report when a node fails. */
-    static const char *const consequences[] = {"NoMajority", "CronJobsBlocked", NULL};
+    static const char *const consequences[] = {"NoMajority", "CronJobsBlocked", "VolumeMoveStuck",
+                                               NULL};
     struct buf message = BUF_INIT;
     if (detail.size_bytes == 0)
         return;

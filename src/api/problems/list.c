@@ -115,6 +115,12 @@ static char *cause_of(struct problem_scan *scan, const struct finding *finding)
                                     .name = nodes_name(scan->api, finding->down_node, name)});
 }
 
+void scan_attribute(struct problem_scan *scan, struct problem *problem, uint64_t down_node)
+{
+    mem_free(problem->cause);
+    problem->cause = cause_of(scan, &(struct finding){.down_node = down_node});
+}
+
 /* ---- Details */
 
 /* Returns true if the messages differ only in the delay of a backoff, which keeps growing. */

@@ -37,6 +37,7 @@ static const struct stage {
     {.kind = &model_kind_daemonset, .diagnose = diagnose_workload},
     {.kind = &model_kind_replicaset, .diagnose = diagnose_workload},
     {.kind = &model_kind_replicationcontroller, .diagnose = diagnose_workload},
+    {.run = attribute_clients},
     {.kind = &model_kind_job, .diagnose = diagnose_workload},
     {.kind = &model_kind_persistentvolumeclaim, .diagnose = diagnose_pvc},
     {.run = refresh_services},
@@ -115,6 +116,8 @@ struct problem_scan *problem_scan_new(struct api *api, const char *namespace_nam
     (void)snprintf(scan->namespace_name, sizeof(scan->namespace_name), "%s", namespace_name);
     problem_list_init(&scan->list);
     scan->workload_problems = json_object();
+    scan->disrupted_namespaces = json_object();
+    scan->client_problems = json_array();
     return scan;
 }
 
@@ -124,5 +127,7 @@ void problem_scan_free(struct problem_scan *scan)
         return;
     problem_list_fini(&scan->list);
     json_decref(scan->workload_problems);
+    json_decref(scan->disrupted_namespaces);
+    json_decref(scan->client_problems);
     mem_free(scan);
 }

@@ -26,6 +26,9 @@ struct problem_scan {
     wall_ms_t down_wall_ms;
     /* For each namespace, the key of the first problem of a workload. */
     json_t *workload_problems;
+    /* The namespaces in which the outage has left a workload without any Ready pod, and the
+     * positions of the problems that may be those of its clients. */
+    json_t *disrupted_namespaces, *client_problems;
 };
 
 struct problem_type {
@@ -56,6 +59,8 @@ struct finding {
 void scan_add(struct problem_scan *scan, const struct finding *finding);
 /* Returns the object's problem, valid until the next `scan_add`, or NULL. */
 const struct problem *scan_find(const struct problem_scan *scan, const struct finding *finding);
+/* Makes the failure of a node the problem's cause. */
+void scan_attribute(struct problem_scan *scan, struct problem *problem, uint64_t down_node);
 /* Appends the start of the keys of the object's problems. */
 void finding_key_prefix(const struct finding *finding, struct buf *key);
 void problem_list_init(struct problem_list *list);
@@ -84,6 +89,9 @@ void diagnose_assignments(struct problem_scan *scan);
 void diagnose_pod(struct problem_scan *scan, const struct core_object *object, struct finding base);
 void diagnose_workload(struct problem_scan *scan, const struct core_object *object,
                        struct finding base);
+/* Attributes failing pods to the node that is down while another workload of their namespace, such
+ * as their database, is unavailable because of it. Call it after `diagnose_workload`. */
+void attribute_clients(struct problem_scan *scan);
 
 /* ---- volumes.c */
 void diagnose_pvc(struct problem_scan *scan, const struct core_object *object, struct finding base);

@@ -11,7 +11,7 @@
 
 /* How long a new pod may take to pull its image and become Ready. */
 #define STARTUP_MS (HOLD_LONG_S * 1000)
-/* A Job that fails this soon after a node has failed is assumed to have lost a pod there. */
+/* A Job that fails this close to the failure of a node is assumed to have lost a pod there. */
 #define JOB_OUTAGE_MS 120000
 
 static const struct problem_type pods_not_ready = {"PodsNotReady", PROBLEM_SEVERITY_ERROR,
@@ -186,7 +186,8 @@ static void diagnose_job(struct problem_scan *scan, const json_t *job, struct fi
     wall_ms_t failed_wall_ms = 0;
     if (strcmp(field_text(failure, "status"), "True") == 0) {
         (void)timestamp_parse(field_text(failure, "lastTransitionTime"), &failed_wall_ms);
-        if (failed_wall_ms > scan->down_wall_ms + JOB_OUTAGE_MS)
+        if (failed_wall_ms > scan->down_wall_ms + JOB_OUTAGE_MS ||
+            failed_wall_ms + JOB_OUTAGE_MS < scan->down_wall_ms)
             finding.down_node = 0;
         finding.type = &job_failed;
         add_failure(scan, finding, "the Job", failure);
@@ -197,12 +198,39 @@ static void diagnose_job(struct problem_scan *scan, const json_t *job, struct fi
     }
 }
 
+/* Notes what `attribute_clients` needs to know about a workload that predates an outage. */
+static void note_outage(struct problem_scan *scan, struct finding finding, bool is_unavailable)
+{
+    finding.type = &pods_not_ready;
+    const struct problem *unready = scan_find(scan, &finding);
+    if (unready != NULL && !unready->is_routine && unready->cause[0] == '\0')
+        (void)json_array_append_new(scan->client_problems,
+                                    json_integer(unready - scan->list.items));
+    else if (is_unavailable && !finding.kind->runs_per_node)
+        (void)json_object_set_new(scan->disrupted_namespaces, finding.namespace_name, json_true());
+}
+
+void attribute_clients(struct problem_scan *scan)
+{
+    for (size_t i = 0; i < json_array_size(scan->client_problems); i++) {
+        struct problem *problem =
+            &scan->list.items[json_integer_value(json_array_get(scan->client_problems, i))];
+        if (json_object_get(scan->disrupted_namespaces, problem->namespace_name) != NULL)
+            scan_attribute(scan, problem, scan->down_node);
+    }
+}
+
 static void diagnose_replicas(struct problem_scan *scan, const json_t *workload,
                               struct finding finding)
 {
     const json_t *status = json_object_get(workload, "status");
     const json_t *rollout = field_find(field_at(status, "conditions"), "type", "Progressing");
     const bool per_node = finding.kind->runs_per_node;
+    const int64_t ready_count = field_number(status, per_node ? "numberReady" : "readyReplicas", 0);
+    const int64_t desired_count =
+        field_number(workload, per_node ? "status.desiredNumberScheduled" : "spec.replicas", 1);
+    if (finding.down_node != 0)
+        note_outage(scan, finding, ready_count == 0 && desired_count > 0);
     finding.progress =
         (uint64_t)field_number(status, per_node ? "updatedNumberScheduled" : "updatedReplicas", 0);
     add_vacancies(scan, field_at(status, "pendingSlots"), finding);
@@ -211,10 +239,7 @@ static void diagnose_replicas(struct problem_scan *scan, const json_t *workload,
         finding.type = &rollout_failed;
         finding.cause = explanation != NULL ? explanation->key : NULL;
         add_failure(scan, finding, "the rollout", rollout);
-    } else if (explanation == NULL &&
-               field_number(status, per_node ? "numberReady" : "readyReplicas", 0) <
-                   field_number(workload,
-                                per_node ? "status.desiredNumberScheduled" : "spec.replicas", 1)) {
+    } else if (explanation == NULL && ready_count < desired_count) {
         /* The reason is unknown, but the workload must not appear healthy. */
         finding.type = &pods_missing;
         finding.message = "not all pods are ready; see `shoal why`";
