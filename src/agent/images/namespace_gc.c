@@ -78,7 +78,7 @@ static bool is_used(struct search *search, const char *namespace_name)
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     for (int kind = 0; kind < MODEL_KINDS_COUNT && !search->found; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
-        if (info->namespaced && info != &model_kind_secret && info != &model_kind_configmap)
+        if (info->namespaced && !info->holds_data)
             core_each_raw_object_after(search->agent->core,
                                        model_key_prefix(info, namespace_name, prefix), "",
                                        check_object, search);
