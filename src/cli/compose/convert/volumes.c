@@ -103,9 +103,9 @@ static void mount_tmpfs(struct service *service, const char *options, const stru
     static const char *const usual[] = {"", "rw", "exec", "mode=1777", "mode=777", NULL};
     json_t *list = split_text(options, ","), *size = NULL;
     for (size_t i = 0; i < json_array_size(list); i++) {
-        const char *option = text_at(list, i);
-        if (string_has_prefix(option, "size=") && size == NULL) {
-            json_t *text = json_string(option + strlen("size="));
+        const char *option = text_at(list, i), *equals = strchr(option, '=');
+        if (equals != NULL && string_has_prefix(option, "size=") && size == NULL) {
+            json_t *text = json_string(equals + 1);
             size = scalar_convert(service->source, SPEC_BYTES, text, path);
             json_decref(text);
         } else if (!string_in_list(option, usual)) {
