@@ -103,10 +103,11 @@ case_every_command_works_from_a_workstation_with_the_least_role() {
     mkdir -p "$desk/context"
     _desk_manifests >"$desk/desk.yaml"
     printf 'FROM shoal.example/busybox:1\nRUN touch /built\n' >"$desk/context/Dockerfile"
+    echo 'services: {app: {build: context, command: sleep 1000, stop_grace_period: 0s}}' >"$desk/compose.yaml"
     cp -- "$MACHINES_DIR"/shared/{admin,reader,view,edit}.conf "$desk/"
     machine_exec m6 sh -c "cp -r '$desk' /tmp/user && chown -R 65534 /tmp/user"
     while read -r role row; do
-        if output=$(_user env EDITOR=true KUBECONFIG="$role.conf" timeout 120 bash -c "cd && exec shoal $row" 2>&1 </dev/null); then
+        if output=$(_user env EDITOR=true TMPDIR=/tmp KUBECONFIG="$role.conf" timeout 120 bash -c "cd && exec shoal $row" 2>&1 </dev/null); then
             [[ $row != *'# fails: '* && $output != *forbidden* ]]
         else
             [[ $row == *'# fails: '* && $output == *"${row##*# fails: }"* && $output != *forbidden* ]]
