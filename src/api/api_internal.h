@@ -36,8 +36,9 @@ struct evicted {
 struct credentials {
     struct access_user *users;
     size_t count, capacity;
-    bool known;   /* False if the table must be reloaded on the next lookup. */
-    bool changed; /* Requests in progress must be authorized again. */
+    bool known;             /* False if the table must be reloaded on the next lookup. */
+    bool changed;           /* Requests in progress must be authorized again. */
+    uint8_t sealing_key_id; /* As of the core's last step. */
 };
 
 struct api {

@@ -775,7 +775,10 @@ void rig_connect_as(struct rig *rig, struct rig_connection *connection, enum rig
                                             .close = transport_close,
                                             .abort = transport_abort,
                                             .local = listener == RIG_LOCAL,
-                                            .needs_auth = listener == RIG_GUARDED};
+                                            .needs_auth = listener == RIG_GUARDED,
+                                            .token_key_id = listener == RIG_TOKEN ? 1 : 0,
+                                            .token_expires_wall_s =
+                                                (RIG_WALL_0 + RIG_TOKEN_MS) / 1000};
     connection->connection = api_connection_new(rig->api, &transport, listener == RIG_PEER);
 }
 

@@ -160,6 +160,31 @@ START_TEST(a_link_starts_one_session_and_nothing_else)
 }
 END_TEST
 
+START_TEST(a_session_ends_with_its_join_token)
+{
+    struct rig_connection watch;
+    char link[TOKEN_BYTES], joined[TOKEN_BYTES], header[TOKEN_BYTES + 32];
+    let_pass(RIG_TOKEN_MS - HOUR_MS);
+    log_in(credential, SESSION, session);
+    as_admin("POST", SESSION "?link=true", NULL, 200);
+    keep("token", link);
+    log_in(link, SESSION, joined);
+    (void)snprintf(header, sizeof(header), "Authorization: Bearer %s\r\n", joined);
+    rig_connect_as(&rig, &watch, RIG_GUARDED);
+    put_request(&watch, "GET", PODS "?watch=1", header, "");
+    as_admin("POST", "/shoal/v1/keys", "{\"action\":\"install\"}", 200);
+    ck_assert(!watch.aborted);
+    if (_i == 0)
+        as_admin("POST", "/shoal/v1/keys", "{\"action\":\"use\",\"id\":2}", 200);
+    else
+        let_pass(HOUR_MS);
+    ck_assert_int_eq(as(joined, "GET", PODS), 401);
+    ck_assert(watch.aborted);
+    rig_hang_up(&watch);
+    ck_assert_int_eq(as(session, "GET", PODS), 200);
+}
+END_TEST
+
 static bool count_object(void *context, const struct core_object *object)
 {
     (void)object;
@@ -275,6 +300,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_session_ends_with_its_service_account, 0, 2);
     tcase_add_test(tcase, a_session_cannot_be_extended_forged_or_sent_to_a_pod);
     tcase_add_test(tcase, a_link_starts_one_session_and_nothing_else);
+    tcase_add_loop_test(tcase, a_session_ends_with_its_join_token, 0, 2);
     tcase_add_test(tcase, logins_replace_the_oldest_session_of_their_user);
     tcase_add_loop_test(tcase, logins_are_throttled, 0, 3);
     tcase_add_test(tcase, impersonation_does_not_outlive_the_session);

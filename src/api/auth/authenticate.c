@@ -133,6 +133,28 @@ void credentials_on_change(struct api *api, struct bytes key)
             api->credentials.changed = true;
 }
 
+static bool note_sealing_key(void *context, const struct core_key *key)
+{
+    if (key->seals)
+        *(uint8_t *)context = key->id;
+    return !key->seals;
+}
+
+uint8_t credentials_sealing_key(const struct api *api)
+{
+    uint8_t key_id = 0;
+    core_each_key(api->host.core, note_sealing_key, &key_id);
+    return key_id;
+}
+
+void credentials_on_step(struct api *api)
+{
+    uint8_t key_id = credentials_sealing_key(api);
+    if (key_id != api->credentials.sealing_key_id && api->credentials.sealing_key_id != 0)
+        api->credentials.changed = true;
+    api->credentials.sealing_key_id = key_id;
+}
+
 /* ---- Service accounts */
 
 /* Gets the account's UID, which is "" for the implicit "default" account. Returns false if the

@@ -41,7 +41,16 @@ static wall_ms_t now_of(const struct api *api)
 
 static wall_ms_t end_of(const json_t *slot)
 {
-    return (wall_ms_t)field_number(slot, "ends", 0);
+    int64_t ends_wall_ms = field_number(slot, "ends", 0);
+    int64_t token_ends_wall_ms = field_number(slot, "token.ends", ends_wall_ms);
+    return (wall_ms_t)(token_ends_wall_ms < ends_wall_ms ? token_ends_wall_ms : ends_wall_ms);
+}
+
+/* Returns true if a key rotation has revoked the session's join token. */
+static bool is_revoked(const struct api *api, const json_t *slot)
+{
+    int64_t key_id = field_number(slot, "token.key", 0);
+    return key_id != 0 && key_id != credentials_sealing_key(api);
 }
 
 /* Returns false if the node has no cluster keys yet. */
@@ -64,7 +73,7 @@ static bool derive_secret(struct api *api, const json_t *slot,
 struct session {
     char key[KEY_BYTES];
     json_t *slot;
-    struct buf original; /* Empty for an administrator who needed no token, such as root. */
+    struct buf original; /* Empty for root and for the holder of a join token. */
 };
 
 static void session_fini(struct session *session)
@@ -90,8 +99,8 @@ static bool session_open(struct api *api, const char *token, struct session *ret
     if (!core_object(api->host.core, ret_session->key, &object))
         return false;
     ret_session->slot = model_stored_parse(object.body.data, object.body.size_bytes);
-    if (end_of(ret_session->slot) <= now_of(api) || !base64_is_valid(end + 1) ||
-        !derive_secret(api, ret_session->slot, secret))
+    if (end_of(ret_session->slot) <= now_of(api) || is_revoked(api, ret_session->slot) ||
+        !base64_is_valid(end + 1) || !derive_secret(api, ret_session->slot, secret))
         return false;
     struct buf sealed = BUF_INIT;
     base64_decode(end + 1, &sealed);
@@ -219,9 +228,21 @@ static void store(struct api_connection *connection, const char *key, const json
     free(text);
 }
 
-/* Fills the slot `key` with a new session for the token `original`. */
+/* Returns a description of the connection's join token, or NULL if it used none. */
+static json_t *join_token_of(const struct api_transport *transport)
+{
+    if (transport->token_key_id == 0)
+        return NULL;
+    uint64_t ends_wall_s = transport->token_expires_wall_s;
+    return json_pack("{s:I, s:i}", "ends",
+                     ends_wall_s < INT64_MAX / 1000 ? (json_int_t)ends_wall_s * 1000 : INT64_MAX,
+                     "key", (int)transport->token_key_id);
+}
+
+/* Fills the slot `key` with a new session for the token `original`. Takes ownership of
+ * `join_token`, which may be NULL. */
 static void start(struct api_connection *connection, const char *key, const char *original,
-                  bool is_link)
+                  json_t *join_token, bool is_link)
 {
     struct api *api = connection->api;
     uint8_t salt[SALT_BYTES], secret[SEAL_TEXT_KEY_BYTES];
@@ -229,10 +250,10 @@ static void start(struct api_connection *connection, const char *key, const char
     struct buf sealed = BUF_INIT, token = BUF_INIT;
     api->host.random(api->host.context, salt, sizeof(salt));
     hex_encode(salt, sizeof(salt), salt_text);
-    json_t *slot = json_pack("{s:I, s:b, s:s, s:I, s:s}", "ends",
+    json_t *slot = json_pack("{s:I, s:b, s:s, s:I, s:s, s:o*}", "ends",
                              (json_int_t)(now_of(api) + (is_link ? LINK_MS : SESSION_MS)), "link",
                              (int)is_link, "salt", salt_text, "started", (json_int_t)now_of(api),
-                             "user", connection->user.name);
+                             "user", connection->user.name, "token", join_token);
     if (derive_secret(api, slot, secret)) {
         seal_text(secret, key, bytes_of_string(original), &sealed);
         buf_printf(&token, SESSION_TOKEN_PREFIX "%s~", key + strlen(SESSION_PREFIX));
@@ -269,12 +290,13 @@ void session_create(struct api_connection *connection)
         respond_failure(connection, 400, "BadRequest", NULL,
                         "a session cannot be started on behalf of another user");
     else if (has_session && field_true(session.slot, "link") && !is_link)
-        start(connection, session.key, buf_text(&session.original), false);
+        start(connection, session.key, buf_text(&session.original),
+              json_incref(json_object_get(session.slot, "token")), false);
     else if (string_has_prefix(token, SESSION_TOKEN_PREFIX))
         respond_failure(connection, 400, "BadRequest", NULL,
                         "a session cannot be extended; log in again with your token");
     else if (choose_slot(connection, session.key))
-        start(connection, session.key, token, is_link);
+        start(connection, session.key, token, join_token_of(&connection->transport), is_link);
     session_fini(&session);
     buf_fini(&storage);
 }

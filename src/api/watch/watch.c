@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "auth/authorize.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "changes.h"
@@ -220,6 +221,7 @@ static void follow_all(struct api *api)
 
 void api_stepped(struct api *api)
 {
+    credentials_on_step(api);
     if (changes_flush(api))
         follow_all(api);
 }

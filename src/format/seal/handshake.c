@@ -194,6 +194,7 @@ static enum seal_verdict find_key(struct seal_handshake *handshake, const uint8_
     uint64_t expires_wall_s = load_be(hello + HELLO_EXPIRES, 8);
     const struct seal_key *key = seal_cluster_find_key(handshake->cluster, hello[1]);
     handshake->peer.key_id = hello[1];
+    handshake->peer.token_expires_wall_s = expires_wall_s;
     handshake->peer.by_token = expires_wall_s != 0;
     if (key == NULL ||
         (handshake->peer.by_token && key != seal_cluster_primary(handshake->cluster)))

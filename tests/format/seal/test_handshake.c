@@ -106,6 +106,7 @@ START_TEST(a_token_admits_until_it_expires_or_the_key_changes)
     hold_token(1800000001);
     ck_assert(pair_run(&pair));
     ck_assert(seal_handshake_peer(&pair.ends[1])->by_token);
+    ck_assert_uint_ne(seal_handshake_peer(&pair.ends[1])->token_expires_wall_s, 0);
     ck_assert_uint_eq(seal_handshake_peer(&pair.ends[1])->key_id, 1);
     hold_token(1800000000);
     ck_assert(!pair_run(&pair));

@@ -35,6 +35,7 @@ struct seal_peer {
     bool by_token;  /* The peer has a join token instead of the key. */
     bool is_client; /* The peer is a CLI command with a temporary key, not a node. */
     enum seal_purpose purpose;
+    uint64_t token_expires_wall_s; /* 0 unless `by_token` is set. */
 };
 
 enum seal_handshake_state {
