@@ -1,6 +1,7 @@
 /* Builds the nftables rules that keep pods away from the node-to-node ports. Pod traffic to another
- * node is masqueraded, so that node would otherwise mistake it for this node's. In `nft list
- * ruleset` syntax, with one rule per protocol and port:
+ * node is masqueraded, so that node would otherwise mistake it for this node's. They also keep
+ * hosts outside the cluster away from the DNS server. In `nft list ruleset` syntax, with one rule
+ * per protocol and port:
  *
  *   chain guard { type filter hook prerouting priority raw;
  *       iifname "sh*" ip daddr 127.0.0.0/8 drop
@@ -9,7 +10,9 @@
  *       ct state established,related accept
  *       iifname "sh*" jump own-ports
  *       ct status dnat jump own-ports
- *       ip daddr 10.1.2.1 jump own-ports }   # pods of other nodes
+ *       ip daddr 10.1.2.1 jump own-ports   # pods of other nodes
+ *       ip daddr 10.1.2.1 th dport 53 jump dns-clients }
+ *   chain dns-clients { iifname { "sh*", "lo" } return; ip saddr { @pods, @nodes } return; drop }
  *   chain own-ports { th dport { 7600, 7601, 7602 } drop }
  *   chain guard-forward { type filter hook forward priority filter - 4;
  *       ct state established,related accept
@@ -35,6 +38,7 @@
 static const struct nft_chain chains[] = {
     {.name = "own-ports"},
     {.name = "other-ports"},
+    {.name = "dns-clients"},
     {.name = "guard", .type = "filter", .hook = NF_INET_PRE_ROUTING, .priority = NF_IP_PRI_RAW},
     {.name = "guard-input",
      .type = "filter",
@@ -115,6 +119,33 @@ static void put_input(const struct podnet *podnet, struct nft *nft)
     drop_ports(nft, "own-ports", podnet->agents_port);
 }
 
+/* Any neighbor can route to the gateway, and would otherwise have an open resolver (RFC 5358). */
+static void put_dns_clients(const struct podnet *podnet, struct nft *nft)
+{
+    static const uint8_t protocols[] = {IPPROTO_TCP, IPPROTO_UDP};
+    static const char *const inputs[] = {PODNET_LINK_PREFIX, "lo"};
+    static const char *const sets[] = {"pods", "nodes"};
+    for (size_t i = 0; i < sizeof(protocols) / sizeof(protocols[0]); i++) {
+        nft_rule_begin(nft, "guard-input");
+        nft_match_address(nft, NFT_DESTINATION, podnet_gateway_ip(podnet), 32, true);
+        nft_match_port(nft, protocols[i], PODNET_DNS_PORT);
+        end_rule(nft, NFT_JUMP, "dns-clients");
+    }
+    for (size_t i = 0; i < sizeof(inputs) / sizeof(inputs[0]); i++) {
+        nft_rule_begin(nft, "dns-clients");
+        nft_match_input(nft, inputs[i]);
+        end_rule(nft, NFT_RETURN, NULL);
+    }
+    for (size_t i = 0; i < sizeof(sets) / sizeof(sets[0]); i++) {
+        nft_rule_begin(nft, "dns-clients");
+        nft_load_address(nft, NFT_SOURCE, 0);
+        nft_match_set(nft, sets[i], 0, true);
+        end_rule(nft, NFT_RETURN, NULL);
+    }
+    nft_rule_begin(nft, "dns-clients");
+    end_rule(nft, NF_DROP, NULL);
+}
+
 static void put_forward(struct nft *nft)
 {
     accept_established(nft, "guard-forward");
@@ -137,6 +168,7 @@ void podnet_put_guard(const struct podnet *podnet, struct nft *nft)
         nft_chain(nft, &chains[i]);
     put_prerouting(podnet, nft);
     put_input(podnet, nft);
+    put_dns_clients(podnet, nft);
     put_forward(nft);
 }
 

@@ -467,6 +467,30 @@ START_TEST(port_53_is_shared_with_the_pod_dns_server)
 }
 END_TEST
 
+/* A node port stands in for a neighbor's route to the gateway or to the Service range. */
+START_TEST(the_dns_server_is_closed_to_other_hosts)
+{
+    struct fixture fixture;
+    struct address gateway;
+    set_up(&fixture, SOCK_STREAM);
+    podnet_gateway(fixture.network, &gateway);
+    (void)netns_listen(fixture.node, &gateway, SOCK_STREAM, 53);
+    int names = netns_listen(fixture.node, &gateway, SOCK_DGRAM, 53);
+    const struct podnet_backend backend = {.ip = number_of(&gateway), .port = 53};
+    struct podnet_frontend frontend = {
+        .protocol = IPPROTO_TCP, .port = 5300, .backends = &backend, .backends_count = 1};
+    set(&fixture, 1, &frontend);
+    frontend.protocol = IPPROTO_UDP;
+    set(&fixture, 2, &frontend);
+    ck_assert_int_eq(send(netns_client(fixture.world, &fixture.node_address, 5300), "?", 1, 0), 1);
+    ck_assert(netns_is_unreachable(fixture.world, &fixture.node_address, 5300));
+    ck_assert_int_eq(poll(&(struct pollfd){.fd = names, .events = POLLIN}, 1, 0), 0);
+    ck_assert_int_eq(netns_connect(fixture.client, &fixture.node_address, 5300), 0);
+    ck_assert_int_eq(netns_connect(fixture.node, &fixture.node_address, 5300), 0);
+    tear_down(&fixture);
+}
+END_TEST
+
 START_TEST(the_dns_server_keeps_its_port_when_the_gateway_moves)
 {
     const struct podnet_backend backend = {.ip = 0x0a4d0909, .port = 53};
@@ -509,6 +533,7 @@ int main(void)
     tcase_add_test(tcase, all_ports_are_open_only_to_the_node_and_its_pods);
     tcase_add_test(tcase, udp_clients_of_all_ports_follow_backend_changes);
     tcase_add_loop_test(tcase, port_53_is_shared_with_the_pod_dns_server, 0, 2);
+    tcase_add_test(tcase, the_dns_server_is_closed_to_other_hosts);
     tcase_add_test(tcase, the_dns_server_keeps_its_port_when_the_gateway_moves);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
