@@ -347,7 +347,7 @@ class Http(unittest.TestCase):
 
     def test_idle_connections_of_http2_make_room(self):
         self.edge.close()
-        self.edge = Edge(EXE, files_max=256 + 2 * 140)
+        self.edge = Edge(EXE, files_max=(256 + 2 * 140) * 4 // 3)  # A quarter is for DNS.
         self.feed_web()
         with contextlib.ExitStack() as stack:
             for _ in range(140):
@@ -360,7 +360,7 @@ class Http(unittest.TestCase):
         """This test also runs against the release binary, which has a seccomp filter."""
         resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
         self.edge.close()
-        self.edge = Edge(EXE, files_max=256 + 2 * 500)
+        self.edge = Edge(EXE, files_max=(256 + 2 * 500) * 4 // 3)
         self.feed_web()
         with contextlib.ExitStack() as stack:
             clients = [self.connect(stack) for _ in range(501)]

@@ -147,8 +147,8 @@ class Forwarding(unittest.TestCase):
         udp.bind((ip, port))
         return udp
 
-    def start(self):
-        edge = Edge(EXE)
+    def start(self, files_max=None):
+        self.edge = edge = Edge(EXE, files_max)
         self.addCleanup(edge.close)
         resolver = f"nameserver {self.server.getsockname()[0]}\noptions timeout:30\n".encode()
         edge.feed(frame(BEGIN), frame(DOMAIN, b"", text("cluster.local")), frame(RESOLVER, b"", resolver), frame(END))
@@ -185,6 +185,15 @@ class Forwarding(unittest.TestCase):
         client = self.bind("127.0.0.1")
         client.sendto(question("a.example"), self.address)
         self.assertEqual(client.recv(4096)[3] & 15, 5)
+
+    def test_leaves_descriptors_for_the_ingress(self):
+        self.start(files_max=1024)
+        descriptors = pathlib.Path(f"/proc/{self.edge.process.pid}/fd")
+        self.send(self.bind("127.0.0.1"))
+        idle_count = len(list(descriptors.iterdir()))
+        for pod in range(2, 12):
+            self.send(self.bind(f"127.0.0.{pod}"), *(question(f"{pod}-{i}.example") for i in range(64)))
+        self.assertLessEqual(len(list(descriptors.iterdir())) - idle_count, 1024 // 4)
 
     def test_busy_pods_leave_room_for_others(self):
         self.start()

@@ -16,10 +16,12 @@
 #define DATAGRAMS_MAX 64
 /* Time limit for each name of a search. A pod's resolver waits 5 s before it repeats its query. */
 #define SEARCH_WAIT_MS 4500
-/* Maximum pending queries. A client may use a quarter of what the others leave, so that a few busy
+/* Descriptors are divided so that there are this many pending queries for each TCP client. A query
+ * needs a socket for each upstream server. */
+#define WAITING_PER_TCP_CLIENT 8
+/* A client may use a quarter of the pending queries that the others leave, so that a few busy
  * ones cannot lock out the rest. Clients are told apart by the last byte of their address, which is
  * exact for the default pod range. */
-#define WAITING_MAX   2048
 #define SHARE_DIVISOR 4
 
 struct dns_server {
@@ -38,6 +40,7 @@ struct dns_server {
     bool started;
     struct dns_tcp *tcp;
     struct buf reply; /* The reply to the current query. */
+    size_t tcp_clients_max, waiting_max;
     size_t waiting_count, waiting_by_client[UINT8_MAX + 1];
 };
 
@@ -138,7 +141,7 @@ static void forward_query(struct dns_server *dns_server, const struct dns_reques
 {
     size_t *client_count = &dns_server->waiting_by_client[ip_of(requester)[3]];
     size_t others_count = dns_server->waiting_count - *client_count;
-    if (SHARE_DIVISOR * *client_count >= WAITING_MAX - others_count) {
+    if (SHARE_DIVISOR * *client_count >= dns_server->waiting_max - others_count) {
         dns_reply_error(query, DNS_CODE_SERVER_FAILED, &dns_server->reply);
         send_reply(dns_server, requester);
         return;
@@ -221,8 +224,11 @@ static void on_datagrams(uv_poll_t *poll, int status, int events)
     }
 }
 
-struct dns_server *dns_server_new(uv_loop_t *loop, int udp_fd, int tcp_fd, uint64_t seed)
+struct dns_server *dns_server_new(uv_loop_t *loop, int udp_fd, int tcp_fd, size_t files_count,
+                                  uint64_t seed)
 {
+    size_t tcp_clients_max = files_count / (1 + WAITING_PER_TCP_CLIENT * DNS_SERVERS_MAX);
+    tcp_clients_max = tcp_clients_max > 0 ? tcp_clients_max : 1;
     struct dns_server *dns_server = MEM_NEW(struct dns_server);
     *dns_server = (struct dns_server){.loop = loop,
                                       .zone = dns_zone_new(seed),
@@ -231,7 +237,9 @@ struct dns_server *dns_server_new(uv_loop_t *loop, int udp_fd, int tcp_fd, uint6
                                       .cache = dns_cache_new(seed),
                                       .upstream = upstream_new(loop, seed),
                                       .udp_fd = udp_fd,
-                                      .tcp_fd = tcp_fd};
+                                      .tcp_fd = tcp_fd,
+                                      .tcp_clients_max = tcp_clients_max,
+                                      .waiting_max = WAITING_PER_TCP_CLIENT * tcp_clients_max};
     buf_init(&dns_server->reply, DNS_MESSAGE_BYTES_MAX + DNS_REPLY_SLACK_BYTES);
     if (udp_fd >= 0)
         ASSERT(uv_poll_init(loop, &dns_server->poll, udp_fd) == 0);
@@ -247,7 +255,8 @@ void dns_server_start(struct dns_server *dns_server)
     if (dns_server->udp_fd >= 0)
         ASSERT(uv_poll_start(&dns_server->poll, UV_READABLE, on_datagrams) == 0);
     if (dns_server->tcp_fd >= 0)
-        dns_server->tcp = dns_tcp_new(dns_server->loop, dns_server->tcp_fd, take_query, dns_server);
+        dns_server->tcp = dns_tcp_new(dns_server->loop, dns_server->tcp_fd,
+                                      dns_server->tcp_clients_max, take_query, dns_server);
 }
 
 void dns_server_set_domain(struct dns_server *dns_server, const char *domain)

@@ -8,9 +8,13 @@
 
 struct dns_server;
 
+/* The server has no use for more descriptors than this. With fewer, it lowers its limits. */
+#define DNS_SERVER_FILES_MAX 6400
+
 /* A descriptor of -1 disables that protocol. Queries wait until `dns_server_start`, because an
- * empty table would produce false NXDOMAIN answers. */
-struct dns_server *dns_server_new(uv_loop_t *loop, int udp_fd, int tcp_fd, uint64_t seed);
+ * empty table would produce false NXDOMAIN answers. It opens at most `files_count` sockets. */
+struct dns_server *dns_server_new(uv_loop_t *loop, int udp_fd, int tcp_fd, size_t files_count,
+                                  uint64_t seed);
 void dns_server_start(struct dns_server *dns_server);
 void dns_server_set_domain(struct dns_server *dns_server, const char *domain);
 /* Sets the upstream servers and the search list from the contents of a resolv.conf. */

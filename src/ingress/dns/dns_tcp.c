@@ -7,10 +7,8 @@
 #include "base/assert.h"
 #include "base/memory.h"
 
-/* Maximum TCP clients. At the limit, the least recently active client is closed. */
-#define CLIENTS_MAX 256
-#define BACKLOG     128
-#define IDLE_MS     10000
+#define BACKLOG 128
+#define IDLE_MS 10000
 /* Maximum query size. A larger query closes the connection. */
 #define QUERY_BYTES_MAX 4096
 /* Limits on unread replies: four of maximum size per client, and 8 MiB in total. */
@@ -38,6 +36,7 @@ struct dns_tcp {
     uv_timer_t sweep;
     struct client_queue clients;
     size_t clients_count, unread_bytes; /* Totals for the open connections. */
+    size_t clients_max; /* At the limit, the least recently active client is closed. */
     dns_query_fn *on_query;
     void *context;
 };
@@ -200,7 +199,7 @@ static void on_connection(uv_stream_t *listener, int status)
     struct dns_tcp *tcp = listener->data;
     if (status < 0)
         return;
-    if (tcp->clients_count >= CLIENTS_MAX)
+    if (tcp->clients_count >= tcp->clients_max)
         close_client(TAILQ_FIRST(&tcp->clients));
     struct dns_tcp_client *client = MEM_NEW(struct dns_tcp_client);
     client->tcp = tcp;
@@ -216,10 +215,12 @@ static void on_connection(uv_stream_t *listener, int status)
         close_client(client);
 }
 
-struct dns_tcp *dns_tcp_new(uv_loop_t *loop, int fd, dns_query_fn *on_query, void *context)
+struct dns_tcp *dns_tcp_new(uv_loop_t *loop, int fd, size_t clients_max, dns_query_fn *on_query,
+                            void *context)
 {
     struct dns_tcp *tcp = MEM_NEW(struct dns_tcp);
-    *tcp = (struct dns_tcp){.loop = loop, .on_query = on_query, .context = context};
+    *tcp = (struct dns_tcp){
+        .loop = loop, .clients_max = clients_max, .on_query = on_query, .context = context};
     TAILQ_INIT(&tcp->clients);
     ASSERT(uv_tcp_init(loop, &tcp->listener) == 0 && uv_timer_init(loop, &tcp->sweep) == 0);
     tcp->listener.data = tcp->sweep.data = tcp;

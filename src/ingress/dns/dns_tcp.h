@@ -22,7 +22,8 @@ typedef void dns_query_fn(void *context, const struct dns_requester *requester,
 
 struct dns_tcp;
 
-struct dns_tcp *dns_tcp_new(uv_loop_t *loop, int fd, dns_query_fn *on_query, void *context);
+struct dns_tcp *dns_tcp_new(uv_loop_t *loop, int fd, size_t clients_max, dns_query_fn *on_query,
+                            void *context);
 void dns_tcp_stop(struct dns_tcp *tcp);
 
 /* Sends a reply. Does nothing if the client has disconnected. */

@@ -148,6 +148,9 @@ static uint64_t random_seed(void)
 static void open_ingress(struct ingress *ingress, size_t files_max, struct password_worker *worker)
 {
     uint64_t seed = random_seed();
+    /* Pods and the clients of the Ingress must not be able to take each other's descriptors. */
+    size_t dns_files_count =
+        files_max / 4 < DNS_SERVER_FILES_MAX ? files_max / 4 : DNS_SERVER_FILES_MAX;
     ASSERT(uv_loop_init(&ingress->loop) == 0);
     ASSERT(uv_signal_init(&ingress->loop, &ingress->sigterm) == 0);
     ASSERT(uv_timer_init(&ingress->loop, &ingress->drain) == 0);
@@ -155,10 +158,10 @@ static void open_ingress(struct ingress *ingress, size_t files_max, struct passw
     ingress->sigterm.data = ingress->drain.data = ingress->report.data = ingress;
     ASSERT(uv_timer_start(&ingress->report, on_report, REPORT_MS, REPORT_MS) == 0);
     ASSERT(uv_signal_start(&ingress->sigterm, on_sigterm, SIGTERM) == 0);
-    ingress->dns_server =
-        dns_server_new(&ingress->loop, socket_at(FD_DNS_UDP), socket_at(FD_DNS_TCP), seed);
-    ingress->http =
-        http_new(&ingress->loop, socket_at(FD_HTTP), socket_at(FD_HTTPS), files_max, seed);
+    ingress->dns_server = dns_server_new(&ingress->loop, socket_at(FD_DNS_UDP),
+                                         socket_at(FD_DNS_TCP), dns_files_count, seed);
+    ingress->http = http_new(&ingress->loop, socket_at(FD_HTTP), socket_at(FD_HTTPS),
+                             files_max - dns_files_count, seed);
     http_enable_passwords(ingress->http, worker, random_seed());
     const struct table_handlers handlers = {
         .kinds = {[INGRESS_DOMAIN] = {set_domain, ingress},
