@@ -176,6 +176,12 @@ START_TEST(logs_expire)
 }
 END_TEST
 
+static bool has_one_archive(struct rig *unused, void *user)
+{
+    (void)unused, (void)user;
+    return count_files("shoal/*") <= 1;
+}
+
 static void write_ballast(size_t size_bytes)
 {
     char path[300];
@@ -188,10 +194,13 @@ static void write_ballast(size_t size_bytes)
 START_TEST(logs_yield_to_a_full_disk)
 {
     rig_open(&rig);
-    run_and_remove(1, "a", "echo old");
-    expect_archives("a", "old\n");
+    run_and_remove(1, "quiet", "echo old");
+    run_and_remove(2, "noisy", "echo one; head -c 50000 /dev/zero");
+    expect_archives("noisy", "one\n");
     write_ballast(1900 * KIB);
-    rig_wait(&rig, has_no_archives, NULL, "the deletion");
+    rig_wait(&rig, has_one_archive, NULL, "the deletion");
+    expect_archives("noisy", "");
+    expect_archives("quiet", "old\n");
 }
 END_TEST
 
@@ -200,6 +209,22 @@ static bool is_disk_low(struct rig *unused, void *user)
     (void)unused, (void)user;
     return runtime_log_disk_is_low(rig.runtime);
 }
+
+START_TEST(a_full_log_disk_does_not_affect_archives_elsewhere)
+{
+    write_ballast(2048 * KIB);
+    rig_open(&rig);
+    run_and_remove(1, "a", "echo old; head -c 50000 /dev/zero");
+    write_ballast(0);
+    rig_close(&rig);
+    rig_open(&rig);
+    run_and_remove(2, "a", "echo new; head -c 50000 /dev/zero");
+    expect_archives("a", "new\nold\n");
+    write_ballast(1900 * KIB);
+    rig_wait(&rig, has_no_archives, NULL, "the deletion");
+    expect_archives("a", "old\n");
+}
+END_TEST
 
 START_TEST(new_pods_avoid_a_full_log_disk)
 {
@@ -244,6 +269,7 @@ static Suite *suite(void)
     tcase_add_test(c, the_largest_namespace_loses_its_oldest_logs);
     tcase_add_test(c, logs_expire);
     tcase_add_test(c, logs_yield_to_a_full_disk);
+    tcase_add_test(c, a_full_log_disk_does_not_affect_archives_elsewhere);
     tcase_add_test(c, new_pods_avoid_a_full_log_disk);
     tcase_add_test(c, the_longest_names_fit);
     tcase_add_test(c, a_read_error_does_not_delete_an_archive);

@@ -26,14 +26,14 @@
 #define STAGING_NAME          ".archive"
 #define DESCRIPTION_BYTES_MAX 16384
 #define MEASURE_MS_MAX        1000
-#define ROOTS_COUNT           2
 
 /* Gets one of the directories that hold archives. Returns false if it is not configured. */
-static bool root_at(const struct runtime *runtime, size_t index,
+static bool root_at(const struct runtime *runtime, enum log_root root,
                     char path[static RUNTIME_PATH_BYTES_MAX])
 {
-    const char *parent = index == 0 ? runtime->log_dir : runtime->data_dir;
-    (void)snprintf(path, RUNTIME_PATH_BYTES_MAX, "%s/%s", parent, index == 0 ? "shoal" : "ended");
+    const char *parent = root == LOG_ROOT_LOG_DIR ? runtime->log_dir : runtime->data_dir;
+    (void)snprintf(path, RUNTIME_PATH_BYTES_MAX, "%s/%s", parent,
+                   root == LOG_ROOT_LOG_DIR ? "shoal" : "ended");
     return parent[0] != '\0';
 }
 
@@ -185,20 +185,21 @@ static void publish(const struct managed_pod *pod, struct log_source source, con
     char root[RUNTIME_PATH_BYTES_MAX], id[RUNTIME_POD_ID_CHARS + 24];
     struct buf path = BUF_INIT;
     uint64_t now_ns = clock_ns(CLOCK_REALTIME);
-    bool is_moved = false;
+    struct log_archive *archive = NULL;
     source.archived_wall_ms = now_ns / 1000000 + 1;
     (void)snprintf(id, sizeof(id), "%" PRIu64 "-%s", now_ns, pod->spec.id);
     bool is_wanted = pod->runtime->log_retention_ms > 0 &&
                      (source.containers[0] != '\0' || source.other_containers[0] != '\0');
-    if (is_wanted && write_description(directory, &source) == 0)
-        for (size_t i = 0; i < ROOTS_COUNT && !is_moved; i++)
-            is_moved = root_at(pod->runtime, i, root) && move_to_root(directory, root, id, &path);
-    if (is_moved) {
-        struct log_archive *archive = archive_measure(&source, buf_text(&path));
+    bool is_described = is_wanted && write_description(directory, &source) == 0;
+    for (enum log_root i = 0; is_described && i < LOG_ROOT_ANY && archive == NULL; i++) {
+        if (!root_at(pod->runtime, i, root) || !move_to_root(directory, root, id, &path))
+            continue;
+        archive = archive_measure(&source, buf_text(&path));
+        archive->root = i;
         TAILQ_INSERT_TAIL(archives, archive, link);
-    } else {
-        remove_tree(directory);
     }
+    if (archive == NULL)
+        remove_tree(directory);
     buf_fini(&path);
 }
 
@@ -365,7 +366,7 @@ void log_archives_load(const struct runtime *runtime, struct log_archives *archi
     struct buf path = BUF_INIT;
     struct log_archive **found = NULL;
     size_t count = 0, capacity = 0;
-    for (size_t i = 0; i < ROOTS_COUNT; i++) {
+    for (enum log_root i = 0; i < LOG_ROOT_ANY; i++) {
         DIR *dir = root_at(runtime, i, root) ? opendir(root) : NULL;
         const struct dirent *entry = NULL;
         while (dir != NULL && (entry = readdir(dir)) != NULL) {
@@ -373,7 +374,8 @@ void log_archives_load(const struct runtime *runtime, struct log_archives *archi
             buf_printf(&path, "%s/%s", root, entry->d_name);
             MEM_GROW(found, count, capacity);
             found[count] = is_archive_id(entry->d_name) ? load_archive(buf_text(&path)) : NULL;
-            count += found[count] != NULL;
+            if (found[count] != NULL)
+                found[count++]->root = i;
         }
         if (dir != NULL)
             closedir(dir);

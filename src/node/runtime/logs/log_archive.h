@@ -10,11 +10,15 @@
 #include "base/log_source.h"
 #include "runtime_internal.h"
 
+/* The directory that holds an archive. LOG_ROOT_ANY is only for selecting archives. */
+enum log_root { LOG_ROOT_LOG_DIR, LOG_ROOT_DATA_DIR, LOG_ROOT_ANY };
+
 struct log_archive {
     TAILQ_ENTRY(log_archive) link;
     struct log_source source;
     const char *path;
     uint64_t size_bytes;
+    enum log_root root;
     char strings[];
 };
 /* Free the items with log_archives_free(). */

@@ -9,19 +9,26 @@
 
 /* Archives yield this many percentage points before pods are evicted. */
 #define MARGIN_PERCENT 2
+/* Archives keep this much of a full file system, so that a pod that fills it cannot erase them all.
+ */
+#define KEPT_PERCENT 1
 /* An archive has at least two directories and two files. */
 #define ARCHIVE_FILES_MIN 4
+
+struct total {
+    uint64_t size_bytes, count;
+};
 
 /* The archives of one namespace. Never empty. */
 struct share {
     LIST_ENTRY(share) link;
     struct log_archives archives; /* Oldest first. */
-    uint64_t size_bytes, count;
+    struct total totals[LOG_ROOT_ANY + 1];
 };
 
 struct log_history {
     LIST_HEAD(, share) shares;
-    uint64_t size_bytes, count;
+    struct total totals[LOG_ROOT_ANY + 1];
     bool is_loaded;
     bool is_disk_low;
     /* Archives that were added while loading. The loader may also find them. */
@@ -61,6 +68,22 @@ static struct share *find_share(const struct log_history *history, const char *n
     return share;
 }
 
+static void totals_add(struct total *totals, const struct log_archive *archive)
+{
+    totals[archive->root].size_bytes += archive->size_bytes;
+    totals[archive->root].count++;
+    totals[LOG_ROOT_ANY].size_bytes += archive->size_bytes;
+    totals[LOG_ROOT_ANY].count++;
+}
+
+static void totals_subtract(struct total *totals, const struct log_archive *archive)
+{
+    totals[archive->root].size_bytes -= archive->size_bytes;
+    totals[archive->root].count--;
+    totals[LOG_ROOT_ANY].size_bytes -= archive->size_bytes;
+    totals[LOG_ROOT_ANY].count--;
+}
+
 static void insert(struct log_history *history, struct log_archive *archive)
 {
     struct share *share = find_share(history, archive->source.namespace_name);
@@ -70,23 +93,23 @@ static void insert(struct log_history *history, struct log_archive *archive)
         LIST_INSERT_HEAD(&history->shares, share, link);
     }
     TAILQ_INSERT_TAIL(&share->archives, archive, link);
-    share->size_bytes += archive->size_bytes;
-    share->count++;
-    history->size_bytes += archive->size_bytes;
-    history->count++;
+    totals_add(share->totals, archive);
+    totals_add(history->totals, archive);
 }
 
-/* Moves a namespace's oldest archive to `removed`. Returns false if that freed `share`. */
-static bool remove_oldest(struct log_history *history, struct share *share,
+/* Moves a namespace's oldest archive in `root`, which must exist, to `removed`. Returns false if
+ * that freed `share`. */
+static bool remove_oldest(struct log_history *history, struct share *share, enum log_root root,
                           struct log_archives *removed)
 {
     struct log_archive *archive = TAILQ_FIRST(&share->archives);
+    while (root != LOG_ROOT_ANY && archive->root != root)
+        archive = TAILQ_NEXT(archive, link);
     TAILQ_REMOVE(&share->archives, archive, link);
     TAILQ_INSERT_TAIL(removed, archive, link);
-    share->size_bytes -= archive->size_bytes;
-    history->size_bytes -= archive->size_bytes;
-    history->count--;
-    if (--share->count > 0)
+    totals_subtract(share->totals, archive);
+    totals_subtract(history->totals, archive);
+    if (!TAILQ_EMPTY(&share->archives))
         return true;
     LIST_REMOVE(share, link);
     mem_free(share);
@@ -107,14 +130,15 @@ const struct log_archive *log_history_find(const struct runtime *runtime,
 
 bool log_history_is_empty(const struct runtime *runtime)
 {
-    return runtime->log_history->count == 0;
+    return LIST_EMPTY(&runtime->log_history->shares);
 }
 
 struct log_usage runtime_log_usage(const struct runtime *runtime)
 {
-    return (struct log_usage){.archives_count = runtime->log_history->count,
+    const struct total *total = &runtime->log_history->totals[LOG_ROOT_ANY];
+    return (struct log_usage){.archives_count = total->count,
                               .archives_max = LOG_ARCHIVES_MAX,
-                              .size_bytes = runtime->log_history->size_bytes,
+                              .size_bytes = total->size_bytes,
                               .budget_bytes = runtime->log_budget_bytes};
 }
 
@@ -139,31 +163,37 @@ static bool has_expired(const struct runtime *runtime, const struct share *share
     return archived_ms <= now_ms && now_ms - archived_ms >= runtime->log_retention_ms;
 }
 
-static struct share *largest_share(const struct log_history *history, bool by_count)
+static struct share *largest_share(const struct log_history *history, enum log_root root,
+                                   bool by_count)
 {
     struct share *share = NULL, *largest = LIST_FIRST(&history->shares);
     LIST_FOREACH (share, &history->shares, link)
-        if (by_count ? share->count > largest->count : share->size_bytes > largest->size_bytes)
+        if (by_count ? share->totals[root].count > largest->totals[root].count
+                     : share->totals[root].size_bytes > largest->totals[root].size_bytes)
             largest = share;
     return largest;
 }
 
-/* Deletes the expired archives, and then others until both limits hold. Each deletion affects the
- * namespace that uses the most, so a namespace within an equal share loses nothing. */
-static void enforce(struct runtime *runtime, uint64_t bytes_max, uint64_t count_max)
+/* Deletes the expired archives, and then others in `root` until both limits hold for it. Each
+ * deletion affects the namespace that uses the most, so a namespace within an equal share loses
+ * nothing. */
+static void enforce(struct runtime *runtime, enum log_root root, uint64_t bytes_max,
+                    uint64_t count_max)
 {
     struct log_history *history = runtime->log_history;
+    const struct total *total = &history->totals[root];
     struct history_job *job =
         job_new(runtime, (struct worker_job){.run = run_delete, .done = job_free});
     struct share *share = NULL, *next = NULL;
     wall_ms_t now_ms = wall_now_ms();
     LIST_FOREACH_SAFE(share, &history->shares, link, next)
     {
-        while (has_expired(runtime, share, now_ms) && remove_oldest(history, share, &job->archives))
+        while (has_expired(runtime, share, now_ms) &&
+               remove_oldest(history, share, LOG_ROOT_ANY, &job->archives))
             continue;
     }
-    while (history->size_bytes > bytes_max || history->count > count_max)
-        (void)remove_oldest(history, largest_share(history, history->count > count_max),
+    while (total->size_bytes > bytes_max || total->count > count_max)
+        (void)remove_oldest(history, largest_share(history, root, total->count > count_max), root,
                             &job->archives);
     if (TAILQ_EMPTY(&job->archives))
         mem_free(job);
@@ -178,18 +208,27 @@ static uint64_t allowance(uint64_t used, uint64_t weight, uint64_t free, uint64_
 {
     uint64_t wanted = total / 100 * (percent + MARGIN_PERCENT);
     uint64_t excess = free < wanted ? (wanted - free + weight - 1) / weight : 0;
-    return used > excess ? used - excess : 0;
+    uint64_t kept = total / 100 * KEPT_PERCENT / weight;
+    return used >= excess + kept ? used - excess : kept;
 }
 
-void log_history_trim(struct runtime *runtime, const struct evict_disk *disk, bool is_separate)
+static void trim(struct runtime *runtime, enum log_root root, const struct evict_disk *disk)
 {
-    struct log_history *history = runtime->log_history;
-    history->is_disk_low = is_separate && evict_is_low(disk);
+    const struct total *total = &runtime->log_history->totals[root];
     enforce(
-        runtime,
-        allowance(history->size_bytes, 1, disk->free_bytes, disk->total_bytes, EVICT_FREE_PERCENT),
-        allowance(history->count, ARCHIVE_FILES_MIN, disk->free_files, disk->total_files,
+        runtime, root,
+        allowance(total->size_bytes, 1, disk->free_bytes, disk->total_bytes, EVICT_FREE_PERCENT),
+        allowance(total->count, ARCHIVE_FILES_MIN, disk->free_files, disk->total_files,
                   EVICT_FREE_FILES_PERCENT));
+}
+
+void log_history_trim(struct runtime *runtime, const struct evict_disk *data_disk,
+                      const struct evict_disk *log_disk)
+{
+    runtime->log_history->is_disk_low = log_disk != NULL && evict_is_low(log_disk);
+    trim(runtime, log_disk != NULL ? LOG_ROOT_DATA_DIR : LOG_ROOT_ANY, data_disk);
+    if (log_disk != NULL)
+        trim(runtime, LOG_ROOT_LOG_DIR, log_disk);
 }
 
 void log_history_add(struct runtime *runtime, struct log_archives *archives)
@@ -204,7 +243,7 @@ void log_history_add(struct runtime *runtime, struct log_archives *archives)
         TAILQ_REMOVE(archives, archive, link);
         insert(history, archive);
     }
-    enforce(runtime, runtime->log_budget_bytes, LOG_ARCHIVES_MAX);
+    enforce(runtime, LOG_ROOT_ANY, runtime->log_budget_bytes, LOG_ARCHIVES_MAX);
     eviction_begin(runtime);
 }
 
@@ -271,7 +310,7 @@ void log_history_close(struct runtime *runtime)
     if (history == NULL)
         return;
     while (!LIST_EMPTY(&history->shares))
-        (void)remove_oldest(history, LIST_FIRST(&history->shares), &history->early);
+        (void)remove_oldest(history, LIST_FIRST(&history->shares), LOG_ROOT_ANY, &history->early);
     log_archives_free(&history->early);
     mem_free(history);
 }

@@ -19,9 +19,10 @@ void log_history_add(struct runtime *runtime, struct log_archives *archives);
 /* Returns NULL if there is no such archive. O(namespaces + archives of the namespace). */
 const struct log_archive *log_history_find(const struct runtime *runtime,
                                            const char *namespace_name, const char *id);
-/* Deletes the archives that have expired, and as many more as the file system of the logs needs to
- * stay clear of disk pressure. Later background jobs see the space as free. `is_separate` is false
- * if that file system also holds the data directory. */
-void log_history_trim(struct runtime *runtime, const struct evict_disk *disk, bool is_separate);
+/* Deletes the archives that have expired, and as many more as each file system needs to stay clear
+ * of disk pressure. Later background jobs see the space as free. `log_disk` is NULL if the log
+ * directory is on `data_disk`. */
+void log_history_trim(struct runtime *runtime, const struct evict_disk *data_disk,
+                      const struct evict_disk *log_disk);
 
 #endif

@@ -32,7 +32,7 @@ struct eviction_job {
     struct runtime *runtime;
     struct arena arena; /* Holds the memory of `pods`. */
     struct evict_disk disk;
-    struct evict_disk log_disk; /* All zeros if unknown. */
+    struct evict_disk log_disk; /* Valid only with `has_log_disk`. */
     bool has_log_disk;          /* The logs are on a file system of their own. */
     bool failed;
     /* Used only when the job measures pods. */
@@ -73,8 +73,6 @@ static void run_check(struct worker_job *worker_job)
     job->failed = stat_disk(job->runtime->data_dir, &job->disk) < 0;
     job->has_log_disk = are_on_different_disks(job->runtime->data_dir, job->runtime->log_dir) &&
                         stat_disk(job->runtime->log_dir, &job->log_disk) == 0;
-    if (!job->has_log_disk)
-        job->log_disk = job->disk;
 }
 
 static struct dirtree_size size_of(int dir_fd, const char *name, uint32_t time_ms_max)
@@ -297,7 +295,7 @@ static void checked(struct worker_job *worker_job, bool closing)
         job_free(job);
         return;
     }
-    log_history_trim(runtime, &job->log_disk, job->has_log_disk);
+    log_history_trim(runtime, &job->disk, job->has_log_disk ? &job->log_disk : NULL);
     bool is_low = !job->failed && evict_is_low(&job->disk);
     if (!job->failed)
         report_pressure(runtime, &job->disk, is_low);
