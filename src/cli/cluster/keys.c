@@ -35,6 +35,7 @@ struct rotation {
     struct client *client;
     uint64_t until_ms;
     struct error *error;
+    bool is_unfinished; /* A new key is installed, and steps remain. */
 };
 
 static bool wait_to_retry(struct rotation *rotation)
@@ -173,6 +174,21 @@ static int reseal(struct rotation *rotation)
     return 0;
 }
 
+/* Replaces the certificate authority last, because a client with a kubeconfig file cannot connect
+ * again after that. A key that must be kept for an offline node does not prevent it. */
+static int finish_rotation(struct rotation *rotation, int64_t forced)
+{
+    if (reseal(rotation) < 0)
+        return -1;
+    int result = remove_others(rotation, forced);
+    if (result < 0 && rotation->error->code != ERROR_CONFLICT)
+        return -1;
+    if ((result == 0 && wait_settled(rotation) < 0) || renew(rotation) < 0)
+        return -1;
+    rotation->is_unfinished = false;
+    return result;
+}
+
 static int rotate(struct rotation *rotation, int64_t forced)
 {
     json_t *ring = NULL;
@@ -181,14 +197,26 @@ static int rotate(struct rotation *rotation, int64_t forced)
         return -1;
     int result = install_key(rotation, ring, &id);
     json_decref(ring);
+    rotation->is_unfinished = result == 0;
     if (result == 0)
         result = retry_step(rotation, "use", id, false);
     if (result < 0)
         return -1;
     print(rotation->cli, "key ", id, " is on all live nodes and is now the sealing key");
-    if (renew(rotation) < 0 || reseal(rotation) < 0 || remove_others(rotation, forced) < 0)
-        return -1;
-    return wait_settled(rotation);
+    return finish_rotation(rotation, forced);
+}
+
+static int fail(const struct rotation *rotation)
+{
+    output_progress_end(rotation->cli);
+    int code = cli_fail(rotation->cli, rotation->error);
+    if (rotation->is_unfinished)
+        (void)fputs("The rotation is not finished, so the old keys may still be accepted. Run "
+                    "`shoal key rotate`\n"
+                    "again. If your join token or kubeconfig file no longer works, run it as root "
+                    "on a node.\n",
+                    rotation->cli->io.err);
+    return code;
 }
 
 static int begin(struct cli *cli, const struct cli_arguments *arguments,
@@ -209,10 +237,8 @@ static int run_rotate(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
     struct rotation rotation;
-    if (begin(cli, arguments, &rotation, &error) < 0 || rotate(&rotation, 0) < 0) {
-        output_progress_end(cli);
-        return cli_fail(cli, &error);
-    }
+    if (begin(cli, arguments, &rotation, &error) < 0 || rotate(&rotation, 0) < 0)
+        return fail(&rotation);
     output_progress_end(cli);
     cli_print(cli, "all live nodes have confirmed; earlier tokens are no longer valid");
     return CLI_OK;
@@ -280,10 +306,8 @@ static int run_revoke(struct cli *cli, const struct cli_arguments *arguments)
     if (*end != '\0' || id < 1 || id > UINT8_MAX)
         return cli_usage_error(cli, arguments, "'%s' is not a key ID (1 to 255)",
                                cli_operand(arguments, 0));
-    if (begin(cli, arguments, &rotation, &error) < 0 || revoke_key(&rotation, id) < 0) {
-        output_progress_end(cli);
-        return cli_fail(cli, &error);
-    }
+    if (begin(cli, arguments, &rotation, &error) < 0 || revoke_key(&rotation, id) < 0)
+        return fail(&rotation);
     output_progress_end(cli);
     cli_print(cli,
               "all live nodes have confirmed; offline nodes with no other key need a new token");

@@ -1,0 +1,72 @@
+/* Tests the order of the steps of `key rotate`, and what it reports if one fails. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "fake.h"
+
+#define RING         "{\"id\":2,\"settled\":true,\"keys\":[{\"id\":1,\"state\":\"opening\"}]}"
+#define STEP(action) .request = "POST /shoal/v1/keys", .contains = "\"" action "\""
+#define LIST         .request = "GET /shoal/v1/keys"
+#define OK           .status = 200, .body = RING
+#define RENEWED      .status = 200, .body = "{\"renewed\":true}"
+#define UNTIL_REMOVAL                                                                              \
+    {LIST, OK}, {STEP("install"), OK}, {STEP("use"), OK}, {STEP("reseal"), OK},                    \
+    {                                                                                              \
+        LIST, OK                                                                                   \
+    }
+
+/* A workstation cannot connect again after that step. */
+START_TEST(the_authority_is_replaced_last)
+{
+    static const struct fake_exchange script[] = {
+        UNTIL_REMOVAL, {STEP("remove"), OK}, {LIST, OK}, {STEP("renew"), RENEWED}};
+    struct fake_run run = FAKE_RUN(script, "key", "rotate");
+    ck_assert_int_eq(run.code, 0);
+    EXPECT_HAS(run.out, "certificate authority was replaced");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(an_offline_node_does_not_delay_the_new_authority)
+{
+    static const struct fake_exchange script[] = {
+        UNTIL_REMOVAL,
+        {STEP("remove"), .status = 409,
+         .body = "{\"kind\":\"Status\",\"code\":409,\"reason\":\"Conflict\",\"message\":\"m3\"}"},
+        {STEP("renew"), RENEWED}};
+    struct fake_run run = FAKE_RUN(script, "key", "rotate");
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.out, "certificate authority was replaced");
+    EXPECT_HAS(run.err, "cannot remove key 1");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(an_interrupted_rotation_says_how_to_finish)
+{
+    static const struct fake_exchange script[] = {
+        UNTIL_REMOVAL,
+        {STEP("remove"), OK},
+        {LIST, OK},
+        {STEP("renew"), .body = "HTTP/1.1 200 OK\r\n", .hang_up = true}};
+    struct fake_run run = FAKE_RUN(script, "key", "rotate");
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, "as root on a node");
+    fake_run_fini(&run);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("cli/keys");
+    TCase *tcase = tcase_create("all");
+    tcase_add_test(tcase, the_authority_is_replaced_last);
+    tcase_add_test(tcase, an_offline_node_does_not_delay_the_new_authority);
+    tcase_add_test(tcase, an_interrupted_rotation_says_how_to_finish);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
