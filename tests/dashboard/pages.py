@@ -15,6 +15,16 @@ spec:
   terminationGracePeriodSeconds: 0
   containers: [{{name: main, image: 'shoal.example/busybox:1', command: [sh, -c, 'echo "{MARKUP}"; sleep 3600']}}]
 """
+LIST_MANIFEST = """kind: List
+items:
+- apiVersion: v1
+  kind: Pod
+  metadata: {name: listed, annotations: {day: 2026-01-31, mode: '0400'}}
+  spec:
+    automountServiceAccountToken: no
+    volumes: [{name: info, downwardAPI: {defaultMode: 0400}}]
+    containers: [{name: main, image: 'shoal.example/busybox:1', command: [sleep, '3600']}]
+"""
 BROKEN_MANIFEST = """apiVersion: v1
 kind: Pod
 metadata: {name: broken}
@@ -65,6 +75,14 @@ def applies_a_manifest_and_opens_a_shell(browser):
     await_text(browser, "hello from box")
     screenshot(browser, "admin-shell")
     click(browser, "Delete")
+
+
+def previews_a_list_as_the_cli_reads_it(browser):
+    visit(browser, "apply")
+    browser.find_element("tag name", "textarea").send_keys(LIST_MANIFEST)
+    click(browser, "Preview changes")
+    for line in ("defaultMode: 256", "day: '2026-01-31'", "mode: '0400'", "automountServiceAccountToken: false"):
+        await_text(browser, line)
 
 
 def changes_workloads_and_nodes(browser):
@@ -124,7 +142,7 @@ def main():
             screenshot(browser, f"admin-{name}")
             screenshot(browser, f"admin-{name}", dark=True, width=390)
         for step in (shows_what_the_cli_shows, filters_by_namespace, applies_a_manifest_and_opens_a_shell, changes_workloads_and_nodes,
-                     reveals_secrets_and_manages_credentials, runs_a_pipeline_by_keyboard):
+                     previews_a_list_as_the_cli_reads_it, reveals_secrets_and_manages_credentials, runs_a_pipeline_by_keyboard):
             step(browser)
         errors = console_errors(browser)
         check(not errors, f"browser errors: {errors}")

@@ -1,6 +1,6 @@
 // Previews the changes that a manifest would make, and then applies it.
 import { signal } from '@preact/signals';
-import { load } from 'js-yaml';
+import { FAILSAFE_SCHEMA, Type, dump, load, types } from 'js-yaml';
 import { useEffect, useState } from 'preact/hooks';
 import { FIELD_MANAGER, perform } from '../actions.js';
 import { request, send } from '../api.js';
@@ -51,10 +51,16 @@ addEventListener('drop', (event) => {
 const defaultNamespace = () => scope.value || 'default';
 export const canApply = () => can('patch', 'deployments', defaultNamespace());
 
+// Keeps unquoted words such as 0400, yes and 2026-01-31 as they are written, because js-yaml and the API interpret them differently.
+class Word extends String {}
+const VERBATIM = { noRefs: true, schema: FAILSAFE_SCHEMA.extend({ implicit: [types.merge, new Type('!word', { kind: 'scalar', instanceOf: Word,
+  resolve: (text) => /^(~|[-+.]*\w[-+.\w]*)$/.test(text), construct: (text) => new Word(text), represent: String }), types.null] }) };
+const itemsOf = (list) => load(list, VERBATIM).items.map((item) => dump(item, VERBATIM));
+
 // Returns { body, object } for each object. The API gets the original text, so that it interprets the YAML as it does for the CLI.
 const documentsOf = (text) => text.split(/^---(?=\s|$)/m).flatMap((body) => {
   const object = load(body);
-  return object?.kind === 'List' ? object.items.map((item) => ({ body: item, object: item })) : object ? [{ body, object }] : [];
+  return object?.kind === 'List' ? itemsOf(body).map((item) => ({ body: item, object: load(item) })) : object ? [{ body, object }] : [];
 });
 
 async function locate({ apiVersion, kind, metadata }) {
