@@ -26,11 +26,11 @@ build_release_for() {
     SHOAL_BUILD_RELEASE=$dir build_release --cross-file "$dir/cross.ini"
 }
 
-# release_sbom ARCHITECTURE: prints the software bill of materials of that build.
+# release_sbom ARCHITECTURE [--licenses]: prints the software bill of materials of that build, or its license texts.
 release_sbom() {
     local -a sysroot=()
     [[ $1 == "$(dpkg --print-architecture)" ]] || sysroot=("$(_cross_root "$1")")
-    "$SHOAL_ROOT/scripts/sbom" "$(release_dir "$1")" "${sysroot[@]}"
+    "$SHOAL_ROOT/scripts/sbom" "${@:2}" "$(release_dir "$1")" "${sysroot[@]}"
 }
 
 # emulate ARCHITECTURE PROGRAM [ARGUMENT]...: runs a cross-compiled program under QEMU.
