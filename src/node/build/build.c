@@ -77,10 +77,11 @@ static int read_ignore(struct build *build, struct error *error)
     return dockerfile_ignore_parse(text, strlen(text), &build->arena, &build->ignore, error);
 }
 
+/* The client chose what kind of file the context is. A link could lead to the image store. */
 static int open_context(struct build *build, struct error *error)
 {
     const char *directory = build->options->context_dir;
-    build->context.fd = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    build->context.fd = open(directory, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (build->context.fd < 0)
         return error_set_errno(error, errno, "%s", directory);
     build->context.ignore = &build->ignore;
