@@ -87,8 +87,8 @@ static int move_to(const char *directory, const char *leaf, const char *pid, str
 }
 
 /* Cgroup v2 gives controllers to the children of a cgroup, such as those of RUN steps, only if it
- * has no processes itself (cgroups(7)). Call this in the host's PID namespace, where the container's
- * process is visible. */
+ * has no processes itself (cgroups(7)). Call this in the host's PID namespace, where the
+ * container's process is visible. */
 static int vacate(const char *directory, struct error *error)
 {
     char path[PATH_MAX], pids[256], *rest = NULL;
@@ -128,7 +128,7 @@ static int bind_directory(const char *source, const char *target, unsigned long 
 {
     if (create_directories(target) < 0 ||
         mount(source, target, NULL, MS_BIND | (flags & MS_REC), NULL) < 0 ||
-        ((flags & MS_RDONLY) != 0 &&
+        ((flags & (MS_RDONLY | MS_NODEV)) != 0 &&
          mount(NULL, target, NULL, MS_REMOUNT | MS_BIND | flags, NULL) < 0))
         return error_set_errno(error, errno, "cannot mount %s for the build", source);
     return 0;
@@ -175,7 +175,8 @@ static int create_root(const json_t *setup, struct error *error)
         mknod("dev/urandom", S_IFCHR | 0666, makedev(1, 9)) < 0 || mkdir("proc", 0555) < 0 ||
         mount("proc", "proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) < 0)
         return error_set_errno(error, errno, "cannot create the root directory of the build");
-    if (bind_directory(scratch, "." SANDBOX_DATA_DIR, 0, error) < 0 ||
+    /* RUN steps can create device files in the scratch directory, through their mounts. */
+    if (bind_directory(scratch, "." SANDBOX_DATA_DIR, MS_NODEV, error) < 0 ||
         bind_directory(field_text(setup, "images"), "." SANDBOX_DATA_DIR "/images", MS_RDONLY,
                        error) < 0 ||
         bind_directory("/sys/fs/cgroup", "sys/fs/cgroup", MS_REC, error) < 0 ||
