@@ -125,6 +125,15 @@ static void cancel(struct agent_build *build, int signal_number)
         (void)pidfd_send_signal(build->pidfd, signal_number, NULL, 0);
 }
 
+/* Ends a build early. May free it. */
+static void stop(struct agent_build *build, const char *reason)
+{
+    (void)error_set(&build->error, ERROR_UNAVAILABLE, "%s", reason);
+    cancel(build, SIGKILL);
+    if (build->state != BUILD_RUNNING)
+        end(build);
+}
+
 /* ---- Starting */
 
 static bool may_start(const struct agent_build *build)
@@ -335,8 +344,21 @@ const struct api_host_exec host_builds = {
 
 /* ---- The subsystem */
 
+/* The end of a pod kills its builder, but would leave a waiting build or the pull of a base image,
+ * which then count toward no quota. */
+static void stop_builds_without_pods(struct agent *agent)
+{
+    struct agent_build *build = TAILQ_FIRST(&agent->builds->list), *next = NULL;
+    for (; build != NULL; build = next) {
+        next = TAILQ_NEXT(build, entry);
+        if (build->state != BUILD_ENDED && agent_pod_find(agent, build->pod_uid) == NULL)
+            stop(build, "the build's pod was stopped");
+    }
+}
+
 void builds_sweep(struct agent *agent)
 {
+    stop_builds_without_pods(agent);
     for (struct agent_pod *pod = NULL; (pod = pods_next(agent, pod)) != NULL;)
         if (!has_build(agent, pod->uid) && build_pod_is_abandoned(agent, pod->uid))
             build_pod_delete(agent, pod->uid);
@@ -355,10 +377,7 @@ void builds_close(struct agent *agent)
     struct agent_build *build = TAILQ_FIRST(&agent->builds->list), *next = NULL;
     for (; build != NULL; build = next) {
         next = TAILQ_NEXT(build, entry);
-        (void)error_set(&build->error, ERROR_UNAVAILABLE, "the node's agent is stopping");
-        cancel(build, SIGKILL);
-        if (build->state != BUILD_RUNNING)
-            end(build);
+        stop(build, "the node's agent is stopping");
     }
 }
 

@@ -11,7 +11,8 @@ void builds_init(struct agent *agent);
 void builds_close(struct agent *agent);
 void builds_free(struct agent *agent);
 
-/* Deletes abandoned build pods and expired cache mounts. Call it every few seconds. */
+/* Stops builds whose pod is gone, and deletes abandoned build pods and expired cache mounts. Call
+ * it every few seconds. */
 void builds_sweep(struct agent *agent);
 
 /* Creates MODEL_BUILD_IMAGE in the store. Call it from a job's thread. */
