@@ -182,3 +182,48 @@ case_a_tenant_cannot_break_out_of_a_build() {
     _attack_another_namespace
     _interrupt_builds
 }
+
+# _start_build_pod NAME: creates a pod in red, on m1, as a client other than shoal might.
+_start_build_pod() {
+    _tenant red apply -f - <<YAML
+{apiVersion: v1, kind: Pod, metadata: {name: $1},
+ spec: {nodeName: m1, restartPolicy: Never, containers: [{name: build, image: "builder.shoal.dev/pause:1"}]}}
+YAML
+    expect_soon 30 "the pod runs" eval "machine_exec m1 shoal get -n red pod $1 | grep -q Running"
+}
+
+case_a_build_context_cannot_be_a_link_to_the_image_store() {
+    local context
+    given_cluster
+    _given_tenants red
+    _start_build_pod linked
+    expect_match "the result" 'context: Not a directory' "$(machine_exec m1 python3 - red linked images \
+        $'FROM shoal.example/busybox:1\nRUN --mount=target=/stolen,source=layers ls /stolen' <"$SHOAL_ROOT/tests/lib/linked_context.py")"
+    _remove_tenants red
+}
+
+case_a_build_step_cannot_use_devices_in_its_mounts() {
+    local context
+    given_cluster
+    _given_tenants red
+    _build red 'RUN --mount=type=cache,target=/cache --mount=target=/bind,rw \
+        for d in /cache /bind; do mknod $d/null c 1 3 && ! cat $d/null || exit 9; done'
+    _remove_tenants red
+}
+
+case_a_waiting_build_ends_with_its_pod() {
+    local context title others
+    given_cluster
+    _given_tenants red
+    printf 'FROM shoal.example/busybox:1\nRUN sleep 7777\n' >"$context/Dockerfile"
+    for title in first second; do machine_spawn m1 "$title" shoal image build -n red "$context"; done
+    expect_soon 60 "two steps run" eval '[[ $(machine_exec m1 pgrep -cfx "sleep 7777") == 2 ]]'
+    others=$(_build_pods)
+    machine_spawn m1 third shoal image build -n red "$context"
+    expect_soon 60 "the third build waits" grep -q waiting "$(machine_log m1 third)"
+    _tenant red delete "$(_build_pods | grep -vxF "$others")"
+    expect_soon 60 "the third build ends" grep -q "pod was stopped" "$(machine_log m1 third)"
+    for title in first second; do machine_signal m1 "$title" KILL; done
+    expect_soon 60 "the pods are deleted" eval '[[ -z $(_build_pods) ]]'
+    _remove_tenants red
+}
