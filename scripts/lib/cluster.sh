@@ -107,6 +107,14 @@ _ready_is() {
     [[ $(pods "$1" "[([.items[] | select(ready and .spec.nodeName != \"$3\")] | length), ([.items[] | select(.spec.nodeName | . != null and . != \"$3\")] | length)] | @tsv") == "$2"$'\t'"$2" ]]
 }
 
+# await_spread VIA COUNT: like await_ready, but also waits until the pods of one workload are spread evenly over all nodes.
+# Until then, Shoal may still move some of them.
+await_spread() { await_ready "$1" "$2" && await 60 _spread_is "$1" "$2"; }
+_spread_is() {
+    [[ $(pods "$1" "(.items | length) == $2 and all(.items[]; ready) and (.items | group_by(.spec.nodeName) | map(length)
+        | max == ($2 / $CLUSTER_SIZE | ceil))") == true ]]
+}
+
 # await_no_pods VIA: waits until no pod is listed and no machine has a container process.
 await_no_pods() {
     await 30 _no_pods "$1" || {

@@ -17,7 +17,7 @@ case_apply_runs_and_is_the_same_at_every_peer_and_idempotent() {
     local before name
     given_cluster
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
-    await_ready m1 10
+    await_spread m1 10
     before=$(pods_table m1)
     for name in $(cluster_names); do
         expect_soon 5 "$name shows the same pods" eval "[[ \$(pods_table $name) == \"\$before\" ]]"

@@ -6,7 +6,7 @@ case_containers_outlive_their_agent_and_are_adopted() {
     local node before address pod
     given_cluster
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
-    await_ready m1 10
+    await_spread m1 10
     read -r pod node address _ < <(pods_table m1)
     before=$(container_pids "$node")
     expect_match "container processes of $node" '[0-9]' "$before"
@@ -34,7 +34,7 @@ case_an_agent_that_ends_takes_what_holds_no_pod_with_it() {
     expect_soon 10 "nothing of m2's agent is left" eval '[[ -z $(traces_of m2) ]]'
     cluster_agent_start m2
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
-    await_ready m1 10
+    await_spread m1 10
     before=$(container_pids m2)
     expect_match "container processes of m2" '[0-9]' "$before"
     machine_signal m2 agent TERM
@@ -53,7 +53,7 @@ case_all_agents_restarted_change_nothing() {
     local name before pids
     given_cluster
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
-    await_ready m1 10
+    await_spread m1 10
     before=$(pods_table m1)
     pids=$(for name in $(cluster_names); do container_pids "$name"; done)
     for name in $(cluster_names); do machine_signal "$name" agent KILL; done
@@ -86,7 +86,7 @@ case_a_power_cut_of_all_machines_loses_no_object() {
     local name before
     given_cluster
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
-    await_ready m1 10
+    await_spread m1 10
     before=$(pods m1 '[.items[].spec.nodeName] | sort | join(" ")')
     for name in $(cluster_names); do machine_power_off "$name"; done
     for name in $(cluster_names); do machine_power_on "$name"; done

@@ -143,7 +143,7 @@ case_a_bridge_between_two_sides_keeps_them_one() {
     local before pods_before
     given_cluster
     machine_exec m1 shoal apply -f "$SHOAL_ROOT/examples/web.yaml"
-    await_ready m1 10
+    await_spread m1 10
     pods_before=$(pods_table m1)
     machine_unheard m1 m4 m5
     machine_unheard m2 m4 m5
