@@ -12,6 +12,8 @@
     }
 /* The lists of all kinds before ConfigMaps. */
 #define NO_WORKLOADS NOTHING, NOTHING, NOTHING, NOTHING, NOTHING, NOTHING
+/* The lists of pods and of the workloads that may mount a PVC. */
+#define NO_USERS NOTHING, NOTHING, NOTHING, NOTHING, NOTHING
 
 static const char *project_file(void)
 {
@@ -89,12 +91,49 @@ START_TEST(down_deletes_only_the_volumes_in_the_file)
         NOTHING,
         NOTHING,
         {.status = 200, .body = "{\"items\":[{" METADATA "\"data\"}},{" METADATA "\"old\"}}]}"},
-        NOTHING, /* The pods. */
+        NO_USERS,
         {.request = "DELETE " CORE "persistentvolumeclaims/data", .status = 200},
     };
     struct fake_run run = FAKE_RUN(script, "down", "-f", project_file(), "--volumes");
     ck_assert_int_eq(run.code, 0);
     EXPECT_HAS(run.out, "persistentvolumeclaim/old kept");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(down_keeps_a_volume_that_a_workload_without_pods_needs)
+{
+    static const struct fake_exchange script[] = {
+        NO_WORKLOADS,
+        NOTHING,
+        NOTHING,
+        {.status = 200, .body = "{\"items\":[{" METADATA "\"data\"}}]}"},
+        NOTHING,
+        NOTHING,
+        NOTHING,
+        NOTHING,
+        {.status = 200,
+         .body = "{\"items\":[{\"metadata\":{\"uid\":\"2\",\"name\":\"report\"},\"spec\":{"
+                 "\"jobTemplate\":{\"spec\":{\"template\":{\"spec\":{\"volumes\":[{"
+                 "\"persistentVolumeClaim\":{\"claimName\":\"data\"}}]}}}}}}]}"},
+    };
+    struct fake_run run = FAKE_RUN(script, "down", "-f", project_file(), "--volumes");
+    ck_assert_int_eq(run.code, 0);
+    EXPECT_HAS(run.out, "persistentvolumeclaim/data kept: cronjob report");
+    fake_run_fini(&run);
+}
+END_TEST
+
+START_TEST(up_refuses_a_volume_that_is_being_deleted)
+{
+    static const struct fake_exchange script[] = {
+        {.status = 200,
+         .body = "{" METADATA "\"data\",\"deletionTimestamp\":\"2026-01-01T00:00:00Z\","
+                 "\"labels\":{\"shoal.dev/compose-project\":\"shop\"}}}"},
+    };
+    struct fake_run run = FAKE_RUN(script, "up", "-f", project_file());
+    ck_assert_int_eq(run.code, 1);
+    EXPECT_HAS(run.err, "persistentvolumeclaim/data: it is being deleted");
     fake_run_fini(&run);
 }
 END_TEST
@@ -108,6 +147,8 @@ int main(void)
     tcase_add_test(tests, up_rejects_an_unknown_service);
     tcase_add_test(tests, down_keeps_volumes_and_owned_objects);
     tcase_add_test(tests, down_deletes_only_the_volumes_in_the_file);
+    tcase_add_test(tests, down_keeps_a_volume_that_a_workload_without_pods_needs);
+    tcase_add_test(tests, up_refuses_a_volume_that_is_being_deleted);
     suite_add_tcase(suite, tests);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "model/encoding/json_field.h"
+#include "model/pod/identity.h"
 #include "objects/convert.h"
 #include "project.h"
 
@@ -24,24 +25,61 @@ static bool is_volume_kind(const struct model_kind_info *kind)
     return kind->owns_volume_data;
 }
 
-/* Returns a pod that mounts the PVC, or NULL. */
-static const json_t *find_user(const json_t *pods, const json_t *claim)
+/* The kinds that can mount a PVC. A workload needs its volumes even while it has no pods. */
+static const enum model_kind user_kinds[] = {
+    MODEL_KIND_POD,       MODEL_KIND_DEPLOYMENT, MODEL_KIND_STATEFULSET,
+    MODEL_KIND_DAEMONSET, MODEL_KIND_CRONJOB,
+};
+
+/* Maps the name of each PVC that the object mounts to the object's description. */
+static void add_user(json_t *users, const struct model_kind_info *kind, const json_t *object)
 {
-    for (size_t i = 0; i < json_array_size(pods); i++) {
-        const json_t *volumes = field_at(json_array_get(pods, i), "spec.volumes");
-        for (size_t k = 0; k < json_array_size(volumes); k++)
-            if (strcmp(field_text(json_array_get(volumes, k), "persistentVolumeClaim.claimName"),
-                       project_name(claim)) == 0)
-                return json_array_get(pods, i);
+    const json_t *pod = object;
+    for (const char *const *key = kind->pod_keys; *key != NULL; key++)
+        pod = json_object_get(pod, *key);
+    const json_t *volumes = field_at(pod, "spec.volumes");
+    for (size_t i = 0; i < json_array_size(volumes); i++) {
+        const char *claim =
+            field_text(json_array_get(volumes, i), "persistentVolumeClaim.claimName");
+        if (json_object_get(users, claim) == NULL)
+            (void)json_object_set_new(users, claim,
+                                      json_sprintf("%s %s", kind->singular, project_name(object)));
     }
-    return NULL;
+}
+
+static bool is_of_project(const json_t *object, const json_t *objects)
+{
+    for (size_t i = 0; i < json_array_size(objects); i++) {
+        const char *uid = field_text(json_array_get(objects, i), "metadata.uid");
+        if (strcmp(uid, field_text(object, "metadata.uid")) == 0 ||
+            model_pod_belongs_to(object, uid))
+            return true;
+    }
+    return false;
+}
+
+/* Finds the users of PVCs, other than the project's `objects`, which a dry run has not deleted. */
+static int find_users(const struct project *project, const json_t *objects, json_t *users,
+                      struct error *error)
+{
+    for (size_t i = 0; i < sizeof(user_kinds) / sizeof(user_kinds[0]); i++) {
+        const struct model_kind_info *kind = model_kind_info(user_kinds[i]);
+        json_t *items = NULL;
+        if (resource_list(project->client, kind, project->namespace_name, &items, error) < 0)
+            return -1;
+        for (size_t k = 0; k < json_array_size(items); k++)
+            if (!is_of_project(json_array_get(items, k), objects))
+                add_user(users, kind, json_array_get(items, k));
+        json_decref(items);
+    }
+    return 0;
 }
 
 /* Appends why the volume is kept. Appends nothing if it is to be deleted. */
-static void explain_keeping(const struct project *project, const json_t *claim, const json_t *pods,
+static void explain_keeping(const struct project *project, const json_t *claim, const json_t *users,
                             bool deletes_volumes, struct buf *reason)
 {
-    const json_t *user = find_user(pods, claim);
+    const char *user = json_string_value(json_object_get(users, project_name(claim)));
     if (json_object_get(field_at(claim, "metadata.annotations"), COMPOSE_ANNOTATION_BIND) != NULL)
         buf_printf(reason, "kept, like any bind mount; `shoal delete pvc %s` deletes its data",
                    project_name(claim));
@@ -52,23 +90,24 @@ static void explain_keeping(const struct project *project, const json_t *claim, 
                    "kept: no active service uses it; `shoal delete pvc %s` deletes its data",
                    project_name(claim));
     else if (user != NULL)
-        buf_printf(reason, "kept: pod %s, which is not part of the project, uses it",
-                   project_name(user));
+        buf_printf(reason, "kept: %s, which is not part of the project, uses it", user);
 }
 
 static int remove_volumes(const struct project *project, const json_t *objects,
                           bool deletes_volumes, struct error *error)
 {
-    json_t *pods = NULL;
-    if (deletes_volumes && !project->is_dry_run && project_list_pods(project, &pods, error) < 0)
+    json_t *users = json_object();
+    if (deletes_volumes && find_users(project, objects, users, error) < 0) {
+        json_decref(users);
         return -1;
+    }
     json_t *doomed = json_array();
     for (size_t i = 0; i < json_array_size(objects); i++) {
         json_t *object = json_array_get(objects, i);
         struct buf reason = BUF_INIT;
         if (!is_volume_kind(project_kind(object)))
             continue;
-        explain_keeping(project, object, pods, deletes_volumes, &reason);
+        explain_keeping(project, object, users, deletes_volumes, &reason);
         if (reason.size_bytes > 0)
             project_print(project, object, buf_text(&reason));
         else
@@ -77,7 +116,7 @@ static int remove_volumes(const struct project *project, const json_t *objects,
     }
     int result = project_delete(project, doomed, is_volume_kind, error);
     json_decref(doomed);
-    json_decref(pods);
+    json_decref(users);
     return result;
 }
 

@@ -125,6 +125,9 @@ static int validate(struct up *up, json_t *manifest, struct error *error)
         return -1;
     *error = ERROR_INIT;
     int result = live != NULL ? check_owner(project, live, error) : 0;
+    if (result == 0 && field_text(live, "metadata.deletionTimestamp")[0] != '\0')
+        result = error_set(error, ERROR_CONFLICT,
+                           "it is being deleted; run `shoal up` again once it is gone");
     if (result == 0)
         result = up_check_storage(live, manifest, error);
     if (result == 0)
