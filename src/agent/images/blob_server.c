@@ -182,6 +182,17 @@ static int find_digest(struct agent *agent, const char *text,
     return 0;
 }
 
+/* A manifest from a registry can list any digest as the blob of a layer that the node already has.
+ * That must not reveal the manifest or configuration of another image. */
+static bool names_an_image(struct agent *agent, const char *digest)
+{
+    struct image_reference reference;
+    struct image_known known;
+    struct error ignored = ERROR_INIT;
+    return image_reference_parse(digest, &reference, &ignored) == 0 &&
+           image_store_has(agent->image_store, &reference, &known);
+}
+
 static bool lists_blob(struct agent *agent, const char *manifest_digest, const char *digest)
 {
     int fd = -1;
@@ -194,9 +205,11 @@ static bool lists_blob(struct agent *agent, const char *manifest_digest, const c
     (void)close(fd);
     json_t *manifest = json_loadb(buf_text(&text), text.size_bytes, 0, NULL);
     const json_t *layers = json_object_get(manifest, "layers");
-    bool found = strcmp(field_text(manifest, "config.digest"), digest) == 0;
+    bool found = false;
     for (size_t i = 0; i < json_array_size(layers); i++)
         found = found || strcmp(field_text(json_array_get(layers, i), "digest"), digest) == 0;
+    found = (found && !names_an_image(agent, digest)) ||
+            strcmp(field_text(manifest, "config.digest"), digest) == 0;
     json_decref(manifest);
     buf_fini(&text);
     return found;

@@ -337,7 +337,8 @@ struct peers *peers_new(const struct peers_options *options)
                                           .manifest = manifest,
                                           .blob = blob,
                                           .report_corrupt = distrust,
-                                          .authorizes = options->authorizes};
+                                          .authorizes = options->authorizes,
+                                          .origin = options->registry};
     ASSERT(pthread_mutex_init(&peers->lock, NULL) == 0);
     return peers;
 }

@@ -144,6 +144,37 @@ static void set_fault(enum fault fault, const char *digest, int count)
     registry.faults_left = count;
 }
 
+static int deny_blob(void *context, const struct image_reference *reference, const char *digest,
+                     uint64_t size_bytes, uint64_t offset_bytes, const struct image_sink *sink,
+                     struct error *error)
+{
+    (void)context, (void)reference, (void)digest, (void)size_bytes, (void)offset_bytes, (void)sink;
+    return error_set(error, ERROR_NOT_FOUND, "no such blob");
+}
+
+START_TEST(the_registry_must_have_the_configuration_of_a_namespaces_image)
+{
+    static const struct image_source empty = {.manifest = get_manifest, .blob = deny_blob};
+    struct image_store *store = fixture_store();
+    struct buf layer = MAKE_TAR(FILE_OF("a", "private"));
+    const struct recipe recipe = {
+        .layers = &layer, .layers_count = 1, .settings = "{},\"dev.shoal.namespace\":\"shop\""};
+    registry.made = oci_add(&registry.parcel, &recipe);
+    registry.manifest = registry.made.manifest;
+    struct image_source peers = source;
+    struct image_progress progress = {.total_bytes = 0};
+    char digest[IMAGE_DIGEST_BYTES_MAX];
+    peers.origin = &source;
+    ck_assert_int_eq(image_store_pull(store, NAME, &peers, NULL, &progress, digest, &fixture_error),
+                     0);
+    peers.origin = &empty;
+    ck_assert_int_eq(image_store_pull(store, NAME, &peers, NULL, &progress, digest, &fixture_error),
+                     -1);
+    buf_fini(&layer);
+    image_store_close(store);
+}
+END_TEST
+
 START_TEST(an_image_is_pulled_with_every_compression)
 {
     struct image_store *store = fixture_store();
@@ -514,6 +545,7 @@ int main(void)
     tcase_add_test(cases, a_blob_can_be_served_to_peers);
     tcase_add_test(cases, a_pull_can_be_canceled);
     tcase_add_test(cases, a_copy_of_a_loaded_image_has_all_its_blobs);
+    tcase_add_test(cases, the_registry_must_have_the_configuration_of_a_namespaces_image);
     tcase_add_test(cases, a_prefetch_stays_within_its_space);
     tcase_add_loop_test(cases, an_image_in_use_is_not_removed_as_prefetched, USE_PIN,
                         USE_PULL_BEFORE + 1);

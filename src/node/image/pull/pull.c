@@ -18,6 +18,7 @@
 #include "format/config.h"
 #include "format/platform.h"
 #include "image/digest.h"
+#include "image/namespace.h"
 #include "store/layer_fixup.h"
 #include "string_list.h"
 
@@ -160,6 +161,33 @@ static int check_config(const struct pull *pull, const struct image_config *conf
     return 0;
 }
 
+static int on_origin_bytes(void *context, const void *data, size_t size_bytes, struct error *error)
+{
+    struct buf *text = context;
+    buf_append(text, data, size_bytes);
+    return text->overflowed ? error_set(error, ERROR_LIMIT, "it is too large") : 0;
+}
+
+/* See `image_source.origin`. */
+static int check_origin(const struct pull *pull, struct error *error)
+{
+    static const char member[] = "\"" IMAGE_NAMESPACE_MEMBER "\"";
+    const struct image_source *origin = pull->source->origin;
+    const struct descriptor *blob = &pull->manifest.config;
+    if (origin == NULL || memmem(buf_text(&pull->config_text), pull->config_text.size_bytes, member,
+                                 strlen(member)) == NULL)
+        return 0;
+    struct buf text;
+    buf_init(&text, BUNDLE_JSON_BYTES_MAX);
+    const struct image_sink sink = {.context = &text, .write = on_origin_bytes};
+    int result = origin->blob(origin->context, &pull->reference, blob->digest, blob->size_bytes, 0,
+                              &sink, error);
+    if (result == 0)
+        result = check_document(&text, blob->digest, error);
+    buf_fini(&text);
+    return result;
+}
+
 static int get_config(struct pull *pull, struct error *error)
 {
     struct image_config config;
@@ -176,7 +204,8 @@ static int get_config(struct pull *pull, struct error *error)
         if (!has && !pull_try_other_origin(pull, blob->digest, error))
             return error_prefix(error, "image configuration %s", blob->digest);
     }
-    if (config_parse(buf_text(&pull->config_text), pull->config_text.size_bytes, &config,
+    if (check_origin(pull, error) < 0 ||
+        config_parse(buf_text(&pull->config_text), pull->config_text.size_bytes, &config,
                      &pull->diff_ids, error) < 0)
         return error_prefix(error, "image configuration %s", blob->digest);
     int result = check_config(pull, &config, error);

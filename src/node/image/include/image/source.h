@@ -43,6 +43,10 @@ struct image_source {
     /* True if the source controls access to the image. The store then requests every manifest from
      * the source, even one that it already has. */
     bool authorizes;
+    /* The registry, if the source also gets blobs elsewhere; otherwise NULL. It must itself serve
+     * the configuration of a namespace's image, so that knowing the image's ID or manifest digest
+     * is not enough to pull it. */
+    const struct image_source *origin;
 };
 
 /* The progress of a pull, updated by its threads. The caller sets `cancelled` to abort it. */
