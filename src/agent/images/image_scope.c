@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/ascii.h"
+#include "image/digest.h"
 #include "image/namespace.h"
 #include "model/pipeline/pipeline.h"
 
@@ -68,6 +69,21 @@ int image_scope_check(const struct image *image, const char *namespace_name, str
         files = files || is_files(image->references.items[i]);
     }
     return files ? deny(namespace_name, error) : 0;
+}
+
+int image_scope_check_privileged(const struct image *image, const char *namespace_name,
+                                 const char *name, struct error *error)
+{
+    char owner[IMAGE_NAMESPACE_BYTES_MAX];
+    if (!image_namespace_among(&image->references, owner) || strcmp(owner, namespace_name) != 0 ||
+        strstr(name, digest_hex(image->manifest_digest)) != NULL)
+        return 0;
+    return error_set(
+        error, ERROR_DENIED,
+        "the pod has privileges on its node, and any user of namespace %s can replace "
+        "its image \"%s\"; name the image by digest, or build or load it for the whole "
+        "cluster and remove the namespace's with `shoal image rm`",
+        namespace_name, name);
 }
 
 static void format_path(const char *data_dir, const char *id, char path[static PATH_MAX])

@@ -20,6 +20,10 @@
 int image_scope_check_name(const char *reference, const char *namespace_name, struct error *error);
 /* Performs the same check on a stored image, which may have been found by digest. */
 int image_scope_check(const struct image *image, const char *namespace_name, struct error *error);
+/* For a pod that only an administrator may create. Fails with ERROR_DENIED if the image is one of
+ * the namespace's, whose tags its users control, unless `name` has the image's digest. */
+int image_scope_check_privileged(const struct image *image, const char *namespace_name,
+                                 const char *name, struct error *error);
 
 /* Returns true if a pod with these secrets may use the stored image without contacting its
  * registry. Reads one small file. */

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "configs.h"
 #include "host_info.h"
+#include "images/image_scope.h"
 #include "images/namespace_images.h"
 #include "images/pull_secrets.h"
 #include "images/pulls.h"
@@ -25,6 +26,7 @@ struct addition {
     char *key;
     struct podspec *podspec;
     char *target, *text;
+    bool is_privileged;
     void *pull;
     void (*done)(void *user, const struct error *error);
     void *user;
@@ -67,6 +69,10 @@ static int hold_image(const struct addition *addition, struct error *error)
     if (find_image(addition, &podspec->images[0], error) < 0)
         return -1;
     podspec->images_count = 1;
+    if (addition->is_privileged &&
+        image_scope_check_privileged(podspec->images[0], podspec->spec.namespace_name,
+                                     podspec->spec.containers[0].image, error) < 0)
+        return -1;
     pin_name(addition->pod_uid, status.containers_count, pin);
     return image_store_pin(agent->image_store, pin, podspec->images[0]->id, error);
 }
@@ -150,6 +156,9 @@ void ephemeral_add(void *context, const uint8_t pod_uid[static 16], const char *
                                   .done = done,
                                   .user = user};
     memcpy(addition->pod_uid, pod_uid, sizeof(addition->pod_uid));
+    struct buf reason = BUF_INIT;
+    addition->is_privileged = model_needs_administrator(body, &reason);
+    buf_fini(&reason);
     int result = check_forbidden(agent, body, &error);
     if (result == 0) {
         addition->podspec = podspec_new(body, &error);
