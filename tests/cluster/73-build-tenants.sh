@@ -227,3 +227,56 @@ case_a_waiting_build_ends_with_its_pod() {
     expect_soon 60 "the pods are deleted" eval '[[ -z $(_build_pods) ]]'
     _remove_tenants red
 }
+
+# _privileged NAME IMAGE: creates an administrator's pod in the namespace red.
+_privileged() {
+    machine_exec m1 shoal apply -n red -f - <<YAML
+{apiVersion: v1, kind: Pod, metadata: {name: $1}, spec: {terminationGracePeriodSeconds: 0,
+  containers: [{name: main, image: "$2", command: [sleep, "1000"], securityContext: {privileged: true}}]}}
+YAML
+}
+_state_of() { machine_exec m1 shoal get pod "$1" -n red -o 'jsonpath={.status.containerStatuses[0].state}'; }
+
+case_the_images_of_a_namespace_are_guarded_and_restored() {
+    local context digest object name
+    local -a storage=("$MACHINES_DIR/shared/backups" --password-file "$MACHINES_DIR/shared/password")
+    given_disposable_cluster
+    _given_tenants red
+    _build red 'RUN echo mine >/value' -t shoal.example/busybox:1
+    digest=$(_tenant red image list -o json | jq -r '.items[0].manifest')
+
+    _privileged by-tag shoal.example/busybox:1
+    _privileged by-digest "shoal.example/busybox:1@$digest"
+    expect_soon 60 "a privileged pod rejects a tenant's tag" eval '[[ $(_state_of by-tag) == *"by digest"* ]]'
+    expect_soon 60 "a privileged pod accepts a digest" eval '[[ $(_state_of by-digest) == *running* ]]'
+    machine_exec m1 shoal delete pod -n red by-tag by-digest
+
+    registry_start m6
+    machine_exec m1 shoal image push -n red shoal.example/busybox:1 "$REGISTRY_HOST/pushed/red:1" \
+        --username shoal --password-stdin <<<secret
+    expect_equal "the pushed image in another namespace" mine "$(machine_exec m1 shoal run "$REGISTRY_HOST/pushed/red:1" cat /value)"
+
+    # Removing the object stands for a collection on the other side of a partition.
+    object=namespaces.shoal.dev/red:${digest#sha256:}
+    machine_exec m1 shoal apply -n red -f - <<YAML
+{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {replicas: 0, selector: {matchLabels: {app: web}},
+  template: {metadata: {labels: {app: web}},
+    spec: {containers: [{name: main, image: "shoal.example/busybox:1@$digest", command: [sleep, "1000"]}]}}}}
+YAML
+    expect_soon 60 "the object is removed" machine_exec m1 shoal image rm "$object"
+    expect_soon 120 "the object is recovered" eval '[[ $(_image_objects) == *"$object"* ]]'
+
+    mkdir "${storage[0]}"
+    echo secret >"$MACHINES_DIR/shared/password"
+    machine_exec m2 shoal backup configure "${storage[@]}" --schedule @yearly --force
+    machine_exec m2 shoal backup run
+    machine_exec m1 shoal delete namespace red
+    expect_soon 30 "the images are deleted with their namespace" eval '[[ -z $(_image_objects) ]]'
+    for name in m1 m2 m3; do
+        expect_soon 150 "$name deletes its copy" eval '[[ $(machine_exec "$name" shoal image list) != *namespaces.* ]]'
+    done
+    machine_exec m2 shoal restore --backup latest -n red
+    expect_equal "the restored tag" mine "$(machine_exec m1 shoal run -n red shoal.example/busybox:1 cat /value)"
+    machine_exec m1 shoal scale -n red deployment/web --replicas 1
+    machine_exec m1 shoal rollout status -n red deployment/web
+}

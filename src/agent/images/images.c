@@ -39,6 +39,7 @@ void images_free(struct agent *agent)
 {
     image_store_close(agent->image_store);
     image_strings_fini(&agent->images->gc_names);
+    json_decref(agent->images->gc_unclaimed);
     mem_free(agent->images->prefetch);
     mem_free(agent->images);
 }

@@ -1,6 +1,7 @@
 #ifndef SHOAL_AGENT_IMAGES_INTERNAL_H
 #define SHOAL_AGENT_IMAGES_INTERNAL_H
 
+#include <jansson.h>
 #include <sys/queue.h>
 
 #include "base/time.h"
@@ -20,6 +21,7 @@ struct images {
     boot_ms_t gc_boot_ms;
     struct image_strings gc_names;
     size_t gc_next;
+    json_t *gc_unclaimed; /* Maps the stored names without an object to when that was noticed. */
 };
 
 #endif

@@ -5,12 +5,14 @@
 #include <string.h>
 
 #include "agent_internal.h"
+#include "image/digest.h"
 #include "image/store.h"
 #include "images_internal.h"
 #include "model/object/namespace.h"
 #include "namespace_images.h"
 #include "prune.h"
 #include "ranking.h"
+#include "shoal/deleted_version.h"
 #include "shoal/quarantine.h"
 
 #define OBJECTS_INTERVAL_MS 60000
@@ -18,6 +20,10 @@
 #define OBJECT_NEW_MS 600000
 /* The images whose use is checked in one run. A check reads all workloads of the namespace. */
 #define CHECKS_MAX 8
+/* Time for a partition to heal or for objects to be restored. No object is collected while a node
+ * has been unreachable for less than this, and no copy expires this soon after losing its object.
+ */
+#define RECOVERY_MS ((uint64_t)24 * 3600 * 1000)
 
 /* Stored images without an object are the build cache. Each node keeps the newest of each namespace
  * within these limits. */
@@ -44,9 +50,9 @@ static void check_tag(void *context, const struct loaded_image *image)
 
 static bool check_text(struct search *search, struct bytes text)
 {
-    search->found =
-        search->found || (text.size_bytes > 0 && memmem(text.data, text.size_bytes, search->digest,
-                                                        strlen(search->digest)) != NULL);
+    const char *hex = digest_hex(search->digest); /* The stored name lacks the algorithm. */
+    search->found = search->found || (text.size_bytes > 0 &&
+                                      memmem(text.data, text.size_bytes, hex, strlen(hex)) != NULL);
     return !search->found;
 }
 
@@ -106,6 +112,64 @@ void namespace_gc_release(struct agent *agent, const char *namespace_name, const
         loaded_forget(agent, &reference, on_deleted, NULL);
 }
 
+/* Returns true if the stored image has no object but should have one. That happens if the object is
+ * deleted while another node starts to use the image, as in a partition. */
+static bool is_lost(struct agent *agent, const char *name)
+{
+    char namespace_name[IMAGE_NAMESPACE_BYTES_MAX], stored[IMAGE_REFERENCE_BYTES_MAX];
+    struct image_reference reference;
+    struct image_known known;
+    struct error ignored = ERROR_INIT;
+    struct search search = {.agent = agent, .digest = known.manifest_digest, .removed_tag = ""};
+    return image_namespace_of(name, namespace_name) &&
+           loaded_namespace_exists(agent, namespace_name, NULL) &&
+           image_reference_parse(name, &reference, &ignored) == 0 &&
+           image_store_has(agent->image_store, &reference, &known) &&
+           strcmp(name, image_namespace_name(namespace_name, search.digest, stored)) == 0 &&
+           (has_tag(&search, namespace_name) || is_used(&search, namespace_name)) &&
+           namespace_images_has_room(agent, namespace_name, known.disk_bytes);
+}
+
+static void on_recovered(void *user, const struct error *error)
+{
+    (void)user, (void)error; /* The next pass tries again. */
+}
+
+static bool is_old(const struct loaded_image *image)
+{
+    return !image->is_tag && image->created_wall_ms + OBJECT_NEW_MS < agent_now().wall_ms;
+}
+
+static bool find_unreachable(void *context, const struct core_member *member)
+{
+    bool *found = context;
+    *found = *found || (!member->self && member->status != CORE_MEMBER_ALIVE &&
+                        member->status != CORE_MEMBER_LEFT &&
+                        agent_now().boot_ms - member->since_boot_ms < RECOVERY_MS);
+    return !*found;
+}
+
+static void check_image(struct agent *agent, const char *name)
+{
+    char namespace_name[IMAGE_NAMESPACE_BYTES_MAX];
+    struct image_reference reference;
+    struct loaded_image loaded;
+    struct error ignored = ERROR_INIT;
+    bool has_unreachable = false;
+    if (!image_namespace_of(name, namespace_name) ||
+        image_reference_parse(name, &reference, &ignored) < 0)
+        return;
+    if (loaded_find(agent, &reference, &loaded)) {
+        core_each_member(agent->core, find_unreachable, &has_unreachable);
+        if (is_old(&loaded) && !has_unreachable)
+            namespace_gc_release(agent, namespace_name, loaded.digest, "");
+    } else if (is_lost(agent, name)) {
+        struct image_strings names = {.items = NULL};
+        image_strings_add(&names, name);
+        loaded_announce(agent, &names, on_recovered, NULL);
+    }
+}
+
 struct candidates {
     struct agent *agent;
     struct image_strings names;   /* The images that may be unused. */
@@ -117,11 +181,10 @@ static void add_candidate(void *context, const struct loaded_image *image)
 {
     struct candidates *candidates = context;
     struct ranking first = {.digest = image->digest, .count_max = 1};
-    bool is_old = !image->is_tag && image->created_wall_ms + OBJECT_NEW_MS < agent_now().wall_ms;
     char namespace_name[IMAGE_NAMESPACE_BYTES_MAX];
     (void)image_namespace_of(image->name, namespace_name);
     bool is_orphan = !image->has_owner && !namespace_is_builtin(namespace_name);
-    if ((is_old || is_orphan) &&
+    if ((is_old(image) || is_orphan) &&
         ranking_has(&first, ranking_add_members(&first, candidates->agent->core)))
         image_strings_add(is_orphan ? &candidates->orphans : &candidates->names, image->name);
 }
@@ -136,17 +199,14 @@ static bool collect_objects(struct agent *agent)
         for (size_t i = 0; i < candidates.orphans.count; i++)
             loaded_adopt(agent, candidates.orphans.items[i]);
         image_strings_fini(&candidates.orphans);
+        for (void *at = json_object_iter(images->gc_unclaimed); at != NULL;
+             at = json_object_iter_next(images->gc_unclaimed, at))
+            image_strings_add(&candidates.names, json_object_iter_key(at));
         images->gc_names = candidates.names;
         images->gc_next = 0;
     }
-    for (size_t i = 0; i < CHECKS_MAX && images->gc_next < images->gc_names.count; i++) {
-        char namespace_name[IMAGE_NAMESPACE_BYTES_MAX], digest[IMAGE_DIGEST_BYTES_MAX];
-        const char *name = images->gc_names.items[images->gc_next++];
-        (void)image_namespace_of(name, namespace_name);
-        (void)snprintf(digest, sizeof(digest), "sha256%s", strrchr(name, ':'));
-        if (image_digest_is_valid(digest))
-            namespace_gc_release(agent, namespace_name, digest, "");
-    }
+    for (size_t i = 0; i < CHECKS_MAX && images->gc_next < images->gc_names.count; i++)
+        check_image(agent, images->gc_names.items[images->gc_next++]);
     if (images->gc_next < images->gc_names.count)
         return false;
     image_strings_fini(&images->gc_names);
@@ -174,39 +234,70 @@ static bool fits_in_cache(json_t *usage, const char *namespace_name,
     return count <= CACHE_COUNT_MAX && (uint64_t)size_bytes <= CACHE_BYTES_MAX;
 }
 
+/* A namespace that is merely unknown may still be restored. */
+static bool was_deleted(struct agent *agent, const char *namespace_name)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    return !loaded_namespace_exists(agent, namespace_name, NULL) &&
+           model_key_set(&key, MODEL_KIND_NAMESPACE, "", namespace_name) &&
+           core_deleted_version(agent->core, model_key_format(&key, text)) != 0;
+}
+
+/* Adds the name to `unclaimed`, and returns for how long it has had no object. */
+static uint64_t note_unclaimed(const struct agent *agent, const char *name, json_t *unclaimed)
+{
+    const json_t *known = json_object_get(agent->images->gc_unclaimed, name);
+    boot_ms_t now_boot_ms = agent_now().boot_ms;
+    boot_ms_t since_boot_ms = known != NULL ? (boot_ms_t)json_integer_value(known) : now_boot_ms;
+    (void)json_object_set_new(unclaimed, name, json_integer((json_int_t)since_boot_ms));
+    return now_boot_ms - since_boot_ms;
+}
+
 static bool is_garbage(struct agent *agent, const struct image_summary *image, const char *name,
-                       json_t *usage)
+                       json_t *usage, json_t *unclaimed)
 {
     char namespace_name[IMAGE_NAMESPACE_BYTES_MAX];
     struct image_reference reference;
     struct loaded_image loaded;
     struct error ignored = ERROR_INIT;
     uint64_t now_wall_s = agent_now().wall_ms / 1000;
-    if (!image_namespace_of(name, namespace_name) || image->pins_count > 0 ||
+    if (!image_namespace_of(name, namespace_name) ||
         image_reference_parse(name, &reference, &ignored) < 0 ||
         (loaded_find(agent, &reference, &loaded) &&
          strcmp(loaded.digest, image->manifest_digest) == 0))
         return false;
-    if (!loaded_namespace_exists(agent, namespace_name, NULL))
+    uint64_t unclaimed_ms = note_unclaimed(agent, name, unclaimed);
+    if (image->pins_count > 0)
+        return false;
+    bool fits = fits_in_cache(usage, namespace_name, image);
+    if (image->loaded_wall_s + CACHE_NEW_S >= now_wall_s)
+        return false;
+    if (!fits || was_deleted(agent, namespace_name))
         return true;
-    return (!fits_in_cache(usage, namespace_name, image) &&
-            image->loaded_wall_s + CACHE_NEW_S < now_wall_s) ||
-           image->loaded_wall_s + CACHE_S_MAX < now_wall_s;
+    return unclaimed_ms >= RECOVERY_MS && (image->loaded_wall_s + CACHE_S_MAX < now_wall_s ||
+                                           !loaded_namespace_exists(agent, namespace_name, NULL));
 }
 
 static void collect_copies(struct agent *agent)
 {
     struct image_list list;
     struct image_strings garbage = {.items = NULL};
-    json_t *usage = json_object();
+    json_t *usage = json_object(), *unclaimed = json_object();
+    size_t checks_count = 0;
     image_store_list(agent->image_store, &list);
     if (list.count > 1)
         qsort(list.items, list.count, sizeof(list.items[0]), compare_newest_first);
     for (size_t i = 0; i < list.count; i++)
-        for (size_t j = 0; j < list.items[i].references.count; j++)
-            if (is_garbage(agent, &list.items[i], list.items[i].references.items[j], usage))
-                image_strings_add(&garbage, list.items[i].references.items[j]);
+        for (size_t j = 0; j < list.items[i].references.count; j++) {
+            const char *name = list.items[i].references.items[j];
+            if (is_garbage(agent, &list.items[i], name, usage, unclaimed) &&
+                checks_count++ < CHECKS_MAX && !is_lost(agent, name))
+                image_strings_add(&garbage, name);
+        }
     prune_copies(agent, &garbage);
+    json_decref(agent->images->gc_unclaimed);
+    agent->images->gc_unclaimed = unclaimed;
     json_decref(usage);
     image_list_fini(&list);
 }

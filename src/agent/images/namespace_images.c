@@ -6,6 +6,7 @@
 #include "agent_internal.h"
 #include "base/memory.h"
 #include "image_scope.h"
+#include "model/pod/build_pod.h"
 #include "shoal/features.h"
 
 /* ---- Tags */
@@ -63,7 +64,8 @@ const char *namespace_images_resolve(struct agent *agent, const char *namespace_
     struct image_reference given, tag;
     struct loaded_image tagged;
     struct error ignored = ERROR_INIT;
-    if (namespace_name == NULL || image_reference_parse(name, &given, &ignored) < 0)
+    if (namespace_name == NULL || strcmp(name, MODEL_BUILD_IMAGE) == 0 ||
+        image_reference_parse(name, &given, &ignored) < 0)
         return name;
     const char *digest = pinned_digest[0] != '\0' ? pinned_digest : given.digest;
     if (digest[0] != '\0')
@@ -189,6 +191,13 @@ int namespace_images_announce(struct agent *agent, const char *namespace_name,
         loaded_announce_objects(agent, images, count, done, user);
     mem_free(images);
     return result;
+}
+
+bool namespace_images_has_room(struct agent *agent, const char *namespace_name, uint64_t size_bytes)
+{
+    struct error ignored = ERROR_INIT;
+    const struct loaded_image image = {.size_bytes = size_bytes};
+    return check_limits(agent, namespace_name, &image, 1, &ignored) == 0;
 }
 
 /* ---- Listing and removing */

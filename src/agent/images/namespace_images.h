@@ -34,6 +34,9 @@ int namespace_images_check_support(const struct agent *agent, struct error *erro
 int namespace_images_announce(struct agent *agent, const char *namespace_name,
                               const struct image_strings *tags, loaded_done *done, void *user,
                               struct error *error);
+/* Returns true if one more image of this size is within the namespace's limits. */
+bool namespace_images_has_room(struct agent *agent, const char *namespace_name,
+                               uint64_t size_bytes);
 
 /* Implement `struct api_host_images`. */
 void namespace_images_each(void *context, const char *namespace_name,
@@ -45,7 +48,8 @@ void namespace_images_remove(void *context, const char *namespace_name, const ch
 
 /* ---- namespace_gc.c */
 /* Deletes the objects of images that have no tag and that no workload or revision uses, and this
- * node's copies of images that have no object. Call it every few seconds. */
+ * node's copies of images that have no object. Restores the object of a copy that is still needed.
+ * Call it every few seconds. */
 void namespace_gc_run(struct agent *agent);
 /* Deletes the image's object unless a workload or a tag other than `removed_tag` refers to it. */
 void namespace_gc_release(struct agent *agent, const char *namespace_name, const char *digest,
