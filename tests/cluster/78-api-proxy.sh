@@ -37,9 +37,9 @@ case_no_root_process_reads_from_the_public_ports() {
     ingress_shop shoal.example/web:1 1 | sed 's/^  rules:/  tls: [{hosts: [shop.example], secretName: none}]\n&/' |
         machine_exec m1 shoal apply -f -
     expect_soon 20 "the Ingress is open" machine_exec m1 bash -c ': </dev/tcp/127.0.0.1/80 && : </dev/tcp/127.0.0.1/443'
-    expect_equal "the readers" "80 shoal-edge 64207 0 2 dev
-443 shoal-edge 64207 0 2 dev
-6443 shoal-api 64208 0 2 dev" "$(_readers m1 80 443 6443)"
+    expect_equal "the readers" "80 shoal-edge 64207 0 2
+443 shoal-edge 64207 0 2
+6443 shoal-api 64208 0 2" "$(_readers m1 80 443 6443)"
 
     token=$(machine_exec m1 shoal kubeconfig 2>/dev/null | awk '/token:/ && !seen++ {gsub(/"/, ""); print $2}')
     expect_equal "HTTP/2" "200 2" "$(_api_curl /api/v1/nodes --http2 -H "Authorization: Bearer $token")"

@@ -135,15 +135,13 @@ static void make_devices(void)
 
 /* ---- system calls */
 
-/* Runs a call in a child with a time limit. A call that blocks or kills the child counts as
+/* Runs a call in a child. A call that blocks or kills the child counts as
  * allowed. */
 static int in_child(long (*call)(long a, long b), long a, long b)
 {
     int status;
     pid_t pid = fork();
     if (pid == 0) {
-        struct itimerval limit = {.it_value.tv_usec = 20000};
-        setitimer(ITIMER_REAL, &limit, NULL);
         _exit(call(a, b) < 0 ? (errno & 0xff) : 0);
     }
     while (waitpid(pid, &status, 0) < 0)
@@ -155,7 +153,10 @@ static int in_child(long (*call)(long a, long b), long a, long b)
  * one. */
 static long call_badly(long number, long unused)
 {
+    /* Some calls block. Only these are limited, because a timeout counts as allowed. */
+    struct itimerval limit = {.it_value.tv_usec = 20000};
     (void)unused;
+    setitimer(ITIMER_REAL, &limit, NULL);
     return syscall(number, -1L, -1L, -1L, -1L, -1L, -1L);
 }
 
