@@ -153,12 +153,14 @@ static void record_exit(struct managed_container *container, bool had_oom_kills,
         last->started_wall_ms = container->started_wall_ms;
         if (container->stop_reason[0] != 0)
             snprintf(last->message, sizeof(last->message), "%s", container->stop_reason);
-        if (container->pod->record.evicted[0] != 0) {
-            snprintf(last->reason, sizeof(last->reason), "%s",
-                     managed_pod_evicted_reason(container->pod));
-            snprintf(last->message, sizeof(last->message), "%s", container->pod->record.evicted);
-        } else if (last->message[0] == 0)
+        if (last->message[0] == 0)
             snprintf(last->message, sizeof(last->message), "%s", last_line);
+    }
+    /* An eviction may also interrupt the container's start. */
+    if (container->pod->record.evicted[0] != 0) {
+        snprintf(last->reason, sizeof(last->reason), "%s",
+                 managed_pod_evicted_reason(container->pod));
+        snprintf(last->message, sizeof(last->message), "%s", container->pod->record.evicted);
     }
     record->has_last = true;
     record->ended = true;
