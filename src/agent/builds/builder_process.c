@@ -17,6 +17,7 @@
 #include "build/builder.h"
 #include "builds_internal.h"
 #include "images/fetch.h"
+#include "images/image_scope.h"
 #include "images/namespace_images.h"
 #include "jobs.h"
 #include "model/pod/build_pod.h"
@@ -51,7 +52,7 @@ static json_t *proxies_for(const struct agent_build *build)
 static json_t *setup_of(const struct agent_build *build, const struct runtime_join *join)
 {
     const struct model_security *security = &build->podspec->spec.containers[0].security;
-    return json_pack("{s:s*, s:s+, s:s, s:s, s:s, s:s*, s:o, s:b, s:b, s:o, s:o}", "namespace",
+    return json_pack("{s:s*, s:s+, s:s, s:s, s:s, s:s*, s:o, s:b, s:b, s:o, s:o, s:b}", "namespace",
                      build->namespace_name, "images", build->agent->options->data_dir, "/images",
                      "scratch", join->scratch_dir, "etc", join->etc_dir, "cgroup", join->cgroup,
                      "unified", join->unified_dir, "v1",
@@ -59,7 +60,7 @@ static json_t *setup_of(const struct agent_build *build, const struct runtime_jo
                      (int)security->run_as_non_root, "noNewPrivileges",
                      (int)security->no_new_privileges, "dropCapabilities",
                      array_of(security->capabilities_drop.items, security->capabilities_drop.count),
-                     "proxies", proxies_for(build));
+                     "proxies", proxies_for(build), "noCache", (int)build->excludes_tenants);
 }
 
 /* Returns 0 or an errno value. `fds` are the builder's descriptors, in order. */
@@ -114,7 +115,8 @@ static int start_in(struct agent_build *build, const struct runtime_join *join, 
         return error_set_errno(error, errnum, "cannot start the builder");
     (void)close(stream_fd);
     build->builder_fd = -1;
-    cache_mounts_lend(build);
+    if (!build->excludes_tenants)
+        cache_mounts_lend(build);
     builder_send(build->control_fd, setup_of(build, join));
     return 0;
 }
@@ -173,6 +175,11 @@ static void look_up(void *owner, void *context)
     if (namespace_images_find(agent, build->namespace_name, lookup->name, secrets, &image,
                               &lookup->error) < 0)
         return;
+    if (build->excludes_tenants && image_scope_check_privileged(image, build->namespace_name,
+                                                                lookup->name, &lookup->error) < 0) {
+        image_free(image);
+        return;
+    }
     (void)snprintf(pin, sizeof(pin), "%s-base-%zu", build->pod_id, build->pins_count++);
     (void)image_store_pin(agent->image_store, pin, image->id, &lookup->error);
     (void)snprintf(lookup->digest, sizeof(lookup->digest), "%s", image->manifest_digest);
@@ -279,6 +286,6 @@ void builder_process_serve(void *context)
         build->builder_error = ERROR_INIT;
     while (waitpid(build->pid, &build->wait_status, 0) < 0 && errno == EINTR)
         ;
-    if (WIFEXITED(build->wait_status))
+    if (WIFEXITED(build->wait_status) && !build->excludes_tenants)
         cache_mounts_return(build);
 }

@@ -13,6 +13,7 @@
 #include "builds_internal.h"
 #include "images/namespace_images.h"
 #include "images/pull_secrets.h"
+#include "images/tenant_tags.h"
 #include "jobs.h"
 #include "model/pod/build_pod.h"
 #include "os/file.h"
@@ -315,6 +316,9 @@ static int host_build_open(void *context, const uint8_t pod_uid[static 16],
     build->agent = agent;
     build->podspec = podspec;
     build->namespace_name = options->cluster_wide ? NULL : podspec->spec.namespace_name;
+    build->excludes_tenants =
+        !options->cluster_wide &&
+        tenant_tags_are_barred(agent, agent_pod_find(agent, pod_uid), &podspec->spec);
     build->callbacks = *callbacks;
     build->has_client = true;
     build->builder_fd = fds[1];

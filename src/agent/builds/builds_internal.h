@@ -26,6 +26,8 @@ struct agent_build {
     struct podspec *podspec;
     const char *namespace_name; /* The owner of the images; NULL for the whole cluster. */
     struct buf pull_secrets;
+    /* The namespace's users may not create the pod, so it uses neither their tags nor caches. */
+    bool excludes_tenants;
 
     /* The client. */
     struct api_exec_callbacks callbacks;

@@ -80,7 +80,7 @@ int image_scope_check_privileged(const struct image *image, const char *namespac
         return 0;
     return error_set(
         error, ERROR_DENIED,
-        "the pod has privileges on its node, and any user of namespace %s can replace "
+        "only an administrator may create this pod, but any user of namespace %s can replace "
         "its image \"%s\"; name the image by digest, or build or load it for the whole "
         "cluster and remove the namespace's with `shoal image rm`",
         namespace_name, name);

@@ -321,6 +321,23 @@ static bool read_description(int pod_fd, struct buf *text)
     return strchr(buf_text(text), '\n') != NULL;
 }
 
+void configs_read_body(struct agent *agent, const uint8_t uid[static 16], struct buf *body)
+{
+    struct buf text = BUF_INIT;
+    struct error ignored = ERROR_INIT;
+    char id[RUNTIME_POD_ID_CHARS + 1];
+    pod_id_format(uid, id);
+    int configs_fd = open_configs(agent, &ignored);
+    int pod_fd = configs_fd < 0
+                     ? -1
+                     : openat(configs_fd, id, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (pod_fd >= 0 && read_description(pod_fd, &text))
+        buf_append_text(body, strchr(buf_text(&text), '\n') + 1);
+    buf_fini(&text);
+    fd_close(pod_fd);
+    fd_close(configs_fd);
+}
+
 static int update_pod(struct agent *agent, int pod_fd, const uint8_t *uid, struct buf *text,
                       struct error *error)
 {

@@ -29,5 +29,8 @@ void configs_remove(struct agent *agent, const uint8_t pod_uid[static 16]);
 /* Schedules a retry of waiting pods and an update of files after an object or key changed. The
  * work is spread over several loop iterations if necessary. */
 void configs_refresh(struct agent *agent);
+/* Appends the canonical JSON with which the pod started. It outlives the agent, but is saved only
+ * for a pod that has config files or a token. */
+void configs_read_body(struct agent *agent, const uint8_t uid[static 16], struct buf *body);
 
 #endif

@@ -11,6 +11,7 @@
 #include "images/namespace_images.h"
 #include "images/pull_secrets.h"
 #include "images/pulls.h"
+#include "images/tenant_tags.h"
 #include "model/admission/pod_security.h"
 #include "model/pod/config_refs.h"
 #include "pod_images.h"
@@ -56,6 +57,18 @@ static int find_image(const struct addition *addition, struct image **ret_image,
     return result;
 }
 
+/* Both the new container's privileges and the pod's count, because they share namespaces. */
+static int check_tag(const struct addition *addition, struct error *error)
+{
+    const struct model_pod *spec = &addition->podspec->spec;
+    const struct image *image = addition->podspec->images[0];
+    const char *name = spec->containers[0].image;
+    struct agent_pod *pod = agent_pod_find(addition->agent, addition->pod_uid);
+    return addition->is_privileged || pod == NULL
+               ? image_scope_check_privileged(image, spec->namespace_name, name, error)
+               : tenant_tags_admit(addition->agent, pod, spec, image, name, error);
+}
+
 /* Pins the image for the lifetime of the pod. */
 static int hold_image(const struct addition *addition, struct error *error)
 {
@@ -69,9 +82,7 @@ static int hold_image(const struct addition *addition, struct error *error)
     if (find_image(addition, &podspec->images[0], error) < 0)
         return -1;
     podspec->images_count = 1;
-    if (addition->is_privileged &&
-        image_scope_check_privileged(podspec->images[0], podspec->spec.namespace_name,
-                                     podspec->spec.containers[0].image, error) < 0)
+    if (check_tag(addition, error) < 0)
         return -1;
     pin_name(addition->pod_uid, status.containers_count, pin);
     return image_store_pin(agent->image_store, pin, podspec->images[0]->id, error);

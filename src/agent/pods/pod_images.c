@@ -13,7 +13,7 @@
 #include "images/pinned_digest.h"
 #include "images/pull_secrets.h"
 #include "images/pulls.h"
-#include "model/admission/pod_security.h"
+#include "images/tenant_tags.h"
 #include "model/admission/runtime_class.h"
 #include "model/pod/config_refs.h"
 #include "network/podnet.h"
@@ -124,25 +124,17 @@ static bool all_are_available(struct agent *agent, struct agent_pod *pod,
 
 /* ---- Pinning */
 
-static int check_scope(const struct podspec *podspec, const struct agent_pod *pod,
+static int check_scope(struct agent *agent, const struct podspec *podspec, struct agent_pod *pod,
                        const struct image *image, const char *name, struct error *error)
 {
-    const char *namespace_name = podspec->spec.namespace_name;
-    struct error denial = ERROR_INIT;
-    struct buf reason = BUF_INIT;
-    if (image_scope_check(image, namespace_name, error) < 0)
+    if (image_scope_check(image, podspec->spec.namespace_name, error) < 0)
         return -1;
-    /* In this order, because the second test parses the pod. */
-    bool is_denied =
-        image_scope_check_privileged(image, namespace_name, name, &denial) < 0 &&
-        model_needs_administrator((struct bytes){pod->body.data, pod->body.size_bytes}, &reason);
-    buf_fini(&reason);
-    return is_denied ? error_set(error, denial.code, "%s", denial.message) : 0;
+    return tenant_tags_admit(agent, pod, &podspec->spec, image, name, error);
 }
 
 /* Pins the container's image, under a name that includes the container's index, and adds the image
  * to `podspec`. */
-static int pin_image(struct agent *agent, struct podspec *podspec, const struct agent_pod *pod,
+static int pin_image(struct agent *agent, struct podspec *podspec, struct agent_pod *pod,
                      const struct model_container *container, struct error *error)
 {
     char name[PIN_NAME_BYTES];
@@ -158,12 +150,12 @@ static int pin_image(struct agent *agent, struct podspec *podspec, const struct 
         image_store_find(agent->image_store, stored, image, error) < 0)
         return -1;
     pin_name(pod->uid, podspec->images_count++, name);
-    if (check_scope(podspec, pod, *image, container->image, error) < 0)
+    if (check_scope(agent, podspec, pod, *image, container->image, error) < 0)
         return -1;
     return image_store_pin(agent->image_store, name, (*image)->id, error);
 }
 
-static int pin_volume(struct agent *agent, struct podspec *podspec, const struct agent_pod *pod,
+static int pin_volume(struct agent *agent, struct podspec *podspec, struct agent_pod *pod,
                       size_t index, struct error *error)
 {
     char name[PIN_NAME_BYTES];
@@ -175,7 +167,7 @@ static int pin_volume(struct agent *agent, struct podspec *podspec, const struct
     const char *stored =
         namespace_images_resolve(agent, podspec->spec.namespace_name, volume->image, "", buffer);
     if (image_store_find(agent->image_store, stored, image, error) < 0 ||
-        check_scope(podspec, pod, *image, volume->image, error) < 0)
+        check_scope(agent, podspec, pod, *image, volume->image, error) < 0)
         return -1;
     pin_volume_name(pod->uid, index, name);
     return image_store_pin(agent->image_store, name, (*image)->id, error);
@@ -193,12 +185,13 @@ static int count_config(const struct image *image, size_t *size_bytes, struct er
                : 0;
 }
 
-static int pin_images(struct agent *agent, struct podspec *podspec, const struct agent_pod *pod,
+static int pin_images(struct agent *agent, struct podspec *podspec, struct agent_pod *pod,
                       struct error *error)
 {
     const struct model_pod *spec = &podspec->spec;
     size_t count = spec->init_containers_count + spec->containers_count;
     size_t size_bytes = 0;
+    pod->tenant_tag.account[0] = '\0';
     for (size_t i = 0; i < count; i++)
         if (pin_image(agent, podspec, pod, podspec_container(podspec, i), error) < 0 ||
             count_config(podspec->images[i], &size_bytes, error) < 0)

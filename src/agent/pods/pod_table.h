@@ -6,6 +6,7 @@
 
 #include "base/tree.h"
 #include "images/pulls.h"
+#include "model/kind.h"
 
 /* A pod that the core has asked this node to run and that has not been removed yet. */
 struct agent_pod {
@@ -38,6 +39,10 @@ struct agent_pod {
     boot_ms_t until_boot_ms; /* Deadline for running the pod, or 0 for none. */
     bool is_saving_files;    /* The pod's output files are being saved as an image
                                 (pipelines/step_files.h). */
+    /* Set if a tag of the namespace chose one of the pod's images (images/tenant_tags.h). */
+    struct {
+        char namespace_name[MODEL_NAME_CHARS_MAX + 1], account[MODEL_NAME_CHARS_MAX + 1];
+    } tenant_tag;
 };
 
 void pod_table_init(struct agent *agent);

@@ -17,6 +17,7 @@
 #include "images/namespace_images.h"
 #include "images/prune.h"
 #include "images/pulls.h"
+#include "images/tenant_tags.h"
 #include "ingress_proxy/ingress_proxy.h"
 #include "jobs.h"
 #include "network/network_watch.h"
@@ -365,6 +366,7 @@ static void on_adoption_done(void *user)
 {
     struct agent *agent = user;
     pods_unpin_unknown(agent);
+    tenant_tags_adopt(agent);
     step_files_remove_orphans(agent);
     network_start_reconciling(agent);
     configs_refresh(agent); /* Tokens may have expired while the agent was down. */
@@ -416,6 +418,7 @@ static void on_image_timer(uv_timer_t *timer)
     step_files_prune(timer->data);
     namespace_gc_run(timer->data);
     builds_sweep(timer->data);
+    tenant_tags_sweep(timer->data);
     volume_clone_reconcile(timer->data);
     struct agent *agent = timer->data;
     if (agent->api != NULL)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/tenants.h"
 #include "api/token.h"
 #include "authorize.h"
 #include "base/bytes.h"
@@ -121,18 +122,32 @@ bool escalation_allows_pods(struct api_connection *connection, const struct mode
            escalation_allows_account(connection, key->namespace_name, account);
 }
 
+bool api_protects_account(struct api *api, const char *namespace_name, const char *account)
+{
+    struct access_user user, tenant = {.role = ACCESS_ADMIN};
+    struct buf binding = BUF_INIT;
+    (void)snprintf(tenant.namespace_name, sizeof(tenant.namespace_name), "%s", namespace_name);
+    find_account(api, namespace_name, account, &user);
+    bool protects =
+        access_is_owner(&user) || rbac_find_outside(api, &user, namespace_name, &tenant, &binding);
+    buf_fini(&binding);
+    return protects;
+}
+
+bool api_excludes_tenants(struct api *api, const char *namespace_name, const char *account,
+                          struct bytes body)
+{
+    struct buf reason = BUF_INIT;
+    bool is_privileged = model_needs_administrator(body, &reason);
+    buf_fini(&reason);
+    return is_privileged || api_protects_account(api, namespace_name, account);
+}
+
 bool escalation_excludes_tenants(struct api *api, const struct model_key *key, struct bytes body)
 {
-    char name[MODEL_NAME_CHARS_MAX + 1];
-    struct access_user account, tenant = {.role = ACCESS_ADMIN};
-    struct buf reason = BUF_INIT;
-    (void)snprintf(tenant.namespace_name, sizeof(tenant.namespace_name), "%s", key->namespace_name);
-    account_of(key, body, name);
-    find_account(api, key->namespace_name, name, &account);
-    bool excludes = model_needs_administrator(body, &reason) || access_is_owner(&account) ||
-                    rbac_find_outside(api, &account, key->namespace_name, &tenant, &reason);
-    buf_fini(&reason);
-    return excludes;
+    char account[MODEL_NAME_CHARS_MAX + 1];
+    account_of(key, body, account);
+    return api_excludes_tenants(api, key->namespace_name, account, body);
 }
 
 static bool changes_hooks(struct bytes before, struct bytes after)

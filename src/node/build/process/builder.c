@@ -147,7 +147,8 @@ static int build(const json_t *setup, json_t *request, struct error *error)
         .arguments = json_object_get(request, "arguments"),
         .labels = json_object_get(request, "labels"),
         .secrets = json_object_get(request, "secrets"),
-        .without_cache = json_is_true(json_object_get(request, "noCache")),
+        .without_cache = json_is_true(json_object_get(request, "noCache")) ||
+                         json_is_true(json_object_get(setup, "noCache")),
         .quiet = json_is_true(json_object_get(request, "quiet")),
         .namespace_name = field_text(setup, "namespace"),
         .confinement = {.cgroup_parent = buf_text(&cgroup),

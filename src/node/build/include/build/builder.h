@@ -10,6 +10,7 @@
  *   "cgroup", "unified", "v1"       the container's cgroup, as in runtime/join.h
  *   "nonRoot", "noNewPrivileges", "dropCapabilities"    the container's securityContext
  *   "proxies"                       default values for the proxy variables
+ *   "noCache"                       true if the build must not use cached layers
  *
  * The builder then sends:
  *
