@@ -211,6 +211,18 @@ case_a_build_step_cannot_use_devices_in_its_mounts() {
     _remove_tenants red
 }
 
+case_a_build_for_the_cluster_runs_apart_from_tenants() {
+    local context
+    given_cluster
+    _given_tenants red
+    printf 'FROM shoal.example/busybox:1\nRUN grep "^search kube-system.svc" /etc/resolv.conf\n' >"$context/Dockerfile"
+    machine_exec m1 shoal image build --no-cache "$context"
+    _start_build_pod planted
+    expect_match "a tenant's pod" 'needs a Pod in kube-system' "$(machine_exec m1 python3 - red planted images \
+        'FROM scratch' clusterWide=true <"$SHOAL_ROOT/tests/lib/linked_context.py" 2>&1)"
+    _remove_tenants red
+}
+
 case_a_waiting_build_ends_with_its_pod() {
     local context title others
     given_cluster

@@ -44,7 +44,7 @@ static bool is_build_pod(const struct model_pod *spec)
            container->security.seccomp_profile[0] == '\0';
 }
 
-struct podspec *build_pod_read(struct agent *agent, const uint8_t uid[static 16],
+struct podspec *build_pod_read(struct agent *agent, const uint8_t uid[static 16], bool cluster_wide,
                                struct error *error)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
@@ -55,12 +55,18 @@ struct podspec *build_pod_read(struct agent *agent, const uint8_t uid[static 16]
         pod != NULL && pod->body.size_bytes > 0 && find_object(agent, uid, key, &object)
             ? podspec_new(bytes_of_buf(&pod->body), error)
             : NULL;
-    if (podspec != NULL && is_build_pod(&podspec->spec))
+    if (podspec == NULL || !is_build_pod(&podspec->spec))
+        (void)error_set(error, ERROR_INVALID,
+                        "a build needs a new Pod with one container of " MODEL_BUILD_IMAGE
+                        ", and without hostUsers or a Localhost seccomp profile");
+    else if (cluster_wide &&
+             strcmp(podspec->spec.namespace_name, MODEL_BUILD_CLUSTER_NAMESPACE) != 0)
+        (void)error_set(
+            error, ERROR_INVALID,
+            "a build for the whole cluster needs a Pod in " MODEL_BUILD_CLUSTER_NAMESPACE);
+    else
         return podspec;
     podspec_free(podspec);
-    (void)error_set(error, ERROR_INVALID,
-                    "a build needs a new Pod with one container of " MODEL_BUILD_IMAGE
-                    ", and without hostUsers or a Localhost seccomp profile");
     return NULL;
 }
 

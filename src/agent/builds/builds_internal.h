@@ -71,7 +71,7 @@ void builder_process_serve(void *context);
 
 /* ---- build_pods.c */
 /* Gets the spec of a pod that was created for a build. */
-struct podspec *build_pod_read(struct agent *agent, const uint8_t uid[static 16],
+struct podspec *build_pod_read(struct agent *agent, const uint8_t uid[static 16], bool cluster_wide,
                                struct error *error);
 /* Returns true for a build pod that has been waiting for its client for too long. */
 bool build_pod_is_abandoned(struct agent *agent, const uint8_t uid[static 16]);

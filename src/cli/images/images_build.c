@@ -7,7 +7,7 @@
 #include "build_context.h"
 #include "build_pod.h"
 #include "images.h"
-#include "model/kind.h"
+#include "model/pod/build_pod.h"
 #include "pods/session.h"
 
 static const struct cli_option options[] = {
@@ -82,7 +82,7 @@ int cli_build_image(struct cli *cli, const struct cli_arguments *arguments,
     struct own_pod pod = {.cli = cli,
                           .namespace_name = request->namespace_name != NULL
                                                 ? request->namespace_name
-                                                : MODEL_NAMESPACE_DEFAULT};
+                                                : MODEL_BUILD_CLUSTER_NAMESPACE};
     bool built = build_context_read(&context, cli, request, error) == 0 &&
                  cli_connect(cli, arguments, &pod.client, error) == 0 &&
                  build_pod_start(&pod, request, error) == 0 &&

@@ -10,7 +10,7 @@
 
 /* All strings are borrowed. */
 struct build_request {
-    const char *namespace_name; /* NULL builds for the whole cluster, in the default namespace. */
+    const char *namespace_name; /* NULL builds for the whole cluster, in kube-system. */
     const char *directory;      /* The build context. */
     const char *file;           /* Path of the Dockerfile; NULL for DIRECTORY/Dockerfile. */
     const char *target;         /* The stage to build; NULL for the last one. */

@@ -15,6 +15,10 @@
 /* The image of the pod's only container, which sleeps. Each node creates it when it is needed. */
 #define MODEL_BUILD_IMAGE "builder.shoal.dev/pause:1"
 
+/* Where the builds for the whole cluster run. Whoever can edit a namespace can redirect the traffic
+ * of its pods, and so change an image that every namespace trusts. */
+#define MODEL_BUILD_CLUSTER_NAMESPACE "kube-system"
+
 /* The variables that a build gets without an ARG (Dockerfile reference, "Predefined ARGs"). */
 #define MODEL_BUILD_PROXY_VARIABLES                                                                \
     "HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy", "FTP_PROXY", "ftp_proxy",            \
