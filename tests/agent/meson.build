@@ -5,6 +5,8 @@ test('agent/accepted', executable('test_agent_accepted', 'test_accepted.c', 'gen
   include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'property', timeout: 120)
 test('agent/ranking', executable('test_agent_ranking', 'test_ranking.c',
   include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'unit', timeout: 60)
+test('agent/build_deadlines', executable('test_agent_build_deadlines', 'test_build_deadlines.c',
+  include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'unit', timeout: 60)
 test('agent/prefetch_plan', executable('test_agent_prefetch_plan', 'test_prefetch_plan.c',
   include_directories: agent_test_inc, dependencies: agent_test_deps), suite: 'unit', timeout: 60)
 test('agent/ingress_proxy', executable('test_agent_ingress_proxy', 'test_ingress_proxy.c',

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "build_deadlines.h"
 #include "builds_internal.h"
 #include "images/namespace_images.h"
 #include "images/pull_secrets.h"
@@ -159,6 +160,7 @@ static void start(struct agent_build *build)
         return;
     }
     build->state = BUILD_RUNNING;
+    build->started_ms = uv_now(build->agent->loop);
     if (jobs_start(build->agent->jobs, builder_process_serve, on_builder_ended, build))
         return;
     cancel(build, SIGKILL);
@@ -360,8 +362,27 @@ static void stop_builds_without_pods(struct agent *agent)
     }
 }
 
+/* The pod's activeDeadlineSeconds would not do, because its creator also chooses the grace period.
+ * SIGTERM lets the builder cache its finished steps. A second one would extend its time for that.
+ */
+static void cancel_overdue_builds(struct agent *agent)
+{
+    struct agent_build *build = NULL;
+    TAILQ_FOREACH (build, &agent->builds->list, entry) {
+        if (build->state != BUILD_RUNNING || atomic_load(&build->progress.cancelled) ||
+            !build_is_overdue(build->namespace_name, uv_now(agent->loop) - build->started_ms))
+            continue;
+        (void)error_set(&build->error, ERROR_LIMIT,
+                        "a build in a namespace is limited to %d hours; split its longest step, or "
+                        "run it again to continue from the cache",
+                        BUILD_HOURS_MAX);
+        cancel(build, SIGTERM);
+    }
+}
+
 void builds_sweep(struct agent *agent)
 {
+    cancel_overdue_builds(agent);
     stop_builds_without_pods(agent);
     for (struct agent_pod *pod = NULL; (pod = pods_next(agent, pod)) != NULL;)
         if (!has_build(agent, pod->uid) && build_pod_is_abandoned(agent, pod->uid))

@@ -19,6 +19,7 @@ struct agent_build {
     TAILQ_ENTRY(agent_build) entry;
     struct agent *agent;
     enum build_state state;
+    uint64_t started_ms; /* The event loop's time when the builder started. */
 
     /* Set when the build is opened. */
     uint8_t pod_uid[16];
