@@ -9,6 +9,7 @@
 #include "agent_internal.h"
 #include "base/architecture.h"
 #include "base/bytes.h"
+#include "build_deadlines.h"
 #include "builds_internal.h"
 #include "image/archive.h"
 #include "model/pod/build_pod.h"
@@ -16,9 +17,6 @@
 #include "pods/pod_table.h"
 #include "runtime/join.h"
 #include "submit.h"
-
-/* A client connects as soon as it sees that its pod is running. */
-#define ABANDONED_MS 30000
 
 /* ---- Pods */
 
@@ -81,7 +79,7 @@ bool build_pod_is_abandoned(struct agent *agent, const uint8_t uid[static 16])
     return find_object(agent, uid, key, &object) &&
            memmem(object.body.data, object.body.size_bytes, image, strlen(image)) != NULL &&
            runtime_pod_status(agent->runtime, id, &status, &ignored) == 0 && !status.terminating &&
-           status.started_wall_ms + ABANDONED_MS < agent_now().wall_ms;
+           build_client_is_overdue(&status, agent_now().wall_ms);
 }
 
 static void on_deleted(void *user, enum error_code code, const char *message, struct bytes object)
