@@ -223,6 +223,19 @@ case_a_build_for_the_cluster_runs_apart_from_tenants() {
     _remove_tenants red
 }
 
+case_the_disk_limit_of_a_build_covers_its_image() {
+    local context
+    given_cluster
+    _given_tenants red
+    expect_fail 1 _build red 'RUN truncate -s 30M /sparse' --disk 10Mi
+    expect_match "a sparse file" "disk limit" "$output"
+    # The layer fits, but not together with its copy in the archive.
+    expect_fail 1 _build red $'RUN head -c 7000000 /dev/urandom >/random\nRUN sleep 120' --disk 10Mi
+    expect_match "the archive" evicted "$output"
+    _build red 'RUN echo the base image does not count >/small' --disk 1Mi
+    _remove_tenants red
+}
+
 case_a_waiting_build_ends_with_its_pod() {
     local context title others
     given_cluster

@@ -207,6 +207,8 @@ static json_t *resolve(struct agent_build *build, const char *name, struct error
 
 /* ---- The result */
 
+#define UNPACKED_BYTES_MAX ((uint64_t)64 << 30)
+
 struct result {
     struct agent_build *build;
     struct image_load_result loaded;
@@ -246,12 +248,23 @@ static void announce(void *owner, void *context)
     pods_try_waiting(agent);
 }
 
+/* The new layers must fit in the pod's disk limit, which was checked only now and then, and without
+ * the holes of sparse files. */
+static uint64_t unpacked_bytes_max(const struct agent_build *build)
+{
+    uint64_t limit_bytes = build->podspec->spec.containers[0].resources.ephemeral_limit_bytes;
+    return limit_bytes > 0 && limit_bytes < UNPACKED_BYTES_MAX ? limit_bytes : UNPACKED_BYTES_MAX;
+}
+
 static json_t *load(struct agent_build *build, struct error *error)
 {
-    const struct image_load_options options = {.namespace_name = build->namespace_name,
+    const struct image_load_options options = {.limits.unpacked_bytes_max =
+                                                   unpacked_bytes_max(build),
+                                               .namespace_name = build->namespace_name,
                                                .is_trusted = true};
     struct result result = {.build = build};
-    int fd = openat(build->scratch_fd, BUILDER_ARCHIVE, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    int fd = openat(build->scratch_fd, BUILDER_WORK "/" BUILDER_ARCHIVE,
+                    O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0) {
         (void)error_set_errno(error, errno, "cannot open the built image");
         return NULL;
@@ -259,6 +272,8 @@ static json_t *load(struct agent_build *build, struct error *error)
     int verdict =
         image_store_load_fd(build->agent->image_store, fd, &options, &result.loaded, error);
     (void)close(fd);
+    if (verdict < 0 && error->code == ERROR_LIMIT)
+        (void)error_prefix(error, "the image exceeds the build's disk limit or a limit on images");
     if (verdict < 0)
         return NULL;
     jobs_call(build->agent->jobs, announce, &result);

@@ -8,10 +8,12 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "build/builder.h"
 #include "build_internal.h"
 #include "dirtree/dirtree.h"
 #include "image/namespace.h"
 #include "os/file.h"
+#include "runtime/root.h"
 
 #define IGNORE_BYTES_MAX ((size_t)1 << 20)
 #define ARENA_BYTES_MAX  (2 * DOCKERFILE_ARENA_BYTES_MAX + ((size_t)16 << 20))
@@ -27,7 +29,7 @@ int prefix_location(const struct build *build, const struct dockerfile_instructi
 
 /* ---- Work directory */
 
-/* Empties the work directory, except for the cache mounts. */
+/* Empties the work directory, except for the cache mounts and the archive. */
 static int remove_layers(const struct build *build, struct error *error)
 {
     int copy = openat(build->work_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -53,6 +55,21 @@ static int open_work(struct build *build, struct error *error)
     for (size_t i = 0; i < sizeof(directories) / sizeof(directories[0]); i++)
         if (mkdirat(build->work_fd, directories[i], 0755) < 0)
             return error_set_errno(error, errno, "%s/%s", build->work_dir, directories[i]);
+    return 0;
+}
+
+/* Gives the archive's files names, because the pod's disk usage includes no file without one. */
+static int open_archive(struct build *build, struct error *error)
+{
+    char path[FD_PATH_BYTES_MAX];
+    struct image_archive *archive = &build->archive;
+    if (image_archive_open(archive, build->work_fd, error) < 0)
+        return -1;
+    if (linkat(AT_FDCWD, fd_path(archive->fd, path), build->work_fd, BUILDER_ARCHIVE,
+               AT_SYMLINK_FOLLOW) < 0 ||
+        linkat(AT_FDCWD, fd_path(archive->layer_fd, path), build->work_fd, ".layer",
+               AT_SYMLINK_FOLLOW) < 0)
+        return error_set_errno(error, errno, "cannot create the image archive");
     return 0;
 }
 
@@ -101,7 +118,7 @@ static int prepare(struct build *build, struct error *error)
     if (!build->options->without_cache &&
         cache_open(&build->cache, build->images_dir, build->options->namespace_name, error) < 0)
         return -1;
-    return image_archive_open(&build->archive, build->work_fd, error);
+    return open_archive(build, error);
 }
 
 /* ---- Outputs */
@@ -143,7 +160,7 @@ static int send_archive(struct build *build, struct error *error)
 {
     return remove_layers(build, error) < 0 || image_archive_finish(&build->archive, error) < 0
                ? -1
-               : build->options->load(build->options->context, build->archive.fd, error);
+               : build->options->load(build->options->context, error);
 }
 
 static int build_all(struct build *build, struct error *error)

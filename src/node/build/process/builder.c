@@ -1,6 +1,5 @@
 #include "build/builder.h"
 
-#include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,7 +11,6 @@
 #include "model/encoding/json_field.h"
 #include "model/pod/build_pod.h"
 #include "os/file.h"
-#include "runtime/root.h"
 #include "sandbox.h"
 #include "tar/tarball.h"
 
@@ -42,13 +40,9 @@ static int resolve(void *context, const char *image, char ret_digest[static IMAG
     return 0;
 }
 
-static int load(void *context, int fd, struct error *error)
+static int load(void *context, struct error *error)
 {
-    char path[FD_PATH_BYTES_MAX];
     (void)context;
-    if (linkat(AT_FDCWD, fd_path(fd, path), AT_FDCWD, SANDBOX_DATA_DIR "/" BUILDER_ARCHIVE,
-               AT_SYMLINK_FOLLOW) < 0)
-        return error_set_errno(error, errno, "cannot pass the image to the agent");
     builder_send(BUILDER_FD_CONTROL, json_pack("{s:b}", "load", 1));
     json_t *reply = builder_receive(BUILDER_FD_CONTROL, error);
     json_decref(reply);

@@ -40,8 +40,8 @@ struct build_options {
     /* Gets the manifest digest of an image that the build may use, and has the agent store it. */
     int (*resolve)(void *context, const char *image, char ret_digest[static IMAGE_DIGEST_BYTES_MAX],
                    struct error *error);
-    /* Sends the whole archive in `fd` to the agent. */
-    int (*load)(void *context, int fd, struct error *error);
+    /* Asks the agent to load the finished archive, BUILDER_ARCHIVE. */
+    int (*load)(void *context, struct error *error);
 };
 
 /* Builds the image, blocking until done. The whole file is planned and all base images are pulled

@@ -16,7 +16,7 @@
  *
  *   {"resolve": IMAGE}   The agent replies with {"digest"}, after {"pulling": true} if it must
  * pull.
- *   {"load": true}       The agent loads SCRATCH/BUILDER_ARCHIVE and replies with {}.
+ *   {"load": true}       The agent loads BUILDER_ARCHIVE and replies with {}.
  *   {"error", "code"}    The build has failed. A reply can have this form too. */
 #ifndef SHOAL_BUILD_BUILDER_H
 #define SHOAL_BUILD_BUILDER_H
@@ -33,7 +33,7 @@ enum { BUILDER_FD_CONTROL = 3, BUILDER_FD_NETNS, BUILDER_FD_END };
  * earlier builds in it. */
 #define BUILDER_WORK    "build"
 #define BUILDER_CACHE   BUILDER_WORK "/cache"
-#define BUILDER_ARCHIVE "archive.tar"
+#define BUILDER_ARCHIVE ".archive.tar" /* In BUILDER_WORK. */
 
 /* Returns true if this process was started as a builder. Call it before starting any thread. */
 bool builder_wanted(int argc, char **argv);
