@@ -196,3 +196,18 @@ YAML
     machine_exec m1 shoal exec seeded -c own -- test -e /etc/passwd </dev/null
     expect_equal "copies on the host" '' "$(find "$host" -name passwd -o -name '*.seed')"
 }
+
+case_up_runs_a_built_image_with_a_directory_of_the_host() {
+    given_disposable_cluster
+    compose_write one <<YAML
+services:
+  web:
+    build: {dockerfile_inline: "FROM shoal.example/busybox:1\nRUN touch /built"}
+    command: sleep 1000
+    init: true
+    volumes: ["/sys:/host:ro"]
+YAML
+    compose_run one up
+    expect_match "the volume" hostPath "$(machine_exec m1 shoal get deployments -A -o json)"
+    expect_match "the image" @sha256: "$(machine_exec m1 shoal get deployments -A -o json)"
+}
