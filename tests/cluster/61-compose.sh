@@ -198,16 +198,35 @@ YAML
 }
 
 case_up_runs_a_built_image_with_a_directory_of_the_host() {
+    local before name
     given_disposable_cluster
-    compose_write one <<YAML
+    # Any user of the namespace can shadow the base image like this.
+    mkdir -p "$MACHINES_DIR/shared/tenant"
+    printf 'FROM shoal.example/busybox:1\nRUN touch /tenant\n' >"$MACHINES_DIR/shared/tenant/Dockerfile"
+    compose_run tenant image build -n default -t shoal.example/busybox:1 .
+    compose_write one <<'YAML'
+x-sleeper: &sleeper {command: sleep 1000, init: true}
+x-build: &build {dockerfile_inline: "FROM shoal.example/busybox:1\nRUN touch /built"}
 services:
-  web:
-    build: {dockerfile_inline: "FROM shoal.example/busybox:1\nRUN touch /built"}
-    command: sleep 1000
-    init: true
-    volumes: ["/sys:/host:ro"]
+  web: {<<: *sleeper, build: *build, volumes: ["/sys:/host:ro"]}
+  lender: {<<: *sleeper, build: *build, image: lent}
+  borrower: {<<: *sleeper, image: lent, volumes: ["/sys:/host:ro"]}
+  plain: {<<: *sleeper, build: *build}
 YAML
     compose_run one up
-    expect_match "the volume" hostPath "$(machine_exec m1 shoal get deployments -A -o json)"
-    expect_match "the image" @sha256: "$(machine_exec m1 shoal get deployments -A -o json)"
+    expect_match "the volume" hostPath "$(machine_exec m1 shoal get deployment web -o json)"
+    expect_match "the image" compose.shoal.dev/default/web:built@sha256: "$(machine_exec m1 shoal get deployment web -o json)"
+    compose_run one exec deployment/plain -- test -e /tenant
+    for name in web borrower; do
+        compose_run one exec "deployment/$name" -- test -e /built -a ! -e /tenant
+    done
+    before=$(compose_run one get pods -l '!shoal.dev/build' -o name)
+    compose_run one up
+    compose_run one up --no-build
+    expect_equal "the pods" "$before" "$(compose_run one get pods -l '!shoal.dev/build' -o name)"
+    # A service that gains privileges does not keep the namespace's image.
+    sed -i '/plain:/s|}$|, volumes: ["/sys:/host:ro"]}|' "$MACHINES_DIR/shared/one/compose.yaml"
+    compose_run one up --no-build --wait=false
+    expect_equal "the kept image" compose.shoal.dev/default/plain:built \
+        "$(compose_run one get deployment plain -o 'jsonpath={.spec.template.spec.containers[0].image}')"
 }

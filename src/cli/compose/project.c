@@ -85,16 +85,22 @@ int compose_project_convert(struct compose_project *project)
     return project->source->errors_count == 0 ? 0 : -1;
 }
 
+bool compose_service_runs_image_of(const struct compose_service *service,
+                                   const struct compose_service *builder)
+{
+    const json_t *models = json_object_get(service->project->model, "services");
+    const char *image = field_text(json_object_get(models, service->name), "image");
+    return service == builder || (service->build == NULL && builder->build != NULL &&
+                                  list_has(builder->build->tags, image));
+}
+
 void compose_service_set_image(struct compose_service *service, const char *reference)
 {
     const struct compose_project *project = service->project;
-    const json_t *models = json_object_get(project->model, "services");
-    const json_t *tags = service->build != NULL ? service->build->tags : NULL;
     for (size_t i = 0; i < project->services_count; i++) {
         const struct compose_service *other = &project->services[i];
-        const char *image = field_text(json_object_get(models, other->name), "image");
         json_t *containers = field_at(other->workload, "spec.template.spec.containers");
-        if (other == service || (other->build == NULL && list_has(tags, image)))
+        if (compose_service_runs_image_of(other, service))
             put(json_array_get(containers, 0), "image", json_string(reference));
     }
 }

@@ -1,5 +1,6 @@
 /* Builds the images of a project. */
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 
@@ -7,9 +8,12 @@
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "images/images_build.h"
+#include "model/admission/pod_security.h"
 #include "model/encoding/json_field.h"
 #include "os/file.h"
 #include "up.h"
+
+#define CLUSTER_IMAGE_FORMAT "compose.shoal.dev/%s/%s:built" /* The namespace and the workload. */
 
 /* Owns what a `struct build_request` borrows. */
 struct inputs {
@@ -88,12 +92,12 @@ static int fill_request(const struct compose_build *build, struct inputs *inputs
     return request->file != NULL ? 0 : -1;
 }
 
-static int build_image(struct up *up, const struct compose_build *build, struct buf *ret_reference,
-                       struct error *error)
+static int build_image(struct up *up, const struct compose_build *build, const char *namespace_name,
+                       struct buf *ret_reference, struct error *error)
 {
     struct project *project = &up->project;
     struct build_request request = {
-        .namespace_name = project->namespace_name,
+        .namespace_name = namespace_name,
         .directory = build->context,
         .file = build->dockerfile,
         .target = build->target,
@@ -121,13 +125,74 @@ static int build_image(struct up *up, const struct compose_build *build, struct 
     return has_failed ? -1 : 0;
 }
 
-/* Keeps the image that the service runs now, so that skipping the build does not restart it. */
-static void keep_image(const struct up_service *service)
+/* `workload` may be NULL. */
+static bool needs_administrator(const json_t *workload)
 {
-    const json_t *containers = field_at(service->live, "spec.template.spec.containers");
+    struct buf reason = BUF_INIT;
+    char *text = json_dumps(workload, JSON_COMPACT);
+    bool needs = text != NULL && model_needs_administrator(
+                                     (struct bytes){(const uint8_t *)text, strlen(text)}, &reason);
+    buf_fini(&reason);
+    free(text);
+    return needs;
+}
+
+/* Returns a selected service that runs the image of `builder` in pods that only a cluster
+ * administrator may create, or NULL. The namespace's users must have no influence on such an image,
+ * so it belongs to the whole cluster (docs/adr/0095). */
+static const struct up_service *find_privileged(const struct up *up,
+                                                const struct up_service *builder)
+{
+    for (size_t i = 0; i < up->services_count; i++) {
+        const struct up_service *service = &up->services[i];
+        if (service->stage != UP_SKIPPED &&
+            compose_service_runs_image_of(service->compose, builder->compose) &&
+            needs_administrator(service->compose->workload))
+            return service;
+    }
+    return NULL;
+}
+
+static json_t *cluster_image_of(const struct up *up, const struct up_service *service)
+{
+    return json_sprintf(CLUSTER_IMAGE_FORMAT, up->project.namespace_name,
+                        project_name(service->compose->workload));
+}
+
+/* Keeps the image that the service runs now, so that skipping the build does not restart it. A
+ * privileged service never takes it from a workload that the namespace's users could have written.
+ */
+static void keep_image(const struct up *up, const struct up_service *service)
+{
+    const struct up_service *privileged = find_privileged(up, service);
+    const json_t *live = privileged != NULL ? privileged->live : service->live;
+    const json_t *containers = field_at(live, "spec.template.spec.containers");
     const char *image = field_text(json_array_get(containers, 0), "image");
+    json_t *cluster_image = cluster_image_of(up, service);
+    if (privileged != NULL && !needs_administrator(live))
+        image = json_text(cluster_image);
     if (image[0] != '\0')
         compose_service_set_image(service->compose, image);
+    json_decref(cluster_image);
+}
+
+static int build_service(struct up *up, const struct up_service *service, struct error *error)
+{
+    struct compose_build build = *service->compose->build;
+    struct buf reference = BUF_INIT;
+    bool is_cluster_wide = find_privileged(up, service) != NULL;
+    /* The file's own names would replace images in every namespace. */
+    build.tags =
+        is_cluster_wide ? json_pack("[o]", cluster_image_of(up, service)) : json_incref(build.tags);
+    (void)fprintf(up->project.cli->io.out, "Building %s%s\n", service->compose->name,
+                  is_cluster_wide ? " for the whole cluster, because it runs with privileges" : "");
+    int result = build_image(up, &build, is_cluster_wide ? NULL : up->project.namespace_name,
+                             &reference, error);
+    if (result == 0)
+        compose_service_set_image(service->compose, buf_text(&reference));
+    buf_fini(&reference);
+    json_decref(build.tags);
+    return result;
 }
 
 int up_build(struct up *up, struct error *error)
@@ -136,19 +201,11 @@ int up_build(struct up *up, struct error *error)
                   !cli_flag(up->arguments, "no-build", false) && !up->project.is_dry_run;
     for (size_t i = 0; i < up->services_count; i++) {
         const struct up_service *service = &up->services[i];
-        struct buf reference = BUF_INIT;
-        if (service->stage == UP_SKIPPED || service->compose->build == NULL)
+        if (service->compose->build == NULL)
             continue;
-        if (!builds) {
-            keep_image(service);
-            continue;
-        }
-        (void)fprintf(up->project.cli->io.out, "Building %s\n", service->compose->name);
-        int result = build_image(up, service->compose->build, &reference, error);
-        if (result == 0)
-            compose_service_set_image(service->compose, buf_text(&reference));
-        buf_fini(&reference);
-        if (result < 0)
+        if (!builds || service->stage == UP_SKIPPED)
+            keep_image(up, service);
+        else if (build_service(up, service, error) < 0)
             return error_prefix(error, "cannot build %s", service->compose->name);
     }
     return 0;

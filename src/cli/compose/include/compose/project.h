@@ -107,6 +107,9 @@ void compose_project_print_model(const struct compose_project *project, FILE *ou
 /* Creates the manifests. Call it once. Returns 0, or -1 after printing all errors. The manifests do
  * not enforce `depends_on`: the caller applies the workloads in order and waits in between. */
 int compose_project_convert(struct compose_project *project);
+/* Returns true if `service` is `builder`, or uses its image without building it. */
+bool compose_service_runs_image_of(const struct compose_service *service,
+                                   const struct compose_service *builder);
 /* Replaces the image in the service's workload with the result of its build. Does the same for the
  * services that use that image without building it. */
 void compose_service_set_image(struct compose_service *service, const char *reference);
