@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "output/jsonpath.h"
+#include "model/encoding/jsonpath.h"
 
 static const char document_text[] =
     "{\"kind\":\"List\",\"items\":["

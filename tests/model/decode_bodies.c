@@ -41,7 +41,7 @@ static json_t *encode_and_decode(json_t *document)
 
 static void print_kinds(void)
 {
-    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+    for (int kind = 0; kind < MODEL_NAMED_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         printf("%s %s\n", info->api_version, info->name);
         if (info->legacy_version != NULL)

@@ -185,8 +185,9 @@ def first_difference(expected, actual, path=""):
 def main(decoder, seed="1", objects_per_kind="12"):
     kinds = {f"{message.api_version} {message.name}": name for name, message in MESSAGES.items() if message.is_kind}
     served = subprocess.run([decoder, "--kinds"], check=True, capture_output=True, text=True).stdout.splitlines()
-    # Like custom resources, Shoal's own kinds have no protobuf form.
-    failures = [f"{kind} is not in the schema" for kind in served if kind not in kinds and "shoal.dev/" not in kind]
+    # Like custom resources, Shoal's own kinds have no protobuf form. That of CustomResourceDefinitions is not supported.
+    failures = [f"{kind} is not in the schema" for kind in served
+                if kind not in kinds and not kind.startswith(("shoal.dev/", "apiextensions.k8s.io/"))]
     encode, generator, cases = build_encoder(), Generator(int(seed)), []
     for kind, name in kinds.items():
         type_meta = dict(zip(("apiVersion", "kind"), kind.split()))

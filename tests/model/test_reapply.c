@@ -100,7 +100,7 @@ static void walk(struct subject *subject, json_t *object, const struct model_sch
             if (field->merge_key != NULL && at == 0)
                 respell(subject, item, field->merge_key);
             if (field->merge_also != NULL && at == 0)
-                respell(subject, item, field->merge_also);
+                respell(subject, item, field->merge_also[0]);
             walk(subject, item, field->object);
         }
     }

@@ -28,7 +28,7 @@ static void gather(const struct model_schema_object *object)
 
 static void gather_all(void)
 {
-    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+    for (int kind = 0; kind < MODEL_NAMED_KINDS_COUNT; kind++) {
         const struct model_schema_object *root = model_kind_info((enum model_kind)kind)->schema;
         ck_assert_int_eq(root != NULL, model_kind_info((enum model_kind)kind)->writable);
         if (root != NULL)
@@ -195,7 +195,7 @@ START_TEST(the_published_table_matches_the_schema)
         "- `dropped`: the field is managed by the cluster and removed from input.\n\n"
         "`tests/model/test_schema.c` generates this page from the schema tables. Do not edit "
         "it.\n");
-    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+    for (int kind = 0; kind < MODEL_NAMED_KINDS_COUNT; kind++) {
         const struct model_schema_object *root = model_kind_info((enum model_kind)kind)->schema;
         if (root == NULL)
             continue;

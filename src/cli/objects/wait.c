@@ -4,8 +4,8 @@
 #include "base/ascii.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/jsonpath.h"
 #include "model/units/timestamp.h"
-#include "output/jsonpath.h"
 #include "output/output.h"
 
 #define POLL_MS      250
@@ -184,7 +184,7 @@ static int run_wait(struct cli *cli, const struct cli_arguments *arguments)
     struct waiting waiting = {.cli = cli};
     const char *wanted = cli_value(arguments, "for");
     int code = CLI_OK;
-    if (resources_parse(arguments, &resources, &error) < 0)
+    if (resources_resolve(cli, arguments, &resources, &error) < 0)
         code = error.code == ERROR_INVALID ? cli_usage_error(cli, arguments, "%s", error.message)
                                            : cli_fail(cli, &error);
     else if (wanted == NULL)

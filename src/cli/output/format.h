@@ -2,7 +2,7 @@
 #ifndef SHOAL_CLI_OUTPUT_FORMAT_H
 #define SHOAL_CLI_OUTPUT_FORMAT_H
 
-#include "jsonpath.h"
+#include "model/encoding/jsonpath.h"
 #include "table.h"
 
 struct format_column {

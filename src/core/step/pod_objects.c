@@ -82,7 +82,7 @@ bool pods_mark_orphaning(const struct core *core, const struct store_object *cur
 {
     if (request->verb != CORE_DELETE || !request->orphans || !pods_can_be_orphaned(current))
         return false;
-    model_deletion_mark_orphan(current->body, core->now.wall_ms, body);
+    model_deletion_mark_with(current->body, MODEL_FINALIZER_ORPHAN, core->now.wall_ms, body);
     write->verb = STORE_REPLACE;
     write->spec_changed = !model_deletion_of(current->body).marked;
     write->body = (struct bytes){body->data, body->size_bytes};

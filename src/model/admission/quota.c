@@ -33,6 +33,14 @@ static const char *const counted[] = {
     "secrets",        "configmaps",      "persistentvolumeclaims", "replicationcontrollers",
     "resourcequotas", "requests.storage"};
 
+const char *model_quota_definition(const char *resource)
+{
+    const char *dot = strchr(resource, '.');
+    return strncmp(resource, "count/", 6) == 0 && dot != NULL && model_group_is_custom(dot + 1)
+               ? resource + 6
+               : NULL;
+}
+
 bool model_quota_counts(const char *resource)
 {
     const char *list = NULL;
@@ -40,7 +48,7 @@ bool model_quota_counts(const char *resource)
         if (strcmp(resource, counted[i]) == 0)
             return true;
     if (strncmp(resource, "count/", 6) == 0)
-        return model_kind_find(resource + 6) != NULL;
+        return model_kind_find(resource + 6) != NULL || model_quota_definition(resource) != NULL;
     const char *class = strstr(resource, CLASS_INFIX);
     if (class != NULL)
         return strcmp(class + strlen(CLASS_INFIX), "requests.storage") == 0 ||

@@ -11,8 +11,6 @@ static const struct model_unsupported kinds[] = {
     {"storage.k8s.io", "v1", "CSIDriver", "csidrivers", NULL, true},
     {"storage.k8s.io", "v1", "CSINode", "csinodes", NULL, true},
     {"storage.k8s.io", "v1", "VolumeAttachment", "volumeattachments", NULL, true},
-    {"apiextensions.k8s.io", "v1", "CustomResourceDefinition", "customresourcedefinitions", "crd",
-     true},
     {ADMISSION, "v1", "MutatingWebhookConfiguration", "mutatingwebhookconfigurations", NULL, true},
     {ADMISSION, "v1", "ValidatingWebhookConfiguration", "validatingwebhookconfigurations", NULL,
      true},
@@ -30,8 +28,6 @@ static const struct {
     {"APIService", "requests are not forwarded to other API servers; pod CPU and memory usage is "
                    "already served at metrics.k8s.io"},
     {"CSIDriver", "storage drivers are not supported"},
-    {"CustomResourceDefinition",
-     "operators are not supported; write the Deployments and Services that they would create"},
     {"DeviceClass", "request devices in a container's resource limits"},
     {"FlowSchema", "each agent already serves its clients fairly"},
     {"GRPCRoute", ADVICE_INGRESS},

@@ -86,7 +86,8 @@ int model_deletion_keep(struct bytes before, struct bytes after, struct buf *ret
     return result;
 }
 
-void model_deletion_mark_orphan(struct bytes body, wall_ms_t now_wall_ms, struct buf *ret_body)
+void model_deletion_mark_with(struct bytes body, const char *finalizer, wall_ms_t now_wall_ms,
+                              struct buf *ret_body)
 {
     struct buf marked = BUF_INIT;
     model_deletion_mark(body, false, now_wall_ms, &marked);
@@ -95,8 +96,8 @@ void model_deletion_mark_orphan(struct bytes body, wall_ms_t now_wall_ms, struct
     if (json_object_get(metadata, "finalizers") == NULL)
         model_json_put(metadata, "finalizers", model_json_require(json_array()));
     json_t *finalizers = json_object_get(metadata, "finalizers");
-    if (!has(finalizers, MODEL_FINALIZER_ORPHAN))
-        model_json_push(finalizers, model_json_require(json_string(MODEL_FINALIZER_ORPHAN)));
+    if (!has(finalizers, finalizer))
+        model_json_push(finalizers, model_json_require(json_string(finalizer)));
     model_json_dump_into(object, ret_body);
     buf_fini(&marked);
 }

@@ -40,7 +40,8 @@ bool model_changed(struct bytes canonical_old, struct bytes canonical_new)
         memcmp(canonical_old.data, canonical_new.data, canonical_old.size_bytes) == 0)
         return false;
     const struct bytes kind = slice_member(canonical_new, "kind");
-    if (bytes_equal_string(kind, "\"PriorityClass\""))
+    if (bytes_equal_string(kind, "\"PriorityClass\"") &&
+        bytes_have_prefix(slice_member(canonical_new, "apiVersion"), "\"scheduling.k8s.io/"))
         return false;
     const char *map = bytes_equal_string(kind, "\"EndpointSlice\"") ? "labels"
                       : bytes_equal_string(kind, "\"Deployment\"")  ? "annotations"

@@ -80,7 +80,8 @@ static json_t *references_of(const json_t *object)
 static void read_owner(struct bytes reference, const char *namespace_name,
                        struct model_owner *ret_owner)
 {
-    char api_version[64], kind[64], name[MODEL_NAME_CHARS_MAX + 1], uid[2 * MODEL_UID_TEXT_BYTES];
+    char api_version[MODEL_NAME_CHARS_MAX + 1 + 64], kind[64], name[MODEL_NAME_CHARS_MAX + 1],
+        uid[2 * MODEL_UID_TEXT_BYTES];
     struct model_key key;
     if (!slice_text(slice_member(reference, "uid"), uid, sizeof(uid)) ||
         !model_uid_parse(uid, ret_owner->uid)) {
@@ -93,8 +94,8 @@ static void read_owner(struct bytes reference, const char *namespace_name,
     (void)slice_text(slice_member(reference, "name"), name, sizeof(name));
     const struct model_kind_info *info = model_kind_find_api(api_version, kind);
     ret_owner->key[0] = '\0';
-    if (info != NULL &&
-        model_key_set(&key, info->kind, info->namespaced ? namespace_name : "", name))
+    if (info != NULL ? model_key_of(&key, info, info->namespaced ? namespace_name : "", name)
+                     : model_key_of_custom(&key, api_version, kind, namespace_name, name))
         (void)model_key_format(&key, ret_owner->key);
 }
 

@@ -341,6 +341,8 @@ static const char *field_attribute(const struct model_kind_info *kind, struct by
         return at;
     for (const char *const *name = kind->selectable; name != NULL && *name != NULL; name++) {
         at = next_attribute(at);
+        if (at == (const char *)attributes.data + attributes.size_bytes)
+            break; /* A definition has gained selectable fields since these were written. */
         if (strcmp(field, *name) == 0)
             return at;
     }

@@ -76,8 +76,10 @@ const struct model_schema_field *fields_member(const struct model_schema_field *
 {
     if (field->shape == MODEL_SHAPE_MAP)
         return NULL;
-    if (field->object != NULL)
-        return model_schema_find(field->object, name);
+    if (field->object != NULL) {
+        const struct model_schema_field *member = model_schema_find(field->object, name);
+        return member != NULL ? member : model_schema_find(field->object, MODEL_OTHER_FIELDS);
+    }
     for (size_t i = 0; i < MODEL_COUNT(untyped); i++)
         if (field == &untyped[i])
             return i + 1 < MODEL_COUNT(untyped) ? &untyped[i + 1] : NULL;
@@ -97,15 +99,13 @@ struct model_schema_field fields_root(const struct model_schema_object *schema)
 /* Returns the item's keys as a new reference, such as {"containerPort": 80, "protocol": "TCP"}. */
 static json_t *keys_of(const struct model_schema_field *field, const json_t *item)
 {
-    const char *const names[] = {field->merge_key, field->merge_also};
     json_t *keys = model_json_require(json_object());
-    for (size_t i = 0; i < 2 && names[i] != NULL; i++) {
-        json_t *value = list_item_key(item, names[i]);
-        const struct model_schema_field *member = model_schema_find(field->object, names[i]);
+    const char *name = NULL;
+    for (size_t i = 0; (name = list_key_name(field, i)) != NULL; i++) {
+        json_t *value = list_item_key(item, name);
+        value = value != NULL ? json_incref(value) : list_key_default(field, name);
         if (value != NULL)
-            model_json_put(keys, names[i], json_incref(value));
-        else if (member != NULL && member->default_value != NULL)
-            model_json_put(keys, names[i], json_string(member->default_value));
+            model_json_put(keys, name, value);
     }
     return keys;
 }
@@ -184,7 +184,8 @@ static json_t *select_value(struct walk *walk, const json_t *before, json_t *aft
     if (kind == FIELDS_WHOLE)
         is_member = is_member || walk->selection != SELECT_ADDED;
     else if (walk->selection == SELECT_LISTED)
-        is_member = json_is_null(after) || (kind == FIELDS_MAP && json_object_size(after) == 0);
+        is_member = json_is_null(after) || (kind == FIELDS_MAP && json_object_size(after) == 0) ||
+                    (field->name != NULL && strcmp(field->name, MODEL_OTHER_FIELDS) == 0);
     if (kind == FIELDS_MAP)
         select_members(walk, set, before, after, field);
     else if (kind == FIELDS_LIST)

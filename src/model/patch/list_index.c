@@ -9,9 +9,9 @@
 #define ITEM_WORK_BYTES 64
 
 /* Appends a merge key value. Strings are length-prefixed, so that different keys cannot collide. */
-static void append_key(struct buf *name, const json_t *value, const char *default_value)
+static void append_key(struct buf *name, const json_t *value)
 {
-    const char *text = value == NULL ? default_value : json_string_value(value);
+    const char *text = json_string_value(value);
     size_t size_bytes = 0;
     if (text != NULL) {
         buf_printf(name, "s%zu:", strlen(text));
@@ -22,6 +22,23 @@ static void append_key(struct buf *name, const json_t *value, const char *defaul
         mem_free(dumped);
     }
     buf_append_byte(name, '\n');
+}
+
+const char *list_key_name(const struct model_schema_field *field, size_t index)
+{
+    if (index == 0)
+        return field->merge_key;
+    return field->merge_also != NULL ? field->merge_also[index - 1] : NULL;
+}
+
+json_t *list_key_default(const struct model_schema_field *field, const char *name)
+{
+    const struct model_schema_field *member = model_schema_find(field->object, name);
+    if (member == NULL || member->default_value == NULL)
+        return NULL;
+    return member->type == MODEL_TYPE_STRING
+               ? json_string(member->default_value)
+               : json_loads(member->default_value, JSON_DECODE_ANY, NULL);
 }
 
 json_t *list_item_key(const json_t *item, const char *name)
@@ -35,13 +52,15 @@ json_t *list_item_key(const json_t *item, const char *name)
 static const char *name_of(struct list_index *index, const json_t *item)
 {
     buf_clear(&index->name);
-    if (index->keys[0] == NULL)
-        append_key(&index->name, item, NULL);
-    for (size_t i = 0; i < 2 && index->keys[i] != NULL; i++) {
-        const json_t *value = list_item_key(item, index->keys[i]);
-        const struct model_schema_field *member =
-            value == NULL ? model_schema_find(index->schema, index->keys[i]) : NULL;
-        append_key(&index->name, value, member != NULL ? member->default_value : NULL);
+    const char *name = NULL;
+    if (index->field == NULL)
+        append_key(&index->name, item);
+    for (size_t i = 0; i < index->keys_max && (name = list_key_name(index->field, i)) != NULL;
+         i++) {
+        const json_t *value = list_item_key(item, name);
+        json_t *otherwise = value == NULL ? list_key_default(index->field, name) : NULL;
+        append_key(&index->name, value != NULL ? value : otherwise);
+        json_decref(otherwise);
     }
     index->work_bytes += ITEM_WORK_BYTES + index->name.size_bytes;
     return buf_text(&index->name);
@@ -52,9 +71,8 @@ void list_index_init(struct list_index *index, const json_t *list,
 {
     *index = (struct list_index){.positions = model_json_require(json_object()), .name = BUF_INIT};
     if (field != NULL && field->object != NULL && field->merge_key != NULL) {
-        index->schema = field->object;
-        index->keys[0] = field->merge_key;
-        index->keys[1] = keys == LIST_KEYS_ALL ? field->merge_also : NULL;
+        index->field = field;
+        index->keys_max = keys == LIST_KEYS_ALL ? SIZE_MAX : 1;
     }
     for (size_t i = 0; i < json_array_size(list); i++)
         list_index_add(index, json_array_get(list, i), i);

@@ -8,9 +8,9 @@
 #include "model/schema/schema.h"
 
 struct list_index {
-    const struct model_schema_object *schema; /* Item schema, for the default values of keys. */
-    const char *keys[2];                      /* Merge keys. If unset, whole items are compared. */
-    json_t *positions;                        /* Maps an item's key string to its first position. */
+    const struct model_schema_field *field; /* If NULL, whole items are compared. */
+    size_t keys_max;
+    json_t *positions; /* Maps an item's key string to its first position. */
     struct buf name;
     size_t work_bytes; /* Work done so far, in bytes hashed. */
 };
@@ -32,6 +32,10 @@ size_t list_index_find(struct list_index *index, const json_t *item);
 void list_index_add(struct list_index *index, const json_t *item, size_t position);
 /* Removes from `list` every item that is in the index, in one pass. */
 void list_index_remove_from(struct list_index *index, json_t *list);
+/* Returns the name of the list's merge key at `index`, or NULL just past the last one. */
+const char *list_key_name(const struct model_schema_field *field, size_t index);
+/* Returns the default of a merge key as a new reference, or NULL. */
+json_t *list_key_default(const struct model_schema_field *field, const char *name);
 /* Returns the merge key `name` of an item. Returns NULL for null and "" too, because validation
  * drops them. */
 json_t *list_item_key(const json_t *item, const char *name);

@@ -98,7 +98,7 @@ json_t *entries_load(const json_t *entries, const struct model_kind_info *kind)
         const json_t *entry = json_array_get(entries, i);
         const struct managed_type type = entry_type(entry, kind);
         if (!has_text(entry, "apiVersion", type.api_version) || !json_is_object(entry_set(entry)) ||
-            (model_manages_status(entry) && !managed_type_is_status(&type)))
+            (model_manages_status(entry) && !managed_type_has_status(&type)))
             continue;
         json_t *copy =
             model_json_require(json_pack("{s:o}", "fieldsV1", json_deep_copy(entry_set(entry))));

@@ -4,6 +4,7 @@
 
 #include "encoding/json/json.h"
 #include "encoding/protobuf/tables.h"
+#include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
 #include "model/object/implied.h"
 #include "model/patch/managed_fields.h"
@@ -38,12 +39,21 @@ static const struct model_schema_object *const legacy_schemas[MODEL_KINDS_COUNT]
 
 bool managed_type_is_status(const struct managed_type *type)
 {
-    return type->kind->schema == &model_schema_status_document;
+    return type->kind->schema != NULL &&
+           type->kind->schema->name == model_schema_status_document.name;
+}
+
+bool managed_type_has_status(const struct managed_type *type)
+{
+    return managed_type_is_status(type) ||
+           (type->kind->custom != NULL && !type->kind->custom->has_status);
 }
 
 struct managed_type managed_type_of(const struct model_kind_info *kind, const char *api_version)
 {
     struct managed_type type = {kind, NULL, kind->api_version, kind->schema};
+    if (kind->is_custom) /* Its versions have the same fields. */
+        type.api_version = api_version;
     if (kind->legacy_version == NULL || strcmp(api_version, kind->legacy_version->api_version) != 0)
         return type;
     type.legacy = kind->legacy_version;
@@ -77,7 +87,7 @@ json_t *managed_strip(const struct managed_type *type, json_t *document)
     json_t *metadata = model_json_require(json_object());
     for (size_t i = 0; i < MODEL_COUNT(own); i++)
         (void)json_object_del(copy, own[i]);
-    if (!managed_type_is_status(type))
+    if (!managed_type_has_status(type))
         (void)json_object_del(copy, "status");
     if (has_unowned_spec[type->kind->kind])
         (void)json_object_del(copy, "spec");
@@ -270,5 +280,8 @@ json_t *managed_view(const struct managed_type *type, json_t *document, const js
     (void)json_object_del(view, "apiVersion");
     if (message != NULL)
         set_zero_values(view, message);
+    /* A definition has no protobuf message that would say that these structs always exist. */
+    if (document == NULL && type->kind->defines_resource)
+        model_json_put(view, "spec", json_pack("{s:{}}", "names"));
     return view;
 }

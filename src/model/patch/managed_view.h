@@ -19,6 +19,8 @@ struct managed_type {
 struct managed_type managed_type_of(const struct model_kind_info *kind, const char *api_version);
 /* Returns true if the type describes a write to the status subresource. */
 bool managed_type_is_status(const struct managed_type *type);
+/* Also true for a custom resource without the subresource, whose status is an ordinary field. */
+bool managed_type_has_status(const struct managed_type *type);
 
 /* Converts `document` to the type's version, in place. */
 void managed_convert(const struct managed_type *type, json_t *document);

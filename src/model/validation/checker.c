@@ -51,9 +51,15 @@ model_check_pod_path(const struct model_kind_info *info,
 
 /* --- limits --- */
 
+static size_t values_max(const struct model_checker *checker)
+{
+    const uint32_t own = model_kind_info(checker->kind)->values_max;
+    return own != 0 ? own : MODEL_OBJECT_VALUES_MAX;
+}
+
 static bool is_abandoned(const struct model_checker *checker)
 {
-    return checker->errors_count >= ERRORS_MAX || checker->values_count > MODEL_OBJECT_VALUES_MAX;
+    return checker->errors_count >= ERRORS_MAX || checker->values_count > values_max(checker);
 }
 
 /* Adds `count` to the object's number of JSON values. Returns false if a limit is exceeded and
@@ -63,11 +69,11 @@ static bool count_values(struct model_checker *checker, size_t count, const stru
     if (is_abandoned(checker))
         return false;
     checker->values_count += count;
-    if (checker->values_count > MODEL_OBJECT_VALUES_MAX)
+    if (checker->values_count > values_max(checker))
         model_check_report(checker, path, MODEL_REASON_TOO_MANY,
-                           "the object has more than %d values; split it, or move data into a "
+                           "the object has more than %zu values; split it, or move data into a "
                            "ConfigMap",
-                           MODEL_OBJECT_VALUES_MAX);
+                           values_max(checker));
     return !is_abandoned(checker);
 }
 
@@ -242,7 +248,7 @@ static json_t *copy_opaque(struct model_checker *checker, const struct model_sch
 {
     struct error ignored = ERROR_INIT; /* Ignore the error here; `count_values` reports it. */
     size_t count = 0;
-    (void)model_measure(json, 0, MODEL_OBJECT_VALUES_MAX, &count, &ignored);
+    (void)model_measure(json, 0, values_max(checker), &count, &ignored);
     if (!check_size(checker, field, json, path) || !count_values(checker, count, path))
         return NULL;
     return json_deep_copy(json);

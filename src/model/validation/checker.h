@@ -31,7 +31,7 @@ struct model_checker {
     size_t errors_kept, warnings_kept;
     size_t errors_count;      /* Errors found in this document. */
     size_t passed_over_count; /* Those of them that do not stop the `check` functions. */
-    size_t values_count;      /* Limited by MODEL_OBJECT_VALUES_MAX. */
+    size_t values_count;      /* Limited by the kind's `values_max`. */
     size_t named_count;       /* Limited by MODEL_NAMED_ITEMS_MAX. */
     size_t process_bytes;     /* Limited by POD_PROCESSES_BYTES_MAX. */
     enum model_kind kind;
@@ -113,6 +113,12 @@ const json_t *model_check_raw_field(const struct model_checker *checker, const c
 /* Validates the object `json` and returns a new normalized copy; never NULL. */
 json_t *model_check_object(struct model_checker *checker, const struct model_schema_object *schema,
                            json_t *json, const struct model_path *path);
+
+/* Completes a validated object of a kind: sets its namespace, and checks its size. Sets
+ * `ret_object` unless the checker has errors afterwards. */
+void model_check_finish_object(struct model_checker *checker, const struct model_kind_info *info,
+                               json_t *object, const char *namespace_default,
+                               struct model_object *ret_object);
 
 /* Returns the normalized value of a field, or NULL if it is empty or invalid. */
 json_t *model_check_field(struct model_checker *checker, const struct model_schema_field *field,

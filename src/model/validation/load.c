@@ -20,24 +20,13 @@
 /* Appends the names of the user-writable kinds. */
 static void append_served(struct buf *text)
 {
-    for (int i = 0; i < MODEL_KINDS_COUNT; i++)
+    for (int i = 0; i < MODEL_NAMED_KINDS_COUNT; i++)
         if (model_kind_info((enum model_kind)i)->writable)
             buf_printf(text, "%s%s", text->size_bytes > 0 ? ", " : "",
                        model_kind_info((enum model_kind)i)->name);
 }
 
-/* Returns true for a custom resource group. Built-in groups have no dot or end in ".k8s.io". */
-static bool is_custom(const char *api_version)
-{
-    static const char own[] = ".k8s.io";
-    size_t group_chars = api_version != NULL ? strcspn(api_version, "/") : 0;
-    return group_chars > 0 && api_version[group_chars] == '/' &&
-           memchr(api_version, '.', group_chars) != NULL &&
-           (group_chars < strlen(own) ||
-            memcmp(api_version + group_chars - strlen(own), own, strlen(own)) != 0);
-}
-
-static void report_kind(struct model_checker *checker, const char *kind, const char *api_version,
+static void report_kind(struct model_checker *checker, const char *kind,
                         const struct model_path *path)
 {
     struct buf served = BUF_INIT;
@@ -45,7 +34,7 @@ static void report_kind(struct model_checker *checker, const char *kind, const c
     const char *instead = model_unsupported_advice(kind);
     append_served(&served);
     model_nearest_init(&nearest, kind);
-    for (int i = 0; i < MODEL_KINDS_COUNT; i++)
+    for (int i = 0; i < MODEL_NAMED_KINDS_COUNT; i++)
         if (model_kind_info((enum model_kind)i)->writable)
             model_nearest_offer(&nearest, model_kind_info((enum model_kind)i)->name);
     if (instead != NULL)
@@ -54,11 +43,6 @@ static void report_kind(struct model_checker *checker, const char *kind, const c
     else if (model_unsupported_find(kind) != NULL)
         model_check_report(checker, path, MODEL_REASON_NOT_SUPPORTED,
                            "%s is not supported; supported kinds are %s", kind, buf_text(&served));
-    else if (is_custom(api_version))
-        model_check_report(checker, path, MODEL_REASON_NOT_SUPPORTED,
-                           "'%.*s' in %.*s is an unsupported custom resource: %s",
-                           MODEL_SHOWN_CHARS_MAX, kind, MODEL_SHOWN_CHARS_MAX, api_version,
-                           model_unsupported_advice("CustomResourceDefinition"));
     else if (nearest.best != NULL)
         model_check_report(checker, path, MODEL_REASON_NOT_SUPPORTED,
                            "unknown kind '%.*s'; did you mean %s?", MODEL_SHOWN_CHARS_MAX, kind,
@@ -72,7 +56,7 @@ static void report_kind(struct model_checker *checker, const char *kind, const c
 
 static const struct model_kind_info *kind_by_name(const char *kind)
 {
-    for (int i = 0; i < MODEL_KINDS_COUNT; i++)
+    for (int i = 0; i < MODEL_NAMED_KINDS_COUNT; i++)
         if (strcmp(model_kind_info((enum model_kind)i)->name, kind) == 0)
             return model_kind_info((enum model_kind)i);
     return NULL;
@@ -107,7 +91,7 @@ static const struct model_kind_info *kind_of(struct model_checker *checker, json
     if (kind == NULL)
         return NULL;
     if (info == NULL) {
-        report_kind(checker, kind, api_version, kind_path);
+        report_kind(checker, kind, kind_path);
         return NULL;
     }
     if (!info->writable) {
@@ -161,13 +145,17 @@ static void default_namespace(struct model_checker *checker, const struct model_
     }
 }
 
-static void finish(struct model_checker *checker, const struct model_kind_info *info,
-                   json_t *object, struct model_object *ret_object)
+void model_check_finish_object(struct model_checker *checker, const struct model_kind_info *info,
+                               json_t *object, const char *namespace_default,
+                               struct model_object *ret_object)
 {
+    default_namespace(checker, info, object, namespace_default);
+    if (checker->errors_count > 0)
+        return;
     const json_t *meta = json_object_get(object, "metadata");
     struct model_object object_out = {.canonical = NULL};
-    if (!model_key_set(&object_out.key, info->kind, model_json_text(meta, "namespace"),
-                       field_text(meta, "name"))) {
+    if (!model_key_of(&object_out.key, info, model_json_text(meta, "namespace"),
+                      field_text(meta, "name"))) {
         model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, "metadata"),
                            MODEL_REASON_INVALID,
                            "the namespace or name is not valid for this kind");
@@ -206,6 +194,29 @@ static void check_generated_name(struct model_checker *checker, json_t *json)
             "would create a new object on every apply; set a name, or use `kubectl create -f`");
 }
 
+/* Validates the metadata of a custom object in a manifest, and keeps the rest for the server to
+ * validate. It counts as namespaced, because only its definition says whether it is. */
+static bool check_custom(struct model_checker *checker, json_t *json, const char *key_type,
+                         const char *namespace_default, struct model_object *ret_object)
+{
+    struct model_kind_info info = model_kind_custom;
+    json_t *given = model_json_require(json_object());
+    json_t *object = model_json_require(json_copy(json));
+    info.key_type = key_type;
+    checker->kind = info.kind;
+    for (size_t i = 0; i < info.schema->fields_count; i++)
+        (void)json_object_set(given, info.schema->fields[i].name,
+                              json_object_get(json, info.schema->fields[i].name));
+    check_generated_name(checker, json);
+    json_t *head = model_check_object(checker, info.schema, given, MODEL_PATH_ROOT);
+    (void)json_object_update(object, head);
+    model_check_finish_object(checker, &info, object, namespace_default, ret_object);
+    json_decref(head);
+    json_decref(object);
+    json_decref(given);
+    return checker->errors_count == 0;
+}
+
 /* Validates one document. Returns true and sets `ret_object`, or adds issues and returns false. */
 static bool check_document(struct model_checker *checker, json_t *json,
                            const char *namespace_default, struct model_object *ret_object)
@@ -221,15 +232,18 @@ static bool check_document(struct model_checker *checker, json_t *json,
         model_check_report(checker, MODEL_PATH_ROOT, MODEL_REASON_DOCUMENT, "%s", error.message);
         return false;
     }
+    struct model_key custom;
+    if (model_check_is_manifest(checker) &&
+        model_key_of_custom(&custom, field_text(json, "apiVersion"), field_text(json, "kind"), "",
+                            "-"))
+        return check_custom(checker, json, custom.type, namespace_default, ret_object);
     const struct model_kind_info *info = kind_of(checker, json);
     if (info == NULL)
         return false;
     checker->kind = info->kind;
     check_generated_name(checker, json);
     json_t *object = model_check_object(checker, info->schema, json, MODEL_PATH_ROOT);
-    default_namespace(checker, info, object, namespace_default);
-    if (checker->errors_count == 0)
-        finish(checker, info, object, ret_object);
+    model_check_finish_object(checker, info, object, namespace_default, ret_object);
     json_decref(object);
     return checker->errors_count == 0;
 }

@@ -65,7 +65,9 @@
     X(VOLUMEREPLICA, volumereplica)                                                                \
     X(LEASE, lease)                                                                                \
     X(NODE, node)                                                                                  \
-    X(EVENT, event)
+    X(EVENT, event)                                                                                \
+    X(CUSTOMRESOURCEDEFINITION, customresourcedefinition)                                          \
+    X(CUSTOM, custom)
 
 enum model_kind {
 #define MODEL_KIND_CONSTANT(constant, table) MODEL_KIND_##constant,
@@ -74,10 +76,20 @@ enum model_kind {
         MODEL_KINDS_COUNT
 };
 
+/* The last kind stands for all custom resources (model/custom/definition.h), and has no names.
+ * Loops that show kinds to users stop before it. */
+#define MODEL_NAMED_KINDS_COUNT (MODEL_KINDS_COUNT - 1)
+
+/* The key of a custom object starts with this prefix, its kind and its group, which is all that an
+ * owner reference says: "custom:Widget.example.com/default/a". */
+#define MODEL_CUSTOM_PREFIX "custom:"
+
+#define MODEL_KEY_TYPE_CHARS_MAX  64
 #define MODEL_NAMESPACE_CHARS_MAX 63  /* RFC 1123 label */
 #define MODEL_NAME_CHARS_MAX      253 /* RFC 1123 subdomain */
-#define MODEL_KEY_TEXT_BYTES_MAX  (64 + 1 + MODEL_NAMESPACE_CHARS_MAX + 1 + MODEL_NAME_CHARS_MAX + 1)
-#define MODEL_NAMESPACE_DEFAULT   "default"
+#define MODEL_KEY_TEXT_BYTES_MAX                                                                   \
+    (MODEL_KEY_TYPE_CHARS_MAX + 1 + MODEL_NAMESPACE_CHARS_MAX + 1 + MODEL_NAME_CHARS_MAX + 1)
+#define MODEL_NAMESPACE_DEFAULT "default"
 /* Number of keys in the longest template path, spec.jobTemplate.spec.template. */
 #define MODEL_POD_KEYS_MAX 4
 
@@ -91,6 +103,7 @@ struct model_pod_identity {
 
 struct model_checker;
 struct model_column;
+struct model_custom_version;
 struct model_decoder;
 struct model_schema_object;
 struct model_workload;
@@ -113,13 +126,14 @@ struct model_legacy_version {
  * kinds elsewhere. */
 struct model_kind_info {
     enum model_kind kind;
-    const char *group;       /* "apps", or "" for the core group. */
-    const char *version;     /* "v1" */
-    const char *api_version; /* As written in a document: "v1", "apps/v1". */
-    const char *name;        /* "Deployment" */
-    const char *plural;      /* "deployments" */
-    const char *singular;    /* "deployment" */
-    const char *short_name;  /* "deploy"; NULL if there is none. */
+    const char *group;            /* "apps", or "" for the core group. */
+    const char *version;          /* "v1" */
+    const char *api_version;      /* As written in a document: "v1", "apps/v1". */
+    const char *name;             /* "Deployment" */
+    const char *plural;           /* "deployments" */
+    const char *singular;         /* "deployment" */
+    const char *short_name;       /* "deploy"; NULL if there is none. */
+    const char *other_short_name; /* A second one, or NULL. */
     /* Users must include the API group, as in "images.shoal.dev", because the plain name is
      * ambiguous. */
     bool by_group_only;
@@ -139,6 +153,13 @@ struct model_kind_info {
     bool shares_revisions;
     /* Kinds with a higher value are applied first. At most MODEL_APPLY_PRIORITY_MAX. */
     uint8_t apply_priority;
+    bool is_custom; /* Stands for all custom resources, or for one of them. */
+    /* For one custom resource: the first part of its keys, and the version that this table
+     * describes. Such a table is built at run time. `custom` is NULL in a client. */
+    const char *key_type;
+    const struct model_custom_version *custom;
+    bool defines_resource;  /* Each object of this kind defines a custom resource. */
+    uint32_t values_max;    /* Limit for the JSON values of an object; 0 for the usual one. */
     bool defines_namespace; /* Each object of this kind defines a namespace. */
     bool owns_volume_data;  /* Deleting an object can delete the data of a volume. */
     bool routes_to_pods;    /* Forwards spec.ports to the pods that match spec.selector. */
@@ -226,13 +247,28 @@ struct model_key {
     enum model_kind kind;
     char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1];
     char name[MODEL_NAME_CHARS_MAX + 1];
+    char type[MODEL_KEY_TYPE_CHARS_MAX + 1]; /* The `key_type` of a custom object; otherwise "". */
 };
+
+/* Formats the `key_type` of a custom resource, abbreviated if necessary. Returns `text`. */
+const char *model_key_type(const char *group, const char *kind,
+                           char text[static MODEL_KEY_TYPE_CHARS_MAX + 1]);
+/* Returns true if a CustomResourceDefinition may use this API group: it has a dot, and Shoal serves
+ * no resources of its own in it. */
+bool model_group_is_custom(const char *group);
 
 /* Fills `key`. Returns false, leaving it unusable, if a part is too long, missing or contains '/',
  * or if the namespace does not match the kind's scope. A NULL namespace means "". The names of a
  * kind with `name_is_segment` can be longer than a key's, which then holds an abbreviation. */
 bool model_key_set(struct model_key *key, enum model_kind kind, const char *namespace_name,
                    const char *name);
+/* Like `model_key_set`, but also for the table of a custom resource. */
+bool model_key_of(struct model_key *key, const struct model_kind_info *info,
+                  const char *namespace_name, const char *name);
+/* Fills the key of a custom object from the fields of a document or reference. It is
+ * cluster-scoped if the namespace is "". Returns false if the group is not custom. */
+bool model_key_of_custom(struct model_key *key, const char *api_version, const char *kind,
+                         const char *namespace_name, const char *name);
 /* Formats the key as a NUL-terminated string. Returns `text`. */
 const char *model_key_format(const struct model_key *key,
                              char text[static MODEL_KEY_TEXT_BYTES_MAX]);

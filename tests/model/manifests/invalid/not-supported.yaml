@@ -1,12 +1,4 @@
 # Kinds that there are elsewhere: each says what to do instead.
-apiVersion: apiextensions.k8s.io/v1
-kind: CustomResourceDefinition
-metadata: {name: x}
----
-apiVersion: monitoring.coreos.com/v1
-kind: ServiceMonitor
-metadata: {name: x}
----
 apiVersion: policy/v1beta1
 kind: PodSecurityPolicy
 metadata: {name: x}

@@ -34,6 +34,9 @@ uint32_t model_quota_pods(const struct model_kind_info *info, const json_t *obje
 /* Returns true if quotas support `resource`, such as "requests.cpu", "pods" or
  * "count/jobs.batch". */
 bool model_quota_counts(const char *resource);
+/* Returns the name of the CustomResourceDefinition in "count/widgets.example.com", or NULL for any
+ * other resource. */
+const char *model_quota_definition(const char *resource);
 /* Returns the object's usage of `resource`, or 0 if the quota's scopes exclude its pods. */
 uint64_t model_quota_amount(const json_t *quota, const char *resource,
                             const struct model_quota_object *object);

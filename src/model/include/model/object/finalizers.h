@@ -15,6 +15,9 @@
 /* A controller removes this finalizer once a workload's pods have become standalone Pods. */
 #define MODEL_FINALIZER_ORPHAN "orphan"
 
+/* A controller removes this finalizer from a CustomResourceDefinition once its objects are gone. */
+#define MODEL_FINALIZER_CUSTOM_OBJECTS "customresourcecleanup.apiextensions.k8s.io"
+
 struct model_deletion {
     bool marked; /* Has a deletionTimestamp. */
     bool has_finalizers;
@@ -32,8 +35,9 @@ void model_deletion_mark(struct bytes body, bool foreground, wall_ms_t now_wall_
  * `before`. Fails with ERROR_DENIED if the update adds a finalizer. */
 int model_deletion_keep(struct bytes before, struct bytes after, struct buf *ret_body,
                         struct error *error);
-/* Appends the object with a deletionTimestamp and the orphan finalizer. */
-void model_deletion_mark_orphan(struct bytes body, wall_ms_t now_wall_ms, struct buf *ret_body);
+/* Appends the object with a deletionTimestamp and `finalizer`. */
+void model_deletion_mark_with(struct bytes body, const char *finalizer, wall_ms_t now_wall_ms,
+                              struct buf *ret_body);
 /* Appends the object without `finalizer`. */
 void model_deletion_release(struct bytes body, const char *finalizer, struct buf *ret_body);
 

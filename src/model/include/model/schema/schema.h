@@ -114,9 +114,10 @@ struct model_schema_field {
      */
     bool quiet;
     /* The field that identifies a list item during merges. "" means that the list is a set of
-     * strings, and NULL that it is replaced as a whole. Server-side apply also compares the field
-     * `merge_also`. */
-    const char *merge_key, *merge_also;
+     * strings, and NULL that it is replaced as a whole. Server-side apply also compares the fields
+     * in `merge_also`, which is NULL or NULL-terminated. */
+    const char *merge_key;
+    const char *const *merge_also;
     bool retain_keys;   /* Strategic merge patches of this field use $retainKeys. */
     bool atomic;        /* Server-side apply treats the map as one value with a single owner. */
     const char *reason; /* Why the field is not supported. */
@@ -133,6 +134,9 @@ struct model_schema_object {
      * it. May be NULL. */
     void (*check)(struct model_checker *checker, json_t *object, const struct model_path *path);
 };
+
+/* In the schema of a custom resource, a field of this name describes all unlisted members. */
+#define MODEL_OTHER_FIELDS "*"
 
 /* Returns the named field, or NULL. */
 const struct model_schema_field *model_schema_find(const struct model_schema_object *object,

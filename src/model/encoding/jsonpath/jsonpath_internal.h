@@ -1,12 +1,12 @@
 /* The parsed form of a JSONPath template, built by jsonpath_parse.c and evaluated by jsonpath.c. */
-#ifndef SHOAL_CLI_OUTPUT_JSONPATH_INTERNAL_H
-#define SHOAL_CLI_OUTPUT_JSONPATH_INTERNAL_H
+#ifndef SHOAL_MODEL_ENCODING_JSONPATH_INTERNAL_H
+#define SHOAL_MODEL_ENCODING_JSONPATH_INTERNAL_H
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-#include "jsonpath.h"
+#include "model/encoding/jsonpath.h"
 
 struct jsonpath_filter;
 

@@ -1,4 +1,4 @@
-#include "jsonpath.h"
+#include "model/encoding/jsonpath.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -7,9 +7,14 @@
 #include "base/json_text.h"
 #include "jsonpath_internal.h"
 
+struct search {
+    json_t *document;
+    int64_t steps_left; /* Each value that is visited costs one step. */
+};
+
 /* ---- steps; each appends its matches in `value` to `found` */
 
-static json_t *walk(const struct jsonpath_path *path, json_t *document, json_t *current);
+static json_t *walk(const struct jsonpath_path *path, struct search *search, json_t *current);
 
 static void add_elements(const struct jsonpath_step *step, json_t *value, json_t *found)
 {
@@ -51,12 +56,12 @@ static int compare(const json_t *a, const json_t *b)
     return (left > right) - (left < right);
 }
 
-static json_t *operand_value(const struct jsonpath_operand *operand, json_t *document,
+static json_t *operand_value(const struct jsonpath_operand *operand, struct search *search,
                              json_t *current)
 {
     if (operand->literal != NULL)
         return json_incref(operand->literal);
-    json_t *found = walk(&operand->path, document, current);
+    json_t *found = walk(&operand->path, search, current);
     json_t *value = json_incref(json_array_get(found, 0));
     json_decref(found);
     return value;
@@ -80,14 +85,14 @@ static bool holds(const char *comparison, const json_t *left, const json_t *righ
            ((comparison[1] == '=' && order == 0) || (comparison[0] == '<' ? order < 0 : order > 0));
 }
 
-static void add_filtered(const struct jsonpath_filter *filter, json_t *document, json_t *value,
+static void add_filtered(const struct jsonpath_filter *filter, struct search *search, json_t *value,
                          json_t *found)
 {
-    for (size_t i = 0; i < json_array_size(value); i++) {
+    for (size_t i = 0; i < json_array_size(value) && search->steps_left-- > 0; i++) {
         json_t *item = json_array_get(value, i);
-        json_t *left = operand_value(&filter->left, document, item);
+        json_t *left = operand_value(&filter->left, search, item);
         json_t *right =
-            filter->comparison[0] != '\0' ? operand_value(&filter->right, document, item) : NULL;
+            filter->comparison[0] != '\0' ? operand_value(&filter->right, search, item) : NULL;
         if (holds(filter->comparison, left, right))
             (void)json_array_append(found, item);
         json_decref(left);
@@ -95,7 +100,8 @@ static void add_filtered(const struct jsonpath_filter *filter, json_t *document,
     }
 }
 
-static void apply(const struct jsonpath_step *step, json_t *document, json_t *value, json_t *found)
+static void apply(const struct jsonpath_step *step, struct search *search, json_t *value,
+                  json_t *found)
 {
     json_t *field = NULL;
     switch (step->kind) {
@@ -114,22 +120,25 @@ static void apply(const struct jsonpath_step *step, json_t *document, json_t *va
         add_descendants(value, found);
         break;
     case STEP_FILTER:
-        add_filtered(step->filter, document, value, found);
+        add_filtered(step->filter, search, value, found);
         break;
     }
 }
 
 /* Returns a new array of the values that the path matches. */
-static json_t *walk(const struct jsonpath_path *path, json_t *document, json_t *current)
+static json_t *walk(const struct jsonpath_path *path, struct search *search, json_t *current)
 {
-    json_t *values = json_pack("[O]", path->from_root ? document : current);
+    json_t *values = json_pack("[O]", path->from_root ? search->document : current);
     for (size_t first = 0, last = 0; first < path->steps_count; first = last + 1) {
         json_t *found = json_array();
         for (last = first; path->steps[last].is_union; last++)
             ASSERT(last + 1 < path->steps_count);
         for (size_t i = 0; i < json_array_size(values); i++)
-            for (size_t step = first; step <= last; step++)
-                apply(&path->steps[step], document, json_array_get(values, i), found);
+            for (size_t step = first; step <= last && search->steps_left > 0; step++) {
+                size_t count = json_array_size(found);
+                apply(&path->steps[step], search, json_array_get(values, i), found);
+                search->steps_left -= 1 + (int64_t)(json_array_size(found) - count);
+            }
         json_decref(values);
         values = found;
     }
@@ -138,8 +147,13 @@ static json_t *walk(const struct jsonpath_path *path, json_t *document, json_t *
 
 json_t *jsonpath_find(const struct jsonpath *path, json_t *document)
 {
+    return jsonpath_find_within(path, document, INT64_MAX);
+}
+
+json_t *jsonpath_find_within(const struct jsonpath *path, json_t *document, int64_t steps_max)
+{
     ASSERT(path->parts_count == 1 && path->parts[0].kind == PART_PATH);
-    return walk(&path->parts[0].path, document, document);
+    return walk(&path->parts[0].path, &(struct search){document, steps_max}, document);
 }
 
 void jsonpath_print_value(const json_t *value, struct buf *out)
@@ -163,7 +177,7 @@ static void print_parts(const struct jsonpath *jsonpath, size_t first, size_t en
             buf_append(out, part->text.data, part->text.size_bytes);
         if (part->kind != PART_PATH && part->kind != PART_RANGE)
             continue;
-        json_t *values = walk(&part->path, document, current);
+        json_t *values = walk(&part->path, &(struct search){document, INT64_MAX}, current);
         for (size_t item = 0; item < json_array_size(values); item++) {
             json_t *value = json_array_get(values, item);
             if (part->kind == PART_RANGE) {

@@ -1,7 +1,7 @@
 /* kubectl's JSONPath dialect: templates for `-o jsonpath=`, and single paths for `-o
  * custom-columns=` and `--sort-by` (https://kubernetes.io/docs/reference/kubectl/jsonpath/). */
-#ifndef SHOAL_CLI_OUTPUT_JSONPATH_H
-#define SHOAL_CLI_OUTPUT_JSONPATH_H
+#ifndef SHOAL_MODEL_ENCODING_JSONPATH_H
+#define SHOAL_MODEL_ENCODING_JSONPATH_H
 
 #include <jansson.h>
 
@@ -23,5 +23,7 @@ void jsonpath_print(const struct jsonpath *jsonpath, json_t *document, struct bu
 void jsonpath_print_value(const json_t *value, struct buf *out);
 /* Returns a new array of the values that a single path matches. */
 json_t *jsonpath_find(const struct jsonpath *path, json_t *document);
+/* Like `jsonpath_find`, but omits matches once it has visited about `steps_max` values. */
+json_t *jsonpath_find_within(const struct jsonpath *path, json_t *document, int64_t steps_max);
 
 #endif

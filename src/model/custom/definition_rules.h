@@ -1,0 +1,13 @@
+/* Cross-field validation of CustomResourceDefinitions. */
+#ifndef SHOAL_MODEL_CUSTOM_DEFINITION_RULES_H
+#define SHOAL_MODEL_CUSTOM_DEFINITION_RULES_H
+
+#include "validation/checker.h"
+
+/* The `check` function of the whole object. Also adds the default names. */
+void definition_check(struct model_checker *checker, json_t *object, const struct model_path *path);
+/* Rejects a change of the storage version if the stored objects could not be converted. */
+void definition_check_storage(struct model_checker *checker, const json_t *before,
+                              const json_t *after);
+
+#endif

@@ -1,0 +1,122 @@
+/* Runs a pattern by following all of its paths at once (Thompson, 1968). */
+#include "base/ascii.h"
+#include "base/memory.h"
+#include "pattern.h"
+
+struct automaton {
+    const struct pattern *pattern;
+    int64_t *steps_left;
+    int32_t before, next; /* The characters around the position; 0 at the ends of the text. */
+    uint32_t position;    /* Counts characters from 1. */
+    uint32_t *visited;    /* For each instruction, the last position at which it was queued. */
+    uint32_t *queue, *waiting;
+    size_t queue_count, waiting_count;
+};
+
+int32_t pattern_next_character(const char **text)
+{
+    const uint8_t *at = (const uint8_t *)*text;
+    int32_t character = *at;
+    if (character >= 0xc0) {
+        character &= character >= 0xf0 ? 0x07 : character >= 0xe0 ? 0x0f : 0x1f;
+        for (int i = 0; i < 3 && (at[1] & 0xc0) == 0x80; i++)
+            character = character << 6 | (*++at & 0x3f);
+    }
+    *text = (const char *)at + (*at != '\0');
+    return character;
+}
+
+static bool is_letter(int32_t character)
+{
+    return (character | 0x20) >= 'a' && (character | 0x20) <= 'z';
+}
+
+static bool is_word(int32_t character)
+{
+    return is_letter(character) || character == '_' ||
+           (character < 0x80 && is_digit((char)character));
+}
+
+static bool holds(const struct automaton *automaton, char assertion)
+{
+    switch (assertion) {
+    case 'A':
+        return automaton->before == 0;
+    case 'z':
+        return automaton->next == 0;
+    case '^':
+        return automaton->before == 0 || automaton->before == '\n';
+    case '$':
+        return automaton->next == 0 || automaton->next == '\n';
+    default:
+        return (is_word(automaton->before) != is_word(automaton->next)) == (assertion == 'b');
+    }
+}
+
+static bool accepts(const struct automaton *automaton, const struct pattern_instruction *class)
+{
+    const int32_t character = automaton->next;
+    const int32_t folded = class->folds_case && is_letter(character) ? character ^ 0x20 : character;
+    *automaton->steps_left -= class->ranges_count;
+    if (class->accepts_non_ascii && character >= 0x80)
+        return true;
+    for (uint32_t i = 0; i < class->ranges_count; i++) {
+        const struct pattern_range *range = &automaton->pattern->ranges[class->first_range + i];
+        if ((character >= range->low && character <= range->high) ||
+            (folded >= range->low && folded <= range->high))
+            return !class->is_negated;
+    }
+    return class->is_negated;
+}
+
+static void enqueue(struct automaton *automaton, uint32_t index)
+{
+    if (automaton->visited[index] == automaton->position)
+        return;
+    automaton->visited[index] = automaton->position;
+    automaton->queue[automaton->queue_count++] = index;
+}
+
+/* Runs every path until it has consumed the next character or failed. Returns true on a match. */
+static bool advance(struct automaton *automaton)
+{
+    enqueue(automaton, 0);
+    while (automaton->waiting_count > 0)
+        enqueue(automaton, automaton->waiting[--automaton->waiting_count]);
+    for (; automaton->queue_count > 0; --*automaton->steps_left) {
+        const uint32_t index = automaton->queue[--automaton->queue_count];
+        if (index == automaton->pattern->count)
+            return true;
+        const struct pattern_instruction *instruction = &automaton->pattern->code[index];
+        const enum pattern_operation operation = instruction->operation;
+        if (operation == PATTERN_CLASS && accepts(automaton, instruction))
+            automaton->waiting[automaton->waiting_count++] = index + 1;
+        if (operation == PATTERN_SPLIT || operation == PATTERN_JUMP)
+            enqueue(automaton, (uint32_t)((int32_t)index + instruction->offset));
+        if (operation == PATTERN_SPLIT ||
+            (operation == PATTERN_ASSERT && holds(automaton, instruction->assertion)))
+            enqueue(automaton, index + 1);
+    }
+    return false;
+}
+
+bool pattern_matches(const struct pattern *pattern, const char *text, int64_t *steps_left)
+{
+    const size_t count = pattern->count + 1;
+    uint32_t *memory = MEM_NEW_ARRAY(uint32_t, 3 * count);
+    struct automaton automaton = {.pattern = pattern,
+                                  .steps_left = steps_left,
+                                  .visited = memory,
+                                  .queue = memory + count,
+                                  .waiting = memory + 2 * count};
+    bool matches = false;
+    *steps_left -= (int64_t)count / 8;
+    do {
+        automaton.before = automaton.next;
+        automaton.next = pattern_next_character(&text);
+        automaton.position++;
+        matches = advance(&automaton);
+    } while (!matches && automaton.next != 0 && *steps_left >= 0);
+    mem_free(memory);
+    return matches;
+}

@@ -1,0 +1,47 @@
+/* The objects of custom resources. The functions that take a version need its schema loaded. */
+#ifndef SHOAL_MODEL_CUSTOM_OBJECT_H
+#define SHOAL_MODEL_CUSTOM_OBJECT_H
+
+#include "base/time.h"
+#include "model/custom/definition.h"
+#include "model/object/owner.h"
+
+struct model_custom_write {
+    const struct model_custom_version *version;
+    json_t *document;  /* The object as the client wants it. Not modified. */
+    const json_t *old; /* The object as clients read it now, or NULL. */
+    enum model_unknown unknown;
+};
+
+/* Like `model_load_json_as`: prunes, defaults and validates an object, and converts it to the
+ * storage version. The members of `kept` are then added as they are. */
+int model_custom_load(const struct model_custom_write *write, const char *namespace_default,
+                      json_t *kept, struct model_object *ret_object,
+                      struct model_issues *ret_issues);
+/* Like `model_status_check`, for the status in `write->document`. */
+json_t *model_custom_check_status(const struct model_custom_write *write,
+                                  struct model_issues *ret_issues);
+/* Converts an object of any version to `version` in place, with the current pruning and defaults.
+ */
+void model_custom_convert(const struct model_custom_version *version, json_t *object);
+/* Like `model_custom_convert`, but adds no defaults. */
+void model_custom_prune(const struct model_custom_version *version, json_t *object);
+/* Returns false if converting to or from the storage version would need a webhook. */
+bool model_custom_is_convertible(const struct model_custom_version *version);
+
+/* A stored object records which definition admitted it. Only the deletion of that one deletes the
+ * object. Adds that record to `kept`. */
+void model_custom_set_origin(const char *name, const uint8_t uid[static 16], json_t *kept);
+/* Reads the key and UID of that definition. Returns false if the body has no such record. */
+bool model_custom_origin(struct bytes body, struct model_owner *ret_definition);
+/* An owner reference does not say whether a custom owner is namespaced. Given the key that it has
+ * if it is, formats the other one. Returns false for any other key. */
+bool model_custom_cluster_key(const char *key, char ret_text[static MODEL_KEY_TEXT_BYTES_MAX]);
+
+/* Return the column definitions of a Table after "Name", and the cells of one row, as new arrays.
+ */
+json_t *model_custom_columns(const struct model_custom_version *version);
+json_t *model_custom_cells(const struct model_custom_version *version, json_t *object,
+                           wall_ms_t now_wall_ms);
+
+#endif
