@@ -978,6 +978,47 @@ START_TEST(a_status_whose_object_has_not_arrived_is_kept)
 }
 END_TEST
 
+#define DEFINITION "customresourcedefinitions.apiextensions.k8s.io//widgets.example.com"
+#define DEFINITION_BODY                                                                            \
+    "{\"metadata\":{\"name\":\"widgets.example.com\"},\"spec\":{\"group\":\"example.com\","        \
+    "\"names\":{\"kind\":\"Widget\"}}}"
+
+static void put_widget(size_t peer, const char *key, const uint8_t definition_uid[static 16])
+{
+    char uid[MODEL_UID_TEXT_BYTES], body[200];
+    (void)snprintf(
+        body, sizeof(body),
+        "{\"metadata\":{},\"shoal\":{\"definition\":\"widgets.example.com\",\"uid\":\"%s\"}}",
+        model_uid_format(definition_uid, uid));
+    put(peer, key, body);
+}
+
+/* One object belongs to a later definition of the same name, which has not arrived. */
+START_TEST(a_definition_deletes_only_the_objects_that_it_admitted)
+{
+    static const char *const keys[] = {"custom:Widget.example.com/lab/own",
+                                       "custom:Widget.example.com/lab/late",
+                                       "custom:Widget.example.com/lab/early"};
+    struct core_object object;
+    uint8_t uid[16];
+    put_widget(1, keys[2], (const uint8_t[16]){1});
+    put(0, DEFINITION, DEFINITION_BODY);
+    ck_assert(core_object(c.peers[0].core, DEFINITION, &object));
+    memcpy(uid, object.uid, sizeof(uid));
+    put_widget(0, keys[0], uid);
+    (void)cluster_agree(&c, 10000);
+    delete (2, DEFINITION);
+    cluster_run(&c, 10000);
+    put_widget(1, keys[1], uid);
+    cluster_run(&c, 10000);
+    for (size_t peer = 0; peer < 3; peer++) {
+        ck_assert(!core_object(c.peers[peer].core, DEFINITION, &object));
+        for (size_t i = 0; i < 3; i++)
+            ck_assert_int_eq(core_object(c.peers[peer].core, keys[i], &object), i == 2);
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("core/step/garbage_collection");
@@ -1021,6 +1062,7 @@ int main(void)
     tcase_add_test(tcase, a_discarded_duplicate_releases_no_volume);
     tcase_add_test(tcase, a_stale_statefulset_does_not_share_its_pvc_with_the_recreated_one);
     tcase_add_test(tcase, a_lease_ends_with_its_namespace_and_not_with_an_earlier_one);
+    tcase_add_test(tcase, a_definition_deletes_only_the_objects_that_it_admitted);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

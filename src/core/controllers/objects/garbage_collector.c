@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "control_internal.h"
 #include "controllers/pod_objects.h"
+#include "custom_objects.h"
 #include "model/object/adoption.h"
 #include "model/object/finalizers.h"
 #include "model/object/revision.h"
@@ -69,7 +70,8 @@ enum owners { OWNERS_NONE, OWNERS_LIVE, OWNERS_UNKNOWN, OWNERS_DELETED };
 static enum owners owners_of(const struct object_view *view)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
-    size_t count = model_owners_of(view->object->body, owners), deleted_count = 0;
+    size_t count = custom_objects_owners_of(view->store, view->object->body, owners),
+           deleted_count = 0;
     for (size_t i = 0; i < count; i++) {
         const struct store_object *owner = store_object(view->store, owners[i].key);
         if (owner != NULL && memcmp(owner->uid, owners[i].uid, sizeof(owner->uid)) == 0)
@@ -98,7 +100,7 @@ static bool has_lost_mark(const struct object_view *view)
 static bool find_unstored_pod(const struct object_view *view, struct model_owner *ret_owner)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
-    size_t count = model_owners_of(view->object->body, owners);
+    size_t count = custom_objects_owners_of(view->store, view->object->body, owners);
     for (size_t i = 0; i < count; i++) {
         const struct model_kind_info *kind = model_key_kind(owners[i].key);
         if (kind != NULL && kind->standalone &&
@@ -179,7 +181,7 @@ static void find_all_waiting(struct dependents *dependents, const char *key)
     find_waiting(dependents, key);
     for (size_t i = 0; i < dependents->waiting_count; i++) {
         const struct store_object *object = store_object(dependents->store, dependents->waiting[i]);
-        size_t count = model_owners_of(object->body, owners);
+        size_t count = custom_objects_owners_of(dependents->store, object->body, owners);
         for (size_t j = 0; j < count; j++)
             find_waiting(dependents, owners[j].key);
     }
@@ -196,7 +198,7 @@ static void note_dependent(void *context, const char *key)
 static bool has_lasting_owner(const struct store *store, const struct store_object *object)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
-    size_t count = object != NULL ? model_owners_of(object->body, owners) : 0;
+    size_t count = object != NULL ? custom_objects_owners_of(store, object->body, owners) : 0;
     for (size_t i = 0; i < count; i++) {
         const struct store_object *owner = store_object(store, owners[i].key);
         if (owner != NULL && memcmp(owner->uid, owners[i].uid, sizeof(owner->uid)) == 0 &&
@@ -221,7 +223,7 @@ static bool is_ending(const struct store *store, const struct model_owner *owner
 static bool may_have_lasting_owner(const struct store *store, const struct store_object *object)
 {
     struct model_owner owners[MODEL_OWNERS_MAX];
-    size_t count = object != NULL ? model_owners_of(object->body, owners) : 0;
+    size_t count = object != NULL ? custom_objects_owners_of(store, object->body, owners) : 0;
     for (size_t i = 0; i < count; i++) {
         bool ends = false;
         for (size_t j = i; j < count && !ends; j++)
@@ -288,7 +290,7 @@ static bool find_dangling(const struct object_view *view, struct model_owner *re
 {
     const struct model_kind_info *kind = model_key_kind(view->object->key);
     struct model_owner owners[MODEL_OWNERS_MAX];
-    size_t count = model_owners_of(view->object->body, owners);
+    size_t count = custom_objects_owners_of(view->store, view->object->body, owners);
     if (count < 2 || kind == NULL || !kind->writable || kind->owns_volume_data ||
         !has_lasting_owner(view->store, view->object))
         return false;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "custom_objects.h"
 #include "model/object/finalizers.h"
 #include "model/object/namespace.h"
 #include "store/assignments.h"
@@ -85,8 +86,8 @@ struct search {
 static bool find_object(void *context, const struct store_object *object)
 {
     struct search *search = context;
-    search->found =
-        deletes(search->store, search->namespace, object) || model_deletion_of(object->body).marked;
+    search->found = search->found || deletes(search->store, search->namespace, object) ||
+                    model_deletion_of(object->body).marked;
     return !search->found;
 }
 
@@ -113,6 +114,8 @@ static bool has_contents(const struct object_view *view, const char *name)
             store_each_object(view->store, model_key_prefix(info, name, prefix), find_object,
                               &search);
     }
+    if (!search.found)
+        custom_objects_each_in(view->store, name, find_object, &search);
     if (!search.found)
         store_each_assignment_by_name(view->store, name, NULL, find_pod, &search);
     return search.found;

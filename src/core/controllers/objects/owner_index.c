@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "model/custom/object.h"
 #include "model/object/owner.h"
 
 struct object_owned {
@@ -59,8 +60,12 @@ void owned_note(struct object_tasks *tasks, const char *key, const struct store_
         owned = next;
     }
     size_t count = object != NULL ? model_owners_of(object->body, owners) : 0;
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
+        char cluster_key[MODEL_KEY_TEXT_BYTES_MAX];
         add(tasks, owners[i].key, key);
+        if (model_custom_cluster_key(owners[i].key, cluster_key))
+            add(tasks, cluster_key, key);
+    }
 }
 
 void owned_each(const struct object_tasks *tasks, const char *owner, owned_visit visit,

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "control_internal.h"
+#include "custom_objects.h"
 #include "model/admission/quota.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -263,6 +264,21 @@ static void add_kind(struct tally *tally, const struct model_kind_info *info)
         add_body(tally, tally->key, tally->body, store_object(store, tally->key));
 }
 
+static void add_custom_objects(const struct tally *tally)
+{
+    const char *resource = NULL;
+    json_t *hard = NULL;
+    json_object_foreach(field_at(tally->quota, "spec.hard"), resource, hard)
+    {
+        const char *name = model_quota_definition(resource);
+        if (name == NULL)
+            continue;
+        size_t count =
+            custom_objects_count(tally->view->store, name, tally->namespace_name, tally->key);
+        (void)json_object_set_new(tally->used, resource, json_integer(1000 * (json_int_t)count));
+    }
+}
+
 /* Returns the usage as a new reference. */
 static json_t *add_up(struct tally tally)
 {
@@ -270,11 +286,13 @@ static json_t *add_up(struct tally tally)
     tally.scaled = json_object();
     tally.running = json_object();
     add_kind(&tally, &model_kind_horizontalpodautoscaler); /* Its targets depend on it. */
-    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+    for (int kind = 0; kind < MODEL_NAMED_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         if (!info->autoscales && is_counted(info, tally.is_for_client))
             add_kind(&tally, info);
     }
+    if (tally.is_for_client)
+        add_custom_objects(&tally);
     json_decref(tally.scaled);
     json_decref(tally.running);
     return tally.used;

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "control_internal.h"
 #include "controllers/quota_usage.h"
+#include "custom_objects.h"
 #include "model/encoding/json_field.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
@@ -41,7 +42,7 @@ static const struct object_controller *const controllers[] = {
     &object_controller_volumes,    &object_controller_claim_templates,
     &object_controller_rollout,    &object_controller_canary,
     &object_controller_duplicates, &object_controller_reloader,
-    &object_controller_namespaces};
+    &object_controller_namespaces, &object_controller_custom_objects};
 #define CONTROLLERS_COUNT (sizeof(controllers) / sizeof(controllers[0]))
 
 struct object_task {
@@ -156,6 +157,15 @@ static bool mark_content(void *context, const struct store_object *object)
     return true;
 }
 
+static bool mark_condemned(void *context, const struct store_object *object)
+{
+    const struct marking *marking = context;
+    if (object_controller_custom_objects.concerns(
+            &(struct object_view){.object = object, .store = marking->store}))
+        mark(marking, object);
+    return true;
+}
+
 static void mark_key(const struct marking *marking, const char *key)
 {
     const struct store_object *object = store_object(marking->store, key);
@@ -180,6 +190,7 @@ static void mark_contents(struct marking *marking, const char *namespace_name)
             store_each_object(marking->store, model_key_prefix(info, namespace_name, prefix),
                               mark_content, marking);
     }
+    custom_objects_each_in(marking->store, namespace_name, mark_content, marking);
 }
 
 /* Queues the namespace of a deleted object if it is waiting to become empty. */
@@ -274,6 +285,8 @@ void control_object_written(struct control *control, const struct store *store, 
         wake_owners(&marking, object);
         mark(&marking, object);
     }
+    if (kind != NULL && kind->defines_resource)
+        custom_objects_each_affected(store, key, mark_condemned, &marking);
     bool was_deleted = store_last_deletion(store, key) != 0;
     if (was_deleted)
         owned_each(&control->tasks, key, mark_related, &marking);
@@ -697,7 +710,8 @@ static boot_ms_t reconcile(const struct reconcile_context *ctx, const char *key)
         bool runs_to_completion = model_deletion_of(view.object->body).marked;
         if (!concerns(controllers[i], &view) ||
             (runs_to_completion && controllers[i] != &object_controller_garbage &&
-             controllers[i] != &object_controller_namespaces))
+             controllers[i] != &object_controller_namespaces &&
+             controllers[i] != &object_controller_custom_objects))
             continue;
         ctx->control->run_bytes += view.object->body.size_bytes;
         memcpy(writer.uid, view.object->uid, sizeof(writer.uid));

@@ -1,5 +1,6 @@
 /* Applies finalizers and foreground deletion to writes (model/object/finalizers.h). */
 #include "model/object/finalizers.h"
+#include "base/bytes.h"
 #include "core_internal.h"
 #include "model/object/namespace.h"
 #include "shoal/features.h"
@@ -15,6 +16,25 @@ static bool is_terminating_namespace(const struct core *core, const struct store
                        core_all_support(core, CORE_FEATURE_TERMINATING_NAMESPACES)));
 }
 
+/* Returns true for a CustomResourceDefinition whose deletion has not started. */
+static bool defines_objects(const struct store_object *current, bool marked)
+{
+    const struct model_kind_info *kind = model_key_kind(current->key);
+    return kind != NULL && kind->defines_resource && !marked;
+}
+
+static void mark(const struct core *core, const struct store_object *current, bool has_objects,
+                 bool foreground, struct buf *body)
+{
+    struct buf held = BUF_INIT;
+    if (has_objects)
+        model_deletion_mark_with(current->body, MODEL_FINALIZER_CUSTOM_OBJECTS, core->now.wall_ms,
+                                 &held);
+    model_deletion_mark(has_objects ? bytes_of_buf(&held) : current->body, foreground,
+                        core->now.wall_ms, body);
+    buf_fini(&held);
+}
+
 int deletion_apply_finalizers(const struct core *core, const struct store_object *current,
                               bool foreground, struct store_request *write, struct buf *body,
                               struct error *error)
@@ -28,13 +48,15 @@ int deletion_apply_finalizers(const struct core *core, const struct store_object
         foreground && (control_owns(core->control, current->key) ||
                        (is_workload(current) && !model_key_kind(current->key)->standalone));
     bool is_namespace = is_terminating_namespace(core, current, write, deletion.marked);
+    bool has_objects = defines_objects(current, deletion.marked);
     if (!is_namespace &&
-        (write->verb == STORE_DELETE ? !deletion.has_finalizers && !foreground : !deletion.marked))
+        (write->verb == STORE_DELETE ? !deletion.has_finalizers && !foreground && !has_objects
+                                     : !deletion.marked))
         return 0;
     if (write->verb == STORE_DELETE) {
         write->verb = STORE_REPLACE;
         write->spec_changed = !deletion.marked; /* Controllers may watch only the generation. */
-        model_deletion_mark(current->body, foreground, core->now.wall_ms, body);
+        mark(core, current, has_objects, foreground, body);
     } else if (model_deletion_keep(current->body, write->body, body, error) < 0) {
         return -1;
     }

@@ -1,0 +1,201 @@
+/* An object records the UID of its definition, and is deleted only if this node has seen the
+ * deletion of that UID. A missing definition proves nothing, because it may still be in transit. */
+#include "custom_objects.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/ascii.h"
+#include "base/json_text.h"
+#include "model/custom/object.h"
+#include "model/encoding/json_slice.h"
+#include "model/object/finalizers.h"
+#include "store/hlc.h"
+#include "store/quarantine.h"
+
+/* A terminating definition looks for its objects at a quarter of its age, within these bounds. */
+#define RECHECK_MS_MIN 100
+#define RECHECK_MS_MAX 5000
+
+/* ---- Finding objects */
+
+static bool take_key(void *context, const struct store_object *object)
+{
+    (void)snprintf(context, MODEL_KEY_TEXT_BYTES_MAX, "%s", object->key);
+    return false;
+}
+
+void custom_objects_each_in(const struct store *store, const char *namespace_name,
+                            store_object_visit visit, void *context)
+{
+    char after[MODEL_KEY_TEXT_BYTES_MAX] = "", prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    for (;;) {
+        char key[MODEL_KEY_TEXT_BYTES_MAX] = "";
+        store_each_object_after(store, MODEL_CUSTOM_PREFIX, after, take_key, key);
+        const int type_chars = (int)strcspn(key, "/");
+        if (key[0] == '\0')
+            return;
+        (void)snprintf(prefix, sizeof(prefix), "%.*s/%s/", type_chars, key, namespace_name);
+        store_each_object(store, prefix, visit, context);
+        /* No UTF-8 text has this byte, so it follows all keys of the resource. */
+        (void)snprintf(after, sizeof(after), "%.*s\xff",
+                       type_chars < MODEL_KEY_TYPE_CHARS_MAX + 1 ? type_chars + 1
+                                                                 : MODEL_KEY_TYPE_CHARS_MAX + 1,
+                       key);
+    }
+}
+
+/* Formats the key prefix of a definition's objects, in all namespaces if `namespace_name` is NULL.
+ * Returns false if the definition is missing or malformed. */
+static bool prefix_of(const struct store_object *definition, const char *namespace_name,
+                      char ret_text[static MODEL_KEY_TEXT_BYTES_MAX])
+{
+    char type[MODEL_KEY_TYPE_CHARS_MAX + 1];
+    struct model_kind_info info = model_kind_custom;
+    if (definition == NULL || !model_definition_key_type(definition->body, type))
+        return false;
+    info.key_type = type;
+    (void)model_key_prefix(&info, namespace_name, ret_text);
+    return true;
+}
+
+/* Is cheap for a large definition, because its metadata comes before its schemas. */
+static bool is_terminating(const struct store_object *object)
+{
+    return slice_member(slice_member(object->body, "metadata"), "deletionTimestamp").size_bytes > 0;
+}
+
+void custom_objects_each_affected(const struct store *store, const char *key,
+                                  store_object_visit visit, void *context)
+{
+    const struct store_object *definition = store_object(store, key);
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    if (store_last_deletion(store, key) != 0) /* A tombstone does not name the kind. */
+        store_each_object(store, MODEL_CUSTOM_PREFIX, visit, context);
+    else if (definition != NULL && is_terminating(definition) &&
+             prefix_of(definition, NULL, prefix))
+        store_each_object(store, prefix, visit, context);
+}
+
+static bool count_object(void *context, const struct store_object *object)
+{
+    (void)object;
+    ++*(size_t *)context;
+    return true;
+}
+
+size_t custom_objects_count(const struct store *store, const char *name, const char *namespace_name,
+                            const char *added_key)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX], prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    size_t count = 0;
+    if (!model_key_set(&key, MODEL_KIND_CUSTOMRESOURCEDEFINITION, "", name) ||
+        !prefix_of(store_object(store, model_key_format(&key, text)), namespace_name, prefix))
+        return 0;
+    store_each_object(store, prefix, count_object, &count);
+    return count + (added_key != NULL && string_has_prefix(added_key, prefix) &&
+                    store_object(store, added_key) == NULL);
+}
+
+size_t custom_objects_owners_of(const struct store *store, struct bytes body,
+                                struct model_owner ret_owners[static MODEL_OWNERS_MAX])
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    const size_t count = model_owners_of(body, ret_owners);
+    for (size_t i = 0; i < count; i++)
+        if (model_custom_cluster_key(ret_owners[i].key, key) &&
+            !store_name_known(store, ret_owners[i].key) && store_name_known(store, key))
+            memcpy(ret_owners[i].key, key, sizeof(key));
+    return count;
+}
+
+/* ---- Objects */
+
+static bool is_condemned(const struct store *store, const struct store_object *object,
+                         struct model_owner *ret_origin)
+{
+    if (!model_custom_origin(object->body, ret_origin))
+        return false;
+    const struct store_object *definition = store_object(store, ret_origin->key);
+    if (definition != NULL &&
+        memcmp(definition->uid, ret_origin->uid, sizeof(definition->uid)) == 0)
+        return is_terminating(definition);
+    /* A duplicate of a definition is discarded only when a client deletes that name. */
+    return store_has_tombstone(store, ret_origin->key, ret_origin->uid);
+}
+
+/* Once the definition is gone, no client can remove a finalizer, and the object would keep its
+ * namespace from being deleted. */
+static void delete_object(const struct object_view *view, const struct object_writer *writer)
+{
+    const struct bytes finalizers =
+        slice_member(slice_member(view->object->body, "metadata"), "finalizers");
+    struct model_owner origin;
+    if (!is_condemned(view->store, view->object, &origin))
+        return;
+    json_t *first = slice_parse(slice_item(finalizers, 0));
+    if (!is_terminating(view->object))
+        object_delete(writer, view->object->key);
+    else if (json_is_string(first) && store_raw_object(view->store, origin.key) == NULL)
+        object_release(writer, json_text(first));
+    json_decref(first);
+}
+
+/* ---- Definitions */
+
+struct search {
+    const struct store *store;
+    const char *definition_key;
+    bool found;
+};
+
+/* The objects of a kind belong to another definition if this one never got its names. */
+static bool find_object(void *context, const struct store_object *object)
+{
+    struct search *search = context;
+    struct model_owner origin;
+    search->found = is_condemned(search->store, object, &origin) &&
+                    strcmp(origin.key, search->definition_key) == 0;
+    return !search->found;
+}
+
+static boot_ms_t release_definition(const struct object_view *view,
+                                    const struct object_writer *writer)
+{
+    struct search search = {.store = view->store, .definition_key = view->object->key};
+    const wall_ms_t since_wall_ms = hlc_wall_ms(view->object->version.hlc);
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    if (prefix_of(view->object, NULL, prefix))
+        store_each_object(view->store, prefix, find_object, &search);
+    if (!search.found) {
+        object_release(writer, MODEL_FINALIZER_CUSTOM_OBJECTS);
+        return BOOT_MS_NEVER;
+    }
+    const uint64_t delay_ms =
+        RECHECK_MS_MIN +
+        (view->now.wall_ms > since_wall_ms ? view->now.wall_ms - since_wall_ms : 0) / 4;
+    return view->now.boot_ms + (delay_ms < RECHECK_MS_MAX ? delay_ms : RECHECK_MS_MAX);
+}
+
+/* ---- The controller */
+
+static bool concerns(const struct object_view *view)
+{
+    const struct model_kind_info *kind = model_key_kind(view->object->key);
+    struct model_owner origin;
+    return kind != NULL &&
+           (kind->is_custom ? is_condemned(view->store, view->object, &origin)
+                            : kind->defines_resource && is_terminating(view->object));
+}
+
+static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
+{
+    if (!model_key_kind(view->object->key)->is_custom)
+        return release_definition(view, writer);
+    delete_object(view, writer);
+    return BOOT_MS_NEVER;
+}
+
+const struct object_controller object_controller_custom_objects = {.concerns = concerns,
+                                                                   .reconcile = reconcile};
