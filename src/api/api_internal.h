@@ -53,6 +53,7 @@ struct api {
     struct recorder *recorder;
     struct volumes_review *volumes_review;
     struct alerter *alerter;
+    struct definitions *definitions;
     LIST_HEAD(, trace) traces;
     size_t traces_count;
     uint64_t generated_names_count; /* For metadata.generateName. */

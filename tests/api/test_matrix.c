@@ -192,7 +192,7 @@ static bool may_use(const struct role *role, const char *method, const struct re
         return true;
     if (role->namespace_name[0] != '\0' && strcmp(role->namespace_name, in) != 0)
         return false;
-    if (is_among(resource->plural, " acmeaccounts acmeorders "))
+    if (is_among(resource->plural, " acmeaccounts acmeorders widgets gadgets "))
         return false;
     if (!writes && resource->namespaced && strcmp(resource->subresource, "proxy") == 0)
         return role->level >= (in[0] != '\0' ? EDIT : VIEW); /* No pod is outside a namespace. */
@@ -492,7 +492,7 @@ START_TEST(every_resource_admits_exactly_its_roles)
 {
     static const char *const methods[] = {"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"};
     begin(_i);
-    for (int k = 0; k < MODEL_KINDS_COUNT; k++) {
+    for (int k = 0; k < MODEL_NAMED_KINDS_COUNT; k++) {
         const struct model_kind_info *kind = model_kind_info((enum model_kind)k);
         const struct subresource *subresource = NULL;
         char prefix[100];
@@ -514,6 +514,21 @@ START_TEST(every_resource_admits_exactly_its_roles)
 }
 END_TEST
 
+START_TEST(no_role_includes_a_custom_resource)
+{
+    static const char *const methods[] = {"GET", "POST", "PUT", "PATCH", "DELETE"};
+    static const struct resource resources[] = {
+        {"/apis/example.com/v1", "widgets", "", true},
+        {"/apis/example.com/v1", "widgets", "status", true},
+        {"/apis/example.com/v1", "widgets", "scale", true},
+        {"/apis/example.com/v1", "gadgets", "", false},
+    };
+    begin(_i);
+    for (size_t i = 0; i < COUNT(resources) * COUNT(methods); i++)
+        expect_resource(methods[i % COUNT(methods)], &resources[i / COUNT(methods)], true, false);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/matrix");
@@ -522,6 +537,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, NULL, teardown);
     tcase_add_loop_test(tcase, every_route_admits_exactly_its_roles, 0, CELLS_COUNT);
     tcase_add_loop_test(tcase, every_resource_admits_exactly_its_roles, 0, CELLS_COUNT);
+    tcase_add_loop_test(tcase, no_role_includes_a_custom_resource, 0, CELLS_COUNT);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

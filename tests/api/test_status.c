@@ -375,13 +375,13 @@ END_TEST
 /* Compares discovery with proto/kubernetes.schema, which says which kinds have a status. */
 START_TEST(every_kind_with_a_status_has_the_subresource)
 {
-    for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
+    for (int i = 0; i < MODEL_NAMED_KINDS_COUNT; i++) {
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         char url[200], name[200];
         struct model_issues issues;
         json_decref(
             model_status_check(kind->api_version, kind->name, NULL, MODEL_UNKNOWN_WARNED, &issues));
-        bool has_status = issues.errors_count == 0;
+        bool has_status = issues.errors_count == 0 || kind->defines_resource;
         model_issues_fini(&issues);
         (void)snprintf(url, sizeof(url), "/api%s/%s", kind->group[0] != '\0' ? "s" : "",
                        kind->api_version);

@@ -338,7 +338,7 @@ static json_t *generate_step(struct mutation *mutation)
     static const char *const events[] = {"wait", "succeed", "fail", "evict", "usage"};
     static const int seconds[] = {1, 10, 61, 700, 4000, 90000, 30000000};
     const struct model_kind_info *kind =
-        model_kind_info((enum model_kind)below(mutation, MODEL_KINDS_COUNT));
+        model_kind_info((enum model_kind)below(mutation, MODEL_NAMED_KINDS_COUNT));
     if (kind->schema == NULL || chance(mutation, 50))
         return json_pack("{s:s, s:i, s:s}", "fuzz", events[below(mutation, LENGTH(events))],
                          "seconds", seconds[below(mutation, LENGTH(seconds))], "message", "a=1");

@@ -59,7 +59,7 @@ static json_t *rules_of(enum access_role role)
                                         "update", "patch", "delete", "deletecollection"};
     const struct access_user user = {.role = role, .namespace_name = "x"};
     json_t *rules = json_array();
-    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+    for (int kind = 0; kind < MODEL_NAMED_KINDS_COUNT; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         json_t *permitted = json_array();
         for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]) && info->namespaced; i++) {

@@ -204,20 +204,37 @@ static json_t *status_part(const json_t *rule)
     return part;
 }
 
-/* A namespace's administrator has "escalate" and "bind" there, but may not write a status. So in a
- * namespace those verbs do not cover the rules that do. Only a cluster administrator can add rules
- * to a built-in role. Sends an error response and returns false on denial. */
-static bool holds_status_rules(struct api_connection *connection, const struct model_key *key,
-                               const struct role *role)
+/* Returns the part of the rule that names groups of custom resources, as a new reference, or NULL.
+ */
+static json_t *custom_part(json_t *rule)
+{
+    const json_t *groups = json_object_get(rule, "apiGroups");
+    json_t *custom = json_array(), *part = NULL;
+    for (size_t i = 0; i < json_array_size(groups); i++)
+        if (model_group_is_custom(text_at(groups, i)))
+            (void)json_array_append(custom, json_array_get(groups, i));
+    if (json_array_size(custom) > 0) {
+        part = json_copy(rule);
+        (void)json_object_set(part, "apiGroups", custom);
+    }
+    json_decref(custom);
+    return part;
+}
+
+/* A namespace's administrator has "escalate" and "bind" there, but may neither write a status nor
+ * use a custom resource. So in a namespace those verbs do not cover the rules that do. Only a
+ * cluster administrator can add rules to a built-in role. Sends an error response and returns false
+ * on denial. */
+static bool holds_reserved_rules(struct api_connection *connection, const struct model_key *key,
+                                 const struct role *role)
 {
     if (key->namespace_name[0] == '\0' || role->level != ACCESS_NOBODY ||
         access_is_owner(&connection->user))
         return true;
     json_t *rules = json_array();
     for (size_t i = 0; i < json_array_size(role->rules); i++) {
-        json_t *part = status_part(json_array_get(role->rules, i));
-        if (part != NULL)
-            (void)json_array_append_new(rules, part);
+        (void)json_array_append_new(rules, status_part(json_array_get(role->rules, i)));
+        (void)json_array_append_new(rules, custom_part(json_array_get(role->rules, i)));
     }
     bool held =
         holds_role(connection, key, &(struct role){.rules = rules}, "a cluster administrator");
@@ -268,13 +285,13 @@ static bool may_bind(struct api_connection *connection, const struct model_key *
         model_kind_find_api(model_kind_role.api_version, field_text(binding, "roleRef.kind"));
     struct role role;
     bool exists = rbac_find_role(connection->api, binding, &role);
-    /* Apart from a status, a RoleBinding grants at most what a namespace administrator has. A user
-     * who can write and bind any Role in the namespace can already grant those permissions. */
+    /* Apart from those rules, a RoleBinding grants at most what a namespace administrator has. A
+     * user who can write and bind any Role in the namespace can already grant those permissions. */
     if (may(connection, "bind", kind, namespace_name, name) ||
         (namespace_name[0] != '\0' && (exists || kind->namespaced) &&
          may(connection, "escalate", &model_kind_role, namespace_name, "") &&
          may(connection, "bind", &model_kind_role, namespace_name, "")))
-        return !exists || holds_status_rules(connection, key, &role);
+        return !exists || holds_reserved_rules(connection, key, &role);
     if (exists)
         return holds_role(connection, key, &role, "the verb \"bind\"");
     respond_not_found(connection, kind, name);
@@ -301,7 +318,7 @@ bool escalation_allows_role(struct api_connection *connection, const struct mode
         (void)clusterroles_resolve(connection->api, "cluster-admin", &role);
     bool allowed =
         (may(connection, "escalate", model_kind_info(key->kind), key->namespace_name, key->name)
-             ? holds_status_rules(connection, key, &role)
+             ? holds_reserved_rules(connection, key, &role)
              : holds_role(connection, key, &role, "the verb \"escalate\"")) &&
         (!aggregates ||
          admission_has_feature(connection, CORE_FEATURE_MORE_KINDS, "aggregationRule"));

@@ -114,20 +114,25 @@ static bool lists_resource(const json_t *rule, const struct access_attrs *attrs,
     return found;
 }
 
-static bool rule_permits(const json_t *rule, const struct access_attrs *attrs, bool must_be_named)
+/* A namespace's administrator can bind a wildcard, but may neither write a status nor use a custom
+ * resource. A rule that is bound in a namespace must therefore name those. */
+static bool rule_permits(const json_t *rule, const struct access_attrs *attrs, bool is_local)
 {
     if (!lists(rule, "verbs", attrs->verb))
         return false;
     if (attrs->path != NULL)
         return lists_path(rule, attrs->path);
-    return lists(rule, "apiGroups", attrs->group) && lists_resource(rule, attrs, must_be_named) &&
+    const bool has_group = lists_exactly(rule, "apiGroups", attrs->group) ||
+                           (lists(rule, "apiGroups", attrs->group) &&
+                            !(is_local && model_group_is_custom(attrs->group)));
+    return has_group && lists_resource(rule, attrs, is_local && access_writes_status(attrs)) &&
            lists_name(rule, attrs->name);
 }
 
-static bool rules_permit(const json_t *rules, const struct access_attrs *attrs, bool must_be_named)
+static bool rules_permit(const json_t *rules, const struct access_attrs *attrs, bool is_local)
 {
     for (size_t i = 0; i < json_array_size(rules); i++)
-        if (rule_permits(json_array_get(rules, i), attrs, must_be_named))
+        if (rule_permits(json_array_get(rules, i), attrs, is_local))
             return true;
     return false;
 }
@@ -154,17 +159,30 @@ bool rbac_find_role(struct api *api, const json_t *binding, struct role *ret_rol
 static bool role_permits(const struct role *role, const char *namespace_name,
                          const struct access_attrs *attrs)
 {
-    /* A namespace's administrator can bind a wildcard, but may not write a status. */
-    bool must_be_named = namespace_name[0] != '\0' && access_writes_status(attrs);
+    const bool is_local = namespace_name[0] != '\0';
     if (role->level == ACCESS_NOBODY)
-        return rules_permit(role->rules, attrs, must_be_named);
+        return rules_permit(role->rules, attrs, is_local);
     struct access_user user = {.role = role->level};
     if (namespace_name[0] == '\0' && attrs->path == NULL)
         namespace_name = attrs->namespace_name;
     if (user.role == ACCESS_ADMIN && namespace_name[0] == '\0')
         user.role = ACCESS_EDIT;
     (void)strncat(user.namespace_name, namespace_name, sizeof(user.namespace_name) - 1);
-    return access_permits(&user, attrs) || rules_permit(role->rules, attrs, must_be_named);
+    return access_permits(&user, attrs) || rules_permit(role->rules, attrs, is_local);
+}
+
+/* Returns true if a ClusterRole that is aggregated into the user's own role permits an action on a
+ * custom resource. */
+static bool own_role_permits(struct api *api, const struct access_user *user,
+                             const struct access_attrs *attrs)
+{
+    const char *own = user->namespace_name;
+    struct role role;
+    return attrs->path == NULL && user->role >= ACCESS_VIEW &&
+           model_group_is_custom(attrs->group) &&
+           (own[0] == '\0' || strcmp(own, attrs->namespace_name) == 0) &&
+           clusterroles_resolve(api, access_role_name(user->role), &role) &&
+           rules_permit(role.rules, attrs, own[0] != '\0');
 }
 
 /* ---- Bindings */
@@ -293,13 +311,17 @@ static bool check_binding(void *context, const struct core_object *object)
 bool rbac_permits(struct api *api, const struct access_user *user, const struct access_attrs *attrs)
 {
     bool within = is_within_namespace(attrs);
-    bool is_local = within || is_status_within_namespace(attrs);
+    /* A RoleBinding can grant a custom resource too, if its writer holds that permission. */
+    bool is_local = within || is_status_within_namespace(attrs) ||
+                    (attrs->path == NULL && attrs->namespace_name[0] != '\0' &&
+                     model_group_is_custom(attrs->group));
     struct binding_search search = {.api = api,
                                     .user = user,
                                     .attrs = attrs,
                                     .cluster_subjects = subjects_for(user, attrs, within),
-                                    .namespace_subjects = subjects_for(user, attrs, is_local)};
-    if (is_bindable(user, attrs))
+                                    .namespace_subjects = subjects_for(user, attrs, is_local),
+                                    .permitted = own_role_permits(api, user, attrs)};
+    if (!search.permitted && is_bindable(user, attrs))
         each_binding(api, is_local ? attrs->namespace_name : "", check_binding, &search);
     return search.permitted;
 }
@@ -348,7 +370,7 @@ bool grants_permit(struct grants *grants, const struct access_attrs *attrs)
     const char *own = grants->user->namespace_name;
     bool by_name = subjects_for(grants->user, attrs, is_within_namespace(attrs)) == SUBJECTS_ALL;
     grants->work_count += GRANT_WORK;
-    if (access_permits(grants->user, attrs))
+    if (access_permits(grants->user, attrs) || own_role_permits(grants->api, grants->user, attrs))
         return true;
     for (size_t i = 0; i < grants->count && is_bindable(grants->user, attrs); i++) {
         const struct grant *grant = &grants->items[i];

@@ -5,6 +5,7 @@
 #include "api/token.h"
 #include "authorize.h"
 #include "base/ascii.h"
+#include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "server/failures.h"
 #include "server/route.h"
@@ -191,8 +192,8 @@ void rules_review_handle(struct api_connection *connection)
     json_t *review = begin(connection, "SelfSubjectRulesReview", NULL);
     (void)json_object_set_new(review, "spec", json_object()); /* Kubernetes does not echo it. */
     json_t *rules = json_array();
-    for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
-        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
+    const struct model_kind_info *kind = NULL;
+    for (size_t i = 0; (kind = kinds_served(connection->api, i)) != NULL; i++) {
         json_t *verbs =
             verbs_of(connection->api, &connection->user, kind, field_text(spec, "namespace"));
         if (json_array_size(verbs) > 0)

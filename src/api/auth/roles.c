@@ -1,4 +1,5 @@
 #include "roles.h"
+#include "model/kind.h"
 
 #include <string.h>
 
@@ -140,6 +141,10 @@ bool access_permits(const struct access_user *user, const struct access_attrs *a
         return permits_path(user, attrs->rule);
     if (strcmp(attrs->verb, "*") == 0 || strcmp(attrs->group, "*") == 0 ||
         strcmp(attrs->resource, "*") == 0)
+        return access_is_owner(user);
+    /* An operator acts on its objects with its own permissions. As in Kubernetes, a role therefore
+     * covers a custom resource only if a ClusterRole is aggregated into it (rbac.c). */
+    if (model_group_is_custom(attrs->group))
         return access_is_owner(user);
     for (size_t i = 0; i < sizeof(resources) / sizeof(resources[0]); i++) {
         if (strcmp(resources[i].group, attrs->group) != 0 ||

@@ -233,7 +233,7 @@ void record_member(struct api *api, uint64_t node)
 
 int64_t recorder_replicas(const struct model_kind_info *kind, struct bytes body)
 {
-    if (!kind->scalable)
+    if (!kind->scalable || kind->is_custom)
         return -1;
     json_t *json = model_stored_parse(body.data, body.size_bytes);
     int64_t replicas = field_number(json, "spec.replicas", -1);

@@ -58,7 +58,7 @@ static json_t *find_written(struct api *api, const struct model_kind_info *kind,
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     struct core_object object;
-    return model_key_set(&key, kind->kind, namespace_name, name) &&
+    return model_key_of(&key, kind, namespace_name, name) &&
                    core_object(api->host.core, model_key_format(&key, text), &object)
                ? present_object(api, &object, kind)
                : NULL;

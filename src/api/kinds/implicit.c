@@ -16,8 +16,8 @@ static bool key_of(const struct resource_path *path, char text[static MODEL_KEY_
 {
     struct model_key key;
     if (path->name == NULL ||
-        !model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
-                       path->name))
+        !model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
+                      path->name))
         return false;
     (void)model_key_format(&key, text);
     return true;

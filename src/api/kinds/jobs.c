@@ -30,8 +30,7 @@ bool job_choose(struct api_connection *connection, const struct resource_path *p
     char text[MODEL_KEY_TEXT_BYTES_MAX], uid[MODEL_UID_TEXT_BYTES];
     struct model_key key;
     struct core_object object;
-    if (path->name == NULL ||
-        !model_key_set(&key, path->kind->kind, path->namespace_name, path->name) ||
+    if (path->name == NULL || !model_key_of(&key, path->kind, path->namespace_name, path->name) ||
         !core_raw_object(connection->api->host.core, model_key_format(&key, text), &object))
         return true;
     json_t *stored = object_stored(connection->api, text);

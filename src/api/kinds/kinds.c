@@ -4,6 +4,7 @@
 #include "auth/authorize.h"
 #include "auth/rbac.h"
 #include "certificate_requests.h"
+#include "custom/custom.h"
 #include "events/events.h"
 #include "events/recorder.h"
 #include "floating/floating.h"
@@ -145,6 +146,14 @@ static const struct api_kind kinds[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_ADDRESSPOOL] = {.status = addresspool_status,
                                 .admit = addresspool_admit,
                                 .feature = CORE_FEATURE_FLOATING_ADDRESSES},
+    [MODEL_KIND_CUSTOMRESOURCEDEFINITION] = {.status = definition_status,
+                                             .initial_status = definition_initial_status,
+                                             .record_change = definitions_note_change,
+                                             .needs_version = true,
+                                             .feature = CORE_FEATURE_CUSTOM_RESOURCES},
+    [MODEL_KIND_CUSTOM] = {.choose = custom_choose,
+                           .needs_version = true,
+                           .feature = CORE_FEATURE_CUSTOM_RESOURCES},
     [MODEL_KIND_PODTEMPLATE] = {.feature = CORE_FEATURE_MORE_KINDS},
     [MODEL_KIND_RUNTIMECLASS] = {.feature = CORE_FEATURE_MORE_KINDS},
     [MODEL_KIND_CERTIFICATESIGNINGREQUEST] = {.choose = certificate_request_choose,
@@ -181,4 +190,11 @@ static const struct api_kind kinds[MODEL_KINDS_COUNT] = {
 const struct api_kind *api_kind(const struct model_kind_info *info)
 {
     return &kinds[info->kind];
+}
+
+const struct model_kind_info *kinds_served(struct api *api, size_t index)
+{
+    return index < MODEL_NAMED_KINDS_COUNT
+               ? model_kind_info((enum model_kind)index)
+               : definitions_served(api, index - MODEL_NAMED_KINDS_COUNT);
 }

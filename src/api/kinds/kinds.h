@@ -127,6 +127,7 @@ struct api_kind {
     void (*finish)(struct api *api, struct model_object *object);
     /* Optional. Runs first in admission. Sends an error response and returns false on denial. */
     bool (*admit)(struct api_connection *connection, const struct model_object *object);
+    bool needs_version;                     /* A PUT must have a resourceVersion. */
     bool (*is_permanent)(const char *name); /* Optional. Permanent objects cannot be deleted. */
     /* Optional. Describes the node or host ports that the object needs but another object already
      * uses. */
@@ -140,6 +141,9 @@ struct api_kind {
     uint16_t feature;
 };
 const struct api_kind *api_kind(const struct model_kind_info *info);
+/* Enumerates the built-in kinds, and then every served version of a custom resource. Returns NULL
+ * past the end. */
+const struct model_kind_info *kinds_served(struct api *api, size_t index);
 
 /* ---- write/admission.c */
 /* Warns about existing workloads that violate the namespace's new Pod Security level. Always

@@ -4,6 +4,7 @@
 
 #include "base/json_text.h"
 #include "kinds.h"
+#include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/finalizers.h"
@@ -58,10 +59,11 @@ static void describe_remaining(struct api *api, const char *name, struct buf *ob
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     const char *finalizer = NULL;
     json_t *count = NULL;
-    for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
-        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
+    const struct model_kind_info *kind = NULL;
+    for (size_t i = 0; (kind = kinds_served(api, i)) != NULL; i++) {
         remaining.count = 0;
-        if (kind->namespaced && kind->writable)
+        if (kind->namespaced && kind->writable &&
+            (kind->custom == NULL || kind->custom == kind->custom->definition->storage))
             core_each_object(api->host.core, model_key_prefix(kind, name, prefix), count_object,
                              &remaining);
         if (remaining.count > 0)

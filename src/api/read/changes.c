@@ -319,7 +319,7 @@ static json_t *last_object(struct api *api, const struct resource_path *path, st
     struct model_key key;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     if (encoded.size_bytes == 0 || wire_object_decode(encoded, &api->arena, &object) != WIRE_OK ||
-        !model_key_set(&key, path->kind->kind, path->namespace_name, path->name))
+        !model_key_of(&key, path->kind, path->namespace_name, path->name))
         return NULL;
     struct core_object view = {.key = model_key_format(&key, text),
                                .version = object.version,

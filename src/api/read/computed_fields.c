@@ -18,8 +18,8 @@ static struct versions read_versions(struct api *api, const struct resource_path
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     if (api_kind(path->kind)->find == NULL || path->name == NULL ||
-        !model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
-                       path->name))
+        !model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
+                      path->name))
         return (struct versions){.shown = NULL};
     return (struct versions){object_find(api, path),
                              object_stored(api, model_key_format(&key, text))};

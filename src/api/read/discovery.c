@@ -4,6 +4,7 @@
 #include "aggregated_discovery.h"
 #include "base/architecture.h"
 #include "base/bytes.h"
+#include "custom/definitions.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/schema/unsupported_kinds.h"
@@ -47,9 +48,15 @@ static json_t *resource(const struct model_kind_info *info)
         json_pack("{s:s, s:s, s:b, s:s, s:o}", "name", info->plural, "singularName", info->singular,
                   "namespaced", (int)info->namespaced, "kind", info->name, "verbs", verbs);
     if (info->short_name != NULL)
-        (void)json_object_set_new(json, "shortNames", json_pack("[s]", info->short_name));
+        (void)json_object_set_new(json, "shortNames",
+                                  json_pack("[s, s*]", info->short_name, info->other_short_name));
     if (info->category != NULL)
         (void)json_object_set_new(json, "categories", json_pack("[s]", info->category));
+    if (info->custom != NULL) {
+        const json_t *spec = info->custom->definition->spec;
+        (void)json_object_set(json, "shortNames", field_at(spec, "names.shortNames"));
+        (void)json_object_set(json, "categories", field_at(spec, "names.categories"));
+    }
     return json;
 }
 
@@ -141,11 +148,11 @@ static void add_reviews(json_t *list, const char *group, const char *version)
                                                         reviews[i].kind, "verbs", "create"));
 }
 
-static json_t *resources_of(const char *group, const char *version)
+static json_t *resources_of(struct api *api, const char *group, const char *version)
 {
     json_t *list = json_array();
-    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
-        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+    const struct model_kind_info *info = NULL;
+    for (size_t i = 0; (info = kinds_served(api, i)) != NULL; i++) {
         if (!model_kind_has_version(info, group, version))
             continue;
         (void)json_array_append_new(list, resource(info));
@@ -167,7 +174,7 @@ void resources_handle(struct api_connection *connection)
     bool core = request->parts_count == 2;
     const char *group = core ? "" : request->parts[1];
     const char *version = request->parts[request->parts_count - 1];
-    json_t *list = resources_of(group, version);
+    json_t *list = resources_of(connection->api, group, version);
     if (json_array_size(list) == 0) {
         json_decref(list);
         respond_unserved(connection);
@@ -187,7 +194,8 @@ void core_versions_handle(struct api_connection *connection)
 {
     const struct request *request = &connection->request;
     if (aggregated_discovery_is_wanted(request)) {
-        json_t *version = aggregated_discovery_version("v1", resources_of("", "v1"));
+        json_t *version =
+            aggregated_discovery_version("v1", resources_of(connection->api, "", "v1"));
         aggregated_discovery_respond(
             connection,
             json_pack("[o]", aggregated_discovery_group("", json_pack("[o]", version))));
@@ -224,11 +232,11 @@ static void add_version(json_t *groups, const char *name, const char *version)
     buf_fini(&group_version);
 }
 
-static json_t *groups_by_name(void)
+static json_t *groups_by_name(struct api *api)
 {
     json_t *groups = json_object();
-    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
-        const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
+    const struct model_kind_info *info = NULL;
+    for (size_t i = 0; (info = kinds_served(api, i)) != NULL; i++) {
         if (info->group[0] != '\0')
             add_version(groups, info->group, info->version);
         if (info->legacy_version != NULL)
@@ -247,14 +255,14 @@ static json_t *groups_by_name(void)
     return groups;
 }
 
-static json_t *aggregate(const char *name, const json_t *group)
+static json_t *aggregate(struct api *api, const char *name, const json_t *group)
 {
     const json_t *items = json_object_get(group, "versions");
     json_t *versions = json_array();
     for (size_t i = 0; i < json_array_size(items); i++) {
         const char *version = field_text(json_array_get(items, i), "version");
         (void)json_array_append_new(
-            versions, aggregated_discovery_version(version, resources_of(name, version)));
+            versions, aggregated_discovery_version(version, resources_of(api, name, version)));
     }
     return aggregated_discovery_group(name, versions);
 }
@@ -263,7 +271,7 @@ void respond_unserved(struct api_connection *connection)
 {
     static const char text[] = "404 page not found\n";
     const struct request *request = &connection->request;
-    json_t *groups = groups_by_name();
+    json_t *groups = groups_by_name(connection->api);
     if (request->parts_count > 1 && strcmp(request->parts[0], "apis") == 0 &&
         json_object_get(groups, request->parts[1]) == NULL)
         respond(connection, 404, "text/plain; charset=utf-8",
@@ -276,11 +284,12 @@ void respond_unserved(struct api_connection *connection)
 void groups_handle(struct api_connection *connection)
 {
     bool aggregated = aggregated_discovery_is_wanted(&connection->request);
-    json_t *groups = groups_by_name(), *list = json_array(), *group = NULL;
+    json_t *groups = groups_by_name(connection->api), *list = json_array(), *group = NULL;
     const char *name = NULL;
     json_object_foreach(groups, name, group)
     {
-        (void)json_array_append_new(list, aggregated ? aggregate(name, group) : json_incref(group));
+        (void)json_array_append_new(list, aggregated ? aggregate(connection->api, name, group)
+                                                     : json_incref(group));
     }
     json_decref(groups);
     if (aggregated)
@@ -294,7 +303,7 @@ void groups_handle(struct api_connection *connection)
 void group_handle(struct api_connection *connection)
 {
     const struct request *request = &connection->request;
-    json_t *groups = groups_by_name();
+    json_t *groups = groups_by_name(connection->api);
     json_t *group = json_incref(json_object_get(groups, request->name));
     json_decref(groups);
     if (group == NULL) {

@@ -41,8 +41,8 @@ void history_handle(struct api_connection *connection, const struct resource_pat
     struct core_object object;
     struct history history = {.api = api, .kind = path->kind};
     if (!path->kind->writable ||
-        !model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
-                       path->name) ||
+        !model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
+                      path->name) ||
         !core_object(core, model_key_format(&key, text), &object)) {
         respond_not_found(connection, path->kind, path->name);
         return;

@@ -189,6 +189,9 @@ static void end(struct list_response *list_response)
         buf_append_text(&list_response->text, ",\"continue\":");
         list_token_write(list_response->revision, &list_response->cursor, &list_response->text);
         put_remaining_count(list_response);
+    } else if (list_response->view.kind->is_custom && view_is_plain(&list_response->view)) {
+        /* Kubernetes always has this field here, and untyped clients index it. */
+        buf_append_text(&list_response->text, ",\"continue\":\"\"");
     }
     buf_append_text(&list_response->text, "}}\n");
     connection->pending = (struct pending){.state = NULL};

@@ -20,10 +20,9 @@ json_t *object_find(struct api *api, const struct resource_path *path)
     const struct api_kind *kind = api_kind(path->kind);
     if (implicit_exists(api, path))
         return implicit_present(api, path);
-    bool is_stored =
-        model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
-                      path->name) &&
-        core_raw_object(api->host.core, model_key_format(&key, text), &object);
+    bool is_stored = model_key_of(&key, path->kind,
+                                  path->kind->namespaced ? path->namespace_name : "", path->name) &&
+                     core_raw_object(api->host.core, model_key_format(&key, text), &object);
     if (is_stored && (kind->find == NULL || quarantine_shows_raw(api, &object)))
         return present_object(api, &object, path->kind);
     return kind->find != NULL ? kind->find(api, path->namespace_name, path->name) : NULL;
@@ -53,8 +52,8 @@ json_t *object_stored_at(struct api *api, const struct resource_path *path)
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
     return path->name != NULL &&
-                   model_key_set(&key, path->kind->kind,
-                                 path->kind->namespaced ? path->namespace_name : "", path->name)
+                   model_key_of(&key, path->kind,
+                                path->kind->namespaced ? path->namespace_name : "", path->name)
                ? object_stored(api, model_key_format(&key, text))
                : NULL;
 }

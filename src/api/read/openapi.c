@@ -59,6 +59,16 @@ void openapi_type_name(struct openapi_types *types, const struct model_schema_ob
     buf_printf(name, "dev.shoal.%zu.%s", openapi_type_index(types, object), object->name);
 }
 
+void openapi_custom_name(const struct model_kind_info *kind, struct buf *name)
+{
+    for (size_t end = strlen(kind->group), start = end; end > 0; end = start - (start > 0)) {
+        for (start = end; start > 0 && kind->group[start - 1] != '.';)
+            start--;
+        buf_printf(name, "%.*s.", (int)(end - start), kind->group + start);
+    }
+    buf_printf(name, "%s.%s", kind->version, kind->name);
+}
+
 const char *openapi_patch_strategy(const struct model_schema_field *field)
 {
     if (field->merge_key != NULL)
@@ -74,7 +84,7 @@ void openapi_path(const struct model_kind_info *kind, struct buf *path)
 
 const struct model_kind_info *openapi_kind_of(const struct model_schema_object *object)
 {
-    for (int i = 0; i < MODEL_KINDS_COUNT; i++)
+    for (int i = 0; i < MODEL_NAMED_KINDS_COUNT; i++)
         if (model_kind_info((enum model_kind)i)->schema == object)
             return model_kind_info((enum model_kind)i);
     return NULL;
@@ -135,6 +145,15 @@ static void put_field(struct openapi_types *types, const struct model_schema_fie
     put_message(schema, 22, &type);
 }
 
+static void put_identity(const struct model_kind_info *kind, struct buf *schema)
+{
+    struct buf yaml = BUF_INIT;
+    buf_printf(&yaml, "- group: \"%s\"\n  kind: \"%s\"\n  version: \"%s\"\n", kind->group,
+               kind->name, kind->version);
+    put_extension(schema, 31, OPENAPI_GVK, buf_text(&yaml));
+    buf_fini(&yaml);
+}
+
 /* Writes an object's Schema. Protobuf fields: 19 `required`, 22 `type`, 25 `properties`, 31
  * extensions. Each property is a NamedSchema in field 1, with 1 `name` and 2 `schema`. */
 static void put_object(struct openapi_types *types, const struct model_schema_object *object,
@@ -155,20 +174,15 @@ static void put_object(struct openapi_types *types, const struct model_schema_ob
     put_text(&type, 1, "object");
     put_message(schema, 22, &type);
     put_message(schema, 25, &properties);
-    if (kind != NULL) {
-        struct buf yaml = BUF_INIT;
-        buf_printf(&yaml, "- group: \"%s\"\n  kind: %s\n  version: %s\n", kind->group, kind->name,
-                   kind->version);
-        put_extension(schema, 31, OPENAPI_GVK, buf_text(&yaml));
-        buf_fini(&yaml);
-    }
+    if (kind != NULL)
+        put_identity(kind, schema);
 }
 
 /* Writes every type as a NamedSchema (field 1). `types` grows as types reference other types. */
 static void put_definitions(struct buf *definitions)
 {
     struct openapi_types types = {.count = 0};
-    for (int i = 0; i < MODEL_KINDS_COUNT; i++)
+    for (int i = 0; i < MODEL_NAMED_KINDS_COUNT; i++)
         if (model_kind_info((enum model_kind)i)->schema != NULL)
             (void)openapi_type_index(&types, model_kind_info((enum model_kind)i)->schema);
     for (size_t i = 0; i < types.count; i++) {
@@ -180,6 +194,21 @@ static void put_definitions(struct buf *definitions)
         put_message(definitions, 1, &named);
         buf_fini(&name);
     }
+}
+
+/* Describes a custom resource as an object with any fields. This document covers all resources, and
+ * their schemas can have megabytes, so only /openapi/v3 has them. */
+static void put_custom_definition(struct buf *definitions, const struct model_kind_info *kind)
+{
+    struct buf schema = BUF_INIT, type = BUF_INIT, named = BUF_INIT, name = BUF_INIT;
+    openapi_custom_name(kind, &name);
+    put_text(&type, 1, "object");
+    put_message(&schema, 22, &type);
+    put_identity(kind, &schema);
+    put_text(&named, 1, buf_text(&name));
+    put_message(&named, 2, &schema);
+    put_message(definitions, 1, &named);
+    buf_fini(&name);
 }
 
 /* ---- Paths */
@@ -204,7 +233,7 @@ static void put_query_parameter(struct buf *operation, const char *name)
 static void put_path(struct buf *paths, const struct model_kind_info *kind)
 {
     struct buf operation = BUF_INIT, item = BUF_INIT, named = BUF_INIT, text = BUF_INIT;
-    buf_printf(&text, "group: \"%s\"\nkind: %s\nversion: %s\n", kind->group, kind->name,
+    buf_printf(&text, "group: \"%s\"\nkind: \"%s\"\nversion: \"%s\"\n", kind->group, kind->name,
                kind->version);
     for (size_t i = 0; openapi_patch_parameters[i] != NULL; i++)
         put_query_parameter(&operation, openapi_patch_parameters[i]);
@@ -233,12 +262,15 @@ void openapi_handle(struct api_connection *connection)
     put_text(&info, 1, "Shoal");
     put_text(&info, 2, connection->api->host.version);
     put_message(&document, 2, &info);
-    for (int i = 0; i < MODEL_KINDS_COUNT; i++)
-        if (model_kind_info((enum model_kind)i)->writable ||
-            api_kind(model_kind_info((enum model_kind)i))->write != NULL)
-            put_path(&paths, model_kind_info((enum model_kind)i));
-    put_message(&document, 8, &paths);
     put_definitions(&definitions);
+    const struct model_kind_info *kind = NULL;
+    for (size_t i = 0; (kind = kinds_served(connection->api, i)) != NULL; i++) {
+        if (kind->writable || api_kind(kind)->write != NULL)
+            put_path(&paths, kind);
+        if (kind->is_custom)
+            put_custom_definition(&definitions, kind);
+    }
+    put_message(&document, 8, &paths);
     put_message(&document, 9, &definitions);
     respond(connection, 200, CONTENT_TYPE, (struct bytes){document.data, document.size_bytes});
     buf_fini(&document);

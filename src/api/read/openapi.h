@@ -22,6 +22,8 @@ size_t openapi_type_index(struct openapi_types *types, const struct model_schema
 /* Appends a name such as "dev.shoal.12.PodSpec". Clients display the part after the last dot. */
 void openapi_type_name(struct openapi_types *types, const struct model_schema_object *object,
                        struct buf *name);
+/* Appends the name of a custom resource's schema, as in Kubernetes: "com.example.v1.Widget". */
+void openapi_custom_name(const struct model_kind_info *kind, struct buf *name);
 /* Returns the field's patch strategy: "merge", "retainKeys", both, or NULL. */
 const char *openapi_patch_strategy(const struct model_schema_field *field);
 /* Appends a path such as "/apis/apps/v1/namespaces/{namespace}/deployments/{name}". */

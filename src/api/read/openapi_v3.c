@@ -3,7 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "custom/definitions.h"
 #include "kinds/kinds.h"
+#include "model/encoding/json_slice.h"
 #include "model/schema/explain.h"
 #include "openapi.h"
 #include "status/status.h"
@@ -117,6 +119,24 @@ static json_t *object_schema(struct openapi_types *types, const struct model_sch
     return json;
 }
 
+/* Publishes the schema of the definition, with the fields that every object has. */
+static void add_custom_schema(struct api *api, struct openapi_types *types,
+                              const struct model_kind_info *kind, json_t *schemas)
+{
+    const struct model_schema_object *common = model_kind_custom.schema;
+    json_t *json = slice_parse(definitions_schema_text(api, kind));
+    struct buf name = BUF_INIT;
+    if (json_object_get(json, "properties") == NULL)
+        (void)json_object_set_new(json, "properties", json_object());
+    for (size_t i = 0; i < common->fields_count; i++)
+        (void)json_object_set_new(json_object_get(json, "properties"), common->fields[i].name,
+                                  field_schema(types, &common->fields[i]));
+    (void)json_object_set_new(json, OPENAPI_GVK, json_pack("[o]", identity_of(kind)));
+    openapi_custom_name(kind, &name);
+    (void)json_object_set_new(schemas, buf_text(&name), json);
+    buf_fini(&name);
+}
+
 /* ---- Documents */
 
 static json_t *operation(const struct model_kind_info *kind)
@@ -135,7 +155,8 @@ static json_t *patch_operation(const struct model_kind_info *kind)
         (void)json_array_append_new(parameters, json_pack("{s:s, s:s, s:{s:s}}", "in", "query",
                                                           "name", openapi_patch_parameters[i],
                                                           "schema", "type", "string"));
-    for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++)
+    /* A custom resource does not support the last type. */
+    for (size_t i = 0; i < sizeof(types) / sizeof(types[0]) - kind->is_custom; i++)
         (void)json_object_set_new(content, types[i],
                                   json_pack("{s:{s:s}}", "schema", "type", "object"));
     (void)json_object_set_new(json, "parameters", parameters);
@@ -149,13 +170,13 @@ static bool is_of(const struct model_kind_info *kind, const char *group, const c
 }
 
 /* Builds the OpenAPI document of a group version. Returns NULL if that version is not served. */
-static json_t *document(const char *group, const char *version, const char *software)
+static json_t *document(struct api *api, const char *group, const char *version)
 {
     struct openapi_types types = {.count = 0};
     json_t *paths = json_object(), *schemas = json_object();
     struct buf text = BUF_INIT;
-    for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
-        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
+    const struct model_kind_info *kind = NULL;
+    for (size_t i = 0; (kind = kinds_served(api, i)) != NULL; i++) {
         if (!is_of(kind, group, version))
             continue;
         json_t *path = json_pack("{s:o}", "get", operation(kind));
@@ -169,7 +190,9 @@ static json_t *document(const char *group, const char *version, const char *soft
             (void)json_object_set_new(paths, buf_text(&text),
                                       json_pack("{s:o, s:o, s:o}", "get", operation(kind), "put",
                                                 operation(kind), "patch", patch_operation(kind)));
-        if (kind->schema != NULL)
+        if (kind->is_custom)
+            add_custom_schema(api, &types, kind, schemas);
+        else if (kind->schema != NULL)
             (void)openapi_type_index(&types, kind->schema);
     }
     /* `types.count` grows as referenced types are added. */
@@ -181,7 +204,7 @@ static json_t *document(const char *group, const char *version, const char *soft
     buf_fini(&text);
     json_t *json =
         json_pack("{s:s, s:{s:s, s:s}, s:o, s:{s:o}}", "openapi", "3.0.0", "info", "title", "Shoal",
-                  "version", software, "paths", paths, "components", "schemas", schemas);
+                  "version", api->host.version, "paths", paths, "components", "schemas", schemas);
     if (json_object_size(paths) > 0)
         return json;
     json_decref(json);
@@ -190,9 +213,10 @@ static json_t *document(const char *group, const char *version, const char *soft
 
 void openapi_v3_list(struct api_connection *connection)
 {
+    struct api *api = connection->api;
     json_t *paths = json_object();
-    for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
-        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
+    const struct model_kind_info *kind = NULL;
+    for (size_t i = 0; (kind = kinds_served(api, i)) != NULL; i++) {
         struct buf url = BUF_INIT;
         buf_printf(&url, "/openapi/v3/%s%s/%s", kind->group[0] != '\0' ? "apis/" : "api",
                    kind->group, kind->version);
@@ -208,8 +232,8 @@ void openapi_v3_document(struct api_connection *connection)
 {
     const struct request *request = &connection->request;
     bool core = request->parts_count == 4;
-    json_t *json = document(core ? "" : request->parts[3], request->parts[request->parts_count - 1],
-                            connection->api->host.version);
+    json_t *json = document(connection->api, core ? "" : request->parts[3],
+                            request->parts[request->parts_count - 1]);
     if (json != NULL)
         respond_json(connection, 200, json);
     else

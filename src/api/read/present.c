@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "api/vault.h"
+#include "custom/custom.h"
 #include "kinds/implicit.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
@@ -169,7 +170,8 @@ static bool shows_generation(const struct model_kind_info *kind)
         [MODEL_KIND_PODDISRUPTIONBUDGET] = true, [MODEL_KIND_PODTEMPLATE] = true,
         [MODEL_KIND_PRIORITYCLASS] = true,
     };
-    return kind->pod_keys != NULL || others[kind->kind] || strcmp(kind->group, "shoal.dev") == 0;
+    return kind->pod_keys != NULL || kind->is_custom || kind->defines_resource ||
+           others[kind->kind] || strcmp(kind->group, "shoal.dev") == 0;
 }
 
 json_t *present_object(struct api *api, const struct core_object *object,
@@ -183,8 +185,10 @@ json_t *present_object(struct api *api, const struct core_object *object,
         (void)json_object_set_new(json, "metadata", metadata);
     }
     (void)json_object_del(json, "shoal"); /* The mark of a mirror (model/pod/mirror.h). */
-    (void)json_object_set_new(json, "apiVersion", json_string(kind->api_version));
-    (void)json_object_set_new(json, "kind", json_string(kind->name));
+    if (kind->name[0] != '\0') {          /* A custom object may have no definition. */
+        (void)json_object_set_new(json, "apiVersion", json_string(kind->api_version));
+        (void)json_object_set_new(json, "kind", json_string(kind->name));
+    }
     (void)json_object_set_new(metadata, "uid", json_string(model_uid_format(object->uid, uid)));
     (void)json_object_set_new(metadata, "resourceVersion", revision_of_object(api, object));
     if (shows_generation(kind))
@@ -198,6 +202,8 @@ json_t *present_object(struct api *api, const struct core_object *object,
     else
         add_computed(api, object, kind, json);
     status_overlay(api, kind, json);
+    if (!quarantine_is_marked(json))
+        custom_convert(api, kind, json);
     return json;
 }
 
@@ -210,8 +216,8 @@ json_t *present_diagnostics(struct api_connection *connection, const struct mode
     struct core_object object;
     if (api_kind(kind)->diagnose == NULL ||
         strstr(buf_text(&connection->request.accept), ";shoal=diagnostics") == NULL ||
-        !model_key_set(&key, kind->kind, field_text(item, "metadata.namespace"),
-                       field_text(item, "metadata.name")) ||
+        !model_key_of(&key, kind, field_text(item, "metadata.namespace"),
+                      field_text(item, "metadata.name")) ||
         !core_object(api->host.core, model_key_format(&key, text), &object) ||
         quarantine_shows_raw(api, &object))
         return item;
@@ -240,8 +246,9 @@ static bool has_computed_fields(struct api *api, const struct core_object *objec
     bool enriched = hooks->enriches_only_implicit
                         ? strcmp(strrchr(object->key, '/') + 1, hooks->implicit->name) == 0
                         : hooks->enrich != NULL;
-    if (kind->sealed || enriched || hooks->status != NULL || hooks->complete != NULL ||
-        model_has_implied(kind) || status_is_writable(kind) || quarantine_shows_raw(api, object))
+    if (kind->sealed || kind->is_custom || enriched || hooks->status != NULL ||
+        hooks->complete != NULL || model_has_implied(kind) || status_is_writable(kind) ||
+        quarantine_shows_raw(api, object))
         return true;
     core_each_version(api->host.core, object->key, find_lost, &lost);
     return lost;

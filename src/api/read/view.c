@@ -5,6 +5,8 @@
 
 #include "backends/backend.h"
 #include "base/json_text.h"
+#include "custom/custom.h"
+#include "model/custom/object.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
@@ -115,11 +117,21 @@ static void add_definition(json_t *definitions, const char *name, const char *ty
                                                        "description", "", "priority", (int)wide));
 }
 
+/* Takes ownership of `more`, and returns `list`. */
+static json_t *extend(json_t *list, json_t *more)
+{
+    (void)json_array_extend(list, more);
+    json_decref(more);
+    return list;
+}
+
 json_t *view_columns(const struct view *view)
 {
     json_t *definitions = json_array();
     if (!view->kind->unnamed)
         add_definition(definitions, "Name", "string", false);
+    if (view->kind->custom != NULL)
+        return extend(definitions, model_custom_columns(view->kind->custom));
     for (size_t i = 0; i < view->kind->columns_count; i++)
         add_definition(definitions, view->kind->columns[i].name, view->kind->columns[i].type,
                        view->kind->columns[i].wide);
@@ -158,20 +170,27 @@ static json_t *value_of(const struct model_column *column, const struct model_ce
     return json_string(text);
 }
 
-static json_t *row_of(const struct view *view, struct api *api, json_t *item)
+static json_t *cells_of(const struct view *view, struct api *api, json_t *item)
 {
     wall_ms_t now_wall_ms = api->host.now(api->host.context).wall_ms;
     struct model_cell cell = {.text = BUF_INIT};
     json_t *cells = json_array();
     if (!view->kind->unnamed)
         (void)json_array_append_new(cells, json_string(field_text(item, "metadata.name")));
+    if (view->kind->custom != NULL)
+        return extend(cells, model_custom_cells(view->kind->custom, item, now_wall_ms));
     for (size_t i = 0; i < view->kind->columns_count; i++) {
         if (!quarantine_is_marked(item))
             model_column_fill(&view->kind->columns[i], item, now_wall_ms, &cell);
         (void)json_array_append_new(cells, value_of(&view->kind->columns[i], &cell));
     }
     buf_fini(&cell.text);
-    json_t *row = json_pack("{s:o}", "cells", cells);
+    return cells;
+}
+
+static json_t *row_of(const struct view *view, struct api *api, json_t *item)
+{
+    json_t *row = json_pack("{s:o}", "cells", cells_of(view, api, item));
     if (!view->no_objects)
         (void)json_object_set_new(row, "object", view->objects ? json_incref(item) : partial(item));
     json_decref(item);
@@ -182,6 +201,7 @@ static json_t *row_of(const struct view *view, struct api *api, json_t *item)
 
 json_t *view_item(const struct view *view, struct api *api, json_t *item)
 {
+    item = custom_in_version(api, view->kind, item);
     if (view->table)
         return row_of(view, api, item);
     if (!view->partial)
@@ -216,8 +236,11 @@ static const char *api_version_of(const struct view *view)
 
 void view_list_head(const struct view *view, struct api *api, struct buf *text)
 {
-    buf_printf(text, "{\"kind\":\"%s%s\",\"apiVersion\":\"%s\",", kind_of(view),
-               view->table ? "" : "List", api_version_of(view));
+    const char *own = view->kind->custom != NULL && view_is_plain(view)
+                          ? field_text(view->kind->custom->definition->spec, "names.listKind")
+                          : NULL;
+    buf_printf(text, "{\"kind\":\"%s%s\",\"apiVersion\":\"%s\",", own != NULL ? own : kind_of(view),
+               view->table || own != NULL ? "" : "List", api_version_of(view));
     if (!view->table && !view->partial)
         backend_list_fields(api, view->kind, text);
     if (view->table) {
@@ -257,8 +280,8 @@ void view_list_item(const struct view *view, struct api *api, json_t *item, stru
         model_json_write(item, text);
     }
     json_decref(item);
-    /* As in Kubernetes, only the list names the type of its objects. */
-    if (!view->table && !view->partial && !text->overflowed) {
+    /* As in Kubernetes, only the list names the type of built-in objects. */
+    if (!view->table && !view->partial && !view->kind->is_custom && !text->overflowed) {
         cut_member(text, offset, "apiVersion");
         cut_member(text, offset, "kind");
     }

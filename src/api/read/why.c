@@ -22,11 +22,11 @@ void why_handle(struct api_connection *connection, const struct resource_path *p
     if (path->kind->standalone &&
         pods_assignment(api, path->namespace_name, path->name, &assignment))
         respond_placement(connection, assignment.slot.workload_uid, &assignment);
-    else if (model_key_set(&key, path->kind->kind, path->namespace_name, path->name) &&
+    else if (model_key_of(&key, path->kind, path->namespace_name, path->name) &&
              core_object(api->host.core, model_key_format(&key, text), &object))
         respond_placement(connection, object.uid, NULL);
     else if (path->kind->standalone &&
-             model_key_set(&key, path->kind->kind, path->namespace_name, path->name) &&
+             model_key_of(&key, path->kind, path->namespace_name, path->name) &&
              core_find_waiting_pod(api->host.core, model_key_format(&key, text), &assignment))
         respond_placement(connection, assignment.slot.workload_uid, NULL);
     else

@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "custom/custom.h"
 #include "field_validation.h"
 #include "kinds/kinds.h"
 #include "kinds/namespace_lifecycle.h"
@@ -48,7 +49,10 @@ static json_t *reported_field(const char *path, size_t length)
 static json_t *cause_of(const struct model_issue *issue)
 {
     struct buf message = BUF_INIT;
-    size_t length = reported_length(issue->path);
+    size_t length =
+        issue->reason == MODEL_REASON_REQUIRED && string_has_prefix(issue->path, "metadata.")
+            ? strlen(issue->path)
+            : reported_length(issue->path);
     const char *key = issue->path + length;
     buf_printf(&message, "%s%s%s", key, key[0] != '\0' ? ": " : "", issue->message);
     json_t *cause =
@@ -68,14 +72,25 @@ static json_t *causes_of(const struct model_issues *issues)
     return causes;
 }
 
+/* Returns false for a field that Kubernetes decodes as any JSON: the content of a custom object,
+ * and the defaults in its definition. */
+static bool is_typed(const struct request *request, const char *path)
+{
+    const struct model_kind_info *kind = request->subject.kind;
+    if (kind != NULL && kind->is_custom)
+        return string_has_prefix(path, "metadata");
+    return kind == NULL || !kind->defines_resource || strstr(path, "].default") == NULL;
+}
+
 /* Returns true if Kubernetes would fail to decode the body, before it validates the object. */
 static bool is_undecodable(const struct api_connection *connection, const struct model_issue *issue)
 {
     bool is_patch = connection->request.method == HTTP1_PATCH;
     return issue->reason == MODEL_REASON_DOCUMENT || issue->reason == MODEL_REASON_UNKNOWN_FIELD ||
            (!is_patch &&
-            (issue->reason == MODEL_REASON_TYPE_INVALID || strcmp(issue->path, "kind") == 0 ||
-             strcmp(issue->path, "apiVersion") == 0));
+            ((issue->reason == MODEL_REASON_TYPE_INVALID &&
+              is_typed(&connection->request, issue->path)) ||
+             strcmp(issue->path, "kind") == 0 || strcmp(issue->path, "apiVersion") == 0));
 }
 
 void respond_issues(struct api_connection *connection, int status, const char *reason,
@@ -265,10 +280,10 @@ static bool is_exempt_from_ratchet(struct api *api, const struct resource_path *
     struct model_key key;
     struct model_object object;
     struct model_issues issues;
-    json_t *stored = path->name != NULL &&
-                             model_key_set(&key, path->kind->kind, path->namespace_name, path->name)
-                         ? object_stored(api, model_key_format(&key, text))
-                         : NULL;
+    json_t *stored =
+        path->name != NULL && model_key_of(&key, path->kind, path->namespace_name, path->name)
+            ? object_stored(api, model_key_format(&key, text))
+            : NULL;
     if (stored == NULL)
         return false;
     if (model_load_json_as(stored, NULL, MODEL_UNKNOWN_DROPPED, &object, &issues) == 0)
@@ -290,7 +305,10 @@ static bool load(struct api_connection *connection, const struct resource_path *
     if (version != NULL && version->group != NULL &&
         strcmp(field_text(json, "apiVersion"), path->kind->api_version) == 0)
         version->from_current(json);
-    bool loaded = model_load_json_as(json, namespace_name, unknown, ret_object, ret_issues) == 0;
+    bool loaded =
+        (path->kind->is_custom
+             ? custom_load(connection->api, path, json, unknown, ret_object, ret_issues)
+             : model_load_json_as(json, namespace_name, unknown, ret_object, ret_issues)) == 0;
     if (!model_issues_have_ratcheted(ret_issues) || is_exempt_from_ratchet(connection->api, path))
         return loaded;
     model_issues_ratchet(ret_issues);

@@ -7,6 +7,7 @@
 #include "auth/authorize.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "custom/definitions.h"
 #include "events/events.h"
 #include "events/recorder.h"
 #include "kinds/deleted_pods.h"
@@ -324,6 +325,7 @@ struct api *api_new(const struct api_host *host)
     api->events = events_new(api);
     api->caches = backend_caches_new(api);
     api->recorder = recorder_new();
+    api->definitions = definitions_new();
     api->volumes_review = volumes_review_new(api);
     api->alerter = alerter_new(api);
     return api;
@@ -337,6 +339,7 @@ void api_free(struct api *api)
     events_free(api->events);
     backend_caches_free(api->caches);
     recorder_free(api->recorder);
+    definitions_free(api->definitions);
     volumes_review_free(api->volumes_review);
     alerter_free(api->alerter);
     credential_table_fini(&api->credentials);
@@ -362,6 +365,8 @@ boot_ms_t api_deadline(const struct api *api)
         deadline_boot_ms = events_deadline(api);
     if (backends_deadline(api) < deadline_boot_ms)
         deadline_boot_ms = backends_deadline(api);
+    if (definitions_deadline(api) < deadline_boot_ms)
+        deadline_boot_ms = definitions_deadline(api);
     if (recorder_deadline(api) < deadline_boot_ms)
         deadline_boot_ms = recorder_deadline(api);
     if (volumes_review_deadline(api->volumes_review) < deadline_boot_ms)
@@ -424,5 +429,6 @@ void api_tick(struct api *api)
     deleted_pods_tick(api);
     volumes_review_tick(api->volumes_review);
     alerter_tick(api->alerter);
+    definitions_tick(api);
     watches_tick(api);
 }

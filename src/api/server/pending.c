@@ -85,8 +85,8 @@ void pending_fetch_missing(struct api_connection *connection, const struct resou
     struct model_key key;
     if (connection->request.fetched || !path->kind->writable || path->kind->unreplicated ||
         !core_has_coordinators(host->core) ||
-        !model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
-                       path->name)) {
+        !model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
+                      path->name)) {
         respond_not_found(connection, path->kind, path->name);
         return;
     }

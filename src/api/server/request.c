@@ -4,11 +4,13 @@
 
 #include "base/ascii.h"
 #include "base/memory.h"
+#include "custom/definitions.h"
 #include "server.h"
 #include "wire/codec.h"
 
 void request_clear(struct request *request)
 {
+    definitions_release(request);
     mem_free(request->path);
     mem_free(request->tail);
     mem_free(request->subject_name);

@@ -8,6 +8,7 @@
 #include "auth/authorize.h"
 #include "auth/sessions.h"
 #include "bootstrap.h"
+#include "custom/custom.h"
 #include "dashboard.h"
 #include "events/events.h"
 #include "failures.h"
@@ -429,6 +430,8 @@ static void serve_resource(struct api_connection *connection, const struct model
         .subresource = url->subresource[0] != '\0' ? url->subresource : NULL,
     };
     connection->request.subject = path;
+    if (kind->is_custom && !custom_begin(connection, kind))
+        return;
     changes_follow_writer(connection, &path);
     if (api_kind(kind)->deprecation != NULL && path.subresource == NULL)
         respond_warning(connection, api_kind(kind)->deprecation);
@@ -603,7 +606,7 @@ void route(struct api_connection *connection)
     else if (request->other_method)
         respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
                         http1_method_str(request->method));
-    else if (kind != NULL)
+    else if (kind != NULL || (kind = definitions_resolve(connection)) != NULL)
         serve_resource(connection, kind);
     else
         reject_path(connection);

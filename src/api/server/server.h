@@ -72,7 +72,8 @@ struct request {
     struct buf as_user, as_group; /* Impersonation headers, from `kubectl --as`. */
     /* The object to name in error details. `kind` is NULL if there is none. */
     struct resource_path subject;
-    char *subject_name; /* The name from the body, if the URL has none. */
+    struct definition *definition; /* Keeps the kind of a custom resource alive; may be NULL. */
+    char *subject_name;            /* The name from the body, if the URL has none. */
     struct buf body;
     json_t *duplicates; /* Paths of the duplicate keys in the body; NULL until it is parsed. */
     bool too_large;

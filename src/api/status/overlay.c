@@ -64,7 +64,7 @@ static void add_conditions(json_t *status, const json_t *stored)
 static void add_fields(const struct status_rules *rules, json_t *stored, json_t *object)
 {
     json_t *computed = json_object_get(object, "status");
-    json_t *status = computed != NULL ? json_copy(computed) : json_object();
+    json_t *status = computed != NULL && !rules->all ? json_copy(computed) : json_object();
     (void)json_object_set_new(object, "status", status);
     if (rules->all) {
         (void)json_object_update(status, stored);
@@ -200,7 +200,7 @@ static bool may_have_status(struct api *api, const struct resource_path *path)
     struct model_key key;
     struct core_object object;
     if (!status_is_writable(path->kind) || path->name == NULL ||
-        !model_key_set(&key, path->kind->kind, path->namespace_name, path->name))
+        !model_key_of(&key, path->kind, path->namespace_name, path->name))
         return false;
     return !core_object(api->host.core, model_key_format(&key, text), &object) ||
            status_is_stored(api, key.namespace_name, model_uid_format(object.uid, uid));

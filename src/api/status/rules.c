@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "kinds/certificate_requests.h"
+#include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
 #include "status.h"
 
@@ -86,6 +87,8 @@ static const struct status_rules rules[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.fields = only_conditions},
     [MODEL_KIND_CERTIFICATESIGNINGREQUEST] = {.all = true,
                                               .check = certificate_request_check_status},
+    [MODEL_KIND_CUSTOMRESOURCEDEFINITION] = {.fields = only_conditions},
+    [MODEL_KIND_CUSTOM] = {.all = true},
     [MODEL_KIND_PERSISTENTVOLUME] = {.fields = explanation},
 };
 
@@ -96,5 +99,7 @@ const struct status_rules *status_rules(const struct model_kind_info *kind)
 
 bool status_is_writable(const struct model_kind_info *kind)
 {
+    if (kind->is_custom)
+        return kind->custom != NULL && kind->custom->has_status;
     return rules[kind->kind].fields != NULL || rules[kind->kind].all;
 }

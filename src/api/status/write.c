@@ -6,6 +6,7 @@
 #include "auth/authorize.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
+#include "model/custom/object.h"
 #include "model/encoding/json_field.h"
 #include "model/object/status_register.h"
 #include "model/validation/canonical.h"
@@ -49,9 +50,22 @@ static void change_fini(struct change *change)
 static json_t *check_types(const struct change *change, json_t *status, enum model_unknown unknown,
                            struct model_issues *ret_issues)
 {
+    if (change->kind.defines_resource)
+        return model_definition_check_status(status, unknown, ret_issues);
     const char *api_version =
         change->old_version != NULL ? change->old_version->api_version : change->kind.api_version;
     return model_status_check(api_version, change->kind.name, status, unknown, ret_issues);
+}
+
+static json_t *read_shown(const struct change *change)
+{
+    json_t *status = json_object_get(change->object, "status");
+    struct model_issues issues;
+    if (change->kind.is_custom)
+        return json_is_object(status) ? json_incref(status) : json_object();
+    json_t *shown = check_types(change, status, MODEL_UNKNOWN_DROPPED, &issues);
+    model_issues_fini(&issues);
+    return shown;
 }
 
 /* ---- Steps. Each one sends an error response and returns false on failure. */
@@ -60,10 +74,9 @@ static bool read_current(struct change *change)
 {
     struct api *api = change->connection->api;
     const struct resource_path *path = change->path;
-    struct model_issues issues;
     struct model_key key;
     struct core_object stored;
-    if (model_key_set(&key, path->kind->kind, path->namespace_name, path->name))
+    if (model_key_of(&key, path->kind, path->namespace_name, path->name))
         change->object = object_find(api, path);
     if (change->object == NULL) {
         pending_fetch_missing(change->connection, path);
@@ -71,9 +84,7 @@ static bool read_current(struct change *change)
     }
     (void)model_key_format(&key, change->object_key);
     change->object = view_in_version(change->old_version, change->object);
-    change->shown = check_types(change, json_object_get(change->object, "status"),
-                                MODEL_UNKNOWN_DROPPED, &issues);
-    model_issues_fini(&issues);
+    change->shown = read_shown(change);
     bool has_stored =
         core_object(api->host.core, status_key(change->object, change->status_key), &stored);
     change->stored = has_stored ? present_body(api, &stored) : json_pack("{s:{}}", "status");
@@ -180,7 +191,10 @@ static bool check_status(struct change *change)
         if (json_object_get(change->shown, name) == NULL && !json_is_null(value))
             (void)json_object_del(status, name);
     }
-    change->written = check_types(change, status, unknown, &issues);
+    const struct model_custom_write custom = {change->kind.custom, change->document, change->object,
+                                              unknown};
+    change->written = change->kind.is_custom ? model_custom_check_status(&custom, &issues)
+                                             : check_types(change, status, unknown, &issues);
     bool valid = field_validation_allows(connection, &issues);
     if (valid && issues.errors_count > 0) {
         respond_issues(connection, 422, "Invalid", &issues);
@@ -214,6 +228,12 @@ static void keep_written(struct change *change)
     json_decref(both);
 }
 
+/* Only a custom object can be without a status. */
+static bool lacks_status(const struct change *change)
+{
+    return change->kind.is_custom && json_object_get(change->object, "status") == NULL;
+}
+
 /* Sets the managers of `next`. They own what they changed in the status that clients see. */
 static bool record_managers(struct change *change)
 {
@@ -221,8 +241,9 @@ static bool record_managers(struct change *change)
     json_t *managers = NULL;
     const struct model_managed_write write = {
         .kind = &change->kind,
-        .live = json_pack("{s:s, s:O*, s:O}", "apiVersion", version, "metadata",
-                          json_object_get(change->stored, "metadata"), "status", change->shown),
+        .live = json_pack("{s:s, s:O*, s:O*}", "apiVersion", version, "metadata",
+                          json_object_get(change->stored, "metadata"), "status",
+                          lacks_status(change) ? NULL : change->shown),
         .after = json_pack("{s:s, s:O}", "apiVersion", version, "status", change->written),
         .config = change->config != NULL ? json_pack("{s:s, s:O*}", "apiVersion", version, "status",
                                                      json_object_get(change->config, "status"))
@@ -248,7 +269,8 @@ static bool build_next(struct change *change)
     change->next = json_pack("{s:I, s:s, s:o}", "after",
                              (json_int_t)(status_revision_of(change->object) >> 16), "object",
                              change->object_key, "status", kept);
-    if (change->old_version == NULL && !status_rules(change->path->kind)->has_addresses)
+    if (change->old_version == NULL && !change->kind.is_custom &&
+        !status_rules(change->path->kind)->has_addresses)
         keep_written(change);
     bool valid = record_managers(change);
     if (valid && json_dumpb(change->next, NULL, 0, JSON_COMPACT) > MODEL_STATUS_BYTES_MAX) {
@@ -283,6 +305,8 @@ static bool changes_metadata(const struct change *change)
     struct api_connection *connection = change->connection;
     struct access_attrs attrs = access_attrs_of(&connection->request);
     bool differs = false;
+    if (change->kind.is_custom) /* Kubernetes takes only the status from such a write. */
+        return false;
     for (size_t i = 0; i < WRITABLE_METADATA_COUNT; i++) {
         const json_t *a = metadata_field(change->object, i),
                      *b = metadata_field(change->document, i);
@@ -362,7 +386,9 @@ static void respond_written(struct api_connection *connection)
 
 static bool changes_status(const struct change *change)
 {
-    return !model_status_is_same(change->shown, change->written) ||
+    /* A custom object has no Go type, so a zero value differs from a missing one. */
+    return (change->kind.is_custom ? !json_equal(change->shown, change->written)
+                                   : !model_status_is_same(change->shown, change->written)) ||
            (change->config != NULL &&
             !model_status_is_same(json_object_get(change->stored, "metadata"),
                                   json_object_get(change->next, "metadata")));
@@ -379,7 +405,8 @@ static void write_status(struct change *change, bool with_metadata)
     struct api_connection *connection = change->connection;
     struct core_request *request = &change->request;
     json_t *response = json_deep_copy(change->object);
-    (void)json_object_set(response, "status", change->written);
+    if (!lacks_status(change) || changes_status(change))
+        (void)json_object_set(response, "status", change->written);
     if (with_metadata)
         copy_metadata(change->document, response);
     json_decref(connection->request.chain.response);
@@ -419,7 +446,8 @@ void status_handle(struct api_connection *connection, const struct resource_path
         objects_handle(connection, &whole);
         return;
     }
-    change.kind.schema = &model_schema_status_document;
+    change.kind.schema = path->kind->custom != NULL ? path->kind->custom->status_schema
+                                                    : &model_schema_status_document;
     if (write_parse_options(connection, &change.request) && read_current(&change) &&
         read_document(&change) && check_identity(&change) && check_status(&change) &&
         build_next(&change)) {

@@ -316,7 +316,7 @@ void changes_watch_opened(struct api *api, const struct model_kind_info *kind)
     for (struct note *note = TAILQ_FIRST(&changes->queues[QUEUE_UNWATCHED]); note != NULL;
          note = next) {
         next = TAILQ_NEXT(note, link);
-        if (note->report.kind == kind)
+        if (note->report.kind->kind == kind->kind)
             note_move(changes, note, QUEUE_WATCHED);
     }
     changes_follow(api, kind);
@@ -334,8 +334,8 @@ static const char *key_of(const struct model_kind_info *kind, const json_t *item
                           char text[static MODEL_KEY_TEXT_BYTES_MAX])
 {
     struct model_key key;
-    return model_key_set(&key, kind->kind, field_text(item, "metadata.namespace"),
-                         field_text(item, "metadata.name"))
+    return model_key_of(&key, kind, field_text(item, "metadata.namespace"),
+                        field_text(item, "metadata.name"))
                ? model_key_format(&key, text)
                : "";
 }

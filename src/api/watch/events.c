@@ -3,6 +3,7 @@
 
 #include "base/ascii.h"
 #include "base/hash.h"
+#include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
 #include "render.h"
 #include "watch.h"
@@ -59,6 +60,15 @@ void watch_send_expired(struct watch *watch)
                         "reason", "Expired", "code", 410));
 }
 
+/* Custom objects are logged in the version that was the storage version at the time. */
+static bool is_in_other_version(const struct model_kind_info *kind, struct bytes text)
+{
+    char api_version[MODEL_KEY_TEXT_BYTES_MAX];
+    return kind->is_custom &&
+           (!slice_text(slice_member(text, "apiVersion"), api_version, sizeof(api_version)) ||
+            strcmp(api_version, kind->api_version) != 0);
+}
+
 static void send_logged(struct watch *watch, enum change_type type, struct change *change)
 {
     struct api *api = watch->connection->api;
@@ -66,7 +76,8 @@ static void send_logged(struct watch *watch, enum change_type type, struct chang
     change->receivers |= watch->client;
     if (type == CHANGE_DELETED && change->type != CHANGE_DELETED)
         watch_send_item(watch, type, render_unselected(api, kind, change));
-    else if (kind->sealed || !view_is_plain(&watch->view))
+    else if (kind->sealed || !view_is_plain(&watch->view) ||
+             is_in_other_version(kind, change->text))
         watch_send_item(watch, type, render_object(api, kind, change));
     else
         send_event(watch, type_names[type], change->text, NULL);

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "custom/definitions.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_writer.h"
@@ -202,15 +203,13 @@ static void append_written_status(const struct rendering *rendering, json_t *ite
     json_decref(written);
 }
 
-void render_change(struct api *api, const struct change_report *report)
+static void render_key(struct api *api, const struct change_report *report,
+                       const struct model_key *key)
 {
-    struct model_key key;
-    if (!model_key_parse(report->key, &key))
-        return;
     const struct rendering rendering = {
         .api = api,
         .report = report,
-        .path = {.kind = report->kind, .namespace_name = key.namespace_name, .name = key.name},
+        .path = {.kind = report->kind, .namespace_name = key->namespace_name, .name = key->name},
         .now = api->host.now(api->host.context)};
     struct logged_object *known = known_of(&rendering);
     bool existed = known != NULL ? known->exists : report->existed;
@@ -237,4 +236,21 @@ void render_change(struct api *api, const struct change_report *report)
     if (item != NULL)
         append(&rendering, existed ? CHANGE_MODIFIED : CHANGE_ADDED, item);
     json_decref(item);
+}
+
+void render_change(struct api *api, const struct change_report *report)
+{
+    struct change_report resolved = *report;
+    struct model_kind_info undefined = model_kind_custom;
+    struct model_key key;
+    if (!model_key_parse(report->key, &key))
+        return;
+    if (report->kind->is_custom)
+        resolved.kind = definitions_kind_of_type(api, key.type);
+    if (resolved.kind == NULL) { /* Its definition has not arrived, or was just deleted. */
+        undefined.key_type = key.type;
+        undefined.namespaced = key.namespace_name[0] != '\0';
+        resolved.kind = &undefined;
+    }
+    render_key(api, &resolved, &key);
 }

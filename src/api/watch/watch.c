@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "changes.h"
+#include "custom/definitions.h"
 #include "model/encoding/json_field.h"
 
 /* Time for sending events in one event loop iteration. */
@@ -151,7 +152,7 @@ static struct watch *watch_new(struct api_connection *connection, const struct r
         path->kind, path->namespace_name[0] != '\0' ? path->namespace_name : NULL, watch->prefix);
     if (path->name != NULL) {
         watch->path.name = watch->name = mem_strdup(path->name);
-        if (model_key_set(&key, path->kind->kind, path->namespace_name, path->name))
+        if (model_key_of(&key, path->kind, path->namespace_name, path->name))
             (void)model_key_format(&key, watch->prefix);
     }
     TAILQ_INSERT_TAIL(&api->watches, watch, link);
@@ -234,10 +235,18 @@ static bool is_current(const struct watch *watch)
     return is_following(watch) && !is_behind(watch) && !is_full(watch);
 }
 
+/* As in Kubernetes, a watch ends when its definition changes. The client then resumes it. */
+static bool has_outlived_definition(const struct watch *watch)
+{
+    const struct definition *definition = watch->connection->request.definition;
+    return definition != NULL && definition->is_retired && is_current(watch);
+}
+
 static boot_ms_t deadline_of(const struct watch *watch)
 {
     boot_ms_t due = BOOT_MS_NEVER;
-    if (is_expired(watch) || (is_following(watch) && is_behind(watch) && !is_full(watch)))
+    if (is_expired(watch) || has_outlived_definition(watch) ||
+        (is_following(watch) && is_behind(watch) && !is_full(watch)))
         return 0;
     if (watch->overlap.hold_boot_ms != 0)
         due = watch->overlap.hold_boot_ms;
@@ -261,7 +270,8 @@ boot_ms_t watches_deadline(const struct api *api)
 static void run_timers(struct watch *watch, boot_ms_t boot_ms)
 {
     struct watch_overlap *overlap = &watch->overlap;
-    bool ends = watch->end_boot_ms <= boot_ms, expired = is_expired(watch);
+    bool ends = watch->end_boot_ms <= boot_ms || has_outlived_definition(watch),
+         expired = is_expired(watch);
     if (overlap->hold_boot_ms != 0 && overlap->hold_boot_ms <= boot_ms) {
         overlap->hold_boot_ms = 0;
         overlap->end =

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "managers.h"
+#include "model/custom/object.h"
 #include "model/encoding/json_field.h"
 #include "model/patch/patch.h"
 #include "pipeline.h"
@@ -48,9 +49,11 @@ void apply_config(struct api_connection *connection, const struct resource_path 
     author_init(connection, path, &author);
     body_complete(connection->api, path, config);
     json_t *live = NULL;
-    if (model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
-                      path->name))
+    if (model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
+                     path->name))
         live = object_stored(connection->api, model_key_format(&key, text));
+    if (live != NULL && path->kind->custom != NULL) /* Its schema may have lost fields. */
+        model_custom_prune(path->kind->custom, live);
     json_t *merged = model_apply_merge(live, config, path->kind, &author.writer);
     if (live == NULL) /* As in Kubernetes, an apply that creates the object ignores it. */
         (void)json_object_del(json_object_get(merged, "metadata"), "resourceVersion");

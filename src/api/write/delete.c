@@ -116,8 +116,8 @@ void delete_submit(struct api_connection *connection, const struct resource_path
     struct core_request request = {.verb = CORE_DELETE};
     if (!write_begin(connection, path->kind, &request))
         return;
-    if (!model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
-                       path->name)) {
+    if (!model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
+                      path->name)) {
         respond_failure(connection, 400, "BadRequest", NULL, "invalid object name");
         return;
     }
@@ -191,8 +191,12 @@ void delete_show_started(struct api *api, const struct model_kind_info *kind, ui
 
 json_t *delete_status(json_t *object)
 {
+    return delete_status_of(model_kind_find(field_text(object, "kind")), object);
+}
+
+json_t *delete_status_of(const struct model_kind_info *kind, json_t *object)
+{
     char group[MODEL_NAME_CHARS_MAX + 1];
-    const struct model_kind_info *kind = model_kind_find(field_text(object, "kind"));
     const char *version = field_text(object, "apiVersion"), *slash = strchr(version, '/');
     if (kind == NULL || json_array_size(field_at(object, "metadata.finalizers")) > 0)
         return object;

@@ -35,5 +35,7 @@ void evict_handle(struct api_connection *connection, const struct resource_path 
 /* Returns the response to a deletion: a Status that identifies the object, or the object itself if
  * it waits for finalizers. Takes ownership of `object`. */
 json_t *delete_status(json_t *object);
+/* Like `delete_status`, for a kind that the object's fields do not identify. */
+json_t *delete_status_of(const struct model_kind_info *kind, json_t *object);
 
 #endif

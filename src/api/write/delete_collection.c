@@ -66,8 +66,8 @@ static bool choose(void *context, json_t *item)
     }
     collection->scanned = true;
     if (item != NULL && model_query_matches(&collection->view.query, item) &&
-        model_key_set(&key, collection->path.kind->kind, field_text(item, "metadata.namespace"),
-                      field_text(item, "metadata.name"))) {
+        model_key_of(&key, collection->path.kind, field_text(item, "metadata.namespace"),
+                     field_text(item, "metadata.name"))) {
         collection->keys[collection->keys_count++] = mem_strdup(model_key_format(&key, text));
         show(collection, item);
     }

@@ -75,8 +75,8 @@ static json_t *scaled_owner(struct tally *tally, const json_t *pod)
     struct model_key key;
     struct core_object revision;
     if (kind != NULL && kind->revision_label != NULL &&
-        model_key_set(&key, kind->kind, field_text(pod, "metadata.namespace"),
-                      field_text(owner, "name")) &&
+        model_key_of(&key, kind, field_text(pod, "metadata.namespace"),
+                     field_text(owner, "name")) &&
         core_object(tally->api->host.core, model_key_format(&key, text), &revision) &&
         model_owners_of(revision.body, above) > 0 && model_key_parse(above[0].key, &key) &&
         model_kind_info(key.kind)->revisions == kind)

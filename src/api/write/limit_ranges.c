@@ -50,7 +50,7 @@ void limitranges_complete(struct api *api, const struct resource_path *path, jso
     /* Keep the defaults that existing pods already have, because changing them would replace the
      * pods. */
     if (!path->kind->has_rollouts && !path->kind->has_indirect_pods &&
-        model_key_set(&key, path->kind->kind, namespace_name, field_text(json, "metadata.name"))) {
+        model_key_of(&key, path->kind, namespace_name, field_text(json, "metadata.name"))) {
         json_t *before = object_stored(api, model_key_format(&key, text));
         if (before != NULL)
             model_limitrange_keep(before, path->kind, json);

@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/json_text.h"
+#include "custom/custom.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -168,6 +169,7 @@ void managed_update(struct api_connection *connection, const struct resource_pat
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     json_t *live = object_stored(connection->api, model_key_format(&object->key, key));
+    custom_convert(connection->api, path->kind, live);
     json_t *shown =
         path->name != NULL && (live == NULL || shows_computed_fields(api_kind(path->kind)))
             ? object_find(connection->api, path)

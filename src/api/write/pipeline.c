@@ -55,8 +55,8 @@ static enum stage_result complete_deletion(struct write *write)
                     (json_is_array(finalizers) && json_array_size(finalizers) == 0);
     if (write->request->verb != CORE_REPLACE || path->name == NULL || !has_none ||
         path->kind->defines_namespace ||
-        !model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
-                       path->name) ||
+        !model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
+                      path->name) ||
         !core_object(api->host.core, model_key_format(&key, write->key), &current) ||
         !model_deletion_of(current.body).marked)
         return STAGE_DONE;

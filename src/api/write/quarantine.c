@@ -92,8 +92,8 @@ void quarantine_guard(struct api_connection *connection, const struct resource_p
                         "repeatedly; ask an administrator to run `shoal quarantine list`",
                         path->namespace_name);
     } else {
-        bool named = model_key_set(&key, path->kind->kind, path->namespace_name,
-                                   path->name != NULL ? path->name : "(new)");
+        bool named = model_key_of(&key, path->kind, path->namespace_name,
+                                  path->name != NULL ? path->name : "(new)");
         core_enter_request(api->host.core, named ? model_key_format(&key, text) : NULL,
                            api->host.now(api->host.context).wall_ms);
         handle(connection, path);

@@ -1,8 +1,12 @@
 /* The scale subresource (autoscaling/v1), which reads and sets a workload's replica count. */
 
 #include "model/encoding/json_field.h"
+
+#include "model/custom/definition.h"
+#include "read/read.h"
 #include "status/status.h"
 #include "write.h"
+#include <string.h>
 
 /* Formats the selector as a string, such as "app=web,tier=a". */
 static void put_selector(const json_t *workload, struct buf *text)
@@ -17,8 +21,43 @@ static void put_selector(const json_t *workload, struct buf *text)
     }
 }
 
+/* The dotted paths of the fields that a Scale shows. */
+struct scale_paths {
+    const char *desired, *actual;
+    const char *selector; /* NULL for a workload, whose selector is not a string. */
+};
+
+static const struct scale_paths workload_paths = {"spec.replicas", "status.replicas", NULL};
+
+static const char *custom_path(const struct model_kind_info *kind, const char *name)
+{
+    const char *path = field_text(field_at(kind->custom->spec, "subresources.scale"), name);
+    return path + (path[0] == '.');
+}
+
+static struct scale_paths paths_of(const struct model_kind_info *kind)
+{
+    if (kind->custom == NULL)
+        return workload_paths;
+    return (struct scale_paths){custom_path(kind, "specReplicasPath"),
+                                custom_path(kind, "statusReplicasPath"),
+                                custom_path(kind, "labelSelectorPath")};
+}
+
+/* Sets the field at a dotted path, creating the objects above it. Takes ownership of `value`. */
+static void set_field(json_t *object, const char *path, json_t *value)
+{
+    size_t length = 0;
+    for (; path[length = strcspn(path, ".")] == '.'; path += length + 1) {
+        if (!json_is_object(json_object_getn(object, path, length)))
+            (void)json_object_setn_new(object, path, length, json_object());
+        object = json_object_getn(object, path, length);
+    }
+    (void)json_object_set_new(object, path, value);
+}
+
 /* Builds the Scale object of a workload. Takes ownership of `workload`. */
-static json_t *scale_of(json_t *workload)
+static json_t *scale_of(json_t *workload, struct scale_paths paths)
 {
     static const char *const metadata_keys[] = {"name", "namespace", "uid", "resourceVersion",
                                                 "creationTimestamp"};
@@ -29,28 +68,60 @@ static json_t *scale_of(json_t *workload)
         if (value != NULL)
             (void)json_object_set(metadata, metadata_keys[i], value);
     }
-    put_selector(workload, &selector);
+    if (paths.selector != NULL)
+        buf_append_text(&selector, field_text(workload, paths.selector));
+    else
+        put_selector(workload, &selector);
     json_t *scale = json_pack(
-        "{s:s, s:s, s:o, s:{s:I}, s:{s:I, s:s}}", "kind", "Scale", "apiVersion", "autoscaling/v1",
+        "{s:s, s:s, s:o, s:{s:I}, s:{s:I, s:s*}}", "kind", "Scale", "apiVersion", "autoscaling/v1",
         "metadata", metadata, "spec", "replicas",
-        (json_int_t)field_number(workload, "spec.replicas", 1), "status", "replicas",
-        (json_int_t)field_number(workload, "status.replicas", 0), "selector", buf_text(&selector));
+        (json_int_t)field_number(workload, paths.desired, paths.selector == NULL), "status",
+        "replicas", (json_int_t)field_number(workload, paths.actual, 0), "selector",
+        paths.selector == NULL || selector.size_bytes > 0 ? buf_text(&selector) : NULL);
     buf_fini(&selector);
     json_decref(workload);
     return scale;
 }
 
 /* Like `scale_of`, but omits a count of zero, as Kubernetes does. */
-static json_t *present_scale(json_t *workload)
+static json_t *present_at(json_t *workload, struct scale_paths paths)
 {
-    json_t *scale = scale_of(workload);
+    json_t *scale = scale_of(workload, paths);
     if (field_number(scale, "spec.replicas", 0) == 0)
         (void)json_object_clear(json_object_get(scale, "spec"));
     return scale;
 }
 
+static json_t *present_scale(json_t *workload)
+{
+    return present_at(workload, workload_paths);
+}
+
+static void respond_custom(struct api_connection *connection)
+{
+    const struct request *request = &connection->request;
+    json_t *object = object_find(connection->api, &request->subject);
+    (void)json_object_set(json_object_get(request->chain.response, "metadata"), "resourceVersion",
+                          field_at(object, "metadata.resourceVersion"));
+    json_decref(object);
+    respond_json(connection, 200, json_incref(request->chain.response));
+}
+
+/* Prepares the response for a custom object, because `present_scale` cannot know its paths. */
+static void expect_custom(struct api_connection *connection, const struct resource_path *path,
+                          json_t *object)
+{
+    struct write_chain *chain = &connection->request.chain;
+    if (path->kind->custom == NULL)
+        return;
+    json_decref(chain->response);
+    chain->response = present_at(json_incref(object), paths_of(path->kind));
+    chain->then = respond_custom;
+}
+
 /* Copies the replica count and resourceVersion from `scale` to the workload. */
-static bool apply_scale(struct api_connection *connection, json_t *workload, const json_t *scale)
+static bool apply_scale(struct api_connection *connection, const struct resource_path *path,
+                        json_t *workload, const json_t *scale)
 {
     const json_t *replicas = field_at(scale, "spec.replicas");
     json_t *metadata = json_object_get(workload, "metadata");
@@ -59,8 +130,8 @@ static bool apply_scale(struct api_connection *connection, json_t *workload, con
         respond_failure(connection, 422, "Invalid", NULL, "spec.replicas: must be a number");
         return false;
     }
-    (void)json_object_set_new(json_object_get(workload, "spec"), "replicas",
-                              json_integer(json_integer_value(replicas)));
+    set_field(workload, paths_of(path->kind).desired, json_integer(json_integer_value(replicas)));
+    expect_custom(connection, path, workload);
     if (version[0] != '\0')
         (void)json_object_set_new(metadata, "resourceVersion", json_string(version));
     return true;
@@ -68,15 +139,19 @@ static bool apply_scale(struct api_connection *connection, json_t *workload, con
 
 /* Turns the server-side apply of a Scale into one of the workload's replica count. */
 static void apply_replicas(struct api_connection *connection, const struct resource_path *path,
-                           struct core_request *request)
+                           json_t *workload, struct core_request *request)
 {
     json_t *scale = apply_read_config(connection, path->kind->schema);
     if (scale == NULL)
         return;
     json_t *replicas = field_at(scale, "spec.replicas");
-    json_t *config = json_pack("{s:{s:O*}, s:o*}", "metadata", "resourceVersion",
-                               field_at(scale, "metadata.resourceVersion"), "spec",
-                               json_pack("{s:O}", "replicas", replicas));
+    json_t *config = json_pack("{s:{s:O*}}", "metadata", "resourceVersion",
+                               field_at(scale, "metadata.resourceVersion"));
+    if (replicas != NULL) {
+        set_field(config, paths_of(path->kind).desired, json_incref(replicas));
+        set_field(workload, paths_of(path->kind).desired, json_incref(replicas));
+    }
+    expect_custom(connection, path, workload);
     apply_config(connection, path, config, request, present_scale);
     json_decref(config);
     json_decref(scale);
@@ -97,18 +172,19 @@ void scale_handle(struct api_connection *connection, const struct resource_path 
     if (workload == NULL)
         return;
     if (method == HTTP1_GET) {
-        respond_json(connection, 200, present_scale(workload));
+        respond_json(connection, 200, present_at(workload, paths_of(path->kind)));
         return;
     }
     if (write_is_apply(connection)) {
-        apply_replicas(connection, path, &request);
+        apply_replicas(connection, path, workload, &request);
         json_decref(workload);
         return;
     }
-    json_t *scale =
-        method == HTTP1_PUT ? body_document(connection) : scale_of(json_incref(workload));
+    json_t *scale = method == HTTP1_PUT ? body_document(connection)
+                                        : scale_of(json_incref(workload), paths_of(path->kind));
     if (scale != NULL && (method == HTTP1_PUT || write_patch(connection, &scale, NULL)) &&
-        status_is_unchanged(connection, path, scale) && apply_scale(connection, workload, scale))
+        status_is_unchanged(connection, path, scale) &&
+        apply_scale(connection, path, workload, scale))
         write_document(connection, path, workload, &request, present_scale);
     json_decref(scale);
     json_decref(workload);

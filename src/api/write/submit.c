@@ -88,8 +88,9 @@ static void respond_deleted(struct submitted_write *write, json_t *json)
         delete_show_started(connection->api, write->kind, write->grace_ms, json);
     respond_header(connection, "Shoal-Result", "deleted");
     json = view_in_version(view_old_version(&connection->request, write->kind), json);
-    respond_json(connection, is_eviction(write) ? 201 : 200,
-                 write->present != NULL ? write->present(json) : json);
+    if (write->present != NULL)
+        json = write->kind->is_custom ? delete_status_of(write->kind, json) : write->present(json);
+    respond_json(connection, is_eviction(write) ? 201 : 200, json);
 }
 
 static void respond_result(struct submitted_write *write, const char *result, int status,

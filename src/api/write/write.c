@@ -70,6 +70,22 @@ static bool creates_on_update(const struct model_kind_info *kind, const json_t *
            field_text(json, "metadata.uid")[0] == '\0';
 }
 
+/* Sends an error response and returns false for a replacement that lacks a required version. */
+static bool has_needed_version(struct api_connection *connection, const struct resource_path *path,
+                               const json_t *json)
+{
+    if (!api_kind(path->kind)->needs_version || path->name == NULL ||
+        field_text(json, "metadata.resourceVersion")[0] != '\0' ||
+        !object_exists(connection->api, path))
+        return true;
+    respond_failure(connection, 422, "Invalid",
+                    json_pack("[{s:s, s:s, s:s}]", "reason", "FieldValueInvalid", "message",
+                              "must be specified for an update", "field",
+                              "metadata.resourceVersion"),
+                    "metadata.resourceVersion: must be specified for an update");
+    return false;
+}
+
 void write_object(struct api_connection *connection, const struct resource_path *path,
                   enum core_verb verb)
 {
@@ -77,7 +93,8 @@ void write_object(struct api_connection *connection, const struct resource_path 
     if (!write_begin(connection, path->kind, &request))
         return;
     json_t *json = body_document(connection);
-    if (json != NULL && status_is_unchanged(connection, path, json)) {
+    if (json != NULL && has_needed_version(connection, path, json) &&
+        status_is_unchanged(connection, path, json)) {
         if (verb == CORE_REPLACE && creates_on_update(path->kind, json) &&
             !object_exists(connection->api, path))
             request.verb = CORE_APPLY;
@@ -95,16 +112,15 @@ json_t *write_current(struct api_connection *connection, const struct resource_p
     struct model_key key;
     struct core_object object;
     const struct core *core = connection->api->host.core;
-    if (model_key_set(&key, path->kind->kind, path->kind->namespaced ? path->namespace_name : "",
-                      path->name) &&
+    if (model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
+                     path->name) &&
         core_raw_object(core, model_key_format(&key, text), &object))
         return view_in_version(view_old_version(&connection->request, path->kind),
                                present_object(connection->api, &object, path->kind));
-    json_t *unstored =
-        api_kind(path->kind)->unstored != NULL &&
-                model_key_set(&key, path->kind->kind, path->namespace_name, path->name)
-            ? api_kind(path->kind)->unstored(connection->api, &key)
-            : NULL;
+    json_t *unstored = api_kind(path->kind)->unstored != NULL &&
+                               model_key_of(&key, path->kind, path->namespace_name, path->name)
+                           ? api_kind(path->kind)->unstored(connection->api, &key)
+                           : NULL;
     if (unstored != NULL) {
         (void)json_object_del(json_object_get(unstored, "metadata"), "resourceVersion");
         pod_defaults_add(connection->api, path->namespace_name, json_object_get(unstored, "spec"));
@@ -166,14 +182,16 @@ bool write_is_apply(const struct api_connection *connection)
 bool write_accepts_patch_type(struct api_connection *connection)
 {
     const char *type = buf_text(&connection->request.content_type);
+    const bool has_strategy = connection->request.definition == NULL; /* As in Kubernetes. */
     if (strstr(type, "application/json-patch+json") != NULL ||
         strstr(type, "application/merge-patch+json") != NULL ||
-        strstr(type, "application/strategic-merge-patch+json") != NULL)
+        (has_strategy && strstr(type, "application/strategic-merge-patch+json") != NULL))
         return true;
     respond_failure(
         connection, 415, "UnsupportedMediaType", NULL,
-        "the patch type must be application/json-patch+json, application/merge-patch+json, "
-        "application/strategic-merge-patch+json or application/apply-patch+yaml");
+        "the patch type must be application/json-patch+json, application/merge-patch+json%s "
+        "or application/apply-patch+yaml",
+        has_strategy ? ", application/strategic-merge-patch+json" : "");
     return false;
 }
 
