@@ -39,6 +39,8 @@
  * transfers should keep their buffers. */
 #define HEAP_TRIM_BYTES ((size_t)1 << 20)
 #define HEAP_TRIM_MS    10000
+/* The API frees its change log and its schemas some time after the traffic has ended. */
+#define HEAP_IDLE_TRIM_MS 60000
 
 struct stepper {
     struct effects effects;
@@ -291,8 +293,9 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
 static void trim_heap(struct agent *agent)
 {
     boot_ms_t now_boot_ms = agent_now().boot_ms;
-    if (agent->stepper->passed_bytes < HEAP_TRIM_BYTES ||
-        now_boot_ms < agent->stepper->heap_trimmed_boot_ms + HEAP_TRIM_MS)
+    bool is_busy = agent->stepper->passed_bytes >= HEAP_TRIM_BYTES;
+    if (now_boot_ms <
+        agent->stepper->heap_trimmed_boot_ms + (is_busy ? HEAP_TRIM_MS : HEAP_IDLE_TRIM_MS))
         return;
     agent->stepper->passed_bytes = 0;
     agent->stepper->heap_trimmed_boot_ms = now_boot_ms;
