@@ -14,6 +14,7 @@ struct cli {
     struct cli_io io;
     struct cli_target *target; /* The agent to talk to. NULL unless the command is remote. */
     struct client *client;     /* Created on first use. */
+    struct catalog *catalog;   /* See client/catalog.h. Created on first use. */
 };
 
 /* ---- cli.c */

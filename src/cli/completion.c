@@ -23,7 +23,7 @@ static void words_of_option(FILE *out, const struct cli_option *options)
 
 static void words_of_kinds(FILE *out)
 {
-    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++)
+    for (int kind = 0; kind < MODEL_NAMED_KINDS_COUNT; kind++)
         (void)fprintf(out, "%s ", model_kind_info((enum model_kind)kind)->plural);
 }
 

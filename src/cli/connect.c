@@ -15,6 +15,7 @@
 #include "arguments.h"
 #include "base/memory.h"
 #include "cli_internal.h"
+#include "client/catalog.h"
 #include "client/client.h"
 #include "client/kubeconfig_file.h"
 
@@ -136,6 +137,7 @@ int cli_connect(struct cli *cli, const struct cli_arguments *arguments, struct c
 void cli_disconnect(struct cli *cli)
 {
     client_free(cli->client);
+    catalog_free(cli->catalog);
     if (cli->target == NULL)
         return;
     kubeconfig_context_fini(&cli->target->context);

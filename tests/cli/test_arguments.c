@@ -31,7 +31,7 @@ static const struct misuse misuses[] = {
     {{"get", "pods", "deploy/web"}, 2, "either KIND NAME... or KIND/NAME..., not both"},
     {{"get", "pod/"}, 2, "'pod/' is not KIND/NAME"},
     {{"get", "podz"}, 1, "unknown resource type 'podz'; did you mean pod"},
-    {{"get", "crd"}, 1, "Shoal does not support customresourcedefinitions yet"},
+    {{"get", "csidrivers"}, 1, "Shoal does not support csidrivers yet"},
     {{"get", "images"}, 1, "type 'images': `shoal image list`"},
     {{"apply"}, 2, "specify what to apply with -f FILE, a directory, or -"},
     {{"apply", "web.yaml"}, 2, "unexpected argument 'web.yaml'"},
@@ -59,7 +59,11 @@ static const struct misuse misuses[] = {
 START_TEST(test_invalid_command_lines)
 {
     const struct misuse *misuse = &misuses[_i];
-    struct fake_run run = fake_run_list(NULL, 0, misuse->arguments);
+    /* An unknown kind may be a custom resource. */
+    const struct fake_exchange discovery = {
+        .request = "GET /apis", .status = 200, .body = "{\"groups\":[]}"};
+    bool asks = strcmp(misuse->arguments[0], "get") == 0 && misuse->code == 1;
+    struct fake_run run = fake_run_list(&discovery, asks, misuse->arguments);
     EXPECT_HAS(run.err, misuse->says);
     ck_assert_int_eq(run.code, misuse->code);
     ck_assert_str_eq(run.out, "");

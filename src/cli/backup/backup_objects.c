@@ -4,6 +4,7 @@
 
 #include "arguments.h"
 #include "base/memory.h"
+#include "client/catalog.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
@@ -22,7 +23,7 @@ static bool is_in_scope(const struct selection *selection, const struct model_ke
 {
     if (selection->namespace_name == NULL)
         return true;
-    if (model_kind_info(key->kind)->namespaced)
+    if (key->namespace_name[0] != '\0')
         return strcmp(key->namespace_name, selection->namespace_name) == 0;
     return selection->resources.count > 0 || (model_kind_info(key->kind)->defines_namespace &&
                                               strcmp(key->name, selection->namespace_name) == 0);
@@ -162,6 +163,13 @@ void backup_objects_fini(struct backup_objects *objects)
     json_decref(objects->failures);
 }
 
+const struct model_kind_info *backup_object_kind(struct cli *cli,
+                                                 const struct backup_object *object)
+{
+    const struct model_kind_info *kind = model_kind_info(object->key.kind);
+    return kind->is_custom ? catalog_add_stored(cli, object->json) : kind;
+}
+
 static void print_table(struct cli *cli, const struct backup_objects *objects)
 {
     struct table table = TABLE_INIT;
@@ -173,7 +181,7 @@ static void print_table(struct cli *cli, const struct backup_objects *objects)
         if (object->is_implied)
             continue;
         buf_clear(&title);
-        resource_title(model_kind_info(object->key.kind), object->key.name, &title);
+        resource_title(backup_object_kind(cli, object), object->key.name, &title);
         table_cell(&table, TONE_NONE, "%s", object->key.namespace_name);
         table_cell(&table, TONE_BOLD, "%s", buf_text(&title));
         table_cell(&table, TONE_NONE, "%s", timestamp_format(object->written_wall_ms, written));

@@ -23,6 +23,9 @@ struct backup_object {
     bool is_handled;      /* The object must not be written. */
 };
 
+const struct model_kind_info *backup_object_kind(struct cli *cli,
+                                                 const struct backup_object *object);
+
 struct backup_objects {
     struct backup_object *items; /* Sorted by key. */
     size_t count, capacity;

@@ -5,6 +5,7 @@
 #include "backup_objects.h"
 #include "base/integer.h"
 #include "base/memory.h"
+#include "client/catalog.h"
 #include "client/resource.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
@@ -16,6 +17,7 @@ enum stage { STAGE_NAMESPACES, STAGE_SETTINGS, STAGE_WORKLOADS, STAGE_DEPENDENTS
 struct restore {
     struct cli *cli;
     struct client *client;
+    const struct cli_arguments *arguments;
     const struct backup_objects *objects;
     bool overwrite, dry_run;
 };
@@ -162,7 +164,7 @@ static void print(const struct restore *restore, const struct backup_object *obj
                   const char *outcome, const char *reason)
 {
     struct buf line = BUF_INIT;
-    resource_title(model_kind_info(object->key.kind), object->key.name, &line);
+    resource_title(backup_object_kind(restore->cli, object), object->key.name, &line);
     if (object->key.namespace_name[0] != '\0')
         buf_printf(&line, " in %s", object->key.namespace_name);
     buf_printf(&line, " %s%s%s%s", outcome, restore->dry_run ? " (dry run)" : "",
@@ -173,6 +175,21 @@ static void print(const struct restore *restore, const struct backup_object *obj
 
 /* ---- The object to write */
 
+/* Sets `*ret_kind` to NULL if the cluster has no such kind. The definitions in the backup have been
+ * restored by now. */
+static int find_owner_kind(const struct restore *restore, const json_t *reference,
+                           const struct model_kind_info **ret_kind, struct error *error)
+{
+    const char *api_version = field_text(reference, "apiVersion"),
+               *kind = field_text(reference, "kind");
+    *ret_kind = model_kind_find_api(api_version, kind);
+    if (*ret_kind != NULL)
+        return 0;
+    int result = catalog_load(restore->cli, restore->arguments, error);
+    *ret_kind = catalog_find_api(restore->cli, api_version, kind);
+    return result;
+}
+
 /* Points each owner reference at the current owner of that name, or removes it. A restored owner
  * has a new UID, and a stale reference would get the object garbage collected. */
 static int rebind_owners(const struct restore *restore, const char *namespace_name,
@@ -182,8 +199,9 @@ static int rebind_owners(const struct restore *restore, const char *namespace_na
     for (size_t i = json_array_size(owners); i-- > 0;) {
         json_t *reference = json_array_get(owners, i), *owner = NULL;
         struct error failure = ERROR_INIT;
-        const struct model_kind_info *kind =
-            model_kind_find_api(field_text(reference, "apiVersion"), field_text(reference, "kind"));
+        const struct model_kind_info *kind = NULL;
+        if (find_owner_kind(restore, reference, &kind, error) < 0)
+            return -1;
         if (kind == NULL)
             continue;
         if (resource_get(restore->client, kind, namespace_name, field_text(reference, "name"),
@@ -209,17 +227,22 @@ static int prepare(const struct restore *restore, const struct backup_object *ob
 }
 
 /* POSTs the object, or PUTs it over `current`. `*ret_changed` is false if nothing changed. */
-static int write_object(const struct restore *restore, const struct model_key *key, json_t *json,
-                        const json_t *current, bool dry_run, bool *ret_changed, struct error *error)
+static int write_object(const struct restore *restore, const struct backup_object *object,
+                        json_t *json, const json_t *current, bool dry_run, bool *ret_changed,
+                        struct error *error)
 {
     struct client_response response;
     struct buf path = BUF_INIT;
+    const struct model_key *key = &object->key;
+    const struct model_kind_info *kind = backup_object_kind(restore->cli, object);
+    if (kind->is_custom || kind->defines_resource) /* These kinds have no unconditional update. */
+        (void)json_object_set(json_object_get(json, "metadata"), "resourceVersion",
+                              field_at(current, "metadata.resourceVersion"));
     if (current != NULL)
         (void)json_object_set_new(json_object_get(json, "metadata"), "uid",
                                   json_string(field_text(current, "metadata.uid")));
     char *text = json_dumps(json, JSON_COMPACT);
-    resource_path(model_kind_info(key->kind), key->namespace_name,
-                  current != NULL ? key->name : NULL, &path);
+    resource_path(kind, key->namespace_name, current != NULL ? key->name : NULL, &path);
     buf_printf(&path, "?fieldManager=shoal&fieldValidation=Strict%s", dry_run ? "&dryRun=All" : "");
     const struct client_request request = {
         .method = current != NULL ? "PUT" : "POST",
@@ -250,7 +273,7 @@ static int create(const struct restore *restore, const struct backup_object *obj
         return 0;
     }
     /* In a dry run, ignore a missing namespace, which a real run would have created. */
-    if (write_object(restore, &object->key, json, NULL, restore->dry_run, &changed, error) < 0 &&
+    if (write_object(restore, object, json, NULL, restore->dry_run, &changed, error) < 0 &&
         !(restore->dry_run && error->code == ERROR_NOT_FOUND))
         return -1;
     print(restore, object, "restored", NULL);
@@ -268,7 +291,7 @@ static int replace(const struct restore *restore, const struct backup_object *ob
                          "the object is being deleted; try again when it is gone");
     if (object->is_implied)
         return 0;
-    if (write_object(restore, &object->key, json, current, dry_run, &changed, error) < 0 &&
+    if (write_object(restore, object, json, current, dry_run, &changed, error) < 0 &&
         restore->overwrite)
         return -1;
     if (!changed)
@@ -286,8 +309,8 @@ static int skip_sealed(const struct restore *restore, const struct backup_object
 {
     const struct model_key *key = &object->key;
     json_t *current = NULL;
-    if (resource_get(restore->client, model_kind_info(key->kind), key->namespace_name, key->name,
-                     &current, error) < 0)
+    if (resource_get(restore->client, backup_object_kind(restore->cli, object), key->namespace_name,
+                     key->name, &current, error) < 0)
         return error->code != ERROR_NOT_FOUND
                    ? -1
                    : error_set(
@@ -309,8 +332,8 @@ static int restore_one(const struct restore *restore, const struct backup_object
         return error_set(error, ERROR_UNAVAILABLE,
                          "no key on this node or in the backup decrypts the Secret; use a backup "
                          "created with --with-keys");
-    if (resource_get(restore->client, model_kind_info(key->kind), key->namespace_name, key->name,
-                     &current, error) < 0 &&
+    if (resource_get(restore->client, backup_object_kind(restore->cli, object), key->namespace_name,
+                     key->name, &current, error) < 0 &&
         error->code != ERROR_NOT_FOUND)
         return -1;
     int result = prepare(restore, object, &json, error);
@@ -395,7 +418,7 @@ static void restore_stage(const struct restore *restore, const struct backup_obj
             is_stopped_before(restore->objects, scope, stage) ||
             restore_one(restore, object, &error) == 0)
             continue;
-        (void)error_prefix(&error, "%s %s%s%s", model_kind_info(object->key.kind)->singular,
+        (void)error_prefix(&error, "%s %s%s%s", backup_object_kind(restore->cli, object)->singular,
                            object->key.namespace_name,
                            object->key.namespace_name[0] != '\0' ? "/" : "", object->key.name);
         (void)cli_fail(restore->cli, &error);
@@ -422,6 +445,7 @@ int backup_objects_restore(struct cli *cli, const struct cli_arguments *argument
     struct error error = ERROR_INIT;
     json_t *version = NULL;
     struct restore restore = {.cli = cli,
+                              .arguments = arguments,
                               .objects = objects,
                               .overwrite = cli_flag(arguments, "overwrite", false),
                               .dry_run = cli_flag(arguments, "dry-run", false)};

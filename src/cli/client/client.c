@@ -186,7 +186,8 @@ static void write_head(struct client *client, const struct client_request *reque
     struct buf head = BUF_INIT;
     buf_printf(&head, "%s %s HTTP/1.1\r\n", request->method, request->path);
     client_format_headers(client, &head);
-    buf_append_text(&head, "Accept: application/json;shoal=diagnostics\r\n");
+    buf_printf(&head, "Accept: application/json;%s\r\n",
+               request->wants_table ? "as=Table;v=v1;g=meta.k8s.io" : "shoal=diagnostics");
     if (request->content_type != NULL)
         buf_printf(&head, "Content-Type: %s\r\n", request->content_type);
     if (request->body_next != NULL && request->body_size_bytes == CLIENT_BODY_UNKNOWN)

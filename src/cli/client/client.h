@@ -23,6 +23,7 @@ struct client_request {
     const char *method;
     const char *path; /* Request path, including the query string. */
     const char *content_type;
+    bool wants_table; /* Asks for a meta.k8s.io/v1 Table instead of objects. */
     struct bytes body;
     /* Alternative to `body`: appends the next piece to `chunk`, or nothing at the end. Returning -1
      * aborts the request. */

@@ -9,6 +9,10 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "catalog.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/schema/unsupported_kinds.h"
 #include "model/units/display.h"
 #include "output/output.h"
 #include "resource.h"
@@ -168,7 +172,8 @@ static const struct manifest_object *find(const struct manifests *manifests,
 {
     for (size_t i = 0; i < manifests->count; i++) {
         const struct model_key *other = &manifests->items[i].object.key;
-        if (other->kind == key->kind && strcmp(other->name, key->name) == 0 &&
+        if (other->kind == key->kind && strcmp(other->type, key->type) == 0 &&
+            strcmp(other->name, key->name) == 0 &&
             strcmp(other->namespace_name, key->namespace_name) == 0)
             return &manifests->items[i];
     }
@@ -180,7 +185,10 @@ static int check_object(const struct manifests *manifests, const struct model_ob
 {
     const struct manifest_object *other = find(manifests, &object->key);
     struct buf title = BUF_INIT;
-    resource_title(model_kind_info(object->key.kind), object->key.name, &title);
+    if (object->key.type[0] != '\0')
+        buf_printf(&title, "%s/%s", field_text(object->source, "kind"), object->key.name);
+    else
+        resource_title(model_kind_info(object->key.kind), object->key.name, &title);
     int result = 0;
     if (other != NULL)
         result = error_set(error, ERROR_EXISTS, "%s is also in %s", buf_text(&title), other->file);
@@ -247,6 +255,53 @@ static bool load_file(struct cli *cli, struct manifests *manifests, const char *
     return good;
 }
 
+/* ---- Custom objects */
+
+const struct model_kind_info *manifest_kind(const struct manifest_object *item)
+{
+    return item->custom_kind != NULL ? item->custom_kind : model_kind_info(item->object.key.kind);
+}
+
+static int resolve_custom(struct cli *cli, const struct cli_arguments *arguments,
+                          struct manifest_object *item, struct error *error)
+{
+    const char *api_version = field_text(item->object.source, "apiVersion");
+    const char *kind = field_text(item->object.source, "kind");
+    if (catalog_find_api(cli, api_version, kind) == NULL && catalog_load(cli, arguments, error) < 0)
+        return -1;
+    item->custom_kind = catalog_find_api(cli, api_version, kind);
+    const char *instead = model_unsupported_advice(kind);
+    if (item->custom_kind == NULL)
+        return error_set(
+            error, ERROR_NOT_FOUND, "%s:%u:%u: the cluster has no kind %.80s in %.200s; %s",
+            item->file, item->object.position.line, item->object.position.column, kind, api_version,
+            instead != NULL ? instead : "apply its CustomResourceDefinition first");
+    if (!item->custom_kind->namespaced)
+        item->object.key.namespace_name[0] = '\0';
+    return 0;
+}
+
+/* Finds the kinds of custom objects, among the definitions in the manifests or in the cluster. */
+static int resolve_all_custom(struct cli *cli, const struct cli_arguments *arguments,
+                              struct manifests *manifests, struct error *error)
+{
+    for (size_t i = 0; i < manifests->count; i++) {
+        const struct model_object *object = &manifests->items[i].object;
+        if (!model_kind_info(object->key.kind)->defines_resource)
+            continue;
+        json_t *definition = model_stored_parse(object->canonical, object->size_bytes);
+        catalog_add_definition(cli, definition);
+        json_decref(definition);
+    }
+    for (size_t i = 0; i < manifests->count; i++)
+        if (manifest_kind(&manifests->items[i])->is_custom &&
+            resolve_custom(cli, arguments, &manifests->items[i], error) < 0)
+            return -1;
+    return 0;
+}
+
+/* ---- All files */
+
 /* Sorts by apply priority, otherwise keeping the file order. */
 static void put_in_order(struct manifests *manifests)
 {
@@ -275,6 +330,8 @@ int manifests_load(struct cli *cli, const struct cli_arguments *arguments,
         (void)error_set(&error, ERROR_INVALID, "no objects found in the files passed to -f");
         return cli_fail(cli, &error);
     }
+    if (good && resolve_all_custom(cli, arguments, ret_manifests, &error) < 0)
+        return cli_fail(cli, &error);
     put_in_order(ret_manifests);
     return good ? CLI_OK : CLI_FAILURE;
 }

@@ -12,8 +12,11 @@
 
 struct manifest_object {
     struct model_object object;
-    const char *file; /* Points into `files`. */
+    const char *file;                          /* Points into `files`. */
+    const struct model_kind_info *custom_kind; /* NULL for a built-in kind. */
 };
+
+const struct model_kind_info *manifest_kind(const struct manifest_object *item);
 
 struct manifests {
     struct manifest_object *items; /* Namespaces and ServiceAccounts first, then file order. */

@@ -12,8 +12,9 @@ static bool is_change(const char *operand)
     return strchr(operand, '=') != NULL || (length > 1 && operand[length - 1] == '-');
 }
 
-int patch_parse(const struct cli_arguments *arguments, struct resources *ret_resources,
-                struct patch_changes *ret_changes, struct error *error)
+int patch_parse(struct cli *cli, const struct cli_arguments *arguments,
+                struct resources *ret_resources, struct patch_changes *ret_changes,
+                struct error *error)
 {
     struct cli_arguments objects = *arguments;
     while (objects.operands_count > 0 && is_change(objects.operands[objects.operands_count - 1]))
@@ -22,7 +23,7 @@ int patch_parse(const struct cli_arguments *arguments, struct resources *ret_res
         .items = arguments->operands + objects.operands_count,
         .count = arguments->operands_count - objects.operands_count,
     };
-    if (resources_parse(&objects, ret_resources, error) < 0)
+    if (resources_resolve(cli, &objects, ret_resources, error) < 0)
         return -1;
     if (ret_resources->items[0].name == NULL)
         return error_set(error, ERROR_INVALID,

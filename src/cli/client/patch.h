@@ -17,8 +17,9 @@ struct patch_changes {
 
 /* Splits the operands into resources and changes. Always free `ret_resources`. Fails with
  * ERROR_INVALID if no object is named. */
-int patch_parse(const struct cli_arguments *arguments, struct resources *ret_resources,
-                struct patch_changes *ret_changes, struct error *error);
+int patch_parse(struct cli *cli, const struct cli_arguments *arguments,
+                struct resources *ret_resources, struct patch_changes *ret_changes,
+                struct error *error);
 
 /* Applies the patch to each resource and prints "deployment.apps/web DONE", adding "(unchanged)" if
  * nothing changed. Takes ownership of `patch`. `subresource` may be NULL. Returns an exit code. */

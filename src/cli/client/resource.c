@@ -5,6 +5,7 @@
 
 #include "arguments.h"
 #include "base/memory.h"
+#include "catalog.h"
 #include "model/encoding/json_field.h"
 #include "model/object/adoption.h"
 #include "model/schema/unsupported_kinds.h"
@@ -44,6 +45,17 @@ int resource_find_kind(const char *typed, const struct model_kind_info **ret_kin
         typed);
 }
 
+int resource_resolve_kind(struct cli *cli, const struct cli_arguments *arguments, const char *typed,
+                          const struct model_kind_info **ret_kind, struct error *error)
+{
+    struct error ignored = ERROR_INIT; /* Without a cluster, a typing error is more likely. */
+    if (cli != NULL && model_kind_find(typed) == NULL &&
+        catalog_load(cli, arguments, &ignored) == 0 &&
+        (*ret_kind = catalog_find(cli, typed)) != NULL)
+        return 0;
+    return resource_find_kind(typed, ret_kind, error);
+}
+
 static char *copy(struct resources *resources, const char *text)
 {
     return resources->copies[resources->copies_count++] = mem_strdup(text);
@@ -76,7 +88,7 @@ static int parse_kinds(const struct cli_arguments *arguments, struct resources *
     for (char *word = strtok_r(list, ",", &rest); word != NULL; word = strtok_r(NULL, ",", &rest)) {
         if (count == MODEL_KINDS_COUNT)
             return error_set(error, ERROR_INVALID, "too many kinds in '%.100s'", typed);
-        if (resource_find_kind(word, &kinds[count++], error) < 0)
+        if (resource_resolve_kind(resources->cli, arguments, word, &kinds[count++], error) < 0)
             return -1;
     }
     if (count == 0)
@@ -115,7 +127,7 @@ static int parse_pairs(const struct cli_arguments *arguments, struct resources *
         if (slash == NULL || slash == text || slash[1] == '\0' || strchr(slash + 1, '/') != NULL)
             return error_set(error, ERROR_INVALID, "'%.100s' is not KIND/NAME", typed);
         *slash = '\0';
-        if (resource_find_kind(text, &kind, error) < 0 ||
+        if (resource_resolve_kind(resources->cli, arguments, text, &kind, error) < 0 ||
             add(resources, kind, slash + 1, error) < 0)
             return -1;
         resources->many_kinds = resources->many_kinds || kind != resources->items[0].kind;
@@ -126,7 +138,13 @@ static int parse_pairs(const struct cli_arguments *arguments, struct resources *
 int resources_parse(const struct cli_arguments *arguments, struct resources *ret_resources,
                     struct error *error)
 {
-    *ret_resources = (struct resources){.count = 0};
+    return resources_resolve(NULL, arguments, ret_resources, error);
+}
+
+int resources_resolve(struct cli *cli, const struct cli_arguments *arguments,
+                      struct resources *ret_resources, struct error *error)
+{
+    *ret_resources = (struct resources){.cli = cli};
     if (cli_operands_count(arguments) == 0)
         return error_set(error, ERROR_INVALID,
                          "specify a kind, such as pods, deployments, namespaces, nodes or all");

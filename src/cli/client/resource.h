@@ -6,6 +6,7 @@
 
 #include "arguments.h"
 #include "base/buf.h"
+#include "cli_internal.h"
 #include "client.h"
 #include "model/kind.h"
 
@@ -22,6 +23,7 @@ struct resources {
     bool many_kinds;             /* Print names with their kind. */
     char *copies[RESOURCES_MAX]; /* Owned copies of operands that were split. */
     size_t copies_count;
+    struct cli *cli; /* Finds custom resources; NULL if only built-in kinds are accepted. */
 };
 
 /* Resolves a name such as "po" or "deployments.apps". Fails with ERROR_NOT_FOUND and a
@@ -33,6 +35,11 @@ int resource_find_kind(const char *typed, const struct model_kind_info **ret_kin
  * `ret_resources`. */
 int resources_parse(const struct cli_arguments *arguments, struct resources *ret_resources,
                     struct error *error);
+/* Like the two functions above, but they ask the cluster about a kind that is not built in. */
+int resource_resolve_kind(struct cli *cli, const struct cli_arguments *arguments, const char *typed,
+                          const struct model_kind_info **ret_kind, struct error *error);
+int resources_resolve(struct cli *cli, const struct cli_arguments *arguments,
+                      struct resources *ret_resources, struct error *error);
 void resources_fini(struct resources *resources);
 
 /* Appends a path such as "/apis/apps/v1/namespaces/default/deployments/web". A NULL `name` selects

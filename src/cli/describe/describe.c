@@ -301,7 +301,7 @@ static int run_describe(struct cli *cli, const struct cli_arguments *arguments)
     int code = CLI_OK;
     const char *namespace_name =
         cli_flag(arguments, "all-namespaces", false) ? NULL : resource_namespace(arguments);
-    if (resources_parse(arguments, &resources, &error) < 0)
+    if (resources_resolve(cli, arguments, &resources, &error) < 0)
         code = error.code == ERROR_INVALID ? cli_usage_error(cli, arguments, "%s", error.message)
                                            : cli_fail(cli, &error);
     else if (cli_connect(cli, arguments, &describe.client, &error) < 0)

@@ -14,7 +14,7 @@ static int run_api_resources(struct cli *cli, const struct cli_arguments *argume
     struct table table = TABLE_INIT;
     for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
         table_column(&table, headers[i]);
-    for (int i = 0; i < MODEL_KINDS_COUNT; i++) {
+    for (int i = 0; i < MODEL_NAMED_KINDS_COUNT; i++) {
         const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
         table_cell(&table, TONE_NONE, "%s", kind->plural);
         table_cell(&table, TONE_NONE, "%s", kind->short_name != NULL ? kind->short_name : "");

@@ -40,13 +40,15 @@ struct apply {
     struct buf query; /* Appended to every request. */
 };
 
-/* Returns true if this is a dry run and the manifests define the object's namespace. */
-static bool waits_for_namespace(const struct apply *apply, const struct model_key *key)
+/* Returns true if this is a dry run and the manifests define the object's namespace, or possibly
+ * its kind. */
+static bool waits_for_other(const struct apply *apply, const struct model_key *key)
 {
     for (size_t i = 0; i < apply->manifests->count; i++) {
         const struct model_key *other = &apply->manifests->items[i].object.key;
-        if (model_kind_info(other->kind)->defines_namespace &&
-            strcmp(other->name, key->namespace_name) == 0)
+        const struct model_kind_info *kind = model_kind_info(other->kind);
+        if ((kind->defines_namespace && strcmp(other->name, key->namespace_name) == 0) ||
+            (kind->defines_resource && model_kind_info(key->kind)->is_custom))
             return apply->dry_run;
     }
     return false;
@@ -59,10 +61,11 @@ static void print_warnings(const struct apply *apply, const struct client_respon
             output_warning(apply->cli, response->warnings[i]);
 }
 
-static void print_result(const struct apply *apply, const struct model_key *key, const char *result)
+static void print_result(const struct apply *apply, const struct manifest_object *item,
+                         const char *result)
 {
     struct buf title = BUF_INIT;
-    resource_title(model_kind_info(key->kind), key->name, &title);
+    resource_title(manifest_kind(item), item->object.key.name, &title);
     (void)fprintf(apply->cli->io.out, "%s %s%s\n", buf_text(&title), result,
                   apply->dry_run ? " (dry run)" : "");
     buf_fini(&title);
@@ -75,7 +78,7 @@ int apply_request(struct client *client, const struct manifest_object *item, con
     struct buf path = BUF_INIT;
     /* Send the object without defaults, so that omitted fields keep their current managers. */
     char *text = json_dumps(item->object.source, JSON_COMPACT);
-    resource_path(model_kind_info(key->kind), key->namespace_name, key->name, &path);
+    resource_path(manifest_kind(item), key->namespace_name, key->name, &path);
     buf_append_text(&path, query);
     const struct client_request request = {
         .method = "PATCH",
@@ -133,9 +136,9 @@ static int apply_one(const struct apply *apply, const struct manifest_object *it
     print_warnings(apply, &response);
     int result = client_response_check(&response, error);
     if (result == 0)
-        print_result(apply, key, response.result[0] != '\0' ? response.result : "configured");
-    else if (error->code == ERROR_NOT_FOUND && waits_for_namespace(apply, key)) {
-        print_result(apply, key, "created");
+        print_result(apply, item, response.result[0] != '\0' ? response.result : "configured");
+    else if (error->code == ERROR_NOT_FOUND && waits_for_other(apply, key)) {
+        print_result(apply, item, "created");
         result = 0;
     }
     client_response_fini(&response);
@@ -150,14 +153,14 @@ static void report_rejection(const struct apply *apply, size_t index, struct err
     const struct manifest_object *item = &manifests->items[index];
     FILE *err = apply->cli->io.err;
     struct buf title = BUF_INIT;
-    resource_title(model_kind_info(item->object.key.kind), item->object.key.name, &title);
+    resource_title(manifest_kind(item), item->object.key.name, &title);
     (void)error_prefix(error, "%s:%u:%u: %s", item->file, item->object.position.line,
                        item->object.position.column, buf_text(&title));
     (void)cli_fail(apply->cli, error);
     for (size_t i = index + 1; i < manifests->count && i <= index + UNAPPLIED_SHOWN_MAX; i++) {
         const struct model_key *key = &manifests->items[i].object.key;
         buf_clear(&title);
-        resource_title(model_kind_info(key->kind), key->name, &title);
+        resource_title(manifest_kind(&manifests->items[i]), key->name, &title);
         (void)fprintf(err, "not applied: %s\n", buf_text(&title));
     }
     if (manifests->count > index + 1 + UNAPPLIED_SHOWN_MAX)

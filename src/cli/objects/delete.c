@@ -249,7 +249,7 @@ static int delete_files(struct deletion *deletion, const struct cli_arguments *a
     int code = manifests_load(deletion->cli, arguments, &manifests);
     for (size_t i = manifests.count; code == CLI_OK && i-- > 0;) {
         const struct model_key *key = &manifests.items[i].object.key;
-        delete_one(deletion, model_kind_info(key->kind), key->namespace_name, key->name);
+        delete_one(deletion, manifest_kind(&manifests.items[i]), key->namespace_name, key->name);
     }
     manifests_fini(&manifests);
     return code;
@@ -285,7 +285,7 @@ static int delete_named(struct deletion *deletion, const struct cli_arguments *a
     struct error error = ERROR_INIT;
     struct resources resources;
     int code = CLI_OK;
-    if (resources_parse(arguments, &resources, &error) < 0)
+    if (resources_resolve(deletion->cli, arguments, &resources, &error) < 0)
         code = error.code == ERROR_INVALID
                    ? cli_usage_error(deletion->cli, arguments, "%s", error.message)
                    : cli_fail(deletion->cli, &error);

@@ -36,7 +36,7 @@ static int diff_one(const struct cli *cli, struct client *client,
                     const struct manifest_object *item, struct error *error)
 {
     const struct model_key *key = &item->object.key;
-    const struct model_kind_info *kind = model_kind_info(key->kind);
+    const struct model_kind_info *kind = manifest_kind(item);
     json_t *live = NULL, *wanted = NULL;
     struct buf before = BUF_INIT, after = BUF_INIT, title = BUF_INIT, file = BUF_INIT;
     int result = resource_get(client, kind, key->namespace_name, key->name, &live, error);

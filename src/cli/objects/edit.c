@@ -188,7 +188,7 @@ static int run_edit(struct cli *cli, const struct cli_arguments *arguments)
     struct resources resources;
     struct edit edit = {.cli = cli, .namespace_name = resource_namespace(arguments)};
     int code = CLI_OK;
-    if (resources_parse(arguments, &resources, &error) < 0)
+    if (resources_resolve(cli, arguments, &resources, &error) < 0)
         code = error.code == ERROR_INVALID ? cli_usage_error(cli, arguments, "%s", error.message)
                                            : cli_fail(cli, &error);
     else if (resources.items[0].name == NULL)

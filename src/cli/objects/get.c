@@ -44,9 +44,10 @@ struct get {
     struct buf selectors;       /* Query prefix such as "labelSelector=...&"; may be empty. */
     bool all_namespaces, headers, many_kinds, managed_fields, labels;
     struct table table;
-    json_t *found;   /* Collected objects, for JSON and YAML output. */
-    json_t *known;   /* While watching, maps "namespace/name/uid" to the object. */
-    struct buf line; /* The incomplete last line of the watch. */
+    json_t *definitions; /* The columns of the last Table from the agent. */
+    json_t *found;       /* Collected objects, for JSON and YAML output. */
+    json_t *known;       /* While watching, maps "namespace/name/uid" to the object. */
+    struct buf line;     /* The incomplete last line of the watch. */
     size_t shown_count;
     bool gap; /* Print an empty line before the next table. */
     int code;
@@ -67,6 +68,7 @@ static struct columns columns_of(const struct get *get, const struct model_kind_
         .labels = get->labels,
         .label_columns = get->label_columns,
         .now_wall_ms = get->cli->io.now_wall_ms(),
+        .definitions = kind->is_custom ? get->definitions : NULL,
     };
 }
 
@@ -77,12 +79,51 @@ static void print_error(struct get *get, const struct error *error)
     get->code = cli_fail(get->cli, error);
 }
 
+/* Only the agent knows the columns of a custom resource. */
+static bool needs_table(const struct get *get, const struct model_kind_info *kind)
+{
+    return kind->is_custom && get->found == NULL;
+}
+
+/* Returns the object in a row of a Table, with the row's cells. */
+static json_t *take_row(struct get *get, const json_t *table, size_t index)
+{
+    const json_t *row = json_array_get(json_object_get(table, "rows"), index);
+    json_t *definitions = json_object_get(table, "columnDefinitions");
+    if (json_array_size(definitions) > 0) {
+        json_decref(get->definitions);
+        get->definitions = json_incref(definitions);
+    }
+    (void)json_object_set(json_object_get(row, "object"), COLUMNS_CELLS,
+                          json_object_get(row, "cells"));
+    return json_object_get(row, "object");
+}
+
+static void collect_rows(struct get *get, const struct resource *resource, json_t *objects)
+{
+    struct error error = ERROR_INIT;
+    struct buf path = BUF_INIT;
+    json_t *table = NULL;
+    resource_path(resource->kind, get->namespace_name, resource->name, &path);
+    buf_printf(&path, "?%sincludeObject=Object", buf_text(&get->selectors));
+    const struct client_request request = {
+        .method = "GET", .path = buf_text(&path), .wants_table = true};
+    if (client_call(get->client, &request, &table, &error) < 0)
+        print_error(get, &error);
+    for (size_t i = 0; i < json_array_size(json_object_get(table, "rows")); i++)
+        (void)json_array_append(objects, take_row(get, table, i));
+    json_decref(table);
+    buf_fini(&path);
+}
+
 /* Appends the objects that `resource` refers to. */
 static void collect(struct get *get, const struct resource *resource, json_t *objects)
 {
     struct error error = ERROR_INIT;
     json_t *json = NULL;
-    if (resource->name != NULL) {
+    if (needs_table(get, resource->kind)) {
+        collect_rows(get, resource, objects);
+    } else if (resource->name != NULL) {
         const char *namespace_name =
             get->namespace_name != NULL ? get->namespace_name : MODEL_NAMESPACE_DEFAULT;
         if (resource_get(get->client, resource->kind, namespace_name, resource->name, &json,
@@ -200,6 +241,8 @@ static void take_event(const struct watching *watching, const json_t *event)
     struct get *get = watching->get;
     json_t *object = field_at(event, "object");
     struct buf id = BUF_INIT;
+    if (needs_table(get, watching->resource->kind))
+        object = take_row(get, object, 0);
     if (strcmp(field_text(event, "type"), "BOOKMARK") == 0 ||
         (watching->resource->name != NULL &&
          strcmp(field_text(object, "metadata.name"), watching->resource->name) != 0))
@@ -250,10 +293,12 @@ static int watch(struct get *get, const struct resource *resource, const json_t 
     buf_fini(&id);
     (void)fflush(get->cli->io.out);
     resource_path(resource->kind, get->namespace_name, NULL, &path);
-    buf_printf(&path, "?%swatch=true", buf_text(&get->selectors));
+    buf_printf(&path, "?%swatch=true%s", buf_text(&get->selectors),
+               needs_table(get, resource->kind) ? "&includeObject=Object" : "");
     const struct client_request request = {
         .method = "GET",
         .path = buf_text(&path),
+        .wants_table = needs_table(get, resource->kind),
         .on_body = on_watch,
         .context = &watching,
         .idle_timeout_ms = CLIENT_IDLE_TIMEOUT_NEVER,
@@ -377,7 +422,7 @@ static int run_get(struct cli *cli, const struct cli_arguments *arguments)
     get.namespace_name = get.all_namespaces ? NULL : resource_namespace(arguments);
     get.table = TABLE_INIT;
     int code = CLI_OK;
-    if (resources_parse(arguments, &resources, &error) < 0 ||
+    if (resources_resolve(cli, arguments, &resources, &error) < 0 ||
         format_parse(output, cli_value(arguments, "sort-by"), &get.format, &error) < 0) {
         code = error.code == ERROR_INVALID ? cli_usage_error(cli, arguments, "%s", error.message)
                                            : cli_fail(cli, &error);
@@ -388,6 +433,7 @@ static int run_get(struct cli *cli, const struct cli_arguments *arguments)
     format_fini(&get.format);
     json_decref(get.found);
     json_decref(get.known);
+    json_decref(get.definitions);
     buf_fini(&get.line);
     buf_fini(&get.selectors);
     table_fini(&get.table);

@@ -44,7 +44,7 @@ static int run_history(struct cli *cli, const struct cli_arguments *arguments)
     struct client *client = NULL;
     json_t *history = NULL;
     struct buf path = BUF_INIT;
-    int result = resources_parse(arguments, &resources, &error);
+    int result = resources_resolve(cli, arguments, &resources, &error);
     if (result == 0 && (resources.count != 1 || resources.items[0].name == NULL)) {
         resources_fini(&resources);
         return cli_usage_error(cli, arguments, "specify an object: shoal history KIND NAME");

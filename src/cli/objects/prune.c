@@ -87,7 +87,7 @@ int prune_run(const struct prune *prune, struct error *error)
         const char *namespace_name = prune->manifests->items[i].object.key.namespace_name;
         if (namespace_name[0] == '\0' || was_pruned(prune->manifests, i))
             continue;
-        for (int kind = 0; kind < MODEL_KINDS_COUNT && result == 0; kind++) {
+        for (int kind = 0; kind < MODEL_NAMED_KINDS_COUNT && result == 0; kind++) {
             const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
             if (info->namespaced && info->writable && !info->unreplicated)
                 result = prune_kind(prune, info, namespace_name, error);

@@ -27,7 +27,7 @@ static int run_scale(struct cli *cli, const struct cli_arguments *arguments)
     struct patch_changes changes;
     long replicas = -1;
     int code = CLI_OK;
-    if (patch_parse(arguments, &resources, &changes, &error) < 0 ||
+    if (patch_parse(cli, arguments, &resources, &changes, &error) < 0 ||
         arguments_number(arguments, "replicas", 0, 100000, &replicas, &error) < 0)
         code = report_error(cli, arguments, &error);
     else if (replicas < 0 || changes.count > 0)
@@ -76,7 +76,7 @@ static int run_patch(struct cli *cli, const struct cli_arguments *arguments)
     if (type != NULL && strcmp(type, "strategic") != 0)
         content_type = strcmp(type, "merge") == 0 ? PATCH_MERGE : PATCH_JSON;
     int code = CLI_OK;
-    if (patch_parse(arguments, &resources, &changes, &error) < 0)
+    if (patch_parse(cli, arguments, &resources, &changes, &error) < 0)
         code = report_error(cli, arguments, &error);
     else if (text == NULL || changes.count > 0)
         code = cli_usage_error(cli, arguments, "specify a patch: -p '{\"spec\": {...}}'");
@@ -128,7 +128,7 @@ static int change_metadata(struct cli *cli, const struct cli_arguments *argument
     struct resources resources;
     struct patch_changes changes;
     int code = CLI_OK;
-    if (patch_parse(arguments, &resources, &changes, &error) < 0)
+    if (patch_parse(cli, arguments, &resources, &changes, &error) < 0)
         code = report_error(cli, arguments, &error);
     else if (changes.count == 0)
         code =
@@ -261,7 +261,7 @@ static int run_set_image(struct cli *cli, const struct cli_arguments *arguments)
     struct resources resources;
     struct patch_changes changes;
     int code = CLI_OK;
-    if (patch_parse(arguments, &resources, &changes, &error) < 0)
+    if (patch_parse(cli, arguments, &resources, &changes, &error) < 0)
         code = report_error(cli, arguments, &error);
     else if (changes.count == 0)
         code = cli_usage_error(cli, arguments, "specify CONTAINER=IMAGE");

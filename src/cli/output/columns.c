@@ -6,6 +6,7 @@
 #include "base/json_text.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/jsonpath.h"
 #include "model/table/column.h"
 
 /* Copies the next key of a list such as "app,tier" and returns the rest, or NULL at the end. */
@@ -52,6 +53,26 @@ static void add_labels(const struct columns *columns, const json_t *object, stru
     buf_fini(&all);
 }
 
+static bool is_shown(const struct columns *columns, size_t index)
+{
+    return columns->wide ||
+           field_number(json_array_get(columns->definitions, index), "priority", 0) == 0;
+}
+
+/* The first cell is the name. */
+static void add_custom_cells(const struct columns *columns, const json_t *cells,
+                             struct table *table)
+{
+    for (size_t i = 1; i < json_array_size(columns->definitions); i++) {
+        struct buf text = BUF_INIT;
+        if (!json_is_null(json_array_get(cells, i)))
+            jsonpath_print_value(json_array_get(cells, i), &text);
+        if (is_shown(columns, i))
+            table_cell(table, TONE_NONE, "%s", text.size_bytes > 0 ? buf_text(&text) : "<none>");
+        buf_fini(&text);
+    }
+}
+
 void columns_begin(const struct columns *columns, struct table *table)
 {
     const struct model_kind_info *kind = columns->kind;
@@ -59,6 +80,9 @@ void columns_begin(const struct columns *columns, struct table *table)
         table_column(table, "NAMESPACE");
     if (!kind->unnamed)
         table_column(table, "NAME");
+    for (size_t i = 1; i < json_array_size(columns->definitions); i++)
+        if (is_shown(columns, i))
+            table_column(table, field_text(json_array_get(columns->definitions, i), "name"));
     for (size_t i = 0; i < kind->columns_count; i++)
         if (columns->wide || !kind->columns[i].wide)
             table_column(table, kind->columns[i].name);
@@ -86,5 +110,6 @@ void columns_row(const struct columns *columns, const json_t *object, struct tab
         table_cell(table, cell.tone, "%s", buf_text(&cell.text));
     }
     buf_fini(&cell.text);
+    add_custom_cells(columns, json_object_get(object, COLUMNS_CELLS), table);
     add_labels(columns, object, table);
 }

@@ -8,6 +8,8 @@
 #include "model/kind.h"
 #include "table.h"
 
+#define COLUMNS_CELLS "shoal"
+
 struct columns {
     const struct model_kind_info *kind;
     bool namespaces; /* Add a NAMESPACE column (-A). */
@@ -16,6 +18,9 @@ struct columns {
     const char *label_columns; /* Label keys to show as columns ("app,tier"), or NULL. */
     bool kinds;                /* Print names as "pod/x", for output with several kinds. */
     wall_ms_t now_wall_ms;
+    /* For a custom resource: the columnDefinitions of the agent's Table. Each object then has its
+     * row's cells in COLUMNS_CELLS. */
+    const json_t *definitions;
 };
 
 void columns_begin(const struct columns *columns, struct table *table);

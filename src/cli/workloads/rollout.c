@@ -26,7 +26,7 @@ static int patch_workloads(struct cli *cli, const struct cli_arguments *argument
     struct resources resources;
     struct patch_changes changes;
     int code = CLI_OK;
-    if (patch_parse(arguments, &resources, &changes, &error) < 0)
+    if (patch_parse(cli, arguments, &resources, &changes, &error) < 0)
         code = error.code == ERROR_INVALID ? cli_usage_error(cli, arguments, "%s", error.message)
                                            : cli_fail(cli, &error);
     else if (!resources.items[0].kind->has_rollouts)

@@ -1,0 +1,193 @@
+#include "catalog.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "client.h"
+#include "model/encoding/json_field.h"
+
+struct entry {
+    struct entry *next;
+    struct model_kind_info info;
+    json_t *resource; /* As in discovery, plus its group and version. `info` points into it. */
+    char key_type[MODEL_KEY_TYPE_CHARS_MAX + 1];
+};
+
+/* The preferred version of a group comes first. */
+struct catalog {
+    struct entry *first, **end;
+    bool is_loaded;
+};
+
+static struct catalog *catalog_of(struct cli *cli)
+{
+    if (cli->catalog == NULL) {
+        cli->catalog = MEM_NEW(struct catalog);
+        cli->catalog->end = &cli->catalog->first;
+    }
+    return cli->catalog;
+}
+
+void catalog_free(struct catalog *catalog)
+{
+    for (struct entry *entry = catalog != NULL ? catalog->first : NULL, *next = NULL; entry != NULL;
+         entry = next) {
+        next = entry->next;
+        json_decref(entry->resource);
+        mem_free(entry);
+    }
+    mem_free(catalog);
+}
+
+/* Takes ownership of `resource`. */
+static struct model_kind_info *add(struct cli *cli, const char *api_version, json_t *resource)
+{
+    struct catalog *catalog = catalog_of(cli);
+    struct entry *entry = MEM_NEW(struct entry);
+    struct model_kind_info *info = &entry->info;
+    const size_t group_chars = strcspn(api_version, "/");
+    (void)json_object_set_new(resource, "apiVersion", json_string(api_version));
+    (void)json_object_set_new(resource, "group", json_stringn(api_version, group_chars));
+    entry->resource = resource;
+    *info = model_kind_custom;
+    info->api_version = field_text(resource, "apiVersion");
+    info->group = field_text(resource, "group");
+    info->version = info->api_version + group_chars + (api_version[group_chars] == '/');
+    info->name = field_text(resource, "kind");
+    info->plural = field_text(resource, "name");
+    info->singular = field_text(resource, "singularName");
+    info->singular = info->singular[0] != '\0' ? info->singular : info->plural;
+    info->namespaced = field_true(resource, "namespaced");
+    info->key_type = model_key_type(info->group, info->name, entry->key_type);
+    *catalog->end = entry;
+    catalog->end = &entry->next;
+    return info;
+}
+
+static int load_version(struct cli *cli, struct client *client, const char *api_version,
+                        struct error *error)
+{
+    struct buf path = BUF_INIT;
+    json_t *list = NULL;
+    struct model_kind_info *parent = NULL;
+    buf_printf(&path, "/apis/%s", api_version);
+    int result = client_get(client, buf_text(&path), &list, error);
+    const json_t *resources = json_object_get(list, "resources");
+    for (size_t i = 0; i < json_array_size(resources); i++) {
+        json_t *resource = json_array_get(resources, i);
+        const char *subresource = strchr(field_text(resource, "name"), '/');
+        if (subresource == NULL)
+            parent = add(cli, api_version, json_incref(resource));
+        else if (parent != NULL && strcmp(subresource, "/scale") == 0)
+            parent->scalable = true;
+    }
+    json_decref(list);
+    buf_fini(&path);
+    return result;
+}
+
+int catalog_load(struct cli *cli, const struct cli_arguments *arguments, struct error *error)
+{
+    struct client *client = NULL;
+    json_t *list = NULL;
+    if (catalog_of(cli)->is_loaded)
+        return 0;
+    if (cli_connect(cli, arguments, &client, error) < 0 ||
+        client_get(client, "/apis", &list, error) < 0)
+        return -1;
+    const json_t *groups = json_object_get(list, "groups");
+    int result = 0;
+    for (size_t i = 0; i < json_array_size(groups); i++) {
+        const json_t *group = json_array_get(groups, i),
+                     *versions = json_object_get(group, "versions");
+        for (size_t at = 0; at < json_array_size(versions) && result == 0 &&
+                            model_group_is_custom(field_text(group, "name"));
+             at++)
+            result = load_version(cli, client,
+                                  field_text(json_array_get(versions, at), "groupVersion"), error);
+    }
+    json_decref(list);
+    cli->catalog->is_loaded = result == 0;
+    return result;
+}
+
+void catalog_add_definition(struct cli *cli, const json_t *definition)
+{
+    const json_t *versions = field_at(definition, "spec.versions"),
+                 *names = field_at(definition, "spec.names");
+    for (size_t i = 0; i < json_array_size(versions); i++) {
+        json_t *api_version = json_sprintf("%s/%s", field_text(definition, "spec.group"),
+                                           field_text(json_array_get(versions, i), "name"));
+        (void)add(cli, json_text(api_version),
+                  json_pack("{s:s, s:s, s:s, s:b}", "name", field_text(names, "plural"),
+                            "singularName", field_text(names, "singular"), "kind",
+                            field_text(names, "kind"), "namespaced",
+                            strcmp(field_text(definition, "spec.scope"), "Namespaced") == 0));
+        json_decref(api_version);
+    }
+}
+
+const struct model_kind_info *catalog_add_stored(struct cli *cli, const json_t *object)
+{
+    const char *api_version = field_text(object, "apiVersion"), *kind = field_text(object, "kind");
+    const char *definition = field_text(object, "shoal.definition");
+    const struct model_kind_info *known = catalog_find_api(cli, api_version, kind);
+    return known != NULL ? known
+                         : add(cli, api_version,
+                               json_pack("{s:s%, s:s, s:b}", "name", definition,
+                                         strcspn(definition, "."), "kind", kind, "namespaced",
+                                         field_at(object, "metadata.namespace") != NULL));
+}
+
+/* ---- Lookups */
+
+static bool is_word(const char *typed, size_t length, const char *name)
+{
+    return strlen(name) == length && strncasecmp(typed, name, length) == 0;
+}
+
+static bool has_name(const struct entry *entry, const char *typed, size_t length)
+{
+    const json_t *short_names = json_object_get(entry->resource, "shortNames");
+    for (size_t i = 0; i < json_array_size(short_names); i++)
+        if (is_word(typed, length, json_text(json_array_get(short_names, i))))
+            return true;
+    return is_word(typed, length, entry->info.plural) ||
+           is_word(typed, length, entry->info.singular) || is_word(typed, length, entry->info.name);
+}
+
+/* Accepts "", ".GROUP" and ".VERSION.GROUP". */
+static bool has_qualifier(const struct model_kind_info *info, const char *rest)
+{
+    if (rest[0] == '\0' || strcmp(rest + 1, info->group) == 0)
+        return true;
+    const size_t length = strcspn(++rest, ".");
+    return is_word(rest, length, info->version) && rest[length] == '.' &&
+           strcmp(rest + length + 1, info->group) == 0;
+}
+
+static const struct entry *first_of(const struct cli *cli)
+{
+    return cli->catalog != NULL ? cli->catalog->first : NULL;
+}
+
+const struct model_kind_info *catalog_find(const struct cli *cli, const char *typed)
+{
+    const size_t length = strcspn(typed, ".");
+    for (const struct entry *entry = first_of(cli); entry != NULL; entry = entry->next)
+        if (has_name(entry, typed, length) && has_qualifier(&entry->info, typed + length))
+            return &entry->info;
+    return NULL;
+}
+
+const struct model_kind_info *catalog_find_api(const struct cli *cli, const char *api_version,
+                                               const char *kind)
+{
+    for (const struct entry *entry = first_of(cli); entry != NULL; entry = entry->next)
+        if (strcmp(entry->info.api_version, api_version) == 0 &&
+            strcmp(entry->info.name, kind) == 0)
+            return &entry->info;
+    return NULL;
+}

@@ -1,0 +1,122 @@
+#include "explain_custom.h"
+
+#include <string.h>
+
+#include "base/json_text.h"
+#include "model/encoding/json_field.h"
+#include "output/output.h"
+
+/* Returns the schema of the items or values of a list or map, at any depth. */
+static json_t *element_of(json_t *schema, struct buf *type)
+{
+    json_t *items = json_object_get(schema, "items"),
+           *values = json_object_get(schema, "additionalProperties");
+    if (json_is_object(items) || json_is_object(values)) {
+        buf_append_text(type, items != NULL ? "[]" : "map[string]");
+        return element_of(items != NULL ? items : values, type);
+    }
+    const char *name = field_text(schema, "type");
+    output_plain(type, name[0] != '\0'                                    ? name
+                       : field_true(schema, "x-kubernetes-int-or-string") ? "int-or-string"
+                                                                          : "object");
+    return schema;
+}
+
+static bool is_required(const json_t *schema, const char *name)
+{
+    const json_t *required = json_object_get(schema, "required");
+    for (size_t i = 0; i < json_array_size(required); i++)
+        if (strcmp(json_text(json_array_get(required, i)), name) == 0)
+            return true;
+    return false;
+}
+
+static void print_description(const struct cli *cli, const json_t *schema, int indent)
+{
+    for (const char *text = field_text(schema, "description"); *text != '\0';) {
+        struct buf line = BUF_INIT, plain = BUF_INIT;
+        buf_append(&line, text, strcspn(text, "\n"));
+        output_plain(&plain, buf_text(&line));
+        (void)fprintf(cli->io.out, "%*s%s\n", indent, "", buf_text(&plain));
+        text += line.size_bytes + (text[line.size_bytes] == '\n');
+        buf_fini(&plain);
+        buf_fini(&line);
+    }
+}
+
+static void print_fields(const struct cli *cli, json_t *schema, bool recursive, int depth)
+{
+    const char *name = NULL;
+    json_t *field = NULL;
+    json_object_foreach(json_object_get(schema, "properties"), name, field)
+    {
+        struct buf plain = BUF_INIT, type = BUF_INIT;
+        json_t *element = element_of(field, &type);
+        output_plain(&plain, name);
+        (void)fprintf(cli->io.out, "%*s%s%s%s  <%s>%s\n", 2 * depth, "",
+                      output_tone(cli, TONE_BOLD), buf_text(&plain), output_tone(cli, TONE_NONE),
+                      buf_text(&type), is_required(schema, name) ? "  required" : "");
+        if (recursive)
+            print_fields(cli, element, true, depth + 1);
+        else
+            print_description(cli, field, 2 * depth + 4);
+        buf_fini(&type);
+        buf_fini(&plain);
+    }
+}
+
+static json_t *find_schema(json_t *document, const struct model_kind_info *kind)
+{
+    const char *name = NULL;
+    json_t *schema = NULL;
+    json_object_foreach(field_at(document, "components.schemas"), name, schema)
+    {
+        if (field_find(json_object_get(schema, "x-kubernetes-group-version-kind"), "kind",
+                       kind->name) != NULL)
+            return schema;
+    }
+    return NULL;
+}
+
+static int print_field(const struct cli *cli, const struct model_kind_info *kind, json_t *schema,
+                       char *path, bool recursive, struct error *error)
+{
+    struct buf type = BUF_INIT;
+    const char *last = NULL;
+    char *rest = NULL;
+    json_t *element = schema;
+    for (const char *name = path != NULL ? strtok_r(path, ".", &rest) : NULL;
+         name != NULL && schema != NULL; name = strtok_r(NULL, ".", &rest)) {
+        schema = json_object_get(json_object_get(element, "properties"), last = name);
+        buf_clear(&type);
+        element = element_of(schema, &type);
+    }
+    if (schema != NULL) {
+        (void)fprintf(cli->io.out, "KIND:     %s\nVERSION:  %s\n", kind->name, kind->api_version);
+        if (last != NULL)
+            (void)fprintf(cli->io.out, "FIELD:    %s  <%s>\n", last, buf_text(&type));
+        (void)fputs(json_object_get(schema, "description") != NULL ? "\n" : "", cli->io.out);
+        print_description(cli, schema, 0);
+        (void)fputs(json_object_get(element, "properties") != NULL ? "\nFIELDS\n" : "",
+                    cli->io.out);
+        print_fields(cli, element, recursive, 1);
+    }
+    buf_fini(&type);
+    return schema != NULL ? 0
+                          : error_set(error, ERROR_NOT_FOUND, "%s has no field '%.100s'",
+                                      kind->name, last != NULL ? last : "");
+}
+
+int explain_custom(struct cli *cli, const struct model_kind_info *kind, char *path, bool recursive,
+                   struct error *error)
+{
+    struct buf url = BUF_INIT;
+    json_t *document = NULL;
+    buf_printf(&url, "/openapi/v3/apis/%s", kind->api_version);
+    int result = client_get(cli->client, buf_text(&url), &document, error);
+    if (result == 0)
+        result = print_field(cli, kind, find_schema(document, kind), path, recursive, error);
+    json_decref(document);
+    buf_fini(&url);
+    return result;
+}
