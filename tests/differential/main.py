@@ -8,6 +8,7 @@ import sys
 import yaml
 
 import compare
+import definitions
 import discovery
 import known
 import protobuf
@@ -44,7 +45,8 @@ def record(server, schema, resources, samples, names):
     def run(name):
         if name == "discovery":
             return discovery.transcript(Client(*server))
-        return Scenario(Client(*server), schema, resources[name], samples[name]).run()
+        kind = definitions.DefinitionScenario if name == definitions.RESOURCE else Scenario
+        return kind(Client(*server), schema, resources[name], samples[name]).run()
     with concurrent.futures.ThreadPoolExecutor(THREADS) as pool:
         return dict(zip(names, pool.map(run, names)))
 
@@ -57,6 +59,8 @@ def record_reference(arguments, schema, resources, samples, names):
     missing = [name for name in names if transcripts.get(name) is None]
     if missing and arguments.reference is None:
         sys.exit(NEEDS_REFERENCE)
+    if missing:
+        definitions.install(Client(*arguments.reference), samples)
     for name, transcript in record(arguments.reference, schema, resources, samples, missing).items():
         recordings.save(name, inputs[name], transcript)
         transcripts[name] = transcript
@@ -98,6 +102,7 @@ def main():
     parser.add_argument("resources", nargs="*", help='such as "pods" or "deployments.v1.apps"; the default is all')
     arguments = parser.parse_args()
     samples = read_samples()
+    definitions.install(Client(*arguments.shoal), samples)
     resources = discovery.resources(Client(*arguments.shoal))
     problems = [*uncovered(resources, samples), *(f"Shoal does not serve {name}" for name in arguments.resources
                                                   if name not in resources)]

@@ -31,6 +31,8 @@ class Scenario:
 
     def step(self, name, method, path, body=None, content_type=JSON, **options):
         assert name not in self.steps, name
+        if content_type == PROTOBUF and self.sample.get("json_only"):
+            content_type = JSON
         if content_type == PROTOBUF:
             body = self.schema.encode(body)
         self.steps[name] = self.client.call(method, path, body, content_type, **options)
@@ -113,7 +115,8 @@ class Scenario:
         for name, patch in self.sample.get("variants", {}).items():
             document = merged(self.object, patch)
             self.step(f"variant:{name}", "POST", self.collection, document, **options)
-            self.step(f"variant-protobuf:{name}", "POST", self.collection, document, PROTOBUF, **options)
+            if not self.sample.get("json_only"):
+                self.step(f"variant-protobuf:{name}", "POST", self.collection, document, PROTOBUF, **options)
         for name in self.sample.get("mutate", []):
             for mutation, document in mutations(self.object, self.sample["variants"][name]):
                 response = self.step(f"{name}:{mutation}", "POST", self.collection, document, **options)

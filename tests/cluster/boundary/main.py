@@ -13,6 +13,7 @@ import sys
 import time
 
 import amplifiers
+import custom
 import objects
 from cluster import Cluster
 
@@ -55,6 +56,8 @@ class Test:
         self.cluster.doing = f"{path_of(site)} ({label})"
         if isinstance(document.get("metadata"), dict) and document["metadata"].get("name") == "thing":
             document["metadata"]["name"] = f"b{self.written}"
+        if site.kind.name == "CustomResourceDefinition":
+            objects.name_definition(document, f"b{self.written}")
         status, text = self.cluster.call("POST", site.kind.url, document)
         if status != 201:
             return None, text
@@ -200,6 +203,8 @@ def main():
         visit_data(cluster)
     if re.search(options.only, "amplifiers"):
         amplifiers.run(cluster, pause_s=3 if full else 0.2, crowd_size=80 if full else 3)
+    if re.search(options.only, "custom"):
+        custom.run(cluster)
     cluster.doing = "at the end"
     cluster.check()
     if len(test.never_stored) > test.collections * (1 - STORED_SHARE_MIN):

@@ -233,6 +233,18 @@ def sample(kind):
     return copy.deepcopy(_sample(kind.plural))
 
 
+def name_definition(document, plural):
+    """Gives a CustomResourceDefinition a plural of its own, and the name that follows from it."""
+    def member(parent, key):
+        return parent[key] if isinstance(parent.get(key), dict) else {}
+    spec = member(document, "spec")
+    names = member(spec, "names")
+    if names.get("plural") == "things":
+        names["plural"] = plural
+    if member(document, "metadata").get("name") == "things.example.com":
+        document["metadata"]["name"] = f"{names.get('plural')}.{spec.get('group')}"
+
+
 def reach(site):
     """Returns a new sample, and the object in it that holds the field."""
     document = holder = sample(site.kind)

@@ -1,0 +1,69 @@
+"""Installs the definitions of the custom resources in the samples, and tests CustomResourceDefinitions themselves."""
+from client import APPLY_PATCH, MERGE_PATCH
+from documents import merged
+from scenario import TABLE, Scenario
+
+RESOURCE = "customresourcedefinitions.v1.apiextensions.k8s.io"
+COLLECTION = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+
+
+def await_established(client, name):
+    def is_established(response):
+        conditions = response["body"].get("status", {}).get("conditions") or []
+        return any(condition["type"] == "Established" and condition["status"] == "True" for condition in conditions)
+    return client.wait(f"{COLLECTION}/{name}", is_established)
+
+
+def install(client, samples):
+    for spec in (sample["definition"] for sample in samples.values() if "definition" in sample):
+        name = f"{spec['names']['plural']}.{spec['group']}"
+        client.call("POST", COLLECTION, {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+                                         "metadata": {"name": name}, "spec": spec})
+        await_established(client, name)
+        for version in spec["versions"]:
+            client.wait(f"/apis/{spec['group']}/{version['name']}", lambda response, plural=spec["names"]["plural"]:
+                        plural in [entry["name"] for entry in (response["body"] or {}).get("resources", [])])
+
+
+class DefinitionScenario(Scenario):
+    """A definition's name follows from its spec, so the usual scenario does not fit."""
+
+    def with_version(self, patch):
+        return merged(self.object, {"spec": {"versions": [merged(self.object["spec"]["versions"][0], patch)]}})
+
+    def validation(self):
+        self.variants(dryRun="All")
+        versions = {f"version:{name}": patch for name, patch in self.sample["versions"].items()}
+        for name, field in self.sample["fields"].items():
+            versions[f"field:{name}"] = {"schema": {"openAPIV3Schema": {"properties": {"field": field}}}}
+        for index, pattern in enumerate(self.sample["patterns"]):
+            field = {"type": "string", "pattern": pattern}
+            versions[f"pattern:{index}"] = {"schema": {"openAPIV3Schema": {"properties": {"field": field}}}}
+        for name, patch in versions.items():
+            self.step(name, "POST", self.collection, self.with_version(patch), dryRun="All")
+
+    def run(self):
+        spec = self.object["spec"]
+        path = f"{self.collection}/{self.object['metadata']['name']}"
+        objects = f"/apis/{spec['group']}/v1/{spec['names']['plural']}"
+        held = {"apiVersion": f"{spec['group']}/v1", "kind": spec["names"]["kind"],
+                "metadata": {"name": "held", "finalizers": ["example.com/hold"]}}
+        self.step("get-absent", "GET", path)
+        self.validation()
+        self.step("install", "POST", self.collection, self.object)
+        self.step("create-again", "POST", self.collection, self.object)
+        self.steps["get"] = await_established(self.client, self.object["metadata"]["name"])
+        self.step("get-table", "GET", path, accept=TABLE)
+        self.step("update-no-version", "PUT", path, self.object)
+        for name, patch in self.sample["updates"].items():
+            self.step(f"update:{name}", "PATCH", path, patch, MERGE_PATCH, dryRun="All")
+        self.step("apply", "PATCH", path, self.object, APPLY_PATCH, fieldManager="applier")
+        self.client.wait(objects, lambda response: response["code"] == 200)
+        self.step("create-object", "POST", objects, held)
+        self.step("delete", "DELETE", path)
+        self.steps["get-held"] = self.client.wait(f"{objects}/held", lambda r: "deletionTimestamp" in r["body"]["metadata"])
+        self.step("create-late-object", "POST", objects, merged(held, {"metadata": {"name": "late"}}))
+        self.step("release", "PATCH", f"{objects}/held", {"metadata": {"finalizers": None}}, MERGE_PATCH)["body"] = None
+        self.await_deletion("deleted", path)
+        self.await_deletion("unserved", objects)
+        return self.steps
