@@ -58,6 +58,8 @@ NEEDS = {
     "Container": lambda i: {"image": IMAGE, "command": ["/missing"]},
     "ContainerPort": lambda i: {"containerPort": 1000 + i},
     "VolumeMount": lambda i: {"name": "v"},
+    "CustomResourceDefinitionVersion": lambda i: {"name": f"w{i}", "served": True, "schema": {"openAPIV3Schema": {"type": "object"}}},
+    "CustomResourceColumnDefinition": lambda i: {"name": f"c{i}", "type": "string", "jsonPath": ".a"},
     "EnvFromSource": lambda i: {"configMapRef": {"name": "thing"}},
     "EnvVarSource": lambda i: {"fieldRef": {"fieldPath": "metadata.name"}},
     "ObjectFieldSelector": lambda i: {"fieldPath": "metadata.name"},
