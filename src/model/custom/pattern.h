@@ -30,6 +30,7 @@ struct pattern_instruction {
     uint32_t first_range, ranges_count;
     char assertion; /* 'A', 'z', 'b' or 'B' as in the escapes, or '^' or '$' for a line. */
     bool is_negated, folds_case, accepts_non_ascii;
+    bool prefers_offset; /* Of a split. It decides only where a match ends. */
 };
 
 /* A program for a Thompson automaton, which matches when it runs past its last instruction. */
@@ -40,12 +41,19 @@ struct pattern {
     size_t ranges_count, ranges_capacity;
 };
 
-/* Both functions subtract their work from `*steps_left`. `text` is valid UTF-8. */
+/* These functions subtract their work from `*steps_left`. `text` is valid UTF-8. */
 
 /* Returns NULL, or what is wrong with the pattern. Always call `pattern_fini`. */
 const char *pattern_compile(const char *text, int64_t *steps_left, struct pattern *ret_pattern);
 /* Returns true if a part of `text` matches. Gives up once `*steps_left` is negative. */
 bool pattern_matches(const struct pattern *pattern, const char *text, int64_t *steps_left);
+/* Finds the leftmost match that starts at or after the byte offset `from`, with Perl's preferences.
+ * Gives up like `pattern_matches`. */
+struct pattern_span {
+    size_t start, end;
+};
+bool pattern_find(const struct pattern *pattern, const char *text, size_t from, int64_t *steps_left,
+                  struct pattern_span *ret_span);
 void pattern_fini(struct pattern *pattern);
 
 /* Returns the character at `*text`, and moves past it. At the end, returns 0 and stays. */

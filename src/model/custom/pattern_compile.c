@@ -12,7 +12,7 @@
 #define UNBOUNDED     (-1)
 
 struct flags {
-    bool folds_case, is_multiline, dot_matches_newline;
+    bool folds_case, is_multiline, dot_matches_newline, is_lazy;
 };
 
 struct compiler {
@@ -59,6 +59,12 @@ static void emit(struct compiler *compiler, struct pattern_instruction instructi
 static struct pattern_instruction branch(enum pattern_operation operation, int32_t offset)
 {
     return (struct pattern_instruction){.operation = operation, .offset = offset};
+}
+
+static struct pattern_instruction split(int32_t offset, bool prefers_offset)
+{
+    return (struct pattern_instruction){
+        .operation = PATTERN_SPLIT, .offset = offset, .prefers_offset = prefers_offset};
 }
 
 /* ---- Classes */
@@ -285,7 +291,7 @@ static bool take_bounds(struct compiler *compiler, long *ret_min, long *ret_max)
 }
 
 /* Replaces the code from `start` with its repetition. */
-static void repeat(struct compiler *compiler, size_t start, long min, long max)
+static void repeat(struct compiler *compiler, size_t start, long min, long max, bool is_lazy)
 {
     struct pattern *pattern = compiler->pattern;
     const int32_t length = (int32_t)(pattern->count - start);
@@ -297,13 +303,13 @@ static void repeat(struct compiler *compiler, size_t start, long min, long max)
     pattern->count = start;
     for (long i = 0; i < copies_count && compiler->problem == NULL; i++) {
         if (i >= min) /* Skip this copy and all later ones. */
-            emit(compiler, branch(PATTERN_SPLIT,
-                                  (int32_t)(copies_count - i) * (length + 1) + (max == UNBOUNDED)));
+            emit(compiler,
+                 split((int32_t)(copies_count - i) * (length + 1) + (max == UNBOUNDED), is_lazy));
         for (int32_t at = 0; at < length; at++)
             emit(compiler, copy[at]);
     }
     if (max == UNBOUNDED)
-        emit(compiler, branch(PATTERN_SPLIT, -length));
+        emit(compiler, split(-length, !is_lazy));
     mem_free(copy);
 }
 
@@ -331,7 +337,9 @@ static bool take_group_options(struct compiler *compiler)
             compiler->flags.dot_matches_newline = value;
         else if (value && take(compiler, "-"))
             value = false;
-        else if (!take(compiler, "U"))
+        else if (take(compiler, "U"))
+            compiler->flags.is_lazy = value;
+        else
             break;
     }
     if (take(compiler, ":"))
@@ -388,10 +396,8 @@ static void take_term(struct compiler *compiler)
         }
     else if (!take_assertion(compiler))
         take_class(compiler, false);
-    if (take_bounds(compiler, &min, &max)) {
-        (void)take(compiler, "?"); /* Laziness does not change whether there is a match. */
-        repeat(compiler, start, min, max);
-    }
+    if (take_bounds(compiler, &min, &max))
+        repeat(compiler, start, min, max, take(compiler, "?") != compiler->flags.is_lazy);
 }
 
 /* Each alternative but the last starts with a split to the next one, and ends with a jump to the

@@ -120,3 +120,86 @@ bool pattern_matches(const struct pattern *pattern, const char *text, int64_t *s
     mem_free(memory);
     return matches;
 }
+
+/* ---- Finding a match, with the paths in order of preference (Pike's variant) */
+
+struct path {
+    uint32_t index;
+    size_t start;
+};
+
+struct search {
+    struct automaton automaton;
+    struct path *paths, *survivors;
+    size_t paths_count, survivors_count;
+};
+
+/* Follows one path, depth first, until its branches have consumed the next character or failed.
+ * Returns true on a match, which discards the less preferred branches. */
+static bool follow(struct search *search, struct path path)
+{
+    struct automaton *automaton = &search->automaton;
+    uint32_t *stack = automaton->queue;
+    size_t count = 0;
+    for (stack[count++] = path.index; count > 0; --*automaton->steps_left) {
+        const uint32_t index = stack[--count];
+        if (index == automaton->pattern->count)
+            return true;
+        if (automaton->visited[index] == automaton->position)
+            continue;
+        automaton->visited[index] = automaton->position;
+        const struct pattern_instruction *instruction = &automaton->pattern->code[index];
+        const uint32_t target = (uint32_t)((int32_t)index + instruction->offset);
+        if (instruction->operation == PATTERN_SPLIT) {
+            stack[count++] = instruction->prefers_offset ? index + 1 : target;
+            stack[count++] = instruction->prefers_offset ? target : index + 1;
+        } else if (instruction->operation == PATTERN_JUMP) {
+            stack[count++] = target;
+        } else if (instruction->operation == PATTERN_ASSERT) {
+            if (holds(automaton, instruction->assertion))
+                stack[count++] = index + 1;
+        } else if (accepts(automaton, instruction)) {
+            search->survivors[search->survivors_count++] = (struct path){index + 1, path.start};
+        }
+    }
+    return false;
+}
+
+bool pattern_find(const struct pattern *pattern, const char *text, size_t from, int64_t *steps_left,
+                  struct pattern_span *ret_span)
+{
+    const size_t count = pattern->count + 1;
+    uint32_t *indexes = MEM_NEW_ARRAY(uint32_t, 2 * count);
+    struct path *paths = MEM_NEW_ARRAY(struct path, 2 * count);
+    struct search search = {.paths = paths, .survivors = paths + count};
+    struct automaton *automaton = &search.automaton;
+    /* Assertions only ask whether the character before is a letter, a newline or the start. */
+    *automaton = (struct automaton){.pattern = pattern,
+                                    .steps_left = steps_left,
+                                    .visited = indexes,
+                                    .queue = indexes + count,
+                                    .next = from > 0 ? (uint8_t)text[from - 1] : 0};
+    const char *at = text + from;
+    bool found = false;
+    *steps_left -= (int64_t)count / 2;
+    do {
+        const size_t offset = (size_t)(at - text);
+        automaton->before = automaton->next;
+        automaton->next = pattern_next_character(&at);
+        automaton->position++;
+        if (!found)
+            search.paths[search.paths_count++] = (struct path){0, offset};
+        for (size_t i = 0; i < search.paths_count; i++) {
+            if (follow(&search, search.paths[i])) {
+                *ret_span = (struct pattern_span){search.paths[i].start, offset};
+                found = true;
+                break;
+            }
+        }
+        search =
+            (struct search){*automaton, search.survivors, search.paths, search.survivors_count, 0};
+    } while ((!found || search.paths_count > 0) && automaton->next != 0 && *steps_left >= 0);
+    mem_free(indexes);
+    mem_free(paths);
+    return found;
+}
