@@ -22,7 +22,7 @@ ALLOWED = [
      "work on memory that is handed in"),
     ("strcasecmp strcspn strncasecmp strpbrk strspn strstr", {"model", "acme", "base/pod_rules"}, "the same, for text from users"),
     ("snprintf vsnprintf", EVERYWHERE,
-     "format into memory; the core sets no locale and prints no floating point"),
+     "format into memory; the core sets no locale, and only CEL prints floating point"),
     ("bsearch qsort", EVERYWHERE, "every comparison is a total order, so the result does not depend on the algorithm"),
     ("panic", EVERYWHERE, "an internal invariant is broken, so the process exits"),
     ("abort fprintf stderr", {"base/panic"}, "the end itself"),
