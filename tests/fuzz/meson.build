@@ -15,6 +15,7 @@ objects_dep = declare_dependency(sources: files('objects_mutate.c', 'objects_nod
 fuzz_harnesses = [
   ['wire', [wire_dep], []],
   ['manifest', [model_dep], []],
+  ['cel', [model_dep], []],
   ['datagram', [seal_dep], []],
   ['stream', [seal_dep], []],
   ['membership', [membership_dep, effect_dep], []],

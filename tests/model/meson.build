@@ -11,6 +11,7 @@ foreach name, suite : {
     'disruption_budget': 'unit',
     'canary': 'unit',
     'causes': 'unit',
+    'cel': 'unit',
     'config': 'unit',
     'document': 'unit',
     'ingress': 'unit',
