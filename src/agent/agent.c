@@ -32,6 +32,7 @@
 #include "jobs.h"
 #include "listeners/connections.h"
 #include "network/floating.h"
+#include "network/https.h"
 #include "network/pod_network.h"
 #include "network/policies.h"
 #include "network/services.h"
@@ -293,6 +294,7 @@ static void close_all(struct agent *agent)
 {
     agent->closing = agent->shut_down = true;
     listeners_close(agent);
+    https_close(agent);
     builds_close(agent);
     captures_close(agent);
     identity_close(agent);

@@ -6,6 +6,7 @@
 #ifndef SHOAL_AGENT_INTERNAL_H
 #define SHOAL_AGENT_INTERNAL_H
 
+#include <sys/queue.h>
 #include <uv.h>
 
 #include "agent/agent.h"
@@ -53,6 +54,7 @@ struct agent {
     struct certificates *certificates;    /* NULL in safe mode. */
     struct ingress_drain *ingress_drain;  /* NULL unless ingress requests are draining. */
     struct mlflow_export *mlflow_exports; /* Exports in progress. */
+    LIST_HEAD(, https_stream) https_streams;
 
     /* Startup and shutdown state. */
     boot_ms_t opened_boot_ms;

@@ -8,6 +8,7 @@
 #include "ingress_proxy/ingress_proxy.h"
 #include "listeners/connections.h"
 #include "metrics.h"
+#include "network/https.h"
 #include "pods/pod_exec.h"
 #include "pods/pod_logs.h"
 #include "pods/usage.h"
@@ -67,6 +68,7 @@ void host_init(struct agent *agent, struct api_host *ret_host)
         .logs = &host_logs,
         .exec = &host_exec,
         .dial = &host_dial,
+        .https = &host_https,
         .usage = &host_usage,
         .metrics = &host_metrics,
         .images = &host_images,

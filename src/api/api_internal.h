@@ -50,6 +50,7 @@ struct api {
     struct budget watches_budget;
     struct events *events;
     struct backend_caches *caches;
+    struct calls *calls;
     struct recorder *recorder;
     struct volumes_review *volumes_review;
     struct alerter *alerter;

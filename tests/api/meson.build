@@ -1,4 +1,4 @@
-api_test_lib = static_library('api_test', files('client.c', 'rig.c', 'watcher.c'), include_directories: include_directories('.'),
+api_test_lib = static_library('api_test', files('client.c', 'fake_https.c', 'rig.c', 'watcher.c'), include_directories: include_directories('.'),
   dependencies: [api_dep, effect_dep, jansson_dep, check_dep], c_args: gnu_source)
 api_test_dep = declare_dependency(link_with: api_test_lib, include_directories: include_directories('.'),
   dependencies: [api_dep, effect_dep, jansson_dep, check_dep, cc.find_library('m')])
@@ -11,7 +11,7 @@ foreach name, suite : {'list': 'unit', 'list_text': 'unit', 'watch': 'unit', 'wa
     executable('test_api_' + name, 'test_' + name + '.c', dependencies: api_test_dep,
       include_directories: include_directories('../../src/api'), c_args: gnu_source), suite: suite, timeout: 120)
 endforeach
-foreach name : ['coordination', 'computed_status', 'escalation', 'events', 'lease_writes', 'log_history', 'matrix', 'namespaces', 'proxy', 'relay', 'status', 'streams', 'validation', 'volumes']
+foreach name : ['calls', 'coordination', 'computed_status', 'escalation', 'events', 'lease_writes', 'log_history', 'matrix', 'namespaces', 'proxy', 'relay', 'status', 'streams', 'validation', 'volumes']
   test('api/' + name,
     executable('test_api_' + name, 'test_' + name + '.c', dependencies: api_test_dep,
       link_args: name == 'escalation' ? ['-Wl,--wrap=hash64'] : [],

@@ -629,6 +629,7 @@ static void init(struct rig *rig, bool safe_mode, bool joining)
         .logs = &rig->host.logs,
         .exec = &rig->host.exec,
         .dial = &rig->host.dial,
+        .https = &fake_https_host,
         .usage = &rig->host.usage,
         .metrics = &rig->host.metrics,
         .images = &rig->host.images,
@@ -691,6 +692,7 @@ void rig_turn(struct rig *rig, uint64_t ms)
             step(rig, &(struct event){.kind = EVENT_TIMER});
         tell_replies(rig);
         tell_load(rig);
+        fake_https_turn(rig);
         rig->turn++;
         if (api_deadline(rig->api) <= rig->now.boot_ms)
             api_tick(rig->api);
@@ -713,6 +715,7 @@ void rig_fini(struct rig *rig)
         buf_fini(&submit->object);
     }
     api_free(rig->api);
+    fake_https_fini(rig);
     core_free(rig->core);
     effects_fini(&rig->effects);
 }

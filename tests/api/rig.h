@@ -18,6 +18,7 @@
 #include "api/host/node.h"
 #include "api/host/peers.h"
 #include "api/host/volumes.h"
+#include "fake_https.h"
 
 #define RIG_NODE        UINT64_C(0x5a)
 #define RIG_LINES       3 /* Lines in every pod's log. */
@@ -58,6 +59,7 @@ struct rig_host {
 
 struct rig {
     struct rig_host host;
+    struct fake_https https;
     struct api *api;
     struct core *core;
     struct effects effects;

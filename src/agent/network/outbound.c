@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "agent_internal.h"
+#include "base/address_scope.h"
 #include "model/decode/workload.h"
 #include "network/podnet.h"
 #include "service/tenant_request.h"
@@ -100,4 +101,14 @@ int outbound_route(struct agent *agent, const char *key, struct address *to, str
     return problem == NULL
                ? 0
                : error_set(error, ERROR_DENIED, "cannot connect to %s: %s", text, problem);
+}
+
+int outbound_check_endpoint(struct agent *agent, const struct address *to, struct error *error)
+{
+    char text[ADDRESS_TEXT_BYTES_MAX];
+    if (address_is_ipv4(to) && address_is_allowed(to, ADDRESS_SCOPES_TENANT) &&
+        locate(agent, to) != REQUEST_RESERVED)
+        return 0;
+    return error_set(error, ERROR_DENIED, "the Service forwards to %s, which pods cannot reach",
+                     address_format(to, text));
 }

@@ -11,5 +11,8 @@ struct agent;
  * and replaces `to` with the address to use. Do not resolve the host name again afterward. Call it
  * on the event loop. Fails with ERROR_DENIED, or with ERROR_NOT_FOUND if the object is gone. */
 int outbound_route(struct agent *agent, const char *key, struct address *to, struct error *error);
+/* Checks the endpoint of a Service that the API is about to call. Its owner must not gain access to
+ * an address that no pod can reach. Call it on the event loop. Fails with ERROR_DENIED. */
+int outbound_check_endpoint(struct agent *agent, const struct address *to, struct error *error);
 
 #endif

@@ -7,6 +7,7 @@
 #include "auth/authorize.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "calls/call.h"
 #include "custom/definitions.h"
 #include "events/events.h"
 #include "events/recorder.h"
@@ -322,6 +323,7 @@ struct api *api_new(const struct api_host *host)
     TAILQ_INIT(&api->work);
     TAILQ_INIT(&api->watches);
     wire_arena_init(&api->arena, 0);
+    api->calls = calls_new();
     api->events = events_new(api);
     api->caches = backend_caches_new(api);
     api->recorder = recorder_new();
@@ -342,6 +344,7 @@ void api_free(struct api *api)
     definitions_free(api->definitions);
     volumes_review_free(api->volumes_review);
     alerter_free(api->alerter);
+    calls_free(api); /* After the owners of calls. */
     credential_table_fini(&api->credentials);
     changes_free(api->changes);
     change_log_free(api->change_log);
@@ -365,6 +368,8 @@ boot_ms_t api_deadline(const struct api *api)
         deadline_boot_ms = events_deadline(api);
     if (backends_deadline(api) < deadline_boot_ms)
         deadline_boot_ms = backends_deadline(api);
+    if (calls_deadline(api) < deadline_boot_ms)
+        deadline_boot_ms = calls_deadline(api);
     if (definitions_deadline(api) < deadline_boot_ms)
         deadline_boot_ms = definitions_deadline(api);
     if (recorder_deadline(api) < deadline_boot_ms)
@@ -424,6 +429,7 @@ void api_tick(struct api *api)
     traces_tick(api);
     events_tick(api);
     backends_tick(api);
+    calls_tick(api);
     work_tick(api);
     recorder_tick(api);
     deleted_pods_tick(api);

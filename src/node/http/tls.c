@@ -73,6 +73,23 @@ static int load_pem(struct http_tls *tls, const char *pem, struct error *error)
     return 0;
 }
 
+static int load_identity(struct http_tls *tls, const char *pem, struct error *error)
+{
+    static char passphrase[] = "";
+    BIO *bio = BIO_new_mem_buf(pem, -1);
+    X509 *certificate = PEM_read_bio_X509(bio, NULL, NULL, passphrase);
+    (void)BIO_reset(bio);
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(bio, NULL, NULL, passphrase);
+    bool is_loaded = certificate != NULL && key != NULL &&
+                     SSL_CTX_use_cert_and_key(tls->context, certificate, key, NULL, 1) == 1;
+    EVP_PKEY_free(key);
+    X509_free(certificate);
+    BIO_free(bio);
+    return is_loaded
+               ? 0
+               : error_set(error, ERROR_INVALID, "cannot use the client certificate: %s", reason());
+}
+
 static int load_own(struct http_tls *tls, const struct http_tls_options *options,
                     struct error *error)
 {
@@ -84,6 +101,8 @@ static int load_own(struct http_tls *tls, const struct http_tls_options *options
                              options->ca_file, reason());
         tls->has_roots = true;
     }
+    if (options->identity_pem != NULL)
+        return load_identity(tls, options->identity_pem, error);
     if (options->cert_file == NULL)
         return 0;
     const char *key_file = options->key_file != NULL ? options->key_file : options->cert_file;

@@ -247,7 +247,8 @@ static X509 *issue(const struct tls_authority *authority, EVP_PKEY *key,
     ASSERT(X509_set_issuer_name(certificate, X509_get_subject_name(authority->certificate)) == 1);
     add_extension(certificate, authority->certificate, NID_basic_constraints, "critical,CA:FALSE");
     add_extension(certificate, authority->certificate, NID_key_usage, "critical,digitalSignature");
-    add_extension(certificate, authority->certificate, NID_ext_key_usage, "serverAuth");
+    add_extension(certificate, authority->certificate, NID_ext_key_usage,
+                  names->is_client ? "clientAuth" : "serverAuth");
     add_extension(certificate, authority->certificate, NID_subject_key_identifier, "hash");
     add_extension(certificate, authority->certificate, NID_authority_key_identifier,
                   "keyid:always");

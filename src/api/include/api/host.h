@@ -51,6 +51,7 @@ struct api_host {
     const struct api_host_logs *logs;
     const struct api_host_exec *exec;
     const struct api_host_dial *dial;
+    const struct api_host_https *https;
     const struct api_host_usage *usage;
     const struct api_host_metrics *metrics;
     const struct api_host_images *images;

@@ -4,6 +4,7 @@
 #ifndef SHOAL_TLS_AUTHORITY_H
 #define SHOAL_TLS_AUTHORITY_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -37,6 +38,7 @@ struct tls_names {
     size_t names_count;
     const struct address *addresses; /* Only the IPs are used, not the ports. */
     size_t addresses_count;
+    bool is_client; /* The certificate authenticates a client, not a server. */
 };
 
 /* Appends a new random key and its certificate, both as PEM. The certificate is valid from the

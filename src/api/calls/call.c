@@ -1,0 +1,381 @@
+/* A call waits until the limits admit it, runs on a link, and is then reported as `struct work`. A
+ * link is a connection. It belongs to one call, or is idle. */
+#include "call.h"
+
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "destination.h"
+#include "seal/digest.h"
+#include "server/server.h"
+
+/* Idle links are closed before most servers would close them. Each holds about 50 kB. */
+#define IDLE_MS        30000
+#define IDLE_LINKS_MAX 32
+/* Servers whose names hash to the same bucket share CALLS_ACTIVE_PER_SERVER_MAX. */
+#define SERVER_BUCKETS 256
+/* Limit for the heads of a response, including informational ones. */
+#define HEADS_BYTES_MAX (2 * HTTP1_HEAD_BYTES_MAX)
+
+struct link {
+    TAILQ_ENTRY(link) entry; /* While idle. */
+    struct api *api;
+    void *stream;                   /* NULL once it has ended. */
+    uint8_t key[SEAL_DIGEST_BYTES]; /* See link_key(). */
+    struct call *call;              /* NULL while idle. */
+    boot_ms_t idle_until_boot_ms;   /* 0 until the link has been idle. */
+};
+
+struct call {
+    TAILQ_ENTRY(call) entry;
+    struct api *api;
+    struct call_destination destination;
+    struct buf label; /* For errors: `Post "URL"`. */
+    struct buf request;
+    boot_ms_t due_boot_ms;
+    struct link *link;  /* NULL unless the call is active. */
+    struct work report; /* Waits once the call has finished. */
+    call_done done;
+    void *user;
+
+    struct buf head, body;
+    size_t heads_bytes;
+    unsigned status; /* 0 until the head is complete. */
+    struct http1_framing framing;
+    bool closes;
+    struct error error;
+};
+
+struct calls {
+    TAILQ_HEAD(, call) all;  /* Oldest first. */
+    TAILQ_HEAD(, link) idle; /* Oldest first. */
+    size_t count, active_count, idle_count;
+    uint16_t active_counts[SERVER_BUCKETS];
+    bool may_admit; /* A call has ended since the waiting calls were last examined. */
+};
+
+static boot_ms_t now_boot_ms(const struct api *api)
+{
+    return api->host.now(api->host.context).boot_ms;
+}
+
+static uint16_t *server_active_count(const struct call *call)
+{
+    const struct buf *authority = &call->destination.authority;
+    uint64_t hash = hash64(authority->data, authority->size_bytes, 0);
+    return &call->api->calls->active_counts[hash % SERVER_BUCKETS];
+}
+
+/* ---- Links */
+
+/* Hashes everything that the handshake depends on. Calls with equal keys may share a link. */
+static void link_key(const struct call_destination *destination,
+                     uint8_t ret_key[static SEAL_DIGEST_BYTES])
+{
+    const struct api_https_target target = call_destination_target(destination);
+    struct buf text = BUF_INIT;
+    buf_printf(&text, "%d%d %s %s %s", target.skips_verification, target.as_front_proxy,
+               target.authority, target.endpoint, target.ca_pem);
+    seal_digest(bytes_of_buf(&text), ret_key);
+    buf_fini(&text);
+}
+
+static void link_free(struct link *link)
+{
+    const struct api_host *host = &link->api->host;
+    if (link->stream != NULL)
+        host->https->close(host->context, link->stream);
+    mem_free(link);
+}
+
+static struct link *take_idle(struct link *link)
+{
+    TAILQ_REMOVE(&link->api->calls->idle, link, entry);
+    link->api->calls->idle_count--;
+    return link;
+}
+
+static void keep_idle(struct link *link)
+{
+    struct calls *calls = link->api->calls;
+    if (calls->idle_count == IDLE_LINKS_MAX)
+        link_free(take_idle(TAILQ_FIRST(&calls->idle)));
+    link->idle_until_boot_ms = now_boot_ms(link->api) + IDLE_MS;
+    TAILQ_INSERT_TAIL(&calls->idle, link, entry);
+    calls->idle_count++;
+}
+
+/* ---- The end of a call */
+
+static void release_link(struct call *call, bool is_reusable)
+{
+    struct link *link = call->link;
+    if (link == NULL)
+        return;
+    call->link = NULL;
+    link->call = NULL;
+    (is_reusable ? keep_idle : link_free)(link);
+    (*server_active_count(call))--;
+    call->api->calls->active_count--;
+    call->api->calls->may_admit = true;
+}
+
+static void finish(struct call *call, bool is_reusable)
+{
+    release_link(call, is_reusable);
+    work_later(call->api, &call->report);
+}
+
+static void fail(struct call *call, enum error_code code, const char *message)
+{
+    (void)error_set(&call->error, code, "%s", message);
+    finish(call, false);
+}
+
+void call_cancel(struct call *call)
+{
+    if (call == NULL)
+        return;
+    struct api *api = call->api;
+    bool was_active = call->link != NULL;
+    release_link(call, false);
+    work_cancel(api, &call->report);
+    TAILQ_REMOVE(&api->calls->all, call, entry);
+    api->calls->count--;
+    call_destination_fini(&call->destination);
+    buf_fini(&call->label);
+    buf_fini(&call->request);
+    buf_fini(&call->head);
+    buf_fini(&call->body);
+    mem_free(call);
+    if (was_active)
+        api->host.wake(api->host.context);
+}
+
+static void report(void *state)
+{
+    struct call *call = state;
+    struct call_result result = {.status = call->status, .body = bytes_of_buf(&call->body)};
+    if (call->error.code != ERROR_NONE) {
+        (void)error_prefix(&call->error, "%s", buf_text(&call->label));
+        result = (struct call_result){.error = &call->error};
+    }
+    call->done(call->user, &result);
+    call_cancel(call);
+}
+
+/* ---- The response */
+
+static void read_body(struct call *call, struct bytes data)
+{
+    size_t used_bytes = 0;
+    if (!call->framing.done && data.size_bytes > 0 &&
+        !http1_framing_decode(&call->framing, data, &call->body, NULL, &used_bytes))
+        fail(call, ERROR_CORRUPT, "the response body is malformed");
+    else if (call->body.overflowed)
+        fail(call, ERROR_LIMIT, "the response is too large");
+    else if (call->framing.done)
+        finish(call, !call->closes && used_bytes == data.size_bytes);
+}
+
+static void read_head(struct call *call, struct bytes data)
+{
+    struct http1_head head;
+    enum http1_verdict verdict = HTTP1_MORE;
+    buf_append_bytes(&call->head, data);
+    while (call->head.size_bytes > 0 && (verdict = http1_read_response_as_client(
+                                             bytes_of_buf(&call->head), &head)) == HTTP1_COMPLETE) {
+        call->heads_bytes += head.size_bytes;
+        if (head.status == 101 || call->heads_bytes > HEADS_BYTES_MAX) {
+            verdict = HTTP1_REJECTED;
+            break;
+        }
+        buf_consume(&call->head, head.size_bytes);
+        if (head.status >= 200) {
+            call->status = head.status;
+            call->closes = head.closes;
+            http1_framing_init(&call->framing, &head);
+            read_body(call, bytes_of_buf(&call->head));
+            return;
+        }
+    }
+    if (verdict == HTTP1_REJECTED)
+        fail(call, ERROR_CORRUPT, "the response is not valid HTTP/1.1");
+}
+
+static void on_data(void *user, struct bytes data)
+{
+    struct link *link = user;
+    if (link->call == NULL)
+        link_free(take_idle(link));
+    else
+        (link->call->status == 0 ? read_head : read_body)(link->call, data);
+}
+
+static void on_sent(void *user)
+{
+    (void)user;
+}
+
+static void send_request(struct call *call, bool may_reuse);
+
+static void on_ended(void *user, const struct error *error)
+{
+    struct link *link = user;
+    struct call *call = link->call;
+    link->stream = NULL;
+    if (call == NULL) {
+        link_free(take_idle(link));
+    } else if (link->idle_until_boot_ms != 0 && call->heads_bytes + call->head.size_bytes == 0) {
+        /* The server closed the idle connection while the request was on its way. */
+        release_link(call, false);
+        send_request(call, false);
+    } else if (error != NULL) {
+        fail(call, error->code, error->message);
+    } else if (call->status != 0 && call->framing.body == HTTP1_BODY_TO_END) {
+        finish(call, false);
+    } else {
+        fail(call, ERROR_UNAVAILABLE, "unexpected EOF");
+    }
+}
+
+/* ---- The request */
+
+/* Returns NULL with `call->error` on failure. */
+static struct link *find_link(struct call *call, bool may_reuse)
+{
+    const struct api_host *host = &call->api->host;
+    const struct api_https_target target = call_destination_target(&call->destination);
+    struct link *link = NULL;
+    uint8_t key[SEAL_DIGEST_BYTES];
+    link_key(&call->destination, key);
+    TAILQ_FOREACH (link, &call->api->calls->idle, entry)
+        if (may_reuse && memcmp(link->key, key, sizeof(key)) == 0)
+            return take_idle(link);
+    link = MEM_NEW(struct link);
+    link->api = call->api;
+    memcpy(link->key, key, sizeof(key));
+    const struct api_dial_callbacks callbacks = {
+        .user = link, .on_data = on_data, .on_sent = on_sent, .on_ended = on_ended};
+    if (host->https->open(host->context, &target, &callbacks, &link->stream, &call->error) == 0)
+        return link;
+    link_free(link);
+    return NULL;
+}
+
+static void send_request(struct call *call, bool may_reuse)
+{
+    const struct api_host *host = &call->api->host;
+    call->link = find_link(call, may_reuse);
+    if (call->link == NULL) {
+        finish(call, false);
+        return;
+    }
+    call->link->call = call;
+    (*server_active_count(call))++;
+    call->api->calls->active_count++;
+    host->https->write(host->context, call->link->stream, bytes_of_buf(&call->request));
+}
+
+static void admit(struct call *call)
+{
+    if (call->link == NULL && !call->report.waits &&
+        call->api->calls->active_count < CALLS_ACTIVE_MAX &&
+        *server_active_count(call) < CALLS_ACTIVE_PER_SERVER_MAX)
+        send_request(call, true);
+}
+
+static void format_request(struct call *call, const struct call_request *request)
+{
+    const char *authority = buf_text(&call->destination.authority);
+    const char *path = buf_text(&call->destination.path);
+    const char *suffix = request->suffix != NULL ? request->suffix : "";
+    const char *headers = request->headers != NULL ? request->headers : "";
+    const char *slash = (path[0] != '\0' ? path : suffix)[0] == '/' ? "" : "/";
+    bool posts = request->body.size_bytes > 0;
+    buf_printf(&call->label, "%s \"https://%s%s%s%s\"", posts ? "Post" : "Get", authority, slash,
+               path, suffix);
+    buf_printf(&call->request, "%s %s%s%s HTTP/1.1\r\nHost: %s\r\nUser-Agent: shoal\r\n%s",
+               posts ? "POST" : "GET", slash, path, suffix, authority, headers);
+    if (strstr(headers, "Accept:") == NULL)
+        buf_append_text(&call->request, "Accept: application/json, */*\r\n");
+    if (posts)
+        buf_printf(&call->request, "Content-Type: application/json\r\nContent-Length: %zu\r\n",
+                   request->body.size_bytes);
+    buf_append_text(&call->request, "\r\n");
+    buf_append_bytes(&call->request, request->body);
+}
+
+struct call *call_start(struct api *api, const struct call_request *request, call_done done,
+                        void *user)
+{
+    struct call *call = MEM_NEW(struct call);
+    call->api = api;
+    call->due_boot_ms = now_boot_ms(api) + request->timeout_ms;
+    call->report = (struct work){.run = report, .state = call};
+    call->done = done;
+    call->user = user;
+    buf_init(&call->body,
+             request->response_bytes_max != 0 ? request->response_bytes_max : API_BODY_BYTES_MAX);
+    TAILQ_INSERT_TAIL(&api->calls->all, call, entry);
+    api->calls->count++;
+    int result = call_destination_init(&call->destination, api, &request->server, &call->error);
+    format_request(call, request);
+    if (result < 0)
+        finish(call, false);
+    else if (api->calls->count > CALLS_MAX)
+        fail(call, ERROR_LIMIT, "too many calls are in progress on this node");
+    else if (!api->calls->may_admit) /* Otherwise, older calls go first. */
+        admit(call);
+    api->host.wake(api->host.context);
+    return call;
+}
+
+/* ---- All calls */
+
+struct calls *calls_new(void)
+{
+    struct calls *calls = MEM_NEW(struct calls);
+    TAILQ_INIT(&calls->all);
+    TAILQ_INIT(&calls->idle);
+    return calls;
+}
+
+void calls_free(struct api *api)
+{
+    while (!TAILQ_EMPTY(&api->calls->all))
+        call_cancel(TAILQ_FIRST(&api->calls->all));
+    while (!TAILQ_EMPTY(&api->calls->idle))
+        link_free(take_idle(TAILQ_FIRST(&api->calls->idle)));
+    mem_free(api->calls);
+}
+
+boot_ms_t calls_deadline(const struct api *api)
+{
+    const struct link *oldest = TAILQ_FIRST(&api->calls->idle);
+    boot_ms_t deadline_boot_ms = oldest != NULL ? oldest->idle_until_boot_ms : BOOT_MS_NEVER;
+    const struct call *call = NULL;
+    TAILQ_FOREACH (call, &api->calls->all, entry)
+        if (call->due_boot_ms < deadline_boot_ms)
+            deadline_boot_ms = call->due_boot_ms;
+    return api->calls->may_admit ? 0 : deadline_boot_ms;
+}
+
+void calls_tick(struct api *api)
+{
+    struct calls *calls = api->calls;
+    boot_ms_t boot_ms = now_boot_ms(api);
+    struct call *call = NULL;
+    while (!TAILQ_EMPTY(&calls->idle) && TAILQ_FIRST(&calls->idle)->idle_until_boot_ms <= boot_ms)
+        link_free(take_idle(TAILQ_FIRST(&calls->idle)));
+    TAILQ_FOREACH (call, &calls->all, entry)
+        if (call->due_boot_ms <= boot_ms && !call->report.waits)
+            fail(call, ERROR_TIMEOUT, "context deadline exceeded");
+    if (!calls->may_admit)
+        return;
+    calls->may_admit = false;
+    TAILQ_FOREACH (call, &calls->all, entry)
+        admit(call);
+}
