@@ -48,6 +48,8 @@
 #define CORE_FEATURE_COMPOSE 11
 /* The node keeps the images of a namespace from other namespaces (docs/adr/0095). */
 #define CORE_FEATURE_NAMESPACE_IMAGES 11
+/* Admission webhooks and policies (docs/adr/0113). */
+#define CORE_FEATURE_ADMISSION 11
 /* CustomResourceDefinitions and their objects (docs/adr/0110). */
 #define CORE_FEATURE_CUSTOM_RESOURCES 11
 

@@ -154,6 +154,8 @@ static const struct api_kind kinds[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_CUSTOM] = {.choose = custom_choose,
                            .needs_version = true,
                            .feature = CORE_FEATURE_CUSTOM_RESOURCES},
+    [MODEL_KIND_MUTATINGWEBHOOKCONFIGURATION] = {.feature = CORE_FEATURE_ADMISSION},
+    [MODEL_KIND_VALIDATINGWEBHOOKCONFIGURATION] = {.feature = CORE_FEATURE_ADMISSION},
     [MODEL_KIND_PODTEMPLATE] = {.feature = CORE_FEATURE_MORE_KINDS},
     [MODEL_KIND_RUNTIMECLASS] = {.feature = CORE_FEATURE_MORE_KINDS},
     [MODEL_KIND_CERTIFICATESIGNINGREQUEST] = {.choose = certificate_request_choose,

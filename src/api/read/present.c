@@ -8,6 +8,7 @@
 #include "custom/custom.h"
 #include "kinds/implicit.h"
 #include "kinds/kinds.h"
+#include "model/admission/request.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
@@ -171,7 +172,8 @@ static bool shows_generation(const struct model_kind_info *kind)
         [MODEL_KIND_PRIORITYCLASS] = true,
     };
     return kind->pod_keys != NULL || kind->is_custom || kind->defines_resource ||
-           others[kind->kind] || strcmp(kind->group, "shoal.dev") == 0;
+           others[kind->kind] || strcmp(kind->group, "shoal.dev") == 0 ||
+ strcmp(kind->group, MODEL_ADMISSION_GROUP) == 0;
 }
 
 json_t *present_object(struct api *api, const struct core_object *object,

@@ -5,15 +5,10 @@
 
 #include "model/kind.h"
 
-#define ADMISSION "admissionregistration.k8s.io"
-
 static const struct model_unsupported kinds[] = {
     {"storage.k8s.io", "v1", "CSIDriver", "csidrivers", NULL, true},
     {"storage.k8s.io", "v1", "CSINode", "csinodes", NULL, true},
     {"storage.k8s.io", "v1", "VolumeAttachment", "volumeattachments", NULL, true},
-    {ADMISSION, "v1", "MutatingWebhookConfiguration", "mutatingwebhookconfigurations", NULL, true},
-    {ADMISSION, "v1", "ValidatingWebhookConfiguration", "validatingwebhookconfigurations", NULL,
-     true},
 };
 #define KINDS_COUNT (sizeof(kinds) / sizeof(kinds[0]))
 
@@ -35,8 +30,6 @@ static const struct {
     {"GatewayClass", ADVICE_INGRESS},
     {"HTTPRoute", ADVICE_INGRESS},
     {"MutatingAdmissionPolicy", "CEL policies are not evaluated"},
-    {"MutatingWebhookConfiguration",
-     "webhooks are not called; add the fields that the webhook would set to the manifest"},
     {"PodPreset", "it was removed from Kubernetes; set the variables in the pod template"},
     {"PodSecurityPolicy", "it was removed from Kubernetes; label the namespace "
                           "pod-security.kubernetes.io/enforce: baseline or restricted"},
@@ -46,8 +39,6 @@ static const struct {
     {"ValidatingAdmissionPolicy", "CEL policies are not evaluated; use the namespace label "
                                   "pod-security.kubernetes.io/enforce to reject privileged pods"},
     {"ValidatingAdmissionPolicyBinding", "CEL policies are not evaluated"},
-    {"ValidatingWebhookConfiguration", "webhooks are not called; use roles and the namespace label "
-                                       "pod-security.kubernetes.io/enforce to restrict writes"},
     {"VolumeSnapshot", ADVICE_SNAPSHOT},
     {"VolumeSnapshotClass", ADVICE_SNAPSHOT},
     {"VolumeSnapshotContent", ADVICE_SNAPSHOT},

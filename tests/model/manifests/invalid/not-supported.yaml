@@ -3,8 +3,8 @@ apiVersion: policy/v1beta1
 kind: PodSecurityPolicy
 metadata: {name: x}
 ---
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingWebhookConfiguration
+apiVersion: storage.k8s.io/v1
+kind: CSIDriver
 metadata: {name: x}
 ---
 apiVersion: networking.k8s.io/v1beta1
