@@ -57,7 +57,8 @@ struct api {
     struct definitions *definitions;
     LIST_HEAD(, trace) traces;
     size_t traces_count;
-    uint64_t generated_names_count; /* For metadata.generateName. */
+    struct webhooks *webhooks;
+    uint64_t request_seed; /* Differs between nodes, and counts requests. */
     struct credentials credentials;
     struct change_log *change_log;
     uint8_t change_log_key[32]; /* Encrypts the Secrets in the log. Never leaves this process. */

@@ -6,6 +6,7 @@ model_protobuf_schema = custom_target('protobuf_schema',
   depend_files: files('../../scripts/lib/kubernetes_schema.py'))
 model_lib = static_library('model', model_protobuf_schema,
   files(
+    'admission/defaults.c',
     'admission/limit_range.c',
     'admission/pod_security.c',
     'admission/pod_security_labels.c',

@@ -34,6 +34,7 @@ static void waiter_run(void *state)
     const struct error error = waiter->error;
     waiter_free(waiter);
     connection->pending = (struct pending){.state = NULL};
+    connection->request.attempt = (struct attempt){.is_admitted = false};
     buf_clear(&connection->warnings);
     if (error.code != ERROR_NONE)
         respond_error(connection, error.code, error.message);

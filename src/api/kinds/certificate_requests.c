@@ -106,9 +106,9 @@ static json_t *with_old_decisions(const json_t *before, const json_t *written)
     return conditions;
 }
 
-static void add_times(struct api *api, const json_t *before, json_t *conditions)
+static void add_times(wall_ms_t now_wall_ms, const json_t *before, json_t *conditions)
 {
-    json_t *now = present_time(api->host.now(api->host.context).wall_ms);
+    json_t *now = present_time(now_wall_ms);
     for (size_t i = 0; i < json_array_size(conditions); i++) {
         json_t *condition = json_array_get(conditions, i);
         const json_t *old = field_find(before, "type", field_text(condition, "type"));
@@ -190,7 +190,7 @@ bool certificate_request_check_status(struct api_connection *connection,
                         of_conditions != NULL ? of_conditions : of_certificate);
         return false;
     }
-    add_times(connection->api, before, after);
+    add_times(connection->request.arrived_wall_ms, before, after);
     if (approves)
         return may_act_for_signer(connection, object, "approve");
     return json_equal(status, json_object_get(object, "status")) ||

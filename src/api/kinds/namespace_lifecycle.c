@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "admission/admit.h"
 #include "base/json_text.h"
 #include "kinds.h"
 #include "model/custom/definition.h"
@@ -167,7 +168,7 @@ void namespace_finalize_handle(struct api_connection *connection, const struct r
     json_t *object = given != NULL && status_is_unchanged(connection, path, given)
                          ? write_current(connection, path)
                          : NULL;
-    if (object != NULL) {
+    if (object != NULL && admit_subresource(connection, &given, object)) {
         json_t *metadata = json_object_get(object, "metadata");
         json_t *finalizers = field_at(given, "spec.finalizers");
         for (size_t i = 0; i < sizeof(copied) / sizeof(copied[0]); i++) {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "admission/admit.h"
 #include "api/host/node.h"
 #include "auth/authorize.h"
 #include "kinds.h"
@@ -12,7 +13,7 @@
 #include "write/write.h"
 
 /* Applies the request to `*node`. Sends an error response and returns false on failure. */
-static bool apply_change(struct api_connection *connection, json_t **node)
+static bool apply_change(struct api_connection *connection, json_t *old, json_t **node)
 {
     struct error error = ERROR_INIT;
     bool patch = connection->request.method == HTTP1_PATCH;
@@ -24,10 +25,12 @@ static bool apply_change(struct api_connection *connection, json_t **node)
         if (*node == NULL)
             return false;
     }
+    if (!admit_objects(connection, ADMISSION_MUTATE, node, old))
+        return false;
     if (json_object_size(field_at(*node, "metadata.annotations")) > 0)
         respond_warning(connection, "node annotations are not stored");
     if (model_node_check_labels_and_taints(*node, &error) == 0)
-        return true;
+        return admit_objects(connection, ADMISSION_VALIDATE, node, old);
     respond_failure(connection, 422, "Invalid",
                     json_pack("[{s:s, s:s%, s:s}]", "reason", "FieldValueInvalid", "field",
                               error.message, strcspn(error.message, ":"), "message",
@@ -37,11 +40,12 @@ static bool apply_change(struct api_connection *connection, json_t **node)
 }
 
 static void write_local(struct api_connection *connection, const struct resource_path *path,
-                        json_t *node)
+                        json_t *old)
 {
+    json_t *node = json_deep_copy(old);
     const struct api_host *host = &connection->api->host;
     const char *dry_run = request_query(&connection->request, "dryRun");
-    if (apply_change(connection, &node)) {
+    if (apply_change(connection, old, &node)) {
         if (dry_run == NULL || dry_run[0] == '\0') {
             access_log(connection, http1_method_str(connection->request.method), path->name);
             host->node->set_metadata(host->context, node);
@@ -65,7 +69,7 @@ void nodes_write(struct api_connection *connection, const struct resource_path *
     } else if (node == NULL) {
         respond_not_found(connection, path->kind, path->name);
     } else if (field_true(node, "status.shoal.self")) {
-        write_local(connection, path, json_incref(node));
+        write_local(connection, path, node);
     } else if (connection->from_peer) {
         respond_failure(connection, 409, "Conflict", NULL, "node %s has been renamed", path->name);
     } else {

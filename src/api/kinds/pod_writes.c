@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "admission/admit.h"
 #include "auth/authorize.h"
 #include "base/bytes.h"
 #include "base/conflict.h"
@@ -231,8 +232,10 @@ void binding_handle(struct api_connection *connection, const struct resource_pat
     struct core_request request = {.verb = CORE_REPLACE};
     json_t *binding =
         write_begin(connection, path->kind, &request) ? body_document(connection) : NULL;
-    if (binding == NULL)
+    if (binding == NULL || !admit_subresource(connection, &binding, NULL)) {
+        json_decref(binding);
         return;
+    }
     const char *target_kind = field_text(binding, "target.kind");
     json_t *shown = pods_find(connection->api, path->namespace_name, path->name);
     if (field_text(binding, "target.name")[0] == '\0' ||

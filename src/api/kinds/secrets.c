@@ -39,7 +39,7 @@ static bool create_token(struct api_connection *connection, const char *namespac
     const struct api_host *host = &connection->api->host;
     struct wire_ring_key key;
     struct buf token = BUF_INIT, authority = BUF_INIT;
-    uint64_t now_wall_s = host->now(host->context).wall_ms / 1000;
+    uint64_t now_wall_s = connection->request.arrived_wall_ms / 1000;
     if (!escalation_allows_account(connection, namespace_name, account_of(secret)))
         return false;
     bool confined = escalation_confines_token(connection, namespace_name, account_of(secret));

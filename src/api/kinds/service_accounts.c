@@ -1,6 +1,7 @@
 /* The "default" ServiceAccount, and the tokens of ServiceAccounts (`kubectl create token`). */
 #include <string.h>
 
+#include "admission/admit.h"
 #include "api/host/keys.h"
 #include "api/token.h"
 #include "auth/authorize.h"
@@ -143,7 +144,7 @@ void serviceaccounts_token_handle(struct api_connection *connection,
         return;
     }
     json_t *document = body_document(connection);
-    if (document != NULL)
+    if (document != NULL && admit_subresource(connection, &document, NULL))
         issue_token(connection, path, account, document);
     json_decref(document);
     json_decref(account);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "admission/webhooks.h"
 #include "api/host/images.h"
 #include "api/host/logs.h"
 #include "api/host/metrics.h"
@@ -246,6 +247,7 @@ static void respond_metrics(struct api_connection *connection, bool of_agent, bo
     if (of_agent) {
         put_agent(&connection->api->host, &out);
         replicas_put_metrics(connection->api, &out);
+        webhooks_put_metrics(connection->api, &out);
     }
     if (of_pods)
         metrics_put_pods(&connection->api->host, &out);

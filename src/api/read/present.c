@@ -173,7 +173,7 @@ static bool shows_generation(const struct model_kind_info *kind)
     };
     return kind->pod_keys != NULL || kind->is_custom || kind->defines_resource ||
            others[kind->kind] || strcmp(kind->group, "shoal.dev") == 0 ||
- strcmp(kind->group, MODEL_ADMISSION_GROUP) == 0;
+           strcmp(kind->group, MODEL_ADMISSION_GROUP) == 0;
 }
 
 json_t *present_object(struct api *api, const struct core_object *object,

@@ -3,7 +3,6 @@
 
 #include "base/ascii.h"
 #include "base/bytes.h"
-#include "base/hash.h"
 #include "base/memory.h"
 #include "custom/custom.h"
 #include "field_validation.h"
@@ -211,15 +210,11 @@ json_t *body_document(struct api_connection *connection)
     58 /* A longer prefix is truncated, so that the name is a valid label. */
 static const char name_letters[] = "bcdfghjklmnpqrstvwxz2456789";
 
-/* Sets the name to metadata.generateName plus five characters hashed from the clock, a counter and
- * the node ID. */
-static void generate_name(struct api *api, json_t *metadata)
+/* Sets the name to metadata.generateName plus five characters. */
+static void generate_name(uint64_t number, json_t *metadata)
 {
     const char *prefix = field_text(metadata, "generateName");
     struct buf name = BUF_INIT;
-    const uint64_t seed[] = {core_hlc(api->host.core), ++api->generated_names_count,
-                             relay_self(api)};
-    uint64_t number = hash64(seed, sizeof(seed), 0);
     buf_append(&name, prefix, strnlen(prefix, NAME_PREFIX_CHARS_MAX));
     for (size_t i = 0; i < NAME_SUFFIX_CHARS; i++, number /= sizeof(name_letters) - 1)
         buf_append_byte(&name, (uint8_t)name_letters[number % (sizeof(name_letters) - 1)]);
@@ -227,7 +222,8 @@ static void generate_name(struct api *api, json_t *metadata)
     buf_fini(&name);
 }
 
-void body_complete(struct api *api, const struct resource_path *path, json_t *json)
+void body_complete(const struct api_connection *connection, const struct resource_path *path,
+                   json_t *json)
 {
     json_t *metadata = json_object_get(json, "metadata");
     /* Drop the field that `present_object` adds and clients send back. */
@@ -246,13 +242,11 @@ void body_complete(struct api *api, const struct resource_path *path, json_t *js
     if (path->name != NULL)
         (void)json_object_set_new(metadata, "name", json_string(path->name));
     else if (field_text(metadata, "generateName")[0] != '\0')
-        generate_name(api, metadata);
+        generate_name(connection->request.seed, metadata);
 }
 
-/* Checks that the document names the object in the URL. Sends an error response and returns false
- * if not. */
-static bool matches_url(struct api_connection *connection, const struct resource_path *path,
-                        const json_t *json)
+bool body_matches_url(struct api_connection *connection, const struct resource_path *path,
+                      const json_t *json)
 {
     const char *kind = field_text(json, "kind"), *name = field_text(json, "metadata.name");
     const char *namespace_name = field_text(json, "metadata.namespace");
@@ -324,9 +318,9 @@ bool body_check(struct api_connection *connection, const struct resource_path *p
     struct model_object object;
     enum model_unknown unknown = MODEL_UNKNOWN_REJECTED;
     bool taken = false;
-    body_complete(connection->api, path, json);
+    body_complete(connection, path, json);
     note_name(&connection->request, json);
-    if (!field_validation_parse(connection, &unknown) || !matches_url(connection, path, json))
+    if (!field_validation_parse(connection, &unknown) || !body_matches_url(connection, path, json))
         return false;
     defaults_match(connection->api, path, json);
     if (api_kind(path->kind)->choose != NULL &&

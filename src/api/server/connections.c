@@ -3,9 +3,11 @@
 #include <string.h>
 
 #include "admin/admin.h"
+#include "admission/webhooks.h"
 #include "alerts/alerter.h"
 #include "auth/authorize.h"
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/memory.h"
 #include "calls/call.h"
 #include "custom/definitions.h"
@@ -161,6 +163,10 @@ static void pass_input(struct api_connection *connection)
 
 static void end_request(struct api_connection *connection)
 {
+    struct api *api = connection->api;
+    connection->request.arrived_wall_ms = api->host.now(api->host.context).wall_ms;
+    connection->request.seed =
+        hash64_pair(++api->request_seed, connection->request.arrived_wall_ms);
     connection->busy = true; /* Do not process the next request until this one has a response. */
     limits_enter(connection, PHASE_RESPONSE);
     if (connection->pending.body_end != NULL)
@@ -328,6 +334,8 @@ struct api *api_new(const struct api_host *host)
     api->caches = backend_caches_new(api);
     api->recorder = recorder_new();
     api->definitions = definitions_new();
+    api->request_seed = hash64(host->node_name, strlen(host->node_name), 0);
+    api->webhooks = webhooks_new();
     api->volumes_review = volumes_review_new(api);
     api->alerter = alerter_new(api);
     return api;
@@ -342,6 +350,7 @@ void api_free(struct api *api)
     backend_caches_free(api->caches);
     recorder_free(api->recorder);
     definitions_free(api->definitions);
+    webhooks_free(api->webhooks);
     volumes_review_free(api->volumes_review);
     alerter_free(api->alerter);
     calls_free(api); /* After the owners of calls. */
@@ -372,6 +381,8 @@ boot_ms_t api_deadline(const struct api *api)
         deadline_boot_ms = calls_deadline(api);
     if (definitions_deadline(api) < deadline_boot_ms)
         deadline_boot_ms = definitions_deadline(api);
+    if (webhooks_deadline(api) < deadline_boot_ms)
+        deadline_boot_ms = webhooks_deadline(api);
     if (recorder_deadline(api) < deadline_boot_ms)
         deadline_boot_ms = recorder_deadline(api);
     if (volumes_review_deadline(api->volumes_review) < deadline_boot_ms)
@@ -436,5 +447,6 @@ void api_tick(struct api *api)
     volumes_review_tick(api->volumes_review);
     alerter_tick(api->alerter);
     definitions_tick(api);
+    webhooks_tick(api);
     watches_tick(api);
 }

@@ -34,6 +34,8 @@ bool field_validation_parse(struct api_connection *connection, enum model_unknow
     /* As in Kubernetes, a manager cannot apply, and so own, a field that does not exist. */
     if (write_is_apply(connection))
         *ret_unknown = MODEL_UNKNOWN_REJECTED;
+    if (connection->request.attempt.has_checked_fields)
+        *ret_unknown = MODEL_UNKNOWN_DROPPED;
     return true;
 }
 
@@ -76,7 +78,7 @@ bool field_validation_allows(struct api_connection *connection, const struct mod
             report(connection, !issues->items[i].warning, "unknown", issues->items[i].path,
                    issues->items[i].message, &findings);
     for (size_t i = 0; i < json_array_size(request->duplicates); i++)
-        if (directive != MODEL_UNKNOWN_DROPPED)
+        if (directive != MODEL_UNKNOWN_DROPPED && !request->attempt.has_checked_fields)
             report(connection, directive == MODEL_UNKNOWN_REJECTED, "duplicate",
                    json_text(json_array_get(request->duplicates, i)), "duplicate field", &findings);
     bool allowed = findings.list.size_bytes == 0;

@@ -63,7 +63,7 @@ void pending_submit_json(struct api_connection *connection, const struct core_re
 void pending_restart(struct api_connection *connection)
 {
     connection->pending = (struct pending){.state = NULL};
-    connection->request.charges_quota = false;
+    connection->request.attempt = (struct attempt){.is_admitted = false};
     buf_clear(&connection->warnings);
     route(connection);
 }
@@ -78,7 +78,7 @@ static void on_fetched(void *user, enum error_code code, const char *message, st
         pending_restart(connection);
 }
 
-void pending_fetch_missing(struct api_connection *connection, const struct resource_path *path)
+bool pending_fetch(struct api_connection *connection, const struct resource_path *path)
 {
     const struct api_host *host = &connection->api->host;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
@@ -86,15 +86,20 @@ void pending_fetch_missing(struct api_connection *connection, const struct resou
     if (connection->request.fetched || !path->kind->writable || path->kind->unreplicated ||
         !core_has_coordinators(host->core) ||
         !model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
-                      path->name)) {
-        respond_not_found(connection, path->kind, path->name);
-        return;
-    }
+                      path->name))
+        return false;
     const struct core_request request = {.verb = CORE_FETCH, .key = model_key_format(&key, text)};
     struct submission *submission = MEM_NEW(struct submission);
     connection->request.fetched = true;
     pending_wait(connection, &submission->connection, true);
     host->submit(host->context, &request, on_fetched, submission);
+    return true;
+}
+
+void pending_fetch_missing(struct api_connection *connection, const struct resource_path *path)
+{
+    if (!pending_fetch(connection, path))
+        respond_not_found(connection, path->kind, path->name);
 }
 
 void pending_ignore_reply(void *user, enum error_code code, const char *message,

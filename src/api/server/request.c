@@ -2,6 +2,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "answers.h"
 #include "base/ascii.h"
 #include "base/memory.h"
 #include "custom/definitions.h"
@@ -10,6 +11,7 @@
 
 void request_clear(struct request *request)
 {
+    answers_free(request);
     definitions_release(request);
     mem_free(request->path);
     mem_free(request->tail);

@@ -4,6 +4,7 @@
 #include "admin/admin.h"
 #include "admin/offsite.h"
 #include "admin/set_aside.h"
+#include "admission/admit.h"
 #include "alerts/alerter.h"
 #include "auth/authorize.h"
 #include "auth/sessions.h"
@@ -353,6 +354,12 @@ const struct subresource *subresource_find(const struct model_kind_info *kind, c
     return NULL;
 }
 
+/* Returns true for the requests whose operation in admission is CONNECT. */
+static bool is_connection(const struct subresource *subresource)
+{
+    return subresource->rule == RULE_RESOURCE_CREATE || strcmp(subresource->name, "proxy") == 0;
+}
+
 static void serve_subresource(struct api_connection *connection, const struct resource_path *path)
 {
     const struct subresource *found = subresource_find(path->kind, path->subresource);
@@ -365,7 +372,8 @@ static void serve_subresource(struct api_connection *connection, const struct re
     }
     for (size_t i = 0; i < found->methods_count; i++)
         if (found->methods[i] == connection->request.method) {
-            found->handle(connection, path);
+            if (!is_connection(found) || admit_connection(connection))
+                found->handle(connection, path);
             return;
         }
     respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s is not allowed here",

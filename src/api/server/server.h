@@ -44,6 +44,13 @@ struct write_chain {
     json_t *response;
 };
 
+/* What one run of a request's handler has found. A restart clears it. */
+struct attempt {
+    bool charges_quota;      /* The write raises the usage of a ResourceQuota. */
+    bool has_checked_fields; /* The client's unknown and duplicate fields have been reported. */
+    bool is_admitted;        /* See admission/admit.h. */
+};
+
 /* The request that a connection is processing. */
 struct request {
     enum http1_method method;
@@ -80,9 +87,14 @@ struct request {
     const char *malformed; /* Why the URL is invalid, or NULL. */
     bool keep_alive;
     struct write_chain chain;
-    bool fetched;       /* The object was missing, and its coordinator has been asked for it. */
-    bool charges_quota; /* The write raises the usage of a ResourceQuota. */
-    bool relay_failed;  /* The node that should have handled the request did not respond. */
+    bool fetched;      /* The object was missing, and its coordinator has been asked for it. */
+    bool relay_failed; /* The node that should have handled the request did not respond. */
+    struct attempt attempt;
+    struct answers *answers; /* See answers.h; NULL until the request waits for one. */
+    /* The time and the randomness for the values that the server puts into an object. Every attempt
+     * must produce the same object, or webhooks would be asked about it without end. */
+    wall_ms_t arrived_wall_ms;
+    uint64_t seed;
 };
 
 /* State of a request that continues after its handler returns. `cancel` is called if the connection
@@ -235,7 +247,11 @@ json_t *body_document(struct api_connection *connection);
 json_t *body_json(struct api_connection *connection, struct error *error);
 /* Fills in fields that clients omit because the URL implies them (client-go sends neither kind nor
  * apiVersion), and generates a name for generateName. */
-void body_complete(struct api *api, const struct resource_path *path, json_t *json);
+void body_complete(const struct api_connection *connection, const struct resource_path *path,
+                   json_t *json);
+/* Checks that the completed document names the object in the URL. */
+bool body_matches_url(struct api_connection *connection, const struct resource_path *path,
+                      const json_t *json);
 /* Applies defaults to `json` and validates it. */
 bool body_check(struct api_connection *connection, const struct resource_path *path, json_t *json,
                 struct model_object *ret_object);

@@ -3,6 +3,7 @@
  * Everything is validated before the first write. */
 #include <string.h>
 
+#include "admission/admit.h"
 #include "auth/authorize.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
@@ -171,6 +172,14 @@ static bool check_identity(struct change *change)
         return false;
     }
     return status_is_unchanged(connection, change->path, change->document);
+}
+
+static bool mutate(struct change *change)
+{
+    if (!admit_is_needed(change->connection, ADMISSION_MUTATE, "UPDATE"))
+        return true;
+    admit_complete(change->connection, change->document);
+    return admit_objects(change->connection, ADMISSION_MUTATE, &change->document, change->object);
 }
 
 static bool check_status(struct change *change)
@@ -400,15 +409,33 @@ static bool deletes_object(const struct change *change)
     return rules->deletes != NULL && rules->deletes(change->object, change->written);
 }
 
+/* Returns the object as the write leaves it. */
+static json_t *result_of(const struct change *change, bool with_metadata)
+{
+    json_t *result = json_deep_copy(change->object);
+    if (!lacks_status(change) || changes_status(change))
+        (void)json_object_set(result, "status", change->written);
+    if (with_metadata)
+        copy_metadata(change->document, result);
+    return result;
+}
+
+static bool admit_result(const struct change *change, bool with_metadata)
+{
+    json_t *result = admit_is_needed(change->connection, ADMISSION_VALIDATE, "UPDATE")
+                         ? result_of(change, with_metadata)
+                         : json_incref(change->object);
+    const bool admitted =
+        admit_objects(change->connection, ADMISSION_VALIDATE, &result, change->object);
+    json_decref(result);
+    return admitted;
+}
+
 static void write_status(struct change *change, bool with_metadata)
 {
     struct api_connection *connection = change->connection;
     struct core_request *request = &change->request;
-    json_t *response = json_deep_copy(change->object);
-    if (!lacks_status(change) || changes_status(change))
-        (void)json_object_set(response, "status", change->written);
-    if (with_metadata)
-        copy_metadata(change->document, response);
+    json_t *response = result_of(change, with_metadata);
     json_decref(connection->request.chain.response);
     connection->request.chain.response = response;
     connection->request.chain.then = respond_written;
@@ -434,6 +461,18 @@ static void write_status(struct change *change, bool with_metadata)
     mem_free(body);
 }
 
+static void submit(struct change *change)
+{
+    const bool with_metadata = changes_metadata(change);
+    if (!admit_result(change, with_metadata))
+        return;
+    if (!change->connection->request.chain.has_written && !deletes_object(change) &&
+        (with_metadata || !is_stored(change)))
+        write_object_first(change, with_metadata);
+    else
+        write_status(change, with_metadata);
+}
+
 void status_handle(struct api_connection *connection, const struct resource_path *path)
 {
     struct change change = {.connection = connection,
@@ -449,14 +488,8 @@ void status_handle(struct api_connection *connection, const struct resource_path
     change.kind.schema = path->kind->custom != NULL ? path->kind->custom->status_schema
                                                     : &model_schema_status_document;
     if (write_parse_options(connection, &change.request) && read_current(&change) &&
-        read_document(&change) && check_identity(&change) && check_status(&change) &&
-        build_next(&change)) {
-        bool with_metadata = changes_metadata(&change);
-        if (!connection->request.chain.has_written && !deletes_object(&change) &&
-            (with_metadata || !is_stored(&change)))
-            write_object_first(&change, with_metadata);
-        else
-            write_status(&change, with_metadata);
-    }
+        read_document(&change) && check_identity(&change) && mutate(&change) &&
+        check_status(&change) && build_next(&change))
+        submit(&change);
     change_fini(&change);
 }

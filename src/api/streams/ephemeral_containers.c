@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "admission/admit.h"
 #include "api/host/exec.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
@@ -142,6 +143,17 @@ static void add(struct api_connection *connection, const struct wire_assignment 
     json_decref(around);
 }
 
+/* Returns the pod with the container after admission, or NULL if the request cannot continue. */
+static json_t *admit(struct api_connection *connection, json_t *pod, json_t *container)
+{
+    json_t *wanted = json_deep_copy(pod);
+    append_container(wanted, container);
+    if (admit_subresource(connection, &wanted, pod))
+        return wanted;
+    json_decref(wanted);
+    return NULL;
+}
+
 static void serve(struct api_connection *connection, const struct wire_assignment *assignment)
 {
     json_t *body = body_json(connection, &ERROR_INIT);
@@ -151,8 +163,11 @@ static void serve(struct api_connection *connection, const struct wire_assignmen
                         "the body must be a Pod or a merge patch for a Pod, in JSON");
     else {
         json_t *container = find_new(connection, pod, body);
+        json_t *wanted = container != NULL ? admit(connection, pod, container) : NULL;
+        container = wanted != NULL ? find_new(connection, pod, wanted) : NULL;
         if (container != NULL && has_allowed_fields(connection, container))
             add(connection, assignment, pod, container);
+        json_decref(wanted);
     }
     json_decref(body);
     json_decref(pod);

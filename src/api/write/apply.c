@@ -47,7 +47,7 @@ void apply_config(struct api_connection *connection, const struct resource_path 
     if (!status_is_unchanged(connection, path, config))
         return;
     author_init(connection, path, &author);
-    body_complete(connection->api, path, config);
+    body_complete(connection, path, config);
     json_t *live = NULL;
     if (model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
                      path->name))

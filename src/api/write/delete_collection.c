@@ -2,6 +2,7 @@
  * are served in between. */
 #include <inttypes.h>
 
+#include "admission/admit.h"
 #include "backends/backend.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -14,6 +15,15 @@
 /* The response is held until the last deletion has succeeded, so it lists only this much. */
 #define RESPONSE_BYTES_MAX ((size_t)4 << 20)
 
+/* An object in the current batch. */
+struct item {
+    struct collection *collection;
+    char *key;
+    struct admission_chain *chain; /* NULL unless it waits for admission. */
+    bool has_uid;
+    uint8_t uid[16];
+};
+
 struct collection {
     struct work work; /* Collects the next batch. */
     struct api *api;
@@ -24,8 +34,9 @@ struct collection {
     struct view view;
     struct list_cursor cursor;
     bool listed; /* The list is exhausted. */
-    char *keys[BATCH_COUNT];
-    size_t keys_count, in_flight;
+    struct item items[BATCH_COUNT];
+    size_t items_count, in_flight;
+    json_t *denial; /* The first Status from admission. No later batch is deleted. */
     struct buf response;
     size_t shown_count, omitted_count; /* Objects that the response does and does not list. */
     bool scanned;                      /* At least one object was scanned in this iteration. */
@@ -54,12 +65,25 @@ static void respond_list(struct collection *collection)
     respond(collection->connection, 200, "application/json", bytes_of_buf(response));
 }
 
+static void on_admitted(void *user, const struct admission_result *result);
+
+static void add_item(struct collection *collection, const char *key, json_t *object)
+{
+    struct item *item = &collection->items[collection->items_count++];
+    *item = (struct item){.collection = collection, .key = mem_strdup(key)};
+    if (admit_is_needed(collection->connection, ADMISSION_MUTATE | ADMISSION_VALIDATE, "DELETE")) {
+        item->has_uid = model_uid_parse(field_text(object, "metadata.uid"), item->uid);
+        item->chain = admit_item_deletion(collection->connection, object, on_admitted, item);
+    }
+    show(collection, object);
+}
+
 static bool choose(void *context, json_t *item)
 {
     struct collection *collection = context;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    if (collection->keys_count == BATCH_COUNT ||
+    if (collection->items_count == BATCH_COUNT ||
         (collection->scanned && !work_has_budget(collection->api))) {
         json_decref(item);
         return false;
@@ -67,10 +91,8 @@ static bool choose(void *context, json_t *item)
     collection->scanned = true;
     if (item != NULL && model_query_matches(&collection->view.query, item) &&
         model_key_of(&key, collection->path.kind, field_text(item, "metadata.namespace"),
-                     field_text(item, "metadata.name"))) {
-        collection->keys[collection->keys_count++] = mem_strdup(model_key_format(&key, text));
-        show(collection, item);
-    }
+                     field_text(item, "metadata.name")))
+        add_item(collection, model_key_format(&key, text), item);
     json_decref(item);
     return true;
 }
@@ -82,6 +104,12 @@ static void collection_cancel(void *state)
     struct collection *collection = state;
     collection->connection = NULL;
     collection->listed = true;
+    for (size_t i = 0; i < BATCH_COUNT; i++)
+        if (collection->items[i].chain != NULL) {
+            admission_cancel(collection->items[i].chain);
+            mem_free(collection->items[i].key);
+            collection->in_flight--;
+        }
     if (collection->in_flight == 0)
         finish(collection);
 }
@@ -92,13 +120,16 @@ static void finish(struct collection *collection)
     struct api_connection *connection = collection->connection;
     if (connection != NULL) {
         connection->pending = (struct pending){.state = NULL};
-        if (collection->error.code != ERROR_NONE)
+        if (collection->denial != NULL)
+            (void)admit_accepts(connection, collection->denial, NULL);
+        else if (collection->error.code != ERROR_NONE)
             respond_error(connection, collection->error.code, collection->error.message);
         else
             respond_list(collection);
     }
     work_cancel(collection->api, &collection->work);
     view_fini(&collection->view);
+    json_decref(collection->denial);
     buf_fini(&collection->response);
     mem_free(collection->namespace_name);
     mem_free(collection);
@@ -118,30 +149,54 @@ static void on_reply(void *user, enum error_code code, const char *message, stru
         work_later(collection->api, &collection->work);
 }
 
+static void delete_item(const struct item *item)
+{
+    struct collection *collection = item->collection;
+    const struct api_host *host = &collection->api->host;
+    char *key = item->key;
+    const struct core_request request = {
+        .verb = CORE_DELETE,
+        .key = key,
+        .commit = CORE_COMMIT_COORDINATED,
+        .precondition_uid = item->has_uid ? item->uid : NULL,
+        .grace_ms = collection->options.grace_ms,
+        .orphans = collection->options.orphans,
+        .foreground = collection->options.foreground,
+        .dry_run = collection->options.dry_run,
+    };
+    if (collection->path.kind->unreplicated)
+        backend_delete(collection->api, &request, on_reply, collection);
+    else
+        host->submit(host->context, &request, on_reply, collection);
+    mem_free(key);
+}
+
+static void on_admitted(void *user, const struct admission_result *result)
+{
+    struct item *item = user;
+    struct collection *collection = item->collection;
+    item->chain = NULL;
+    (void)admit_accepts(collection->connection, NULL, result->warnings);
+    if (result->failure == NULL) {
+        delete_item(item);
+        return;
+    }
+    if (collection->denial == NULL)
+        collection->denial = json_incref(result->failure);
+    collection->listed = true;
+    mem_free(item->key);
+    on_reply(collection, ERROR_NONE, "", (struct bytes){.data = NULL});
+}
+
 static void submit(struct collection *collection)
 {
-    const struct api_host *host = &collection->api->host;
-    size_t count = collection->keys_count;
-    collection->keys_count = 0;
+    size_t count = collection->items_count;
+    collection->items_count = 0;
     /* Set this before submitting, because replies may arrive immediately. */
     collection->in_flight = count;
-    for (size_t i = 0; i < count; i++) {
-        char *key = collection->keys[i];
-        const struct core_request request = {
-            .verb = CORE_DELETE,
-            .key = key,
-            .commit = CORE_COMMIT_COORDINATED,
-            .grace_ms = collection->options.grace_ms,
-            .orphans = collection->options.orphans,
-            .foreground = collection->options.foreground,
-            .dry_run = collection->options.dry_run,
-        };
-        if (collection->path.kind->unreplicated)
-            backend_delete(collection->api, &request, on_reply, collection);
-        else
-            host->submit(host->context, &request, on_reply, collection);
-        mem_free(key);
-    }
+    for (size_t i = 0; i < count; i++)
+        if (collection->items[i].chain == NULL)
+            delete_item(&collection->items[i]);
 }
 
 /* Submits the next batch, or finishes the request. */
@@ -152,7 +207,7 @@ static void proceed(void *state)
     if (!collection->listed)
         collection->listed =
             list_each(collection->api, &collection->path, &collection->cursor, choose, collection);
-    if (collection->keys_count > 0)
+    if (collection->items_count > 0)
         submit(collection);
     else if (collection->listed)
         finish(collection);

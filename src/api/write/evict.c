@@ -1,6 +1,7 @@
 /* The policy/v1 Eviction subresource, used by `kubectl drain`: a deletion that a
  * PodDisruptionBudget can defer. Each budget has one coordinator, so that concurrent drains through
  * different nodes cannot exceed it (docs/adr/0043). */
+#include "admission/admit.h"
 #include "base/hash.h"
 #include "delete.h"
 #include "disruption_budgets.h"
@@ -144,7 +145,8 @@ void evict_handle(struct api_connection *connection, const struct resource_path 
     json_t *eviction = body_document(connection);
     if (eviction == NULL)
         return;
-    if (delete_options_read(connection, path->kind, json_object_get(eviction, "deleteOptions"),
+    if (admit_subresource(connection, &eviction, NULL) &&
+        delete_options_read(connection, path->kind, json_object_get(eviction, "deleteOptions"),
                             &options) &&
         budgets_allow(connection, path, options.dry_run || (dry_run != NULL && dry_run[0] != '\0')))
         delete_submit(connection, path, &options, success);

@@ -77,14 +77,12 @@ bool limitranges_allow(struct api_connection *connection, const struct model_obj
 bool limitrange_choose(struct api_connection *connection, const struct resource_path *path,
                        json_t *json)
 {
-    struct api *api = connection->api;
     char name[MODEL_UID_TEXT_BYTES];
     uint8_t uid[16];
     (void)path;
     if (field_text(json, "metadata.name")[0] != '\0')
         return true;
-    const uint64_t words[4] = {core_hlc(api->host.core), ++api->generated_names_count,
-                               relay_self(api)};
+    const uint64_t words[4] = {connection->request.seed, connection->request.arrived_wall_ms};
     model_uid_generate(words, 0, uid);
     (void)json_object_set_new(json_object_get(json, "metadata"), "name",
                               json_string(model_uid_format(uid, name)));

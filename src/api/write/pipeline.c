@@ -3,6 +3,7 @@
  * have side effects. */
 #include "pipeline.h"
 
+#include "admission/admit.h"
 #include "auth/authorize.h"
 #include "base/memory.h"
 #include "kinds/implicit.h"
@@ -19,7 +20,7 @@
 enum stage_result {
     STAGE_DONE,     /* The next stage runs. */
     STAGE_REJECTED, /* An error response has been sent. */
-    STAGE_WAIT,     /* The write has left the pipeline, and its receiver responds. */
+    STAGE_WAIT,     /* Another part of the server responds, or restarts the request. */
 };
 
 static enum stage_result done_if(bool passed)
@@ -40,6 +41,11 @@ static enum stage_result read_preconditions(struct write *write)
         write->request->precondition_uid = preconditions->has_uid ? preconditions->uid : NULL;
     }
     return STAGE_DONE;
+}
+
+static enum stage_result mutate(struct write *write)
+{
+    return admit_document(write) ? STAGE_DONE : STAGE_WAIT;
 }
 
 /* Completes the deletion if the write removes the object's last finalizer. The rest of the write is
@@ -90,14 +96,23 @@ static enum stage_result default_and_validate(struct write *write)
 
 static enum stage_result record_update_managers(struct write *write)
 {
-    managed_update(write->connection, write->path, write->sent, &write->object);
+    if (write->mutated == NULL)
+        managed_update(write->connection, write->path, write->sent, &write->object);
     return STAGE_DONE;
 }
 
 static enum stage_result record_apply_managers(struct write *write)
 {
     return done_if(
+        write->mutated != NULL ||
         managed_apply(write->connection, write->path, write->live, write->config, &write->object));
+}
+
+static enum stage_result keep_managers_from_before_mutation(struct write *write)
+{
+    if (write->mutated != NULL)
+        model_object_set_managed(&write->object, write->managers);
+    return STAGE_DONE;
 }
 
 static enum stage_result finish_object(struct write *write)
@@ -205,6 +220,11 @@ static enum stage_result admit(struct write *write)
     return done_if(admission_allows(write->connection, write->key, &write->object));
 }
 
+static enum stage_result review(struct write *write)
+{
+    return admit_submission(write->connection, write->request) ? STAGE_DONE : STAGE_WAIT;
+}
+
 static enum stage_result commit(struct write *write)
 {
     write_submit(write->connection, write->path->kind, write->request, write->present);
@@ -221,11 +241,13 @@ static const struct {
     unsigned int sources;
 } stages[] = {
     {read_preconditions, ANY_SOURCE},
+    {mutate, WHOLE_OBJECT},
     {complete_deletion, WRITE_UPDATE},
     {keep_request, WRITE_UPDATE | WRITE_BINDING},
     {default_and_validate, ANY_SOURCE},
     {record_update_managers, WRITE_UPDATE | WRITE_BINDING},
     {record_apply_managers, WRITE_APPLY},
+    {keep_managers_from_before_mutation, WHOLE_OBJECT},
     {finish_object, WHOLE_OBJECT},
     {set_body, ANY_SOURCE},
     {protect_builtin, WHOLE_OBJECT},
@@ -235,6 +257,7 @@ static const struct {
     {check_quarantine, ANY_SOURCE},
     {validate_update, WHOLE_OBJECT},
     {admit, WHOLE_OBJECT},
+    {review, WHOLE_OBJECT},
     {commit, ANY_SOURCE},
 };
 
@@ -247,4 +270,6 @@ void write_run(struct write *write)
     if (write->has_object)
         model_object_fini(&write->object);
     json_decref(write->sent);
+    json_decref(write->mutated);
+    json_decref(write->managers);
 }

@@ -23,6 +23,8 @@ struct write {
     json_t *(*present)(json_t *object); /* See `write_submit`. */
 
     struct preconditions preconditions;
+    /* If a webhook has changed the document: the result, and the managers of the original. */
+    json_t *mutated, *managers;
     json_t *sent; /* `document` before the server added the values that it chose. */
     bool has_object;
     struct model_object object; /* The validated document. */

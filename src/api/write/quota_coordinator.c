@@ -108,7 +108,7 @@ static bool forward(struct api_connection *connection, const struct core_request
 bool quota_coordinator_admits(struct api_connection *connection, const struct core_request *request)
 {
     struct model_key key;
-    if (!connection->request.charges_quota || request->dry_run ||
+    if (!connection->request.attempt.charges_quota || request->dry_run ||
         !model_key_parse(request->key, &key))
         return true;
     if (forward(connection, request, key.namespace_name))

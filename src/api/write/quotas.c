@@ -158,7 +158,7 @@ bool quotas_allow(struct api_connection *connection, const char *key,
         respond_failure(connection, 403, "Forbidden", NULL, "%s \"%s\" is forbidden: %s",
                         info->plural, object->key.name, buf_text(&quota_check.rejection));
     if (quota_check.raises_usage)
-        connection->request.charges_quota = true;
+        connection->request.attempt.charges_quota = true;
     buf_fini(&quota_check.rejection);
     json_decref(quota_check.json);
     return allowed;

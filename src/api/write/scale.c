@@ -2,6 +2,7 @@
 
 #include "model/encoding/json_field.h"
 
+#include "admission/admit.h"
 #include "model/custom/definition.h"
 #include "read/read.h"
 #include "status/status.h"
@@ -137,13 +138,41 @@ static bool apply_scale(struct api_connection *connection, const struct resource
     return true;
 }
 
+static bool admit_scale(struct api_connection *connection, const struct resource_path *path,
+                        json_t *workload, json_t **scale)
+{
+    json_t *old = present_at(json_incref(workload), paths_of(path->kind));
+    const bool admitted = admit_subresource(connection, scale, old);
+    json_decref(old);
+    return admitted;
+}
+
+/* Admits the Scale that results from applying `config`, and sets `config` to its replica count. */
+static bool admit_applied(struct api_connection *connection, const struct resource_path *path,
+                          json_t *workload, json_t *config)
+{
+    json_t *scale = scale_of(json_incref(workload), paths_of(path->kind));
+    json_t *given = field_at(config, "spec.replicas");
+    if (given != NULL)
+        set_field(scale, "spec.replicas", json_incref(given));
+    json_t *before = json_incref(field_at(scale, "spec.replicas"));
+    const bool admitted = admit_scale(connection, path, workload, &scale);
+    if (admitted && !json_equal(before, field_at(scale, "spec.replicas")))
+        set_field(config, "spec.replicas", json_integer(field_number(scale, "spec.replicas", 0)));
+    json_decref(before);
+    json_decref(scale);
+    return admitted;
+}
+
 /* Turns the server-side apply of a Scale into one of the workload's replica count. */
 static void apply_replicas(struct api_connection *connection, const struct resource_path *path,
                            json_t *workload, struct core_request *request)
 {
     json_t *scale = apply_read_config(connection, path->kind->schema);
-    if (scale == NULL)
+    if (scale == NULL || !admit_applied(connection, path, workload, scale)) {
+        json_decref(scale);
         return;
+    }
     json_t *replicas = field_at(scale, "spec.replicas");
     json_t *config = json_pack("{s:{s:O*}}", "metadata", "resourceVersion",
                                field_at(scale, "metadata.resourceVersion"));
@@ -184,6 +213,7 @@ void scale_handle(struct api_connection *connection, const struct resource_path 
                                         : scale_of(json_incref(workload), paths_of(path->kind));
     if (scale != NULL && (method == HTTP1_PUT || write_patch(connection, &scale, NULL)) &&
         status_is_unchanged(connection, path, scale) &&
+        admit_scale(connection, path, workload, &scale) &&
         apply_scale(connection, path, workload, scale))
         write_document(connection, path, workload, &request, present_scale);
     json_decref(scale);

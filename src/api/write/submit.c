@@ -1,6 +1,7 @@
 /* Submits a write to the core, and responds or starts the request over when the reply arrives. */
 #include <string.h>
 
+#include "admission/admit.h"
 #include "api/vault.h"
 #include "auth/authorize.h"
 #include "backends/backend.h"
@@ -298,7 +299,7 @@ static void submit(struct api_connection *connection, const struct model_kind_in
         buf_append(&write->body, request->body.data, request->body.size_bytes);
     else
         access_log(connection, http1_method_str(connection->request.method), request->key);
-    if (connection->request.charges_quota && !request->dry_run)
+    if (connection->request.attempt.charges_quota && !request->dry_run)
         quota_charge_begin(api, &write->charge, write->key, write->hlc_before);
     pending_wait(connection, &write->connection, true);
     struct core_request coordinated = *request;
@@ -316,6 +317,8 @@ void write_submit(struct api_connection *connection, const struct model_kind_inf
     struct buf sealed = BUF_INIT;
     struct error error = ERROR_INIT;
     struct core_request stored = *request;
+    if (!admit_submission(connection, request))
+        return;
     if (kind->unreplicated) {
         backend_submit(connection, kind, request);
         return;

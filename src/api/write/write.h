@@ -52,7 +52,9 @@ bool admission_allows_usage(struct api_connection *connection, const char *key,
  *
  * The key's coordinator decides the write. If its version differs from the one that this node has
  * at the time of the call, the whole request is handled again on the newer version. A handler must
- * therefore have no side effects before it calls this function. */
+ * therefore have no side effects before it calls this function.
+ *
+ * A request that its handler has not admitted (admission/admit.h) is admitted here. */
 void write_submit(struct api_connection *connection, const struct model_kind_info *kind,
                   const struct core_request *request, json_t *(*present)(json_t *object));
 

@@ -102,7 +102,8 @@ static bool rule_matches(const json_t *rule, const struct model_admission_reques
            covers(rule, "apiGroups", group_of(api_version)) &&
            covers(rule, "apiVersions", bytes_of_string(version_of(api_version))) &&
            covers_resource(rule, request) &&
-           (json_array_size(names) == 0 || has_item(names, bytes_of_string(request->name)));
+           (json_array_size(names) == 0 || request->is_name_unknown ||
+            has_item(names, bytes_of_string(request->name)));
 }
 
 const char *model_admission_match_rules(const json_t *rules, const char *match_policy,

@@ -63,8 +63,8 @@
     X(VOLUMEBINDING, volumebinding)                                                                \
     X(VOLUMEREPLICATION, volumereplication)                                                        \
     X(VOLUMEREPLICA, volumereplica)                                                                \
-    X(MUTATINGWEBHOOKCONFIGURATION, mutatingwebhookconfiguration) \
-    X(VALIDATINGWEBHOOKCONFIGURATION, validatingwebhookconfiguration) \
+    X(MUTATINGWEBHOOKCONFIGURATION, mutatingwebhookconfiguration)                                  \
+    X(VALIDATINGWEBHOOKCONFIGURATION, validatingwebhookconfiguration)                              \
     X(LEASE, lease)                                                                                \
     X(NODE, node)                                                                                  \
     X(EVENT, event)                                                                                \

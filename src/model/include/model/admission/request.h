@@ -13,11 +13,14 @@ struct model_admission_request {
     const char *operation;   /* "CREATE", "UPDATE", "DELETE" or "CONNECT". */
     const char *api_version; /* Of the resource, as in the URL: "v1", "apps/v1". */
     const char *resource, *subresource;
-    /* The type of the objects, which a subresource may have of its own: "autoscaling/v1", "Scale". */
+    /* The type of the objects, which a subresource may have of its own: "autoscaling/v1", "Scale".
+     */
     const char *kind_api_version, *kind;
     const char *namespace_name, *name; /* Both are the name for a Namespace. */
     json_t *object, *old_object, *options, *user_info;
     bool dry_run;
+    bool is_name_unknown;     /* Rules match whatever their `resourceNames` are. */
+    bool is_by_administrator; /* A quarantined configuration does not block it. */
     json_t *equivalents;      /* The resource's other API versions, as an array of strings. */
     json_t *namespace_object; /* NULL if there is no namespace, or it does not exist. */
 };
@@ -49,8 +52,13 @@ bool model_label_selector_matches(const json_t *selector, const json_t *labels);
 /* ---- Expressions */
 
 /* The variables of every admission expression. A policy appends its own. */
-enum { MODEL_VARIABLE_OBJECT, MODEL_VARIABLE_OLD_OBJECT, MODEL_VARIABLE_REQUEST,
-       MODEL_VARIABLE_NAMESPACE, MODEL_ADMISSION_VARIABLES_COUNT };
+enum {
+    MODEL_VARIABLE_OBJECT,
+    MODEL_VARIABLE_OLD_OBJECT,
+    MODEL_VARIABLE_REQUEST,
+    MODEL_VARIABLE_NAMESPACE,
+    MODEL_ADMISSION_VARIABLES_COUNT
+};
 
 /* Declares those variables. The caller releases the result, which owns their schemas. */
 json_t *

@@ -1,0 +1,268 @@
+#include "admit.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "auth/authorize.h"
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "kinds/kinds.h"
+#include "model/custom/definition.h"
+#include "model/encoding/json_field.h"
+#include "server/answers.h"
+#include "server/route.h"
+#include "shoal/quarantine.h"
+
+#define BOTH_PHASES (ADMISSION_MUTATE | ADMISSION_VALIDATE)
+
+/* ---- Attributes */
+
+/* `request` points into the other member, and into the client's request. */
+struct attributes {
+    struct model_admission_request request;
+    char kind_api_version[64];
+};
+
+static void attributes_init(struct attributes *attributes, const struct api_connection *connection,
+                            const char *operation)
+{
+    const struct request *request = &connection->request;
+    const struct model_kind_info *kind = request->subject.kind;
+    const struct model_legacy_version *legacy = view_old_version(request, kind);
+    const char *api_version = legacy != NULL ? legacy->api_version : kind->api_version;
+    /* A build runs a program in the pod, so whatever restricts exec applies to it. */
+    const char *name =
+        strcmp(request->url.subresource, "build") == 0 ? "exec" : request->url.subresource;
+    const struct subresource *subresource = subresource_find(kind, name);
+    attributes->request = (struct model_admission_request){
+        .operation = operation,
+        .api_version = api_version,
+        .resource = kind->plural,
+        .subresource = name,
+        .kind_api_version = api_version,
+        .kind = kind->name,
+        .namespace_name = kind->defines_namespace ? request->url.name : request->url.namespace_name,
+        .name = request->url.name,
+        .is_by_administrator = access_is_owner(&connection->user)};
+    if (subresource == NULL || subresource->kind == NULL || subresource->kind[0] == '\0')
+        return;
+    attributes->request.kind = subresource->kind;
+    if (subresource->group[0] != '\0') {
+        (void)snprintf(attributes->kind_api_version, sizeof(attributes->kind_api_version), "%s/%s",
+                       subresource->group, subresource->version);
+        attributes->request.kind_api_version = attributes->kind_api_version;
+    }
+}
+
+bool admit_is_needed(struct api_connection *connection, unsigned phases, const char *operation)
+{
+    struct attributes attributes;
+    /* An administrator uses safe mode to remove what crashes agents, when no webhook is running. */
+    if (core_is_in_safe_mode(connection->api->host.core) && access_is_owner(&connection->user))
+        return false;
+    attributes_init(&attributes, connection, operation);
+    struct model_admission_request *request = &attributes.request;
+    /* The body can supply both names, and a rule can depend on either. */
+    if (request->namespace_name[0] == '\0' && connection->request.subject.kind->namespaced)
+        request->namespace_name = MODEL_NAMESPACE_DEFAULT;
+    request->is_name_unknown = request->name[0] == '\0';
+    return admission_may_apply(connection->api, phases, request);
+}
+
+static struct admission_chain *start(struct api_connection *connection, unsigned phases,
+                                     const char *operation, json_t *object, json_t *old_object,
+                                     admission_done done, void *user)
+{
+    const struct model_kind_info *kind = connection->request.subject.kind;
+    const json_t *named = object != NULL ? object : old_object;
+    struct attributes attributes;
+    attributes_init(&attributes, connection, operation);
+    struct model_admission_request *request = &attributes.request;
+    if (request->name[0] == '\0' && object != NULL)
+        request->name = field_text(object, "metadata.name");
+    if (request->namespace_name[0] == '\0')
+        request->namespace_name =
+            kind->defines_namespace ? request->name : field_text(named, "metadata.namespace");
+    request->object = object;
+    request->old_object = old_object;
+    request->user_info = access_present_user(&connection->user);
+    if (strcmp(operation, "CONNECT") != 0)
+        request->options = admit_write_options(connection, operation);
+    request->dry_run = json_array_size(json_object_get(request->options, "dryRun")) > 0;
+    struct admission_chain *chain = admission_start(connection->api, phases, request, done, user);
+    json_decref(request->user_info);
+    json_decref(request->options);
+    return chain;
+}
+
+struct admission_chain *admit_item_deletion(struct api_connection *connection, json_t *item,
+                                            admission_done done, void *user)
+{
+    return start(connection, BOTH_PHASES, "DELETE", NULL, item, done, user);
+}
+
+/* ---- Waiting for the chain */
+
+struct waiter {
+    struct awaited *awaited;
+    struct admission_chain *chain;
+};
+
+static void waiter_cancel(void *state)
+{
+    struct waiter *waiter = state;
+    admission_cancel(waiter->chain);
+    mem_free(waiter);
+}
+
+static void on_result(void *user, const struct admission_result *result)
+{
+    struct waiter *waiter = user;
+    answers_give(waiter->awaited,
+                 json_pack("{s:O*, s:O*, s:O}", "failure", result->failure, "object",
+                           result->object, "warnings", result->warnings));
+    mem_free(waiter);
+}
+
+/* Returns true if the request cannot change the status, which Shoal may compute on every read. */
+static bool ignores_status(const struct request *request)
+{
+    const struct model_kind_info *kind = request->subject.kind;
+    const char *subresource = request->url.subresource;
+    return (kind->custom == NULL || kind->custom->has_status) &&
+           strcmp(subresource, "status") != 0 && strcmp(subresource, "approval") != 0;
+}
+
+/* Returns `object` without the fields that change while the stored object stays the same. */
+static json_t *lasting_part(const struct request *request, json_t *object)
+{
+    json_t *part = json_copy(object), *metadata = json_copy(json_object_get(object, "metadata"));
+    (void)json_object_del(metadata, "resourceVersion");
+    (void)json_object_del(metadata, "managedFields");
+    (void)json_object_set_new(part, "metadata", metadata);
+    if (ignores_status(request))
+        (void)json_object_del(part, "status");
+    return part;
+}
+
+bool admit_accepts(struct api_connection *connection, json_t *failure, const json_t *warnings)
+{
+    for (size_t i = 0; i < json_array_size(warnings); i++)
+        respond_warning(connection, json_text(json_array_get(warnings, i)));
+    if (failure != NULL)
+        respond_json(connection, (int)field_number(failure, "code", 500), json_incref(failure));
+    return failure == NULL;
+}
+
+/* Returns the answer to one phase, or NULL if the request cannot continue. */
+static const json_t *ask(struct api_connection *connection, enum admission_phase phase,
+                         const char *operation, json_t *object, json_t *old_object)
+{
+    const struct request *request = &connection->request;
+    json_t *content = json_pack("[i, o?, o?]", (int)phase, lasting_part(request, object),
+                                lasting_part(request, old_object));
+    const struct question question = question_of("admission", content);
+    const json_t *answer = answers_find(connection, &question);
+    json_decref(content);
+    if (answer != NULL)
+        return admit_accepts(connection, json_object_get(answer, "failure"),
+                             json_object_get(answer, "warnings"))
+                   ? answer
+                   : NULL;
+    /* The handler may go on to change its own values. */
+    json_t *copy = json_deep_copy(object);
+    struct waiter *waiter = MEM_NEW(struct waiter);
+    waiter->chain = start(connection, phase, operation, copy, old_object, on_result, waiter);
+    waiter->awaited = answers_await(connection, &question, waiter_cancel, waiter);
+    json_decref(copy);
+    return NULL;
+}
+
+/* Replaces `*object` with `mutated`, which may be from an attempt with another resourceVersion. A
+ * webhook cannot move the object to another namespace, whose webhooks would be different. */
+static bool take_mutation(struct api_connection *connection, const json_t *mutated, json_t **object)
+{
+    const char *moved = field_text(mutated, "metadata.namespace");
+    if (connection->request.subject.kind->namespaced && moved[0] != '\0' &&
+        strcmp(moved, field_text(*object, "metadata.namespace")) != 0) {
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "the namespace of the provided object does not match the namespace sent on "
+                        "the request");
+        return false;
+    }
+    json_t *copy = json_deep_copy(mutated), *metadata = json_object_get(copy, "metadata");
+    (void)json_object_del(metadata, "resourceVersion");
+    (void)json_object_set(metadata, "resourceVersion",
+                          field_at(*object, "metadata.resourceVersion"));
+    (void)json_object_set(metadata, "namespace", field_at(*object, "metadata.namespace"));
+    json_decref(*object);
+    *object = copy;
+    return true;
+}
+
+static bool run(struct api_connection *connection, unsigned phases, const char *operation,
+                json_t **object, json_t *old_object)
+{
+    if ((phases & ADMISSION_MUTATE) != 0 &&
+        admit_is_needed(connection, ADMISSION_MUTATE, operation)) {
+        const json_t *answer = ask(connection, ADMISSION_MUTATE, operation, *object, old_object);
+        const json_t *mutated = json_object_get(answer, "object");
+        if (answer == NULL || (mutated != NULL && !take_mutation(connection, mutated, object)))
+            return false;
+    }
+    if ((phases & ADMISSION_VALIDATE) == 0)
+        return true;
+    if (admit_is_needed(connection, ADMISSION_VALIDATE, operation) &&
+        ask(connection, ADMISSION_VALIDATE, operation, *object, old_object) == NULL)
+        return false;
+    connection->request.attempt.is_admitted = true;
+    return true;
+}
+
+bool admit_objects(struct api_connection *connection, unsigned phases, json_t **object,
+                   json_t *old_object)
+{
+    const char *operation = old_object == NULL ? "CREATE" : *object == NULL ? "DELETE" : "UPDATE";
+    return run(connection, phases, operation, object, old_object);
+}
+
+void admit_complete(const struct api_connection *connection, json_t *body)
+{
+    const struct request *request = &connection->request;
+    struct attributes attributes;
+    attributes_init(&attributes, connection, "");
+    (void)json_object_set_new(body, "kind", json_string(attributes.request.kind));
+    (void)json_object_set_new(body, "apiVersion", json_string(attributes.request.kind_api_version));
+    if (!json_is_object(json_object_get(body, "metadata")))
+        (void)json_object_set_new(body, "metadata", json_object());
+    if (request->subject.kind->namespaced)
+        (void)json_object_set_new(json_object_get(body, "metadata"), "namespace",
+                                  json_string(request->url.namespace_name));
+}
+
+bool admit_subresource(struct api_connection *connection, json_t **body, json_t *old_object)
+{
+    admit_complete(connection, *body);
+    return admit_objects(connection, BOTH_PHASES, body, old_object);
+}
+
+bool admit_connection(struct api_connection *connection)
+{
+    struct attributes attributes;
+    /* The node that forwarded the request has admitted it. */
+    if (connection->from_peer || !admit_is_needed(connection, BOTH_PHASES, "CONNECT"))
+        return true;
+    attributes_init(&attributes, connection, "CONNECT");
+    json_t *given = admit_connect_options(&connection->request, attributes.request.kind);
+    json_t *options = json_incref(given);
+    bool admitted = run(connection, BOTH_PHASES, "CONNECT", &options, NULL);
+    if (admitted && options != given) {
+        respond_failure(connection, 500, "InternalError", NULL,
+                        "an admission webhook changed the options of a connection, which is not "
+                        "supported");
+        admitted = false;
+    }
+    json_decref(options);
+    json_decref(given);
+    return admitted;
+}

@@ -1,0 +1,45 @@
+#include "defaults.h"
+
+#include <string.h>
+
+#include "custom/definitions.h"
+#include "kinds/pod_defaults.h"
+#include "model/admission/defaults.h"
+#include "model/encoding/json_field.h"
+#include "write/runtime_classes.h"
+#include "write/write.h"
+
+json_t *admission_decode(struct api *api, const struct model_kind_info *kind, json_t *json,
+                         enum model_unknown unknown, struct model_issues *ret_issues)
+{
+    const struct model_legacy_version *legacy = kind->legacy_version;
+    const bool is_legacy =
+        legacy != NULL && strcmp(field_text(json, "apiVersion"), legacy->api_version) == 0;
+    json_t *current = is_legacy ? json_deep_copy(json) : json_incref(json);
+    if (is_legacy)
+        legacy->to_current(current);
+    if (kind->custom != NULL)
+        (void)definitions_load(api, kind);
+    json_t *decoded = model_admission_defaults(kind, current, unknown, ret_issues);
+    json_decref(current);
+    return decoded;
+}
+
+json_t *admission_defaults(struct api *api, const struct model_kind_info *kind,
+                           const char *namespace_name, json_t *json)
+{
+    const struct resource_path path = {.kind = kind, .namespace_name = namespace_name};
+    struct model_issues issues;
+    json_t *copy = json_deep_copy(json);
+    if (kind->standalone) {
+        limitranges_complete(api, &path, copy);
+        runtime_class_complete(api, &path, copy);
+    }
+    json_t *decoded = admission_decode(api, kind, copy, MODEL_UNKNOWN_DROPPED, &issues);
+    if (kind->standalone)
+        pod_defaults_add(api, namespace_name, json_object_get(decoded, "spec"));
+    present_implied(api, kind, decoded);
+    model_issues_fini(&issues);
+    json_decref(copy);
+    return decoded;
+}

@@ -1,0 +1,90 @@
+/* Builds the typed options that Kubernetes derives from the parameters of a request. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "admit.h"
+#include "base/bytes.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+
+static void add_text(const struct request *request, const char *name, json_t *options)
+{
+    const char *value = request_query(request, name);
+    if (value != NULL && value[0] != '\0' && json_object_get(options, name) == NULL)
+        (void)json_object_set_new(options, name, json_string(value));
+}
+
+/* Adds all values of a parameter as a list. */
+static void add_list(const struct request *request, const char *name, bool is_numeric,
+                     json_t *options)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < request->queries_count; i++) {
+        const char *value = request->queries[i].value;
+        if (strcmp(request->queries[i].name, name) == 0)
+            (void)json_array_append_new(list, is_numeric ? json_integer(strtol(value, NULL, 10))
+                                                         : json_string(value));
+    }
+    if (json_array_size(list) > 0)
+        (void)json_object_set(options, name, list);
+    json_decref(list);
+}
+
+static void add_delete_options(struct api_connection *connection, json_t *options)
+{
+    static const char *const names[] = {"gracePeriodSeconds", "preconditions", "orphanDependents",
+                                        "propagationPolicy", "dryRun"};
+    const struct request *request = &connection->request;
+    const char *grace_s = request_query(request, "gracePeriodSeconds");
+    /* The handler has parsed the body before, so this cannot fail. */
+    json_t *body = request->body.size_bytes > 0 ? body_document(connection) : NULL;
+    if (grace_s != NULL && grace_s[0] != '\0')
+        (void)json_object_set_new(options, names[0], json_integer(strtol(grace_s, NULL, 10)));
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        if (!json_is_null(json_object_get(body, names[i])))
+            (void)json_object_set(options, names[i], json_object_get(body, names[i]));
+    add_text(request, "propagationPolicy", options);
+    json_decref(body);
+}
+
+json_t *admit_write_options(struct api_connection *connection, const char *operation)
+{
+    const struct request *request = &connection->request;
+    const char *dry_run = request_query(request, "dryRun");
+    const bool deletes = strcmp(operation, "DELETE") == 0;
+    json_t *options = json_pack("{s:s, s:s}", "kind",
+                                deletes                            ? "DeleteOptions"
+                                : strcmp(operation, "CREATE") == 0 ? "CreateOptions"
+                                                                   : "UpdateOptions",
+                                "apiVersion", "meta.k8s.io/v1");
+    if (deletes) {
+        add_delete_options(connection, options);
+    } else {
+        add_text(request, "fieldManager", options);
+        add_text(request, "fieldValidation", options);
+    }
+    if (dry_run != NULL && dry_run[0] != '\0')
+        (void)json_object_set_new(options, "dryRun", json_pack("[s]", dry_run));
+    return options;
+}
+
+json_t *admit_connect_options(const struct request *request, const char *kind)
+{
+    static const char *const flags[] = {"stdin", "stdout", "stderr", "tty"};
+    json_t *options = json_pack("{s:s, s:s}", "kind", kind, "apiVersion", "v1");
+    if (request->tail != NULL) {
+        const struct bytes path = {(const uint8_t *)request->tail, strcspn(request->tail, "?")};
+        if (path.size_bytes > 0)
+            (void)json_object_set_new(options, "path", present_text(path));
+        return options;
+    }
+    for (size_t i = 0; i < sizeof(flags) / sizeof(flags[0]); i++)
+        if (request_flag(request, flags[i]))
+            (void)json_object_set_new(options, flags[i], json_true());
+    add_text(request, "container", options);
+    /* `shoal cp` names a path instead of a command. */
+    if (request_query(request, "copy") == NULL)
+        add_list(request, "command", false, options);
+    add_list(request, "ports", true, options);
+    return options;
+}

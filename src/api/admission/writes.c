@@ -1,0 +1,271 @@
+/* Builds the objects that admission sees for a write of a whole object. */
+#include <string.h>
+
+#include "admit.h"
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "defaults.h"
+#include "kinds/kinds.h"
+#include "kinds/namespace_lifecycle.h"
+#include "kinds/pod_defaults.h"
+#include "model/admission/defaults.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/object/generation.h"
+#include "model/validation/canonical.h"
+#include "server/field_validation.h"
+#include "server/pending.h"
+#include "shoal/quarantine.h"
+#include "status/status.h"
+#include "write/defaults.h"
+#include "write/managers.h"
+#include "write/pipeline.h"
+
+/* Takes ownership of `object`, which may be NULL. */
+static json_t *in_request_version(const struct api_connection *connection, json_t *object)
+{
+    const struct request *request = &connection->request;
+    return object != NULL
+               ? view_in_version(view_old_version(request, request->subject.kind), object)
+               : NULL;
+}
+
+/* Returns false if the write is about to conflict. A webhook that compares the object with its old
+ * version would deny it, and the client would not know to try again. */
+static bool is_current(struct api_connection *connection, const struct core_request *request,
+                       const json_t *old)
+{
+    const struct resource_path *path = &connection->request.subject;
+    const uint64_t given = request->precondition_hlc, current = status_revision_of(old);
+    if (given == 0 || api_kind(path->kind)->find != NULL ||
+        core_revision_raise(given, 0) == core_revision_raise(current, 0))
+        return true;
+    if (given >> 16 > current >> 16)
+        return !pending_fetch(connection, path);
+    status_respond_conflict(connection, path);
+    return false;
+}
+
+/* Gets the object that the request replaces or deletes, or NULL if it creates one. */
+static bool find_old(struct api_connection *connection, const struct core_request *request,
+                     json_t **ret_old)
+{
+    const struct resource_path *path = &connection->request.subject;
+    const bool creates_if_missing =
+        request->verb == CORE_APPLY || (request->verb == CORE_REPLACE && path->kind->unreplicated);
+    *ret_old = NULL;
+    if (path->name == NULL)
+        return true;
+    *ret_old = in_request_version(connection, object_find(connection->api, path));
+    if (*ret_old == NULL && !creates_if_missing) {
+        pending_fetch_missing(connection, path);
+        return false;
+    }
+    return *ret_old == NULL || is_current(connection, request, *ret_old);
+}
+
+static bool may_apply(struct api_connection *connection, unsigned phases, enum core_verb verb)
+{
+    if (verb == CORE_DELETE)
+        return admit_is_needed(connection, phases, "DELETE");
+    return (verb != CORE_CREATE && admit_is_needed(connection, phases, "UPDATE")) ||
+           admit_is_needed(connection, phases, "CREATE");
+}
+
+/* Takes a field of the metadata from `from`, or removes it. */
+static void copy_metadata(const json_t *from, const char *name, json_t *object)
+{
+    json_t *metadata = json_object_get(object, "metadata");
+    (void)json_object_del(metadata, name);
+    (void)json_object_set(metadata, name, json_object_get(json_object_get(from, "metadata"), name));
+}
+
+/* ---- The mutating phase */
+
+/* Returns the client's document with its defaults, or NULL after responding. Kubernetes reports
+ * unknown fields at this point, and drops those that a webhook adds. */
+static json_t *decode(const struct write *write)
+{
+    struct api_connection *connection = write->connection;
+    const struct resource_path *path = write->path;
+    struct model_issues issues;
+    enum model_unknown unknown = MODEL_UNKNOWN_REJECTED;
+    if (!field_validation_parse(connection, &unknown) ||
+        !body_matches_url(connection, path, write->document))
+        return NULL;
+    json_t *decoded =
+        admission_decode(connection->api, path->kind, write->document, unknown, &issues);
+    bool is_valid = field_validation_allows(connection, &issues);
+    if (is_valid && model_admission_undecodable(&issues) != NULL) {
+        respond_issues(connection, 422, "Invalid", &issues);
+        is_valid = false;
+    }
+    model_issues_fini(&issues);
+    if (is_valid) {
+        connection->request.attempt.has_checked_fields = true;
+        return decoded;
+    }
+    json_decref(decoded);
+    return NULL;
+}
+
+/* Computes the managers before the mutation, so that no client owns what a webhook adds. */
+static bool record_managers(struct write *write, const json_t *decoded)
+{
+    static const char *const server_fields[] = {
+        "uid", "resourceVersion", "generation", "creationTimestamp", "managedFields", "selfLink"};
+    const struct resource_path *path = write->path;
+    struct model_object object = {.canonical = NULL};
+    json_t *body = json_deep_copy(decoded);
+    for (size_t i = 0; i < sizeof(server_fields) / sizeof(server_fields[0]); i++)
+        copy_metadata(NULL, server_fields[i], body);
+    if (!path->kind->is_custom || status_is_writable(path->kind))
+        (void)json_object_del(body, "status");
+    defaults_match(write->connection->api, path, body);
+    (void)model_key_of(&object.key, path->kind, field_text(body, "metadata.namespace"),
+                       path->name != NULL ? path->name : "(new)");
+    object.canonical = model_dump_generated(body, &object.size_bytes);
+    json_decref(body);
+    if (write->source == WRITE_UPDATE)
+        managed_update(write->connection, path, write->document, &object);
+    const bool resolved =
+        write->source == WRITE_UPDATE ||
+        managed_apply(write->connection, path, write->live, write->config, &object);
+    json_t *recorded = model_stored_parse(object.canonical, object.size_bytes);
+    write->managers = json_incref(field_at(recorded, "metadata.managedFields"));
+    json_decref(recorded);
+    model_object_fini(&object);
+    return resolved;
+}
+
+/* Adds what the server sets to the decoded document, which it consumes. */
+static json_t *show_document(const struct write *write, json_t *decoded, const json_t *old)
+{
+    static const char *const from_old[] = {"uid", "creationTimestamp", "generation",
+                                           "deletionTimestamp", "deletionGracePeriodSeconds"};
+    struct api *api = write->connection->api;
+    const struct resource_path *path = write->path;
+    json_t *shown = decoded;
+    if (old == NULL) {
+        shown =
+            admission_defaults(api, path->kind, field_text(decoded, "metadata.namespace"), decoded);
+        json_decref(decoded);
+    } else {
+        computed_fields_add(api, path, shown);
+        if (path->kind->standalone)
+            pod_defaults_add(api, path->namespace_name, json_object_get(shown, "spec"));
+        present_implied(api, path->kind, shown);
+    }
+    for (size_t i = 0; i < sizeof(from_old) / sizeof(from_old[0]); i++)
+        copy_metadata(old, from_old[i], shown);
+    copy_metadata(field_text(write->document, "metadata.resourceVersion")[0] != '\0' || old == NULL
+                      ? write->document
+                      : old,
+                  "resourceVersion", shown);
+    copy_metadata(NULL, "managedFields", shown);
+    (void)json_object_set(json_object_get(shown, "metadata"), "managedFields", write->managers);
+    if (json_object_get(shown, "status") == NULL && !path->kind->is_custom &&
+        status_is_writable(path->kind))
+        (void)json_object_set_new(shown, "status", json_object());
+    return in_request_version(write->connection, shown);
+}
+
+/* Sets the namespace, and checks that it accepts the object, as Kubernetes does first. */
+static bool enter_namespace(const struct write *write, json_t *decoded)
+{
+    const struct resource_path *path = write->path;
+    json_t *metadata = json_object_get(decoded, "metadata");
+    const char *name =
+        path->namespace_name[0] != '\0' ? path->namespace_name : field_text(metadata, "namespace");
+    struct model_key key;
+    if (!path->kind->namespaced) {
+        (void)json_object_del(metadata, "namespace");
+        return true;
+    }
+    (void)json_object_set_new(metadata, "namespace",
+                              json_string(name[0] != '\0' ? name : MODEL_NAMESPACE_DEFAULT));
+    return !model_key_of(&key, path->kind, field_text(metadata, "namespace"),
+                         field_text(write->document, "metadata.name")) ||
+           namespace_admits(write->connection, path, &key);
+}
+
+static bool mutate(struct write *write, bool is_unnamed, json_t *old)
+{
+    struct api_connection *connection = write->connection;
+    json_t *decoded = decode(write);
+    if (decoded == NULL || !enter_namespace(write, decoded) || !record_managers(write, decoded)) {
+        json_decref(decoded);
+        return false;
+    }
+    if (is_unnamed) /* The name is generated after the mutation. */
+        copy_metadata(NULL, "name", decoded);
+    json_t *shown = show_document(write, decoded, old), *result = json_incref(shown);
+    const bool admitted = admit_objects(connection, ADMISSION_MUTATE, &result, old);
+    if (admitted && result != shown) {
+        computed_fields_remove(connection->api, write->path, result);
+        write->document = write->mutated = json_incref(result);
+    }
+    json_decref(result);
+    json_decref(shown);
+    return admitted;
+}
+
+bool admit_document(struct write *write)
+{
+    struct api_connection *connection = write->connection;
+    const bool is_unnamed =
+        write->path->name == NULL && field_text(write->document, "metadata.name")[0] == '\0';
+    json_t *old = NULL;
+    if (connection->request.attempt.is_admitted ||
+        !may_apply(connection, ADMISSION_MUTATE, write->request->verb))
+        return true;
+    body_complete(connection, write->path, write->document);
+    const bool admitted =
+        find_old(connection, write->request, &old) &&
+        (!admit_is_needed(connection, ADMISSION_MUTATE, old != NULL ? "UPDATE" : "CREATE") ||
+         mutate(write, is_unnamed, old));
+    json_decref(old);
+    return admitted;
+}
+
+/* ---- The validating phase */
+
+/* Returns the object as clients would read it after the write. */
+static json_t *show_result(struct api_connection *connection, const struct core_request *request,
+                           const json_t *old)
+{
+    static const char *const from_old[] = {"uid", "resourceVersion", "deletionTimestamp",
+                                           "deletionGracePeriodSeconds"};
+    struct api *api = connection->api;
+    const struct resource_path *path = &connection->request.subject;
+    struct core_object view = {.created_wall_ms = connection->request.arrived_wall_ms};
+    const bool is_stored =
+        request->verb != CORE_CREATE && core_raw_object(api->host.core, request->key, &view);
+    view.key = request->key;
+    view.generation += !is_stored || model_changed(view.body, request->body);
+    view.body = request->body;
+    json_t *shown = present_object(api, &view, path->kind);
+    computed_fields_add(api, path, shown);
+    for (size_t i = 0; i < sizeof(from_old) / sizeof(from_old[0]); i++)
+        copy_metadata(old, from_old[i], shown);
+    if (old != NULL)
+        copy_metadata(old, "creationTimestamp", shown);
+    return in_request_version(connection, shown);
+}
+
+bool admit_submission(struct api_connection *connection, const struct core_request *request)
+{
+    const bool deletes = request->verb == CORE_DELETE;
+    const unsigned phases = deletes ? ADMISSION_MUTATE | ADMISSION_VALIDATE : ADMISSION_VALIDATE;
+    json_t *old = NULL, *object = NULL;
+    if (connection->request.attempt.is_admitted || !may_apply(connection, phases, request->verb))
+        return true;
+    bool admitted = find_old(connection, request, &old);
+    if (admitted) {
+        object = deletes ? NULL : show_result(connection, request, old);
+        admitted = admit_objects(connection, phases, &object, old);
+    }
+    json_decref(object);
+    json_decref(old);
+    return admitted;
+}
