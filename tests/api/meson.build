@@ -17,3 +17,8 @@ foreach name : ['calls', 'coordination', 'computed_status', 'escalation', 'event
       link_args: name == 'escalation' ? ['-Wl,--wrap=hash64'] : [],
       include_directories: include_directories('../../src/api'), c_args: gnu_source), suite: 'unit', timeout: 120)
 endforeach
+test('api/webhooks',
+  executable('test_api_webhooks', 'test_webhooks.c', dependencies: api_test_dep,
+    include_directories: include_directories('../../src/api'),
+    c_args: gnu_source + ['-DSAMPLES="' + meson.project_source_root() / 'tests' / 'cluster' / 'kinds' + '"']),
+  suite: 'unit', timeout: 120)

@@ -3,8 +3,8 @@ import dataclasses
 
 # kube-apiserver has no counterpart of these groups: one is Shoal's own, and metrics-server serves the other.
 UNCOMPARED_GROUPS = ("shoal.dev", "metrics.k8s.io")
-# This group exists only while the scenario of CustomResourceDefinitions runs.
-UNCOMPARED_GROUPS += ("definitions.example.com",)
+# These groups exist only while their scenarios run.
+UNCOMPARED_GROUPS += ("admission.example.com", "definitions.example.com")
 
 
 @dataclasses.dataclass

@@ -7,6 +7,7 @@ import sys
 
 import yaml
 
+import admission
 import compare
 import definitions
 import discovery
@@ -40,11 +41,13 @@ def uncovered(resources, samples):
             yield f"{name}/{part} has no scenario in tests/differential/subresources.py"
 
 
-def record(server, schema, resources, samples, names):
+def record(server, peer, schema, resources, samples, names):
     """Returns the responses of the server by name and step."""
     def run(name):
         if name == "discovery":
             return discovery.transcript(Client(*server))
+        if name == admission.NAME:
+            return admission.AdmissionScenario(Client(*server), peer).run()
         kind = definitions.DefinitionScenario if name == definitions.RESOURCE else Scenario
         return kind(Client(*server), schema, resources[name], samples[name]).run()
     with concurrent.futures.ThreadPoolExecutor(THREADS) as pool:
@@ -55,13 +58,14 @@ def record_reference(arguments, schema, resources, samples, names):
     """Asks the reference server, or replays its recorded responses."""
     recordings = Recordings(arguments.recordings)
     inputs = {name: [samples[name], sorted(resources[name].subresources)] if name in resources else None for name in names}
+    inputs[admission.NAME] = (HERE / "admission.py").read_text(encoding="utf-8")
     transcripts = {name: recordings.load(name, inputs[name]) for name in names} if arguments.replay else {}
     missing = [name for name in names if transcripts.get(name) is None]
     if missing and arguments.reference is None:
         sys.exit(NEEDS_REFERENCE)
     if missing:
         definitions.install(Client(*arguments.reference), samples)
-    for name, transcript in record(arguments.reference, schema, resources, samples, missing).items():
+    for name, transcript in record(arguments.reference, arguments.shoal[0], schema, resources, samples, missing).items():
         recordings.save(name, inputs[name], transcript)
         transcripts[name] = transcript
     return transcripts
@@ -105,12 +109,12 @@ def main():
     definitions.install(Client(*arguments.shoal), samples)
     resources = discovery.resources(Client(*arguments.shoal))
     problems = [*uncovered(resources, samples), *(f"Shoal does not serve {name}" for name in arguments.resources
-                                                  if name not in resources)]
+                                                  if name not in (*resources, admission.NAME))]
     if problems:
         sys.exit("\n".join(problems))
-    plan = protobuf.Schema(arguments.schema), resources, samples, ["discovery", *(arguments.resources or resources)]
+    plan = protobuf.Schema(arguments.schema), resources, samples, ["discovery", *(arguments.resources or [admission.NAME, *resources])]
     theirs = record_reference(arguments, *plan)
-    ours = record(arguments.shoal, *plan)
+    ours = record(arguments.shoal, arguments.shoal[0], *plan)
     sys.exit(1 if judge(ours, theirs, samples, not arguments.resources, arguments.all) else 0)
 
 
