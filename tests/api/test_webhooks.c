@@ -268,7 +268,7 @@ START_TEST(no_other_route_lets_a_user_write_objects)
 START_TEST(the_checks_of_shoal_see_the_mutated_object)
 {
     CALL("PATCH", "/api/v1/namespaces/default?fieldManager=a", APPLY,
-         "{metadata: {labels: {pod-security.kubernetes.io/enforce: baseline}}}", 201);
+         "{metadata: {labels: {pod-security.kubernetes.io/enforce: baseline}}}", 200);
     CONFIGURE(MUTATING, WEBHOOK("patch", ""));
     patch = "[{`op`:`add`, `path`:`/spec/hostPID`, `value`:true}]";
     POST(PODS, POD, 403);

@@ -140,6 +140,7 @@ static json_t *lasting_part(const struct request *request, json_t *object)
     (void)json_object_del(metadata, "resourceVersion");
     (void)json_object_del(metadata, "managedFields");
     (void)json_object_set_new(part, "metadata", metadata);
+    (void)json_object_del(part, "shoal");
     if (ignores_status(request))
         (void)json_object_del(part, "status");
     return part;
