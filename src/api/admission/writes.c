@@ -13,6 +13,7 @@
 #include "model/encoding/json_parser.h"
 #include "model/object/generation.h"
 #include "model/validation/canonical.h"
+#include "model/validation/status.h"
 #include "server/field_validation.h"
 #include "server/pending.h"
 #include "shoal/quarantine.h"
@@ -138,6 +139,25 @@ static bool record_managers(struct write *write, const json_t *decoded)
     return resolved;
 }
 
+static void add_status(const struct model_kind_info *kind, const json_t *old, json_t *object)
+{
+    if (old != NULL) {
+        (void)json_object_set_new(object, "status", json_deep_copy(json_object_get(old, "status")));
+    } else if (!kind->is_custom) {
+        (void)json_object_set_new(object, "status", json_object());
+        model_status_normalize(kind->api_version, kind->name, object);
+    }
+}
+
+/* Puts back the fields of a Service that validation drops because they are redundant. */
+static void keep_addresses(const json_t *source, json_t *object)
+{
+    static const char *const names[] = {"clusterIPs", "ipFamilies"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        (void)json_object_set(json_object_get(object, "spec"), names[i],
+                              json_object_get(json_object_get(source, "spec"), names[i]));
+}
+
 /* Adds what the server sets to the decoded document, which it consumes. */
 static json_t *show_document(const struct write *write, json_t *decoded, const json_t *old)
 {
@@ -162,11 +182,12 @@ static json_t *show_document(const struct write *write, json_t *decoded, const j
                       ? write->document
                       : old,
                   "resourceVersion", shown);
+    if (path->kind->routes_to_pods)
+        keep_addresses(write->document, shown);
     copy_metadata(NULL, "managedFields", shown);
     (void)json_object_set(json_object_get(shown, "metadata"), "managedFields", write->managers);
-    if (json_object_get(shown, "status") == NULL && !path->kind->is_custom &&
-        status_is_writable(path->kind))
-        (void)json_object_set_new(shown, "status", json_object());
+    if (json_object_get(shown, "status") == NULL && status_is_writable(path->kind))
+        add_status(path->kind, old, shown);
     return in_request_version(write->connection, shown);
 }
 
