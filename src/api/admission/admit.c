@@ -170,7 +170,7 @@ static const json_t *ask(struct api_connection *connection, enum admission_phase
                              json_object_get(answer, "warnings"))
                    ? answer
                    : NULL;
-    /* The handler may go on to change its own values. */
+    /* The handler may change its own values afterward. */
     json_t *copy = json_deep_copy(object);
     struct waiter *waiter = MEM_NEW(struct waiter);
     waiter->chain = start(connection, phase, operation, copy, old_object, on_result, waiter);

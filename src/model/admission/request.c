@@ -7,6 +7,7 @@
 #include "base/json_text.h"
 #include "encoding/json/json.h"
 #include "model/encoding/json_field.h"
+#include "model/kind.h"
 
 static struct bytes group_of(const char *api_version)
 {
@@ -59,7 +60,9 @@ bool model_admission_is_exempt(const struct model_admission_request *request)
 
 static bool is_for_namespace(const struct model_admission_request *request)
 {
-    return strcmp(request->api_version, "v1") == 0 && strcmp(request->resource, "namespaces") == 0;
+    const struct model_kind_info *kind =
+        model_kind_find_resource("", request->api_version, request->resource);
+    return kind != NULL && kind->defines_namespace;
 }
 
 static bool has_item(const json_t *list, struct bytes value)
@@ -92,16 +95,20 @@ static bool covers_resource(const json_t *rule, const struct model_admission_req
     return false;
 }
 
+static bool covers_scope(const json_t *rule, const struct model_admission_request *request)
+{
+    const bool is_namespaced = request->namespace_name[0] != '\0' && !is_for_namespace(request);
+    return strcmp(field_text(rule, "scope"), is_namespaced ? "Cluster" : "Namespaced") != 0;
+}
+
 static bool rule_matches(const json_t *rule, const struct model_admission_request *request,
                          const char *api_version)
 {
-    const bool is_namespaced = request->namespace_name[0] != '\0' && !is_for_namespace(request);
     const json_t *names = json_object_get(rule, "resourceNames");
-    return strcmp(field_text(rule, "scope"), is_namespaced ? "Cluster" : "Namespaced") != 0 &&
-           covers(rule, "operations", bytes_of_string(request->operation)) &&
+    return covers(rule, "operations", bytes_of_string(request->operation)) &&
            covers(rule, "apiGroups", group_of(api_version)) &&
            covers(rule, "apiVersions", bytes_of_string(version_of(api_version))) &&
-           covers_resource(rule, request) &&
+           covers_resource(rule, request) && covers_scope(rule, request) &&
            (json_array_size(names) == 0 || request->is_name_unknown ||
             has_item(names, bytes_of_string(request->name)));
 }
