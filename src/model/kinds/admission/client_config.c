@@ -66,7 +66,7 @@ static void check_config(struct model_checker *checker, json_t *config,
         model_check_report(checker, path, MODEL_REASON_REQUIRED,
                            "exactly one of url or service is required");
     else if (url != NULL)
-        check_url(checker, json_string_value(url), MODEL_PATH_KEY(path, "url"));
+        check_url(checker, field_text(config, "url"), MODEL_PATH_KEY(path, "url"));
 }
 
 static const struct model_schema_field config[] = {
