@@ -53,6 +53,12 @@ FORMATS = {
 SELECTOR = {"matchLabels": {"app": "thing"}}
 BACKEND = {"service": {"name": "thing", "port": {"number": 80}}}
 CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
+
+
+def webhook(i):
+    return {"name": f"x{i}.example.com", "clientConfig": {"url": "https://192.0.2.1"}, "admissionReviewVersions": ["v1"]}
+
+
 # type: what item number `i` needs besides its required fields
 NEEDS = {
     "Container": lambda i: {"image": IMAGE, "command": ["/missing"]},
@@ -101,6 +107,10 @@ NEEDS = {
     "ScopedResourceSelectorRequirement": lambda i: {"scopeName": "PriorityClass", "operator": "In", "values": ["x"]},
     "PipelineStep": lambda i: {"template": {"spec": {"containers": [{"name": "main", "image": IMAGE}]}},
                                "after": ["main"]},
+    "MutatingWebhook": webhook,
+    "ValidatingWebhook": webhook,
+    "RuleWithOperations": lambda i: {"operations": ["CREATE"]},
+    "MatchCondition": lambda i: {"expression": "true"},
     "PipelineParameter": lambda i: {"value": "x"},
     "PipelineMLflow": lambda i: {"uri": "http://mlflow.default"},
 }
@@ -109,6 +119,10 @@ STRINGS = {
     ("AddressPoolSpec", "addresses"): lambda i, n: f"192.0.2.{20 + i % 200}",
     ("AddressPoolSpec", "api"): lambda i, n: "192.0.2.10",
     ("AddressPoolSpec", "ingress"): lambda i, n: "192.0.2.10",
+    ("MutatingWebhook", "admissionReviewVersions"): lambda i, n: f"v{i + 1}",
+    ("ValidatingWebhook", "admissionReviewVersions"): lambda i, n: f"v{i + 1}",
+    ("MatchCondition", "expression"): lambda i, n: "true".ljust(n),
+    ("ServiceReference", "path"): lambda i, n: "/x" * max(n // 2, 1),
     ("IPBlock", "except"): lambda i, n: f"198.18.{i % 256}.7/32",
     ("ObjectMeta", "name"): lambda i, n: padded(f"x{i}", min(n, 50)),  # every kind allows that many
     ("ObjectMeta", "finalizers"): FORMATS["qualified"][1],
@@ -280,7 +294,7 @@ def with_size(site, count, length):
         holder[key][0]["name"] = "first"
     if key == "volumes":
         holder["containers"][0]["volumeMounts"] = [{"name": v["name"], "mountPath": "/" + v["name"]} for v in holder[key]]
-    if key == "matchLabels" and len(site.route) == 3 and "template" in document["spec"]:
+    if key == "matchLabels" and len(site.route) == 3 and "template" in document.get("spec", {}):
         document["spec"]["template"].setdefault("metadata", {})["labels"] = holder[key]
     return document
 
