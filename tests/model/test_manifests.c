@@ -310,6 +310,17 @@ static int update(const char *before, const char *after, struct model_issues *is
     ", selector: {matchLabels: {" key ": b}}, template: {metadata: {labels: {a: b, c: b}}, "       \
     "spec: {containers: [{name: a, image: a}]}}}}"
 
+#define JOB(suspend, metadata, spec)                                                               \
+    "{apiVersion: batch/v1, kind: Job, metadata: {name: a}, spec: {suspend: " suspend              \
+    ", template: {metadata: {" metadata "}, spec: {restartPolicy: Never, "                         \
+    "containers: [{name: a, image: a}], " spec "}}}}"
+#define NODE_AFFINITY                                                                              \
+    "affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: "                   \
+    "{nodeSelectorTerms: [{matchExpressions: [{key: a, operator: Exists}]}]}}}"
+#define POD_AFFINITY                                                                               \
+    "affinity: {podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: "                    \
+    "[{topologyKey: a, labelSelector: {matchLabels: {a: b}}}]}}"
+
 #define PRIORITY_CLASS(value)                                                                      \
     "{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: a}, value: " value "}"
 
@@ -337,6 +348,14 @@ START_TEST(immutable_fields_cannot_change)
          POD("containers: [{name: a, image: \"a:1\"}]"), "spec.containers[0].args"},
         {DEPLOYMENT("1", "a"), DEPLOYMENT("2", "a"), NULL},
         {DEPLOYMENT("1", "a"), DEPLOYMENT("1", "c"), "spec.selector"},
+        {JOB("true", "", ""),
+         JOB("false", "labels: {a: b}, annotations: {a: b}",
+             "nodeSelector: {a: b}, tolerations: [{operator: Exists}], " NODE_AFFINITY),
+         NULL},
+        {JOB("true", "labels: {a: b}", NODE_AFFINITY), JOB("true", "", ""), NULL},
+        {JOB("true", "", ""), JOB("true", "", POD_AFFINITY), "spec.template"},
+        {JOB("true", "", ""), JOB("true", "", "serviceAccountName: a"), "spec.template"},
+        {JOB("false", "", ""), JOB("true", "", "nodeSelector: {a: b}"), "spec.template"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct model_issues issues;

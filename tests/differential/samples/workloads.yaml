@@ -230,6 +230,12 @@ jobs.v1.batch:
   updates:
     completions: {spec: {completions: 5}}
     template: {spec: {template: {spec: {hostname: a}}}}
+    resume:
+      spec:
+        suspend: false
+        template:
+          metadata: {labels: {queue: a}, annotations: {workload: b}}
+          spec: {nodeSelector: {disk: ssd}, tolerations: [{operator: Exists}]}
   mutate: [full]
   variants:
     always-restarts: {spec: {template: {spec: {restartPolicy: Always}}}}

@@ -193,13 +193,37 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
                            MODEL_REASON_INVALID, "is allowed only when completionMode is Indexed");
 }
 
+/* Returns a copy of the Job without the template's scheduling directives. A queueing system such as
+ * Kueue sets them when it resumes a Job. */
+static json_t *without_directives(const json_t *job)
+{
+    static const struct {
+        const char *parent, *name;
+    } directives[] = {
+        {"metadata", "labels"},  {"metadata", "annotations"},       {"spec", "nodeSelector"},
+        {"spec", "tolerations"}, {"spec.affinity", "nodeAffinity"},
+    };
+    json_t *copy = model_json_require(json_deep_copy(job));
+    json_t *template = field_at(copy, "spec.template");
+    for (size_t i = 0; i < MODEL_COUNT(directives); i++)
+        (void)json_object_del(field_at(template, directives[i].parent), directives[i].name);
+    if (json_object_size(field_at(template, "spec.affinity")) == 0)
+        (void)json_object_del(json_object_get(template, "spec"), "affinity");
+    return copy;
+}
+
 static void check_update(struct model_checker *checker, json_t *before, json_t *after)
 {
     static const char *const fields[] = {"template", "selector", "completions", "completionMode",
                                          "backoffLimitPerIndex"};
+    const bool is_suspended = field_true(before, "spec.suspend");
+    json_t *was = is_suspended ? without_directives(before) : json_incref(before);
+    json_t *is = is_suspended ? without_directives(after) : json_incref(after);
     for (size_t i = 0; i < MODEL_COUNT(fields); i++)
-        model_check_unchanged(checker, before, after, fields[i],
+        model_check_unchanged(checker, was, is, fields[i],
                               "delete the Job first or use another name");
+    json_decref(was);
+    json_decref(is);
 }
 
 /* ---- per-pod fields */
