@@ -332,16 +332,21 @@ static const struct model_schema_field pod_spec[] = {
 const struct model_schema_object model_schema_pod_spec = {
     "PodSpec", pod_spec, MODEL_COUNT(pod_spec), model_check_pod_spec};
 
+#define REASON_NODES_PLACE "nodes place the pods of a workload themselves"
+
 static void check_template(struct model_checker *checker, json_t *object,
                            const struct model_path *path)
 {
-    static const char *const fields[] = {"schedulerName", "schedulingGates"};
-    for (size_t i = 0; i < MODEL_COUNT(fields); i++)
-        if (json_object_get(json_object_get(object, "spec"), fields[i]) != NULL)
-            model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "spec"), fields[i]),
-                               MODEL_REASON_NOT_SUPPORTED,
-                               "is supported only in a Pod: nodes place the pods of a workload "
-                               "themselves");
+    json_t *spec = json_object_get(object, "spec");
+    const struct model_path *here = MODEL_PATH_KEY(path, "spec");
+    /* Ignoring a gate would start pods that must wait, whereas any scheduler starts them. */
+    if (json_object_get(spec, "schedulingGates") != NULL)
+        model_check_report(checker, MODEL_PATH_KEY(here, "schedulingGates"),
+                           MODEL_REASON_NOT_SUPPORTED,
+                           "is supported only in a Pod: " REASON_NODES_PLACE);
+    if (json_object_del(spec, "schedulerName") == 0)
+        model_check_warn(checker, MODEL_PATH_KEY(here, "schedulerName"),
+                         "ignored: " REASON_NODES_PLACE);
     model_check_seed_volumes(checker, object, path);
 }
 
