@@ -15,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static const char *value_of(void *context, const char *name)
 {
     (void)context;
-    return name[0] >= 'a' ? name : NULL;
+    return name[0] >= 'a' ? "a.b/c d" : NULL;
 }
 
 static void check_instruction(const struct dockerfile *dockerfile,

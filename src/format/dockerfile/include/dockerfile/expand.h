@@ -5,7 +5,8 @@
 #include "base/buf.h"
 #include "base/error.h"
 
-/* Returns a variable's value, or NULL if it is unset. */
+/* Returns a variable's value, or NULL if it is unset. The value must outlive the expansion, whereas
+ * `name` is valid only during the call. */
 typedef const char *dockerfile_lookup(void *context, const char *name);
 
 struct dockerfile_values {
