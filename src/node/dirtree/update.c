@@ -212,21 +212,38 @@ static int update_attributes(const char *listed, const char *from, const char *t
     return names_bytes < 0 ? -1 : 0;
 }
 
+/* Copies the attributes of the source that `status` describes. The copy can reject those of a file
+ * of another type that has taken the name since; that fails with ESTALE. */
+static int copy_attributes(struct updater *updater, int from_fd, int to_fd, const char *name,
+                           const struct stat *status)
+{
+    char from[RECORD_PATH_BYTES], to[RECORD_PATH_BYTES];
+    struct stat now;
+    (void)record_path(from_fd, name, from);
+    (void)record_path(to_fd, name, to);
+    if (update_attributes(to, from, to, updater->buffers) == 0 &&
+        update_attributes(from, from, to, updater->buffers) == 0)
+        return 0;
+    int errnum = errno;
+    bool is_same = fstatat(from_fd, name, &now, AT_SYMLINK_NOFOLLOW) == 0 &&
+                   now.st_ino == status->st_ino && now.st_mode == status->st_mode &&
+                   now.st_ctim.tv_sec == status->st_ctim.tv_sec &&
+                   now.st_ctim.tv_nsec == status->st_ctim.tv_nsec;
+    errno = is_same || errnum == ENOSPC ? errnum : ESTALE;
+    return -1;
+}
+
 /* The order matters: a new owner clears set-ID bits and capabilities, and an ACL changes the
  * mode. */
 int update_metadata(struct updater *updater, int from_fd, int to_fd, const char *name,
                     const struct stat *status)
 {
-    char from[RECORD_PATH_BYTES], to[RECORD_PATH_BYTES];
     const struct timespec times[2] = {status->st_atim, status->st_mtim};
     struct stat copy;
-    (void)record_path(from_fd, name, from);
-    (void)record_path(to_fd, name, to);
     if (fstatat(to_fd, name, &copy, AT_SYMLINK_NOFOLLOW) < 0 ||
         ((copy.st_uid != status->st_uid || copy.st_gid != status->st_gid) &&
          fchownat(to_fd, name, status->st_uid, status->st_gid, AT_SYMLINK_NOFOLLOW) < 0) ||
-        update_attributes(to, from, to, updater->buffers) < 0 ||
-        update_attributes(from, from, to, updater->buffers) < 0 ||
+        copy_attributes(updater, from_fd, to_fd, name, status) < 0 ||
         fstatat(to_fd, name, &copy, AT_SYMLINK_NOFOLLOW) < 0)
         return -1;
     if (copy.st_mode != status->st_mode && !S_ISLNK(copy.st_mode) &&
