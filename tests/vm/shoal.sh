@@ -143,7 +143,8 @@ say "ok: its root is user $uid here"
 
 mkdir /run/context
 printf 'FROM shoal.example/busybox:1\nRUN grep 4096 /sys/fs/cgroup/pids.max\nRUN head -c 200000000 /dev/zero | tail\n' >/run/context/Dockerfile
-shoal image build --memory 100Mi /run/context 2>&1 | grep "^shoal: .*memory" || fail "a build within its limit"
+shoal image build --memory 100Mi /run/context >/run/build.log 2>&1
+grep "^shoal: .*memory" /run/build.log || fail "a build within its limit: $(cat /run/build.log)"
 say "ok: the steps of a build share the limit of its pod"
 
 kill -9 "$agent"

@@ -44,6 +44,8 @@ static void report(struct agent_build *build)
 {
     const struct api_exec_callbacks *client = &build->callbacks;
     bool failed = build->error.code != ERROR_NONE;
+    if (build->is_line_open)
+        client->on_output(client->user, true, bytes_of_string("\n"));
     if (!failed && build->digest[0] != '\0')
         client->on_output(client->user, false, bytes_of_string(build->digest));
     client->on_ended(client->user, failed ? -1 : 0, failed ? &build->error : NULL);
@@ -92,7 +94,8 @@ static void explain_exit(struct agent_build *build)
 {
     struct runtime_status status;
     struct error ignored = ERROR_INIT;
-    int code = WIFEXITED(build->wait_status) ? WEXITSTATUS(build->wait_status) : -1;
+    int code = WIFEXITED(build->wait_status) ? WEXITSTATUS(build->wait_status)
+                                             : 128 + WTERMSIG(build->wait_status);
     bool is_stopped =
         runtime_pod_status(build->agent->runtime, build->pod_id, &status, &ignored) < 0;
     if (!is_stopped && strcmp(status.reason, RUNTIME_EVICTED) == 0)
@@ -201,6 +204,8 @@ static void on_allocate(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *b
 static void on_read(uv_stream_t *stream, ssize_t size_bytes, const uv_buf_t *buffer)
 {
     struct agent_build *build = stream->data;
+    if (size_bytes > 0)
+        build->is_line_open = buffer->base[size_bytes - 1] != '\n';
     if (size_bytes > 0 && build->has_client)
         build->callbacks.on_output(build->callbacks.user, true,
                                    (struct bytes){(uint8_t *)buffer->base, (size_t)size_bytes});

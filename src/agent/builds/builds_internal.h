@@ -39,6 +39,7 @@ struct agent_build {
     uv_shutdown_t shutdown;
     uint64_t input_bytes;
     bool output_ended;
+    bool is_line_open; /* A builder that is killed leaves its last line of output unfinished. */
 
     /* The builder. The job owns these fields while it runs, but anyone may signal `pidfd` and
      * cancel `progress`. */
