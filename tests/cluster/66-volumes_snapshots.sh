@@ -143,7 +143,7 @@ case_a_move_keeps_the_scheduled_snapshots() {
     machine_exec m1 shoal volume move left "$away"
     expect_soon 60 "the old copy is listed" eval 'machine_exec m1 shoal volume list | grep "has its snapshots"'
     machine_exec m1 shoal volume move left "$home"
-    expect_soon 60 "only that copy is kept" eval '[[ $(machine_exec m1 shoal volume list -o json | jq ".orphans | length") == 1 ]]'
+    expect_soon 60 "only that copy is kept" eval 'machine_exec m1 shoal volume list -o json | jq -e ".orphans | length == 1"'
     orphan=$(machine_exec m1 shoal volume list -o json | jq -r '.orphans[0].volume')
     machine_exec m1 shoal volume adopt "$orphan" old
     expect_equal "its snapshots" "$ids" "$(snapshot_ids old)"

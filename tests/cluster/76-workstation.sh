@@ -9,7 +9,7 @@ _user() { machine_exec m6 "${_as_user[@]}" "$@"; }
 case_a_workstation_works_through_a_kubeconfig_and_fails_over() {
     local bytes=$MACHINES_DIR/shared/bytes
     given_cluster
-    kubectl_start
+    kubectl_start ""
     machine_exec m1 shoal create namespace desk
     machine_exec m6 install -d -o 65534 /tmp/user
     kubeconfig_make desk --role edit --namespace desk
