@@ -101,6 +101,82 @@ static int64_t number(const char *path)
     return field_number(response.json, path, -1);
 }
 
+#define RULES "x-kubernetes-validations: "
+
+static void expect_text(const char *text)
+{
+    ck_assert_msg(strstr(response.text, text) != NULL, "%s\nis not in\n%.900s", text,
+                  response.text);
+}
+
+START_TEST(rules_are_checked_with_their_definition)
+{
+    static const char *const cases[][2] = {
+        {"a: {type: integer, " RULES "[{rule: self.b > 0}]}", "does not support field selection"},
+        {"a: {type: integer, " RULES "[{rule: self}]}", "must evaluate to a bool"},
+        {"a: {type: integer, " RULES "[{rule: 'true', messageExpression: self}]}", "to a string"},
+        {"a: {type: object, " RULES "[{rule: 'true', fieldPath: .b}]}", "must be a valid path"},
+        {"a: {type: integer, " RULES "[{rule: 'true', optionalOldSelf: true}]}", "may not be set"},
+        {"a: {type: integer, default: 0, " RULES "[{rule: self > 0}]}", "failed rule: self > 0"},
+        {"a: {type: array, items: {type: integer, " RULES "[{rule: self == oldSelf}]}}",
+         "uncorrelatable"},
+        {"a: {type: array, items: {type: string, " RULES "[{rule: self.contains('a')}]}}",
+         "estimated rule cost exceeds"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        define("widgets", "Widget", "Namespaced", cases[i][0], 422);
+        expect_text(cases[i][1]);
+    }
+}
+END_TEST
+
+START_TEST(rules_see_old_values_and_are_ratcheted)
+{
+    define_widgets();
+    POST(WIDGETS, 201, "{metadata: {name: a}, spec: {size: 7, ports: [{name: a, note: x}]}}");
+    define("widgets", "Widget", "Namespaced",
+           "size: {type: integer, " RULES "[{rule: self < 5, "
+           "messageExpression: `'%d is large'.format([self])`}]}, color: {type: string}, "
+           "ports: {type: array, x-kubernetes-list-type: map, x-kubernetes-list-map-keys: [name], "
+           "items: {type: object, required: [name], properties: {name: {type: string}, note: {"
+           "type: string, maxLength: 9, " RULES "[{rule: self == oldSelf, message: is fixed}]}}}}",
+           200);
+    POST(WIDGETS, 422, "{metadata: {name: b}, spec: {size: 7}}");
+    expect_text("7 is large");
+    PATCH(WIDGETS "/a", 200, "{`spec`: {`color`: `red`}}");
+    ck_assert_ptr_nonnull(strstr(response.head, "7 is large"));
+    PATCH(WIDGETS "/a", 422, "{`spec`: {`size`: 6}}");
+    PATCH(WIDGETS "/a/scale", 422, "{`spec`: {`replicas`: 6}}");
+    PATCH(WIDGETS "/a", 200,
+          "{`spec`: {`ports`: [{`name`: `b`, `note`: `y`}, {`name`: `a`, `note`: `x`}]}}");
+    PATCH(WIDGETS "/a", 422, "{`spec`: {`ports`: [{`name`: `a`, `note`: `y`}]}}");
+    expect_text("spec.ports[0].note");
+}
+END_TEST
+
+/* The estimate allows both rules. The first has almost no cost, however long it runs. */
+START_TEST(expensive_rules_end_at_a_limit)
+{
+    struct buf list = BUF_INIT, text = BUF_INIT;
+    define("widgets", "Widget", "Namespaced",
+           "list: {type: array, maxItems: 2000, items: {type: integer}, " RULES
+           "[{rule: '!self.exists_one(x, self.exists_one(y, false))'}]}, "
+           "text: {type: string, maxLength: 50000, " RULES
+           "[{rule: `self.matches('(a?){1000}b')`}]}",
+           201);
+    for (int i = 0; i < 2000; i++) {
+        buf_append_text(&list, "1, ");
+        buf_append_text(&text, "aaaaaaaaaaaaaaaaaaaa");
+    }
+    POST(WIDGETS, 422, "{metadata: {name: a}, spec: {list: [%s]}}", buf_text(&list));
+    expect_text("no further validation rules will be run");
+    POST(WIDGETS, 422, "{metadata: {name: a}, spec: {text: %s}}", buf_text(&text));
+    expect_text("no further validation rules will be run");
+    buf_fini(&text);
+    buf_fini(&list);
+}
+END_TEST
+
 START_TEST(objects_are_pruned_defaulted_and_validated)
 {
     GET(WIDGETS, 404);
@@ -401,6 +477,9 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, objects_are_pruned_defaulted_and_validated);
+    tcase_add_test(tcase, rules_are_checked_with_their_definition);
+    tcase_add_test(tcase, rules_see_old_values_and_are_ratcheted);
+    tcase_add_test(tcase, expensive_rules_end_at_a_limit);
     tcase_add_test(tcase, stored_objects_follow_a_changed_schema);
     tcase_add_test(tcase, status_and_scale_change_only_their_parts);
     tcase_add_test(tcase, managers_share_a_list_by_its_keys);

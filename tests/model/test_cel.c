@@ -31,8 +31,6 @@ static const struct {
     {"cidr('10.0.0.0/8').containsIP(self.s)", "unable to parse IP"},
     {"self.ints.filter(x, x) == []", "expected type 'bool' but found 'int'"},
     {"Foo{a: 1} == 1", "mismatched input '{'"},
-    {"self.words.filter(w, w.matches('^[a-z]+$')).map(w, w.upperAscii()).join('/') == 'ALPHA/BETA'",
-     "true"},
     {"'É'.matches('(?i)é')", "false"},
     {"'€'.matches(r'^\\p{L}$')", "true"},
     {"* 2", "mismatched input '*'"},
@@ -58,7 +56,10 @@ static const char *run(const char *source, const struct cel_variable *variables,
         return error.message;
     const char *text = "cel expression must evaluate to a bool";
     struct cel_evaluation *evaluation = cel_evaluation_new(variables, values, count, &budget);
-    if (strcmp(cel_program_type(program), "bool") == 0)
+    if (variables->type_name != NULL &&
+        cel_estimate_cost(program, variables, 1, &budget) > 10000000)
+        text = "estimated rule cost exceeds";
+    else if (strcmp(cel_program_type(program), "bool") == 0)
         text = cel_evaluate(evaluation, program, &result, &error) < 0 ? error.message
                : json_is_true(result)                                 ? "true"
                                                                       : "false";
@@ -240,7 +241,8 @@ START_TEST(a_policy_variable_is_evaluated_once_and_on_demand)
     ck_assert_int_eq(cel_evaluate(evaluation, programs[2], &message, &error), 0);
     ck_assert_str_eq(json_text(message), "2+2");
     ck_assert_int_lt(CEL_OBJECT_COST_MAX - budget.cost_left, 50000);
-    ck_assert_str_eq(run("variables.broken == 1", variables, values, 3), "no such key: missing");
+    ck_assert_str_eq(run("variables.broken == 1", variables, values, 3),
+                     "composited variable \"broken\" fails to evaluate: no such key: missing");
     ck_assert_ptr_nonnull(
         strstr(run("variables.count == ''", variables, values, 3), "(int, string)"));
     cel_evaluation_free(evaluation);

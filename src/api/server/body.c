@@ -45,13 +45,23 @@ static json_t *reported_field(const char *path, size_t length)
     return present_text((struct bytes){(const uint8_t *)path, length});
 }
 
-static json_t *cause_of(const struct model_issue *issue)
+/* Returns false for a field that Kubernetes decodes as any JSON: the content of a custom object,
+ * and the defaults in its definition. */
+static bool is_typed(const struct request *request, const char *path)
+{
+    const struct model_kind_info *kind = request->subject.kind;
+    if (kind != NULL && kind->is_custom)
+        return string_has_prefix(path, "metadata");
+    return kind == NULL || !kind->defines_resource || strstr(path, "].default") == NULL;
+}
+
+static json_t *cause_of(const struct request *request, const struct model_issue *issue)
 {
     struct buf message = BUF_INIT;
-    size_t length =
-        issue->reason == MODEL_REASON_REQUIRED && string_has_prefix(issue->path, "metadata.")
-            ? strlen(issue->path)
-            : reported_length(issue->path);
+    size_t length = !is_typed(request, issue->path) || (issue->reason == MODEL_REASON_REQUIRED &&
+                                                        string_has_prefix(issue->path, "metadata."))
+                        ? strlen(issue->path)
+                        : reported_length(issue->path);
     const char *key = issue->path + length;
     buf_printf(&message, "%s%s%s", key, key[0] != '\0' ? ": " : "", issue->message);
     json_t *cause =
@@ -62,23 +72,13 @@ static json_t *cause_of(const struct model_issue *issue)
     return cause;
 }
 
-static json_t *causes_of(const struct model_issues *issues)
+static json_t *causes_of(const struct request *request, const struct model_issues *issues)
 {
     json_t *causes = json_array();
     for (size_t i = 0; i < issues->count; i++)
         if (!issues->items[i].warning)
-            (void)json_array_append_new(causes, cause_of(&issues->items[i]));
+            (void)json_array_append_new(causes, cause_of(request, &issues->items[i]));
     return causes;
-}
-
-/* Returns false for a field that Kubernetes decodes as any JSON: the content of a custom object,
- * and the defaults in its definition. */
-static bool is_typed(const struct request *request, const char *path)
-{
-    const struct model_kind_info *kind = request->subject.kind;
-    if (kind != NULL && kind->is_custom)
-        return string_has_prefix(path, "metadata");
-    return kind == NULL || !kind->defines_resource || strstr(path, "].default") == NULL;
 }
 
 /* Returns true if Kubernetes would fail to decode the body, before it validates the object. */
@@ -105,8 +105,8 @@ void respond_issues(struct api_connection *connection, int status, const char *r
             buf_append_text(&message, "; ");
         model_issue_format(&issues->items[i], NULL, &message);
     }
-    respond_failure(connection, bad ? 400 : status, bad ? "BadRequest" : reason, causes_of(issues),
-                    "%s", buf_text(&message));
+    respond_failure(connection, bad ? 400 : status, bad ? "BadRequest" : reason,
+                    causes_of(&connection->request, issues), "%s", buf_text(&message));
     buf_fini(&message);
 }
 

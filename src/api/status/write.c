@@ -209,6 +209,7 @@ static bool check_status(struct change *change)
         respond_issues(connection, 422, "Invalid", &issues);
         valid = false;
     }
+    respond_warnings(connection, &issues);
     model_issues_fini(&issues);
     return valid && (rules->check == NULL ||
                      rules->check(connection, change->path, change->object, change->written));

@@ -1,11 +1,13 @@
 /* Evaluates a checked tree. An error is a value, which && and || can discard. */
 #include "base/ascii.h"
+#include "base/json_text.h"
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "syntax.h"
 
 /* Variables that are defined by programs nest deeper than one tree. */
 #define EVALUATION_DEPTH_MAX (2 * CEL_DEPTH_MAX)
+#define MESSAGE_BYTES_MAX    5120 /* As in Kubernetes. */
 
 static struct cel_value run_uncharged(struct cel_evaluation *evaluation,
                                       const struct cel_node *node);
@@ -34,8 +36,13 @@ static struct cel_value run_variable(struct cel_evaluation *evaluation, size_t i
     if (evaluation->bound[index] != NULL)
         return *evaluation->bound[index];
     struct cel_value *value = CEL_NEW(meter, struct cel_value);
-    *value = variable->definition != NULL ? run_program(evaluation, variable->definition)
-                                          : cel_from_json(meter, json, variable->schema);
+    *value = variable->definition != NULL      ? run_program(evaluation, variable->definition)
+             : variable->role != CEL_ROLE_DATA ? cel_bind_authorizer(meter, variable, json)
+                                               : cel_from_json(meter, json, variable->schema);
+    if (variable->definition != NULL && value->kind == CEL_ERROR)
+        *value =
+            cel_printf(meter, CEL_ERROR, "composited variable \"%s\" fails to evaluate: %.*s",
+                       variable->name + strcspn(variable->name, ".") + 1, CEL_TEXT(value->text));
     if (variable->is_optional)
         *value = json != NULL ? cel_some(meter, *value) : CEL_NONE;
     if (meter->halt == NULL)
@@ -331,4 +338,26 @@ int cel_evaluate(struct cel_evaluation *evaluation, const struct cel_program *pr
         return error_set(error, ERROR_INVALID, "unsupported result type: %s",
                          cel_kind_name(value.kind));
     return 0;
+}
+
+int cel_evaluate_message(struct cel_evaluation *evaluation, const struct cel_program *program,
+                         struct buf *message, struct error *error)
+{
+    json_t *result = NULL;
+    if (cel_evaluate(evaluation, program, &result, error) < 0)
+        return -1;
+    const struct bytes text = cel_trim(json_text(result));
+    if (text.size_bytes <= MESSAGE_BYTES_MAX && memchr(text.data, '\n', text.size_bytes) == NULL)
+        buf_append(message, text.data, text.size_bytes);
+    json_decref(result);
+    return 0;
+}
+
+struct bytes cel_trim(const char *text)
+{
+    static const char spaces[] = " \t\n\v\f\r";
+    struct bytes trimmed = bytes_of_string(text + strspn(text, spaces));
+    while (trimmed.size_bytes > 0 && strchr(spaces, trimmed.data[trimmed.size_bytes - 1]) != NULL)
+        trimmed.size_bytes--;
+    return trimmed;
 }

@@ -55,7 +55,7 @@ struct cel_library {
 #pragma GCC diagnostic ignored "-Wmissing-field-initializers"
 extern const struct cel_library cel_operators, cel_conversions, cel_times, cel_strings,
     cel_printing, cel_regexes, cel_lists, cel_urls, cel_quantities, cel_networks, cel_semvers,
-    cel_formats;
+    cel_formats, cel_authorizers;
 
 /* ---- cost.c */
 uint64_t cel_call_cost(enum cel_cost cost, const struct cel_call *call,
@@ -64,6 +64,10 @@ uint64_t cel_scan_cost(size_t size);
 uint64_t cel_regex_cost(size_t text_size, size_t pattern_size);
 /* Returns the steps that it takes to read a value, not counting its elements. */
 uint64_t cel_weight(const struct cel_value *value);
+
+/* ---- authorizer.c */
+struct cel_value cel_bind_authorizer(struct cel_meter *meter, const struct cel_variable *variable,
+                                     const json_t *request);
 
 /* ---- compare.c */
 /* Returns true if the list's x-kubernetes-list-type is set or map. */

@@ -96,6 +96,7 @@ struct cel_value cel_fold_constants(struct cel_compiler *compiler, struct cel_no
     if (is_function && string_in_list(node->name, searches) && is_string(node->first->next))
         return cel_regex_matches(&compiler->meter, node->first->next->value.text, "");
     node->is_free = is_call(node, "@in") && is_set(&node->last->value);
+    node->folded_kind = node->kind;
     if (node->is_free && cel_size(&node->last->value) == 0) {
         node->value = CEL_BOOL_OF(false);
         node->kind = CEL_NODE_LITERAL;

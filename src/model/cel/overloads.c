@@ -6,8 +6,9 @@
 #define SEARCH_STEPS 128
 
 static const struct cel_library *const libraries[] = {
-    &cel_operators, &cel_conversions, &cel_times,      &cel_strings,  &cel_printing, &cel_regexes,
-    &cel_lists,     &cel_urls,        &cel_quantities, &cel_networks, &cel_semvers,  &cel_formats};
+    &cel_operators, &cel_conversions, &cel_times,      &cel_strings,    &cel_printing,
+    &cel_regexes,   &cel_lists,       &cel_urls,       &cel_quantities, &cel_networks,
+    &cel_semvers,   &cel_formats,     &cel_authorizers};
 
 struct signature {
     struct cel_compiler *compiler;
@@ -19,9 +20,11 @@ struct signature {
 static const struct cel_type *parse_type(struct signature *signature)
 {
     static const char *const words[] = {
-        "null",      "bool", "int",    "uint",   "double",   "string", "bytes", "duration",
-        "timestamp", "list", "map",    "object", "optional", "type",   "url",   "quantity",
-        "ip",        "cidr", "semver", "format", "error",    "dyn"};
+        "null",     "bool",     "int",        "uint",      "double",     "string",
+        "bytes",    "duration", "timestamp",  "list",      "map",        "object",
+        "optional", "type",     "url",        "quantity",  "ip",         "cidr",
+        "semver",   "format",   "authorizer", "pathcheck", "groupcheck", "resourcecheck",
+        "decision", "error",    "dyn"};
     signature->at += strspn(signature->at, " .(),->");
     const struct bytes word = {(const uint8_t *)signature->at, strcspn(signature->at, " (),")};
     signature->at += word.size_bytes;

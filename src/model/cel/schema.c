@@ -87,6 +87,9 @@ const struct cel_type *cel_type_of_variable(struct cel_compiler *compiler,
 {
     if (variable->definition != NULL)
         return variable->definition->root->type;
+    if (variable->role != CEL_ROLE_DATA)
+        return CEL_SIMPLE(compiler, variable->role == CEL_ROLE_AUTHORIZER ? CEL_AUTHORIZER
+                                                                          : CEL_RESOURCE_CHECK);
     const char *name = variable->type_name != NULL ? variable->type_name : "object";
     const struct cel_type *type =
         variable->is_resource ? object_new(compiler, (struct cel_type){.name = name,

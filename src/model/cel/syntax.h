@@ -49,7 +49,8 @@ struct cel_candidate {
 
 struct cel_node {
     enum cel_node_kind kind;
-    uint32_t offset; /* Where messages point to in the source. */
+    enum cel_node_kind folded_kind; /* What a literal was before it was folded. */
+    uint32_t offset;                /* Where messages point to in the source. */
     uint32_t height, count, slot;
     bool is_optional;       /* a.?b or a[?b] */
     bool is_optional_entry; /* [?a] or {?a: b}, where the value has the flag */
@@ -138,7 +139,6 @@ const struct cel_type *cel_type_of_field(struct cel_compiler *compiler,
                                          const struct cel_type *object, const char *name);
 /* Returns the property that an identifier such as "a__dash__b" stands for. */
 struct bytes cel_unescape(struct cel_meter *meter, struct bytes identifier);
-bool cel_is_reserved(struct bytes word);
 
 /* ---- overloads.c */
 bool cel_function_exists(const char *name);

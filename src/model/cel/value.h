@@ -32,6 +32,11 @@ enum cel_kind {
     CEL_CIDR,
     CEL_SEMVER,
     CEL_FORMAT,
+    CEL_AUTHORIZER,
+    CEL_PATH_CHECK,
+    CEL_GROUP_CHECK,
+    CEL_RESOURCE_CHECK,
+    CEL_DECISION,
     CEL_ERROR,
     CEL_DYN,       /* Only types have this kind and the next. */
     CEL_PARAMETER, /* A type that the checker has yet to infer. */
@@ -47,7 +52,7 @@ struct cel_collection {
 struct cel_value {
     enum cel_kind kind;
     union {
-        bool boolean;
+        bool boolean;    /* Also whether a decision allows. */
         int64_t integer; /* Also a duration in nanoseconds, and the index of a format. */
         uint64_t natural;
         double real;
@@ -69,6 +74,7 @@ struct cel_value {
             uint8_t ip_bits, prefix_bits;
         } network;
         const struct cel_semver *semver;
+        const struct cel_access *access; /* Of an authorizer or a check. */
     };
 };
 

@@ -107,28 +107,21 @@ static void check_group(struct model_checker *checker, const json_t *object,
 
 /* ---- The parts of a version */
 
-/* What the schemas of all versions add up to. */
-struct schemas {
-    int64_t steps_left;
-    bool have_rules;
-};
-
 struct part {
     struct model_checker *checker;
     const json_t *version;
     json_t *value;
     const struct model_path *path;
-    struct schemas *schemas;
+    struct structural_budget *budget; /* Shared by all versions. */
 };
 
 static void check_schema(const struct part *part)
 {
     json_t *schema = json_object_get(part->value, "openAPIV3Schema");
-    if (json_is_object(schema) &&
+    if (json_is_object(schema))
         structural_check(part->checker, schema,
                          field_at(part->version, "subresources.status") != NULL,
-                         AT(part->path, "openAPIV3Schema"), &part->schemas->steps_left))
-        part->schemas->have_rules = true;
+                         AT(part->path, "openAPIV3Schema"), part->budget);
 }
 
 static void check_subresources(const struct part *part)
@@ -226,7 +219,7 @@ static const struct {
 static void check_parts(struct model_checker *checker, const json_t *versions,
                         const struct model_path *path)
 {
-    struct schemas schemas = {.steps_left = STRUCTURAL_STEPS_MAX};
+    struct structural_budget budget = {STRUCTURAL_STEPS_MAX, CEL_REQUEST_BUDGET};
     for (size_t i = 0; i < MODEL_COUNT(parts); i++) {
         const json_t *first = json_object_get(json_array_get(versions, 0), parts[i].name);
         bool is_shared = !model_check_is_manifest(checker);
@@ -239,12 +232,9 @@ static void check_parts(struct model_checker *checker, const json_t *versions,
                 checker, version, json_object_get(version, parts[i].name),
                 is_shared ? AT(path, parts[i].shared_name)
                           : AT(MODEL_PATH_INDEX(AT(path, "versions"), at), parts[i].name),
-                &schemas});
+                &budget});
         }
     }
-    if (schemas.have_rules)
-        model_check_warn(checker, AT(path, "versions"),
-                         "the CEL rules in " X_VALIDATIONS " are not evaluated");
 }
 
 /* ---- Versions */

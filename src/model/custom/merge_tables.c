@@ -7,7 +7,7 @@
 #include "model/encoding/json_slice.h"
 #include "model/schema/limits.h"
 #include "model/validation/status.h"
-#include "structural.h"
+#include "rules.h"
 
 static struct model_schema_field field_of(struct arena *arena, const char *name, json_t *schema);
 
@@ -141,6 +141,7 @@ void model_custom_load_schema(struct model_custom_version *version, struct bytes
     }
     arena_init(&version->tables, 0);
     version->schema = schema;
+    version->has_rules = rules_exist(schema);
     version->info.schema = object_of(&version->tables, schema, true);
     version->status_schema = status_document_of(&version->tables, version->info.schema);
 }

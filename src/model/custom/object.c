@@ -7,7 +7,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/schema/limits.h"
-#include "structural.h"
+#include "rules.h"
 
 /* Each field appears this much deeper in metadata.managedFields, which clients send back. */
 #define MANAGED_DEPTH 6
@@ -111,6 +111,8 @@ int model_custom_load(const struct model_custom_write *write, const char *namesp
     structural_validate(&checker, version->schema, object, write->old, MODEL_PATH_ROOT,
                         &steps_left);
     check_replicas(&checker, version, object, "specReplicasPath");
+    if (version->has_rules)
+        rules_validate(&checker, version->schema, object, write->old);
     if (version->has_status)
         (void)json_object_del(object, "status");
     else
@@ -122,6 +124,18 @@ int model_custom_load(const struct model_custom_write *write, const char *namesp
         namespace_default != NULL ? namespace_default : MODEL_NAMESPACE_DEFAULT, ret_object);
     json_decref(object);
     return checker.errors_count == 0 ? 0 : -1;
+}
+
+/* Rules anywhere in the schema can mention the status, so they see the whole object. */
+static void check_status_rules(struct model_checker *checker,
+                               const struct model_custom_write *write, json_t *status)
+{
+    json_t *object = model_json_require(json_copy((json_t *)(uintptr_t)write->old));
+    (void)json_object_del(object, "shoal");
+    (void)json_object_del(object, "status");
+    (void)json_object_set(object, "status", status);
+    rules_validate(checker, write->version->schema, object, write->old);
+    json_decref(object);
 }
 
 json_t *model_custom_check_status(const struct model_custom_write *write,
@@ -138,6 +152,8 @@ json_t *model_custom_check_status(const struct model_custom_write *write,
     else if (status != NULL && !json_is_null(status))
         model_check_report(&checker, path, MODEL_REASON_TYPE_INVALID, "must be of type object");
     check_replicas(&checker, write->version, object, "statusReplicasPath");
+    if (write->version->has_rules)
+        check_status_rules(&checker, write, status);
     status = json_is_object(status) ? json_incref(status) : model_json_require(json_object());
     json_decref(object);
     return status;

@@ -5,6 +5,7 @@
 
 #include "base/ascii.h"
 #include "pattern.h"
+#include "rules.h"
 
 #define REPORT(walk, path, reason, ...)                                                            \
     model_check_report((walk)->checker, (path), MODEL_REASON_##reason, __VA_ARGS__)
@@ -14,7 +15,7 @@
 struct walk {
     struct model_checker *checker;
     int64_t *steps_left;
-    size_t rules_count;
+    struct cel_budget *rules_budget;
 };
 
 static const char *const junctors[] = {"allOf", "anyOf", "oneOf"};
@@ -295,6 +296,7 @@ static void check_shape(struct walk *walk, const json_t *schema, const struct mo
 static void check_default(struct walk *walk, const json_t *schema, const struct model_path *path)
 {
     const json_t *given = json_object_get(schema, "default");
+    const size_t errors_before = walk->checker->errors_count;
     if (given == NULL || *walk->steps_left < 0)
         return;
     json_t *value = model_json_require(json_deep_copy(given));
@@ -303,6 +305,8 @@ static void check_default(struct walk *walk, const json_t *schema, const struct 
         REPORT(walk, path, INVALID, "must not have unknown fields");
     else
         structural_validate(walk->checker, schema, value, NULL, path, walk->steps_left);
+    if (walk->checker->errors_count == errors_before && walk->rules_budget->steps_left >= 0)
+        rules_validate_default(walk->checker, schema, value, path, walk->rules_budget);
     json_decref(value);
 }
 
@@ -315,7 +319,6 @@ static void check_node(struct walk *walk, const json_t *schema, bool is_root,
     json_t *property = NULL;
     if (!json_is_object(schema))
         return;
-    walk->rules_count += json_array_size(json_object_get(schema, X_VALIDATIONS));
     check_any(walk, schema, path);
     check_shape(walk, schema, path);
     check_junctors(walk, &(struct restriction){schema, schema, path, is_root ? path : NULL});
@@ -357,10 +360,11 @@ static void check_root_with_status(struct walk *walk, json_t *schema, const stru
                    forbidden[i]);
 }
 
-bool structural_check(struct model_checker *checker, json_t *schema, bool has_status,
-                      const struct model_path *path, int64_t *steps_left)
+void structural_check(struct model_checker *checker, json_t *schema, bool has_status,
+                      const struct model_path *path, struct structural_budget *budget)
 {
-    struct walk walk = {.checker = checker, .steps_left = steps_left};
+    struct walk walk = {checker, &budget->steps_left, &budget->rules};
+    const size_t errors_before = checker->errors_count;
     if (has_status)
         check_root_with_status(&walk, schema, path);
     if (has(schema, "nullable"))
@@ -372,5 +376,5 @@ bool structural_check(struct model_checker *checker, json_t *schema, bool has_st
     check_resource(&walk, schema, path);
     check_root_metadata(&walk, schema_property(schema, "metadata"), PROPERTY(path, "metadata"));
     check_node(&walk, schema, true, path);
-    return walk.rules_count > 0;
+    rules_check(checker, schema, checker->errors_count == errors_before, path, &budget->rules);
 }

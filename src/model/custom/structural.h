@@ -5,6 +5,7 @@
 
 #include "base/json_text.h"
 #include "encoding/json/json.h"
+#include "model/cel.h"
 #include "validation/checker.h"
 
 #define X_EMBEDDED      "x-kubernetes-embedded-resource"
@@ -48,10 +49,16 @@ void structural_decode(struct model_checker *checker, json_t *schema,
                        const struct model_path *path);
 
 /* ---- structural.c */
-/* Checks that a decoded schema is structural and that its patterns and defaults are valid. Returns
- * true if it has CEL rules. */
-bool structural_check(struct model_checker *checker, json_t *schema, bool has_status,
-                      const struct model_path *path, int64_t *steps_left);
+/* What is left for checking the schemas of one definition. */
+struct structural_budget {
+    int64_t steps_left;
+    struct cel_budget rules;
+};
+
+/* Checks that a decoded schema is structural and that its patterns, defaults and rules are valid.
+ */
+void structural_check(struct model_checker *checker, json_t *schema, bool has_status,
+                      const struct model_path *path, struct structural_budget *budget);
 
 /* ---- coerce.c. Both functions change `value` in place. */
 /* Removes the fields that the schema lacks, and reports them unless `checker` is NULL. A resource
@@ -67,6 +74,11 @@ bool structural_default(const json_t *schema, json_t *value);
  * (KEP-4008), parts that have not changed are not validated again. */
 void structural_validate(struct model_checker *checker, const json_t *schema, json_t *value,
                          const json_t *old, const struct model_path *path, int64_t *steps_left);
+/* Returns a new index of the items in a list with this schema. `list` may be NULL. */
+json_t *structural_index_items(const json_t *schema, const json_t *list, int64_t *steps_left);
+/* Returns the item in the index that has the same keys as `item`, or NULL. */
+const json_t *structural_find_item(const json_t *schema, const json_t *index, const json_t *item,
+                                   int64_t *steps_left);
 
 /* ---- string_formats.c */
 /* Returns false if `format` is known and `text` violates it. */

@@ -244,6 +244,22 @@ static json_t *index_items(struct validation *validation, const json_t *schema, 
     return index;
 }
 
+json_t *structural_index_items(const json_t *schema, const json_t *list, int64_t *steps_left)
+{
+    return index_items(&(struct validation){.steps_left = steps_left}, schema, list, NULL);
+}
+
+const json_t *structural_find_item(const json_t *schema, const json_t *index, const json_t *item,
+                                   int64_t *steps_left)
+{
+    if (json_object_size(index) == 0)
+        return NULL;
+    char *identity = identity_of(&(struct validation){.steps_left = steps_left}, schema, item);
+    const json_t *found = json_object_get(index, identity);
+    mem_free(identity);
+    return found;
+}
+
 /* Only the items of a map list have an old version. */
 static void check_list(struct validation *validation, const struct subject *subject)
 {
@@ -256,11 +272,10 @@ static void check_list(struct validation *validation, const struct subject *subj
     json_t *old = index_items(validation, schema, is_map ? subject->old : NULL, NULL);
     for (size_t i = 0; i < json_array_size(list) && *validation->steps_left >= 0; i++) {
         json_t *item = json_array_get(list, i);
-        char *identity = json_object_size(old) > 0 ? identity_of(validation, schema, item) : NULL;
-        validate(validation, &(struct subject){json_object_get(schema, "items"), item,
-                                               identity ? json_object_get(old, identity) : NULL,
-                                               MODEL_PATH_INDEX(subject->path, i)});
-        mem_free(identity);
+        validate(validation,
+                 &(struct subject){json_object_get(schema, "items"), item,
+                                   structural_find_item(schema, old, item, validation->steps_left),
+                                   MODEL_PATH_INDEX(subject->path, i)});
     }
     json_decref(old);
 }
@@ -350,8 +365,6 @@ static void check_junctors(struct validation *validation, const struct subject *
         report(validation, subject, MODEL_REASON_INVALID, "must not validate the schema (not)");
 }
 
-/* The CEL rules in X_VALIDATIONS are not evaluated. This function has what they need: the schema,
- * `self`, `oldSelf` and the path. */
 static void validate(struct validation *validation, const struct subject *subject)
 {
     if (subject->schema == NULL || *validation->steps_left < 0 ||

@@ -12,6 +12,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/buf.h"
+#include "base/bytes.h"
 #include "base/error.h"
 
 /* Kubernetes' limits on cost: for one expression, for all rules of an object or all validations of
@@ -26,6 +28,12 @@
 struct cel_program;
 struct cel_evaluation;
 
+struct cel_authorizer {
+    /* Decides the spec of a SubjectAccessReview. */
+    bool (*allows)(void *context, const json_t *review);
+    void *context;
+};
+
 struct cel_variable {
     const char *name; /* May contain dots, as in "variables.replicas". */
     /* The type, as a structural schema, which may be malformed. NULL stands for `dyn`. */
@@ -34,8 +42,12 @@ struct cel_variable {
     bool is_resource;      /* It also has apiVersion, kind, metadata.name and generateName. */
     bool is_optional;      /* The value is wrapped in an optional, as with optionalOldSelf. */
     /* If set, this program gives the variable its type, and its value on first use. It must have
-     * been compiled against the variables before this one. */
+     * been compiled against the variables before this one. The name must have a dot. */
     const struct cel_program *definition;
+    /* The value for the last two roles is an AdmissionRequest, whose user is checked. Using such a
+     * variable is an error if `authorizer` is NULL. */
+    enum { CEL_ROLE_DATA, CEL_ROLE_AUTHORIZER, CEL_ROLE_REQUEST_RESOURCE } role;
+    const struct cel_authorizer *authorizer;
 };
 
 /* What is left for a request. Compilations and evaluations subtract from it. */
@@ -48,6 +60,12 @@ struct cel_budget {
     void *context;
 };
 
+/* The work that one check of a request may take. An evaluation cannot be suspended, so this bounds
+ * an iteration of the event loop. */
+#define CEL_REQUEST_STEPS_MAX 8000000
+#define CEL_REQUEST_BUDGET                                                                         \
+    ((struct cel_budget){.cost_left = CEL_OBJECT_COST_MAX, .steps_left = CEL_REQUEST_STEPS_MAX})
+
 /* Parses `source` and checks its types. Fails with ERROR_INVALID and the message of kube-apiserver,
  * such as "compilation failed: ERROR: <input>:1:5: undefined field 'x'", or like `cel_evaluate`
  * when the budget runs out. */
@@ -58,6 +76,12 @@ void cel_program_free(struct cel_program *program); /* Accepts NULL. */
 const char *cel_program_type(const struct cel_program *program);
 /* Returns true if the program mentions `variables[index]`. A transition rule mentions oldSelf. */
 bool cel_program_uses(const struct cel_program *program, size_t index);
+/* Returns Kubernetes' estimate of the highest cost of evaluating a rule for `count` values of
+ * `self`, or for as many as fit into a request. All variables of the program must have the schema
+ * of `self`. The result is meaningless if the budget runs out. */
+#define CEL_COUNT_UNBOUNDED UINT64_MAX
+uint64_t cel_estimate_cost(const struct cel_program *program, const struct cel_variable *self,
+                           uint64_t count, struct cel_budget *budget);
 
 /* Binds `variables[i]` to `values[i]`. A NULL value is `null`, or `optional.none()` if the variable
  * is optional. A value that contradicts its schema causes an error only where it is used. */
@@ -74,5 +98,14 @@ void cel_evaluation_free(struct cel_evaluation *evaluation);
  * - ERROR_TIMEOUT if it is cancelled. */
 int cel_evaluate(struct cel_evaluation *evaluation, const struct cel_program *program,
                  json_t **ret_result, struct error *error);
+/* Evaluates a messageExpression, and appends its trimmed result. Appends nothing if the result is
+ * not one line of at most 5 KiB. Fails like `cel_evaluate`. */
+int cel_evaluate_message(struct cel_evaluation *evaluation, const struct cel_program *program,
+                         struct buf *message, struct error *error);
+
+/* Returns true for a word that cannot be an identifier. */
+bool cel_is_reserved(struct bytes word);
+/* Returns `text` without the white space around it. */
+struct bytes cel_trim(const char *text);
 
 #endif

@@ -19,6 +19,7 @@ struct model_custom_version {
     json_t *schema;                                  /* Without descriptions; NULL if not loaded. */
     const struct model_schema_object *status_schema; /* Like `info.schema`, but for /status. */
     size_t values_count;                             /* The size of `schema`. */
+    bool has_rules;
     struct arena tables;
 };
 
