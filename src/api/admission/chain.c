@@ -1,10 +1,14 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "auth/authorize.h"
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "base/json_text.h"
 #include "base/memory.h"
 #include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "policies.h"
 #include "server/failures.h"
 #include "shoal/quarantine.h"
 #include "versions.h"
@@ -59,6 +63,7 @@ static const struct admission_step quarantine_step = {
 static const struct admission_step *const steps[] = {
     &quarantine_step,
     &mutating_webhooks_step,
+    &policies_step,
     &validating_webhooks_step,
 };
 #define STEPS_COUNT (sizeof(steps) / sizeof(steps[0]))
@@ -75,6 +80,35 @@ bool admission_may_apply(struct api *api, unsigned phases,
         applies = (steps[i]->phase & phases) != 0 && steps[i]->may_apply(api, &complete);
     json_decref(complete.equivalents);
     return applies;
+}
+
+/* ---- What steps read */
+
+static bool add_version(void *context, const struct core_object *object)
+{
+    uint64_t *fingerprint = context;
+    *fingerprint = hash64_pair(hash64(object->key, strlen(object->key), *fingerprint),
+                               hash64_pair(object->version.hlc, object->version.node));
+    return true;
+}
+
+uint64_t admission_fingerprint(struct api *api, const struct model_kind_info *kind)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    uint64_t fingerprint = 0;
+    core_each_object(api->host.core, model_key_prefix(kind, NULL, prefix), add_version,
+                     &fingerprint);
+    return fingerprint;
+}
+
+/* An administrator need not have a credential that a review could find by name. */
+bool admission_authorize(void *context, const json_t *review)
+{
+    const struct admission_chain *chain = context;
+    const json_t *requester = json_object_get(chain->request.user_info, "username");
+    return (chain->request.is_by_administrator &&
+            json_equal(json_object_get(review, "user"), requester)) ||
+           access_review_allows(chain->api, review);
 }
 
 /* ---- What steps report */

@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/hash.h"
 #include "base/memory.h"
 #include "metrics/metrics.h"
 #include "model/encoding/json_field.h"
@@ -65,14 +64,6 @@ void webhooks_free(struct webhooks *webhooks)
 
 /* ---- Configurations */
 
-static bool add_version(void *context, const struct core_object *object)
-{
-    uint64_t *fingerprint = context;
-    *fingerprint = hash64_pair(hash64(object->key, strlen(object->key), *fingerprint),
-                               hash64_pair(object->version.hlc, object->version.node));
-    return true;
-}
-
 static bool add_webhooks(void *context, const struct core_object *object)
 {
     json_t *configuration = model_body_parse(object->body);
@@ -103,15 +94,14 @@ static struct list *refreshed(struct api *api, enum admission_phase phase)
 {
     struct list *list = &api->webhooks->lists[phase == ADMISSION_VALIDATE];
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    uint64_t fingerprint = 0;
-    core_each_object(api->host.core, model_key_prefix(list->kind, NULL, prefix), add_version,
-                     &fingerprint);
+    const uint64_t fingerprint = admission_fingerprint(api, list->kind);
     if (fingerprint == list->fingerprint)
         return list;
     const struct list before = *list;
     list->fingerprint = fingerprint;
     list->items = json_array();
-    core_each_object(api->host.core, prefix, add_webhooks, list->items);
+    core_each_object(api->host.core, model_key_prefix(list->kind, NULL, prefix), add_webhooks,
+                     list->items);
     list->statistics = MEM_NEW_ARRAY(struct statistics, json_array_size(list->items) + 1);
     for (size_t i = 0; i < json_array_size(list->items); i++) {
         struct statistics *earlier = statistics_of(&before, json_array_get(list->items, i));

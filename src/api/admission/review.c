@@ -52,12 +52,11 @@ bool review_is_wanted(const struct review *review, json_t *object, json_t *old_o
     struct buf message = BUF_INIT;
     if (json_array_size(conditions) == 0)
         return true;
-    json_t *schemas = model_admission_declare(variables);
+    const struct cel_authorizer authorizer = {admission_authorize, review->chain};
+    json_t *schemas = model_admission_declare(&authorizer, variables);
     json_t *request = model_admission_describe(&review->chain->request, review->api_version);
-    const json_t *const values[MODEL_ADMISSION_VARIABLES_COUNT] = {
-        [MODEL_VARIABLE_OBJECT] = object,
-        [MODEL_VARIABLE_OLD_OBJECT] = old_object,
-        [MODEL_VARIABLE_REQUEST] = request};
+    const json_t *values[MODEL_ADMISSION_VARIABLES_COUNT];
+    model_admission_bind(request, object, old_object, values);
     const enum model_match match = model_admission_match_conditions(
         conditions, variables, values, MODEL_ADMISSION_VARIABLES_COUNT, &message);
     if (match == MODEL_MATCH_ERROR && !fails_open(review))

@@ -29,6 +29,11 @@ struct admission_step {
     void (*free_state)(void *state); /* Also cancels what the step waits for. May be NULL. */
 };
 
+/* Returns a hash of the versions of all objects of a kind, or 0 if there are none. */
+uint64_t admission_fingerprint(struct api *api, const struct model_kind_info *kind);
+/* The callback of a `struct cel_authorizer` whose context is a chain. */
+bool admission_authorize(void *context, const json_t *review);
+
 /* Runs the current step again in a later slice of the event loop. */
 void admission_resume(struct admission_chain *chain);
 /* Fails the chain with a Status, unless it has already failed. Takes ownership of `details`, which

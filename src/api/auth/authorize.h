@@ -79,6 +79,8 @@ bool escalation_allows_pinned_images(struct api_connection *connection,
 /* ---- credentials.c, reviews.c */
 /* Returns a UserInfo as a new reference. */
 json_t *access_present_user(const struct access_user *user);
+/* Decides the spec of a SubjectAccessReview. */
+bool access_review_allows(struct api *api, const json_t *spec);
 void credentials_list(struct api_connection *connection);
 void credentials_create(struct api_connection *connection);
 void credentials_add_token(struct api_connection *connection);

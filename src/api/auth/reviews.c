@@ -145,6 +145,13 @@ static void find_subject(struct api *api, const json_t *spec, struct access_user
     access_promote(api, ret_user);
 }
 
+bool access_review_allows(struct api *api, const json_t *spec)
+{
+    struct access_user user;
+    find_subject(api, spec, &user);
+    return is_allowed(api, &user, spec);
+}
+
 /* Serves SubjectAccessReview and LocalSubjectAccessReview. */
 void subject_review_handle(struct api_connection *connection)
 {

@@ -1,6 +1,7 @@
 /* The table of per-kind API hooks. A kind without an entry is a plain stored object. */
 #include <stdio.h>
 
+#include "admission/policies.h"
 #include "auth/authorize.h"
 #include "auth/rbac.h"
 #include "certificate_requests.h"
@@ -156,6 +157,14 @@ static const struct api_kind kinds[MODEL_KINDS_COUNT] = {
                            .feature = CORE_FEATURE_CUSTOM_RESOURCES},
     [MODEL_KIND_MUTATINGWEBHOOKCONFIGURATION] = {.feature = CORE_FEATURE_ADMISSION},
     [MODEL_KIND_VALIDATINGWEBHOOKCONFIGURATION] = {.feature = CORE_FEATURE_ADMISSION},
+    [MODEL_KIND_VALIDATINGADMISSIONPOLICY] = {.status = policy_status,
+                                              .initial_status = empty_status,
+                                              .admit = policy_admit,
+                                              .needs_version = true,
+                                              .feature = CORE_FEATURE_ADMISSION},
+    [MODEL_KIND_VALIDATINGADMISSIONPOLICYBINDING] = {.admit = policy_binding_admit,
+                                                     .needs_version = true,
+                                                     .feature = CORE_FEATURE_ADMISSION},
     [MODEL_KIND_PODTEMPLATE] = {.feature = CORE_FEATURE_MORE_KINDS},
     [MODEL_KIND_RUNTIMECLASS] = {.feature = CORE_FEATURE_MORE_KINDS},
     [MODEL_KIND_CERTIFICATESIGNINGREQUEST] = {.choose = certificate_request_choose,

@@ -351,6 +351,7 @@ void api_free(struct api *api)
     recorder_free(api->recorder);
     definitions_free(api->definitions);
     webhooks_free(api->webhooks);
+    json_decref(api->policy_bindings);
     volumes_review_free(api->volumes_review);
     alerter_free(api->alerter);
     calls_free(api); /* After the owners of calls. */

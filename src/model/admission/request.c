@@ -224,7 +224,8 @@ static json_t *request_type(void)
 }
 
 json_t *
-model_admission_declare(struct cel_variable ret_variables[static MODEL_ADMISSION_VARIABLES_COUNT])
+model_admission_declare(const struct cel_authorizer *authorizer,
+                        struct cel_variable ret_variables[static MODEL_ADMISSION_VARIABLES_COUNT])
 {
     json_t *schema = model_json_require(request_type());
     ret_variables[MODEL_VARIABLE_OBJECT] = (struct cel_variable){.name = "object"};
@@ -232,7 +233,23 @@ model_admission_declare(struct cel_variable ret_variables[static MODEL_ADMISSION
     ret_variables[MODEL_VARIABLE_REQUEST] = (struct cel_variable){
         .name = "request", .schema = schema, .type_name = "kubernetes.AdmissionRequest"};
     ret_variables[MODEL_VARIABLE_NAMESPACE] = (struct cel_variable){.name = "namespaceObject"};
+    ret_variables[MODEL_VARIABLE_AUTHORIZER] = (struct cel_variable){
+        .name = "authorizer", .role = CEL_ROLE_AUTHORIZER, .authorizer = authorizer};
+    ret_variables[MODEL_VARIABLE_REQUEST_RESOURCE] =
+        (struct cel_variable){.name = "authorizer.requestResource",
+                              .role = CEL_ROLE_REQUEST_RESOURCE,
+                              .authorizer = authorizer};
     return schema;
+}
+
+void model_admission_bind(const json_t *request, const json_t *object, const json_t *old_object,
+                          const json_t *ret_values[static MODEL_ADMISSION_VARIABLES_COUNT])
+{
+    ret_values[MODEL_VARIABLE_OBJECT] = object;
+    ret_values[MODEL_VARIABLE_OLD_OBJECT] = old_object;
+    ret_values[MODEL_VARIABLE_REQUEST] = request;
+    ret_values[MODEL_VARIABLE_NAMESPACE] = NULL;
+    ret_values[MODEL_VARIABLE_AUTHORIZER] = ret_values[MODEL_VARIABLE_REQUEST_RESOURCE] = request;
 }
 
 struct conditions {

@@ -29,16 +29,13 @@ static const struct {
     {"Gateway", ADVICE_INGRESS},
     {"GatewayClass", ADVICE_INGRESS},
     {"HTTPRoute", ADVICE_INGRESS},
-    {"MutatingAdmissionPolicy", "CEL policies are not evaluated"},
+    {"MutatingAdmissionPolicy", "use a mutating admission webhook"},
     {"PodPreset", "it was removed from Kubernetes; set the variables in the pod template"},
     {"PodSecurityPolicy", "it was removed from Kubernetes; label the namespace "
                           "pod-security.kubernetes.io/enforce: baseline or restricted"},
     {"PriorityLevelConfiguration", "each agent already serves its clients fairly"},
     {"ResourceClaim", "request devices in a container's resource limits"},
     {"ResourceClaimTemplate", "request devices in a container's resource limits"},
-    {"ValidatingAdmissionPolicy", "CEL policies are not evaluated; use the namespace label "
-                                  "pod-security.kubernetes.io/enforce to reject privileged pods"},
-    {"ValidatingAdmissionPolicyBinding", "CEL policies are not evaluated"},
     {"VolumeSnapshot", ADVICE_SNAPSHOT},
     {"VolumeSnapshotClass", ADVICE_SNAPSHOT},
     {"VolumeSnapshotContent", ADVICE_SNAPSHOT},

@@ -111,6 +111,11 @@ NEEDS = {
     "ValidatingWebhook": webhook,
     "RuleWithOperations": lambda i: {"operations": ["CREATE"]},
     "MatchCondition": lambda i: {"expression": "true"},
+    "NamedRuleWithOperations": lambda i: {"operations": ["CREATE"]},
+    "Validation": lambda i: {"expression": "true"},
+    "Variable": lambda i: {"expression": "true"},
+    "AuditAnnotation": lambda i: {"valueExpression": "null"},
+    "ParamRef": lambda i: {"name": "thing"},
     "PipelineParameter": lambda i: {"value": "x"},
     "PipelineMLflow": lambda i: {"uri": "http://mlflow.default"},
 }
@@ -122,6 +127,10 @@ STRINGS = {
     ("MutatingWebhook", "admissionReviewVersions"): lambda i, n: f"v{i + 1}",
     ("ValidatingWebhook", "admissionReviewVersions"): lambda i, n: f"v{i + 1}",
     ("MatchCondition", "expression"): lambda i, n: "true".ljust(n),
+    ("Validation", "expression"): lambda i, n: "true".ljust(n),
+    ("Validation", "messageExpression"): lambda i, n: "''".ljust(n),
+    ("Variable", "expression"): lambda i, n: "true".ljust(n),
+    ("AuditAnnotation", "valueExpression"): lambda i, n: "null".ljust(n),
     ("ServiceReference", "path"): lambda i, n: "/x" * max(n // 2, 1),
     ("IPBlock", "except"): lambda i, n: f"198.18.{i % 256}.7/32",
     ("ObjectMeta", "name"): lambda i, n: padded(f"x{i}", min(n, 50)),  # every kind allows that many

@@ -65,6 +65,8 @@
     X(VOLUMEREPLICA, volumereplica)                                                                \
     X(MUTATINGWEBHOOKCONFIGURATION, mutatingwebhookconfiguration)                                  \
     X(VALIDATINGWEBHOOKCONFIGURATION, validatingwebhookconfiguration)                              \
+    X(VALIDATINGADMISSIONPOLICY, validatingadmissionpolicy)                                        \
+    X(VALIDATINGADMISSIONPOLICYBINDING, validatingadmissionpolicybinding)                          \
     X(LEASE, lease)                                                                                \
     X(NODE, node)                                                                                  \
     X(EVENT, event)                                                                                \

@@ -57,12 +57,19 @@ enum {
     MODEL_VARIABLE_OLD_OBJECT,
     MODEL_VARIABLE_REQUEST,
     MODEL_VARIABLE_NAMESPACE,
+    MODEL_VARIABLE_AUTHORIZER,
+    MODEL_VARIABLE_REQUEST_RESOURCE,
     MODEL_ADMISSION_VARIABLES_COUNT
 };
 
-/* Declares those variables. The caller releases the result, which owns their schemas. */
+/* Declares those variables. The caller releases the result, which owns their schemas.
+ * `authorizer` is borrowed, and may be NULL if nothing will be evaluated. */
 json_t *
-model_admission_declare(struct cel_variable ret_variables[static MODEL_ADMISSION_VARIABLES_COUNT]);
+model_admission_declare(const struct cel_authorizer *authorizer,
+                        struct cel_variable ret_variables[static MODEL_ADMISSION_VARIABLES_COUNT]);
+/* Gives them the values that match conditions see. `request` is from `model_admission_describe`. */
+void model_admission_bind(const json_t *request, const json_t *object, const json_t *old_object,
+                          const json_t *ret_values[static MODEL_ADMISSION_VARIABLES_COUNT]);
 
 /* Limit for the work of one list of match conditions: about 20 ms. */
 #define MODEL_CONDITIONS_STEPS_MAX 2000000

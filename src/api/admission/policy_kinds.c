@@ -1,0 +1,149 @@
+/* The stored policies and bindings, and who may write them. */
+#include <string.h>
+
+#include "auth/authorize.h"
+#include "base/hash.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_slice.h"
+#include "policies.h"
+#include "server/failures.h"
+
+/* ---- Reading */
+
+/* Returns a new reference to the spec of a stored object, or NULL. */
+static json_t *stored_spec(struct api *api, const struct model_kind_info *kind, const char *name)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    struct core_object object;
+    if (!model_key_of(&key, kind, "", name) ||
+        !core_object(api->host.core, model_key_format(&key, text), &object))
+        return NULL;
+    return slice_parse(slice_member(object.body, "spec"));
+}
+
+struct loading {
+    struct api *api;
+    json_t *policies; /* By name, so that bindings share them. */
+};
+
+static bool add_binding(void *context, const struct core_object *object)
+{
+    const struct loading *loading = context;
+    json_t *spec = slice_parse(slice_member(object->body, "spec"));
+    const char *name = field_text(spec, "policyName");
+    if (json_object_get(loading->policies, name) == NULL)
+        (void)json_object_set_new(
+            loading->policies, name,
+            stored_spec(loading->api, &model_kind_validatingadmissionpolicy, name));
+    json_t *policy = json_object_get(loading->policies, name);
+    if (policy != NULL)
+        (void)json_array_append_new(loading->api->policy_bindings,
+                                    json_pack("{s:s, s:O, s:O}", "name",
+                                              strrchr(object->key, '/') + 1, "spec", spec, "policy",
+                                              policy));
+    json_decref(spec);
+    return true;
+}
+
+json_t *policies_bindings(struct api *api)
+{
+    const struct model_kind_info *kind = &model_kind_validatingadmissionpolicybinding;
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    const uint64_t fingerprint =
+        hash64_pair(admission_fingerprint(api, kind),
+                    admission_fingerprint(api, &model_kind_validatingadmissionpolicy));
+    if (api->policy_bindings != NULL && fingerprint == api->policies_fingerprint)
+        return api->policy_bindings;
+    struct loading loading = {api, json_object()};
+    json_decref(api->policy_bindings);
+    api->policy_bindings = json_array();
+    api->policies_fingerprint = fingerprint;
+    core_each_object(api->host.core, model_key_prefix(kind, NULL, prefix), add_binding, &loading);
+    json_decref(loading.policies);
+    return api->policy_bindings;
+}
+
+const struct model_kind_info *policies_param_kind(struct api *api, const json_t *param_kind)
+{
+    const struct model_kind_info *kind = NULL;
+    for (size_t i = 0; (kind = kinds_served(api, i)) != NULL; i++)
+        if (strcmp(kind->name, field_text(param_kind, "kind")) == 0 &&
+            strcmp(kind->api_version, field_text(param_kind, "apiVersion")) == 0)
+            break;
+    return kind;
+}
+
+/* Each node reads a policy from its own store for every request, so it is always up to date. */
+json_t *policy_status(struct api *api, const struct core_object *object)
+{
+    (void)api;
+    return json_pack("{s:I, s:{}}", "observedGeneration", (json_int_t)object->generation,
+                     "typeChecking");
+}
+
+/* ---- Writing */
+
+/* A kind that is not served could become any resource. `ref` is NULL for all of its objects. */
+static bool may_read(struct api_connection *connection, const json_t *param_kind, const json_t *ref)
+{
+    const struct model_kind_info *kind = policies_param_kind(connection->api, param_kind);
+    const bool is_list = ref != NULL && field_text(ref, "name")[0] == '\0';
+    const struct access_attrs attrs = {
+        .verb = is_list ? "list" : "get",
+        .group = kind != NULL ? kind->group : "*",
+        .resource = kind != NULL ? kind->plural : "*",
+        .subresource = "",
+        .namespace_name = kind != NULL && kind->namespaced ? field_text(ref, "namespace") : "",
+        .name = field_text(ref, "name")};
+    if (access_may(connection->api, &connection->user, &attrs))
+        return true;
+    respond_failure(connection, 422, "Invalid", NULL,
+                    "spec.%s: Forbidden: user %s does not have \"%s\" permission on the objects "
+                    "that it references",
+                    ref != NULL ? "paramRef" : "paramKind", connection->user.name, attrs.verb);
+    return false;
+}
+
+static json_t *spec_of(const struct model_object *object)
+{
+    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
+    return slice_parse(slice_member(body, "spec"));
+}
+
+static bool keeps(const json_t *before, const json_t *after, const char *field)
+{
+    return json_equal(json_object_get(before, field), json_object_get(after, field));
+}
+
+bool policy_admit(struct api_connection *connection, const struct model_object *object)
+{
+    json_t *before =
+        stored_spec(connection->api, &model_kind_validatingadmissionpolicy, object->key.name);
+    json_t *after = spec_of(object);
+    const json_t *param_kind = json_object_get(after, "paramKind");
+    const bool is_allowed = param_kind == NULL || keeps(before, after, "paramKind") ||
+                            may_read(connection, param_kind, NULL);
+    json_decref(after);
+    json_decref(before);
+    return is_allowed;
+}
+
+bool policy_binding_admit(struct api_connection *connection, const struct model_object *object)
+{
+    struct api *api = connection->api;
+    json_t *before =
+        stored_spec(api, &model_kind_validatingadmissionpolicybinding, object->key.name);
+    json_t *after = spec_of(object);
+    json_t *policy =
+        stored_spec(api, &model_kind_validatingadmissionpolicy, field_text(after, "policyName"));
+    const json_t *ref = json_object_get(after, "paramRef");
+    const bool is_allowed =
+        ref == NULL || (keeps(before, after, "paramRef") && keeps(before, after, "policyName")) ||
+        may_read(connection, json_object_get(policy, "paramKind"), ref);
+    json_decref(policy);
+    json_decref(after);
+    json_decref(before);
+    return is_allowed;
+}

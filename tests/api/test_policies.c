@@ -1,0 +1,195 @@
+/* Tests ValidatingAdmissionPolicies. tests/nightly/differential compares their messages and most of
+ * their features with kube-apiserver's. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client.h"
+
+#define POLICIES   "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies"
+#define BINDINGS   "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings"
+#define CONFIGMAPS "/api/v1/namespaces/default/configmaps"
+#define RBAC       "/apis/rbac.authorization.k8s.io/v1"
+#define MATCH(resources)                                                                           \
+    "matchConstraints: {resourceRules: [{operations: ['*'], apiGroups: ['*'], "                    \
+    "apiVersions: ['*'], resources: ['" resources "']}]}, "
+#define SECRET_PARAMS "paramKind: {apiVersion: v1, kind: Secret}, "
+#define NEVER         "validations: [{expression: 'false'}]"
+
+static struct rig rig;
+static struct response response;
+static char token[512];
+
+static void setup(void)
+{
+    rig_init(&rig);
+    token[0] = '\0';
+}
+
+static void teardown(void)
+{
+    response_free(&response);
+    rig_fini(&rig);
+}
+
+/* Creates an object as the owner, or with `token` if that is set. */
+__attribute__((format(printf, 3, 4))) static void post(const char *url, int status,
+                                                       const char *format, ...)
+{
+    struct buf body = BUF_INIT;
+    va_list arguments;
+    va_start(arguments, format);
+    buf_vprintf(&body, format, arguments);
+    va_end(arguments);
+    response_free(&response);
+    if (token[0] != '\0')
+        (void)ask_as(&rig, token, "", "POST", url, buf_text(&body), &response);
+    else
+        ask(&rig, "POST", url, NULL, buf_text(&body), &response);
+    ck_assert_msg(response.status == status, "%s: %d\n%.900s", url, response.status, response.text);
+    buf_fini(&body);
+}
+
+static void bind_policy(const char *policy, const char *binding)
+{
+    post(POLICIES, 201, "{metadata: {name: p}, spec: {%s}}", policy);
+    post(BINDINGS, 201, "{metadata: {name: b}, spec: {policyName: p, %s}}", binding);
+}
+
+static void expect_text(const char *text, const char *part)
+{
+    ck_assert_msg(strstr(text, part) != NULL, "%s\nis not in\n%.900s", part, text);
+}
+
+static void become_ann(const char *role)
+{
+    post("/shoal/v1/access", 200, "{\"name\": \"ann\", \"role\": \"%s\"}", role);
+    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
+}
+
+START_TEST(a_policy_that_denies_everything_can_be_changed_and_removed)
+{
+    bind_policy(MATCH("*/*") NEVER, "validationActions: [Deny]");
+    post(CONFIGMAPS, 422, "{metadata: {name: a}}");
+    expect_text(response.text, "'p' with binding 'b' denied request: failed expression: false");
+    post(POLICIES, 201, "{metadata: {name: q}, spec: {" MATCH("*") NEVER "}}");
+    response_free(&response);
+    EXPECT(&rig, "DELETE", POLICIES "/p", NULL, 200, &response);
+    post(CONFIGMAPS, 201, "{metadata: {name: a}}");
+}
+END_TEST
+
+START_TEST(warnings_and_audit_records_do_not_deny)
+{
+    bind_policy(MATCH("configmaps") NEVER ", auditAnnotations: [{key: k, valueExpression: "
+                                          "'string(object.metadata.name)'}]",
+                "validationActions: [Warn, Audit]");
+    post(CONFIGMAPS "?dryRun=All", 201, "{metadata: {name: a}}");
+    expect_text(response.head, "Validation failed for ValidatingAdmissionPolicy 'p'");
+    expect_text(rig.logged, "audit {\"policy\":\"p\",\"binding\":\"b\",\"user\":\"join-token\"");
+}
+END_TEST
+
+START_TEST(every_selected_parameter_is_evaluated)
+{
+    for (int i = 0; i < 30; i++)
+        post("/api/v1/namespaces/default/secrets", 201,
+             "{metadata: {name: s%02d, labels: {n: n%d}}}", i, i % 2);
+    bind_policy(MATCH("configmaps") SECRET_PARAMS
+                "validations: [{expression: params.metadata.name != object.metadata.name}]",
+                "validationActions: [Deny], paramRef: {selector: {matchLabels: {n: n1}}, "
+                "parameterNotFoundAction: Deny}");
+    for (int i = 0; i < 30; i++)
+        post(CONFIGMAPS, i % 2 == 1 ? 422 : 201, "{metadata: {name: s%02d}}", i);
+    post("/api/v1/namespaces/kube-system/configmaps", 422, "{metadata: {name: a}}");
+    expect_text(response.text, "no params found");
+}
+END_TEST
+
+START_TEST(choosing_parameters_requires_reading_them)
+{
+    static const char binding[] = "{metadata: {name: b}, spec: {policyName: %s, validationActions: "
+                                  "[Deny], paramRef: {namespace: default, parameterNotFoundAction: "
+                                  "Deny, %s}}}";
+    post(POLICIES, 201, "{metadata: {name: p}, spec: {" MATCH("pods") SECRET_PARAMS NEVER "}}");
+    post(RBAC "/clusterroles", 201,
+         "{metadata: {name: r}, rules: [{apiGroups: [admissionregistration.k8s.io], resources: "
+         "['*'], verbs: ['*']}, {apiGroups: [''], resources: [secrets], resourceNames: [mine], "
+         "verbs: [get]}]}");
+    post(RBAC "/clusterrolebindings", 201,
+         "{metadata: {name: r}, roleRef: {kind: ClusterRole, name: r}, subjects: [{kind: User, "
+         "name: ann}]}");
+    become_ann("view");
+    post(POLICIES, 422, "{metadata: {name: q}, spec: {" MATCH("pods") SECRET_PARAMS NEVER "}}");
+    expect_text(response.text, "FieldValueForbidden");
+    post(BINDINGS, 422, binding, "p", "name: other");
+    post(BINDINGS, 422, binding, "p", "selector: {}");
+    post(BINDINGS, 422, binding, "later", "name: mine");
+    post(BINDINGS, 201, binding, "p", "name: mine");
+}
+END_TEST
+
+START_TEST(the_authorizer_knows_the_roles_of_credentials)
+{
+    bind_policy(MATCH("configmaps") "validations: [{expression: \"authorizer.group('')."
+                                    "resource(object.metadata.name).namespace('default')."
+                                    "check('create').allowed()\"}]",
+                "validationActions: [Deny]");
+    post(CONFIGMAPS "?dryRun=All", 201, "{metadata: {name: nodes}}");
+    become_ann("edit");
+    post(CONFIGMAPS, 422, "{metadata: {name: nodes}}");
+    post(CONFIGMAPS, 201, "{metadata: {name: pods}}");
+}
+END_TEST
+
+/* This expression has almost no cost, so only the limit on steps ends it. */
+START_TEST(an_endless_expression_follows_the_failure_policy)
+{
+    struct buf policy = BUF_INIT;
+    buf_printf(&policy, MATCH("configmaps") "failurePolicy: %s, validations: [{expression: '",
+               _i == 0 ? "Fail" : "Ignore");
+    for (int i = 0; i < 3; i++)
+        buf_append_text(&policy, "variables.list.exists_one(x, ");
+    buf_append_text(&policy, "false)))'}], variables: [{name: list, expression: "
+                             "\"object.data.a.split('')\"}]");
+    bind_policy(buf_text(&policy), "validationActions: [Deny]");
+    post(CONFIGMAPS, _i == 0 ? 422 : 201, "{metadata: {name: a}, data: {a: '%09000d'}}", 0);
+    if (_i == 0)
+        expect_text(response.text, "running out of cost budget");
+    buf_fini(&policy);
+}
+END_TEST
+
+START_TEST(a_malformed_policy_from_a_peer_fails_closed)
+{
+    static const char *const specs[] = {"{\"validations\":[1],\"variables\":[{},{}]}",
+                                        "{\"matchConditions\":[1]}", "{\"paramKind\":1}"};
+    char body[200];
+    (void)snprintf(body, sizeof(body), "{\"metadata\":{\"name\":\"p\"},\"spec\":%s}", specs[_i]);
+    rig_store(&rig, "validatingadmissionpolicies.admissionregistration.k8s.io//p", body);
+    post(BINDINGS, 201, "{metadata: {name: b}, spec: {policyName: p, validationActions: [Deny]}}");
+    post(CONFIGMAPS, 422, "{metadata: {name: a}}");
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("policies");
+    TCase *tcase = tcase_create("policies");
+    tcase_set_timeout(tcase, 60);
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_test(tcase, a_policy_that_denies_everything_can_be_changed_and_removed);
+    tcase_add_test(tcase, warnings_and_audit_records_do_not_deny);
+    tcase_add_test(tcase, every_selected_parameter_is_evaluated);
+    tcase_add_test(tcase, choosing_parameters_requires_reading_them);
+    tcase_add_test(tcase, the_authorizer_knows_the_roles_of_credentials);
+    tcase_add_loop_test(tcase, an_endless_expression_follows_the_failure_policy, 0, 2);
+    tcase_add_loop_test(tcase, a_malformed_policy_from_a_peer_fails_closed, 0, 3);
+    suite_add_tcase(suite, tcase);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed_count = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed_count == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
