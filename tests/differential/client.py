@@ -51,9 +51,14 @@ class Client:
 
     def wait(self, path, condition, **query):
         """Repeats a GET until the response satisfies the condition or time runs out. Returns the last response."""
+        return self.repeat(lambda: self.get(path, **query), condition)
+
+    @staticmethod
+    def repeat(request, condition):
+        """Like `wait`, for a function that sends any request."""
         deadline = time.monotonic() + SETTLE_S
         while True:
-            response = self.get(path, **query)
+            response = request()
             if condition(response) or time.monotonic() > deadline:
                 return response
             time.sleep(0.1)

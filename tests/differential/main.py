@@ -11,6 +11,7 @@ import admission
 import compare
 import definitions
 import discovery
+import expressions
 import known
 import protobuf
 import subresources
@@ -48,6 +49,8 @@ def record(server, peer, schema, resources, samples, names):
             return discovery.transcript(Client(*server))
         if name == admission.NAME:
             return admission.AdmissionScenario(Client(*server), peer).run()
+        if name in expressions.SCENARIOS:
+            return expressions.SCENARIOS[name](Client(*server), samples.get(name))
         kind = definitions.DefinitionScenario if name == definitions.RESOURCE else Scenario
         return kind(Client(*server), schema, resources[name], samples[name]).run()
     with concurrent.futures.ThreadPoolExecutor(THREADS) as pool:
@@ -59,6 +62,7 @@ def record_reference(arguments, schema, resources, samples, names):
     recordings = Recordings(arguments.recordings)
     inputs = {name: [samples[name], sorted(resources[name].subresources)] if name in resources else None for name in names}
     inputs[admission.NAME] = (HERE / "admission.py").read_text(encoding="utf-8")
+    inputs.update({name: expressions.inputs(name, samples) for name in expressions.SCENARIOS})
     transcripts = {name: recordings.load(name, inputs[name]) for name in names} if arguments.replay else {}
     missing = [name for name in names if transcripts.get(name) is None]
     if missing and arguments.reference is None:
@@ -92,6 +96,8 @@ def judge(ours, theirs, samples, is_complete, shows_all):
     print(f"figures: {total - len(differing)} of {total} responses are equal, and {total - len(differing_elsewhere)} apart "
           "from managedFields; differences: " +
           ", ".join(f"{counts[kind]} {kind}" for kind in (*known.CLASSES, "new")))
+    if "cel-expressions" in ours:
+        print(expressions.summary(ours["cel-expressions"], [step for name, step in differing if name == "cel-expressions"]))
     return counts["new"] + len(stale)
 
 
@@ -108,11 +114,12 @@ def main():
     samples = read_samples()
     definitions.install(Client(*arguments.shoal), samples)
     resources = discovery.resources(Client(*arguments.shoal))
+    names = [admission.NAME, *expressions.SCENARIOS, *resources]
     problems = [*uncovered(resources, samples), *(f"Shoal does not serve {name}" for name in arguments.resources
-                                                  if name not in (*resources, admission.NAME))]
+                                                  if name not in names)]
     if problems:
         sys.exit("\n".join(problems))
-    plan = protobuf.Schema(arguments.schema), resources, samples, ["discovery", *(arguments.resources or [admission.NAME, *resources])]
+    plan = protobuf.Schema(arguments.schema), resources, samples, ["discovery", *(arguments.resources or names)]
     theirs = record_reference(arguments, *plan)
     ours = record(arguments.shoal, arguments.shoal[0], *plan)
     sys.exit(1 if judge(ours, theirs, samples, not arguments.resources, arguments.all) else 0)

@@ -5,7 +5,7 @@ import pathlib
 
 HERE = pathlib.Path(__file__).parent
 # The files that determine which requests are sent.
-SOURCES = ("client.py", "discovery.py", "documents.py", "protobuf.py", "scenario.py", "subresources.py")
+SOURCES = ("client.py", "definitions.py", "discovery.py", "documents.py", "protobuf.py", "scenario.py", "subresources.py")
 
 
 class Recordings:
