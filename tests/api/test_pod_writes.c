@@ -366,6 +366,19 @@ START_TEST(replicas_that_fit_nowhere_are_listed_as_pending)
 }
 END_TEST
 
+/* kopf, on which the Dask operator is built, gives a template the owners of its workload. */
+START_TEST(the_owners_of_a_template_are_ignored)
+{
+    again("POST", APPS "/deployments",
+          "{'metadata':{'name':'web'},'spec':{'selector':{'matchLabels':{'app':'web'}},"
+          "'template':{'metadata':{'labels':{'app':'web'},'ownerReferences':[{'apiVersion':'v1',"
+          "'kind':'ConfigMap','name':'boss','uid':'1'}]},"
+          "'spec':{'containers':[{'name':'main','image':'web'}]}}}}",
+          201);
+    ck_assert_ptr_nonnull(strstr(response.head, "ownerReferences: ignored"));
+}
+END_TEST
+
 START_TEST(gates_and_bindings_decide_when_a_pod_starts)
 {
     static const char binding[] = "{'kind':'Binding','target':{'kind':'Node','name':'n1'}}";
@@ -426,6 +439,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_finalizer_keeps_a_deleted_pod, 0, 2);
     tcase_add_loop_test(tcase, a_watch_sees_one_pod, 0, 3);
     tcase_add_loop_test(tcase, replicas_that_fit_nowhere_are_listed_as_pending, 0, 2);
+    tcase_add_test(tcase, the_owners_of_a_template_are_ignored);
     tcase_add_test(tcase, gates_and_bindings_decide_when_a_pod_starts);
     tcase_add_test(tcase, a_deadline_can_only_be_set_or_lowered);
     suite_add_tcase(suite, tcase);

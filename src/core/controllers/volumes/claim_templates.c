@@ -77,6 +77,7 @@ static json_t *pvc_of(const struct claim_sync *claim_sync, const struct model_cl
     json_t *labels = json_object_get(metadata, "labels");
     labels = labels != NULL ? json_incref(labels) : json_object();
     (void)json_object_update(labels, field_at(claim_sync->json, "spec.selector.matchLabels"));
+    (void)json_object_del(metadata, "ownerReferences"); /* The template's are ignored. */
     (void)json_object_set_new(metadata, "labels", labels);
     (void)json_object_set_new(metadata, "name", json_string(key->name));
     (void)json_object_set_new(metadata, "namespace", json_string(key->namespace_name));
