@@ -29,6 +29,15 @@ static const struct {
      false, false},
     {"ingresses.networking.k8s.io/a/wildcard", "{\"metadata\":{}}", false, false},
     {"ingresses.networking.k8s.io/b/older", "{\"metadata\":{}}", false, false},
+    {"custom:Widget.example.com/lab/a",
+     "{\"apiVersion\":\"example.com/"
+     "v1beta1\",\"kind\":\"Widget\",\"metadata\":{\"namespace\":\"lab\"},"
+     "\"shoal\":{\"definition\":\"widgets.example.com\"}}",
+     false, false},
+    {"services/lab/owned",
+     "{\"metadata\":{\"ownerReferences\":[{\"apiVersion\":\"example.com/v1\",\"kind\":\"Gadget\","
+     "\"name\":\"g\",\"uid\":\"old\"}]}}",
+     false, false},
     {"secrets/other/lost", "{\"metadata\":{}}", false, true},
 };
 
@@ -170,6 +179,38 @@ START_TEST(the_owner_of_a_host_is_restored_first)
 }
 END_TEST
 
+#define WIDGETS  "/apis/example.com/v1/namespaces/lab/widgets"
+#define SERVICES "/api/v1/namespaces/lab/services"
+
+/* The widget's version was removed, and the definition of the Service's owner was deleted. */
+START_TEST(objects_are_restored_after_their_definitions_changed)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET /version", .status = 200, .body = "{}"},
+        {.request =
+             "GET /apis/apiextensions.k8s.io/v1/customresourcedefinitions/widgets.example.com",
+         .status = 200,
+         .body =
+             "{\"spec\":{\"group\":\"example.com\",\"versions\":[{\"name\":\"v2\",\"served\":true},"
+             "{\"name\":\"v1\",\"served\":true,\"storage\":true}]}}"},
+        {.request = "GET " WIDGETS "/a", .status = 404, .body = "{}"},
+        {.request = "POST " WIDGETS "?fieldManager=shoal&fieldValidation=Warn",
+         .contains = "\"example.com/v1\"",
+         .status = 201,
+         .body = "{}"},
+        {.request = "GET " SERVICES "/owned", .status = 404, .body = "{}"},
+        {.request = "GET /apis", .status = 200, .body = "{}"},
+        {.request = "POST " SERVICES "?fieldManager=shoal&fieldValidation=Strict",
+         .contains = "\"ownerReferences\":[]",
+         .status = 201,
+         .body = "{}"},
+    };
+    struct fake_run run = FAKE_RUN(script, "restore", "file", "-n", "lab");
+    ck_assert_int_eq(run.code, 0);
+    fake_run_fini(&run);
+}
+END_TEST
+
 static const struct {
     const char *first, *second, *message;
 } mistakes[] = {
@@ -199,6 +240,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_existing_object_is_replaced_only_on_request, 0, 2);
     tcase_add_test(tcase, a_secret_that_cannot_be_unsealed_is_not_written);
     tcase_add_test(tcase, the_owner_of_a_host_is_restored_first);
+    tcase_add_test(tcase, objects_are_restored_after_their_definitions_changed);
     tcase_add_loop_test(tcase, invalid_arguments_change_nothing, 0,
                         sizeof(mistakes) / sizeof(mistakes[0]));
     suite_add_tcase(suite, tcase);

@@ -4,11 +4,13 @@
 
 #include "backup_objects.h"
 #include "base/integer.h"
+#include "base/json_text.h"
 #include "base/memory.h"
 #include "client/catalog.h"
 #include "client/resource.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
+#include "output/output.h"
 
 /* Order in which objects are restored. A failure stops its namespace at the end of its stage, so
  * that no pod starts without its Secret or NetworkPolicy. */
@@ -19,6 +21,7 @@ struct restore {
     struct client *client;
     const struct cli_arguments *arguments;
     const struct backup_objects *objects;
+    json_t *versions; /* Caches `served_versions` by the name of the definition. */
     bool overwrite, dry_run;
 };
 
@@ -27,6 +30,8 @@ static enum stage stage_of(const struct backup_object *object)
     const struct model_kind_info *kind = model_kind_info(object->key.kind);
     if (kind->defines_namespace)
         return STAGE_NAMESPACES;
+    if (kind->defines_resource) /* Even one that has an owner must precede its objects. */
+        return STAGE_SETTINGS;
     /* A token is issued for a ServiceAccount that exists. */
     if (field_at(object->json, "metadata.ownerReferences") != NULL ||
         strcmp(field_text(object->json, "type"), BACKUP_TOKEN_SECRET_TYPE) == 0)
@@ -175,6 +180,43 @@ static void print(const struct restore *restore, const struct backup_object *obj
 
 /* ---- The object to write */
 
+/* Returns the API versions in which the cluster serves a custom resource, the storage version
+ * first. The list is empty if the definition cannot be read, or if its versions need conversion. */
+static const json_t *served_versions(const struct restore *restore, const char *name)
+{
+    struct error ignored = ERROR_INIT; /* The write of the object reports it. */
+    json_t *served = json_object_get(restore->versions, name), *definition = NULL;
+    if (served != NULL)
+        return served;
+    served = json_array();
+    (void)resource_get(restore->client, &model_kind_customresourcedefinition, "", name, &definition,
+                       &ignored);
+    const json_t *versions = field_at(definition, "spec.versions");
+    bool converts = strcmp(field_text(definition, "spec.conversion.strategy"), "Webhook") == 0;
+    for (size_t i = 0; i < json_array_size(versions) && !converts; i++) {
+        const json_t *version = json_array_get(versions, i);
+        if (field_true(version, "served"))
+            (void)json_array_insert_new(
+                served, field_true(version, "storage") ? 0 : json_array_size(served),
+                json_sprintf("%s/%s", field_text(definition, "spec.group"),
+                             field_text(version, "name")));
+    }
+    json_decref(definition);
+    (void)json_object_set_new(restore->versions, name, served);
+    return json_object_get(restore->versions, name);
+}
+
+/* A custom object stays stored in the version of its last write, which may have been removed. */
+static void use_served_version(const struct restore *restore, json_t *object)
+{
+    const json_t *served = served_versions(restore, field_text(object, "shoal.definition"));
+    for (size_t i = 0; i < json_array_size(served); i++)
+        if (strcmp(json_text(json_array_get(served, i)), field_text(object, "apiVersion")) == 0)
+            return;
+    if (json_array_size(served) > 0)
+        (void)json_object_set(object, "apiVersion", json_array_get(served, 0));
+}
+
 /* Sets `*ret_kind` to NULL if the cluster has no such kind. The definitions in the backup have been
  * restored by now. */
 static int find_owner_kind(const struct restore *restore, const json_t *reference,
@@ -186,8 +228,19 @@ static int find_owner_kind(const struct restore *restore, const json_t *referenc
     if (*ret_kind != NULL)
         return 0;
     int result = catalog_load(restore->cli, restore->arguments, error);
-    *ret_kind = catalog_find_api(restore->cli, api_version, kind);
+    /* The version in the reference may have been removed. */
+    json_t *typed = json_sprintf("%s.%.*s", kind, (int)strcspn(api_version, "/"), api_version);
+    *ret_kind = catalog_find(restore->cli, json_text(typed));
+    json_decref(typed);
     return result;
+}
+
+/* The garbage collector recognizes such an owner even after its definition was deleted. */
+static bool is_custom_reference(const json_t *reference)
+{
+    struct model_key key;
+    return model_key_of_custom(&key, field_text(reference, "apiVersion"),
+                               field_text(reference, "kind"), "", field_text(reference, "name"));
 }
 
 /* Points each owner reference at the current owner of that name, or removes it. A restored owner
@@ -202,12 +255,12 @@ static int rebind_owners(const struct restore *restore, const char *namespace_na
         const struct model_kind_info *kind = NULL;
         if (find_owner_kind(restore, reference, &kind, error) < 0)
             return -1;
-        if (kind == NULL)
+        if (kind == NULL && !is_custom_reference(reference))
             continue;
-        if (resource_get(restore->client, kind, namespace_name, field_text(reference, "name"),
-                         &owner, &failure) == 0)
+        if (kind != NULL && resource_get(restore->client, kind, namespace_name,
+                                         field_text(reference, "name"), &owner, &failure) == 0)
             (void)json_object_set(reference, "uid", field_at(owner, "metadata.uid"));
-        else if (failure.code == ERROR_NOT_FOUND)
+        else if (kind == NULL || failure.code == ERROR_NOT_FOUND)
             (void)json_array_remove(owners, i);
         else
             return error_set(error, failure.code, "%s", failure.message);
@@ -243,7 +296,9 @@ static int write_object(const struct restore *restore, const struct backup_objec
                                   json_string(field_text(current, "metadata.uid")));
     char *text = json_dumps(json, JSON_COMPACT);
     resource_path(kind, key->namespace_name, current != NULL ? key->name : NULL, &path);
-    buf_printf(&path, "?fieldManager=shoal&fieldValidation=Strict%s", dry_run ? "&dryRun=All" : "");
+    /* A stored custom object keeps the fields that were later removed from its schema. */
+    buf_printf(&path, "?fieldManager=shoal&fieldValidation=%s%s",
+               kind->is_custom ? "Warn" : "Strict", dry_run ? "&dryRun=All" : "");
     const struct client_request request = {
         .method = current != NULL ? "PUT" : "POST",
         .path = buf_text(&path),
@@ -254,6 +309,8 @@ static int write_object(const struct restore *restore, const struct backup_objec
     if (result == 0) {
         result = client_response_check(&response, error);
         *ret_changed = strcmp(response.result, "unchanged") != 0;
+        for (size_t i = 0; i < response.warnings_count && kind->is_custom; i++)
+            output_warning(restore->cli, response.warnings[i]);
         client_response_fini(&response);
     }
     free(text);
@@ -332,6 +389,8 @@ static int restore_one(const struct restore *restore, const struct backup_object
         return error_set(error, ERROR_UNAVAILABLE,
                          "no key on this node or in the backup decrypts the Secret; use a backup "
                          "created with --with-keys");
+    if (model_kind_info(key->kind)->is_custom)
+        use_served_version(restore, object->json);
     if (resource_get(restore->client, backup_object_kind(restore->cli, object), key->namespace_name,
                      key->name, &current, error) < 0 &&
         error->code != ERROR_NOT_FOUND)
@@ -461,6 +520,8 @@ int backup_objects_restore(struct cli *cli, const struct cli_arguments *argument
         return cli_fail(cli, &error);
     }
     json_decref(version);
+    restore.versions = json_object();
     restore_all(&restore);
+    json_decref(restore.versions);
     return json_object_size(objects->failures) > 0 ? report_failures(cli, objects) : CLI_OK;
 }
