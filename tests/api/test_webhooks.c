@@ -453,6 +453,51 @@ START_TEST(a_namespace_in_the_body_is_matched_too)
     ASSERT_MESSAGE("denied the request without explanation");
 }
 
+START_TEST(an_update_is_not_reviewed_as_a_creation)
+{
+    POST(CONFIGMAPS, "{metadata: {name: a}}", 201);
+    CONFIGURE(_i == 0 ? MUTATING : VALIDATING,
+              WEBHOOK_WITH("deny",
+                           "{operations: [UPDATE], apiGroups: [''], apiVersions: [v1], "
+                           "resources: [configmaps]}",
+                           ""));
+    assert_denied("PATCH", CONFIGMAPS "/a?fieldManager=a", APPLY, "{data: {a: b}}");
+    CALL("PATCH", "/api/v1/configmaps/a?fieldManager=a", APPLY,
+         "{metadata: {name: a, namespace: default}, data: {a: b}}", 404);
+}
+
+START_TEST(the_body_of_a_subresource_cannot_name_another_object)
+{
+    POST(PODS, POD, 201);
+    CONFIGURE(VALIDATING, WEBHOOK("deny", "matchConditions: [{name: a, expression: "
+                                          "\"object.metadata.?name.orValue('') == 'a'\"}]"));
+    assert_denied("POST", PODS "/a/eviction?dryRun=All", NULL, "{metadata: {name: a}}");
+    assert_denied("POST", PODS "/a/eviction", NULL, "{metadata: {name: other}}");
+    assert_denied("POST", PODS "/a/eviction", NULL, "{}");
+}
+
+START_TEST(a_build_cannot_pose_as_a_command)
+{
+    CONFIGURE(VALIDATING, WEBHOOK("deny", ""));
+    assert_denied("POST", PODS "/a/exec?command=date", NULL, "");
+    ck_assert_ptr_nonnull(field_at(json_array_get(reviews, 0), "object.command"));
+    assert_denied("POST", PODS "/a/build?command=date", NULL, "");
+    ck_assert_ptr_null(field_at(json_array_get(reviews, 0), "object.command"));
+}
+
+START_TEST(a_reviewed_dry_run_adds_no_container)
+{
+    POST(PODS, POD, 201);
+    for (int i = 0; i < 10; i++)
+        rig_turn(&rig, 200);
+    CONFIGURE(VALIDATING, WEBHOOK("allow", ""));
+    rig.host.exec.add_container = NULL;
+    CALL("PATCH", PODS "/a/ephemeralcontainers?dryRun=All", MERGE,
+         "{\"spec\":{\"ephemeralContainers\":[{\"name\":\"e\",\"image\":\"e:1\"}]}}", 200);
+    ck_assert(field_true(json_array_get(reviews, 0), "dryRun"));
+    ck_assert_ptr_nonnull(field_at(response.json, "spec.ephemeralContainers"));
+}
+
 int main(void)
 {
     Suite *suite = suite_create("api/webhooks");
@@ -472,6 +517,10 @@ int main(void)
     tcase_add_test(tcase, a_dead_webhook_is_reported_and_can_be_removed);
     tcase_add_test(tcase, a_quarantined_configuration_blocks_all_but_administrators);
     tcase_add_test(tcase, a_namespace_in_the_body_is_matched_too);
+    tcase_add_loop_test(tcase, an_update_is_not_reviewed_as_a_creation, 0, 2);
+    tcase_add_test(tcase, the_body_of_a_subresource_cannot_name_another_object);
+    tcase_add_test(tcase, a_build_cannot_pose_as_a_command);
+    tcase_add_test(tcase, a_reviewed_dry_run_adds_no_container);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -82,8 +82,8 @@ json_t *admit_connect_options(const struct request *request, const char *kind)
         if (request_flag(request, flags[i]))
             (void)json_object_set_new(options, flags[i], json_true());
     add_text(request, "container", options);
-    /* `shoal cp` names a path instead of a command. */
-    if (request_query(request, "copy") == NULL)
+    /* `shoal cp` and `shoal build` ignore the command, so it must not get them admitted. */
+    if (request_query(request, "copy") == NULL && strcmp(request->url.subresource, "build") != 0)
         add_list(request, "command", false, options);
     add_list(request, "ports", true, options);
     return options;

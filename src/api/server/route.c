@@ -437,7 +437,14 @@ static void serve_resource(struct api_connection *connection, const struct model
         .name = url->name[0] != '\0' ? url->name : NULL,
         .subresource = url->subresource[0] != '\0' ? url->subresource : NULL,
     };
+    const enum http1_method method = connection->request.method;
     connection->request.subject = path;
+    /* The checks of an update, such as webhooks, find the old object by the URL. */
+    if (kind->namespaced && path.name != NULL && path.namespace_name[0] == '\0' &&
+        (method == HTTP1_PUT || method == HTTP1_PATCH)) {
+        respond_not_found(connection, kind, path.name);
+        return;
+    }
     if (kind->is_custom && !custom_begin(connection, kind))
         return;
     changes_follow_writer(connection, &path);

@@ -108,10 +108,33 @@ static void append_container(json_t *pod, json_t *container)
     (void)json_object_set_new(spec, "ephemeralContainers", list);
 }
 
+/* Responds with the pod and its new container. `object` is the result of `wrap_in_pod`. */
+static void start(struct api_connection *connection, const struct wire_assignment *assignment,
+                  json_t *pod, json_t *container, const struct model_object *object,
+                  const char *text)
+{
+    const struct api_host *host = &connection->api->host;
+    const char *dry_run = request_query(&connection->request, "dryRun");
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    append_container(pod, container);
+    if (dry_run != NULL && dry_run[0] != '\0') {
+        respond_json(connection, 200, json_incref(pod));
+        return;
+    }
+    struct addition *addition = MEM_NEW(struct addition);
+    addition->connection = connection;
+    addition->pod = json_incref(pod);
+    pending_wait(connection, &addition->connection, false);
+    (void)snprintf(key, sizeof(key), "%s/%s", object->key.namespace_name, object->key.name);
+    host->exec->add_container(
+        host->context, assignment->pod_uid, key,
+        (struct bytes){(const uint8_t *)object->canonical, object->size_bytes},
+        field_text(container, "targetContainerName"), text, on_added, addition);
+}
+
 static void add(struct api_connection *connection, const struct wire_assignment *assignment,
                 json_t *pod, json_t *container)
 {
-    const struct api_host *host = &connection->api->host;
     struct model_object object;
     struct model_issues issues;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
@@ -124,18 +147,8 @@ static void add(struct api_connection *connection, const struct wire_assignment 
         respond_failure(connection, 413, "RequestEntityTooLarge", NULL,
                         "an ephemeral container's spec must be at most %d bytes",
                         WIRE_CONTAINER_STATUS_EPHEMERAL_BYTES_MAX);
-    else if (admission_allows(connection, model_key_format(&object.key, key), &object)) {
-        struct addition *addition = MEM_NEW(struct addition);
-        addition->connection = connection;
-        addition->pod = json_incref(pod);
-        append_container(pod, container);
-        pending_wait(connection, &addition->connection, false);
-        (void)snprintf(key, sizeof(key), "%s/%s", object.key.namespace_name, object.key.name);
-        host->exec->add_container(
-            host->context, assignment->pod_uid, key,
-            (struct bytes){(const uint8_t *)object.canonical, object.size_bytes},
-            field_text(container, "targetContainerName"), text, on_added, addition);
-    }
+    else if (admission_allows(connection, model_key_format(&object.key, key), &object))
+        start(connection, assignment, pod, container, &object, text);
     if (result == 0)
         model_object_fini(&object);
     model_issues_fini(&issues);
