@@ -2,7 +2,6 @@
 #include <stdarg.h>
 #include <string.h>
 
-#include "base/memory.h"
 #include "rules.h"
 
 /* The work of visiting a value, and of setting up an evaluation. */
@@ -148,17 +147,13 @@ static enum model_reason append_reason(const struct subject *subject, const stru
                    {MODEL_REASON_REQUIRED, "Required value", false},
                    {MODEL_REASON_DUPLICATE, "Duplicate value", true},
                    {MODEL_REASON_INVALID, "Invalid value", true}};
-    size_t i = 0, size_bytes = 0;
+    size_t i = 0;
     while (i + 1 < MODEL_COUNT(reasons) &&
            strcmp(schema_text(rule->spec, "reason"), model_reason_name(reasons[i].reason)) != 0)
         i++;
     buf_append_text(text, reasons[i].text);
-    if (reasons[i].shows_value && !json_is_object(subject->value) &&
-        !json_is_array(subject->value)) {
-        char *value = model_json_dump(subject->value, &size_bytes);
-        buf_printf(text, ": %.*s", MODEL_SHOWN_CHARS_MAX, value);
-        mem_free(value);
-    }
+    if (reasons[i].shows_value)
+        buf_printf(text, ": \"%s\"", schema_text(subject->schema, "type"));
     return reasons[i].reason;
 }
 
