@@ -2,7 +2,7 @@
 import dataclasses
 
 FORMS = ("pointer", "omitempty", "always", "inline", "list", "map")
-BUILTIN_TYPES = ("string", "bytes", "bool", "int32", "int64",
+BUILTIN_TYPES = ("string", "bytes", "bool", "int32", "int64", "double",
                  "Quantity", "IntOrString", "Time", "MicroTime", "RawJSON", "Strings")
 
 
@@ -19,6 +19,7 @@ class Message:
     name: str
     api_version: str
     is_kind: bool
+    is_union: bool
     fields: list
 
 
@@ -32,9 +33,9 @@ def read(path):
                     pass
                 case ["package", package, api_version]:
                     pass
-                case [("kind" | "message") as keyword, name] if f"{package}.{name}" not in messages:
+                case [("kind" | "message" | "union") as keyword, name] if f"{package}.{name}" not in messages:
                     fields = []
-                    messages[f"{package}.{name}"] = Message(name, api_version, keyword == "kind", fields)
+                    messages[f"{package}.{name}"] = Message(name, api_version, keyword == "kind", keyword == "union", fields)
                 case [number, name, form, type_] if form in FORMS and all(int(number) > f.number for f in fields):
                     qualified = type_ in BUILTIN_TYPES or "." in type_
                     fields.append(Field(int(number), name, form, type_ if qualified else f"{package}.{type_}"))

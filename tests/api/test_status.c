@@ -381,7 +381,7 @@ START_TEST(every_kind_with_a_status_has_the_subresource)
         struct model_issues issues;
         json_decref(
             model_status_check(kind->api_version, kind->name, NULL, MODEL_UNKNOWN_WARNED, &issues));
-        bool has_status = issues.errors_count == 0 || kind->defines_resource;
+        bool has_status = issues.errors_count == 0;
         model_issues_fini(&issues);
         (void)snprintf(url, sizeof(url), "/api%s/%s", kind->group[0] != '\0' ? "s" : "",
                        kind->api_version);

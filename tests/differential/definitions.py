@@ -1,5 +1,5 @@
 """Installs the definitions of the custom resources in the samples, and tests CustomResourceDefinitions themselves."""
-from client import APPLY_PATCH, MERGE_PATCH
+from client import APPLY_PATCH, MERGE_PATCH, PROTOBUF
 from documents import merged
 from scenario import TABLE, Scenario
 
@@ -25,6 +25,14 @@ def install(client, samples):
                         plural in [entry["name"] for entry in (response["body"] or {}).get("resources", [])])
 
 
+def without_common_fields(schema):
+    """Each server describes apiVersion, kind and metadata in its own words."""
+    if not isinstance(schema, dict):
+        return schema
+    return {key: "COMMON" if key in ("apiVersion", "kind", "metadata") else without_common_fields(value)
+            for key, value in schema.items()}
+
+
 class DefinitionScenario(Scenario):
     """A definition's name follows from its spec, so the usual scenario does not fit."""
 
@@ -40,7 +48,17 @@ class DefinitionScenario(Scenario):
             field = {"type": "string", "pattern": pattern}
             versions[f"pattern:{index}"] = {"schema": {"openAPIV3Schema": {"properties": {"field": field}}}}
         for name, patch in versions.items():
-            self.step(name, "POST", self.collection, self.with_version(patch), dryRun="All")
+            if self.step(name, "POST", self.collection, self.with_version(patch), dryRun="All")["code"] == 201:
+                self.step(f"protobuf-{name}", "POST", self.collection, self.with_version(patch), PROTOBUF, dryRun="All")
+
+    def published(self):
+        for step, path, keys in (("v2", "/openapi/v2", ["definitions"]),
+                                 ("v3", "/openapi/v3/apis/example.com/v1", ["components", "schemas"])):
+            schemas = self.client.wait(path, lambda r: r["code"] == 200 and "v1.Gadget" in str(r["body"]))["body"]
+            for key in keys:
+                schemas = schemas[key]
+            for kind in ("Widget", "Gadget"):
+                self.steps[f"openapi-{step}:{kind}"] = {"body": without_common_fields(schemas[f"com.example.v1.{kind}"])}
 
     def run(self):
         spec = self.object["spec"]
@@ -49,6 +67,7 @@ class DefinitionScenario(Scenario):
         held = {"apiVersion": f"{spec['group']}/v1", "kind": spec["names"]["kind"],
                 "metadata": {"name": "held", "finalizers": ["example.com/hold"]}}
         self.step("get-absent", "GET", path)
+        self.published()
         self.validation()
         self.step("install", "POST", self.collection, self.object)
         self.step("create-again", "POST", self.collection, self.object)

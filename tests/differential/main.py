@@ -9,6 +9,7 @@ import yaml
 
 import admission
 import compare
+import conversion
 import definitions
 import discovery
 import expressions
@@ -51,6 +52,8 @@ def record(server, peer, schema, resources, samples, names):
             return admission.AdmissionScenario(Client(*server), peer).run()
         if name in expressions.SCENARIOS:
             return expressions.SCENARIOS[name](Client(*server), samples.get(name))
+        if name == conversion.NAME:
+            return conversion.transcript(Client(*server), peer)
         kind = definitions.DefinitionScenario if name == definitions.RESOURCE else Scenario
         return kind(Client(*server), schema, resources[name], samples[name]).run()
     with concurrent.futures.ThreadPoolExecutor(THREADS) as pool:
@@ -61,7 +64,7 @@ def record_reference(arguments, schema, resources, samples, names):
     """Asks the reference server, or replays its recorded responses."""
     recordings = Recordings(arguments.recordings)
     inputs = {name: [samples[name], sorted(resources[name].subresources)] if name in resources else None for name in names}
-    inputs[admission.NAME] = (HERE / "admission.py").read_text(encoding="utf-8")
+    inputs.update({name: (HERE / f"{name}.py").read_text(encoding="utf-8") for name in (admission.NAME, conversion.NAME)})
     inputs.update({name: expressions.inputs(name, samples) for name in expressions.SCENARIOS})
     transcripts = {name: recordings.load(name, inputs[name]) for name in names} if arguments.replay else {}
     missing = [name for name in names if transcripts.get(name) is None]
@@ -114,7 +117,7 @@ def main():
     samples = read_samples()
     definitions.install(Client(*arguments.shoal), samples)
     resources = discovery.resources(Client(*arguments.shoal))
-    names = [admission.NAME, *expressions.SCENARIOS, *resources]
+    names = [admission.NAME, conversion.NAME, *expressions.SCENARIOS, *resources]
     problems = [*uncovered(resources, samples), *(f"Shoal does not serve {name}" for name in arguments.resources
                                                   if name not in names)]
     if problems:

@@ -6,9 +6,10 @@ bytes with its own definitions.
 import base64
 import datetime
 import json
+import struct
 
 MAGIC = b"k8s\0"
-ZERO = {"string": "", "bytes": "", "bool": False, "int32": 0, "int64": 0, "IntOrString": 0, "Quantity": "0"}
+ZERO = {"string": "", "bytes": "", "bool": False, "int32": 0, "int64": 0, "double": 0, "IntOrString": 0, "Quantity": "0"}
 
 
 def _varint(number):
@@ -55,12 +56,13 @@ ENCODERS = {
 
 class Schema:
     def __init__(self, path):
-        self.messages, self.packages = {}, {}
+        self.messages, self.packages, self.unions = {}, {}, set()
         with open(path, encoding="utf-8") as lines:
             for words in (line.split() for line in lines if line.strip() and not line.startswith("#")):
                 if words[0] == "package":
                     package = self.packages[words[2]] = words[1]
-                elif words[0] in ("kind", "message"):
+                elif words[0] in ("kind", "message", "union"):
+                    self.unions |= {f"{package}.{words[1]}"} if words[0] == "union" else set()
                     fields = self.messages[f"{package}.{words[1]}"] = []
                 else:
                     is_local = words[3] not in ENCODERS and words[3] not in ZERO and "." not in words[3]
@@ -69,6 +71,12 @@ class Schema:
     def _value(self, tag, type_name, value):
         if type_name in ("bool", "int32", "int64"):
             return _number(tag, value)
+        if type_name == "double":
+            return _varint(tag << 3 | 1) + struct.pack("<d", value)
+        if type_name in self.unions:
+            value = {key: value is not False if member == "bool" else value
+                     for _, key, form, member in self.messages[type_name]
+                     if member == "bool" or isinstance(value, list if form == "list" else dict)}
         if type_name in ENCODERS:
             return _bytes(tag, ENCODERS[type_name](value))
         return _bytes(tag, self._message(type_name, value or {}))

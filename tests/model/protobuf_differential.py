@@ -43,7 +43,7 @@ ALPHABETS = ["abcdefghijklmnopqrstuvwxyz0123456789-.", "".join(map(chr, range(1,
 
 
 def identifier(name):
-    return name.replace("/", "_").replace(".", "_").replace("-", "inlined")
+    return name.replace("/", "_").replace(".", "_").replace("$", "dollar").replace("-", "dash")
 
 
 def add_field(descriptor, field):
@@ -105,6 +105,7 @@ class Generator:
 
     def __init__(self, seed):
         self.random = random.Random(seed)
+        self.schema_depth = 0
         self.density = 1.0  # the probability that a field is set
 
     def string(self):
@@ -123,7 +124,7 @@ class Generator:
 
     def value(self, type_, zero):
         if type_ in MESSAGES:
-            return self.message(type_, zero)
+            return self.union(type_) if MESSAGES[type_].is_union else self.message(type_, zero)
         string, number = ("", 0) if zero else (self.string(), self.integer(64 if type_ == "int64" else 32))
         match type_:
             case "string":
@@ -135,6 +136,8 @@ class Generator:
                 return not zero, not zero
             case "int32" | "int64":
                 return number, number
+            case "double":
+                return (number, float(number)) if number % 2 else (number + 0.25, number + 0.25)
             case "Quantity":
                 return string or "0", {"string": string or "0"}
             case "IntOrString" if number % 2:
@@ -148,8 +151,18 @@ class Generator:
             case "Strings":
                 return [string, ""], {"items": [string, ""]}
 
+    def union(self, name):
+        field = self.random.choice(MESSAGES[name].fields)
+        value, encoded = self.value(field.type, self.random.random() < 0.5)
+        if field.form == "list":
+            value, encoded = [value], [encoded]
+        return value, {field.name: encoded}
+
     def message(self, name, zero):
         document, wire = {}, {}
+        is_schema = name.endswith(".JSONSchemaProps")  # the only recursive message
+        self.schema_depth += is_schema
+        zero = zero or self.schema_depth > 2
         for field in MESSAGES[name].fields:
             is_set = not zero and self.random.random() < self.density
             if field.form in ("pointer", "list", "map") and not is_set:
@@ -167,6 +180,7 @@ class Generator:
                 document |= value
             elif value is not None and not (field.form == "omitempty" and value in ("", 0)):
                 document[field.name] = value
+        self.schema_depth -= is_schema
         return document, wire
 
 
@@ -185,9 +199,9 @@ def first_difference(expected, actual, path=""):
 def main(decoder, seed="1", objects_per_kind="12"):
     kinds = {f"{message.api_version} {message.name}": name for name, message in MESSAGES.items() if message.is_kind}
     served = subprocess.run([decoder, "--kinds"], check=True, capture_output=True, text=True).stdout.splitlines()
-    # Like custom resources, Shoal's own kinds have no protobuf form. That of CustomResourceDefinitions is not supported.
+    # Like custom resources, Shoal's own kinds have no protobuf form.
     failures = [f"{kind} is not in the schema" for kind in served
-                if kind not in kinds and not kind.startswith(("shoal.dev/", "apiextensions.k8s.io/"))]
+                if kind not in kinds and not kind.startswith("shoal.dev/")]
     encode, generator, cases = build_encoder(), Generator(int(seed)), []
     for kind, name in kinds.items():
         type_meta = dict(zip(("apiVersion", "kind"), kind.split()))

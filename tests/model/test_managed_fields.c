@@ -387,7 +387,7 @@ START_TEST(client_field_sets_are_validated)
         "{'':{}}",   "{'x':{}}",     "{'f:spec':1}", "{'f:containers':{'x':{}}}",
         "{'k:':{}}", "{'k:[1]':{}}", "{'v:{':{}}",   "[]",
     };
-    const struct model_writer writer = {"b", "v1", "", "T"};
+    const struct model_writer writer = {"b", "v1", "", "T", NULL};
     struct run run = {.kind = model_kind_info(MODEL_KIND_POD)};
     write(&run, &(struct step){APPLY, "a", "{" POD "{'name':'m','image':'i:1'}" END "}", NULL});
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {

@@ -14,6 +14,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/owner.h"
+#include "model/object/status_register.h"
 #include "model/pipeline/pipeline.h"
 #include "model/validation/canonical.h"
 #include "shoal/backups.h"
@@ -125,6 +126,21 @@ static void add_image(struct slice *slice, const struct loaded_image *image)
     json_decref(line);
 }
 
+static void add_status(struct slice *slice, const struct core_object *status)
+{
+    char subject[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!model_status_subject(status->body, subject) ||
+        !string_has_prefix(subject, MODEL_CUSTOM_PREFIX))
+        return;
+    json_t *line = json_pack("{s:s, s:I}", "key", status->key, "written",
+                             (json_int_t)(status->version.hlc >> 16));
+    append_json(&slice->lines, line, strlen("}"));
+    buf_append_text(&slice->lines, ",\"object\":");
+    buf_append(&slice->lines, status->body.data, status->body.size_bytes);
+    buf_append_text(&slice->lines, "}\n");
+    json_decref(line);
+}
+
 static bool visit(void *context, const struct core_object *object)
 {
     struct slice *slice = context;
@@ -132,6 +148,8 @@ static bool visit(void *context, const struct core_object *object)
     struct loaded_image image;
     if (kind != NULL && kind->writable)
         add_object(slice, kind, object);
+    else if (model_status_is_key(object->key))
+        add_status(slice, object);
     else if (loaded_parse(object, &image))
         add_image(slice, &image);
     (void)snprintf(slice->after, sizeof(slice->after), "%s", object->key);

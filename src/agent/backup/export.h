@@ -1,6 +1,7 @@
 /* Writes the cluster's objects as lines of JSON. A line is one of:
  *
  *     {"key", "uid", "created", "written", "sealed", "volume", "object"}
+ *     {"key", "written", "object"}, where `object` is the stored status of a custom object
  *     {"image", "digest", "architecture", "node"}
  *
  * `object` is the manifest, with the values of a Secret decrypted unless `sealed` is set. A bound

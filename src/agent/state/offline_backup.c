@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "cluster/key_ring_file.h"
 #include "model/encoding/json_parser.h"
+#include "model/object/status_register.h"
 #include "offline_backup.h"
 #include "seal/identity.h"
 #include "volume/manifest.h"
@@ -123,8 +124,9 @@ static void visit_object(struct reading *reading, const struct wire_object *obje
     buf_append(&key, object->key.data, object->key.size_bytes);
     const struct model_kind_info *kind = model_key_kind(buf_text(&key));
     json_t *json = model_stored_parse(object->body.data, object->body.size_bytes);
-    if (kind != NULL && json_is_object(json)) {
-        bool is_sealed = kind->sealed && vault_open(&host, buf_text(&key), json, &ignored) < 0;
+    if ((kind != NULL || model_status_is_key(buf_text(&key))) && json_is_object(json)) {
+        bool is_sealed =
+            kind != NULL && kind->sealed && vault_open(&host, buf_text(&key), json, &ignored) < 0;
         reading->visit(reading->context, buf_text(&key), object->uid, object->created_wall_ms,
                        object->version.hlc >> 16, json, is_sealed);
     }

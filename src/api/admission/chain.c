@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "custom/conversion.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 #include "policies.h"
@@ -195,6 +196,7 @@ void admission_cancel(struct admission_chain *chain)
         chain->strings,        chain->versions};
     for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
         json_decref(values[i]);
+    conversion_cancel(chain->conversion);
     work_cancel(chain->api, &chain->work);
     mem_free(chain);
 }

@@ -15,6 +15,7 @@ struct admission_chain {
     unsigned phases;
     size_t step;
     json_t *strings, *versions;
+    struct conversion *conversion; /* The call of a conversion webhook, or NULL. */
     admission_done done;
     void *user;
 };

@@ -57,7 +57,8 @@ void versions_set_object(struct admission_chain *chain, json_t *object)
 
 static bool is_in_version(const json_t *object, const char *api_version)
 {
-    return object == NULL || strcmp(field_text(object, "apiVersion"), api_version) == 0;
+    return object == NULL || (strcmp(field_text(object, "apiVersion"), api_version) == 0 &&
+                              field_at(object, "shoal." STATUS_VERSION) == NULL);
 }
 
 /* Returns a new reference. */
@@ -75,24 +76,56 @@ static json_t *convert(struct api *api, const struct model_kind_info *kind, cons
     return copy;
 }
 
+static void on_converted(void *user, json_t *objects, const char *failure)
+{
+    struct admission_chain *chain = user;
+    const bool has_new = chain->request.object != NULL;
+    chain->conversion = NULL;
+    if (objects == NULL)
+        admission_fail_internal(chain, "%s", failure);
+    else
+        (void)json_object_set_new(
+            chain->versions, field_text(json_array_get(objects, 0), "apiVersion"),
+            json_pack("{s:O*, s:O*}", "new", has_new ? json_array_get(objects, 0) : NULL, "old",
+                      json_array_get(objects, has_new)));
+    admission_resume(chain);
+}
+
+/* Returns true if a conversion webhook has to be called first. */
+static bool awaits_webhook(struct admission_chain *chain, const struct model_kind_info *kind)
+{
+    const struct model_admission_request *request = &chain->request;
+    if (chain->conversion == NULL && (conversion_is_needed(kind, request->object) ||
+                                      conversion_is_needed(kind, request->old_object))) {
+        json_t *objects = json_pack("[O*, O*]", request->object, request->old_object);
+        chain->conversion = conversion_start(chain->api, kind, objects, on_converted, chain);
+        json_decref(objects);
+    }
+    return chain->conversion != NULL;
+}
+
 bool admission_objects(struct admission_chain *chain, const char *api_version, json_t **ret_object,
                        json_t **ret_old_object)
 {
     const struct model_admission_request *request = &chain->request;
     *ret_object = request->object;
     *ret_old_object = request->old_object;
-    if (json_array_size(request->equivalents) == 0 ||
+    /* A custom object may be stored in a version that is not served. */
+    const struct model_kind_info *kind =
+        versions_find_kind(chain->api, api_version, request->resource);
+    const bool is_custom = kind != NULL && kind->is_custom;
+    if ((json_array_size(request->equivalents) == 0 && !is_custom) ||
         strcmp(request->kind_api_version, request->api_version) != 0 ||
         (is_in_version(request->object, api_version) &&
          is_in_version(request->old_object, api_version)))
         return true;
     if (json_object_get(chain->versions, api_version) == NULL) {
-        const struct model_kind_info *kind =
-            versions_find_kind(chain->api, api_version, request->resource);
         if (kind == NULL) {
             admission_fail_internal(chain, "unable to convert to %s: unknown kind", api_version);
             return false;
         }
+        if (awaits_webhook(chain, kind))
+            return false;
         (void)json_object_set_new(
             chain->versions, api_version,
             json_pack("{s:o*, s:o*}", "new",

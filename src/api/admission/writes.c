@@ -127,11 +127,10 @@ static bool record_managers(struct write *write, const json_t *decoded)
                        path->name != NULL ? path->name : "(new)");
     object.canonical = model_dump_generated(body, &object.size_bytes);
     json_decref(body);
-    if (write->source == WRITE_UPDATE)
-        managed_update(write->connection, path, write->document, &object);
     const bool resolved =
-        write->source == WRITE_UPDATE ||
-        managed_apply(write->connection, path, write->live, write->config, &object);
+        write->source == WRITE_UPDATE
+            ? managed_update(write->connection, path, write->document, &object)
+            : managed_apply(write->connection, path, write->live, write->config, &object);
     json_t *recorded = model_stored_parse(object.canonical, object.size_bytes);
     write->managers = json_incref(field_at(recorded, "metadata.managedFields"));
     json_decref(recorded);
@@ -243,6 +242,7 @@ bool admit_document(struct write *write)
     body_complete(connection, write->path, write->document);
     const bool admitted =
         find_old(connection, write->request, &old) &&
+        conversion_require(connection, write->path->kind, &old) &&
         (!admit_is_needed(connection, ADMISSION_MUTATE, old != NULL ? "UPDATE" : "CREATE") ||
          mutate(write, is_unnamed, old));
     json_decref(old);

@@ -3,26 +3,40 @@
 #ifndef SHOAL_API_CUSTOM_CUSTOM_H
 #define SHOAL_API_CUSTOM_CUSTOM_H
 
+#include "conversion.h"
 #include "definitions.h"
 
 /* ---- objects.c */
-/* Prepares a request for its handler. Sends an error response and returns false if the version
- * cannot be served. */
-bool custom_begin(struct api_connection *connection, const struct model_kind_info *kind);
-/* Converts an object to the kind's version in place. Does nothing for a built-in kind or NULL. */
-void custom_convert(struct api *api, const struct model_kind_info *kind, json_t *object);
-/* Returns `item` in the kind's version. Consumes one reference to `item`, which may be shared. */
-json_t *custom_in_version(struct api *api, const struct model_kind_info *kind, json_t *item);
+/* Prepares a request for its handler. */
+void custom_begin(struct api_connection *connection, const struct model_kind_info *kind);
+/* Completes `present_object`: prunes and defaults `json`, and converts it unless that needs a
+ * webhook. `kind` may be the one that stands for objects without a definition. */
+void custom_present(struct api *api, const struct core_object *object,
+                    const struct model_kind_info *kind, json_t *json);
+/* Returns true if the definition has the versions in which the object and its status are stored. */
+bool custom_is_stored_in(struct api *api, const struct core_object *object,
+                         const struct model_definition *definition);
 /* The `choose` hook of custom objects. */
 bool custom_choose(struct api_connection *connection, const struct resource_path *path,
                    json_t *json);
-/* Like `model_load_json_as`. */
-int custom_load(struct api *api, const struct resource_path *path, json_t *json,
+/* Like `model_load_json_as`. `custom_choose` must have succeeded. */
+int custom_load(struct api_connection *connection, const struct resource_path *path, json_t *json,
                 enum model_unknown unknown, struct model_object *ret_object,
                 struct model_issues *ret_issues);
+/* These two return like `conversion_require`, and do nothing for a built-in kind. The first gives
+ * `*stored`, a result of `object_stored`, the form in which field managers compare it. The second
+ * turns a result of `custom_load` into the body to store. */
+bool custom_live(struct api_connection *connection, const struct resource_path *path,
+                 json_t **stored);
+bool custom_store(struct api_connection *connection, const struct resource_path *path,
+                  struct model_object *object);
 
-/* ---- definition_status.c: hooks for `struct api_kind` */
+/* ---- definition_status.c: hooks for `struct api_kind` and `struct status_rules` */
 json_t *definition_status(struct api *api, const struct core_object *object);
 json_t *definition_initial_status(const json_t *item);
+void definition_finish(struct api *api, struct model_object *object);
+bool definition_admit(struct api_connection *connection, const struct model_object *object);
+void definition_keep_status(const json_t *shown, const json_t *stored, const json_t *written,
+                            json_t *kept);
 
 #endif

@@ -2,20 +2,210 @@
  * has. A node therefore serves a resource as soon as it reports it as established. */
 #include <string.h>
 
+#include "base/bytes.h"
+#include "base/json_text.h"
+#include "base/memory.h"
 #include "custom.h"
 #include "kinds/kinds.h"
+#include "model/custom/object.h"
 #include "model/encoding/json_field.h"
+#include "model/encoding/json_slice.h"
+#include "model/encoding/json_writer.h"
+#include "model/object/status_register.h"
 
-/* Objects of any version are readable, so no older version has to be kept for them. */
-json_t *definition_initial_status(const json_t *item)
+/* ---- status.storedVersions. A write that changes the storage version records the list in the
+ * body, and a client replaces it through the stored status. */
+
+static const char *storage_version(const json_t *spec)
 {
-    const json_t *versions = field_at(item, "spec.versions");
-    json_t *stored = json_array();
+    const json_t *versions = json_object_get(spec, "versions");
     for (size_t i = 0; i < json_array_size(versions); i++)
         if (field_true(json_array_get(versions, i), "storage"))
-            (void)json_array_append(stored, json_object_get(json_array_get(versions, i), "name"));
-    return json_pack("{s:{s:s, s:s}, s:n, s:o}", "acceptedNames", "kind", "", "plural", "",
-                     "conditions", "storedVersions", stored);
+            return field_text(json_array_get(versions, i), "name");
+    return "";
+}
+
+static bool contains(const json_t *names, const char *name)
+{
+    for (size_t i = 0; i < json_array_size(names); i++)
+        if (strcmp(json_text(json_array_get(names, i)), name) == 0)
+            return true;
+    return false;
+}
+
+/* Returns a new list. `*ret_status_hlc` is the version of the stored status, or 0. */
+static json_t *stored_versions(struct api *api, const struct core_object *object,
+                               const json_t *spec, uint64_t *ret_status_hlc)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object status = {.key = NULL};
+    const bool has_status = model_status_key_of(object->key, object->uid, key) &&
+                            core_object(api->host.core, key, &status);
+    *ret_status_hlc = has_status ? status.version.hlc : 0;
+    const struct bytes source =
+        has_status && !model_custom_status_is_superseded(object->body, status.version.hlc)
+            ? slice_member(status.body, "status")
+            : slice_member(object->body, "shoal");
+    json_t *given = slice_parse(slice_member(source, "storedVersions")), *names = json_array();
+    (void)json_array_extend(names, given);
+    json_decref(given);
+    if (!contains(names, storage_version(spec)))
+        (void)json_array_append_new(names, json_string(storage_version(spec)));
+    return names;
+}
+
+/* The definition that a write replaces, and the one that it stores. */
+struct update {
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    struct core_object current;
+    const struct model_definition *before;
+    struct model_definition after;
+};
+
+/* Returns false, with nothing to free, if the write creates the definition. */
+static bool update_init(struct api *api, const struct model_object *object, struct update *update)
+{
+    const struct definition *known = definitions_find(api, object->key.name);
+    update->before = known != NULL ? &known->model : NULL;
+    return known != NULL &&
+           core_object(api->host.core, model_key_format(&object->key, update->key),
+                       &update->current) &&
+           model_definition_init(
+               (struct bytes){(const uint8_t *)object->canonical, object->size_bytes},
+               &update->after);
+}
+
+/* Inserts the member "shoal" before "spec", where it sorts. */
+static void insert_record(struct model_object *object, struct bytes record)
+{
+    const struct bytes body = {(const uint8_t *)object->canonical, object->size_bytes};
+    const struct bytes metadata = slice_member(body, "metadata");
+    const size_t head_bytes = (size_t)(metadata.data - body.data) + metadata.size_bytes;
+    struct buf text = BUF_INIT;
+    if (record.size_bytes == 0)
+        return;
+    buf_append(&text, body.data, head_bytes);
+    buf_append_text(&text, ",\"shoal\":");
+    buf_append(&text, record.data, record.size_bytes);
+    buf_append(&text, body.data + head_bytes, body.size_bytes - head_bytes);
+    mem_free(object->canonical);
+    object->canonical = (char *)buf_take(&text, &object->size_bytes);
+}
+
+void definition_finish(struct api *api, struct model_object *object)
+{
+    struct update update;
+    uint64_t status_hlc = 0;
+    if (!update_init(api, object, &update))
+        return;
+    const char *storage = update.after.storage->info.version;
+    if (strcmp(storage, update.before->storage->info.version) == 0) {
+        insert_record(object, slice_member(update.current.body, "shoal"));
+    } else {
+        struct buf text = BUF_INIT;
+        json_t *names = stored_versions(api, &update.current, update.before->spec, &status_hlc);
+        json_t *holder = json_pack("{s:{}}", "shoal");
+        if (!contains(names, storage))
+            (void)json_array_append_new(names, json_string(storage));
+        if (status_hlc != 0)
+            model_custom_supersede_status(status_hlc, holder);
+        (void)json_object_set_new(json_object_get(holder, "shoal"), "storedVersions", names);
+        model_json_write(json_object_get(holder, "shoal"), &text);
+        insert_record(object, bytes_of_buf(&text));
+        buf_fini(&text);
+        json_decref(holder);
+    }
+    model_definition_fini(&update.after);
+}
+
+/* Responds with 422. Takes ownership of `field` and `message`, which are strings. */
+static bool reject(struct api_connection *connection, json_t *field, json_t *message)
+{
+    json_t *causes = json_pack("[{s:s, s:o, s:o}]", "reason", "FieldValueInvalid", "message",
+                               message, "field", field);
+    respond_failure(connection, 422, "Invalid", json_incref(causes), "%s: %s", json_text(field),
+                    json_text(message));
+    json_decref(causes);
+    return false;
+}
+
+static bool lists_all(struct api_connection *connection, const json_t *spec, const json_t *names)
+{
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = json_text(json_array_get(names, i));
+        if (field_find(json_object_get(spec, "versions"), "name", name) == NULL)
+            return reject(connection, json_sprintf("status.storedVersions[%zu]", i),
+                          json_sprintf("%s is missing from spec.versions; a version must remain "
+                                       "there until its objects have been migrated and it has been "
+                                       "removed from status.storedVersions",
+                                       name));
+    }
+    return true;
+}
+
+struct search {
+    struct api *api;
+    const struct model_definition *definition;
+    const char *key; /* Of an object in a version that the definition lacks, or NULL. */
+};
+
+static bool find_unreadable(void *context, const struct core_object *object)
+{
+    struct search *search = context;
+    if (!custom_is_stored_in(search->api, object, search->definition))
+        search->key = object->key;
+    return search->key == NULL;
+}
+
+/* Clients may edit status.storedVersions at will, so this also looks at the objects. Without a
+ * webhook, an object of any version is readable. */
+static bool keeps_objects_readable(struct api_connection *connection, const struct update *update)
+{
+    struct search search = {.api = connection->api, .definition = &update->after};
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    bool removes = false;
+    for (size_t i = 0; i < update->before->versions_count; i++)
+        removes = removes || model_definition_api_version(
+                                 &update->after, update->before->versions[i].api_version) == NULL;
+    if (removes && update->before->webhook != NULL)
+        core_each_object(search.api->host.core,
+                         model_key_prefix(&update->before->storage->info, NULL, prefix),
+                         find_unreadable, &search);
+    return search.key == NULL ||
+           reject(connection, json_string("spec.versions"),
+                  json_sprintf("%s is still stored in a version that would be removed; write it "
+                               "again to migrate it",
+                               strchr(search.key, '/') + 1));
+}
+
+bool definition_admit(struct api_connection *connection, const struct model_object *object)
+{
+    struct update update;
+    if (connection->request.method == HTTP1_POST || !update_init(connection->api, object, &update))
+        return true;
+    json_t *names =
+        stored_versions(connection->api, &update.current, update.before->spec, &(uint64_t){0});
+    const bool is_admitted = lists_all(connection, update.after.spec, names) &&
+                             keeps_objects_readable(connection, &update);
+    json_decref(names);
+    model_definition_fini(&update.after);
+    return is_admitted;
+}
+
+void definition_keep_status(const json_t *shown, const json_t *stored, const json_t *written,
+                            json_t *kept)
+{
+    (void)shown, (void)stored;
+    (void)json_object_set(kept, "storedVersions", json_object_get(written, "storedVersions"));
+}
+
+/* ---- The computed fields */
+
+json_t *definition_initial_status(const json_t *item)
+{
+    return json_pack("{s:{s:s, s:s}, s:n, s:[s]}", "acceptedNames", "kind", "", "plural", "",
+                     "conditions", "storedVersions",
+                     storage_version(json_object_get(item, "spec")));
 }
 
 static void add_conditions(const struct definition *definition, json_t *status)
@@ -49,6 +239,9 @@ json_t *definition_status(struct api *api, const struct core_object *object)
     json_t *status = definition_initial_status(item);
     if (definition != NULL) {
         (void)json_object_del(status, "conditions");
+        (void)json_object_set_new(
+            status, "storedVersions",
+            stored_versions(api, object, definition->model.spec, &(uint64_t){0}));
         add_conditions(definition, status);
     }
     if (definition != NULL && definition->is_established)

@@ -10,6 +10,9 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "read/read.h"
+#include "server/pending.h"
+#include "shoal/coordinator.h"
+#include "shoal/features.h"
 #include "shoal/quarantine.h"
 
 /* A parsed value takes about 200 bytes. The largest schemas in use have about 26,000. */
@@ -299,6 +302,25 @@ const struct model_kind_info *definitions_resolve(struct api_connection *connect
     return &version->info;
 }
 
+bool definitions_fetch(struct api_connection *connection)
+{
+    struct request *request = &connection->request;
+    const struct core *core = connection->api->host.core;
+    char name[MODEL_NAME_CHARS_MAX + 2];
+    struct model_key key;
+    if (request->fetched_definition || request->url.resource == NULL ||
+        !model_group_is_custom(request->url.group) || !core_has_coordinators(core) ||
+        !core_all_support(core, CORE_FEATURE_CUSTOM_RESOURCES))
+        return false;
+    (void)snprintf(name, sizeof(name), "%s.%s", request->url.resource, request->url.group);
+    request->fetched_definition =
+        model_key_set(&key, MODEL_KIND_CUSTOMRESOURCEDEFINITION, "", name);
+    if (!request->fetched_definition)
+        return false;
+    pending_fetch_key(connection, &key);
+    return true;
+}
+
 void definitions_release(struct request *request)
 {
     if (request->definition != NULL)
@@ -327,6 +349,16 @@ const struct model_kind_info *definitions_served(struct api *api, size_t index)
 const struct definition *definition_of(const struct model_kind_info *kind)
 {
     return (const struct definition *)kind->custom->definition;
+}
+
+void definition_hold(const struct model_kind_info *kind)
+{
+    ((struct definition *)kind->custom->definition)->requests_count++;
+}
+
+void definition_drop(const struct model_kind_info *kind)
+{
+    ((struct definition *)kind->custom->definition)->requests_count--;
 }
 
 /* A request that outlives its definition uses the schema of the current one, if there is any. */

@@ -38,6 +38,9 @@ boot_ms_t definitions_deadline(const struct api *api);
 struct definition *definitions_find(struct api *api, const char *name);
 /* Returns the kind in the request's URL, or NULL if it is not a served custom resource. */
 const struct model_kind_info *definitions_resolve(struct api_connection *connection);
+/* The definition that the URL needs may have been written through another node a moment ago. Asks
+ * its coordinator, once, and restarts the request. Returns false if it does not. */
+bool definitions_fetch(struct api_connection *connection);
 void definitions_release(struct request *request);
 /* Returns the storage version of the resource with this `key_type`, or NULL. O(n). */
 const struct model_kind_info *definitions_kind_of_type(struct api *api, const char *key_type);
@@ -47,6 +50,9 @@ const struct model_kind_info *definitions_served(struct api *api, size_t index);
 
 /* These take a kind whose `custom` is set. */
 const struct definition *definition_of(const struct model_kind_info *kind);
+/* Keeps `kind` valid until `definition_drop`, even if its definition changes. */
+void definition_hold(const struct model_kind_info *kind);
+void definition_drop(const struct model_kind_info *kind);
 /* Returns the version with its schema loaded. */
 const struct model_custom_version *definitions_load(struct api *api,
                                                     const struct model_kind_info *kind);

@@ -149,6 +149,8 @@ static const struct api_kind kinds[MODEL_KINDS_COUNT] = {
                                 .feature = CORE_FEATURE_FLOATING_ADDRESSES},
     [MODEL_KIND_CUSTOMRESOURCEDEFINITION] = {.status = definition_status,
                                              .initial_status = definition_initial_status,
+                                             .finish = definition_finish,
+                                             .admit = definition_admit,
                                              .record_change = definitions_note_change,
                                              .needs_version = true,
                                              .feature = CORE_FEATURE_CUSTOM_RESOURCES},

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "custom/conversion.h"
 #include "kinds/implicit.h"
 #include "kinds/kinds.h"
 #include "watch/change_log.h"
@@ -98,6 +99,9 @@ struct list_response {
     uint64_t limit, count; /* A `limit` of 0 means no limit. */
     bool more;             /* The limit was reached, and more items remain. */
     bool taken;            /* True if an item was processed in this event loop iteration. */
+    bool listed;           /* The last item is in `queue` or has passed it. */
+    bool has_items;        /* The text has an item. */
+    struct conversion_queue *queue;
     struct buf text;
 };
 
@@ -105,6 +109,7 @@ static void list_response_free(void *state)
 {
     struct list_response *list_response = state;
     work_cancel(list_response->connection->api, &list_response->work);
+    conversion_queue_free(list_response->queue);
     view_fini(&list_response->view);
     buf_fini(&list_response->text);
     mem_free(list_response->namespace_name);
@@ -116,7 +121,8 @@ static bool is_full(const struct list_response *list_response)
 {
     const struct api_transport *transport = &list_response->connection->transport;
     return transport->queued_bytes(transport->context) + list_response->text.size_bytes >
-           WRITE_AHEAD_BYTES;
+               WRITE_AHEAD_BYTES ||
+           conversion_queue_is_full(list_response->queue);
 }
 
 static void flush(struct list_response *list_response)
@@ -127,6 +133,24 @@ static void flush(struct list_response *list_response)
         respond_chunk(list_response->connection,
                       (struct bytes){list_response->text.data, list_response->text.size_bytes});
     buf_clear(&list_response->text);
+}
+
+static void put_converted(void *state, unsigned tag, json_t *item, bool matches)
+{
+    struct list_response *list_response = state;
+    (void)tag;
+    if (!matches) {
+        json_decref(item);
+        return;
+    }
+    if (list_response->has_items)
+        buf_append_byte(&list_response->text, ',');
+    list_response->has_items = true;
+    item = present_diagnostics(list_response->connection, list_response->view.kind, item);
+    view_list_item(&list_response->view, list_response->connection->api, item,
+                   &list_response->text);
+    if (list_response->text.size_bytes > CHUNK_BYTES)
+        flush(list_response);
 }
 
 static bool put_item(void *context, json_t *item)
@@ -140,18 +164,18 @@ static bool put_item(void *context, json_t *item)
     list_response->taken = true;
     if (!json_is_string(item))
         item = view_select(&list_response->view, api, item, list_response->position);
+    if (item != NULL && !conversion_queue_admits(list_response->queue, item)) {
+        json_decref(item);
+        return true;
+    }
     list_response->more =
         item != NULL && list_response->limit > 0 && list_response->count == list_response->limit;
     if (list_response->more || item == NULL) {
         json_decref(item);
         return !list_response->more;
     }
-    if (list_response->count++ > 0)
-        buf_append_byte(&list_response->text, ',');
-    item = present_diagnostics(list_response->connection, list_response->view.kind, item);
-    view_list_item(&list_response->view, api, item, &list_response->text);
-    if (list_response->text.size_bytes > CHUNK_BYTES)
-        flush(list_response);
+    list_response->count++;
+    conversion_queue_push(list_response->queue, 0, item);
     return true;
 }
 
@@ -170,7 +194,7 @@ static void put_remaining_count(struct list_response *list_response)
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     size_t count = 0;
     if (query->labels_count + query->fields_count > 0 || api_kind(path->kind)->each != NULL ||
-        api_kind(path->kind)->implicit != NULL)
+        api_kind(path->kind)->implicit != NULL || conversion_queue_selects(list_response->queue))
         return;
     (void)model_key_prefix(path->kind,
                            path->namespace_name[0] != '\0' ? path->namespace_name : NULL, prefix);
@@ -215,13 +239,32 @@ static void pump(void *state)
     struct list_response *list_response = state;
     list_response->taken = false;
     if (is_full(list_response))
-        return; /* Wait for the client to read. */
-    bool whole = list_each(list_response->connection->api, &list_response->path,
-                           &list_response->cursor, put_item, list_response);
-    if (whole || list_response->more)
-        end(list_response);
-    else
+        return; /* Wait for the client to read, or for the conversion. */
+    if (!list_response->listed)
+        list_response->listed = list_each(list_response->connection->api, &list_response->path,
+                                          &list_response->cursor, put_item, list_response) ||
+                                list_response->more;
+    if (!list_response->listed && !conversion_queue_is_full(list_response->queue))
         work_later(list_response->connection->api, &list_response->work);
+    else if (conversion_queue_flush(list_response->queue))
+        end(list_response);
+}
+
+/* A list that fails after its first chunk can only be cut off. */
+static void resume(void *state, const char *failure)
+{
+    struct list_response *list_response = state;
+    struct api_connection *connection = list_response->connection;
+    if (failure == NULL) {
+        work_later(connection->api, &list_response->work);
+        return;
+    }
+    connection->pending = (struct pending){.state = NULL};
+    list_response_free(list_response);
+    if (connection->chunked)
+        respond_raw_end(connection);
+    else
+        conversion_respond_failure(connection, failure);
 }
 
 /* Responds with 410 and returns true if the list cannot be served at the client's revision. After
@@ -267,6 +310,8 @@ static void put_list(struct api_connection *connection, const struct resource_pa
                                .cursor = options->cursor,
                                .limit = options->limit,
                                .revision = has_revision ? options->revision : revision_now(api)};
+    list_response->queue = conversion_queue_new(
+        api, &list_response->view, (struct conversion_sink){put_converted, resume, list_response});
     list_response->position = revision_position(api, list_response->revision);
     list_response->cursor.position = list_response->position;
     list_response->cursor.takes_text =

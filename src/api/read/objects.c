@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "backends/backend.h"
+#include "custom/conversion.h"
 #include "kinds/implicit.h"
 #include "kinds/kinds.h"
 #include "server/media_types.h"
@@ -58,6 +59,17 @@ json_t *object_stored_at(struct api *api, const struct resource_path *path)
                : NULL;
 }
 
+static void send_object(struct api_connection *connection, int status, json_t *object)
+{
+    struct view view;
+    if (!view_parse(connection, connection->request.subject.kind, &view)) {
+        json_decref(object);
+        return;
+    }
+    respond_json(connection, status, view_standalone(&view, connection->api, object, true));
+    view_fini(&view);
+}
+
 static void get_object(struct api_connection *connection, const struct resource_path *path)
 {
     struct view view;
@@ -66,10 +78,12 @@ static void get_object(struct api_connection *connection, const struct resource_
     json_t *json = object_find(connection->api, path);
     quarantine_warn(connection, json);
     json = present_diagnostics(connection, path->kind, json);
-    if (json != NULL)
-        respond_json(connection, 200, view_standalone(&view, connection->api, json, true));
-    else
+    if (json == NULL)
         pending_fetch_missing(connection, path);
+    else if (!view.partial && conversion_is_needed(path->kind, json))
+        conversion_respond(connection, path->kind, 200, json, send_object);
+    else
+        respond_json(connection, 200, view_standalone(&view, connection->api, json, true));
     view_fini(&view);
 }
 

@@ -204,8 +204,8 @@ json_t *present_object(struct api *api, const struct core_object *object,
     else
         add_computed(api, object, kind, json);
     status_overlay(api, kind, json);
-    if (!quarantine_is_marked(json))
-        custom_convert(api, kind, json);
+    if (kind->is_custom && !quarantine_is_marked(json))
+        custom_present(api, object, kind, json);
     return json;
 }
 

@@ -158,11 +158,4 @@ void groups_handle(struct api_connection *connection);
 void group_handle(struct api_connection *connection);
 void resources_handle(struct api_connection *connection);
 
-/* ---- openapi.c */
-void openapi_handle(struct api_connection *connection);
-
-/* ---- openapi_v3.c */
-void openapi_v3_list(struct api_connection *connection);
-void openapi_v3_document(struct api_connection *connection);
-
 #endif

@@ -201,7 +201,6 @@ static json_t *row_of(const struct view *view, struct api *api, json_t *item)
 
 json_t *view_item(const struct view *view, struct api *api, json_t *item)
 {
-    item = custom_in_version(api, view->kind, item);
     if (view->table)
         return row_of(view, api, item);
     if (!view->partial)

@@ -301,7 +301,7 @@ static bool load(struct api_connection *connection, const struct resource_path *
         version->from_current(json);
     bool loaded =
         (path->kind->is_custom
-             ? custom_load(connection->api, path, json, unknown, ret_object, ret_issues)
+             ? custom_load(connection, path, json, unknown, ret_object, ret_issues)
              : model_load_json_as(json, namespace_name, unknown, ret_object, ret_issues)) == 0;
     if (!model_issues_have_ratcheted(ret_issues) || is_exempt_from_ratchet(connection->api, path))
         return loaded;

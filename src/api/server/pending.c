@@ -78,21 +78,27 @@ static void on_fetched(void *user, enum error_code code, const char *message, st
         pending_restart(connection);
 }
 
-bool pending_fetch(struct api_connection *connection, const struct resource_path *path)
+void pending_fetch_key(struct api_connection *connection, const struct model_key *key)
 {
     const struct api_host *host = &connection->api->host;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
+    const struct core_request request = {.verb = CORE_FETCH, .key = model_key_format(key, text)};
+    struct submission *submission = MEM_NEW(struct submission);
+    pending_wait(connection, &submission->connection, true);
+    host->submit(host->context, &request, on_fetched, submission);
+}
+
+bool pending_fetch(struct api_connection *connection, const struct resource_path *path)
+{
+    const struct api_host *host = &connection->api->host;
     struct model_key key;
     if (connection->request.fetched || !path->kind->writable || path->kind->unreplicated ||
         !core_has_coordinators(host->core) ||
         !model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
                       path->name))
         return false;
-    const struct core_request request = {.verb = CORE_FETCH, .key = model_key_format(&key, text)};
-    struct submission *submission = MEM_NEW(struct submission);
     connection->request.fetched = true;
-    pending_wait(connection, &submission->connection, true);
-    host->submit(host->context, &request, on_fetched, submission);
+    pending_fetch_key(connection, &key);
     return true;
 }
 

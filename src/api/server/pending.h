@@ -16,6 +16,8 @@ void pending_submit_json(struct api_connection *connection, const struct core_re
 /* Handles the request again from the beginning, as if it had just arrived. Its timeout keeps
  * running. The previous attempt must have had no effect. */
 void pending_restart(struct api_connection *connection);
+/* Asks the key's coordinator for its version, and then restarts the request. */
+void pending_fetch_key(struct api_connection *connection, const struct model_key *key);
 /* Asks the coordinator for the object at `path`, and then restarts the request. Returns false, and
  * does nothing, if the request has done so before or the object has no coordinator. */
 bool pending_fetch(struct api_connection *connection, const struct resource_path *path);

@@ -21,6 +21,7 @@
 #include "metrics/metrics.h"
 #include "model/schema/unsupported_kinds.h"
 #include "model/validation/name.h"
+#include "openapi/openapi.h"
 #include "problems/problems.h"
 #include "proxy/proxy.h"
 #include "route.h"
@@ -54,7 +55,7 @@ static const struct route routes[] = {
     {HTTP1_GET, "/apis", groups_handle, NULL, RULE_AUTHENTICATED},
     {HTTP1_GET, "/apis/{name}", group_handle, NULL, RULE_AUTHENTICATED},
     {HTTP1_GET, "/apis/{group}/{version}", resources_handle, NULL, RULE_AUTHENTICATED},
-    {HTTP1_GET, "/openapi/v2", openapi_handle, NULL, RULE_AUTHENTICATED},
+    {HTTP1_GET, "/openapi/v2", openapi_v2_document, NULL, RULE_AUTHENTICATED},
     {HTTP1_GET, "/apis/metrics.k8s.io/v1beta1/...", usage_all_handle, NULL, RULE_RESOURCE},
     {HTTP1_GET, "/openapi/v3", openapi_v3_list, NULL, RULE_AUTHENTICATED},
     {HTTP1_GET, "/openapi/v3/api/{version}", openapi_v3_document, NULL, RULE_AUTHENTICATED},
@@ -445,8 +446,8 @@ static void serve_resource(struct api_connection *connection, const struct model
         respond_not_found(connection, kind, path.name);
         return;
     }
-    if (kind->is_custom && !custom_begin(connection, kind))
-        return;
+    if (kind->is_custom)
+        custom_begin(connection, kind);
     changes_follow_writer(connection, &path);
     if (api_kind(kind)->deprecation != NULL && path.subresource == NULL)
         respond_warning(connection, api_kind(kind)->deprecation);
@@ -623,6 +624,6 @@ void route(struct api_connection *connection)
                         http1_method_str(request->method));
     else if (kind != NULL || (kind = definitions_resolve(connection)) != NULL)
         serve_resource(connection, kind);
-    else
+    else if (!definitions_fetch(connection))
         reject_path(connection);
 }

@@ -98,13 +98,14 @@ void status_add_managers(json_t *object, const json_t *body)
 void status_overlay(struct api *api, const struct model_kind_info *kind, json_t *object)
 {
     uint64_t changed_ms = 0;
-    json_t *body = status_is_writable(kind) ? read_stored(api, object, &changed_ms) : NULL;
+    json_t *body = status_may_be_stored(kind) ? read_stored(api, object, &changed_ms) : NULL;
     if (body == NULL)
         return;
     json_t *metadata = json_object_get(object, "metadata");
     uint64_t revision = status_revision_of(object);
     add_fields(status_rules(kind), json_object_get(body, "status"), object);
-    status_add_managers(object, body);
+    if (status_is_writable(kind))
+        status_add_managers(object, body);
     /* The raised resourceVersion still identifies the version of the object itself. */
     if (revision >> REVISION_MS_SHIFT < changed_ms)
         (void)json_object_set_new(
@@ -199,7 +200,7 @@ static bool may_have_status(struct api *api, const struct resource_path *path)
     char text[MODEL_KEY_TEXT_BYTES_MAX], uid[MODEL_UID_TEXT_BYTES];
     struct model_key key;
     struct core_object object;
-    if (!status_is_writable(path->kind) || path->name == NULL ||
+    if (!status_may_be_stored(path->kind) || path->name == NULL ||
         !model_key_of(&key, path->kind, path->namespace_name, path->name))
         return false;
     return !core_object(api->host.core, model_key_format(&key, text), &object) ||

@@ -3,8 +3,8 @@
  * a pod's IP address, are always computed. */
 #include <string.h>
 
+#include "custom/custom.h"
 #include "kinds/certificate_requests.h"
-#include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
 #include "status.h"
 
@@ -87,7 +87,8 @@ static const struct status_rules rules[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.fields = only_conditions},
     [MODEL_KIND_CERTIFICATESIGNINGREQUEST] = {.all = true,
                                               .check = certificate_request_check_status},
-    [MODEL_KIND_CUSTOMRESOURCEDEFINITION] = {.fields = only_conditions},
+    [MODEL_KIND_CUSTOMRESOURCEDEFINITION] = {.fields = only_conditions,
+                                             .keep = definition_keep_status},
     [MODEL_KIND_VALIDATINGADMISSIONPOLICY] = {.fields = only_conditions},
     [MODEL_KIND_CUSTOM] = {.all = true},
     [MODEL_KIND_PERSISTENTVOLUME] = {.fields = explanation},
@@ -103,4 +104,9 @@ bool status_is_writable(const struct model_kind_info *kind)
     if (kind->is_custom)
         return kind->custom != NULL && kind->custom->has_status;
     return rules[kind->kind].fields != NULL || rules[kind->kind].all;
+}
+
+bool status_may_be_stored(const struct model_kind_info *kind)
+{
+    return kind->is_custom || status_is_writable(kind);
 }

@@ -28,6 +28,8 @@ struct status_rules {
 };
 const struct status_rules *status_rules(const struct model_kind_info *kind);
 bool status_is_writable(const struct model_kind_info *kind);
+/* Also true for a custom resource, whose status may have been written in another version. */
+bool status_may_be_stored(const struct model_kind_info *kind);
 
 /* ---- node_capacity.c: hooks for `struct status_rules` */
 bool capacity_check(struct api_connection *connection, const struct resource_path *path,

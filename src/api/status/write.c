@@ -6,6 +6,7 @@
 #include "admission/admit.h"
 #include "auth/authorize.h"
 #include "base/memory.h"
+#include "custom/conversion.h"
 #include "kinds/kinds.h"
 #include "model/custom/object.h"
 #include "model/encoding/json_field.h"
@@ -51,8 +52,6 @@ static void change_fini(struct change *change)
 static json_t *check_types(const struct change *change, json_t *status, enum model_unknown unknown,
                            struct model_issues *ret_issues)
 {
-    if (change->kind.defines_resource)
-        return model_definition_check_status(status, unknown, ret_issues);
     const char *api_version =
         change->old_version != NULL ? change->old_version->api_version : change->kind.api_version;
     return model_status_check(api_version, change->kind.name, status, unknown, ret_issues);
@@ -83,6 +82,8 @@ static bool read_current(struct change *change)
         pending_fetch_missing(change->connection, path);
         return false;
     }
+    if (!conversion_require(change->connection, path->kind, &change->object))
+        return false;
     (void)model_key_format(&key, change->object_key);
     change->object = view_in_version(change->old_version, change->object);
     change->shown = read_shown(change);
@@ -101,7 +102,11 @@ static json_t *merge_config(struct change *change, json_t *base)
     author_init(change->connection, change->path, &author);
     (void)json_object_set_new(metadata, "managedFields",
                               managers != NULL ? json_incref(managers) : json_array());
-    return model_apply_merge(base, change->config, &change->kind, &author.writer);
+    json_t *merged = model_apply_merge(base, change->config, &change->kind, &author.writer);
+    if (converter_succeeded(&author.converter))
+        return merged;
+    json_decref(merged);
+    return NULL;
 }
 
 static bool read_document(struct change *change)
@@ -244,6 +249,22 @@ static bool lacks_status(const struct change *change)
     return change->kind.is_custom && json_object_get(change->object, "status") == NULL;
 }
 
+/* Returns the object as its field managers see it. A conversion webhook needs all of it. */
+static json_t *managed_form(const struct change *change, json_t *metadata, json_t *status)
+{
+    if (!change->kind.is_custom)
+        return json_pack("{s:s, s:O*, s:O*}", "apiVersion",
+                         field_text(change->object, "apiVersion"), "metadata", metadata, "status",
+                         status);
+    json_t *object = json_copy(change->object);
+    json_t *own = json_copy(json_object_get(object, "metadata"));
+    (void)json_object_del(own, "managedFields");
+    (void)json_object_update(own, metadata);
+    (void)json_object_set_new(object, "metadata", own);
+    (void)json_object_set(object, "status", status);
+    return object;
+}
+
 /* Sets the managers of `next`. They own what they changed in the status that clients see. */
 static bool record_managers(struct change *change)
 {
@@ -251,10 +272,9 @@ static bool record_managers(struct change *change)
     json_t *managers = NULL;
     const struct model_managed_write write = {
         .kind = &change->kind,
-        .live = json_pack("{s:s, s:O*, s:O*}", "apiVersion", version, "metadata",
-                          json_object_get(change->stored, "metadata"), "status",
-                          lacks_status(change) ? NULL : change->shown),
-        .after = json_pack("{s:s, s:O}", "apiVersion", version, "status", change->written),
+        .live = managed_form(change, json_object_get(change->stored, "metadata"),
+                             lacks_status(change) ? NULL : change->shown),
+        .after = managed_form(change, NULL, change->written),
         .config = change->config != NULL ? json_pack("{s:s, s:O*}", "apiVersion", version, "status",
                                                      json_object_get(change->config, "status"))
                                          : NULL};
@@ -266,6 +286,22 @@ static bool record_managers(struct change *change)
     json_decref(write.after);
     json_decref(write.live);
     return resolved;
+}
+
+/* The status of a custom object is stored in the storage version, and says which that was. */
+static bool convert_next(struct change *change)
+{
+    if (!change->kind.is_custom)
+        return true;
+    const struct model_kind_info *storage = &change->kind.custom->definition->storage->info;
+    json_t *object = managed_form(change, NULL, change->written);
+    const bool is_converted = conversion_require(change->connection, storage, &object);
+    json_t *status = json_object_get(object, "status");
+    (void)json_object_set_new(change->next, "apiVersion", json_string(storage->api_version));
+    (void)json_object_set_new(change->next, "status",
+                              json_is_object(status) ? json_incref(status) : json_object());
+    json_decref(object);
+    return is_converted;
 }
 
 static bool build_next(struct change *change)
@@ -282,7 +318,7 @@ static bool build_next(struct change *change)
     if (change->old_version == NULL && !change->kind.is_custom &&
         !status_rules(change->path->kind)->has_addresses)
         keep_written(change);
-    bool valid = record_managers(change);
+    bool valid = record_managers(change) && convert_next(change);
     if (valid && json_dumpb(change->next, NULL, 0, JSON_COMPACT) > MODEL_STATUS_BYTES_MAX) {
         respond_failure(change->connection, 422, "Invalid", NULL,
                         "status: must be at most %zu bytes", MODEL_STATUS_BYTES_MAX);
@@ -370,7 +406,7 @@ static void warn_of_computed_fields(const struct change *change)
     struct buf text = BUF_INIT;
     json_object_foreach(change->written, name, value)
     {
-        if (is_replaced(change, name))
+        if (!change->kind.is_custom && is_replaced(change, name))
             buf_printf(&text, "%sstatus.%s", text.size_bytes > 0 ? ", " : "", name);
     }
     if (text.size_bytes > 0) {
@@ -387,6 +423,8 @@ static void respond_written(struct api_connection *connection)
     const struct request *request = &connection->request;
     json_t *response = json_incref(request->chain.response);
     json_t *object = object_find(connection->api, &request->subject);
+    if (request->subject.kind->is_custom) /* Its labels and annotations may have been converted. */
+        copy_metadata(response, object);
     if (strcmp(field_text(object, "metadata.uid"), field_text(response, "metadata.uid")) == 0)
         (void)json_object_set(response, "metadata", json_object_get(object, "metadata"));
     json_decref(object);

@@ -3,6 +3,7 @@
 
 #include "base/ascii.h"
 #include "base/hash.h"
+#include "model/encoding/json_field.h"
 #include "model/encoding/json_slice.h"
 #include "model/encoding/json_writer.h"
 #include "render.h"
@@ -35,11 +36,56 @@ static void send_json(struct watch *watch, const char *type, json_t *json)
     send_event(watch, type, (struct bytes){.data = NULL}, json != NULL ? json : json_object());
 }
 
-void watch_send_item(struct watch *watch, enum change_type type, json_t *item)
+/* The tag of a queued item is an `enum change_type`, and these flags. */
+enum { TAG_TYPE = 3, TAG_IS_SILENT = 4, TAG_MAY_HAVE_MATCHED = 8 };
+
+static void send_item(struct watch *watch, enum change_type type, json_t *item)
 {
     send_json(watch, type_names[type],
               view_standalone(&watch->view, watch->connection->api, item, !watch->sent_any));
     watch->sent_any = true;
+}
+
+void watch_take_item(void *state, unsigned tag, json_t *item, bool matches)
+{
+    struct watch *watch = state;
+    const enum change_type type = (enum change_type)(tag & TAG_TYPE);
+    if (!conversion_queue_selects(watch->queue)) {
+        send_item(watch, type, item);
+        return;
+    }
+    const char *name = field_text(item, "metadata.name"),
+               *namespace_name = field_text(item, "metadata.namespace");
+    const uint64_t hash =
+        hash64(name, strlen(name), hash64(namespace_name, strlen(namespace_name), 0));
+    const bool matched = type != CHANGE_ADDED &&
+                         ((tag & TAG_MAY_HAVE_MATCHED) != 0 || keyset_has(&watch->selected, hash));
+    const bool stays = matches && type != CHANGE_DELETED;
+    keyset_set(&watch->selected, hash, stays);
+    if ((tag & TAG_IS_SILENT) != 0 || (!matched && !matches))
+        json_decref(item);
+    else
+        send_item(watch, !stays ? CHANGE_DELETED : matched ? CHANGE_MODIFIED : CHANGE_ADDED, item);
+}
+
+void watch_send_item(struct watch *watch, enum change_type type, json_t *item)
+{
+    const bool is_unexamined = !watch->begun || watch->position < watch->unexamined ||
+                               watch->position < watch->overlap.end;
+    conversion_queue_push(watch->queue, type | (is_unexamined ? TAG_MAY_HAVE_MATCHED : 0U), item);
+}
+
+void watch_examine_item(struct watch *watch, json_t *item)
+{
+    if (conversion_queue_selects(watch->queue))
+        conversion_queue_push(watch->queue, TAG_IS_SILENT, item);
+    else
+        json_decref(item);
+}
+
+void watch_send_error(struct watch *watch, json_t *status)
+{
+    send_json(watch, "ERROR", status);
 }
 
 void watch_send_bookmark(struct watch *watch, bool ends_initial_events)
@@ -77,7 +123,7 @@ static void send_logged(struct watch *watch, enum change_type type, struct chang
     if (type == CHANGE_DELETED && change->type != CHANGE_DELETED)
         watch_send_item(watch, type, render_unselected(api, kind, change));
     else if (kind->sealed || !view_is_plain(&watch->view) ||
-             is_in_other_version(kind, change->text))
+             conversion_queue_is_active(watch->queue) || is_in_other_version(kind, change->text))
         watch_send_item(watch, type, render_object(api, kind, change));
     else
         send_event(watch, type_names[type], change->text, NULL);

@@ -34,6 +34,8 @@ static void watch_free(void *state)
     work_cancel(api, &watch->work);
     keyset_fini(&watch->overlap.matched);
     keyset_fini(&watch->overlap.added);
+    keyset_fini(&watch->selected);
+    conversion_queue_free(watch->queue);
     view_fini(&watch->view);
     mem_free(watch->namespace_name);
     mem_free(watch->name);
@@ -51,7 +53,8 @@ static void finish(struct watch *watch)
 static bool is_full(const struct watch *watch)
 {
     const struct api_transport *transport = &watch->connection->transport;
-    return transport->queued_bytes(transport->context) >= WRITE_AHEAD_BYTES;
+    return transport->queued_bytes(transport->context) >= WRITE_AHEAD_BYTES ||
+           conversion_queue_is_full(watch->queue);
 }
 
 static bool is_behind(const struct watch *watch)
@@ -84,10 +87,10 @@ static bool visit_existing(void *context, json_t *item)
     watch->taken = true;
     item = view_select(&watch->view, api, item,
                        watch->start != WATCH_SENDS_NOTHING ? watch->position : 0);
-    if (item == NULL || watch->start == WATCH_SENDS_NOTHING) {
-        json_decref(item);
+    if (item != NULL && watch->start == WATCH_SENDS_NOTHING)
+        watch_examine_item(watch, item);
+    if (item == NULL || watch->start == WATCH_SENDS_NOTHING)
         return true;
-    }
     watch->last_initial_revision = strtoull(field_text(item, "metadata.resourceVersion"), NULL, 10);
     watch_send_item(watch, watch->start == WATCH_SENDS_ADDED ? CHANGE_ADDED : CHANGE_MODIFIED,
                     item);
@@ -98,14 +101,21 @@ static void begin(void *state)
 {
     struct watch *watch = state;
     struct api *api = watch->connection->api;
-    bool visits = watch->start != WATCH_SENDS_NOTHING || model_query_can_change(&watch->view.query);
+    bool visits = watch->start != WATCH_SENDS_NOTHING ||
+                  model_query_can_change(&watch->view.query) ||
+                  conversion_queue_selects(watch->queue);
     watch->taken = false;
     if (is_full(watch))
-        return; /* Wait for the client to read. */
-    if (visits && !list_each(api, &watch->path, &watch->cursor, visit_existing, watch)) {
+        return; /* Wait for the client to read, or for the conversion. */
+    if (visits && !list_each(api, &watch->path, &watch->cursor, visit_existing, watch) &&
+        !conversion_queue_is_full(watch->queue)) {
         work_later(api, &watch->work);
         return;
     }
+    if (!conversion_queue_flush(watch->queue))
+        return;
+    if (watch->start != WATCH_SENDS_ADDED)
+        watch->unexamined = change_log_newest(api->change_log, watch->path.kind->kind);
     watch->begun = true;
     watch_mark_initial_end(watch);
     if (watch->marks_initial_end)
@@ -123,6 +133,17 @@ static void on_writable(void *state)
         return;
     work_cancel(api, &watch->work); /* Otherwise `begin` would run twice. */
     begin(watch);
+}
+
+static void on_converted(void *state, const char *failure)
+{
+    struct watch *watch = state;
+    if (failure == NULL) {
+        on_writable(watch);
+        return;
+    }
+    watch_send_error(watch, conversion_failure_status(failure));
+    finish(watch);
 }
 
 /* ---- Starting a watch */
@@ -147,6 +168,8 @@ static struct watch *watch_new(struct api_connection *connection, const struct r
     watch->client = client_of(connection);
     watch->path = *path;
     watch->view = *view;
+    watch->queue = conversion_queue_new(
+        api, &watch->view, (struct conversion_sink){watch_take_item, on_converted, watch});
     watch->path.namespace_name = watch->namespace_name = mem_strdup(path->namespace_name);
     (void)model_key_prefix(
         path->kind, path->namespace_name[0] != '\0' ? path->namespace_name : NULL, watch->prefix);
@@ -202,6 +225,7 @@ static void follow(struct watch *watch)
         change = change_log_next(change);
         (void)budget_charge(api, &api->watches_budget);
     } while (change != NULL && !is_full(watch) && api->watches_budget.spent_us < BUDGET_US);
+    (void)conversion_queue_flush(watch->queue);
 }
 
 /* Sends events until the time budget is spent. It never ends a request, because that would start
@@ -232,7 +256,8 @@ void api_stepped(struct api *api)
 /* Returns true if the client has everything up to the end of the log, and can take a bookmark. */
 static bool is_current(const struct watch *watch)
 {
-    return is_following(watch) && !is_behind(watch) && !is_full(watch);
+    return is_following(watch) && !is_behind(watch) && !is_full(watch) &&
+           conversion_queue_is_empty(watch->queue);
 }
 
 /* As in Kubernetes, a watch ends when its definition changes. The client then resumes it. */

@@ -3,7 +3,7 @@
 #define SHOAL_API_WATCH_WATCH_H
 
 #include "change_log.h"
-#include "read/read.h"
+#include "custom/conversion.h"
 
 /* What a watch does with the existing objects before it follows the log. */
 enum watch_start {
@@ -34,6 +34,11 @@ struct watch {
     uint64_t start_revision;               /* The revision of the initial events. */
     uint64_t last_initial_revision;        /* Of the last initial event; 0 if there was none. */
     struct watch_overlap overlap;
+    struct conversion_queue *queue; /* Every event passes through it. */
+    /* If the queue selects: the key hashes of the objects that matched in their last event. That
+     * says nothing about the changes up to `unexamined`, which precede the start of the watch. */
+    struct keyset selected;
+    uint64_t unexamined;
     enum watch_start start;
     struct work work; /* Visits the existing objects. */
     struct list_cursor cursor;
@@ -52,6 +57,11 @@ bool watch_covers(const struct watch *watch, const char *key);
 void watch_send_change(struct watch *watch, struct change *change);
 /* Sends an object in the client's format. Takes ownership of `item`. */
 void watch_send_item(struct watch *watch, enum change_type type, json_t *item);
+/* Records whether an object matches, and sends nothing. Takes ownership of `item`. */
+void watch_examine_item(struct watch *watch, json_t *item);
+/* The `take` function of the watch's queue. */
+void watch_take_item(void *state, unsigned tag, json_t *item, bool matches);
+void watch_send_error(struct watch *watch, json_t *status); /* Takes ownership of `status`. */
 void watch_send_bookmark(struct watch *watch, bool ends_initial_events);
 void watch_send_expired(struct watch *watch);
 

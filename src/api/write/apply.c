@@ -1,8 +1,8 @@
 /* Server-side apply: merges the request into the stored object (model/patch/managed_fields.h). */
 #include <string.h>
 
+#include "custom/custom.h"
 #include "managers.h"
-#include "model/custom/object.h"
 #include "model/encoding/json_field.h"
 #include "model/patch/patch.h"
 #include "pipeline.h"
@@ -52,19 +52,22 @@ void apply_config(struct api_connection *connection, const struct resource_path 
     if (model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
                      path->name))
         live = object_stored(connection->api, model_key_format(&key, text));
-    if (live != NULL && path->kind->custom != NULL) /* Its schema may have lost fields. */
-        model_custom_prune(path->kind->custom, live);
+    if (!custom_live(connection, path, &live)) {
+        json_decref(live);
+        return;
+    }
     json_t *merged = model_apply_merge(live, config, path->kind, &author.writer);
     if (live == NULL) /* As in Kubernetes, an apply that creates the object ignores it. */
         (void)json_object_del(json_object_get(merged, "metadata"), "resourceVersion");
-    write_run(&(struct write){.connection = connection,
-                              .path = path,
-                              .source = WRITE_APPLY,
-                              .request = request,
-                              .document = merged,
-                              .config = config,
-                              .live = live,
-                              .present = present});
+    if (converter_succeeded(&author.converter))
+        write_run(&(struct write){.connection = connection,
+                                  .path = path,
+                                  .source = WRITE_APPLY,
+                                  .request = request,
+                                  .document = merged,
+                                  .config = config,
+                                  .live = live,
+                                  .present = present});
     json_decref(merged);
     json_decref(live);
 }

@@ -6,6 +6,7 @@
 #include "backends/backend.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "custom/conversion.h"
 #include "delete.h"
 #include "model/encoding/json_field.h"
 #include "read/read.h"
@@ -18,6 +19,7 @@
 /* An object in the current batch. */
 struct item {
     struct collection *collection;
+    json_t *object; /* Until the batch is submitted. */
     char *key;
     struct admission_chain *chain; /* NULL unless it waits for admission. */
     bool has_uid;
@@ -33,6 +35,8 @@ struct collection {
     char *namespace_name; /* Owned; `path` points to it. */
     struct view view;
     struct list_cursor cursor;
+    struct conversion_queue *queue;
+    size_t queued_count;
     bool listed; /* The list is exhausted. */
     struct item items[BATCH_COUNT];
     size_t items_count, in_flight;
@@ -60,39 +64,48 @@ static void respond_list(struct collection *collection)
     if (collection->omitted_count > 0)
         respond_warning(collection->connection,
                         "more objects were deleted than this response lists");
-    buf_printf(response, "],\"metadata\":{\"resourceVersion\":\"%" PRIu64 "\"}}\n",
+    buf_printf(response, "],\"metadata\":{%s\"resourceVersion\":\"%" PRIu64 "\"}}\n",
+               collection->path.kind->is_custom ? "\"continue\":\"\"," : "",
                revision_now(collection->api));
     respond(collection->connection, 200, "application/json", bytes_of_buf(response));
 }
 
-static void on_admitted(void *user, const struct admission_result *result);
-
-static void add_item(struct collection *collection, const char *key, json_t *object)
+static void add_to_batch(void *state, unsigned tag, json_t *item, bool matches)
 {
-    struct item *item = &collection->items[collection->items_count++];
-    *item = (struct item){.collection = collection, .key = mem_strdup(key)};
-    if (admit_is_needed(collection->connection, ADMISSION_MUTATE | ADMISSION_VALIDATE, "DELETE")) {
-        item->has_uid = model_uid_parse(field_text(object, "metadata.uid"), item->uid);
-        item->chain = admit_item_deletion(collection->connection, object, on_admitted, item);
+    struct collection *collection = state;
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key key;
+    (void)tag;
+    collection->queued_count--;
+    if (matches && model_key_of(&key, collection->path.kind, field_text(item, "metadata.namespace"),
+                                field_text(item, "metadata.name"))) {
+        collection->items[collection->items_count++] =
+            (struct item){.collection = collection,
+                          .object = json_incref(item),
+                          .key = mem_strdup(model_key_format(&key, text))};
+        show(collection, item);
     }
-    show(collection, object);
+    json_decref(item);
+}
+
+static bool is_batch_full(const struct collection *collection)
+{
+    return collection->items_count + collection->queued_count == BATCH_COUNT ||
+           conversion_queue_is_full(collection->queue);
 }
 
 static bool choose(void *context, json_t *item)
 {
     struct collection *collection = context;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    struct model_key key;
-    if (collection->items_count == BATCH_COUNT ||
-        (collection->scanned && !work_has_budget(collection->api))) {
+    if (is_batch_full(collection) || (collection->scanned && !work_has_budget(collection->api))) {
         json_decref(item);
         return false;
     }
     collection->scanned = true;
-    if (item != NULL && model_query_matches(&collection->view.query, item) &&
-        model_key_of(&key, collection->path.kind, field_text(item, "metadata.namespace"),
-                     field_text(item, "metadata.name")))
-        add_item(collection, model_key_format(&key, text), item);
+    if (item != NULL && model_query_matches(&collection->view.query, item)) {
+        collection->queued_count++;
+        conversion_queue_push(collection->queue, 0, json_incref(item));
+    }
     json_decref(item);
     return true;
 }
@@ -128,6 +141,11 @@ static void finish(struct collection *collection)
             respond_list(collection);
     }
     work_cancel(collection->api, &collection->work);
+    conversion_queue_free(collection->queue);
+    for (size_t i = 0; i < collection->items_count; i++) {
+        mem_free(collection->items[i].key);
+        json_decref(collection->items[i].object);
+    }
     view_fini(&collection->view);
     json_decref(collection->denial);
     buf_fini(&collection->response);
@@ -192,6 +210,16 @@ static void submit(struct collection *collection)
 {
     size_t count = collection->items_count;
     collection->items_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct item *item = &collection->items[i];
+        if (admit_is_needed(collection->connection, ADMISSION_MUTATE | ADMISSION_VALIDATE,
+                            "DELETE")) {
+            item->has_uid = model_uid_parse(field_text(item->object, "metadata.uid"), item->uid);
+            item->chain =
+                admit_item_deletion(collection->connection, item->object, on_admitted, item);
+        }
+        json_decref(item->object);
+    }
     /* Set this before submitting, because replies may arrive immediately. */
     collection->in_flight = count;
     for (size_t i = 0; i < count; i++)
@@ -207,12 +235,30 @@ static void proceed(void *state)
     if (!collection->listed)
         collection->listed =
             list_each(collection->api, &collection->path, &collection->cursor, choose, collection);
+    if (!conversion_queue_is_empty(collection->queue) && !collection->listed &&
+        !is_batch_full(collection)) {
+        work_later(collection->api, &collection->work);
+        return;
+    }
+    if (!conversion_queue_flush(collection->queue))
+        return;
     if (collection->items_count > 0)
         submit(collection);
     else if (collection->listed)
         finish(collection);
     else
         work_later(collection->api, &collection->work);
+}
+
+static void on_converted(void *state, const char *failure)
+{
+    struct collection *collection = state;
+    if (failure == NULL) {
+        work_later(collection->api, &collection->work);
+        return;
+    }
+    collection->denial = conversion_failure_status(failure);
+    finish(collection);
 }
 
 void delete_collection(struct api_connection *connection, const struct resource_path *path)
@@ -238,6 +284,9 @@ void delete_collection(struct api_connection *connection, const struct resource_
     collection->path = *path;
     collection->path.namespace_name = collection->namespace_name = mem_strdup(path->namespace_name);
     collection->view = view;
+    collection->queue =
+        conversion_queue_new(connection->api, &collection->view,
+                             (struct conversion_sink){add_to_batch, on_converted, collection});
     collection->response = BUF_INIT;
     view_list_head(&view, connection->api, &collection->response);
     if (!collection->options.dry_run)

@@ -46,7 +46,9 @@ void author_init(struct api_connection *connection, const struct resource_path *
         .manager = author->manager,
         .api_version = old_version != NULL ? old_version->api_version : path->kind->api_version,
         .subresource = subresource,
-        .time = author->time};
+        .time = author->time,
+        .converter = &author->converter.model};
+    converter_init(connection, path->kind, &author->converter);
 }
 
 bool managers_check_options(struct api_connection *connection, bool is_apply)
@@ -128,14 +130,16 @@ bool managers_compute(struct api_connection *connection, const struct resource_p
     author_init(connection, path, &author);
     if (write->config == NULL) {
         *ret_managed = model_update_managed(write, &author.writer);
-        return true;
+        /* As in Kubernetes, an update does not fail for the sake of another version's managers. */
+        return !author.converter.waits;
     }
     struct conflicts conflicts = {.causes = json_array()};
     bool is_forced = request_flag(&connection->request, "force");
     *ret_managed =
         model_apply_managed(write, &author.writer, is_forced ? NULL : add_conflict, &conflicts);
-    bool resolved = json_array_size(conflicts.causes) == 0;
-    if (!resolved)
+    const bool is_converted = converter_succeeded(&author.converter);
+    bool resolved = is_converted && json_array_size(conflicts.causes) == 0;
+    if (is_converted && !resolved)
         respond_conflicts(connection, &conflicts);
     json_decref(conflicts.causes);
     buf_fini(&conflicts.list);
@@ -164,21 +168,25 @@ static bool shows_computed_fields(const struct api_kind *kind)
     return kind->complete != NULL || (kind->enrich != NULL && !kind->enriches_only_implicit);
 }
 
-void managed_update(struct api_connection *connection, const struct resource_path *path,
+bool managed_update(struct api_connection *connection, const struct resource_path *path,
                     const json_t *request, struct model_object *object)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     json_t *live = object_stored(connection->api, model_key_format(&object->key, key));
-    custom_convert(connection->api, path->kind, live);
+    if (!custom_live(connection, path, &live)) {
+        json_decref(live);
+        return false;
+    }
     json_t *shown =
         path->name != NULL && (live == NULL || shows_computed_fields(api_kind(path->kind)))
             ? object_find(connection->api, path)
             : NULL;
-    (void)record(connection, path,
-                 (struct model_managed_write){.live = live, .request = request, .shown = shown},
-                 object);
+    const bool is_recorded = record(
+        connection, path,
+        (struct model_managed_write){.live = live, .request = request, .shown = shown}, object);
     json_decref(shown);
     json_decref(live);
+    return is_recorded;
 }
 
 bool managed_apply(struct api_connection *connection, const struct resource_path *path,

@@ -2,6 +2,7 @@
 #ifndef SHOAL_API_WRITE_MANAGERS_H
 #define SHOAL_API_WRITE_MANAGERS_H
 
+#include "custom/conversion.h"
 #include "model/patch/managed_fields.h"
 #include "server/server.h"
 
@@ -9,6 +10,7 @@
 struct author {
     char manager[MODEL_MANAGER_CHARS_MAX + 1];
     char time[32];
+    struct converter converter;
     struct model_writer writer;
 };
 /* Takes the manager from the fieldManager parameter or the start of User-Agent, as Kubernetes
@@ -22,12 +24,12 @@ bool managers_check_options(struct api_connection *connection, bool is_apply);
 
 /* Computes managedFields for an apply if `write` has a config, otherwise for an update.
  * `*ret_managed` is a new reference or NULL. Responds with 409 and returns false if another manager
- * conflicts. */
+ * conflicts. Like the next two functions, it may also return as `conversion_require` does. */
 bool managers_compute(struct api_connection *connection, const struct resource_path *path,
                       const struct model_managed_write *write, json_t **ret_managed);
 /* Updates managedFields in `object` for the fields that differ from the stored object. `request` is
  * the client's unvalidated input. */
-void managed_update(struct api_connection *connection, const struct resource_path *path,
+bool managed_update(struct api_connection *connection, const struct resource_path *path,
                     const json_t *request, struct model_object *object);
 /* Like `managed_update`, for the apply of `config` to `live`. Responds with 409 and returns false
  * if another manager conflicts. */

@@ -6,6 +6,7 @@
 #include "admission/admit.h"
 #include "auth/authorize.h"
 #include "base/memory.h"
+#include "custom/custom.h"
 #include "kinds/implicit.h"
 #include "kinds/kinds.h"
 #include "managers.h"
@@ -96,9 +97,8 @@ static enum stage_result default_and_validate(struct write *write)
 
 static enum stage_result record_update_managers(struct write *write)
 {
-    if (write->mutated == NULL)
-        managed_update(write->connection, write->path, write->sent, &write->object);
-    return STAGE_DONE;
+    return done_if(write->mutated != NULL ||
+                   managed_update(write->connection, write->path, write->sent, &write->object));
 }
 
 static enum stage_result record_apply_managers(struct write *write)
@@ -220,6 +220,12 @@ static enum stage_result admit(struct write *write)
     return done_if(admission_allows(write->connection, write->key, &write->object));
 }
 
+static enum stage_result convert_to_storage(struct write *write)
+{
+    return custom_store(write->connection, write->path, &write->object) ? set_body(write)
+                                                                        : STAGE_REJECTED;
+}
+
 static enum stage_result review(struct write *write)
 {
     return admit_submission(write->connection, write->request) ? STAGE_DONE : STAGE_WAIT;
@@ -257,6 +263,7 @@ static const struct {
     {check_quarantine, ANY_SOURCE},
     {validate_update, WHOLE_OBJECT},
     {admit, WHOLE_OBJECT},
+    {convert_to_storage, WHOLE_OBJECT},
     {review, WHOLE_OBJECT},
     {commit, ANY_SOURCE},
 };

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "custom/conversion.h"
 #include "delete.h"
 #include "events/recorder.h"
 #include "kinds/implicit.h"
@@ -91,7 +92,7 @@ static void respond_deleted(struct submitted_write *write, json_t *json)
     json = view_in_version(view_old_version(&connection->request, write->kind), json);
     if (write->present != NULL)
         json = write->kind->is_custom ? delete_status_of(write->kind, json) : write->present(json);
-    respond_json(connection, is_eviction(write) ? 201 : 200, json);
+    conversion_respond(connection, write->kind, is_eviction(write) ? 201 : 200, json, respond_json);
 }
 
 static void respond_result(struct submitted_write *write, const char *result, int status,
@@ -120,7 +121,8 @@ static void respond_result(struct submitted_write *write, const char *result, in
     }
     respond_header(write->connection, "Shoal-Result", result);
     json = view_in_version(view_old_version(&write->connection->request, write->kind), json);
-    respond_json(write->connection, status, write->present != NULL ? write->present(json) : json);
+    conversion_respond(write->connection, write->kind, status,
+                       write->present != NULL ? write->present(json) : json, respond_json);
 }
 
 static void respond_object(struct submitted_write *write, struct bytes encoded)
@@ -217,7 +219,7 @@ static void add_companion(struct submitted_write *write, const struct core_objec
     bool has_companion =
         model_status_is_key(request->key)
             ? model_status_subject(request->body, write->companion_key)
-            : current != NULL && status_is_writable(write->kind) &&
+            : current != NULL && status_may_be_stored(write->kind) &&
                   model_status_key_of(request->key, current->uid, write->companion_key);
     if (!has_companion)
         return;

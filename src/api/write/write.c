@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "custom/conversion.h"
 #include "kinds/implicit.h"
 #include "kinds/kinds.h"
 #include "kinds/pod_defaults.h"
@@ -106,6 +107,16 @@ void write_object(struct api_connection *connection, const struct resource_path 
 
 /* ---- Patches */
 
+static json_t *present_current(struct api_connection *connection,
+                               const struct model_kind_info *kind, const struct core_object *object)
+{
+    json_t *json = present_object(connection->api, object, kind);
+    if (conversion_require(connection, kind, &json))
+        return view_in_version(view_old_version(&connection->request, kind), json);
+    json_decref(json);
+    return NULL;
+}
+
 json_t *write_current(struct api_connection *connection, const struct resource_path *path)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
@@ -115,8 +126,7 @@ json_t *write_current(struct api_connection *connection, const struct resource_p
     if (model_key_of(&key, path->kind, path->kind->namespaced ? path->namespace_name : "",
                      path->name) &&
         core_raw_object(core, model_key_format(&key, text), &object))
-        return view_in_version(view_old_version(&connection->request, path->kind),
-                               present_object(connection->api, &object, path->kind));
+        return present_current(connection, path->kind, &object);
     json_t *unstored = api_kind(path->kind)->unstored != NULL &&
                                model_key_of(&key, path->kind, path->namespace_name, path->name)
                            ? api_kind(path->kind)->unstored(connection->api, &key)

@@ -1,13 +1,16 @@
 #include "backup_objects.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "arguments.h"
+#include "base/ascii.h"
 #include "base/memory.h"
 #include "client/catalog.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
+#include "model/object/status_register.h"
 #include "model/units/timestamp.h"
 #include "output/table.h"
 
@@ -17,6 +20,7 @@ struct selection {
     bool found[RESOURCES_MAX];
     struct backup_objects *objects;
     const json_t *line; /* Of the object that is being visited, or NULL. */
+    json_t *statuses;   /* The stored statuses by key, each with the time of its write. */
 };
 
 static bool is_in_scope(const struct selection *selection, const struct model_key *key)
@@ -57,6 +61,11 @@ static void visit(void *context, const char *key, const uint8_t uid[static 16],
                                    .created_wall_ms = created_wall_ms,
                                    .volume = field_at(selection->line, "volume"),
                                    .is_generated = model_uid_is_generated(uid)};
+    memcpy(object.uid, uid, sizeof(object.uid));
+    if (model_status_is_key(key) &&
+        string_has_prefix(field_text(json, "object"), MODEL_CUSTOM_PREFIX))
+        (void)json_object_set_new(selection->statuses, key,
+                                  json_pack("[O, I]", json, (json_int_t)written_wall_ms));
     if (!model_key_parse(key, &object.key) || !model_kind_info(object.key.kind)->writable)
         return;
     object.is_implied = !matches(selection, &object);
@@ -78,6 +87,26 @@ static void visit_lines(struct selection *selection, const json_t *lines)
               (wall_ms_t)field_number(line, "written", 0), field_at(line, "object"),
               field_true(line, "sealed"));
     }
+}
+
+/* The body of a custom object can have a status too, and can supersede the stored one. */
+static void attach_status(const struct selection *selection, struct backup_object *object)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX], uid[MODEL_UID_TEXT_BYTES];
+    const json_t *record = json_object_get(
+        selection->statuses,
+        model_status_key(object->key.namespace_name, model_uid_format(object->uid, uid), key));
+    const uint64_t superseded_hlc = strtoull(field_text(object->json, "shoal.status"), NULL, 10);
+    const bool counts = record != NULL && (uint64_t)json_integer_value(json_array_get(record, 1)) !=
+                                              superseded_hlc >> 16;
+    const json_t *source = counts ? json_array_get(record, 0) : object->json;
+    if (!model_kind_info(object->key.kind)->is_custom)
+        return;
+    object->status = json_pack("{s:O, s:O}", "apiVersion", json_object_get(source, "apiVersion"),
+                               "status", json_object_get(source, "status"));
+    if (json_equal(json_object_get(source, "apiVersion"),
+                   json_object_get(object->json, "apiVersion")))
+        (void)json_object_set(object->json, "status", json_object_get(object->status, "status"));
 }
 
 static void drop_unused_namespaces(struct backup_objects *objects)
@@ -138,7 +167,7 @@ int backup_objects_select(struct cli *cli, const struct cli_arguments *arguments
                           const json_t *lines, struct backup_objects *ret_objects,
                           struct error *error)
 {
-    struct selection selection = {.objects = ret_objects};
+    struct selection selection = {.objects = ret_objects, .statuses = json_object()};
     *ret_objects = (struct backup_objects){.is_offsite = lines != NULL, .failures = json_object()};
     int result = parse_selection(arguments, &selection, error);
     if (result == 0 && lines != NULL)
@@ -149,6 +178,9 @@ int backup_objects_select(struct cli *cli, const struct cli_arguments *arguments
     if (result == 0)
         result = check_found(&selection, error);
     drop_unused_namespaces(ret_objects);
+    for (size_t i = 0; i < ret_objects->count; i++)
+        attach_status(&selection, &ret_objects->items[i]);
+    json_decref(selection.statuses);
     resources_fini(&selection.resources);
     return result;
 }
@@ -157,6 +189,7 @@ void backup_objects_fini(struct backup_objects *objects)
 {
     for (size_t i = 0; i < objects->count; i++) {
         json_decref(objects->items[i].json);
+        json_decref(objects->items[i].status);
         json_decref(objects->items[i].snapshot);
     }
     mem_free(objects->items);

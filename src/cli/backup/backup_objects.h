@@ -9,7 +9,10 @@
 
 struct backup_object {
     struct model_key key;
-    json_t *json; /* As stored, without uid, resourceVersion and status. */
+    json_t
+        *json; /* As stored, without uid and resourceVersion. Only a custom object has a status. */
+    json_t *status; /* Owned. For a custom object with a status: {"apiVersion", "status"}. */
+    uint8_t uid[16];
     wall_ms_t created_wall_ms, written_wall_ms;
     bool is_sealed;    /* A Secret that no key on this node or in the backup decrypts. */
     bool is_generated; /* Created by a controller. */

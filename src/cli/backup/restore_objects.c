@@ -318,6 +318,36 @@ static int write_object(const struct restore *restore, const struct backup_objec
     return result;
 }
 
+/* Operators keep state in the status, such as the identifiers of what they have provisioned. If
+ * there is no status subresource, it was written with the object. */
+static int write_status(const struct restore *restore, const struct backup_object *object,
+                        struct error *error)
+{
+    struct buf path = BUF_INIT;
+    if (object->status == NULL || restore->dry_run)
+        return 0;
+    json_t *typed = json_copy(object->json);
+    json_t *patch = json_pack("[{s:s, s:s, s:O}]", "op", "add", "path", "/status", "value",
+                              json_object_get(object->status, "status"));
+    (void)json_object_update(typed, object->status);
+    resource_path(catalog_add_stored(restore->cli, typed), object->key.namespace_name,
+                  object->key.name, &path);
+    buf_append_text(&path, "/status?fieldManager=shoal");
+    char *text = json_dumps(patch, JSON_COMPACT);
+    const struct client_request request = {
+        .method = "PATCH",
+        .path = buf_text(&path),
+        .content_type = "application/json-patch+json",
+        .body = {(const uint8_t *)text, text != NULL ? strlen(text) : 0},
+    };
+    int result = client_call(restore->client, &request, NULL, error);
+    free(text);
+    buf_fini(&path);
+    json_decref(patch);
+    json_decref(typed);
+    return result < 0 && error->code != ERROR_NOT_FOUND ? error_prefix(error, "its status") : 0;
+}
+
 /* ---- One object */
 
 static int create(const struct restore *restore, const struct backup_object *object, json_t *json,
@@ -332,6 +362,8 @@ static int create(const struct restore *restore, const struct backup_object *obj
     /* In a dry run, ignore a missing namespace, which a real run would have created. */
     if (write_object(restore, object, json, NULL, restore->dry_run, &changed, error) < 0 &&
         !(restore->dry_run && error->code == ERROR_NOT_FOUND))
+        return -1;
+    if (write_status(restore, object, error) < 0)
         return -1;
     print(restore, object, "restored", NULL);
     return 0;
@@ -350,6 +382,10 @@ static int replace(const struct restore *restore, const struct backup_object *ob
         return 0;
     if (write_object(restore, object, json, current, dry_run, &changed, error) < 0 &&
         restore->overwrite)
+        return -1;
+    /* An earlier run may have stopped between the two writes. */
+    if ((!changed || restore->overwrite) && json_object_get(current, "status") == NULL &&
+        write_status(restore, object, error) < 0)
         return -1;
     if (!changed)
         print(restore, object, "unchanged", NULL);
@@ -481,7 +517,9 @@ static void restore_stage(const struct restore *restore, const struct backup_obj
                            object->key.namespace_name,
                            object->key.namespace_name[0] != '\0' ? "/" : "", object->key.name);
         (void)cli_fail(restore->cli, &error);
-        stop_after(restore->objects, scope, stage);
+        /* A custom object may need a webhook that one of the workloads serves. */
+        stop_after(restore->objects, scope,
+                   model_kind_info(object->key.kind)->is_custom ? STAGE_DEPENDENTS : stage);
     }
 }
 

@@ -191,3 +191,28 @@ const struct model_kind_info *catalog_find_api(const struct cli *cli, const char
             return &entry->info;
     return NULL;
 }
+
+static bool has_verb(const struct entry *entry, const char *verb)
+{
+    const json_t *verbs = json_object_get(entry->resource, "verbs");
+    for (size_t i = 0; i < json_array_size(verbs); i++)
+        if (strcmp(json_text(json_array_get(verbs, i)), verb) == 0)
+            return true;
+    return false;
+}
+
+const struct model_kind_info *catalog_next(const struct cli *cli,
+                                           const struct model_kind_info *kind, const char *verb)
+{
+    bool has_passed = kind == NULL;
+    for (const struct entry *entry = first_of(cli); entry != NULL; entry = entry->next) {
+        const struct entry *first = first_of(cli);
+        while (has_passed && first != entry &&
+               (strcmp(first->key_type, entry->key_type) != 0 || !has_verb(first, verb)))
+            first = first->next;
+        if (has_passed && first == entry && has_verb(entry, verb))
+            return &entry->info;
+        has_passed = has_passed || &entry->info == kind;
+    }
+    return NULL;
+}

@@ -19,5 +19,9 @@ void catalog_free(struct catalog *catalog); /* Accepts NULL. */
 const struct model_kind_info *catalog_find(const struct cli *cli, const char *typed);
 const struct model_kind_info *catalog_find_api(const struct cli *cli, const char *api_version,
                                                const char *kind);
+/* Returns the kind after `kind` in the catalog, or the first one if that is NULL. Of the kinds that
+ * discovery lists with this verb, each appears once, in its preferred version. */
+const struct model_kind_info *catalog_next(const struct cli *cli,
+                                           const struct model_kind_info *kind, const char *verb);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "apply.h"
 #include "client/ack.h"
+#include "client/catalog.h"
 #include "client/client.h"
 #include "client/manifests.h"
 #include "client/resource.h"
@@ -191,7 +192,9 @@ static int prune(const struct apply *apply, const struct cli_arguments *argument
                                 .dry_run = apply->dry_run};
     if (!cli_flag(arguments, "prune", false))
         return CLI_OK;
-    return prune_run(&prune, &error) < 0 ? cli_fail(apply->cli, &error) : CLI_OK;
+    if (catalog_load(apply->cli, arguments, &error) < 0 || prune_run(&prune, &error) < 0)
+        return cli_fail(apply->cli, &error);
+    return CLI_OK;
 }
 
 static int await_workloads(const struct apply *apply, uint64_t timeout_ms)

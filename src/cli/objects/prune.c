@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "client/catalog.h"
 #include "client/resource.h"
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
@@ -13,6 +14,7 @@ static bool is_named(const struct manifests *manifests, const struct model_kind_
     for (size_t i = 0; i < manifests->count; i++) {
         const struct model_key *key = &manifests->items[i].object.key;
         if (key->kind == kind->kind &&
+            (!kind->is_custom || strcmp(key->type, kind->key_type) == 0) &&
             strcmp(key->name, field_text(object, "metadata.name")) == 0 &&
             strcmp(key->namespace_name, field_text(object, "metadata.namespace")) == 0)
             return true;
@@ -59,6 +61,8 @@ static int prune_kind(const struct prune *prune, const struct model_kind_info *k
     buf_append_byte(&query, '&');
     int result =
         resource_select(prune->client, kind, namespace_name, buf_text(&query), &items, error);
+    if (result < 0 && kind->is_custom && error->code == ERROR_DENIED)
+        result = 0; /* The built-in roles do not include custom resources. */
     for (size_t i = 0; result == 0 && i < json_array_size(items); i++) {
         const json_t *object = json_array_get(items, i);
         if (!is_named(prune->manifests, kind, object) && !is_generated(object) &&
@@ -92,6 +96,10 @@ int prune_run(const struct prune *prune, struct error *error)
             if (info->namespaced && info->writable && !info->unreplicated)
                 result = prune_kind(prune, info, namespace_name, error);
         }
+        for (const struct model_kind_info *info = catalog_next(prune->cli, NULL, "delete");
+             info != NULL && result == 0; info = catalog_next(prune->cli, info, "delete"))
+            if (info->namespaced)
+                result = prune_kind(prune, info, namespace_name, error);
     }
     return result;
 }

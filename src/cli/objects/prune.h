@@ -13,7 +13,7 @@ struct prune {
 };
 
 /* Deletes the user-created objects in the manifests' namespaces that match the selector but are not
- * in the manifests. */
+ * in the manifests. The catalog must be loaded, for custom resources. */
 int prune_run(const struct prune *prune, struct error *error);
 
 #endif

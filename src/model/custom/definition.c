@@ -31,20 +31,13 @@ static json_t *parse_spec(struct bytes body)
     return json;
 }
 
-static const char **selectable_of(const json_t *versions)
+static void list_selectable(struct model_custom_version *version)
 {
-    const char **names =
-        MEM_NEW_ARRAY(const char *, MODEL_SELECTABLE_MAX *json_array_size(versions) + 1);
-    size_t count = 0;
-    for (size_t i = 0; i < json_array_size(versions); i++) {
-        const json_t *fields = json_object_get(json_array_get(versions, i), "selectableFields");
-        for (size_t at = 0; at < json_array_size(fields) && at < MODEL_SELECTABLE_MAX; at++) {
-            const char *path = field_text(json_array_get(fields, at), "jsonPath");
-            if (path[0] == '.' && !string_in_list(path + 1, names))
-                names[count++] = path + 1;
-        }
+    const json_t *fields = json_object_get(version->spec, "selectableFields");
+    for (size_t i = 0; i < json_array_size(fields) && i < MODEL_SELECTABLE_MAX; i++) {
+        const char *path = field_text(json_array_get(fields, i), "jsonPath");
+        version->selectable[i] = path + (path[0] == '.');
     }
-    return names;
 }
 
 static void version_init(struct model_definition *definition, const json_t *spec,
@@ -63,11 +56,12 @@ static void version_init(struct model_definition *definition, const json_t *spec
     info->singular = field_text(names, "singular");
     info->namespaced = strcmp(field_text(definition->spec, "scope"), "Namespaced") == 0;
     info->scalable = field_at(spec, "subresources.scale") != NULL;
-    info->selectable = definition->selectable;
+    info->selectable = version->selectable;
     buf_printf(&api_version, "%s/%s", info->group, info->version);
     info->api_version = version->api_version = (char *)buf_take(&api_version, &(size_t){0});
     version->definition = definition;
     version->spec = spec;
+    list_selectable(version);
     version->is_served = field_true(spec, "served");
     version->has_status = field_at(spec, "subresources.status") != NULL;
     if (field_true(spec, "storage"))
@@ -83,7 +77,7 @@ bool model_definition_init(struct bytes body, struct model_definition *ret_defin
     if (json_array_size(versions) <= MODEL_VERSIONS_MAX && model_group_is_custom(group))
         definition->versions_count = json_array_size(versions);
     (void)model_key_type(group, field_text(definition->spec, "names.kind"), definition->key_type);
-    definition->selectable = selectable_of(versions);
+    definition->webhook = field_at(definition->spec, "conversion.webhook.clientConfig");
     definition->versions =
         MEM_NEW_ARRAY(struct model_custom_version, definition->versions_count + 1);
     for (size_t i = 0; i < definition->versions_count; i++)
@@ -101,7 +95,6 @@ void model_definition_fini(struct model_definition *definition)
         mem_free(definition->versions[i].api_version);
     }
     mem_free(definition->versions);
-    mem_free(definition->selectable);
     json_decref(definition->spec);
 }
 
@@ -111,6 +104,15 @@ struct model_custom_version *model_definition_version(const struct model_definit
     for (size_t i = 0; i < definition->versions_count; i++)
         if (definition->versions[i].is_served &&
             strcmp(definition->versions[i].info.version, name) == 0)
+            return &definition->versions[i];
+    return NULL;
+}
+
+struct model_custom_version *model_definition_api_version(const struct model_definition *definition,
+                                                          const char *api_version)
+{
+    for (size_t i = 0; i < definition->versions_count; i++)
+        if (strcmp(definition->versions[i].api_version, api_version) == 0)
             return &definition->versions[i];
     return NULL;
 }

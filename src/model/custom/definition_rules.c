@@ -264,20 +264,15 @@ static void check_versions(struct model_checker *checker, const json_t *versions
 {
     const struct model_path *list_path = AT(path, "versions");
     const char *first = field_text(json_array_get(versions, 0), "name");
-    size_t stored_count = 0, with_status_count = 0;
+    size_t stored_count = 0;
     bool has_duplicates = false;
     for (size_t i = 0; i < json_array_size(versions); i++) {
         const json_t *version = json_array_get(versions, i);
         const json_t *same = field_find(versions, "name", field_text(version, "name"));
         check_version(checker, version, MODEL_PATH_INDEX(list_path, i));
         stored_count += field_true(version, "storage");
-        with_status_count += field_at(version, "subresources.status") != NULL;
         has_duplicates = has_duplicates || (same != NULL && same != version);
     }
-    if (with_status_count > 0 && with_status_count < json_array_size(versions))
-        model_check_warn(
-            checker, list_path,
-            "versions without the status subresource do not show what is written to it");
     if (has_duplicates)
         REPORT(checker, list_path, INVALID, "must contain unique version names");
     if (stored_count != 1)
@@ -295,6 +290,26 @@ static void check_versions(struct model_checker *checker, const json_t *versions
 static bool converts_by_webhook(const json_t *spec)
 {
     return strcmp(field_text(spec, "conversion.strategy"), "Webhook") == 0;
+}
+
+static void check_review_versions(struct model_checker *checker, const json_t *names,
+                                  const struct model_path *path)
+{
+    static const char *const known[] = {"v1", "v1beta1", NULL};
+    bool has_known = false;
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const json_t *name = json_array_get(names, i);
+        size_t first = 0;
+        while (!json_equal(json_array_get(names, first), name))
+            first++;
+        if (first < i)
+            REPORT(checker, MODEL_PATH_INDEX(path, i), INVALID, "is listed twice");
+        else
+            check_label(checker, json_text(name), MODEL_PATH_INDEX(path, i));
+        has_known = has_known || string_in_list(json_text(name), known);
+    }
+    if (!has_known)
+        REPORT(checker, path, INVALID, "must include v1 or v1beta1");
 }
 
 static void check_conversion(struct model_checker *checker, const json_t *spec,
@@ -318,9 +333,8 @@ static void check_conversion(struct model_checker *checker, const json_t *spec,
         REPORT(checker, AT(config_path, "url"), INVALID, "must start with https://");
     if (versions == NULL)
         REPORT(checker, versions_path, REQUIRED, "is required");
-    if (json_array_size(json_object_get(spec, "versions")) > 1)
-        model_check_warn(checker, path,
-                         "conversion webhooks are not called, so only the storage version works");
+    else
+        check_review_versions(checker, versions, versions_path);
 }
 
 void definition_check(struct model_checker *checker, json_t *object, const struct model_path *path)
@@ -340,23 +354,4 @@ void definition_check(struct model_checker *checker, json_t *object, const struc
     check_names(checker, json_object_get(spec, "names"), AT(at, "names"));
     check_versions(checker, json_object_get(spec, "versions"), at);
     check_conversion(checker, spec, AT(at, "conversion"));
-}
-
-static const char *storage_version(const json_t *object)
-{
-    const json_t *versions = field_at(object, "spec.versions");
-    for (size_t i = 0; i < json_array_size(versions); i++)
-        if (field_true(json_array_get(versions, i), "storage"))
-            return field_text(json_array_get(versions, i), "name");
-    return "";
-}
-
-void definition_check_storage(struct model_checker *checker, const json_t *before,
-                              const json_t *after)
-{
-    if (converts_by_webhook(json_object_get(after, "spec")) &&
-        strcmp(storage_version(before), storage_version(after)) != 0)
-        REPORT(checker, AT(AT(MODEL_PATH_ROOT, "spec"), "versions"), FORBIDDEN,
-               "the storage version must remain %s, because conversion webhooks are not called",
-               storage_version(before));
 }

@@ -6,8 +6,5 @@
 
 /* The `check` function of the whole object. Also adds the default names. */
 void definition_check(struct model_checker *checker, json_t *object, const struct model_path *path);
-/* Rejects a change of the storage version if the stored objects could not be converted. */
-void definition_check_storage(struct model_checker *checker, const json_t *before,
-                              const json_t *after);
 
 #endif

@@ -1,6 +1,8 @@
 #include "model/custom/object.h"
 
+#include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/ascii.h"
@@ -95,8 +97,7 @@ static void add_metadata(struct model_checker *checker, const struct model_custo
 }
 
 int model_custom_load(const struct model_custom_write *write, const char *namespace_default,
-                      json_t *kept, struct model_object *ret_object,
-                      struct model_issues *ret_issues)
+                      struct model_object *ret_object, struct model_issues *ret_issues)
 {
     const struct model_custom_version *version = write->version;
     int64_t steps_left = STRUCTURAL_STEPS_MAX;
@@ -117,8 +118,6 @@ int model_custom_load(const struct model_custom_write *write, const char *namesp
         (void)json_object_del(object, "status");
     else
         check_replicas(&checker, version, object, "statusReplicasPath");
-    (void)json_object_update(object, kept);
-    model_json_put(object, "apiVersion", json_string(version->definition->storage->api_version));
     model_check_finish_object(
         &checker, &version->info, object,
         namespace_default != NULL ? namespace_default : MODEL_NAMESPACE_DEFAULT, ret_object);
@@ -161,14 +160,6 @@ json_t *model_custom_check_status(const struct model_custom_write *write,
 
 /* ---- Versions */
 
-/* Only the strategy None is implemented. A conversion webhook would be called instead of this
- * check, before `model_custom_convert` and after `model_custom_load`. */
-bool model_custom_is_convertible(const struct model_custom_version *version)
-{
-    return version == version->definition->storage ||
-           strcmp(field_text(version->definition->spec, "conversion.strategy"), "Webhook") != 0;
-}
-
 void model_custom_prune(const struct model_custom_version *version, json_t *object)
 {
     json_t *extension = json_incref(json_object_get(object, "shoal"));
@@ -177,7 +168,7 @@ void model_custom_prune(const struct model_custom_version *version, json_t *obje
     (void)json_object_set_new(object, "shoal", extension);
 }
 
-void model_custom_convert(const struct model_custom_version *version, json_t *object)
+void model_custom_complete(const struct model_custom_version *version, json_t *object)
 {
     model_custom_prune(version, object);
     (void)structural_default(version->schema, object);
@@ -185,11 +176,24 @@ void model_custom_convert(const struct model_custom_version *version, json_t *ob
 
 /* ---- What the core reads */
 
-void model_custom_set_origin(const char *name, const uint8_t uid[static 16], json_t *kept)
+void model_custom_set_origin(const char *name, const uint8_t uid[static 16], json_t *object)
 {
     char text[MODEL_UID_TEXT_BYTES];
-    model_json_put(kept, "shoal",
+    model_json_put(object, "shoal",
                    json_pack("{s:s, s:s}", "definition", name, "uid", model_uid_format(uid, text)));
+}
+
+bool model_custom_status_is_superseded(struct bytes body, uint64_t status_hlc)
+{
+    const struct bytes mark = slice_member(slice_member(body, "shoal"), "status");
+    char text[24];
+    return slice_text(mark, text, sizeof(text)) && strtoull(text, NULL, 10) == status_hlc;
+}
+
+void model_custom_supersede_status(uint64_t status_hlc, json_t *object)
+{
+    model_json_put(json_object_get(object, "shoal"), "status",
+                   json_sprintf("%" PRIu64, status_hlc));
 }
 
 bool model_custom_origin(struct bytes body, struct model_owner *ret_definition)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/revision.h"
@@ -53,7 +54,11 @@ bool model_changed(struct bytes canonical_old, struct bytes canonical_new)
     json_t *before = model_body_parse(canonical_old);
     json_t *after = model_body_parse(canonical_new);
     bool changed = true;
-    if (json_is_object(before) && json_is_object(after)) {
+    if (field_at(after, "shoal.definition") != NULL) {
+        /* The two bodies of a custom object may be in different versions, so the API counts. */
+        changed =
+            field_number(before, "shoal.changes", 0) != field_number(after, "shoal.changes", 0);
+    } else if (json_is_object(before) && json_is_object(after)) {
         (void)json_object_del(before, "metadata");
         (void)json_object_del(after, "metadata");
         changed = !json_equal(before, after);

@@ -183,17 +183,17 @@ static int take_fields(const struct model_kind_info *kind, const char *text,
 #define NUMBER_TEXT_BYTES 24
 
 /* Returns the value of a field as a selector compares it. `number` is storage for the result. */
-static const char *field_value(const json_t *object, const char *name,
+static const char *field_value(const json_t *object, const char *name, bool is_custom,
                                char number[static NUMBER_TEXT_BYTES])
 {
     const char *path = name, *absent = "";
     for (size_t i = 0; i < sizeof(special_fields) / sizeof(special_fields[0]); i++)
-        if (strcmp(special_fields[i].name, name) == 0) {
+        if (!is_custom && strcmp(special_fields[i].name, name) == 0) {
             path = special_fields[i].path != NULL ? special_fields[i].path : name;
             absent = special_fields[i].absent;
         }
     /* An Event that was written as events.k8s.io/v1 names its source in another field. */
-    if (strcmp(name, "source") == 0)
+    if (!is_custom && strcmp(name, "source") == 0)
         absent = field_text(object, "reportingComponent");
     const json_t *value = field_at(object, path);
     if (json_is_boolean(value))
@@ -223,7 +223,7 @@ int model_query_parse(const struct model_kind_info *kind, const char *label_sele
                       const char *field_selector, struct model_query *ret_query,
                       struct error *error)
 {
-    *ret_query = (struct model_query){.labels_count = 0};
+    *ret_query = (struct model_query){.is_custom = kind != NULL && kind->is_custom};
     if (take_terms(label_selector != NULL ? label_selector : "", ret_query->labels,
                    &ret_query->labels_count, error) == 0 &&
         take_fields(kind, field_selector != NULL ? field_selector : "", ret_query, error) == 0 &&
@@ -268,7 +268,8 @@ bool model_query_matches(const struct model_query *query, const json_t *object)
         if (!holds(&query->labels[i], model_json_text(labels, query->labels[i].key)))
             return false;
     for (size_t i = 0; i < query->fields_count; i++)
-        if (!holds(&query->fields[i], field_value(object, query->fields[i].key, number)))
+        if (!holds(&query->fields[i],
+                   field_value(object, query->fields[i].key, query->is_custom, number)))
             return false;
     return true;
 }
@@ -316,7 +317,7 @@ void model_attributes_write(const struct model_kind_info *kind, const json_t *ob
     put_attribute(attributes, field_text(object, "metadata.name"));
     put_attribute(attributes, field_text(object, "metadata.namespace"));
     for (const char *const *name = kind->selectable; name != NULL && *name != NULL; name++)
-        put_attribute(attributes, field_value(object, *name, number));
+        put_attribute(attributes, field_value(object, *name, kind->is_custom, number));
 }
 
 static const char *label_attribute(struct bytes attributes, const char *key)

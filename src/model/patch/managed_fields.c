@@ -8,6 +8,7 @@
 #include "field_set.h"
 #include "fields.h"
 #include "managed_entries.h"
+#include "managed_versions.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
@@ -38,6 +39,16 @@ static void intersect(json_t **set, json_t *other)
     *set = common;
 }
 
+/* Like `managed_view`, also for a version that only a webhook can convert to. */
+static json_t *view_of(const struct managed_type *type, const struct model_writer *writer,
+                       json_t *document, const json_t *request, bool skips_template)
+{
+    document = managed_in_version(type, writer, document);
+    json_t *view = managed_view(type, document, request, skips_template);
+    json_decref(document);
+    return view;
+}
+
 /* ---- Differences */
 
 /* What a write does to the fields of one API version. */
@@ -46,22 +57,24 @@ struct difference {
     json_t *changed, *removed;
 };
 
-/* The differences in the current and in the legacy version, each computed on first use. */
+/* The differences in each version, computed on first use. */
 struct differences {
     const struct model_managed_write *write;
-    struct difference versions[2];
+    const struct model_writer *writer;
+    struct difference versions[MANAGED_TYPES_MAX];
 };
 
 static struct difference *difference_in(struct differences *differences,
                                         const struct managed_type *type)
 {
     const struct model_managed_write *write = differences->write;
-    struct difference *difference = &differences->versions[type->legacy != NULL];
+    struct difference *difference = &differences->versions[managed_type_index(type)];
     if (difference->before != NULL)
         return difference;
     bool skips_template = managed_same_template(write->kind, write->live, write->after);
-    json_t *after = managed_view(type, write->after, write->request, skips_template);
-    difference->before = managed_view(type, write->live, NULL, skips_template);
+    json_t *after =
+        view_of(type, differences->writer, write->after, write->request, skips_template);
+    difference->before = view_of(type, differences->writer, write->live, NULL, skips_template);
     difference->changed = fields_changed(difference->before, after, type->schema);
     difference->removed = fields_added(after, difference->before, type->schema);
     if (write->shown != NULL && json_object_size(difference->changed) > 0) {
@@ -164,6 +177,37 @@ static void prune(json_t *merged, const json_t *entries, json_t *kept,
     }
 }
 
+static bool has_foreign_entries(const json_t *entries, const struct model_kind_info *kind)
+{
+    for (size_t i = 0; i < json_array_size(entries); i++)
+        if (entry_type(json_array_get(entries, i), kind).foreign != NULL)
+            return true;
+    return false;
+}
+
+/* Like `prune`, after the merge. `listed` has the fields of the new configuration. */
+static void prune_foreign(json_t **merged, const json_t *entries, json_t *listed,
+                          const struct managed_type *type, const struct model_writer *writer)
+{
+    json_t *kept = json_pack("[{s:s, s:O}]", "apiVersion", type->api_version, "fieldsV1", listed);
+    json_t *applied = json_array();
+    for (size_t i = 0; i < json_array_size(entries); i++)
+        (void)json_array_append(is_own(json_array_get(entries, i), writer) ? applied : kept,
+                                json_array_get(entries, i));
+    if (stays_unlisted(entries, type, writer))
+        model_json_push(applied, json_pack("{s:s, s:o}", "apiVersion", type->api_version,
+                                           "fieldsV1", listed_fields(type, *merged)));
+    /* A client can store more entries for one writer, but only `shoal apply` has two. */
+    for (size_t i = 0; i < json_array_size(applied) && i < 2; i++) {
+        json_t *pruned =
+            managed_prune_versions(type, writer, *merged, json_array_get(applied, i), kept);
+        json_decref(*merged);
+        *merged = pruned;
+    }
+    json_decref(applied);
+    json_decref(kept);
+}
+
 /* Updates the annotation that client-side `kubectl apply` uses as its base. */
 static void renew_last_applied(json_t *merged, json_t *config, const struct model_writer *writer)
 {
@@ -191,8 +235,12 @@ json_t *model_apply_merge(json_t *live, json_t *config, const struct model_kind_
     json_t *entries = entries_load(entries_of(live), kind);
     config = converted(&type, config);
     json_t *kept = listed_fields(&type, config);
-    prune(merged, entries, kept, &type, writer);
+    const bool is_foreign = has_foreign_entries(entries, kind);
+    if (!is_foreign)
+        prune(merged, entries, kept, &type, writer);
     model_patch_apply(merged, config, type.schema);
+    if (is_foreign)
+        prune_foreign(&merged, entries, kept, &type, writer);
     renew_last_applied(merged, config, writer);
     json_decref(kept);
     json_decref(config);
@@ -204,21 +252,21 @@ json_t *model_apply_merge(json_t *live, json_t *config, const struct model_kind_
 
 /* Lists the fields that no entry has under a manager of their own. */
 static void list_unlisted(json_t *entries, json_t *live, const struct managed_type *type,
-                          const char *time)
+                          const struct model_writer *writer)
 {
     const struct model_writer unknown = {
         .manager = BEFORE_FIRST_APPLY, .api_version = type->api_version, .subresource = ""};
     /* If there are entries, their managers may have written everything but the server's choices. */
     json_t *request = json_array_size(entries) > 0 ? json_null() : NULL;
     json_t *empty = managed_view(type, NULL, NULL, false);
-    json_t *view = managed_view(type, live, request, false);
+    json_t *view = view_of(type, writer, live, request, false);
     json_t *set = fields_changed(empty, view, type->schema), *owned = json_object();
     for (size_t i = 0; i < json_array_size(entries); i++)
         fieldset_add(owned, entry_set(json_array_get(entries, i)));
     fieldset_subtract(set, owned);
     json_t *entry = entries_require(entries, OPERATION_UPDATE, &unknown);
     fieldset_add(entry_set(entry), set);
-    entry_touch(entry, time);
+    entry_touch(entry, writer->time);
     json_decref(owned);
     json_decref(set);
     json_decref(view);
@@ -275,6 +323,8 @@ static void report_conflict(void *context, const char *path)
 static void select_taken(struct difference *difference, const struct managed_type *type,
                          json_t *config)
 {
+    if (type->foreign != NULL) /* A webhook cannot convert a part of an object. */
+        return;
     json_t *asked = converted(type, config);
     fieldset_add(difference->changed, difference->removed);
     intersect(&difference->changed, fields_changed(difference->before, asked, type->schema));
@@ -287,14 +337,14 @@ static void take_fields(json_t *entries, struct differences *differences,
                         const struct model_writer *writer, struct conflicts *conflicts)
 {
     const struct model_managed_write *write = differences->write;
-    json_t *denied[2] = {NULL, NULL};
+    json_t *denied[MANAGED_TYPES_MAX] = {NULL};
     for (size_t i = 0; i < json_array_size(entries); i++) {
         json_t *entry = json_array_get(entries, i);
         const struct managed_type type = entry_type(entry, write->kind);
-        struct difference *difference = difference_in(differences, &type);
-        size_t version = type.legacy != NULL;
+        size_t version = managed_type_index(&type);
         if (is_own(entry, writer))
             continue;
+        struct difference *difference = difference_in(differences, &type);
         if (denied[version] == NULL) {
             json_t *allowed = last_applied_fields(write->live, difference->before, &type, writer);
             select_taken(difference, &type, write->config);
@@ -311,8 +361,8 @@ static void take_fields(json_t *entries, struct differences *differences,
         fieldset_subtract(entry_set(entry), difference->changed);
         fieldset_subtract(entry_set(entry), difference->removed);
     }
-    json_decref(denied[0]);
-    json_decref(denied[1]);
+    for (size_t i = 0; i < MANAGED_TYPES_MAX; i++)
+        json_decref(denied[i]);
 }
 
 /* Replaces the writer's fields with those of `config`, and returns its entry. */
@@ -360,7 +410,7 @@ json_t *model_apply_managed(const struct model_managed_write *write,
 {
     const struct managed_type type = managed_type_of(write->kind, writer->api_version);
     struct conflicts conflicts = {.each = conflict, .context = context};
-    struct differences differences = {.write = write};
+    struct differences differences = {.write = write, .writer = writer};
     model_json_prepare();
     json_t *entries = entries_load(entries_of(write->live), write->kind);
     bool is_listed = !stays_unlisted(entries, &type, writer);
@@ -370,7 +420,7 @@ json_t *model_apply_managed(const struct model_managed_write *write,
         const struct managed_type first = json_array_size(entries) > 0
                                               ? entry_type(json_array_get(entries, 0), write->kind)
                                               : type;
-        list_unlisted(entries, write->live, &first, writer->time);
+        list_unlisted(entries, write->live, &first, writer);
     }
     if (changes)
         take_fields(entries, &differences, writer, conflict != NULL ? &conflicts : NULL);
@@ -396,7 +446,7 @@ json_t *model_update_managed(const struct model_managed_write *write,
                              const struct model_writer *writer)
 {
     const struct managed_type type = managed_type_of(write->kind, writer->api_version);
-    struct differences differences = {.write = write};
+    struct differences differences = {.write = write, .writer = writer};
     const json_t *stored = entries_of(write->live);
     const json_t *given = writer->subresource[0] == '\0' ? entries_of(write->request) : NULL;
     model_json_prepare();

@@ -45,13 +45,29 @@ bool managed_type_is_status(const struct managed_type *type)
 
 bool managed_type_has_status(const struct managed_type *type)
 {
-    return managed_type_is_status(type) ||
-           (type->kind->custom != NULL && !type->kind->custom->has_status);
+    const struct model_custom_version *version =
+        type->foreign != NULL ? type->foreign : type->kind->custom;
+    return managed_type_is_status(type) || (version != NULL && !version->has_status);
+}
+
+static struct managed_type converted_type(struct managed_type type, const char *api_version)
+{
+    const struct model_custom_version *version =
+        model_definition_api_version(type.kind->custom->definition, api_version);
+    if (version == NULL || version == type.kind->custom)
+        return type;
+    type.foreign = version;
+    type.api_version = version->api_version;
+    type.schema = managed_type_is_status(&type) ? version->status_schema : version->info.schema;
+    return type;
 }
 
 struct managed_type managed_type_of(const struct model_kind_info *kind, const char *api_version)
 {
-    struct managed_type type = {kind, NULL, kind->api_version, kind->schema};
+    struct managed_type type = {
+        .kind = kind, .api_version = kind->api_version, .schema = kind->schema};
+    if (kind->custom != NULL && kind->custom->definition->webhook != NULL)
+        return converted_type(type, api_version);
     if (kind->is_custom) /* Its versions have the same fields. */
         type.api_version = api_version;
     if (kind->legacy_version == NULL || strcmp(api_version, kind->legacy_version->api_version) != 0)
@@ -192,6 +208,7 @@ static json_t *zero_value(const struct protobuf_message *message,
     case PROTOBUF_INT64:
         return field->form == PROTOBUF_ALWAYS ? json_integer(0) : NULL;
     case PROTOBUF_BYTES:
+    case PROTOBUF_DOUBLE:
     case PROTOBUF_RAW_JSON:
     case PROTOBUF_STRINGS:
         break;
@@ -280,8 +297,5 @@ json_t *managed_view(const struct managed_type *type, json_t *document, const js
     (void)json_object_del(view, "apiVersion");
     if (message != NULL)
         set_zero_values(view, message);
-    /* A definition has no protobuf message that would say that these structs always exist. */
-    if (document == NULL && type->kind->defines_resource)
-        model_json_put(view, "spec", json_pack("{s:{}}", "names"));
     return view;
 }

@@ -12,6 +12,8 @@
 struct managed_type {
     const struct model_kind_info *kind;
     const struct model_legacy_version *legacy; /* NULL for the current version. */
+    /* A version of a custom resource that only a webhook can convert to; otherwise NULL. */
+    const struct model_custom_version *foreign;
     const char *api_version;
     const struct model_schema_object *schema;
 };

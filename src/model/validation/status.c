@@ -117,6 +117,7 @@ static json_t *scalar_of(enum protobuf_type type, json_t *json, const char **ret
         *ret_expected = "an RFC 3339 time";
         valid = is_time(json_text(json));
         break;
+    case PROTOBUF_DOUBLE:
     case PROTOBUF_MICRO_TIME:
     case PROTOBUF_RAW_JSON:
     case PROTOBUF_STRINGS:

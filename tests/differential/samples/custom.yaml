@@ -1,5 +1,4 @@
 customresourcedefinitions.v1.apiextensions.k8s.io:
-  json_only: true
   settled: Established
   object:
     metadata: {name: things.definitions.example.com}

@@ -14,7 +14,7 @@
 
 #define CANNOT_READ "cannot decode the protobuf body: "
 /* Maximum values in a protobuf body. Go clients also send zeros that JSON omits, which about
- * doubles the count. */
+ * doubles the count. A schema in a CustomResourceDefinition has a dozen more, which are skipped. */
 #define READ_VALUES_MAX ((size_t)2 * MODEL_REQUEST_VALUES_MAX)
 
 struct reading {
@@ -54,6 +54,16 @@ static json_t *bytes_value(struct bytes bytes)
     json_t *json = json_string(buf_text(&text));
     buf_fini(&text);
     return json;
+}
+
+/* Like Go, writes a whole number without a fraction. JSON has no infinity and no NaN. */
+static json_t *double_value(uint64_t bits)
+{
+    double number = 0;
+    memcpy(&number, &bits, sizeof(number));
+    const json_int_t whole = number > -0x1p63 && number < 0x1p63 ? (json_int_t)number : 0;
+    return (double)whole <= number && (double)whole >= number ? json_integer(whole)
+                                                              : json_real(number);
 }
 
 /* Decodes a Quantity, whose field 1 is the string. */
@@ -136,6 +146,8 @@ static json_t *builtin_value(struct reading *reading, enum protobuf_type type,
         return json_integer((int32_t)record->value);
     case PROTOBUF_INT64:
         return json_integer((int64_t)record->value);
+    case PROTOBUF_DOUBLE:
+        return double_value(record->value);
     case PROTOBUF_QUANTITY:
         return quantity_value(record->bytes);
     case PROTOBUF_INT_OR_STRING:
@@ -164,6 +176,31 @@ static bool is_varint(const struct protobuf_field *field)
            field->type == PROTOBUF_INT64;
 }
 
+static enum protobuf_wire_type wire_type_of(const struct protobuf_field *field)
+{
+    if (field->type == PROTOBUF_DOUBLE)
+        return PROTOBUF_WIRE_FIXED64;
+    return is_varint(field) && field->form != PROTOBUF_MAP ? PROTOBUF_WIRE_VARINT
+                                                           : PROTOBUF_WIRE_BYTES;
+}
+
+static bool is_union(const struct protobuf_field *field)
+{
+    return field->type == PROTOBUF_MESSAGE &&
+           model_protobuf_messages[field->message_index].is_union;
+}
+
+/* Returns the last field of a union that is set, or null. Takes ownership of `object`. */
+static json_t *union_value(const struct protobuf_message *message, json_t *object)
+{
+    json_t *value = NULL;
+    for (size_t i = message->fields_count; i-- > 0 && value == NULL;)
+        value = json_incref(
+            json_object_get(object, model_protobuf_fields[message->first_field_index + i].name));
+    json_decref(object);
+    return value != NULL ? value : json_null();
+}
+
 static int fail_field(const struct reading *reading, const struct protobuf_field *field,
                       const char *problem)
 {
@@ -184,6 +221,8 @@ static json_t *read_value(struct reading *reading, const struct protobuf_field *
         result = fail_field(reading, field,
                             field->type == PROTOBUF_STRING ? "is not UTF-8, or contains NUL"
                                                            : "has an invalid value");
+    if (is_union(field))
+        value = union_value(&model_protobuf_messages[field->message_index], value);
     if (result == 0 && count_values(reading, 1) == 0)
         return value;
     json_decref(value);
@@ -252,6 +291,11 @@ static bool is_zero(const json_t *value)
 static int read_scalar(struct reading *reading, const struct protobuf_field *field,
                        const struct protobuf_record *record, json_t *object)
 {
+    if (field->form == PROTOBUF_OMITEMPTY && field->type <= PROTOBUF_INT64 && record->value == 0 &&
+        record->bytes.size_bytes == 0) {
+        (void)json_object_del(object, field->name);
+        return 0;
+    }
     json_t *value = read_value(reading, field, record);
     if (value == NULL)
         return -1;
@@ -269,13 +313,13 @@ static int read_field(struct reading *reading, const struct protobuf_field *fiel
 {
     if (field->form == PROTOBUF_LIST && is_varint(field) && record->type == PROTOBUF_WIRE_BYTES)
         return read_packed(reading, field, record->bytes, object);
-    if ((record->type == PROTOBUF_WIRE_VARINT) != (is_varint(field) && field->form != PROTOBUF_MAP))
+    if (record->type != wire_type_of(field))
         return fail_field(reading, field, "has the wrong wire type");
     if (field->form == PROTOBUF_LIST)
         return read_list_item(reading, field, record, container_of(object, field));
     if (field->form == PROTOBUF_MAP)
         return read_map_entry(reading, field, record->bytes, container_of(object, field));
-    if (field->type != PROTOBUF_MESSAGE)
+    if (field->type != PROTOBUF_MESSAGE || is_union(field))
         return read_scalar(reading, field, record, object);
     /* If a message occurs more than once, the occurrences are merged. */
     if (count_values(reading, 1) < 0)

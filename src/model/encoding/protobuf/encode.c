@@ -1,5 +1,5 @@
 /* Encodes a JSON document as protobuf. Fields that the document lacks are omitted, which Go decodes
- * as zero or nil. The schema bounds the recursion, because it has no cycles. */
+ * as zero or nil. The depth of the document bounds the recursion. */
 #include <stdint.h>
 #include <string.h>
 
@@ -95,6 +95,10 @@ static bool put_value(const struct protobuf_field *field, uint32_t number, const
         return put_string(number, value, output);
     if (field->type == PROTOBUF_INT32 || field->type == PROTOBUF_INT64)
         return put_integer(number, value, output);
+    if (field->type == PROTOBUF_DOUBLE) {
+        model_protobuf_put_double(number, json_number_value(value), output);
+        return json_is_number(value);
+    }
     if (field->type == PROTOBUF_BOOL) {
         model_protobuf_put_number(number, json_is_true(value), output);
         return json_is_boolean(value);
@@ -125,11 +129,8 @@ static bool put_map(const struct protobuf_field *field, json_t *map, struct buf 
     return valid;
 }
 
-static bool put_field(const struct protobuf_field *field, const json_t *object, struct buf *output)
+static bool put_field(const struct protobuf_field *field, json_t *value, struct buf *output)
 {
-    if (field->form == PROTOBUF_INLINE)
-        return put_value(field, field->number, object, output);
-    json_t *value = json_object_get(object, field->name);
     if (value == NULL || json_is_null(value))
         return true;
     if (field->form == PROTOBUF_MAP)
@@ -142,12 +143,28 @@ static bool put_field(const struct protobuf_field *field, const json_t *object, 
     return valid;
 }
 
+/* Returns what a field of a union holds if the union has this value, or NULL. */
+static json_t *union_member(const struct protobuf_field *field, json_t *value)
+{
+    if (field->type == PROTOBUF_BOOL)
+        return json_boolean(!json_is_false(value));
+    return (field->form == PROTOBUF_LIST ? json_is_array(value) : json_is_object(value)) ? value
+                                                                                         : NULL;
+}
+
 static bool put_message(uint16_t message_index, const json_t *object, struct buf *output)
 {
     const struct protobuf_message *message = &model_protobuf_messages[message_index];
-    bool valid = json_is_object(object);
-    for (size_t i = 0; i < message->fields_count && valid; i++)
-        valid = put_field(&model_protobuf_fields[message->first_field_index + i], object, output);
+    json_t *whole = (json_t *)(uintptr_t)object;
+    bool valid = json_is_object(object) || message->is_union;
+    for (size_t i = 0; i < message->fields_count && valid; i++) {
+        const struct protobuf_field *field = &model_protobuf_fields[message->first_field_index + i];
+        valid = put_field(field,
+                          message->is_union                ? union_member(field, whole)
+                          : field->form == PROTOBUF_INLINE ? whole
+                                                           : json_object_get(object, field->name),
+                          output);
+    }
     return valid;
 }
 

@@ -29,6 +29,7 @@ enum protobuf_type {
     PROTOBUF_BOOL,
     PROTOBUF_INT32,
     PROTOBUF_INT64,
+    PROTOBUF_DOUBLE,
     PROTOBUF_QUANTITY,
     PROTOBUF_INT_OR_STRING,
     PROTOBUF_TIME,
@@ -51,6 +52,7 @@ struct protobuf_message {
     /* Empty unless the message is a Kubernetes kind, such as Pod. */
     char api_version[PROTOBUF_NAME_BYTES_MAX];
     uint16_t first_field_index, fields_count;
+    bool is_union;
 };
 
 extern const struct protobuf_field model_protobuf_fields[];

@@ -17,14 +17,27 @@ bool model_protobuf_take_varint(struct bytes *input, uint64_t *ret_value)
     return false;
 }
 
+static bool take_fixed64(struct bytes *input, uint64_t *ret_value)
+{
+    if (input->size_bytes < sizeof(*ret_value))
+        return false;
+    *ret_value = 0;
+    for (unsigned shift = 0; shift < 64; shift += 8, input->size_bytes--)
+        *ret_value |= (uint64_t)*input->data++ << shift;
+    return true;
+}
+
 bool model_protobuf_take_record(struct bytes *input, struct protobuf_record *ret_record)
 {
     uint64_t key = 0, value = 0;
-    if (!model_protobuf_take_varint(input, &key) || key >> 3 == 0 || key >> 3 > UINT32_MAX ||
-        !model_protobuf_take_varint(input, &value))
+    if (!model_protobuf_take_varint(input, &key) || key >> 3 == 0 || key >> 3 > UINT32_MAX)
+        return false;
+    const bool is_fixed = (key & 7) == PROTOBUF_WIRE_FIXED64;
+    if (!(is_fixed ? take_fixed64(input, &value) : model_protobuf_take_varint(input, &value)))
         return false;
     *ret_record = (struct protobuf_record){.number = (uint32_t)(key >> 3)};
-    if ((key & 7) == PROTOBUF_WIRE_VARINT) {
+    if (is_fixed || (key & 7) == PROTOBUF_WIRE_VARINT) {
+        ret_record->type = is_fixed ? PROTOBUF_WIRE_FIXED64 : PROTOBUF_WIRE_VARINT;
         ret_record->value = value;
         return true;
     }
@@ -65,6 +78,15 @@ void model_protobuf_put_number(uint32_t number, uint64_t value, struct buf *outp
 {
     put_varint((uint64_t)number << 3 | PROTOBUF_WIRE_VARINT, output);
     put_varint(value, output);
+}
+
+void model_protobuf_put_double(uint32_t number, double value, struct buf *output)
+{
+    uint64_t bits = 0;
+    memcpy(&bits, &value, sizeof(bits));
+    put_varint((uint64_t)number << 3 | PROTOBUF_WIRE_FIXED64, output);
+    for (unsigned shift = 0; shift < 64; shift += 8)
+        buf_append_byte(output, (uint8_t)(bits >> shift));
 }
 
 void model_protobuf_put_bytes(uint32_t number, struct bytes value, struct buf *output)

@@ -7,8 +7,12 @@
 
 #include "base/buf.h"
 
-/* Kubernetes uses no fixed-width numbers and no groups. */
-enum protobuf_wire_type { PROTOBUF_WIRE_VARINT = 0, PROTOBUF_WIRE_BYTES = 2 };
+/* Kubernetes uses no 32-bit fixed-width numbers and no groups. */
+enum protobuf_wire_type {
+    PROTOBUF_WIRE_VARINT = 0,
+    PROTOBUF_WIRE_FIXED64 = 1,
+    PROTOBUF_WIRE_BYTES = 2
+};
 
 /* One occurrence of a field. `type` selects `value` or `bytes`; the other is zero. */
 struct protobuf_record {

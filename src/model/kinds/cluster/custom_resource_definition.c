@@ -144,38 +144,6 @@ static void check_update(struct model_checker *checker, json_t *before, json_t *
     static const char why[] = "delete the definition and its objects, and create it again";
     model_check_fixed(checker, before, after, "spec.scope", MODEL_REASON_INVALID, why);
     model_check_fixed(checker, before, after, "spec.names.kind", MODEL_REASON_INVALID, why);
-    definition_check_storage(checker, before, after);
-}
-
-/* ---- The status */
-
-static const struct model_schema_field condition[] = {
-    REQUIRED_TEXT("type"), REQUIRED_TEXT("status"), TEXT("lastTransitionTime"), TEXT("reason"),
-    TEXT("message")};
-SCHEMA(schema_condition, "CustomResourceDefinitionCondition", condition, NULL);
-
-static const struct model_schema_field status_fields[] = {
-    {.name = "conditions",
-     .type = MODEL_TYPE_OBJECT,
-     .shape = MODEL_SHAPE_LIST,
-     .object = &schema_condition},
-    OBJECT("acceptedNames", schema_names),
-    TEXTS("storedVersions"),
-};
-SCHEMA(schema_status, "CustomResourceDefinitionStatus", status_fields, NULL);
-
-json_t *model_definition_check_status(json_t *status, enum model_unknown unknown,
-                                      struct model_issues *ret_issues)
-{
-    static const struct model_schema_field field = OBJECT("status", schema_status);
-    struct model_checker checker;
-    *ret_issues = (struct model_issues){.items = NULL};
-    model_checker_init(&checker, NULL, NULL, 0, ret_issues);
-    checker.unknown = unknown;
-    json_t *checked = status != NULL ? model_check_field(&checker, &field, status,
-                                                         MODEL_PATH_KEY(MODEL_PATH_ROOT, "status"))
-                                     : NULL;
-    return checked != NULL ? checked : model_json_require(json_object());
 }
 
 static const struct model_column columns[] = {

@@ -15,6 +15,7 @@ struct model_custom_version {
     const json_t *spec; /* The item of spec.versions. */
     bool is_served, has_status;
     char *api_version;
+    const char *selectable[MODEL_SELECTABLE_MAX + 1];
     /* Set by `model_custom_load_schema`. */
     json_t *schema;                                  /* Without descriptions; NULL if not loaded. */
     const struct model_schema_object *status_schema; /* Like `info.schema`, but for /status. */
@@ -29,7 +30,7 @@ struct model_definition {
     size_t versions_count;
     struct model_custom_version *storage; /* The version in which objects are written. */
     char key_type[MODEL_KEY_TYPE_CHARS_MAX + 1];
-    const char **selectable; /* The selectable fields of all versions. */
+    const json_t *webhook; /* The clientConfig of the conversion webhook, or NULL. */
 };
 
 /* Reads a canonical CustomResourceDefinition. Returns false, with nothing to free, if it is
@@ -39,6 +40,9 @@ void model_definition_fini(struct model_definition *definition);
 /* Returns the served version with this name, or NULL. */
 struct model_custom_version *model_definition_version(const struct model_definition *definition,
                                                       const char *name);
+/* Returns the version with an apiVersion such as "example.com/v1", served or not, or NULL. */
+struct model_custom_version *model_definition_api_version(const struct model_definition *definition,
+                                                          const char *api_version);
 /* Returns the text of a version's schema in a canonical definition; empty if there is none. */
 struct bytes model_definition_schema(struct bytes body, const char *version);
 /* Formats the `key_type` of a canonical definition's objects. Returns false if it is malformed. */
@@ -51,9 +55,5 @@ void model_custom_unload_schema(struct model_custom_version *version);
 
 /* Orders version names as Kubernetes does, the preferred one first: v2, v1, v1beta1, foo. */
 int model_version_compare(const char *a, const char *b);
-
-/* Like `model_status_check`, for the status of a CustomResourceDefinition. */
-json_t *model_definition_check_status(json_t *status, enum model_unknown unknown,
-                                      struct model_issues *ret_issues);
 
 #endif

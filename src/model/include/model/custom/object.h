@@ -13,25 +13,26 @@ struct model_custom_write {
     enum model_unknown unknown;
 };
 
-/* Like `model_load_json_as`: prunes, defaults and validates an object, and converts it to the
- * storage version. The members of `kept` are then added as they are. */
+/* Like `model_load_json_as`: prunes, defaults and validates an object. The result is still in
+ * the version of the write. */
 int model_custom_load(const struct model_custom_write *write, const char *namespace_default,
-                      json_t *kept, struct model_object *ret_object,
-                      struct model_issues *ret_issues);
+                      struct model_object *ret_object, struct model_issues *ret_issues);
 /* Like `model_status_check`, for the status in `write->document`. */
 json_t *model_custom_check_status(const struct model_custom_write *write,
                                   struct model_issues *ret_issues);
-/* Converts an object of any version to `version` in place, with the current pruning and defaults.
- */
-void model_custom_convert(const struct model_custom_version *version, json_t *object);
-/* Like `model_custom_convert`, but adds no defaults. */
+/* Gives an object the apiVersion of `version`, and removes the fields that its schema lacks. This
+ * is all that the conversion strategy None does. */
 void model_custom_prune(const struct model_custom_version *version, json_t *object);
-/* Returns false if converting to or from the storage version would need a webhook. */
-bool model_custom_is_convertible(const struct model_custom_version *version);
+/* Like `model_custom_prune`, and adds defaults. */
+void model_custom_complete(const struct model_custom_version *version, json_t *object);
 
 /* A stored object records which definition admitted it. Only the deletion of that one deletes the
- * object. Adds that record to `kept`. */
-void model_custom_set_origin(const char *name, const uint8_t uid[static 16], json_t *kept);
+ * object. Sets the member "shoal" of `object` to that record. */
+void model_custom_set_origin(const char *name, const uint8_t uid[static 16], json_t *object);
+/* A body can take over what its stored status holds (docs/adr/0116). It then names that version of
+ * the status, which no longer counts. `object` must have the member "shoal". */
+void model_custom_supersede_status(uint64_t status_hlc, json_t *object);
+bool model_custom_status_is_superseded(struct bytes body, uint64_t status_hlc);
 /* Reads the key and UID of that definition. Returns false if the body has no such record. */
 bool model_custom_origin(struct bytes body, struct model_owner *ret_definition);
 /* An owner reference does not say whether a custom owner is namespaced. Given the key that it has

@@ -26,6 +26,7 @@ bool model_protobuf_write(const json_t *document, struct buf *body);
 
 /* Append one occurrence of the field `number`. */
 void model_protobuf_put_number(uint32_t number, uint64_t value, struct buf *output);
+void model_protobuf_put_double(uint32_t number, double value, struct buf *output);
 void model_protobuf_put_bytes(uint32_t number, struct bytes value, struct buf *output);
 
 #endif

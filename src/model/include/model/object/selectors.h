@@ -24,6 +24,7 @@ struct model_query_term {
 struct model_query {
     struct model_query_term labels[MODEL_QUERY_TERMS_MAX], fields[MODEL_QUERY_TERMS_MAX];
     size_t labels_count, fields_count;
+    bool is_custom; /* Fields have no aliases and no defaults. */
 };
 
 /* Parses the selectors; either may be NULL or "". Returns 0, or -1 with ERROR_INVALID and nothing

@@ -5,7 +5,8 @@
  *     {"after": MS, "metadata": {"managedFields": [...]}, "object": KEY, "status": {...}}
  *
  * where `after` is the time part of the resourceVersion that the write replaced. If the
- * write changed computed fields, "written" holds the whole status as it was written. */
+ * write changed computed fields, "written" holds the whole status as it was written. The status of
+ * a custom object also has "apiVersion", the version in which it is stored. */
 #ifndef SHOAL_MODEL_OBJECT_STATUS_REGISTER_H
 #define SHOAL_MODEL_OBJECT_STATUS_REGISTER_H
 

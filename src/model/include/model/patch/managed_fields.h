@@ -16,11 +16,18 @@
 /* The Kubernetes limit for a manager's name. */
 #define MODEL_MANAGER_CHARS_MAX 128
 
+/* Converts custom objects whose definition has a conversion webhook. */
+struct model_converter {
+    /* Replaces `*object`, which may be shared. Leaves it as it is after a failure. */
+    void (*convert)(struct model_converter *converter, const char *api_version, json_t **object);
+};
+
 struct model_writer {
-    const char *manager;     /* Manager name, such as "kubectl-edit". */
-    const char *api_version; /* The version of the request. */
-    const char *subresource; /* "" if there is none. */
-    const char *time;        /* RFC 3339, or "" to record none. */
+    const char *manager;               /* Manager name, such as "kubectl-edit". */
+    const char *api_version;           /* The version of the request. */
+    const char *subresource;           /* "" if there is none. */
+    const char *time;                  /* RFC 3339, or "" to record none. */
+    struct model_converter *converter; /* Needed only for those objects. */
 };
 
 /* Applies `config` to `live` (NULL if the object does not exist) and returns a new reference.

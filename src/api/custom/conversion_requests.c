@@ -1,0 +1,187 @@
+/* Conversions for which a request about one object waits. Their results last as long as the
+ * request, so nothing is cached between requests. */
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "conversion.h"
+#include "definitions.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "server/answers.h"
+
+json_t *conversion_failure_status(const char *failure)
+{
+    return json_pack("{s:s, s:s, s:{}, s:s, s:o, s:i}", "kind", "Status", "apiVersion", "v1",
+                     "metadata", "status", "Failure", "message",
+                     present_text(bytes_of_string(failure)), "code", 500);
+}
+
+void conversion_respond_failure(struct api_connection *connection, const char *failure)
+{
+    respond_json(connection, 500, conversion_failure_status(failure));
+}
+
+/* ---- Before a request has had an effect */
+
+struct wait {
+    struct conversion *conversion;
+    struct awaited *awaited;
+};
+
+static void wait_cancel(void *state)
+{
+    struct wait *wait = state;
+    conversion_cancel(wait->conversion);
+    mem_free(wait);
+}
+
+/* The answer is the object, or the message of the failure. */
+static void on_answer(void *user, json_t *objects, const char *failure)
+{
+    struct wait *wait = user;
+    answers_give(wait->awaited, objects != NULL ? json_incref(json_array_get(objects, 0))
+                                                : present_text(bytes_of_string(failure)));
+    mem_free(wait);
+}
+
+/* Only these parts of the metadata can affect a conversion. Others, such as the times in
+ * managedFields, differ each time that a request runs. */
+static struct question question_for(const struct model_kind_info *kind, json_t *object)
+{
+    json_t *content = json_copy(object);
+    (void)json_object_set_new(
+        content, "metadata",
+        json_pack("[s, s, O?, O?]", kind->api_version, field_text(object, "metadata.name"),
+                  field_at(object, "metadata.labels"), field_at(object, "metadata.annotations")));
+    const struct question question = question_of("conversion", content);
+    json_decref(content);
+    return question;
+}
+
+/* Returns a copy of `converted` with the current metadata of `object`. */
+static json_t *with_metadata_of(const json_t *object, const json_t *converted)
+{
+    json_t *result = json_deep_copy(converted);
+    json_t *metadata = json_deep_copy(json_object_get(object, "metadata"));
+    conversion_copy_metadata(converted, metadata);
+    (void)json_object_set_new(result, "metadata", metadata);
+    return result;
+}
+
+void conversion_copy_metadata(const json_t *converted, json_t *metadata)
+{
+    static const char *const names[] = {"labels", "annotations"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        (void)json_object_del(metadata, names[i]);
+        (void)json_object_set_new(
+            metadata, names[i],
+            json_deep_copy(json_object_get(json_object_get(converted, "metadata"), names[i])));
+    }
+}
+
+/* Leaves `*object` as it is unless the conversion succeeds. */
+static void convert(struct converter *converter, const struct model_kind_info *kind,
+                    json_t **object)
+{
+    struct api_connection *connection = converter->connection;
+    if (converter->waits || converter->failure != NULL)
+        return;
+    if (!conversion_is_needed(kind, *object)) {
+        *object = custom_in_version(connection->api, kind, *object);
+        return;
+    }
+    const struct question question = question_for(kind, *object);
+    const json_t *answer = answers_find(connection, &question);
+    converter->failure = json_string_value(answer);
+    converter->waits = answer == NULL;
+    if (json_is_object(answer)) {
+        json_t *converted = with_metadata_of(*object, answer);
+        json_decref(*object);
+        *object = converted;
+    } else if (converter->waits) {
+        struct wait *wait = MEM_NEW(struct wait);
+        json_t *objects = json_pack("[o]", json_deep_copy(*object));
+        wait->conversion = conversion_start(connection->api, kind, objects, on_answer, wait);
+        wait->awaited = answers_await(connection, &question, wait_cancel, wait);
+        json_decref(objects);
+    }
+}
+
+static void convert_for_model(struct model_converter *model, const char *api_version,
+                              json_t **object)
+{
+    struct converter *converter = (struct converter *)model;
+    const struct model_custom_version *version =
+        model_definition_api_version(converter->kind->custom->definition, api_version);
+    if (version != NULL)
+        convert(converter, &version->info, object);
+}
+
+void converter_init(struct api_connection *connection, const struct model_kind_info *kind,
+                    struct converter *ret_converter)
+{
+    *ret_converter = (struct converter){
+        .model.convert = convert_for_model, .connection = connection, .kind = kind};
+}
+
+bool converter_succeeded(const struct converter *converter)
+{
+    if (converter->failure != NULL)
+        conversion_respond_failure(converter->connection, converter->failure);
+    return !converter->waits && converter->failure == NULL;
+}
+
+bool conversion_require(struct api_connection *connection, const struct model_kind_info *kind,
+                        json_t **object)
+{
+    struct converter converter;
+    converter_init(connection, kind, &converter);
+    convert(&converter, kind, object);
+    return converter_succeeded(&converter);
+}
+
+/* ---- Responses */
+
+struct response {
+    struct api_connection *connection;
+    struct conversion *conversion;
+    int status;
+    void (*send)(struct api_connection *connection, int status, json_t *object);
+};
+
+static void response_cancel(void *state)
+{
+    struct response *response = state;
+    conversion_cancel(response->conversion);
+    mem_free(response);
+}
+
+static void on_converted(void *user, json_t *objects, const char *failure)
+{
+    const struct response response = *(struct response *)user;
+    mem_free(user);
+    response.connection->pending = (struct pending){.state = NULL};
+    if (objects != NULL)
+        response.send(response.connection, response.status,
+                      json_incref(json_array_get(objects, 0)));
+    else
+        conversion_respond_failure(response.connection, failure);
+}
+
+void conversion_respond(struct api_connection *connection, const struct model_kind_info *kind,
+                        int status, json_t *object,
+                        void (*send)(struct api_connection *connection, int status, json_t *object))
+{
+    if (!conversion_is_needed(kind, object)) {
+        send(connection, status, object);
+        return;
+    }
+    struct response *response = MEM_NEW(struct response);
+    json_t *objects = json_pack("[o]", object);
+    *response = (struct response){
+        connection, conversion_start(connection->api, kind, objects, on_converted, response),
+        status, send};
+    connection->pending = (struct pending){.state = response, .cancel = response_cancel};
+    json_decref(objects);
+}

@@ -1,0 +1,133 @@
+/* Publishes the schemas of custom resources as kube-apiserver does. */
+#include <string.h>
+
+#include "base/json_text.h"
+#include "custom/definitions.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_slice.h"
+#include "openapi.h"
+
+#define PRESERVES "x-kubernetes-preserve-unknown-fields"
+
+void openapi_custom_name(const struct model_kind_info *kind, struct buf *name)
+{
+    for (size_t end = strlen(kind->group), start = end; end > 0; end = start - (start > 0)) {
+        for (start = end; start > 0 && kind->group[start - 1] != '.';)
+            start--;
+        buf_printf(name, "%.*s.", (int)(end - start), kind->group + start);
+    }
+    buf_printf(name, "%s.%s", kind->version, kind->name);
+}
+
+static size_t index_in(const json_t *list, const char *name)
+{
+    size_t index = 0;
+    while (index < json_array_size(list) &&
+           strcmp(json_text(json_array_get(list, index)), name) != 0)
+        index++;
+    return index;
+}
+
+/* Removes what OpenAPI 2 cannot express, so that a client's validation never rejects an object
+ * that the server would accept. */
+static void reduce_to_v2(json_t *schema)
+{
+    static const char *const unsupported[] = {"allOf", "anyOf", "default",
+                                              "not",   "oneOf", "nullable"};
+    const bool is_nullable = field_true(schema, "nullable");
+    const bool is_open = is_nullable || field_true(schema, PRESERVES);
+    json_t *required = json_object_get(schema, "required");
+    for (size_t i = 0; i < sizeof(unsupported) / sizeof(unsupported[0]); i++)
+        (void)json_object_del(schema, unsupported[i]);
+    if (is_open) {
+        (void)json_object_del(schema, "items");
+        (void)json_object_del(schema, "properties");
+    }
+    if (is_nullable || (is_open && (strcmp(field_text(schema, "type"), "array") == 0 ||
+                                    strcmp(field_text(schema, "type"), "object") == 0)))
+        (void)json_object_del(schema, "type");
+    json_t *kept = json_array();
+    for (size_t i = 0; i < json_array_size(required); i++) {
+        json_t *name = json_array_get(required, i);
+        if (!field_true(json_object_get(json_object_get(schema, "properties"), json_text(name)),
+                        "nullable"))
+            (void)json_array_append(kept, name);
+    }
+    if (json_array_size(kept) > 0 && !field_true(schema, "additionalProperties.nullable"))
+        (void)json_object_set(schema, "required", kept);
+    else
+        (void)json_object_del(schema, "required");
+    json_decref(kept);
+}
+
+static void add_common_fields(json_t *schema, json_t *common)
+{
+    if (json_object_get(schema, "properties") == NULL)
+        (void)json_object_set_new(schema, "properties", json_object());
+    (void)json_object_update(json_object_get(schema, "properties"), common);
+}
+
+static void require(json_t *schema, const char *name)
+{
+    if (json_object_get(schema, "required") == NULL)
+        (void)json_object_set_new(schema, "required", json_array());
+    json_t *required = json_object_get(schema, "required");
+    if (index_in(required, name) == json_array_size(required))
+        (void)json_array_append_new(required, json_string(name));
+}
+
+/* `common` has the schemas of apiVersion, kind and metadata. */
+static void publish(json_t *schema, json_t *common, bool is_v2)
+{
+    const char *name = NULL;
+    json_t *property = NULL;
+    if (!json_is_object(schema))
+        return;
+    (void)json_object_del(schema, "example");
+    (void)json_object_del(schema, "externalDocs");
+    if (is_v2)
+        reduce_to_v2(schema);
+    else if (field_true(schema, "x-kubernetes-int-or-string") &&
+             json_object_get(schema, "anyOf") == NULL)
+        (void)json_object_set_new(schema, "anyOf",
+                                  json_pack("[{s:s}, {s:s}]", "type", "integer", "type", "string"));
+    publish(json_object_get(schema, "items"), common, is_v2);
+    publish(json_object_get(schema, "additionalProperties"), common, is_v2);
+    json_object_foreach(json_object_get(schema, "properties"), name, property)
+    {
+        publish(property, common, is_v2);
+    }
+    if (field_true(schema, "x-kubernetes-embedded-resource") &&
+        !(is_v2 && field_true(schema, PRESERVES))) {
+        add_common_fields(schema, common);
+        require(schema, "kind");
+        require(schema, "apiVersion");
+    }
+}
+
+json_t *openapi_custom_schema(struct api *api, struct openapi_types *types,
+                              const struct model_kind_info *kind)
+{
+    json_t *schema = slice_parse(definitions_schema_text(api, kind));
+    json_t *selectable = json_object_get(kind->custom->spec, "selectableFields");
+    if (!json_is_object(schema) || (types->is_v2 && field_true(schema, PRESERVES))) {
+        json_decref(schema);
+        schema = json_pack("{s:s}", "type", "object");
+    } else {
+        json_t *common = openapi_object_schema(types, model_kind_custom.schema);
+        publish(schema, json_object_get(common, "properties"), types->is_v2);
+        add_common_fields(schema, json_object_get(common, "properties"));
+        json_decref(common);
+    }
+    (void)json_object_set_new(schema, OPENAPI_GVK, json_pack("[o]", openapi_identity(kind)));
+    json_t *paths = json_array();
+    for (size_t i = 0; i < json_array_size(selectable); i++) {
+        const char *path = field_text(json_array_get(selectable, i), "jsonPath");
+        (void)json_array_append_new(paths,
+                                    json_pack("{s:s}", "fieldPath", path + (path[0] == '.')));
+    }
+    if (json_array_size(paths) > 0)
+        (void)json_object_set(schema, "x-kubernetes-selectable-fields", paths);
+    json_decref(paths);
+    return schema;
+}

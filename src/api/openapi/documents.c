@@ -1,0 +1,309 @@
+/* Serves /openapi/v2, which Helm and older versions of kubectl read, and /openapi/v3, which has one
+ * document per group version. The schemas of custom resources add up to megabytes, so a document is
+ * never held in memory: it is written one kind at a time, as fast as the client reads. */
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "custom/definitions.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_writer.h"
+#include "openapi.h"
+#include "status/status.h"
+
+/* Clients request "...v2@v1.0+protobuf", but '@' is invalid in a Content-Type (RFC 9110 8.3.1). */
+#define PROTOBUF_TYPE "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
+#define CHUNK_BYTES   ((size_t)64 << 10)
+
+enum part { PART_PATHS, PART_KINDS, PART_TYPES };
+
+struct document {
+    struct work work;
+    struct api_connection *connection;
+    bool is_protobuf;
+    /* An `enum model_kind`, or the name and version of a definition, which may be deleted during
+     * the response. */
+    json_t *kinds;
+    enum part part;
+    size_t index;     /* Within the part. */
+    bool has_members; /* The JSON object that is open has a member. */
+    struct openapi_types types;
+    struct buf text;
+};
+
+/* ---- Paths */
+
+static json_t *operation(const struct model_kind_info *kind)
+{
+    return json_pack("{s:o, s:{s:{s:s}}}", OPENAPI_GVK, openapi_identity(kind), "responses", "200",
+                     "description", "OK");
+}
+
+/* Clients check for these parameters before they use them. */
+static json_t *patch_operation(const struct model_kind_info *kind, bool is_v2)
+{
+    static const char *const names[] = {"dryRun", "fieldManager", "fieldValidation", "force"};
+    static const char *const types[] = {
+        "application/apply-patch+yaml", "application/json-patch+json",
+        "application/merge-patch+json", "application/strategic-merge-patch+json"};
+    json_t *json = operation(kind), *parameters = json_array();
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        (void)json_array_append_new(
+            parameters,
+            is_v2 ? json_pack("{s:s, s:s, s:s}", "in", "query", "name", names[i], "type", "string")
+                  : json_pack("{s:s, s:s, s:{s:s}}", "in", "query", "name", names[i], "schema",
+                              "type", "string"));
+    (void)json_object_set_new(json, "parameters", parameters);
+    if (is_v2)
+        return json;
+    json_t *content = json_object();
+    /* A custom resource does not support the last type. */
+    for (size_t i = 0; i < sizeof(types) / sizeof(types[0]) - kind->is_custom; i++)
+        (void)json_object_set_new(content, types[i],
+                                  json_pack("{s:{s:s}}", "schema", "type", "object"));
+    (void)json_object_set_new(json, "requestBody", json_pack("{s:o}", "content", content));
+    return json;
+}
+
+static json_t *paths_of(const struct model_kind_info *kind, bool is_v2)
+{
+    json_t *paths = json_object(), *path = json_pack("{s:o}", "get", operation(kind));
+    struct buf text = BUF_INIT;
+    if (kind->writable || api_kind(kind)->write != NULL)
+        (void)json_object_set_new(path, "patch", patch_operation(kind, is_v2));
+    buf_printf(&text, "/%s/%s%s/%s/{name}", kind->group[0] != '\0' ? "apis" : "api",
+               kind->api_version, kind->namespaced ? "/namespaces/{namespace}" : "", kind->plural);
+    (void)json_object_set_new(paths, buf_text(&text), path);
+    buf_append_text(&text, "/status");
+    if (status_is_writable(kind))
+        (void)json_object_set_new(paths, buf_text(&text),
+                                  json_pack("{s:o, s:o, s:o}", "get", operation(kind), "put",
+                                            operation(kind), "patch",
+                                            patch_operation(kind, is_v2)));
+    buf_fini(&text);
+    return paths;
+}
+
+/* ---- Writing */
+
+/* Adds members to "paths" or "definitions". Takes ownership of them. */
+static void put_members(struct document *document, const char *section, json_t *members)
+{
+    json_t *part = json_pack("{s:o}", section, members);
+    struct buf text = BUF_INIT;
+    if (document->is_protobuf)
+        openapi_put_protobuf(part, &document->text);
+    else
+        model_json_write(members, &text);
+    if (text.size_bytes > 2) { /* Without the braces. */
+        buf_append_text(&document->text, document->has_members ? "," : "");
+        buf_append(&document->text, text.data + 1, text.size_bytes - 2);
+        document->has_members = true;
+    }
+    buf_fini(&text);
+    json_decref(part);
+}
+
+static void put_punctuation(struct document *document, const char *v2, const char *v3)
+{
+    if (!document->is_protobuf)
+        buf_append_text(&document->text, document->types.is_v2 ? v2 : v3);
+    document->has_members = false;
+}
+
+static void put_head(struct document *document)
+{
+    const bool is_v2 = document->types.is_v2;
+    json_t *head =
+        json_pack("{s:s, s:{s:s, s:s}}", is_v2 ? "swagger" : "openapi", is_v2 ? "2.0" : "3.0.0",
+                  "info", "title", "Shoal", "version", document->connection->api->host.version);
+    put_punctuation(document, "{", "{");
+    if (document->is_protobuf)
+        openapi_put_protobuf(head, &document->text);
+    else
+        put_members(document, "", json_incref(head));
+    put_punctuation(document, ",\"paths\":{", ",\"paths\":{");
+    json_decref(head);
+}
+
+static void put_kind(struct document *document, const struct model_kind_info *kind)
+{
+    struct buf name = BUF_INIT;
+    if (document->part == PART_PATHS) {
+        put_members(document, "paths", paths_of(kind, document->types.is_v2));
+    } else if (kind->is_custom) {
+        openapi_custom_name(kind, &name);
+        put_members(
+            document, "definitions",
+            json_pack("{s:o}", buf_text(&name),
+                      openapi_custom_schema(document->connection->api, &document->types, kind)));
+    } else if (kind->schema != NULL) {
+        (void)openapi_type_index(&document->types, kind->schema);
+    }
+    buf_fini(&name);
+}
+
+static void put_type(struct document *document, const struct model_schema_object *object)
+{
+    struct buf name = BUF_INIT;
+    openapi_type_name(&document->types, object, &name);
+    put_members(
+        document, "definitions",
+        json_pack("{s:o}", buf_text(&name), openapi_object_schema(&document->types, object)));
+    buf_fini(&name);
+}
+
+/* Returns NULL for a custom resource that is no longer served. */
+static const struct model_kind_info *kind_at(const struct document *document)
+{
+    struct api *api = document->connection->api;
+    const json_t *item = json_array_get(document->kinds, document->index);
+    if (json_is_integer(item))
+        return model_kind_info((enum model_kind)json_integer_value(item));
+    const struct definition *definition = definitions_find(api, field_text(item, "name"));
+    const struct model_custom_version *version =
+        definition != NULL
+            ? model_definition_version(&definition->model, field_text(item, "version"))
+            : NULL;
+    return version != NULL ? &version->info : NULL;
+}
+
+/* Writes the next path or definition. Returns false at the end of the document. */
+static bool put_next(struct document *document)
+{
+    const struct model_kind_info *kind = NULL;
+    if (document->part == PART_TYPES) { /* Their number grows as they refer to others. */
+        if (document->index == document->types.count)
+            return false;
+        put_type(document, document->types.items[document->index++]);
+    } else if (document->index < json_array_size(document->kinds)) {
+        if ((kind = kind_at(document)) != NULL)
+            put_kind(document, kind);
+        document->index++;
+    } else {
+        if (document->part++ == PART_PATHS)
+            put_punctuation(document, "},\"definitions\":{", "},\"components\":{\"schemas\":{");
+        document->index = 0;
+    }
+    return true;
+}
+
+/* ---- The response */
+
+static void document_free(void *state)
+{
+    struct document *document = state;
+    work_cancel(document->connection->api, &document->work);
+    json_decref(document->kinds);
+    buf_fini(&document->text);
+    mem_free(document);
+}
+
+static void flush(struct document *document)
+{
+    respond_chunk(document->connection, bytes_of_buf(&document->text));
+    buf_clear(&document->text);
+}
+
+static void pump(void *state)
+{
+    struct document *document = state;
+    struct api_connection *connection = document->connection;
+    const struct api_transport *transport = &connection->transport;
+    while (transport->queued_bytes(transport->context) < WRITE_AHEAD_BYTES) {
+        if (!put_next(document)) {
+            put_punctuation(document, "}}\n", "}}}\n");
+            flush(document);
+            connection->pending = (struct pending){.state = NULL};
+            document_free(document);
+            respond_end(connection);
+            return;
+        }
+        if (document->text.size_bytes >= CHUNK_BYTES)
+            flush(document);
+        if (!work_has_budget(connection->api)) {
+            work_later(connection->api, &document->work);
+            return;
+        }
+    }
+}
+
+static void on_writable(void *state)
+{
+    struct document *document = state;
+    work_later(document->connection->api, &document->work);
+}
+
+/* Lists the kinds of a group version, or all kinds if `group` is NULL. */
+static json_t *kinds_of(struct api *api, const char *group, const char *version)
+{
+    json_t *kinds = json_array();
+    const struct model_kind_info *kind = NULL;
+    for (size_t i = 0; (kind = kinds_served(api, i)) != NULL; i++)
+        if (group == NULL ||
+            (strcmp(kind->group, group) == 0 && strcmp(kind->version, version) == 0))
+            (void)json_array_append_new(
+                kinds, kind->is_custom ? json_pack("{s:s, s:s}", "name", definition_of(kind)->name,
+                                                   "version", kind->version)
+                                       : json_integer(kind->kind));
+    return kinds;
+}
+
+/* Takes ownership of `kinds`. */
+static void serve(struct api_connection *connection, json_t *kinds, bool is_v2, bool is_protobuf)
+{
+    struct document *document = MEM_NEW(struct document);
+    document->work = (struct work){.run = pump, .state = document};
+    document->connection = connection;
+    document->kinds = kinds;
+    document->is_protobuf = is_protobuf;
+    document->types.is_v2 = is_v2;
+    connection->pending =
+        (struct pending){.state = document, .cancel = document_free, .writable = on_writable};
+    respond_begin(connection, 200, is_protobuf ? PROTOBUF_TYPE : "application/json");
+    put_head(document);
+    pump(document);
+}
+
+void openapi_v2_document(struct api_connection *connection)
+{
+    const char *accept = buf_text(&connection->request.accept);
+    const bool is_protobuf = strstr(accept, "proto-openapi") != NULL;
+    if (is_protobuf || accept[0] == '\0' || strstr(accept, "application/json") != NULL ||
+        strstr(accept, "/*") != NULL)
+        serve(connection, kinds_of(connection->api, NULL, NULL), true, is_protobuf);
+    else
+        respond_failure(connection, 406, "NotAcceptable", NULL,
+                        "only application/json and " PROTOBUF_TYPE " are served");
+}
+
+void openapi_v3_list(struct api_connection *connection)
+{
+    struct api *api = connection->api;
+    json_t *paths = json_object();
+    const struct model_kind_info *kind = NULL;
+    for (size_t i = 0; (kind = kinds_served(api, i)) != NULL; i++) {
+        struct buf url = BUF_INIT;
+        buf_printf(&url, "/openapi/v3/%s%s/%s", kind->group[0] != '\0' ? "apis/" : "api",
+                   kind->group, kind->version);
+        (void)json_object_set_new(paths, buf_text(&url) + strlen("/openapi/v3/"),
+                                  json_pack("{s:s}", "serverRelativeURL", buf_text(&url)));
+        buf_fini(&url);
+    }
+    respond_json(connection, 200, json_pack("{s:o}", "paths", paths));
+}
+
+/* Serves /openapi/v3/api/v1 and /openapi/v3/apis/GROUP/VERSION. */
+void openapi_v3_document(struct api_connection *connection)
+{
+    const struct request *request = &connection->request;
+    json_t *kinds = kinds_of(connection->api, request->parts_count == 4 ? "" : request->parts[3],
+                             request->parts[request->parts_count - 1]);
+    if (json_array_size(kinds) > 0) {
+        serve(connection, kinds, false, false);
+        return;
+    }
+    json_decref(kinds);
+    respond_failure(connection, 404, "NotFound", NULL, "%s is not served", request->path);
+}
