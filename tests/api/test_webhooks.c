@@ -485,6 +485,13 @@ START_TEST(a_build_cannot_pose_as_a_command)
     ck_assert_ptr_null(field_at(json_array_get(reviews, 0), "object.command"));
 }
 
+START_TEST(an_encoded_proxy_path_is_reviewed_as_the_pod_reads_it)
+{
+    CONFIGURE(VALIDATING, WEBHOOK("deny", ""));
+    assert_denied("GET", PODS "/a/proxy/%61dmin?b=c", NULL, "");
+    ck_assert_str_eq(reviewed(0, "object.path"), "/admin");
+}
+
 START_TEST(a_reviewed_dry_run_adds_no_container)
 {
     POST(PODS, POD, 201);
@@ -520,6 +527,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_update_is_not_reviewed_as_a_creation, 0, 2);
     tcase_add_test(tcase, the_body_of_a_subresource_cannot_name_another_object);
     tcase_add_test(tcase, a_build_cannot_pose_as_a_command);
+    tcase_add_test(tcase, an_encoded_proxy_path_is_reviewed_as_the_pod_reads_it);
     tcase_add_test(tcase, a_reviewed_dry_run_adds_no_container);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -4,6 +4,7 @@
 
 #include "admit.h"
 #include "base/bytes.h"
+#include "base/memory.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
 
@@ -73,9 +74,12 @@ json_t *admit_connect_options(const struct request *request, const char *kind)
     static const char *const flags[] = {"stdin", "stdout", "stderr", "tty"};
     json_t *options = json_pack("{s:s, s:s}", "kind", kind, "apiVersion", "v1");
     if (request->tail != NULL) {
-        const struct bytes path = {(const uint8_t *)request->tail, strcspn(request->tail, "?")};
-        if (path.size_bytes > 0)
-            (void)json_object_set_new(options, "path", present_text(path));
+        size_t size_bytes = 0;
+        char *path = percent_decode(request->tail, strcspn(request->tail, "?"), false, &size_bytes);
+        if (size_bytes > 0)
+            (void)json_object_set_new(
+                options, "path", present_text((struct bytes){(const uint8_t *)path, size_bytes}));
+        mem_free(path);
         return options;
     }
     for (size_t i = 0; i < sizeof(flags) / sizeof(flags[0]); i++)

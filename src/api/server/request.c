@@ -42,9 +42,7 @@ void request_clear(struct request *request)
     buf_init(&request->body, API_BODY_BYTES_MAX);
 }
 
-/* Percent-decodes text (RFC 3986 2.1); in queries, '+' is a space. The result must be valid UTF-8,
- * because it is used in lookups, sent to peers and quoted in responses. */
-static char *decode(struct request *request, const char *text, size_t size_bytes, bool query)
+char *percent_decode(const char *text, size_t size_bytes, bool query, size_t *ret_size_bytes)
 {
     char *decoded = mem_alloc(size_bytes + 1, 1);
     size_t length = 0;
@@ -59,6 +57,16 @@ static char *decode(struct request *request, const char *text, size_t size_bytes
         }
         decoded[length++] = c;
     }
+    *ret_size_bytes = length;
+    return decoded;
+}
+
+/* The result must be valid UTF-8, because it is used in lookups, sent to peers and quoted in
+ * responses. */
+static char *decode(struct request *request, const char *text, size_t size_bytes, bool query)
+{
+    size_t length = 0;
+    char *decoded = percent_decode(text, size_bytes, query, &length);
     if (!wire_is_text((struct bytes){(const uint8_t *)decoded, length}))
         request->malformed = "contains %-encoded bytes that are NUL or not valid UTF-8";
     return decoded;
