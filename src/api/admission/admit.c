@@ -248,8 +248,9 @@ bool admit_subresource(struct api_connection *connection, json_t **body, json_t 
     admit_complete(connection, *body);
     /* Handlers act on the object in the URL, so webhooks must see its name. A Namespace's handler
      * compares the two names itself, and a TokenRequest needs none. */
-    if (field_text(*body, "metadata.name")[0] != '\0' ? !kind->defines_namespace
-                                                      : kind != &model_kind_serviceaccount)
+    if (field_text(*body, "metadata.name")[0] != '\0'
+            ? !kind->defines_namespace
+            : strcmp(request->url.subresource, "token") != 0)
         (void)json_object_set_new(json_object_get(*body, "metadata"), "name",
                                   json_string(request->url.name));
     return admit_objects(connection, BOTH_PHASES, body, old_object);
