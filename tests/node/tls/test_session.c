@@ -15,7 +15,7 @@ static const uint8_t seed[TLS_SEED_BYTES] = {1, 2, 3};
 static const char *const names[] = {"m1", "localhost", "shoal.internal"};
 static const struct address addresses[] = {{.ip = {[10] = 0xff, [11] = 0xff, [12] = 10, [15] = 7}},
                                            {.ip = {[15] = 1}}};
-static const struct tls_names all_names = {names, 3, addresses, 2};
+static const struct tls_names all_names = {names, 3, addresses, 2, false};
 
 static X509 *read_pem(const struct tls_authority *authority)
 {
