@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/json_text.h"
+#include "base/memory.h"
 #include "jsonpath_internal.h"
 
 struct search {
@@ -164,7 +165,7 @@ void jsonpath_print_value(const json_t *value, struct buf *out)
     }
     char *text = json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY | JSON_SORT_KEYS);
     buf_append_text(out, text != NULL ? text : "");
-    free(text);
+    mem_free(text);
 }
 
 /* Prints the parts from `first` up to but excluding `end`. Recurses once per nested range. */

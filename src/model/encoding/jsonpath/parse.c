@@ -120,7 +120,7 @@ static bool take_number(struct parser *parser, int64_t *number)
 {
     char *end = NULL;
     skip_spaces(parser);
-    long long value = strtoll(parser->at, &end, 10);
+    long value = strtol(parser->at, &end, 10);
     if (end == parser->at)
         return false;
     parser->at = end;
