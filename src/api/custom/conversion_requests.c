@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/json_text.h"
 #include "base/memory.h"
 #include "conversion.h"
 #include "definitions.h"
@@ -93,7 +94,7 @@ static void convert(struct converter *converter, const struct model_kind_info *k
     }
     const struct question question = question_for(kind, *object);
     const json_t *answer = answers_find(connection, &question);
-    converter->failure = json_string_value(answer);
+    converter->failure = json_is_string(answer) ? json_text(answer) : NULL;
     converter->waits = answer == NULL;
     if (json_is_object(answer)) {
         json_t *converted = with_metadata_of(*object, answer);
