@@ -126,6 +126,8 @@ STRINGS = {
     ("AddressPoolSpec", "ingress"): lambda i, n: "192.0.2.10",
     ("MutatingWebhook", "admissionReviewVersions"): lambda i, n: f"v{i + 1}",
     ("ValidatingWebhook", "admissionReviewVersions"): lambda i, n: f"v{i + 1}",
+    ("RuleWithOperations", "operations"): lambda i, n: "CREATE",  # "*" must stand alone
+    ("NamedRuleWithOperations", "operations"): lambda i, n: "CREATE",
     ("MatchCondition", "expression"): lambda i, n: "true".ljust(n),
     ("Validation", "expression"): lambda i, n: "true".ljust(n),
     ("Validation", "messageExpression"): lambda i, n: "''".ljust(n),
@@ -216,7 +218,7 @@ def make_item(kind, step, number, length=0):
             if field.get("x-shoal-required") and key not in made:
                 made[key] = make_value(kind, (key, field, type_name(reference)), number)
         return made
-    if "enum" in item:
+    if "enum" in item and (step[2], step[0]) not in STRINGS:
         return item["enum"][0]
     if item["type"] == "string":
         return make_string(step, item.get("x-shoal-format"), number, length)
