@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "model/cel.h"
 
 #define STEPS_MAX 200000
@@ -27,6 +28,10 @@ static int64_t run(const char *source, const json_t *self, int64_t steps_max)
         cel_evaluation_free(evaluation);
     }
     ASSERT(result != NULL ? budget.steps_left >= 0 : error.message[0] != '\0');
+    if (json_is_string(result)) {
+        const struct bytes text = bytes_of_string(json_string_value(result));
+        ASSERT(utf8_valid_bytes(text) == text.size_bytes);
+    }
     json_decref(result);
     cel_program_free(program);
     return steps_max - budget.steps_left;

@@ -144,6 +144,7 @@ static const struct {
     {"self.text.matches('(a?){1000}b')", "", "", "", "", 0, "match limit exceeded"},
     {"self.text.findAll('a*b|a').size() > 0", "", "", "", "", 0, "work limit exceeded"},
     {"'a'.matches('((a{999}){999}){999}')", "", "", "", "", 0, "invalid matches argument"},
+    {"format.uri().validate('/%aé').value()[0].endsWith('%a?\"')", "", "", "", "", 0, "true"},
     {"'a\\000!'.matches('^a$')", "", "", "", "", 0, "false"},
     {"quantity('1e999999999').add(1).isGreaterThan(quantity('1e-999999999'))", "", "", "", "", 0,
      "true"},
@@ -199,6 +200,35 @@ START_TEST(cancellation_and_the_budget_cannot_be_absorbed)
     budget.is_cancelled = is_cancelled;
     ck_assert_str_eq(run(source, &variable, (const json_t *[]){self}, 1), "operation interrupted");
     ck_assert_int_eq(error.code, ERROR_TIMEOUT);
+    json_decref(self);
+}
+END_TEST
+
+/* The work of each of these, in steps. Their cost in Kubernetes' terms is much lower. */
+static const struct {
+    const char *source;
+    int64_t steps_min;
+} slow[] = {
+    {"duration(self.text.replace('a', '0h')) > duration('1s')", 300000},
+    {"self.text", 5000},
+    {"'a'.matches('[' + self.text.substring(16000).replace('a', '[:') + 'a]')", 200000},
+    {"[ip('::1')].all(a, self.list.all(x, string(a) != ''))", 2000000},
+    {"self.list.all(x, !format.named('').hasValue())", 800000},
+};
+
+START_TEST(slow_functions_are_charged_for_their_work)
+{
+    const struct cel_variable variable = {.name = "self"};
+    json_t *self = large_value(), *result = NULL;
+    const json_t *values[] = {self};
+    struct cel_program *program = NULL;
+    ck_assert_int_eq(cel_compile(slow[_i].source, &variable, 1, &budget, &program, &error), 0);
+    struct cel_evaluation *evaluation = cel_evaluation_new(&variable, values, 1, &budget);
+    ck_assert_int_eq(cel_evaluate(evaluation, program, &result, &error), 0);
+    ck_assert_int_ge(STEPS - budget.steps_left, slow[_i].steps_min);
+    cel_evaluation_free(evaluation);
+    cel_program_free(program);
+    json_decref(result);
     json_decref(self);
 }
 END_TEST
@@ -262,6 +292,7 @@ int main(void)
     tcase_add_test(tcase, results_and_costs_are_those_of_kube_apiserver);
     tcase_add_loop_test(tcase, a_hostile_expression_meets_a_limit, 0, COUNT(hostile));
     tcase_add_test(tcase, cancellation_and_the_budget_cannot_be_absorbed);
+    tcase_add_loop_test(tcase, slow_functions_are_charged_for_their_work, 0, COUNT(slow));
     tcase_add_test(tcase, a_transition_rule_sees_the_old_resource);
     tcase_add_test(tcase, a_policy_variable_is_evaluated_once_and_on_demand);
     suite_add_tcase(suite, tcase);

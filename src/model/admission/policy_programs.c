@@ -67,10 +67,12 @@ static int check_program(const struct cel_program *program, enum policy_part par
 
 /* A later variable hides an earlier one of the same name. */
 static void declare(struct policy_programs *programs, const json_t *item,
-                    const struct cel_program *definition)
+                    const struct cel_program *definition, struct cel_budget *budget)
 {
     json_t *name = json_sprintf("variables.%s", field_text(item, "name"));
     model_json_push(programs->owned, name);
+    budget->steps_left -=
+        (int64_t)(programs->variables_count * (1 + json_string_length(name) / 64));
     for (size_t i = POLICY_BASE_VARIABLES_COUNT; i < programs->variables_count; i++)
         if (strcmp(programs->variables[i].name, json_text(name)) == 0)
             programs->variables[i].name = ".";
@@ -104,7 +106,7 @@ static void compile_part(struct policy_programs *programs, enum policy_part part
         if (budget->steps_left < 0)
             return;
         if (part == POLICY_VARIABLES)
-            declare(programs, json_array_get(list, i), *program);
+            declare(programs, json_array_get(list, i), *program, budget);
     }
 }
 

@@ -82,7 +82,7 @@ static const char *qualify(struct cel_compiler *compiler, const struct cel_node 
 static const struct cel_type *resolve_global(struct cel_compiler *compiler, struct cel_node *node,
                                              const char *name)
 {
-    (void)cel_spend(&compiler->meter, 16 + compiler->variables_count);
+    (void)cel_spend(&compiler->meter, 16 + compiler->variables_count * (1 + strlen(name) / 64));
     for (uint32_t i = 0; i < compiler->variables_count; i++) {
         if (strcmp(compiler->variables[i].name, name) != 0)
             continue;

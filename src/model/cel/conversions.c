@@ -115,7 +115,10 @@ static struct cel_value to_double(const struct cel_call *call)
 static struct cel_value to_string(const struct cel_call *call)
 {
     struct buf text = CEL_BUF;
-    (void)cel_spend(call->meter, call->arguments[0].kind == CEL_DOUBLE ? CEL_DOUBLE_STEPS : 16);
+    const enum cel_kind kind = call->arguments[0].kind;
+    (void)cel_spend(call->meter, kind == CEL_DOUBLE                   ? CEL_DOUBLE_STEPS
+                                 : kind == CEL_IP || kind == CEL_CIDR ? CEL_IP_STEPS
+                                                                      : 16);
     (void)cel_append_scalar(&call->arguments[0], &text);
     return cel_take_text(call->meter, CEL_STRING, &text);
 }

@@ -157,6 +157,7 @@ static struct cel_value constant(const struct cel_call *call)
 
 static struct cel_value named(const struct cel_call *call)
 {
+    (void)cel_spend(call->meter, 3 * cel_formats.count);
     for (size_t i = 0; i < cel_formats.count; i++) {
         const struct cel_overload *overload = &cel_formats.overloads[i];
         if (overload->function == constant &&

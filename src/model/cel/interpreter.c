@@ -323,6 +323,8 @@ int cel_evaluate(struct cel_evaluation *evaluation, const struct cel_program *pr
 {
     evaluation->meter->halt = NULL;
     const struct cel_value value = run_program(evaluation, program);
+    if (value.kind == CEL_STRING) /* It is copied, and the caller trims it. */
+        (void)cel_spend(evaluation->meter, value.text.size_bytes / 2);
     if (cel_meter_check(evaluation->meter, error) < 0)
         return -1;
     if (value.kind == CEL_ERROR) {

@@ -83,7 +83,9 @@ struct cel_value cel_order(const struct cel_call *call);
 /* ---- conversions.c */
 /* Appends a scalar as `string()` converts it. Returns false for any other value. */
 bool cel_append_scalar(const struct cel_value *value, struct buf *out);
-#define CEL_DOUBLE_STEPS 1024 /* The work of printing a double. */
+#define CEL_DOUBLE_STEPS    1024 /* The work of printing a double. */
+#define CEL_IP_STEPS        96   /* Of printing an address. */
+#define CEL_TIME_BYTE_STEPS 8    /* Of parsing one byte of a duration or a timestamp. */
 struct cel_value cel_conversion_error(struct cel_meter *meter, enum cel_kind to);
 /* Returns an error unless `data` is UTF-8. */
 struct cel_value cel_string_of_bytes(struct bytes data);

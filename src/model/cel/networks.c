@@ -113,7 +113,7 @@ static struct cel_value is_canonical(const struct cel_call *call)
 {
     const struct cel_value ip = network_of(call, 0);
     struct buf text = BUF_INIT;
-    if (ip.kind == CEL_ERROR)
+    if (ip.kind == CEL_ERROR || !cel_spend(call->meter, CEL_IP_STEPS))
         return ip;
     cel_append_ip(&ip.network, &text);
     const bool is_same = bytes_equal(bytes_of_buf(&text), call->arguments[0].text);

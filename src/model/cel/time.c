@@ -214,6 +214,8 @@ static struct cel_value parse(const struct cel_call *call)
 {
     const char *text = cel_c_string(call->meter, call->arguments[0].text);
     struct cel_value value;
+    if (!cel_spend(call->meter, CEL_TIME_BYTE_STEPS * call->arguments[0].text.size_bytes))
+        text = "";
     if (call->variant == CEL_DURATION ? cel_parse_duration(text, false, &value)
                                       : cel_parse_timestamp(text, &value))
         return value;

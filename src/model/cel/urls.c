@@ -1,5 +1,6 @@
 /* Kubernetes' URL library, which follows Go's net/url. A value is the text of a valid URL. */
 #include "base/ascii.h"
+#include "base/utf8.h"
 #include "library.h"
 
 enum part { SCHEME, HOST, HOSTNAME, PORT, PATH, QUERY, USER, PARTS_COUNT };
@@ -102,7 +103,9 @@ static struct bytes unescape(struct bytes text, bool is_query, struct buf *out)
 static const char *mention(struct cel_meter *meter, const char *before, struct bytes text,
                            const char *after)
 {
-    const char *quoted = cel_quote(meter, cel_c_string(meter, text));
+    char *copy = cel_c_string(meter, text);
+    utf8_repair(copy); /* An invalid escape can end within a character. */
+    const char *quoted = cel_quote(meter, copy);
     return (const char *)cel_printf(meter, CEL_ERROR, "%s %s%s", before, quoted, after).text.data;
 }
 

@@ -69,7 +69,7 @@ static struct cel_value from_string(struct cel_meter *meter, const json_t *json,
     const size_t size_bytes = json_string_length(json);
     struct cel_value value = CEL_STRING_OF(((struct bytes){(const uint8_t *)text, size_bytes}));
     if ((kind != CEL_DURATION && kind != CEL_TIMESTAMP && kind != CEL_BYTES) ||
-        !cel_spend(meter, size_bytes))
+        !cel_spend(meter, (kind == CEL_BYTES ? 1 : CEL_TIME_BYTE_STEPS) * size_bytes))
         return value;
     if (kind == CEL_DURATION && !cel_parse_duration(text, true, &value))
         return cel_printf(meter, CEL_ERROR, "Invalid duration %s", text);

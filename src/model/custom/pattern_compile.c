@@ -176,9 +176,13 @@ static bool take_class_escape(struct compiler *compiler, struct pattern_instruct
 
 static bool take_posix_class(struct compiler *compiler)
 {
-    const char *end = string_has_prefix(compiler->at, "[:") ? strstr(compiler->at + 2, ":]") : NULL;
-    if (end == NULL)
+    if (!string_has_prefix(compiler->at, "[:"))
         return false;
+    const char *end = strstr(compiler->at + 2, ":]");
+    if (end == NULL) { /* The search has read the rest of the pattern. */
+        *compiler->steps_left -= (int64_t)strlen(compiler->at) / 32;
+        return false;
+    }
     const bool is_negated = compiler->at[2] == '^';
     const char *name = compiler->at + 2 + is_negated;
     const char *ranges = find_class(':', name, (size_t)(end - name));

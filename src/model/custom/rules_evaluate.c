@@ -108,8 +108,11 @@ static void stop(struct walk *walk, const struct subject *subject)
     walk->is_stopped = true;
 }
 
-static struct bytes name_of(const struct rule *rule)
+static struct bytes name_of(struct walk *walk, const struct rule *rule)
 {
+    walk->budget->steps_left -=
+        (int64_t)(json_string_length(json_object_get(rule->spec, "message")) +
+                  json_string_length(json_object_get(rule->spec, "rule")));
     const struct bytes message = cel_trim(schema_text(rule->spec, "message"));
     return message.size_bytes > 0 ? message : cel_trim(schema_text(rule->spec, "rule"));
 }
@@ -117,7 +120,7 @@ static struct bytes name_of(const struct rule *rule)
 static void report_error(struct walk *walk, const struct subject *subject, const struct rule *rule,
                          const struct error *error)
 {
-    const struct bytes name = name_of(rule);
+    const struct bytes name = name_of(walk, rule);
     if (walk->budget->cost_left < 0) {
         stop(walk, subject);
         return;
@@ -160,7 +163,7 @@ static enum model_reason append_reason(const struct subject *subject, const stru
 static void report_violation(struct walk *walk, const struct subject *subject,
                              const struct rule *rule, struct cel_evaluation *evaluation)
 {
-    const struct bytes name = name_of(rule);
+    const struct bytes name = name_of(walk, rule);
     struct buf text = BUF_INIT, field = BUF_INIT, message = BUF_INIT;
     struct error error = ERROR_INIT;
     if (rule->message != NULL &&
