@@ -161,6 +161,37 @@ START_TEST(an_endless_expression_follows_the_failure_policy)
 }
 END_TEST
 
+/* The rules of one custom object can take a tenth of a second, and a client can send hundreds of
+ * requests at once. Here, each look at the clock takes that long. */
+START_TEST(the_slow_requests_of_a_tenant_do_not_share_an_iteration)
+{
+    struct rig_connection pipelined, abandoned;
+    struct buf requests = BUF_INIT;
+    become_ann("view");
+    for (int i = 0; i < 3; i++)
+        buf_printf(&requests,
+                   "GET " CONFIGMAPS "/n%d HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer %s\r\n\r\n",
+                   i, token);
+    rig_connect_as(&rig, &pipelined, RIG_GUARDED);
+    rig_connect_as(&rig, &abandoned, RIG_GUARDED);
+    rig.look_us = 100000;
+    rig_put(&pipelined, requests.data, requests.size_bytes);
+    ck_assert_ptr_null(strstr(buf_text(&pipelined.output), "n1"));
+    rig_put(&abandoned, requests.data, requests.size_bytes);
+    ck_assert_uint_eq(abandoned.output.size_bytes, 0); /* It does not overtake the others. */
+    rig_hang_up(&abandoned);
+    rig.look_us = 0;
+    rig_turn(&rig, 10);
+    for (int i = 0; i < 3; i++) {
+        response_free(&response);
+        take_response(&pipelined, &response);
+        ck_assert_int_eq(at(&response, "details.name")[1], '0' + i);
+    }
+    rig_hang_up(&pipelined);
+    buf_fini(&requests);
+}
+END_TEST
+
 START_TEST(a_malformed_policy_from_a_peer_fails_closed)
 {
     static const char *const specs[] = {"{\"validations\":[1],\"variables\":[{},{}]}",
@@ -185,6 +216,7 @@ int main(void)
     tcase_add_test(tcase, choosing_parameters_requires_reading_them);
     tcase_add_test(tcase, the_authorizer_knows_the_roles_of_credentials);
     tcase_add_loop_test(tcase, an_endless_expression_follows_the_failure_policy, 0, 2);
+    tcase_add_test(tcase, the_slow_requests_of_a_tenant_do_not_share_an_iteration);
     tcase_add_loop_test(tcase, a_malformed_policy_from_a_peer_fails_closed, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

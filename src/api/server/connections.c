@@ -172,7 +172,7 @@ static void end_request(struct api_connection *connection)
     if (connection->pending.body_end != NULL)
         connection->pending.body_end(connection->pending.state);
     else
-        route(connection);
+        limits_route(connection);
 }
 
 /* Starts a request once its headers are read. An unauthenticated request gets an immediate response

@@ -7,6 +7,7 @@
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/memory.h"
 
 /* Time to receive all request headers, measured from the first byte. */
 #define HEAD_MS_MAX 10000
@@ -141,6 +142,42 @@ bool limits_admit(const struct api_connection *connection)
         all_count++;
     }
     return own_count <= TENANT_REQUESTS_MAX && all_count <= TENANTS_REQUESTS_MAX;
+}
+
+/* ---- Time on the event loop */
+
+struct queued_request {
+    struct work work;
+    struct api_connection *connection;
+};
+
+static void queued_request_free(void *state)
+{
+    struct queued_request *queued = state;
+    work_cancel(queued->connection->api, &queued->work);
+    mem_free(queued);
+}
+
+static void queued_request_run(void *state)
+{
+    struct api_connection *connection = ((struct queued_request *)state)->connection;
+    queued_request_free(state);
+    connection->pending = (struct pending){.state = NULL};
+    route(connection);
+    connection_feed(connection);
+}
+
+void limits_route(struct api_connection *connection)
+{
+    struct api *api = connection->api;
+    if (!is_tenant(connection) || (TAILQ_EMPTY(&api->work) && work_has_budget(api))) {
+        route(connection);
+        return;
+    }
+    struct queued_request *queued = MEM_NEW(struct queued_request);
+    *queued = (struct queued_request){{.run = queued_request_run, .state = queued}, connection};
+    connection->pending = (struct pending){.state = queued, .cancel = queued_request_free};
+    work_later(api, &queued->work);
 }
 
 /* ---- Memory */

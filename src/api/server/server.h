@@ -187,6 +187,9 @@ bool limits_expired(struct api_connection *connection);
 struct api_connection *limits_largest_connection(struct api *api);
 /* Returns false if the connection's user has too many open requests. O(connections). */
 bool limits_admit(const struct api_connection *connection);
+/* Routes a complete request. That of a tenant waits while other work does, or while this iteration
+ * of the event loop has no time left, because a handler can take 100 ms to run CEL rules. */
+void limits_route(struct api_connection *connection);
 
 /* ---- request.c */
 void request_clear(struct request *request);
