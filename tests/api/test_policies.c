@@ -80,6 +80,29 @@ START_TEST(a_policy_that_denies_everything_can_be_changed_and_removed)
 }
 END_TEST
 
+START_TEST(a_policy_applies_to_webhook_configurations)
+{
+    bind_policy(MATCH("*") NEVER, "validationActions: [Deny]");
+    post("/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations", 422,
+         "{metadata: {name: a}}");
+}
+END_TEST
+
+/* The URL of a creation or of a collection has no name. */
+START_TEST(excluding_one_name_excludes_no_other)
+{
+    post(CONFIGMAPS, 201, "{metadata: {name: old}}");
+    bind_policy(MATCH("configmaps") NEVER,
+                "validationActions: [Deny], matchResources: {excludeResourceRules: [{operations: "
+                "['*'], apiGroups: [''], apiVersions: [v1], resources: [configmaps], "
+                "resourceNames: [excluded]}]}");
+    post(CONFIGMAPS, 201, "{metadata: {name: excluded}}");
+    post(CONFIGMAPS, 422, "{metadata: {name: other}}");
+    response_free(&response);
+    EXPECT(&rig, "DELETE", CONFIGMAPS "?fieldSelector=metadata.name%3Dold", NULL, 422, &response);
+}
+END_TEST
+
 START_TEST(warnings_and_audit_records_do_not_deny)
 {
     bind_policy(MATCH("configmaps") NEVER ", auditAnnotations: [{key: k, valueExpression: "
@@ -211,6 +234,8 @@ int main(void)
     tcase_set_timeout(tcase, 60);
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, a_policy_that_denies_everything_can_be_changed_and_removed);
+    tcase_add_test(tcase, a_policy_applies_to_webhook_configurations);
+    tcase_add_test(tcase, excluding_one_name_excludes_no_other);
     tcase_add_test(tcase, warnings_and_audit_records_do_not_deny);
     tcase_add_test(tcase, every_selected_parameter_is_evaluated);
     tcase_add_test(tcase, choosing_parameters_requires_reading_them);

@@ -52,6 +52,8 @@ static void progress_free(void *state)
 
 static const char *match_rules(const json_t *webhook, const struct model_admission_request *request)
 {
+    if (model_admission_skips_webhooks(request))
+        return NULL;
     return model_admission_match_rules(json_object_get(webhook, "rules"),
                                        field_text(webhook, "matchPolicy"), request);
 }

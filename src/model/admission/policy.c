@@ -16,8 +16,11 @@ const char *model_policy_match_rules(const json_t *resources,
 {
     const char *match_policy = field_text(resources, "matchPolicy");
     const json_t *rules = json_object_get(resources, "resourceRules");
+    /* An unknown name may be one that is not excluded. */
+    struct model_admission_request unnamed = *request;
+    unnamed.is_name_unknown = false;
     if (model_admission_match_rules(json_object_get(resources, "excludeResourceRules"),
-                                    match_policy, request) != NULL)
+                                    match_policy, &unnamed) != NULL)
         return NULL;
     return json_array_size(rules) == 0 ? request->api_version
                                        : model_admission_match_rules(rules, match_policy, request);

@@ -53,9 +53,15 @@ json_t *model_admission_describe(const struct model_admission_request *request,
 
 /* ---- Rules */
 
-bool model_admission_is_exempt(const struct model_admission_request *request)
+bool model_admission_skips_webhooks(const struct model_admission_request *request)
 {
     return bytes_equal_string(group_of(request->api_version), MODEL_ADMISSION_GROUP);
+}
+
+bool model_admission_is_exempt(const struct model_admission_request *request)
+{
+    return model_admission_skips_webhooks(request) &&
+           strstr(request->resource, "webhookconfigurations") == NULL;
 }
 
 static bool is_for_namespace(const struct model_admission_request *request)

@@ -19,7 +19,7 @@ struct model_admission_request {
     const char *namespace_name, *name; /* Both are the name for a Namespace. */
     json_t *object, *old_object, *options, *user_info;
     bool dry_run;
-    bool is_name_unknown;     /* Rules match whatever their `resourceNames` are. */
+    bool is_name_unknown;     /* It matches if it would under some name. */
     bool is_by_administrator; /* A quarantined configuration does not block it. */
     json_t *equivalents;      /* The resource's other API versions, as an array of strings. */
     json_t *namespace_object; /* NULL if there is no namespace, or it does not exist. */
@@ -32,8 +32,10 @@ json_t *model_admission_describe(const struct model_admission_request *request,
 
 /* ---- Rules and selectors */
 
-/* Returns true for the kinds that configure admission, which are never subject to it. */
+/* Returns true for policies and their bindings, which are never subject to admission. */
 bool model_admission_is_exempt(const struct model_admission_request *request);
+/* Returns true for those kinds and for webhook configurations, which only policies see. */
+bool model_admission_skips_webhooks(const struct model_admission_request *request);
 /* Returns the API version in which one of `rules` matches, or NULL. It is the request's own, or one
  * of its equivalents unless `match_policy` is "Exact". `rules` is an array of RuleWithOperations or
  * NamedRuleWithOperations. Does not read the objects. */
