@@ -11,6 +11,8 @@
 #define MERGE      "application/merge-patch+json"
 #define APPLY      "application/apply-patch+yaml"
 #define DEFINITION "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/widgets.example.com"
+#define ADMISSION  "/apis/admissionregistration.k8s.io/v1"
+#define CONFIGMAPS "/api/v1/namespaces/default/configmaps"
 #define V1         "/apis/example.com/v1/namespaces/default/widgets"
 #define V2         "/apis/example.com/v2/namespaces/default/widgets"
 
@@ -363,6 +365,50 @@ START_TEST(nothing_is_kept_from_deletion_by_a_dead_webhook)
 }
 END_TEST
 
+START_TEST(a_policy_sees_parameters_in_the_version_that_it_names)
+{
+    POST(V1, 201, "{metadata: {name: a}, spec: {color: red}}");
+    POST(V1, 201, "{metadata: {name: b}, spec: {color: tan}}");
+    POST(ADMISSION "/validatingadmissionpolicies", 201,
+         "{metadata: {name: p}, spec: {paramKind: {apiVersion: example.com/v2, kind: Widget}, "
+         "matchConstraints: {resourceRules: [{operations: [CREATE], apiGroups: [''], apiVersions: "
+         "[v1], resources: [configmaps]}]}, validations: [{expression: "
+         "`params.spec.?paint != optional.of(object.metadata.name)`}]}}");
+    POST(ADMISSION "/validatingadmissionpolicybindings", 201,
+         "{metadata: {name: b}, spec: {policyName: p, validationActions: [Deny], paramRef: "
+         "{selector: {}, parameterNotFoundAction: Allow}}}");
+    POST(CONFIGMAPS, 422, "{metadata: {name: red}}");
+    POST(CONFIGMAPS, 422, "{metadata: {name: tan}}");
+    POST(CONFIGMAPS, 201, "{metadata: {name: blue}}");
+    rig.https.serve = NULL;
+    POST(CONFIGMAPS, 422, "{metadata: {name: pink}}");
+    ck_assert_ptr_nonnull(strstr(response.text, "conversion webhook for example.com/v1"));
+
+    struct rig_connection abandoned;
+    rig.https.serve = hang;
+    rig_connect(&rig, &abandoned);
+    put_request(&abandoned, "POST", CONFIGMAPS, "", "{metadata: {name: pink}}");
+    settle();
+    rig_hang_up(&abandoned);
+}
+END_TEST
+
+/* The second webhook cannot be reached, so the write fails if its condition holds. */
+START_TEST(a_client_cannot_tell_the_server_to_skip_a_conversion)
+{
+    static const char *const marks[] = {"", "`quarantined`:true",
+                                        "`statusVersion`:`example.com/v2`"};
+    POST(V1, 201, "{metadata: {name: a}}");
+    POST(ADMISSION "/mutatingwebhookconfigurations", 201,
+         "{metadata: {name: m}, webhooks: [{name: m.example.com, sideEffects: None, "
+         "admissionReviewVersions: [v1], clientConfig: {service: {namespace: default, name: m}}, "
+         "matchConditions: [{name: c, expression: has(object.status.phase)}], rules: [{operations: "
+         "[UPDATE], apiGroups: [example.com], apiVersions: [v2], resources: [widgets/status]}]}]}");
+    PATCH(V1 "/a/status", 500, "{`shoal`:{%s},`status`:{`state`:`up`}}", marks[_i]);
+    ck_assert_ptr_nonnull(strstr(response.text, "m.example.com"));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/conversion");
@@ -377,6 +423,8 @@ int main(void)
     tcase_add_test(tcase, a_webhook_cannot_change_what_an_object_is);
     tcase_add_loop_test(tcase, a_request_fails_when_the_webhook_hangs, 0, 2);
     tcase_add_test(tcase, nothing_is_kept_from_deletion_by_a_dead_webhook);
+    tcase_add_test(tcase, a_policy_sees_parameters_in_the_version_that_it_names);
+    tcase_add_loop_test(tcase, a_client_cannot_tell_the_server_to_skip_a_conversion, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -17,6 +17,9 @@ struct progress {
     /* The parameters of the current binding. */
     struct list_cursor cursor;
     size_t params_count;
+    bool is_listed;
+    json_t *param;                 /* Found and not yet evaluated, or NULL. */
+    struct conversion *conversion; /* Of `param`, or NULL. */
     /* The first denial. Later bindings still run, for their warnings and audit records. */
     struct buf denial;
     int code;
@@ -26,6 +29,8 @@ struct progress {
 static void progress_free(void *state)
 {
     struct progress *progress = state;
+    conversion_cancel(progress->conversion);
+    json_decref(progress->param);
     json_decref(progress->bindings);
     buf_fini(&progress->denial);
     mem_free(progress);
@@ -173,30 +178,61 @@ static const char *locate_params(const struct admission_chain *chain, const json
     return path->kind->unreplicated ? "Leases and Events cannot be parameters" : NULL;
 }
 
-/* Evaluates the binding for its next parameter. Returns true if there are no more. */
-static bool evaluate_next_param(struct admission_chain *chain, const json_t *binding,
-                                const struct model_kind_info *kind,
-                                struct model_policy_input *input)
+static void find_next_param(struct admission_chain *chain, const json_t *binding,
+                            const struct model_kind_info *kind)
 {
     struct progress *progress = chain->state;
     const json_t *ref = field_at(binding, "spec.paramRef");
     struct search search = {chain->api, json_object_get(ref, "selector"), NULL, false};
     struct resource_path path = {.kind = kind};
     const char *problem = locate_params(chain, ref, &path);
-    const bool is_last =
+    progress->is_listed =
         problem != NULL || list_each(chain->api, &path, &progress->cursor, take_param, &search);
-    if (search.found != NULL) {
-        input->params = search.found = custom_in_version(chain->api, kind, search.found);
-        progress->params_count++;
-        evaluate(chain, binding, input);
-        json_decref(search.found);
-    }
-    if (problem == NULL && is_last && progress->params_count == 0 &&
+    progress->param = search.found;
+    progress->params_count += search.found != NULL;
+    if (problem == NULL && progress->is_listed && progress->params_count == 0 &&
         strcmp(field_text(ref, "parameterNotFoundAction"), "Allow") != 0)
         problem = "no params found for policy binding with `Deny` parameterNotFoundAction";
     if (problem != NULL)
         misconfigured(progress, binding, false, problem);
-    return is_last;
+}
+
+static void on_param_converted(void *user, json_t *objects, const char *failure)
+{
+    struct admission_chain *chain = user;
+    struct progress *progress = chain->state;
+    progress->conversion = NULL;
+    json_decref(progress->param);
+    progress->param = json_incref(json_array_get(objects, 0));
+    if (objects == NULL)
+        misconfigured(progress, json_array_get(progress->bindings, progress->index), false,
+                      failure);
+    admission_resume(chain);
+}
+
+/* Evaluates the binding for its next parameter, unless that has to be converted first. Returns true
+ * if there are no more. */
+static bool evaluate_next_param(struct admission_chain *chain, const json_t *binding,
+                                const struct model_kind_info *kind,
+                                struct model_policy_input *input)
+{
+    struct progress *progress = chain->state;
+    if (progress->param == NULL && !progress->is_listed)
+        find_next_param(chain, binding, kind);
+    if (conversion_is_needed(kind, progress->param)) {
+        json_t *objects = json_pack("[O]", progress->param);
+        progress->conversion =
+            conversion_start(chain->api, kind, objects, on_param_converted, chain);
+        json_decref(objects);
+        return false;
+    }
+    json_t *param = custom_in_version(chain->api, kind, progress->param);
+    progress->param = NULL;
+    input->params = param;
+    if (param != NULL)
+        evaluate(chain, binding, input);
+    json_decref(param);
+    return progress->is_listed;
 }
 
 /* ---- The step */
@@ -252,6 +288,16 @@ static bool advance(struct admission_chain *chain, const json_t *binding, const 
     return is_complete;
 }
 
+static void next_binding(struct progress *progress)
+{
+    progress->index++;
+    progress->cursor = (struct list_cursor){.part = 0};
+    progress->params_count = 0;
+    progress->is_listed = false;
+    json_decref(progress->param);
+    progress->param = NULL;
+}
+
 static void finish(struct admission_chain *chain, const struct progress *progress)
 {
     admission_forbid(chain, buf_text(&progress->denial));
@@ -276,11 +322,10 @@ static bool run(struct admission_chain *chain)
         json_t *object = NULL, *old_object = NULL;
         if (applies && !admission_objects(chain, api_version, &object, &old_object))
             return false;
-        if (!applies || advance(chain, binding, api_version, object, old_object)) {
-            progress->index++;
-            progress->cursor = (struct list_cursor){.part = 0};
-            progress->params_count = 0;
-        }
+        if (!applies || advance(chain, binding, api_version, object, old_object))
+            next_binding(progress);
+        if (progress->conversion != NULL)
+            return false;
         if (!work_has_budget(chain->api)) {
             admission_resume(chain);
             return false;

@@ -127,6 +127,8 @@ static int decode(struct admission_chain *chain, const json_t *before, json_t **
     if (strcmp(field_text(*object, "apiVersion"), api_version) != 0 ||
         strcmp(field_text(*object, "kind"), field_text(before, "kind")) != 0)
         return error_set(error, ERROR_INVALID, "apiVersion and kind cannot be changed");
+    if (!json_equal(json_object_get(*object, "shoal"), json_object_get(before, "shoal")))
+        body_drop_marks(*object);
     if (kind == NULL)
         return 0;
     json_t *decoded = admission_decode(chain->api, kind, *object, MODEL_UNKNOWN_DROPPED, &issues);

@@ -186,6 +186,11 @@ static json_t *parse_document(struct api_connection *connection)
     return json;
 }
 
+void body_drop_marks(json_t *json)
+{
+    (void)json_object_del(json, "shoal");
+}
+
 json_t *body_document(struct api_connection *connection)
 {
     const struct model_kind_info *kind = connection->request.subject.kind;
@@ -193,6 +198,7 @@ json_t *body_document(struct api_connection *connection)
         kind != NULL ? view_old_version(&connection->request, kind) : NULL;
     json_t *json = parse_document(connection);
     const char *given = field_text(json, "apiVersion");
+    body_drop_marks(json);
     /* Another group renames fields, so convert the object before anything merges or compares it. */
     if (json != NULL && version != NULL && version->group != NULL &&
         connection->request.method != HTTP1_DELETE &&
@@ -226,8 +232,7 @@ void body_complete(const struct api_connection *connection, const struct resourc
                    json_t *json)
 {
     json_t *metadata = json_object_get(json, "metadata");
-    /* Drop the field that `present_object` adds and clients send back. */
-    (void)json_object_del(json, "shoal");
+    body_drop_marks(json);
     if (json_object_get(json, "kind") == NULL)
         (void)json_object_set_new(json, "kind", json_string(path->kind->name));
     if (json_object_get(json, "apiVersion") == NULL) {

@@ -249,6 +249,9 @@ struct preconditions {
 };
 /* Parses the body as a single JSON, YAML or protobuf document. Returns a new reference. */
 json_t *body_document(struct api_connection *connection);
+/* Removes the field "shoal", which `present_object` adds. The server trusts that field, for example
+ * to skip a conversion, so it must not come from a client or a webhook. Accepts NULL. */
+void body_drop_marks(json_t *json);
 /* Parses the body, JSON or protobuf, within the limits of model/schema/limits.h. Returns a new
  * reference, or NULL with `error`; it does not respond. */
 json_t *body_json(struct api_connection *connection, struct error *error);

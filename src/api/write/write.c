@@ -174,6 +174,7 @@ bool write_patch(struct api_connection *connection, json_t **document,
     /* A JSON patch that is a list is well-formed, so its failure depends on the object. */
     bool is_invalid = json_is_array(patch) && strstr(type, "application/json-patch+json") != NULL;
     json_decref(patch);
+    body_drop_marks(*document);
     if (result < 0) {
         error_prefix(&error, "cannot apply the patch");
         respond_status(connection, is_invalid ? 422 : 400, is_invalid ? "Invalid" : "BadRequest",
