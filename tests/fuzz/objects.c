@@ -1,6 +1,7 @@
 /* The object fuzzer. It sends objects of all kinds to the API of a one-node cluster, lets the
  * controllers run, and builds what an agent would build from the result (objects_node.c). Checks
- * that no request gets a 500, that stored objects can be read, and that the core's invariants hold.
+ * that only a webhook causes a 500, that stored objects can be read, and that the core's invariants
+ * hold.
  *
  * The input is a YAML or JSON stream of steps, so any manifest is a valid input. A step is an
  * object to create or replace, unless its key "fuzz" names another entry of the table `actions`.
@@ -84,7 +85,7 @@ static int request(const char *method, const char *url, const char *headers, con
     if (verbose || status == 500)
         (void)fprintf(stderr, "%s %s: %d %.1000s\n", method, url, status,
                       status >= 400 ? strstr(response, "\r\n\r\n") + 4 : "");
-    ASSERT(status != 500);
+    ASSERT(status != 500 || strstr(response, "webhook") != NULL);
     rig_hang_up(&connection);
     buf_fini(&text);
     free(json);
@@ -258,10 +259,28 @@ static void read_back(const json_t *steps)
         ASSERT(request("GET", urls[i], "", NULL) == 200);
 }
 
+/* A conversion webhook that changes only the version. Any other call fails. */
+static void convert(const struct fake_request *call, struct fake_response *reply)
+{
+    json_t *objects = field_at(call->json, "request.objects");
+    if (objects == NULL) {
+        reply->failure = "connection refused";
+        return;
+    }
+    for (size_t i = 0; i < json_array_size(objects); i++)
+        (void)json_object_set(json_array_get(objects, i), "apiVersion",
+                              field_at(call->json, "request.desiredAPIVersion"));
+    reply->json = json_pack("{s:s, s:s, s:{s:s, s:{s:s}, s:O}}", "apiVersion",
+                            field_text(call->json, "apiVersion"), "kind", "ConversionReview",
+                            "response", "uid", field_text(call->json, "request.uid"), "result",
+                            "status", "Success", "convertedObjects", objects);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
 {
     json_t *steps = steps_parse(data, size_bytes);
     rig_init(&rig);
+    rig.https.serve = convert;
     node_open(&rig);
     for (size_t i = 0; i < json_array_size(steps); i++)
         run_step(json_array_get(steps, i));

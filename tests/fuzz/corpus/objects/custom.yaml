@@ -18,6 +18,9 @@ spec:
           properties:
             spec:
               type: object
+              x-kubernetes-validations:
+                - {rule: 'self.size >= oldSelf.size', messageExpression: "'%d is less'.format([self.size])", fieldPath: .size}
+                - {rule: "self.?since.optMap(t, t.getHours('UTC') < 24).orValue(true) && self.?code.orValue('').matches('^a|^$')"}
               oneOf: [{required: [code]}, {required: [since]}]
               properties:
                 size: {type: integer, default: 1, maximum: 9, multipleOf: 1}

@@ -7,7 +7,7 @@ spec:
     resourceRules:
     - {operations: [CREATE, UPDATE], apiGroups: [apps], apiVersions: [v1], resources: [deployments]}
   matchConditions:
-  - {name: users, expression: "!authorizer.requestResource.check('escalate').allowed()"}
+  - {name: users, expression: "authorizer.requestResource.check('create').allowed()"}
   variables:
   - {name: max, expression: int(params.data.max)}
   validations:
@@ -23,3 +23,20 @@ spec:
   paramRef: {selector: {matchLabels: {limits: replicas}}, parameterNotFoundAction: Allow}
   matchResources: {namespaceSelector: {matchLabels: {tier: test}}}
   validationActions: [Deny, Audit]
+---
+apiVersion: v1
+kind: Namespace
+metadata: {name: lab, labels: {tier: test}}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: limits, namespace: lab, labels: {limits: replicas}}
+data: {max: "1"}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web, namespace: lab}
+spec:
+  replicas: 2
+  selector: {matchLabels: {app: web}}
+  template: {metadata: {labels: {app: web}}, spec: {containers: [{name: main, image: web}]}}
