@@ -1,0 +1,109 @@
+"""report.py [--check]: writes the tables and the chart of the documentation from results.tsv.
+
+The tables replace the text between the lines `<!-- benchmark -->` and `<!-- end -->`. With --check, nothing is written,
+and the exit status is 1 if a document does not show the recorded results."""
+import math
+import re
+import sys
+from collections import namedtuple
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[2]
+SYSTEMS = {'shoal': 'Shoal', 'kubernetes': 'Kubernetes', 'nomad': 'Nomad'}
+COLORS = {'shoal': '#0b7285', 'kubernetes': '#868e96', 'nomad': '#c2a878'}
+
+Row = namedtuple('Row', 'name title unit in_readme')
+ROWS = [
+    Row('apply_1_s', 'Start 1 pod', 's', True),
+    Row('apply_10_s', 'Start 10 pods', 's', False),
+    Row('apply_100_s', 'Start 100 pods', 's', True),
+    Row('roll_10_s', 'Rolling update of 10 pods', 's', True),
+    Row('jobs_200_s', 'Run 200 Jobs', 's', True),
+    Row('death_to_ready_s', 'Replace the pods of a failed node', 's', True),
+    Row('up_to_first_pod_s', 'Start a cluster and its first pod', 's', False),
+    Row('idle_pss_worker_mb', 'Idle memory (PSS) per worker', 'MB', True),
+    Row('idle_pss_cluster_mb', 'Idle memory (PSS) of the cluster', 'MB', True),
+    Row('get_ms', 'Get one object', 'ms', False),
+    Row('list_5000_objects_ms', 'List 5,000 small objects', 'ms', False),
+    Row('list_5000_waiting_pods_ms', 'List 5,000 pending pods', 'ms', False),
+    Row('conditional_writes_1_clients_per_s', 'Conditional writes, 1 client', 'per second', False),
+    Row('conditional_writes_8_clients_per_s', 'Conditional writes, 8 clients', 'per second', True),
+    Row('watch_ms', 'Watch latency', 'ms', False),
+    Row('watch_in_a_burst_ms', 'Watch latency during a burst of writes', 'ms', True),
+]
+
+
+def read_medians():
+    """Returns {(system, name): median}. A list from Kubernetes' cache replaces the slower one from etcd."""
+    medians = {}
+    for line in (HERE / 'results.tsv').read_text().splitlines():
+        if not line.startswith('#'):
+            key, median = line.split('\t')[:2]
+            medians[tuple(key.replace('_from_cache', '').split('.'))] = float(median)
+    return medians
+
+
+def figure(value):
+    """Keeps two significant digits, and all digits before the decimal point."""
+    return f'{value:,.{max(0, 1 - math.floor(math.log10(value)))}f}'
+
+
+def advantage(medians, row):
+    """Returns how many times better Shoal is than the better of the other systems."""
+    own = medians['shoal', row.name]
+    others = [medians[system, row.name] for system in SYSTEMS if system != 'shoal' and (system, row.name) in medians]
+    return own / max(others) if row.unit == 'per second' else min(others) / own
+
+
+def table(medians, rows):
+    lines = ['| Measurement | ' + ' | '.join(SYSTEMS.values()) + ' | Shoal against the better one |', '|---' * 5 + '|']
+    for row in rows:
+        cells = [f'{figure(medians[system, row.name])} {row.unit}' if (system, row.name) in medians else 'Not measured'
+                 for system in SYSTEMS]
+        ratio = advantage(medians, row)
+        verdict = f'{figure(ratio)}x better' if ratio >= 1 else f'{figure(1 / ratio)}x worse'
+        lines.append('| ' + ' | '.join([row.title, *cells, verdict]) + ' |')
+    return '\n'.join(lines) + '\n'
+
+
+def chart(medians, rows):
+    """Draws a group of bars for each row. Each group has its own linear scale."""
+    parts, y = [], 8
+    for row in rows:
+        values = {system: medians[system, row.name] for system in SYSTEMS if (system, row.name) in medians}
+        parts.append(f'<text x="12" y="{y + 14}" font-weight="bold">{row.title}</text>')
+        y += 20
+        for system, value in values.items():
+            width = max(1, round(500 * value / max(values.values())))
+            parts.append(f'<text x="12" y="{y + 11}">{SYSTEMS[system]}</text>'
+                         f'<rect x="100" y="{y}" width="{width}" height="13" fill="{COLORS[system]}"/>'
+                         f'<text x="{106 + width}" y="{y + 11}">{figure(value)} {row.unit}</text>')
+            y += 16
+        y += 8
+    return '\n'.join([f'<svg xmlns="http://www.w3.org/2000/svg" width="680" height="{y}" font-family="sans-serif" font-size="12">',
+                      '<rect width="100%" height="100%" fill="white"/>', *parts, '</svg>\n'])
+
+
+def with_table(path, text):
+    changed, count = re.subn(r'(?s)(?<=<!-- benchmark -->\n).*?(?=<!-- end -->)', lambda _: text, path.read_text())
+    if count != 1:
+        sys.exit(f'{path}: expected one table between <!-- benchmark --> and <!-- end -->')
+    return changed
+
+
+def main():
+    medians = read_medians()
+    readme, page = ROOT / 'README.md', ROOT / 'docs/benchmarks.md'
+    wanted = {readme: with_table(readme, table(medians, [row for row in ROWS if row.in_readme])),
+              page: with_table(page, table(medians, ROWS)),
+              ROOT / 'docs/images/benchmarks.svg': chart(medians, [row for row in ROWS if row.unit == 's'])}
+    outdated = [path for path, text in wanted.items() if not path.exists() or path.read_text() != text]
+    if sys.argv[1:] == ['--check'] and outdated:
+        sys.exit(f'{outdated[0].relative_to(ROOT)} does not show results.tsv: run python3 tests/bench/peers/report.py')
+    for path in outdated:
+        path.write_text(wanted[path])
+
+
+if __name__ == '__main__':
+    main()
