@@ -138,6 +138,37 @@ START_TEST(pods_have_the_same_bytes)
 }
 END_TEST
 
+static void create_pod(const char *name, const char *metadata, const char *spec)
+{
+    char body[512];
+    (void)snprintf(body, sizeof(body),
+                   "{metadata: {name: %s, %s}, spec: {containers: [{name: c, image: i}], %s}}",
+                   name, metadata, spec);
+    request("POST", PODS, "application/yaml", body);
+}
+
+/* Pods that share a spec are next to ones that must not share its text. */
+START_TEST(pending_pods_have_the_same_bytes)
+{
+    static const char nowhere[] = "nodeSelector: {zone: none}";
+    create_pod("a", "", nowhere);
+    create_pod("b", "labels: {app: b}", nowhere);
+    create_pod("c-with-status", "", nowhere);
+    create_pod("d-deleted", "finalizers: [example.com/hold]", nowhere);
+    create_pod("e", "", nowhere);
+    create_pod("f", "", "schedulerName: other");
+    create_pod("g", "", "schedulingGates: [{name: example.com/gate}]");
+    create_pod("h-running", "", "");
+    create_pod("i", "", "nodeSelector: {zone: other}");
+    request("PATCH", PODS "/c-with-status/status", MERGE,
+            "{\"status\":{\"conditions\":[{\"type\":\"Own\",\"status\":\"True\"}]}}");
+    request("DELETE", PODS "/d-deleted", NULL, NULL);
+    rig_turn(&rig, 2000);
+    ck_assert_uint_eq(expect_same_bytes(&model_kind_pod, PODS), 6);
+    ck_assert_uint_eq(json_array_size(field_at(response.json, "items")), 9);
+}
+END_TEST
+
 START_TEST(stored_objects_have_the_same_bytes)
 {
     request("POST", CONFIGS, NULL,
@@ -164,6 +195,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 30);
     tcase_add_loop_test(tcase, pods_have_the_same_bytes, 0, 3);
+    tcase_add_test(tcase, pending_pods_have_the_same_bytes);
     tcase_add_test(tcase, stored_objects_have_the_same_bytes);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

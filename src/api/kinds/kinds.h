@@ -17,6 +17,11 @@ json_t *present_object(struct api *api, const struct core_object *object,
  * bytes. Returns NULL if the object needs more than that. */
 json_t *present_spliced(struct api *api, const struct core_object *object,
                         const struct model_kind_info *kind);
+/* Appends the text of `present_object` up to the brace that closes the metadata, and returns the
+ * stored bytes from that brace on. Appends and returns nothing if the metadata needs a tree, or if
+ * the object is quarantined or has lost writes. */
+struct bytes present_head(struct api *api, const struct core_object *object,
+                          const struct model_kind_info *kind, struct buf *text);
 /* Adds the defaults that are shown but not stored (model/object/implied.h). */
 void present_implied(struct api *api, const struct model_kind_info *kind, json_t *json);
 /* Returns the status that the object's controller stored in a separate object of kind `kind`. */
@@ -43,8 +48,9 @@ bool pods_in_slot(struct api *api, const struct wire_slot *slot, const char *nam
 bool pods_workload_key(const struct wire_assignment *assignment, struct model_key *key);
 /* Builds the Pod for an assignment. Returns NULL if its workload kind is unknown. */
 json_t *pods_present(struct api *api, const struct wire_assignment *assignment);
-/* Builds the Pod for a stored object, unless a workload's slot or an assignment stands for it. Then
- * it returns NULL. */
+/* Returns true if a workload's slot or an assignment stands for the stored Pod. */
+bool pods_is_assigned(struct api *api, const struct core_object *object);
+/* Builds the Pod for a stored object. Returns NULL if it is assigned. */
 json_t *pods_present_unassigned(struct api *api, const struct core_object *object);
 /* Returns the cursor that continues after this assignment. */
 struct core_assignment_cursor pods_cursor_at(const struct wire_assignment *assignment);

@@ -261,6 +261,65 @@ json_t *pod_texts_render(struct pod_texts *texts, struct api *api, const struct 
     return json_stringn_nocheck(buf_text(&texts->text), texts->text.size_bytes);
 }
 
+/* ---- Pending Pod objects */
+
+/* Returns true if the Pod has never had a node, and shows nothing but its body and the reason why
+ * it waits. */
+static bool is_plain_pending(struct api *api, const struct core_object *object,
+                             const char *namespace_name)
+{
+    char uid[MODEL_UID_TEXT_BYTES];
+    json_t *recorded = core_workload_status(api->host.core, object->uid);
+    bool has_ended = json_object_size(recorded) > 0;
+    json_decref(recorded);
+    return !has_ended && !pods_is_assigned(api, object) &&
+           !status_is_stored(api, namespace_name, model_uid_format(object->uid, uid));
+}
+
+/* Keeps what follows `texts->text` in the Pod's tree as the pattern. */
+static void make_pending_pattern(struct pod_texts *texts, struct api *api,
+                                 const struct core_object *object)
+{
+    struct buf whole = BUF_INIT;
+    size_t head_bytes = texts->text.size_bytes;
+    json_t *json = pods_present_unassigned(api, object);
+    if (json != NULL)
+        model_json_write(json, &whole);
+    buf_clear(&texts->pattern);
+    if (whole.size_bytes > head_bytes && memcmp(whole.data, texts->text.data, head_bytes) == 0)
+        buf_append(&texts->pattern, whole.data + head_bytes, whole.size_bytes - head_bytes);
+    buf_clear(&texts->pattern_shape);
+    buf_append(&texts->pattern_shape, texts->shape.data, texts->shape.size_bytes);
+    buf_fini(&whole);
+    json_decref(json);
+}
+
+json_t *pod_texts_render_pending(struct pod_texts *texts, struct api *api,
+                                 const struct list_cursor *cursor, const struct core_object *object)
+{
+    char why[512];
+    struct model_key key;
+    if (!list_takes_text(api, cursor, &model_kind_pod, object->key) ||
+        !model_key_parse(object->key, &key) || !is_plain_pending(api, object, key.namespace_name))
+        return NULL;
+    buf_clear(&texts->text);
+    struct bytes rest = present_head(api, object, &model_kind_pod, &texts->text);
+    if (rest.size_bytes == 0)
+        return NULL;
+    /* The defaults of a spec depend on the namespace. */
+    buf_clear(&texts->shape);
+    buf_append(&texts->shape, key.namespace_name, strlen(key.namespace_name));
+    buf_append(&texts->shape, rest.data, rest.size_bytes);
+    buf_append_text(&texts->shape,
+                    core_why_pending(api->host.core, object->uid, 0, why, sizeof(why)));
+    if (!bytes_equal(bytes_of(&texts->shape), bytes_of(&texts->pattern_shape)))
+        make_pending_pattern(texts, api, object);
+    if (texts->pattern.size_bytes == 0)
+        return NULL;
+    buf_append(&texts->text, texts->pattern.data, texts->pattern.size_bytes);
+    return json_stringn_nocheck(buf_text(&texts->text), texts->text.size_bytes);
+}
+
 void pod_texts_fini(struct pod_texts *texts)
 {
     buf_fini(&texts->shape);

@@ -1,6 +1,7 @@
 /* Writes the pods of a list directly as text. The replicas of a workload differ only in a few
  * values, such as names, addresses and times. So one pod is rendered as a tree into a *pattern*,
- * which is its text with holes for those values, and the other pods fill the holes. */
+ * which is its text with holes for those values, and the other pods fill the holes.
+ * Pending Pod objects with the same spec similarly share everything after their metadata. */
 #ifndef SHOAL_API_KINDS_POD_TEXT_H
 #define SHOAL_API_KINDS_POD_TEXT_H
 
@@ -18,6 +19,12 @@ struct pod_texts {
  * tree. */
 json_t *pod_texts_render(struct pod_texts *texts, struct api *api, const struct list_cursor *cursor,
                          const struct wire_assignment *assignment, const char *namespace_name);
+/* Returns the text of `pods_present_unassigned` as a JSON string, or NULL if the Pod must be
+ * rendered as a tree. It needs a `texts` that `pod_texts_render` has not used. */
+json_t *pod_texts_render_pending(struct pod_texts *texts, struct api *api,
+                                 const struct list_cursor *cursor,
+                                 const struct core_object *object);
+/* Frees the buffers, and leaves `texts` ready for use. */
 void pod_texts_fini(struct pod_texts *texts);
 
 #endif

@@ -478,26 +478,39 @@ static json_t *present_pending(struct api *api, const struct core_object *object
     return pod;
 }
 
-json_t *pods_present_unassigned(struct api *api, const struct core_object *object)
+bool pods_is_assigned(struct api *api, const struct core_object *object)
 {
     bool assigned = false;
     core_each_assignment_of(api->host.core, object->uid, note_assignment, &assigned);
     /* A mirror's pod, or one that is being released, is in a workload's slot. */
     uint8_t uid[16];
-    assigned = assigned || (model_pod_given_uid(object->body, uid) &&
-                            core_assignment_of_pod(api->host.core, uid) != NULL);
-    return assigned ? NULL : present_pending(api, object);
+    return assigned || (model_pod_given_uid(object->body, uid) &&
+                        core_assignment_of_pod(api->host.core, uid) != NULL);
+}
+
+json_t *pods_present_unassigned(struct api *api, const struct core_object *object)
+{
+    return pods_is_assigned(api, object) ? NULL : present_pending(api, object);
 }
 
 static bool add_pending(void *context, const struct core_object *object)
 {
     struct pod_listing *listing = context;
     struct core_object pod = *object;
-    if (listing->add(listing->context, pods_present_unassigned(listing->api, &pod)))
+    json_t *item = pod_texts_render_pending(&listing->texts, listing->api, listing->cursor, &pod);
+    if (item == NULL)
+        item = pods_present_unassigned(listing->api, &pod);
+    if (listing->add(listing->context, item))
         (void)snprintf(listing->cursor->after, sizeof(listing->cursor->after), "%s", pod.key);
     else
         listing->stopped = true;
     return !listing->stopped;
+}
+
+static void next_part(struct list_cursor *cursor)
+{
+    cursor->part++;
+    cursor->after[0] = '\0';
 }
 
 bool pods_each(struct api *api, const char *namespace_name, struct list_cursor *cursor,
@@ -519,15 +532,16 @@ bool pods_each(struct api *api, const char *namespace_name, struct list_cursor *
         if (listing.stopped)
             encode_cursor(&listing.at, cursor);
         else
-            *cursor = (struct list_cursor){.part = 1};
+            next_part(cursor);
     }
     if (cursor->part == 1) {
         memcpy(after, cursor->after, sizeof(after));
         (void)model_key_prefix(&model_kind_pod, namespace_name[0] != '\0' ? namespace_name : NULL,
                                prefix);
         core_each_object_after(core, prefix, after, add_pending, &listing);
+        pod_texts_fini(&listing.texts);
         if (!listing.stopped)
-            *cursor = (struct list_cursor){.part = 2};
+            next_part(cursor);
     }
     if (!listing.stopped) {
         struct core_assignment_cursor at = decode_cursor(cursor);

@@ -240,20 +240,15 @@ static bool find_lost(void *context, const struct core_object *object, bool lost
     return !lost;
 }
 
-static bool has_computed_fields(struct api *api, const struct core_object *object,
+static bool has_computed_fields(const struct core_object *object,
                                 const struct model_kind_info *kind)
 {
     const struct api_kind *hooks = api_kind(kind);
-    bool lost = false;
     bool enriched = hooks->enriches_only_implicit
                         ? strcmp(strrchr(object->key, '/') + 1, hooks->implicit->name) == 0
                         : hooks->enrich != NULL;
-    if (kind->sealed || kind->is_custom || enriched || hooks->status != NULL ||
-        hooks->complete != NULL || model_has_implied(kind) || status_is_writable(kind) ||
-        quarantine_shows_raw(api, object))
-        return true;
-    core_each_version(api->host.core, object->key, find_lost, &lost);
-    return lost;
+    return kind->sealed || kind->is_custom || enriched || hooks->status != NULL ||
+           hooks->complete != NULL || model_has_implied(kind) || status_is_writable(kind);
 }
 
 /* Returns the metadata of a body that has its kind and none of the fields that the server sets.
@@ -273,25 +268,36 @@ static struct bytes usual_metadata(struct bytes body, const struct model_kind_in
     return usual ? metadata : (struct bytes){.data = NULL};
 }
 
+struct bytes present_head(struct api *api, const struct core_object *object,
+                          const struct model_kind_info *kind, struct buf *text)
+{
+    char uid[MODEL_UID_TEXT_BYTES], created[TIMESTAMP_TEXT_BYTES_MAX];
+    struct bytes body = object->body, metadata = usual_metadata(body, kind);
+    bool lost = false;
+    core_each_version(api->host.core, object->key, find_lost, &lost);
+    if (metadata.size_bytes == 0 || lost || quarantine_shows_raw(api, object))
+        return (struct bytes){.data = NULL};
+    size_t head_bytes = (size_t)(metadata.data - body.data) + metadata.size_bytes - 1;
+    buf_append(text, body.data, head_bytes);
+    buf_printf(text, ",\"uid\":\"%s\",\"resourceVersion\":\"%" PRIu64 "\"",
+               model_uid_format(object->uid, uid), core_revision(api->host.core, object));
+    if (shows_generation(kind))
+        buf_printf(text, ",\"generation\":%" PRIu64, (uint64_t)object->generation);
+    buf_printf(text, ",\"creationTimestamp\":\"%s\"",
+               timestamp_format(object->created_wall_ms, created));
+    return (struct bytes){body.data + head_bytes, body.size_bytes - head_bytes};
+}
+
 json_t *present_spliced(struct api *api, const struct core_object *object,
                         const struct model_kind_info *kind)
 {
-    char uid[MODEL_UID_TEXT_BYTES], created[TIMESTAMP_TEXT_BYTES_MAX];
     struct buf text = BUF_INIT;
-    if (has_computed_fields(api, object, kind))
+    if (has_computed_fields(object, kind))
         return NULL;
-    struct bytes body = object->body, metadata = usual_metadata(body, kind);
-    if (metadata.size_bytes == 0)
+    struct bytes rest = present_head(api, object, kind, &text);
+    if (rest.size_bytes == 0)
         return NULL;
-    size_t head_bytes = (size_t)(metadata.data - body.data) + metadata.size_bytes - 1;
-    buf_append(&text, body.data, head_bytes);
-    buf_printf(&text, ",\"uid\":\"%s\",\"resourceVersion\":\"%" PRIu64 "\"",
-               model_uid_format(object->uid, uid), core_revision(api->host.core, object));
-    if (shows_generation(kind))
-        buf_printf(&text, ",\"generation\":%" PRIu64, (uint64_t)object->generation);
-    buf_printf(&text, ",\"creationTimestamp\":\"%s\"",
-               timestamp_format(object->created_wall_ms, created));
-    buf_append(&text, body.data + head_bytes, body.size_bytes - head_bytes);
+    buf_append(&text, rest.data, rest.size_bytes);
     json_t *json = json_stringn_nocheck(buf_text(&text), text.size_bytes);
     buf_fini(&text);
     return json;
