@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "scenario/apps.h"
 #include "scenario/script.h"
 #include "scenario/stats.h"
 
@@ -197,6 +198,7 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
     mem_free(sim->replied);
     mem_free(sim->volumes);
     mem_free(sim->once);
+    apps_free(sim);
     durability_free(sim);
     intern_free(sim->shared);
     stats_free(sim);

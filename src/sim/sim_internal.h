@@ -235,6 +235,7 @@ struct sim {
     struct sim_certificates *certificates; /* NULL unless workloads/certificates.c is running. */
     struct sim_alerts *alerts;             /* NULL unless workloads/alerts.c is running. */
     struct sim_absences *absences;         /* NULL outside the `absences` statement. */
+    struct sim_apps *apps;                 /* NULL before the `apps` statement. */
     struct sim_once *once;                 /* NULL without `options.run_once`. */
     struct sim_replicas *replicas;         /* NULL without `options.replicas`. */
     struct sim_copy *copy; /* The disk copy being checked (checks/copied_disks.c), or NULL. */
@@ -505,6 +506,7 @@ bool sim_backs_off(const struct sim *sim);
 #define SIM_BACK_OFF_MS_MAX 300000
 /* Checks the reasons that a random node gives for a random workload's pending slots. */
 void check_reasons(struct sim *sim);
+void check_reasons_of(struct sim *sim, struct sim_node *node, const char *key);
 
 /* ---- faults/malicious_node.c, for `options.liar` */
 void liar_next(struct sim *sim);
@@ -528,6 +530,8 @@ void check_forget(struct sim_node *node);
 /* ---- checks/convergence.c */
 /* Returns true if the cluster has converged. Otherwise sets `reason`. */
 bool check_quiet(struct sim *sim, char *reason);
+/* Returns true if `core` sees exactly one Ready, current assignment per slot (invariant 10). */
+bool workload_settled(struct sim *sim, struct core *core, const char *key, char *reason);
 /* Returns the core of a node other than `but`, preferably one that knows every member's status, or
  * NULL. */
 struct core *sim_any_core(const struct sim *sim, uint32_t but);
@@ -557,6 +561,9 @@ void check_priority(struct sim *sim);
 void check_rollouts(struct sim *sim);
 /* Call when a pod starts, becomes Ready, stops or is gone. */
 void check_rollout(struct sim *sim);
+/* Counts the workload's pods that run and are not stopping or draining. O(all pods). */
+void rollout_count_pods(struct sim *sim, const struct sim_rollout *rollout, uint32_t *ret_ready,
+                        uint32_t *ret_total);
 /* Call when a node's view of a member changes. */
 void check_rollout_member(struct sim *sim, const struct sim_node *node, uint64_t node_id);
 

@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "model/decode/workload.h"
+#include "scenario/apps.h"
 #include "sim_internal.h"
 
 struct holders {
@@ -56,8 +57,7 @@ static void holders_fini(struct holders *holders)
     mem_free(holders->nodes);
 }
 
-/* Returns true if this node sees exactly one Ready, current assignment per slot (invariant 10). */
-static bool workload_settled(struct sim *sim, struct core *core, const char *key, char *reason)
+bool workload_settled(struct sim *sim, struct core *core, const char *key, char *reason)
 {
     struct core_object object;
     struct holders holders;
@@ -237,9 +237,9 @@ bool check_quiet(struct sim *sim, char *reason)
         if (!workload_settled(sim, core, sim->workloads[i].key, reason) ||
             !workload_settled(sim, sim_any_core(sim, UINT32_MAX), sim->workloads[i].key, reason))
             return false;
-    if (!jobs_settled(sim, reason) || !daemons_settled(sim, reason) ||
-        !affinity_settled(sim, reason) || !volumes_settled(sim, reason) ||
-        !statefulset_settled(sim, reason))
+    if (!apps_settled(sim, core, reason) || !jobs_settled(sim, reason) ||
+        !daemons_settled(sim, reason) || !affinity_settled(sim, reason) ||
+        !volumes_settled(sim, reason) || !statefulset_settled(sim, reason))
         return false;
     struct assignment_count assignments = {.voters_lost = durability_lost_disks(sim)};
     core_each_assignment(core, count_assignment, &assignments);

@@ -32,9 +32,9 @@ static bool is_stopping(const struct sim_node *node, const struct sim_pod *pod)
            (assignment != NULL && assignment->state == WIRE_ASSIGNMENT_STATE_STOPPING);
 }
 
-static void count_pods(struct sim *sim, uint32_t *ret_ready, uint32_t *ret_total)
+void rollout_count_pods(struct sim *sim, const struct sim_rollout *rollout, uint32_t *ret_ready,
+                        uint32_t *ret_total)
 {
-    const struct sim_rollout *rollout = &sim->rollout;
     *ret_ready = *ret_total = 0;
     for (uint32_t i = 0; i < sim->options.nodes; i++)
         for (struct sim_pod *pod = sim_pods_first(&sim->nodes[i]); pod != NULL;
@@ -54,7 +54,7 @@ void check_rollout(struct sim *sim)
     uint32_t ready = 0, total = 0;
     if (!rollout->checked)
         return;
-    count_pods(sim, &ready, &total);
+    rollout_count_pods(sim, rollout, &ready, &total);
     if (ready + rollout->unavailable < rollout->desired)
         sim_break(sim, "invariant 9: %u of %u pods are Ready, but maxUnavailable is %u", ready,
                   rollout->desired, rollout->unavailable);

@@ -42,7 +42,7 @@ static bool note_ready(void *context, const struct wire_assignment *assignment)
     return true;
 }
 
-static void check_workload(struct sim *sim, struct sim_node *node, const char *key)
+void check_reasons_of(struct sim *sim, struct sim_node *node, const char *key)
 {
     struct core_object object;
     struct model_workload spec;
@@ -93,5 +93,5 @@ void check_reasons(struct sim *sim)
     if (node->core == NULL || node->stalled || sim->workloads_count == 0)
         return;
     uint32_t workload = (uint32_t)prng_below(&sim->prng, sim->workloads_count);
-    check_workload(sim, node, sim->workloads[workload].key);
+    check_reasons_of(sim, node, sim->workloads[workload].key);
 }

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "scenario/apps.h"
 #include "scenario/stats.h"
 #include "sim_internal.h"
 
@@ -94,8 +95,10 @@ void sim_pods_stop(struct sim *sim, struct sim_node *node, const struct effect *
     struct sim_pod *pod = sim_pods_find(node, effect->pod_uid);
     if (pod != NULL && pod->stopping)
         return;
-    if (pod != NULL)
+    if (pod != NULL) {
         pod->stopping = true;
+        apps_check_stop(sim, node, pod);
+    }
     check_rollout(sim);
     check_drained(sim, node, effect->pod_uid);
     sim->stats->pods_stopped++;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "absences.h"
+#include "apps.h"
 #include "base/memory.h"
 #include "stats.h"
 
@@ -280,6 +281,18 @@ static void read_apply(struct reader *reader)
     reader->statement->count = take_count(reader, "a number of replicas", 1000);
 }
 
+static void read_roll(struct reader *reader)
+{
+    reader->statement->count = take_count(reader, "a number of applications", APPS_MAX);
+}
+
+static void read_apps(struct reader *reader)
+{
+    read_roll(reader);
+    take_word(reader, "of");
+    reader->statement->number = take_count(reader, "a number of replicas", 1000);
+}
+
 static void read_nothing(struct reader *reader)
 {
     (void)reader;
@@ -307,6 +320,9 @@ static const struct {
     {"await", SCRIPT_AWAIT, read_await},
     {"updates", SCRIPT_UPDATES, read_updates},
     {"apply", SCRIPT_APPLY, read_apply},
+    {"apps", SCRIPT_APPS, read_apps},
+    {"roll", SCRIPT_ROLL, read_roll},
+    {"check", SCRIPT_CHECK, read_nothing},
     {"reset", SCRIPT_RESET, read_nothing},
     {"expect", SCRIPT_EXPECT, read_expect},
     {"repeat", SCRIPT_REPEAT, read_repeat},

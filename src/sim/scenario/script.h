@@ -28,6 +28,9 @@ enum script_verb {
     SCRIPT_AWAIT,   /* Uses `condition`, `sets[0]`, `ms` and `median_ms`. */
     SCRIPT_UPDATES, /* Writes `count` updates of `number` bytes, one every `ms`. */
     SCRIPT_APPLY,   /* `count` is the number of replicas. */
+    SCRIPT_APPS,    /* Creates `count` applications of `number` replicas. */
+    SCRIPT_ROLL,    /* Updates `count` applications. */
+    SCRIPT_CHECK,
     SCRIPT_RESET,
     SCRIPT_EXPECT, /* Uses `metric`, `comparison` and `value`. */
     SCRIPT_REPEAT, /* Uses `count`; `jump` is the matching `end`. */

@@ -4,12 +4,14 @@
 #include <string.h>
 
 #include "absences.h"
+#include "apps.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "script.h"
 #include "stats.h"
 
-#define POLL_MS 10
+#define POLL_MS      10
+#define SLOW_POLL_MS 250
 /* How often small clusters are checked for false evictions. */
 #define EVICTIONS_PERIOD_MS 250
 
@@ -74,8 +76,10 @@ static bool pass(struct player *player, uint64_t until_ms)
         uint64_t next_ms = sim->now_ms + POLL_MS;
         if (!sim_run_until(sim, next_ms < until_ms ? next_ms : until_ms))
             return false;
-        if (sim->now_ms % STATS_SAMPLE_MS < POLL_MS)
+        if (sim->now_ms % STATS_SAMPLE_MS < POLL_MS) {
             stats_sample(sim);
+            apps_check_reasons(sim);
+        }
         if (few && sim->now_ms % EVICTIONS_PERIOD_MS < POLL_MS)
             stats_count_evictions(sim);
     }
@@ -146,9 +150,8 @@ static bool seen_by(const struct player *player, uint32_t observer)
     return considers_dead(player, core);
 }
 
-static bool holds(const struct player *player)
+static bool holds(const struct player *player, char reason[static SIM_REASON_BYTES])
 {
-    char reason[SIM_REASON_BYTES];
     bool first = player->statement->condition == SCRIPT_FIRST_DEAD;
     switch (player->statement->condition) {
     case SCRIPT_AGREED:
@@ -188,15 +191,19 @@ static void await(struct player *player)
     if (statement->sets_count > 0)
         choose(player, &statement->sets[0]);
     bool waits = statement->condition == SCRIPT_DELIVERED;
-    while (!holds(player)) {
+    char reason[SIM_REASON_BYTES] = "";
+    /* Comparing the state of all nodes is slow in a large cluster. */
+    bool is_slow = statement->condition == SCRIPT_SETTLED && sim->options.nodes > SIM_SMALL_NODES;
+    while (!holds(player, reason)) {
         uint64_t from_ms =
             waits && sim->updated_ms > player->acted_ms ? sim->updated_ms : player->acted_ms;
         if (sim->now_ms >= from_ms + statement->ms && sim->updates_left == 0) {
-            sim_break(sim, "%s:%u: condition not met within %.4g s", player->script->path,
-                      statement->line, (double)statement->ms / 1000);
+            sim_break(sim, "%s:%u: condition not met within %.4g s%s%s", player->script->path,
+                      statement->line, (double)statement->ms / 1000, reason[0] != '\0' ? ": " : "",
+                      reason);
             return;
         }
-        if (!pass(player, sim->now_ms + POLL_MS))
+        if (!pass(player, sim->now_ms + (is_slow ? SLOW_POLL_MS : POLL_MS)))
             return;
     }
     uint64_t from_ms =
@@ -236,6 +243,7 @@ static void act_on(struct player *player, struct sim_node *node)
         node_kill_agent(sim, node);
         return;
     case SCRIPT_POWER_OFF:
+        apps_lose_node(sim, node);
         node_power_off(sim, node);
         return;
     case SCRIPT_RESTART:
@@ -345,6 +353,15 @@ static uint32_t act(struct player *player, uint32_t at)
         break;
     case SCRIPT_APPLY:
         users_apply(sim, (uint32_t)statement->count);
+        break;
+    case SCRIPT_APPS:
+        apps_create(sim, (uint32_t)statement->count, (uint32_t)statement->number);
+        break;
+    case SCRIPT_ROLL:
+        apps_roll(sim, (uint32_t)statement->count);
+        break;
+    case SCRIPT_CHECK:
+        apps_check(sim);
         break;
     case SCRIPT_RESET:
         stats_reset(sim);

@@ -183,6 +183,7 @@ enum metric {
     METRIC_LATENCY_P99,
     METRIC_LATENCY_MAX,
     METRIC_BYTES,
+    METRIC_BYTES_PER_POD,
     METRIC_MESSAGES,
     METRICS_COUNT,
 };
@@ -198,6 +199,7 @@ const char *const stats_metric_names[] = {
     [METRIC_LATENCY_P99] = "latency-p99",
     [METRIC_LATENCY_MAX] = "latency-max",
     [METRIC_BYTES] = "bytes-per-node-second",
+    [METRIC_BYTES_PER_POD] = "bytes-per-node-pod",
     [METRIC_MESSAGES] = "messages-per-node-second",
     [METRICS_COUNT] = NULL,
 };
@@ -206,6 +208,8 @@ static double metric_value(struct sim *sim, enum metric metric)
 {
     struct stats *stats = sim->stats;
     const struct sim_result *result = sim->result;
+    uint64_t sent_bytes = result->datagram_bytes - stats->begin_datagram_bytes +
+                          result->stream_bytes - stats->begin_stream_bytes;
     switch (metric) {
     case METRIC_DEATHS:
         return (double)stats->deaths;
@@ -226,8 +230,10 @@ static double metric_value(struct sim *sim, enum metric metric)
     case METRIC_LATENCY_MAX:
         return latency_at(stats, 1000);
     case METRIC_BYTES:
-        return per_node_second(sim, result->datagram_bytes - stats->begin_datagram_bytes +
-                                        result->stream_bytes - stats->begin_stream_bytes);
+        return per_node_second(sim, sent_bytes);
+    case METRIC_BYTES_PER_POD:
+        return (double)sent_bytes / sim->options.nodes /
+               (double)(stats->pods_started > 0 ? stats->pods_started : 1);
     case METRIC_MESSAGES:
         return per_node_second(sim, result->datagrams - stats->begin_datagrams + result->streams -
                                         stats->begin_streams);
