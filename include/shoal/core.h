@@ -124,6 +124,7 @@ enum event_kind {
     /* Sent every 15 s if there is anything to report. `usage` holds this node's pod usage and proxy
      * request rates. */
     EVENT_USAGE,
+    EVENT_METRIC,    /* `metric` is what a metrics adapter reported (shoal/autoscaling.h). */
     EVENT_PERSISTED, /* All writes up to `sequence` are on disk. */
 };
 
@@ -277,6 +278,7 @@ struct event {
     const struct address *seeds;
     size_t seeds_count;
     const struct wire_usage *usage;
+    const json_t *metric;
     struct core_request request;
     struct core_pod pod;
 };

@@ -50,6 +50,8 @@
 #define CORE_FEATURE_NAMESPACE_IMAGES 11
 /* Admission webhooks and policies (docs/adr/0113). */
 #define CORE_FEATURE_ADMISSION 11
+/* APIServices (docs/adr/0112). */
+#define CORE_FEATURE_API_SERVICES 11
 /* CustomResourceDefinitions and their objects (docs/adr/0110). */
 #define CORE_FEATURE_CUSTOM_RESOURCES 11
 

@@ -55,6 +55,9 @@ struct api {
     struct volumes_review *volumes_review;
     struct alerter *alerter;
     struct definitions *definitions;
+    struct extensions *extensions;
+    struct metric_polls *metric_polls;
+    json_t *local_apiservices; /* See aggregation/api_services.c; NULL until needed. */
     LIST_HEAD(, trace) traces;
     size_t traces_count;
     struct webhooks *webhooks;

@@ -569,6 +569,11 @@ void rig_store(struct rig *rig, const char *key, const char *body)
     rig_turn(rig, 10);
 }
 
+static void report_metric(void *context, const json_t *report)
+{
+    step(context, &(struct event){.kind = EVENT_METRIC, .metric = report});
+}
+
 static const struct rig_host fakes = {
     .node = {.set_metadata = host_mark, .authority = host_authority, .left = host_ignore},
     .peers = {.open = peer_open, .write = peer_write, .pause = peer_pause, .close = peer_close},
@@ -579,7 +584,10 @@ static const struct rig_host fakes = {
              .read = log_read,
              .close = log_close,
              .usage = log_usage},
-    .usage = {.each_pod = usage_each, .node = usage_node, .history = usage_hour},
+    .usage = {.each_pod = usage_each,
+              .node = usage_node,
+              .history = usage_hour,
+              .report_metric = report_metric},
     .metrics = {.measure_limits = measure_limits,
                 .each_counter = counter_each,
                 .each_rejection = rejected_each,

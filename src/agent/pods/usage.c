@@ -140,8 +140,14 @@ static size_t host_usage_hour(void *context, const char *namespace_name, const c
     return runtime_usage_history(agent->runtime, namespace_name, name, since_s, ret_points);
 }
 
+static void host_report_metric(void *context, const json_t *report)
+{
+    agent_step(context, &(struct event){.kind = EVENT_METRIC, .metric = report});
+}
+
 const struct api_host_usage host_usage = {
     .each_pod = host_usage_each,
     .node = host_usage_node,
     .history = host_usage_hour,
+    .report_metric = host_report_metric,
 };

@@ -23,6 +23,18 @@ static const char *verb_of(const struct request *request, bool one)
     }
 }
 
+/* Returns the name if the field selector is exactly "metadata.name=NAME", or else "". As in
+ * Kubernetes, a rule with `resourceNames` then allows the list or watch. */
+static const char *selected_name(const struct request *request)
+{
+    static const char prefix[] = "metadata.name=";
+    const char *selector = request_query(request, "fieldSelector");
+    if (selector == NULL || strncmp(selector, prefix, strlen(prefix)) != 0)
+        return "";
+    const char *name = selector + strlen(prefix);
+    return strpbrk(name, ",=!\\/% \t\r\n") == NULL ? name : "";
+}
+
 struct access_attrs access_attrs_of(const struct request *request)
 {
     const struct resource_url *url = &request->url;
@@ -42,6 +54,8 @@ struct access_attrs access_attrs_of(const struct request *request)
                                  .namespace_name = url->namespace_name,
                                  .name = url->name};
     bool reads = strcmp(attrs.verb, "get") == 0 || strcmp(attrs.verb, "list") == 0;
+    if (reads && url->name[0] == '\0' && request->method == HTTP1_GET)
+        attrs.name = selected_name(request);
     if (reads && url->subresource[0] == '\0' && request_flag(request, "watch"))
         attrs.verb = "watch";
     /* As in Kubernetes, a Namespace object belongs to its own namespace. */

@@ -7,6 +7,7 @@
 #include "api/token.h"
 #include "base/ascii.h"
 #include "base/memory.h"
+#include "kinds/implicit.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 
@@ -51,6 +52,15 @@ json_t *rbac_parsed(struct api *api, const struct core_object *object)
     json = model_stored_parse(object->body.data, object->body.size_bytes);
     (void)json_object_set_new(api->rights, object->key, json != NULL ? json : json_null());
     return json_object_get(api->rights, object->key);
+}
+
+static json_t *parsed_implicit(struct api *api, const char *key, const struct resource_path *path)
+{
+    if (api->rights == NULL)
+        api->rights = json_object();
+    if (json_object_get(api->rights, key) == NULL)
+        (void)json_object_set_new(api->rights, key, implicit_present(api, path));
+    return json_object_get(api->rights, key);
 }
 
 /* ---- Rules */
@@ -147,10 +157,18 @@ bool rbac_find_role(struct api *api, const json_t *binding, struct role *ret_rol
     struct core_object object;
     if (strcmp(field_text(binding, "roleRef.kind"), "ClusterRole") == 0)
         return clusterroles_resolve(api, name, ret_role);
-    if (!model_key_set(&key, MODEL_KIND_ROLE, field_text(binding, "metadata.namespace"), name) ||
-        !core_object(api->host.core, model_key_format(&key, text), &object))
+    if (!model_key_set(&key, MODEL_KIND_ROLE, field_text(binding, "metadata.namespace"), name))
         return false;
-    *ret_role = (struct role){.rules = json_object_get(rbac_parsed(api, &object), "rules")};
+    const struct resource_path path = {&model_kind_role, key.namespace_name, key.name, NULL};
+    const json_t *role = NULL;
+    (void)model_key_format(&key, text);
+    if (implicit_exists(api, &path))
+        role = parsed_implicit(api, text, &path);
+    else if (core_object(api->host.core, text, &object))
+        role = rbac_parsed(api, &object);
+    else
+        return false;
+    *ret_role = (struct role){.rules = json_object_get(role, "rules")};
     return true;
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "aggregation/aggregation.h"
 #include "base/hash.h"
 #include "base/json_text.h"
 #include "base/memory.h"
@@ -261,6 +262,7 @@ static struct definitions *refreshed(struct api *api)
     mem_free(refresh.before);
     assign_names(api);
     list_served(definitions);
+    apiservices_note_definitions(api);
     return definitions;
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "aggregation/aggregation.h"
 #include "api/api_service.h"
 #include "base/hash.h"
 #include "endpoints.h"
@@ -331,6 +332,7 @@ void api_services_changed(struct api *api)
         services_each(services, NULL, note_service, api);
     endpoints_note_api_service(api);
     api->services_revision = services_revision(services);
+    extensions_note_services(api);
     api->services_known = true;
     api_stepped(api);
     api->host.wake(api->host.context);

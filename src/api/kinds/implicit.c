@@ -30,12 +30,23 @@ static bool find_stored(struct api *api, const struct resource_path *path,
     return key_of(path, key) && core_raw_object(api->host.core, key, ret_object);
 }
 
-const struct implicit *implicit_find(const struct model_kind_info *kind, const char *namespace_name)
+const struct implicit *implicit_next(const struct model_kind_info *kind, const char *namespace_name,
+                                     const struct implicit *after)
 {
-    const struct implicit *implicit = api_kind(kind)->implicit;
+    const struct implicit *implicit = after != NULL ? after->next : api_kind(kind)->implicit;
     while (implicit != NULL && implicit->namespace_name != NULL &&
            strcmp(implicit->namespace_name, namespace_name) != 0)
         implicit = implicit->next;
+    return implicit;
+}
+
+static const struct implicit *implicit_at(const struct resource_path *path)
+{
+    const struct implicit *implicit = NULL;
+    while (path->name != NULL &&
+           (implicit = implicit_next(path->kind, path->namespace_name, implicit)) != NULL)
+        if (strcmp(implicit->name, path->name) == 0)
+            break;
     return implicit;
 }
 
@@ -43,10 +54,9 @@ const struct implicit *implicit_find(const struct model_kind_info *kind, const c
 
 bool implicit_exists(struct api *api, const struct resource_path *path)
 {
-    const struct implicit *implicit = implicit_find(path->kind, path->namespace_name);
+    const struct implicit *implicit = implicit_at(path);
     struct core_object stored;
-    return implicit != NULL && path->name != NULL && strcmp(path->name, implicit->name) == 0 &&
-           (implicit->read_only || !find_stored(api, path, &stored)) &&
+    return implicit != NULL && (implicit->read_only || !find_stored(api, path, &stored)) &&
            namespace_exists(api, path->namespace_name);
 }
 
@@ -56,8 +66,7 @@ bool implicit_is_writable(struct api *api, const struct resource_path *path)
     if (path->kind->defines_namespace)
         return path->name != NULL && namespace_is_builtin(path->name) &&
                !find_stored(api, path, &stored);
-    return implicit_exists(api, path) &&
-           !implicit_find(path->kind, path->namespace_name)->read_only;
+    return implicit_exists(api, path) && !implicit_at(path)->read_only;
 }
 
 /* Returns the time at which the cluster's CA was created, on which all nodes agree, or 0. */
@@ -82,14 +91,21 @@ static json_t *derive_uid(const char *name, const void *seed, size_t seed_bytes)
     return json_string(model_uid_format(uid, text));
 }
 
-json_t *implicit_namespace_metadata(struct api *api, const char *name)
+json_t *implicit_cluster_metadata(struct api *api, const char *name)
 {
     const char *cluster_id = api->host.cluster_id;
     json_t *metadata =
-        json_pack("{s:s, s:o, s:s, s:{s:s}}", "name", name, "uid",
-                  derive_uid(name, cluster_id, strlen(cluster_id)), "resourceVersion", "1",
-                  "labels", "kubernetes.io/metadata.name", name);
+        json_pack("{s:s, s:o, s:s}", "name", name, "uid",
+                  derive_uid(name, cluster_id, strlen(cluster_id)), "resourceVersion", "1");
     field_set_time(metadata, "creationTimestamp", cluster_created_wall_ms(api));
+    return metadata;
+}
+
+json_t *implicit_namespace_metadata(struct api *api, const char *name)
+{
+    json_t *metadata = implicit_cluster_metadata(api, name);
+    (void)json_object_set_new(metadata, "labels",
+                              json_pack("{s:s}", "kubernetes.io/metadata.name", name));
     return metadata;
 }
 
@@ -112,7 +128,7 @@ json_t *implicit_metadata(struct api *api, const struct resource_path *path)
 
 json_t *implicit_present(struct api *api, const struct resource_path *path)
 {
-    const struct implicit *implicit = implicit_find(path->kind, path->namespace_name);
+    const struct implicit *implicit = implicit_at(path);
     json_t *object = json_pack("{s:s, s:s, s:o}", "apiVersion", path->kind->api_version, "kind",
                                path->kind->name, "metadata", implicit_metadata(api, path));
     if (implicit->fill != NULL)
@@ -141,13 +157,13 @@ void implicit_note_namespace(struct api *api, const char *key, enum effect_chang
     for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
         struct resource_path path = {.kind = model_kind_info((enum model_kind)kind),
                                      .namespace_name = namespace.name};
-        const struct implicit *implicit = implicit_find(path.kind, namespace.name);
+        const struct implicit *implicit = NULL;
         struct core_object stored;
-        if (implicit == NULL)
-            continue;
-        path.name = implicit->name;
-        if (!find_stored(api, &path, &stored) && key_of(&path, text))
-            change_note(api, text, change, (struct bytes){.data = NULL});
+        while ((implicit = implicit_next(path.kind, namespace.name, implicit)) != NULL) {
+            path.name = implicit->name;
+            if (!find_stored(api, &path, &stored) && key_of(&path, text))
+                change_note(api, text, change, (struct bytes){.data = NULL});
+        }
     }
 }
 
@@ -166,15 +182,15 @@ struct merge {
 
 static void collect(struct merge *merge, const char *namespace_name)
 {
-    const struct implicit *implicit = implicit_find(merge->kind, namespace_name);
+    const struct implicit *implicit = NULL;
     char key[MODEL_KEY_TEXT_BYTES_MAX];
-    if (implicit == NULL)
-        return;
-    const struct resource_path path = {merge->kind, namespace_name, implicit->name, NULL};
-    if (!key_of(&path, key) || strcmp(key, merge->cursor->after) <= 0)
-        return;
-    MEM_GROW(merge->keys, merge->count, merge->capacity);
-    merge->keys[merge->count++] = mem_strdup(key);
+    while ((implicit = implicit_next(merge->kind, namespace_name, implicit)) != NULL) {
+        const struct resource_path path = {merge->kind, namespace_name, implicit->name, NULL};
+        if (!key_of(&path, key) || strcmp(key, merge->cursor->after) <= 0)
+            continue;
+        MEM_GROW(merge->keys, merge->count, merge->capacity);
+        merge->keys[merge->count++] = mem_strdup(key);
+    }
 }
 
 static bool collect_stored_namespace(void *context, const struct core_object *namespace)

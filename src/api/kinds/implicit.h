@@ -13,14 +13,15 @@ struct implicit {
     /* Writes are rejected, and a stored object with this name is hidden. Otherwise the first write
      * stores the object. */
     bool read_only;
-    const struct implicit *next; /* Optional. Another object of the kind, in another namespace. */
+    const struct implicit *next; /* Optional. Another object of the kind. */
 };
 
 extern const struct implicit implicit_api_service, implicit_default_account, implicit_root_ca;
 
-/* Returns the kind's implicit object in that namespace, or NULL. */
-const struct implicit *implicit_find(const struct model_kind_info *kind,
-                                     const char *namespace_name);
+/* Enumerates the kind's implicit objects in a namespace. `after` is NULL for the first one. Returns
+ * NULL after the last. */
+const struct implicit *implicit_next(const struct model_kind_info *kind, const char *namespace_name,
+                                     const struct implicit *after);
 /* Returns true if `path` names an implicit object that no stored object replaces. */
 bool implicit_exists(struct api *api, const struct resource_path *path);
 /* Returns true if a write to `path` would store an implicit object or a built-in namespace. */
@@ -29,6 +30,8 @@ bool implicit_is_writable(struct api *api, const struct resource_path *path);
 json_t *implicit_present(struct api *api, const struct resource_path *path);
 /* Returns new metadata for an object that is not stored. The UID derives from the object's name. */
 json_t *implicit_metadata(struct api *api, const struct resource_path *path);
+/* Like `implicit_metadata`, for a cluster-scoped object. */
+json_t *implicit_cluster_metadata(struct api *api, const char *name);
 /* Returns new metadata for a built-in namespace that is not stored. Its UID differs between
  * clusters, because programs identify a cluster by that of kube-system. */
 json_t *implicit_namespace_metadata(struct api *api, const char *name);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "admission/policies.h"
+#include "aggregation/aggregation.h"
 #include "auth/authorize.h"
 #include "auth/rbac.h"
 #include "certificate_requests.h"
@@ -137,7 +138,7 @@ static const struct api_kind kinds[MODEL_KINDS_COUNT] = {
                                 .enrich = clusterroles_enrich,
                                 .record_change = clusterroles_note_change,
                                 .admit = escalation_allows_role},
-    [MODEL_KIND_ROLE] = {.admit = escalation_allows_role},
+    [MODEL_KIND_ROLE] = {.implicit = &implicit_extension_reader, .admit = escalation_allows_role},
     [MODEL_KIND_ROLEBINDING] = {.admit = escalation_allows_binding},
     [MODEL_KIND_CLUSTERROLEBINDING] = {.admit = escalation_allows_binding},
     [MODEL_KIND_PRIORITYCLASS] = {.each = priorityclasses_each,
@@ -147,6 +148,14 @@ static const struct api_kind kinds[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_ADDRESSPOOL] = {.status = addresspool_status,
                                 .admit = addresspool_admit,
                                 .feature = CORE_FEATURE_FLOATING_ADDRESSES},
+    [MODEL_KIND_APISERVICE] = {.each = apiservices_each,
+                               .find = apiservices_find,
+                               .is_builtin = apiservices_is_builtin,
+                               .status = apiservice_status,
+                               .initial_status = empty_status,
+                               .record_change = extensions_note_change,
+                               .needs_version = true,
+                               .feature = CORE_FEATURE_API_SERVICES},
     [MODEL_KIND_CUSTOMRESOURCEDEFINITION] = {.status = definition_status,
                                              .initial_status = definition_initial_status,
                                              .finish = definition_finish,

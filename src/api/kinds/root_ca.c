@@ -2,6 +2,7 @@
  * Clients may change its metadata. Its data is always the current certificate, as in pods. */
 #include <string.h>
 
+#include "aggregation/aggregation.h"
 #include "api/host/node.h"
 #include "base/base64.h"
 #include "implicit.h"
@@ -22,7 +23,8 @@ static void restore_data(struct api *api, json_t *object)
     buf_fini(&pem);
 }
 
-const struct implicit implicit_root_ca = {.name = ROOT_CA, .fill = restore_data};
+const struct implicit implicit_root_ca = {
+    .name = ROOT_CA, .fill = restore_data, .next = &implicit_extension_authentication};
 
 static bool is_root_ca(const json_t *object)
 {

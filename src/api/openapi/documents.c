@@ -3,6 +3,7 @@
  * never held in memory: it is written one kind at a time, as fast as the client reads. */
 #include <string.h>
 
+#include "aggregation/aggregation.h"
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "custom/definitions.h"
@@ -278,19 +279,25 @@ void openapi_v2_document(struct api_connection *connection)
                         "only application/json and " PROTOBUF_TYPE " are served");
 }
 
+static void add_document(json_t *paths, const char *group, const char *version)
+{
+    struct buf url = BUF_INIT;
+    buf_printf(&url, "/openapi/v3/%s%s/%s", group[0] != '\0' ? "apis/" : "api", group, version);
+    (void)json_object_set_new(paths, buf_text(&url) + strlen("/openapi/v3/"),
+                              json_pack("{s:s}", "serverRelativeURL", buf_text(&url)));
+    buf_fini(&url);
+}
+
 void openapi_v3_list(struct api_connection *connection)
 {
     struct api *api = connection->api;
     json_t *paths = json_object();
     const struct model_kind_info *kind = NULL;
-    for (size_t i = 0; (kind = kinds_served(api, i)) != NULL; i++) {
-        struct buf url = BUF_INIT;
-        buf_printf(&url, "/openapi/v3/%s%s/%s", kind->group[0] != '\0' ? "apis/" : "api",
-                   kind->group, kind->version);
-        (void)json_object_set_new(paths, buf_text(&url) + strlen("/openapi/v3/"),
-                                  json_pack("{s:s}", "serverRelativeURL", buf_text(&url)));
-        buf_fini(&url);
-    }
+    for (size_t i = 0; (kind = kinds_served(api, i)) != NULL; i++)
+        add_document(paths, kind->group, kind->version);
+    for (const struct extension *at = NULL; (at = extensions_next(api, at)) != NULL;)
+        if (at->is_available && at->has_openapi)
+            add_document(paths, at->group, at->version);
     respond_json(connection, 200, json_pack("{s:o}", "paths", paths));
 }
 

@@ -1,8 +1,10 @@
-/* One HTTP exchange between a client and a pod on this node. The pod is not trusted, so its
- * response is parsed and framed again, and the client's connection closes after it. */
+/* One HTTP exchange between a client and a pod on this node or an extension API server, which is
+ * also called the pod here. It is not trusted, so its response is parsed and framed again, and the
+ * client's connection closes after it. */
 #include <string.h>
 
 #include "api/host/exec.h"
+#include "api/host/https.h"
 #include "auth/sessions.h"
 #include "base/bytes.h"
 #include "base/memory.h"
@@ -72,7 +74,9 @@ enum stage { STAGE_HEAD, STAGE_BODY, STAGE_TUNNEL };
 
 struct exchange {
     struct api_connection *connection;
-    void *dial; /* NULL once the pod's side has ended. */
+    void *dial;              /* NULL once the pod's side has ended. */
+    struct api_host_dial io; /* Writes to, pauses and closes `dial`. */
+    bool is_extension;
     enum stage stage;
     struct buf head;  /* The pod's output, until its head is complete. */
     struct buf early; /* The client's input, until the pod has switched protocols. */
@@ -93,7 +97,7 @@ static void exchange_free(void *state)
     struct exchange *exchange = state;
     const struct api_host *host = host_of(exchange);
     if (exchange->dial != NULL)
-        host->dial->close(host->context, exchange->dial);
+        exchange->io.close(host->context, exchange->dial);
     buf_fini(&exchange->head);
     buf_fini(&exchange->early);
     buf_fini(&exchange->pod_host);
@@ -148,8 +152,8 @@ static void on_input(void *state, struct bytes data)
         if (exchange->early.overflowed)
             fail(exchange, "the client sent too much data before the response");
     } else if (exchange->stage == STAGE_TUNNEL) {
-        host->dial->write(host->context, exchange->dial, data);
-        if (host->dial->queued_bytes(host->context, exchange->dial) >= WRITE_AHEAD_BYTES)
+        exchange->io.write(host->context, exchange->dial, data);
+        if (exchange->io.queued_bytes(host->context, exchange->dial) >= WRITE_AHEAD_BYTES)
             connection_pause_input(exchange->connection, &exchange->paused, true);
     }
 }
@@ -163,7 +167,7 @@ static void on_sent(void *user)
 static void on_writable(void *state)
 {
     struct exchange *exchange = state;
-    host_of(exchange)->dial->pause(host_of(exchange)->context, exchange->dial, false);
+    exchange->io.pause(host_of(exchange)->context, exchange->dial, false);
 }
 
 /* ---- The response */
@@ -192,9 +196,11 @@ static void send_head(struct exchange *exchange, struct http1_head *head)
     struct http1_field *location = find_field(head, "location");
     struct buf url = BUF_INIT, text = BUF_INIT;
     http1_framing_init(&exchange->body, head);
-    exchange->rewrites = head->body != HTTP1_BODY_NONE && is_plain_html(head);
+    exchange->connection->pending.times_out = false;
+    exchange->rewrites =
+        !exchange->is_extension && head->body != HTTP1_BODY_NONE && is_plain_html(head);
     exchange->stage = head->status == 101 ? STAGE_TUNNEL : STAGE_BODY;
-    if (location != NULL) {
+    if (location != NULL && !exchange->is_extension) {
         links_rewrite_url(&exchange->links, location->value, &url);
         location->value = (struct bytes){url.data, url.size_bytes};
     }
@@ -232,7 +238,7 @@ static void send_body(struct exchange *exchange, struct bytes data)
     else if (is_body && exchange->body.done)
         finish(exchange);
     else if (connection->transport.queued_bytes(connection->transport.context) >= WRITE_AHEAD_BYTES)
-        host_of(exchange)->dial->pause(host_of(exchange)->context, exchange->dial, true);
+        exchange->io.pause(host_of(exchange)->context, exchange->dial, true);
 }
 
 /* Parses the head of the final response, and discards informational responses before it. */
@@ -264,9 +270,17 @@ static void on_data(void *user, struct bytes data)
     buf_append_bytes(&exchange->head, data);
     enum http1_verdict verdict = read_head(exchange, &head);
     if (verdict == HTTP1_REJECTED)
-        fail(exchange, "the response is not valid HTTP/1.1; for TLS, use https:NAME:PORT");
+        fail(exchange, exchange->is_extension
+                           ? "the response is not valid HTTP/1.1"
+                           : "the response is not valid HTTP/1.1; for TLS, use https:NAME:PORT");
     if (verdict != HTTP1_COMPLETE)
         return;
+    /* A client would send its credentials to the new location (CVE-2022-3172). */
+    if (exchange->is_extension && head.status / 100 == 3 && find_field(&head, "location") != NULL) {
+        respond_failure(detach(exchange), 502, "InternalError", NULL,
+                        "the backend attempted to redirect this request, which is not permitted");
+        return;
+    }
     send_head(exchange, &head);
     struct buf input = exchange->head;
     exchange->head = BUF_INIT;
@@ -287,17 +301,41 @@ static void on_ended(void *user, const struct error *error)
         fail(exchange, error != NULL ? error->message : "the pod closed the connection");
 }
 
+/* ---- Starting */
+
+static struct exchange *exchange_new(struct api_connection *connection,
+                                     struct api_dial_callbacks *ret_callbacks)
+{
+    struct exchange *exchange = MEM_NEW(struct exchange);
+    exchange->connection = connection;
+    buf_init(&exchange->early, EARLY_BYTES_MAX);
+    *ret_callbacks = (struct api_dial_callbacks){
+        .user = exchange, .on_data = on_data, .on_sent = on_sent, .on_ended = on_ended};
+    return exchange;
+}
+
+static void send_request(struct exchange *exchange, const struct buf *head)
+{
+    struct api_connection *connection = exchange->connection;
+    void *context = host_of(exchange)->context;
+    connection->pending = (struct pending){.state = exchange,
+                                           .cancel = exchange_free,
+                                           .writable = on_writable,
+                                           .input = on_input,
+                                           .times_out = exchange->is_extension};
+    exchange->io.write(context, exchange->dial, bytes_of_buf(head));
+    exchange->io.write(context, exchange->dial, bytes_of_buf(&connection->request.body));
+}
+
 void proxy_exchange(struct api_connection *connection, const struct proxy_target *target)
 {
     const struct api_host *host = &connection->api->host;
     const struct request *request = &connection->request;
-    struct exchange *exchange = MEM_NEW(struct exchange);
-    const struct api_dial_callbacks callbacks = {
-        .user = exchange, .on_data = on_data, .on_sent = on_sent, .on_ended = on_ended};
+    struct api_dial_callbacks callbacks;
+    struct exchange *exchange = exchange_new(connection, &callbacks);
     struct error error = ERROR_INIT;
     struct buf head = BUF_INIT;
-    exchange->connection = connection;
-    buf_init(&exchange->early, EARLY_BYTES_MAX);
+    exchange->io = *host->dial;
     buf_printf(&exchange->pod_host, "%s:%u", target->ip, target->port);
     exchange->links = (struct links){.prefix = request->path,
                                      .client_host = buf_text(&request->host),
@@ -307,11 +345,25 @@ void proxy_exchange(struct api_connection *connection, const struct proxy_target
         fail(exchange, error.message);
         return;
     }
-    connection->pending = (struct pending){
-        .state = exchange, .cancel = exchange_free, .writable = on_writable, .input = on_input};
     format_head(request, buf_text(&exchange->pod_host), &head);
-    host->dial->write(host->context, exchange->dial, (struct bytes){head.data, head.size_bytes});
-    host->dial->write(host->context, exchange->dial,
-                      (struct bytes){request->body.data, request->body.size_bytes});
+    send_request(exchange, &head);
     buf_fini(&head);
+}
+
+void proxy_exchange_extension(struct api_connection *connection,
+                              const struct api_https_target *target, const struct buf *head)
+{
+    const struct api_host *host = &connection->api->host;
+    struct api_dial_callbacks callbacks;
+    struct exchange *exchange = exchange_new(connection, &callbacks);
+    struct error error = ERROR_INIT;
+    exchange->is_extension = true;
+    exchange->io = (struct api_host_dial){.write = host->https->write,
+                                          .queued_bytes = host->https->queued_bytes,
+                                          .pause = host->https->pause,
+                                          .close = host->https->close};
+    if (host->https->open(host->context, target, &callbacks, &exchange->dial, &error) < 0)
+        fail(exchange, error.message);
+    else
+        send_request(exchange, head);
 }

@@ -21,5 +21,10 @@ struct proxy_target {
 };
 /* Sends the request to the pod, and streams its response to the client. */
 void proxy_exchange(struct api_connection *connection, const struct proxy_target *target);
+/* Sends `head` and the request's body to an extension API server, and streams its response to the
+ * client. The response must begin within REQUEST_TIMEOUT_MS. */
+struct api_https_target;
+void proxy_exchange_extension(struct api_connection *connection,
+                              const struct api_https_target *target, const struct buf *head);
 
 #endif

@@ -45,15 +45,32 @@ static json_t *resource_of(const json_t *entry)
                      json_object_get(entry, "categories"));
 }
 
+/* Returns the resource that an entry is or belongs to, and adds it if it is new. The metrics APIs
+ * list subresources without their resource, which then has no kind. */
+static json_t *find_resource(json_t *resources, json_t *by_name, const json_t *entry)
+{
+    const char *name = field_text(entry, "name");
+    const size_t length = strcspn(name, "/");
+    json_t *resource = json_object_getn(by_name, name, length);
+    if (resource != NULL)
+        return resource;
+    resource = json_pack("{s:s%, s:s, s:s, s:[]}", "resource", name, length, "scope",
+                         field_true(entry, "namespaced") ? "Namespaced" : "Cluster",
+                         "singularResource", "", "verbs");
+    (void)json_object_setn(by_name, name, length, resource);
+    (void)json_array_append_new(resources, resource);
+    return resource;
+}
+
 json_t *aggregated_discovery_version(const char *version, json_t *entries)
 {
-    json_t *resources = json_array(), *parent = NULL;
+    json_t *resources = json_array(), *by_name = json_object();
     for (size_t i = 0; i < json_array_size(entries); i++) {
         const json_t *entry = json_array_get(entries, i);
         const char *slash = strchr(field_text(entry, "name"), '/');
+        json_t *parent = find_resource(resources, by_name, entry);
         if (slash == NULL) {
-            parent = resource_of(entry);
-            (void)json_array_append_new(resources, parent);
+            (void)json_object_update_new(parent, resource_of(entry));
             continue;
         }
         if (json_object_get(parent, "subresources") == NULL)
@@ -63,6 +80,7 @@ json_t *aggregated_discovery_version(const char *version, json_t *entries)
                                               "responseKind", response_kind(entry), "verbs",
                                               json_object_get(entry, "verbs")));
     }
+    json_decref(by_name);
     json_decref(entries);
     return json_pack("{s:s, s:o, s:s}", "version", version, "resources", resources, "freshness",
                      "Current");

@@ -8,7 +8,7 @@
 /* Returns true if the client prefers this format to legacy discovery. */
 bool aggregated_discovery_is_wanted(const struct request *request);
 
-/* Converts the `resources` of an APIResourceList, in which subresources follow their resource. */
+/* Converts the `resources` of an APIResourceList. */
 json_t *aggregated_discovery_version(const char *version, json_t *entries);
 /* Builds a group from its versions, with the preferred version first. */
 json_t *aggregated_discovery_group(const char *name, json_t *versions);

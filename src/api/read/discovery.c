@@ -2,11 +2,13 @@
 #include <string.h>
 
 #include "aggregated_discovery.h"
+#include "aggregation/aggregation.h"
 #include "base/architecture.h"
 #include "base/bytes.h"
 #include "custom/definitions.h"
 #include "kinds/kinds.h"
 #include "model/encoding/json_field.h"
+#include "model/object/scale_decision.h"
 #include "model/schema/unsupported_kinds.h"
 #include "server/route.h"
 
@@ -113,7 +115,7 @@ static void add_subresources(json_t *list, const struct model_kind_info *info)
 }
 
 /* Resource metrics (metrics/usage.c). */
-#define METRICS_GROUP   "metrics.k8s.io"
+#define METRICS_GROUP   MODEL_RESOURCE_METRICS_GROUP
 #define METRICS_VERSION "v1beta1"
 
 static void add_metered(json_t *list, const char *plural, const char *kind, bool namespaced)
@@ -232,7 +234,7 @@ static void add_version(json_t *groups, const char *name, const char *version)
     buf_fini(&group_version);
 }
 
-static json_t *groups_by_name(struct api *api)
+json_t *discovery_local_groups(struct api *api)
 {
     json_t *groups = json_object();
     const struct model_kind_info *info = NULL;
@@ -255,14 +257,34 @@ static json_t *groups_by_name(struct api *api)
     return groups;
 }
 
+/* Extensions follow the local groups, whatever their priority, so they cannot take over a short
+ * name. */
+static json_t *groups_by_name(struct api *api)
+{
+    json_t *groups = discovery_local_groups(api);
+    for (const struct extension *at = NULL; (at = extensions_next(api, at)) != NULL;)
+        add_version(groups, at->group, at->version);
+    return groups;
+}
+
+static json_t *aggregate_version(struct api *api, const char *group, const char *version)
+{
+    const struct extension *extension = extensions_find(api, group, version);
+    if (extension == NULL)
+        return aggregated_discovery_version(version, resources_of(api, group, version));
+    json_t *json = aggregated_discovery_version(version, json_incref(extension->resources));
+    if (!extension->is_available || extension->resources == NULL)
+        (void)json_object_set_new(json, "freshness", json_string("Stale"));
+    return json;
+}
+
 static json_t *aggregate(struct api *api, const char *name, const json_t *group)
 {
     const json_t *items = json_object_get(group, "versions");
     json_t *versions = json_array();
     for (size_t i = 0; i < json_array_size(items); i++) {
         const char *version = field_text(json_array_get(items, i), "version");
-        (void)json_array_append_new(
-            versions, aggregated_discovery_version(version, resources_of(api, name, version)));
+        (void)json_array_append_new(versions, aggregate_version(api, name, version));
     }
     return aggregated_discovery_group(name, versions);
 }

@@ -155,6 +155,8 @@ void core_versions_handle(struct api_connection *connection);
 /* Responds with 404. As in Kubernetes, the response for an unknown API group is plain text. */
 void respond_unserved(struct api_connection *connection);
 void groups_handle(struct api_connection *connection);
+/* Returns a new map from name to APIGroup, without the core group and the extensions. */
+json_t *discovery_local_groups(struct api *api);
 void group_handle(struct api_connection *connection);
 void resources_handle(struct api_connection *connection);
 

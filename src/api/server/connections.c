@@ -4,6 +4,7 @@
 
 #include "admin/admin.h"
 #include "admission/webhooks.h"
+#include "aggregation/aggregation.h"
 #include "alerts/alerter.h"
 #include "auth/authorize.h"
 #include "base/assert.h"
@@ -334,6 +335,8 @@ struct api *api_new(const struct api_host *host)
     api->caches = backend_caches_new(api);
     api->recorder = recorder_new();
     api->definitions = definitions_new();
+    api->extensions = extensions_new();
+    api->metric_polls = metric_polls_new(api);
     api->request_seed = hash64(host->node_name, strlen(host->node_name), 0);
     api->webhooks = webhooks_new();
     api->volumes_review = volumes_review_new(api);
@@ -349,6 +352,9 @@ void api_free(struct api *api)
     events_free(api->events);
     backend_caches_free(api->caches);
     recorder_free(api->recorder);
+    extensions_free(api->extensions);
+    metric_polls_free(api->metric_polls);
+    json_decref(api->local_apiservices);
     definitions_free(api->definitions);
     webhooks_free(api->webhooks);
     json_decref(api->policy_bindings);
@@ -384,6 +390,10 @@ boot_ms_t api_deadline(const struct api *api)
         deadline_boot_ms = definitions_deadline(api);
     if (webhooks_deadline(api) < deadline_boot_ms)
         deadline_boot_ms = webhooks_deadline(api);
+    if (extensions_deadline(api) < deadline_boot_ms)
+        deadline_boot_ms = extensions_deadline(api);
+    if (metric_polls_deadline(api->metric_polls) < deadline_boot_ms)
+        deadline_boot_ms = metric_polls_deadline(api->metric_polls);
     if (recorder_deadline(api) < deadline_boot_ms)
         deadline_boot_ms = recorder_deadline(api);
     if (volumes_review_deadline(api->volumes_review) < deadline_boot_ms)
@@ -447,6 +457,8 @@ void api_tick(struct api *api)
     deleted_pods_tick(api);
     volumes_review_tick(api->volumes_review);
     alerter_tick(api->alerter);
+    extensions_tick(api);
+    metric_polls_tick(api->metric_polls);
     definitions_tick(api);
     webhooks_tick(api);
     watches_tick(api);

@@ -5,6 +5,7 @@
 #include "admin/offsite.h"
 #include "admin/set_aside.h"
 #include "admission/admit.h"
+#include "aggregation/aggregation.h"
 #include "alerts/alerter.h"
 #include "auth/authorize.h"
 #include "auth/sessions.h"
@@ -598,6 +599,7 @@ void route(struct api_connection *connection)
     struct request *request = &connection->request;
     resolve(request);
     const struct model_kind_info *kind = kind_of(&request->url);
+    const struct extension *extension = NULL;
     /* Check this first, because authorization needs the cluster's objects. */
     if (bootstrap_excludes(connection)) {
         bootstrap_reject(connection);
@@ -614,6 +616,8 @@ void route(struct api_connection *connection)
         respond_failure(connection, 503, "ServiceUnavailable", NULL,
                         "node %s is in safe mode and serves only objects; use another node",
                         connection->api->host.node_name);
+    else if ((extension = extension_of_request(connection)) != NULL)
+        extension_forward(connection, extension);
     else if (demands_table(request))
         respond_failure(connection, 406, "NotAcceptable", NULL,
                         "the result cannot be converted to a Table; accept application/json");

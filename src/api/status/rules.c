@@ -87,6 +87,7 @@ static const struct status_rules rules[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_PERSISTENTVOLUMECLAIM] = {.fields = only_conditions},
     [MODEL_KIND_CERTIFICATESIGNINGREQUEST] = {.all = true,
                                               .check = certificate_request_check_status},
+    [MODEL_KIND_APISERVICE] = {.fields = only_conditions},
     [MODEL_KIND_CUSTOMRESOURCEDEFINITION] = {.fields = only_conditions,
                                              .keep = definition_keep_status},
     [MODEL_KIND_VALIDATINGADMISSIONPOLICY] = {.fields = only_conditions},

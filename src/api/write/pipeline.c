@@ -136,7 +136,11 @@ static enum stage_result protect_builtin(struct write *write)
 {
     const struct api_kind *kind = api_kind(write->path->kind);
     bool creates = write->request->verb == CORE_CREATE;
-    if (kind->is_builtin == NULL || !kind->is_builtin(write->object.key.name))
+    const struct resource_path path = {write->path->kind, write->object.key.namespace_name,
+                                       write->object.key.name, NULL};
+    bool is_read_only = implicit_exists(write->connection->api, &path) &&
+                        !implicit_is_writable(write->connection->api, &path);
+    if (!is_read_only && (kind->is_builtin == NULL || !kind->is_builtin(path.name)))
         return STAGE_DONE;
     respond_failure(write->connection, creates ? 409 : 403, creates ? "AlreadyExists" : "Forbidden",
                     NULL, "%s \"%s\" is built in and cannot be changed; use another name",

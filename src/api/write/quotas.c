@@ -15,20 +15,21 @@
 
 /* ---- Usage */
 
-/* Counts the implicit object of a kind, unless it is `except`, whose new version is counted. */
+/* Counts the implicit objects of a kind, but not `except`, whose new version is counted. */
 static void add_implicit(struct api *api, const json_t *quota, const struct model_kind_info *info,
                          const char *except, json_t *used)
 {
-    const struct implicit *implicit = implicit_find(info, field_text(quota, "metadata.namespace"));
+    const char *namespace_name = field_text(quota, "metadata.namespace");
+    const struct implicit *implicit = NULL;
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    if (implicit == NULL ||
-        !model_key_set(&key, info->kind, field_text(quota, "metadata.namespace"), implicit->name) ||
-        (except != NULL && strcmp(model_key_format(&key, text), except) == 0))
-        return;
-    const struct resource_path path = {info, key.namespace_name, key.name, NULL};
-    if (implicit_exists(api, &path))
-        model_quota_add(quota, &(struct model_quota_object){.info = info}, 1, used);
+    while ((implicit = implicit_next(info, namespace_name, implicit)) != NULL) {
+        const struct resource_path path = {info, namespace_name, implicit->name, NULL};
+        if (model_key_set(&key, info->kind, namespace_name, implicit->name) &&
+            (except == NULL || strcmp(model_key_format(&key, text), except) != 0) &&
+            implicit_exists(api, &path))
+            model_quota_add(quota, &(struct model_quota_object){.info = info}, 1, used);
+    }
 }
 
 /* Like `core_quota_usage`, but includes the implicit objects. */

@@ -2,6 +2,7 @@ controllers_inc = include_directories('include')
 controllers_lib = static_library('controllers',
   files(
     'control.c',
+    'autoscaling/adapter_metrics.c',
     'autoscaling/algorithm.c',
     'autoscaling/autoscaler.c',
     'autoscaling/metrics.c',

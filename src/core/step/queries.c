@@ -5,6 +5,7 @@
 #include "controllers/successors.h"
 #include "controllers/volume_moves.h"
 #include "core_internal.h"
+#include "shoal/autoscaling.h"
 #include "shoal/backups.h"
 #include "shoal/deleted_version.h"
 #include "shoal/quota_usage.h"
@@ -251,6 +252,12 @@ json_t *core_workload_status(struct core *core, const uint8_t workload_uid[stati
 {
     struct control_view view = control_view_of(core);
     return control_status(core->control, &view, workload_uid);
+}
+
+bool core_coordinates_autoscaler(struct core *core, const char *key)
+{
+    struct control_view view = control_view_of(core);
+    return control_coordinates_autoscaler(core->control, &view, key);
 }
 
 json_t *core_quota_usage(struct core *core, const json_t *quota, const char *key, struct bytes body)

@@ -380,6 +380,9 @@ static void dispatch(struct core *core, const struct event *event)
     case EVENT_USAGE:
         metered(core, event);
         return;
+    case EVENT_METRIC:
+        control_report_metric(core->control, core->store, event->metric, core->now.boot_ms);
+        return;
     case EVENT_PERSISTED:
         ASSERT(event->sequence <= core->persist_sequence);
         core->persisted_sequence = event->sequence;

@@ -20,8 +20,6 @@ static const struct model_unsupported kinds[] = {
 static const struct {
     const char *kind, *instead;
 } advice[] = {
-    {"APIService", "requests are not forwarded to other API servers; pod CPU and memory usage is "
-                   "already served at metrics.k8s.io"},
     {"CSIDriver", "storage drivers are not supported"},
     {"DeviceClass", "request devices in a container's resource limits"},
     {"FlowSchema", "each agent already serves its clients fairly"},

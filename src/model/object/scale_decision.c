@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "model/decode/workload.h"
+#include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 
 bool model_decision_name(const struct model_key *target,
@@ -55,4 +56,26 @@ uint32_t model_decided_replicas(struct bytes body, uint32_t replicas)
         json_integer_value(json_object_get(json_object_get(json, "spec"), "replicas"));
     json_decref(json);
     return decided > 0 && decided <= MODEL_REPLICAS_MAX ? (uint32_t)decided : replicas;
+}
+
+json_t *model_metric_source(const json_t *metric)
+{
+    static const char *const members[] = {"resource", "object", "pods", "external"};
+    json_t *source = NULL;
+    for (size_t i = 0; i < sizeof(members) / sizeof(members[0]) && source == NULL; i++)
+        source = json_object_get(metric, members[i]);
+    return source;
+}
+
+bool model_metric_needs_adapter(const json_t *metric)
+{
+    const json_t *object = json_object_get(metric, "object");
+    const char *version = field_text(object, "describedObject.apiVersion");
+    const struct model_kind_info *info = model_kind_find_api(
+        version[0] != '\0' ? version : "v1", field_text(object, "describedObject.kind"));
+    const bool counts_requests =
+        (info == &model_kind_ingress || info == &model_kind_service) &&
+        strcmp(field_text(object, "metric.name"), MODEL_METRIC_REQUESTS) == 0 &&
+        field_at(object, "metric.selector") == NULL;
+    return json_object_get(metric, "resource") == NULL && !counts_requests;
 }

@@ -58,6 +58,8 @@ class Test:
             document["metadata"]["name"] = f"b{self.written}"
         if site.kind.name == "CustomResourceDefinition":
             objects.name_definition(document, f"b{self.written}")
+        if site.kind.name == "APIService":
+            objects.name_api_service(document, f"b{self.written}.example.com")
         status, text = self.cluster.call("POST", site.kind.url, document)
         if status != 201:
             return None, text

@@ -272,6 +272,15 @@ def name_definition(document, plural):
         document["metadata"]["name"] = f"{names.get('plural')}.{spec.get('group')}"
 
 
+def name_api_service(document, group):
+    """Gives an APIService a group of its own, and the name that follows from it."""
+    spec, metadata = document.get("spec"), document.get("metadata")
+    if isinstance(spec, dict) and spec.get("group") == "thing.example.com":
+        spec["group"] = group
+    if isinstance(spec, dict) and isinstance(metadata, dict) and metadata.get("name") == "v1.thing.example.com":
+        metadata["name"] = f"{spec.get('version')}.{spec.get('group')}"
+
+
 def reach(site):
     """Returns a new sample, and the object in it that holds the field."""
     document = holder = sample(site.kind)

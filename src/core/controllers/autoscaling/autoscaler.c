@@ -137,6 +137,31 @@ void control_usage_received(struct control *control, uint64_t node, const struct
     autoscalers_record(&control->autoscalers, node, usage, now_boot_ms);
 }
 
+/* ---- Reports of metrics adapters */
+
+bool control_coordinates_autoscaler(const struct control *control, const struct control_view *view,
+                                    const char *key)
+{
+    const struct store_object *object = store_object(view->store, key);
+    return object != NULL && object_coordinator(view, object) == control->config.node;
+}
+
+void control_report_metric(struct control *control, const struct store *store, const json_t *report,
+                           boot_ms_t now_boot_ms)
+{
+    const struct store_object *object =
+        store_object(store, json_text(json_object_get(report, "autoscaler")));
+    json_t *json = object != NULL ? model_body_parse(object->body) : NULL;
+    const json_t *metric = json_object_get(report, "metric");
+    const struct store_object *target =
+        json != NULL ? referred(store, object, member(json, "spec", "scaleTargetRef")) : NULL;
+    if (target != NULL && metric != NULL)
+        metric_sample_read(
+            store, target, report,
+            autoscalers_put_sample(&control->autoscalers, object->uid, metric, now_boot_ms));
+    json_decref(json);
+}
+
 /* ---- The autoscaler's spec */
 
 /* Kubernetes' defaults: scale up immediately by 4 pods or 100%, and down after five minutes. */
@@ -219,7 +244,9 @@ static uint32_t propose(const struct object_view *view, const json_t *metrics,
         const json_t *metric = json_array_get(metrics, i);
         const json_t *counted = member(metric, "object", "describedObject");
         struct metric_value value;
-        if (counted != NULL)
+        if (model_metric_needs_adapter(metric))
+            metric_of_adapter(&ctx, metric, &value);
+        else if (counted != NULL)
             metric_of_requests(&ctx, metric, referred(view->store, view->object, counted), &value);
         else
             metric_of_pods(&ctx, metric, &value);

@@ -31,4 +31,13 @@ void metric_of_pods(const struct metric_context *ctx, const json_t *metric,
 void metric_of_requests(const struct metric_context *ctx, const json_t *metric,
                         const struct store_object *counted, struct metric_value *ret_value);
 
+/* ---- adapter_metrics.c */
+struct metric_sample;
+/* Reduces an adapter's report (shoal/autoscaling.h) for the scaled workload `target`. */
+void metric_sample_read(const struct store *store, const struct store_object *target,
+                        const json_t *report, struct metric_sample *ret_sample);
+/* Evaluates a "Pods", "Object" or "External" metric from its last sample. */
+void metric_of_adapter(const struct metric_context *ctx, const json_t *metric,
+                       struct metric_value *ret_value);
+
 #endif

@@ -20,11 +20,21 @@ struct rate_entry {
     boot_ms_t received_boot_ms;
 };
 
+/* An autoscaler has at most this many metrics. */
+#define SAMPLES_MAX 8
+
+struct sample_entry {
+    json_t *metric; /* NULL if the entry is unused. */
+    boot_ms_t received_boot_ms;
+    struct metric_sample sample;
+};
+
 struct autoscaler_entry {
     RB_ENTRY(autoscaler_entry) by_uid;
     uint8_t uid[16];
     boot_ms_t used_boot_ms;
     struct scaling_history history;
+    struct sample_entry samples[SAMPLES_MAX];
 };
 
 static int compare_rates(const struct rate_entry *a, const struct rate_entry *b)
@@ -54,6 +64,8 @@ static void rate_free(struct autoscalers *autoscalers, struct rate_entry *entry)
 static void entry_free(struct autoscalers *autoscalers, struct autoscaler_entry *entry)
 {
     RB_REMOVE(autoscalers_by_uid, &autoscalers->entries, entry);
+    for (size_t i = 0; i < SAMPLES_MAX; i++)
+        json_decref(entry->samples[i].metric);
     mem_free(entry);
 }
 
@@ -152,8 +164,8 @@ bool autoscalers_usage_of(const struct autoscalers *autoscalers, const uint8_t p
     return true;
 }
 
-struct scaling_history *autoscalers_history(struct autoscalers *autoscalers,
-                                            const uint8_t uid[static 16], boot_ms_t now_boot_ms)
+static struct autoscaler_entry *use_entry(struct autoscalers *autoscalers,
+                                          const uint8_t uid[static 16], boot_ms_t now_boot_ms)
 {
     struct autoscaler_entry probe = {.used_boot_ms = 0};
     memcpy(probe.uid, uid, sizeof(probe.uid));
@@ -164,7 +176,49 @@ struct scaling_history *autoscalers_history(struct autoscalers *autoscalers,
         RB_INSERT(autoscalers_by_uid, &autoscalers->entries, entry);
     }
     entry->used_boot_ms = now_boot_ms;
-    return &entry->history;
+    return entry;
+}
+
+struct scaling_history *autoscalers_history(struct autoscalers *autoscalers,
+                                            const uint8_t uid[static 16], boot_ms_t now_boot_ms)
+{
+    return &use_entry(autoscalers, uid, now_boot_ms)->history;
+}
+
+/* Returns the entry of the metric, or else the oldest one. */
+static struct sample_entry *find_sample(struct autoscaler_entry *entry, const json_t *metric)
+{
+    struct sample_entry *oldest = &entry->samples[0];
+    for (size_t i = 0; i < SAMPLES_MAX; i++) {
+        if (json_equal(entry->samples[i].metric, metric))
+            return &entry->samples[i];
+        if (entry->samples[i].received_boot_ms < oldest->received_boot_ms)
+            oldest = &entry->samples[i];
+    }
+    return oldest;
+}
+
+struct metric_sample *autoscalers_put_sample(struct autoscalers *autoscalers,
+                                             const uint8_t uid[static 16], const json_t *metric,
+                                             boot_ms_t now_boot_ms)
+{
+    struct sample_entry *entry = find_sample(use_entry(autoscalers, uid, now_boot_ms), metric);
+    json_decref(entry->metric);
+    entry->metric = json_deep_copy(metric);
+    entry->received_boot_ms = now_boot_ms;
+    return &entry->sample;
+}
+
+const struct metric_sample *autoscalers_sample_of(struct autoscalers *autoscalers,
+                                                  const uint8_t uid[static 16],
+                                                  const json_t *metric, boot_ms_t now_boot_ms)
+{
+    const struct sample_entry *entry =
+        find_sample(use_entry(autoscalers, uid, now_boot_ms), metric);
+    return json_equal(entry->metric, metric) &&
+                   entry->received_boot_ms + USAGE_TTL_MS >= now_boot_ms
+               ? &entry->sample
+               : NULL;
 }
 
 void autoscalers_expire(struct autoscalers *autoscalers, boot_ms_t now_boot_ms)

@@ -4,6 +4,8 @@
 #ifndef SHOAL_CONTROLLERS_AUTOSCALING_USAGE_CACHE_H
 #define SHOAL_CONTROLLERS_AUTOSCALING_USAGE_CACHE_H
 
+#include <jansson.h>
+
 #include "algorithm.h"
 #include "base/tree.h"
 #include "wire/wire.h"
@@ -14,6 +16,14 @@
 #define RATES_MAX 65536
 /* Lifetime of a usage report. It spans three reports, so two may be lost. */
 #define USAGE_TTL_MS (3 * SCALING_STEP_MS)
+
+/* What a metrics adapter last reported for one metric of an autoscaler. */
+struct metric_sample {
+    uint64_t total_milli;
+    uint32_t values_count;                 /* 0 if the metric is unknown. */
+    uint32_t missing_count, pending_count; /* For a metric of pods, those without a value. */
+    char problem[256];                     /* Printable ASCII; may be "". */
+};
 
 struct usage_entry;
 struct rate_entry;
@@ -43,6 +53,15 @@ bool autoscalers_rate_of(const struct autoscalers *autoscalers, const uint8_t ob
 /* Returns the autoscaler's history, creating an empty one if necessary. */
 struct scaling_history *autoscalers_history(struct autoscalers *autoscalers,
                                             const uint8_t uid[static 16], boot_ms_t now_boot_ms);
+/* Returns the sample to fill in for `metric`, a MetricSpec of the autoscaler. It replaces the
+ * metric's last sample, or else the oldest. */
+struct metric_sample *autoscalers_put_sample(struct autoscalers *autoscalers,
+                                             const uint8_t uid[static 16], const json_t *metric,
+                                             boot_ms_t now_boot_ms);
+/* Returns NULL if there is no recent sample. */
+const struct metric_sample *autoscalers_sample_of(struct autoscalers *autoscalers,
+                                                  const uint8_t uid[static 16],
+                                                  const json_t *metric, boot_ms_t now_boot_ms);
 /* Drops expired entries. O(entries). */
 void autoscalers_expire(struct autoscalers *autoscalers, boot_ms_t now_boot_ms);
 

@@ -70,6 +70,7 @@
     X(LEASE, lease)                                                                                \
     X(NODE, node)                                                                                  \
     X(EVENT, event)                                                                                \
+    X(APISERVICE, apiservice)                                                                      \
     X(CUSTOMRESOURCEDEFINITION, customresourcedefinition)                                          \
     X(CUSTOM, custom)
 

@@ -1,5 +1,5 @@
-/* autoscaling/v2 HorizontalPodAutoscaler: scales a workload by CPU usage, memory usage or the
- * request rate at the proxies. */
+/* autoscaling/v2 HorizontalPodAutoscaler: scales a workload by CPU usage, memory usage, the
+ * request rate at the proxies, or the metrics of an adapter. */
 #include <stdio.h>
 #include <string.h>
 
@@ -9,10 +9,6 @@
 #include "model/decode/workload.h"
 #include "model/object/scale_decision.h"
 #include "model/schema/limits.h"
-
-#define NOT_METERED                                                                                \
-    "only pod CPU, pod memory and the request rate of an Ingress or Service are measured; use "    \
-    "type Object with the metric " MODEL_METRIC_REQUESTS
 
 #define NOT_SCALABLE "must be a scalable kind, such as Deployment in apps/v1"
 
@@ -49,7 +45,8 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
     if (least == 0)
         model_check_report_as(
             checker,
-            field_find(metrics, "type", "Object") != NULL
+            field_find(metrics, "type", "Object") != NULL ||
+                    field_find(metrics, "type", "External") != NULL
                 ? MODEL_CAUSES(MODEL_AS(INVALID))
                 : MODEL_CAUSES(MODEL_AS(INVALID),
                                MODEL_AT("metrics", FORBIDDEN, "cannot be measured without pods")),
@@ -60,32 +57,33 @@ static void check_spec(struct model_checker *checker, json_t *object, const stru
                            least);
 }
 
+/* The member of a metric for each of `metric_types`. */
+static const char *const metric_types[] = {"Resource", "Object", "Pods", "External", NULL};
+static const char *const metric_sources[] = {"resource", "object", "pods", "external"};
+
 static void check_metric(struct model_checker *checker, json_t *object,
                          const struct model_path *path)
 {
     const char *type = model_json_text(object, "type");
-    bool requests = type != NULL && strcmp(type, "Object") == 0;
     if (!model_check_has_no_errors(checker) || type == NULL)
         return;
-    if (json_object_get(object, requests ? "object" : "resource") == NULL)
-        model_check_report(checker, MODEL_PATH_KEY(path, requests ? "object" : "resource"),
-                           MODEL_REASON_REQUIRED, "is required when type is %s", type);
-    if (json_object_get(object, requests ? "resource" : "object") != NULL)
-        model_check_report(checker, MODEL_PATH_KEY(path, requests ? "resource" : "object"),
-                           MODEL_REASON_FORBIDDEN, "is not allowed when type is %s", type);
+    for (size_t i = 0; i < MODEL_COUNT(metric_sources); i++) {
+        const bool is_wanted = strcmp(type, metric_types[i]) == 0;
+        if (is_wanted != (json_object_get(object, metric_sources[i]) != NULL))
+            model_check_report(checker, MODEL_PATH_KEY(path, metric_sources[i]),
+                               is_wanted ? MODEL_REASON_REQUIRED : MODEL_REASON_FORBIDDEN,
+                               "is %s when type is %s", is_wanted ? "required" : "not allowed",
+                               type);
+    }
+    if (model_metric_needs_adapter(object))
+        model_check_needs_upgrade(checker);
 }
 
-static void check_described(struct model_checker *checker, json_t *object,
-                            const struct model_path *path)
+static void check_pods(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
-    const char *version = model_json_text(object, "apiVersion");
-    const struct model_kind_info *info =
-        model_kind_find_api(version != NULL ? version : "v1", model_json_text(object, "kind"));
-    if (model_check_has_no_errors(checker) && info != &model_kind_ingress &&
-        info != &model_kind_service)
-        model_check_report(checker, MODEL_PATH_KEY(path, "kind"), MODEL_REASON_NOT_SUPPORTED,
-                           "must be Ingress in networking.k8s.io/v1 or Service in v1: requests are "
-                           "counted only for these kinds");
+    if (model_check_has_no_errors(checker) && field_at(object, "target.averageValue") == NULL)
+        model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "target"), "averageValue"),
+                           MODEL_REASON_REQUIRED, "is required for a metric of pods");
 }
 
 /* Checks that a target sets `wanted` to a positive value and does not set `other`. */
@@ -105,8 +103,8 @@ static void check_amount(struct model_checker *checker, const json_t *object,
                            "is not allowed when type is %s", type);
 }
 
-static void check_requests_target(struct model_checker *checker, json_t *object,
-                                  const struct model_path *path)
+static void check_value_target(struct model_checker *checker, json_t *object,
+                               const struct model_path *path)
 {
     const char *type = model_json_text(object, "type");
     if (!model_check_has_no_errors(checker) || type == NULL)
@@ -229,9 +227,7 @@ static void from_current(json_t *object)
 
 /* ---- Schema */
 
-static const char *const metric_types[] = {"Resource", "Object", NULL};
-static const char *const metric_names[] = {MODEL_METRIC_REQUESTS, NULL};
-static const char *const requests_target_types[] = {"Value", "AverageValue", NULL};
+static const char *const value_target_types[] = {"Value", "AverageValue", NULL};
 static const char *const resources[] = {"cpu", "memory", NULL};
 static const char *const target_types[] = {"Utilization", "AverageValue", NULL};
 static const char *const policy_types[] = {"Pods", "Percent", NULL};
@@ -282,53 +278,61 @@ static const struct model_schema_object schema_resource = {"ResourceMetricSource
                                                            MODEL_COUNT(resource), NULL};
 
 static const struct model_schema_object schema_described = {
-    "CrossVersionObjectReference", reference, MODEL_COUNT(reference), check_described};
+    "CrossVersionObjectReference", reference, MODEL_COUNT(reference), NULL};
 
-static const struct model_schema_field requests_target[] = {
-    {.name = "type", .type = MODEL_TYPE_STRING, .values = requests_target_types, .required = true},
+static const struct model_schema_field value_target[] = {
+    {.name = "type", .type = MODEL_TYPE_STRING, .values = value_target_types, .required = true},
     {.name = "value", .type = MODEL_TYPE_QUANTITY, .milli = true},
     {.name = "averageValue", .type = MODEL_TYPE_QUANTITY, .milli = true},
     {.name = "averageUtilization",
      .support = MODEL_REJECTED,
-     .reason = "a request rate has no utilization; use averageValue"},
+     .reason = "only a resource has a utilization; use averageValue"},
 };
-static const struct model_schema_object schema_requests_target = {
-    "MetricTarget", requests_target, MODEL_COUNT(requests_target), check_requests_target};
+static const struct model_schema_object schema_value_target = {
+    "MetricTarget", value_target, MODEL_COUNT(value_target), check_value_target};
 
 static const struct model_schema_field identifier[] = {
-    {.name = "name", .type = MODEL_TYPE_STRING, .values = metric_names, .required = true},
-    {.name = "selector",
-     .support = MODEL_REJECTED,
-     .reason = "an Ingress or Service has only one request metric"},
+    {.name = "name",
+     .type = MODEL_TYPE_STRING,
+     .format = MODEL_FORMAT_PATH_SEGMENT,
+     .required = true},
+    {.name = "selector", .type = MODEL_TYPE_OBJECT, .object = &model_schema_label_selector},
 };
 static const struct model_schema_object schema_identifier = {"MetricIdentifier", identifier,
                                                              MODEL_COUNT(identifier), NULL};
 
-static const struct model_schema_field requests[] = {
+static const struct model_schema_field object_source[] = {
     {.name = "describedObject",
      .type = MODEL_TYPE_OBJECT,
      .object = &schema_described,
      .required = true},
-    {.name = "target",
-     .type = MODEL_TYPE_OBJECT,
-     .object = &schema_requests_target,
-     .required = true},
+    {.name = "target", .type = MODEL_TYPE_OBJECT, .object = &schema_value_target, .required = true},
     {.name = "metric", .type = MODEL_TYPE_OBJECT, .object = &schema_identifier, .required = true},
 };
-static const struct model_schema_object schema_requests = {"ObjectMetricSource", requests,
-                                                           MODEL_COUNT(requests), NULL};
+static const struct model_schema_object schema_object_source = {"ObjectMetricSource", object_source,
+                                                                MODEL_COUNT(object_source), NULL};
+
+static const struct model_schema_field adapted[] = {
+    {.name = "metric", .type = MODEL_TYPE_OBJECT, .object = &schema_identifier, .required = true},
+    {.name = "target", .type = MODEL_TYPE_OBJECT, .object = &schema_value_target, .required = true},
+};
+static const struct model_schema_object schema_pods = {"PodsMetricSource", adapted,
+                                                       MODEL_COUNT(adapted), check_pods};
+static const struct model_schema_object schema_external = {"ExternalMetricSource", adapted,
+                                                           MODEL_COUNT(adapted), NULL};
 
 static const struct model_schema_field metric[] = {
     {.name = "type",
      .type = MODEL_TYPE_STRING,
      .values = metric_types,
      .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(REQUIRED),
-                                MODEL_AT("type", NOT_SUPPORTED, "must be Resource or Object"))},
-    {.name = "object", .type = MODEL_TYPE_OBJECT, .object = &schema_requests},
-    {.name = "pods", .support = MODEL_REJECTED, .reason = NOT_METERED},
+     .if_missing =
+         MODEL_CAUSES(MODEL_AS(REQUIRED), MODEL_AT("type", NOT_SUPPORTED,
+                                                   "must be Resource, Object, Pods or External"))},
+    {.name = "object", .type = MODEL_TYPE_OBJECT, .object = &schema_object_source},
+    {.name = "pods", .type = MODEL_TYPE_OBJECT, .object = &schema_pods},
     {.name = "resource", .type = MODEL_TYPE_OBJECT, .object = &schema_resource},
-    {.name = "external", .support = MODEL_REJECTED, .reason = NOT_METERED},
+    {.name = "external", .type = MODEL_TYPE_OBJECT, .object = &schema_external},
     {.name = "containerResource",
      .support = MODEL_REJECTED,
      .reason = "usage is measured per pod, not per container; use resource"},
@@ -446,13 +450,13 @@ static void fill_targets(const json_t *object, wall_ms_t now_wall_ms, struct mod
     const json_t *current = field_at(object, "status.currentMetrics");
     (void)now_wall_ms;
     for (size_t i = 0; i < json_array_size(metrics); i++) {
-        const json_t *wanted = json_array_get(metrics, i), *is = json_array_get(current, i);
-        bool counted = json_object_get(wanted, "object") != NULL;
-        buf_printf(&cell->text, "%s%s: ", i > 0 ? ", " : "",
-                   field_text(wanted, counted ? "object.metric.name" : "resource.name"));
-        put_value(field_at(is, counted ? "object.current" : "resource.current"), &cell->text);
+        const json_t *wanted = model_metric_source(json_array_get(metrics, i));
+        const json_t *is = model_metric_source(json_array_get(current, i));
+        buf_printf(&cell->text, "%s%s%s: ", i > 0 ? ", " : "", field_text(wanted, "name"),
+                   field_text(wanted, "metric.name"));
+        put_value(json_object_get(is, "current"), &cell->text);
         buf_append_byte(&cell->text, '/');
-        put_value(field_at(wanted, counted ? "object.target" : "resource.target"), &cell->text);
+        put_value(json_object_get(wanted, "target"), &cell->text);
     }
 }
 

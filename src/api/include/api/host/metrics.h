@@ -43,6 +43,8 @@ struct api_host_usage {
      * USAGE_POINTS_MAX points after `since_s` (wall clock) and returns their number. */
     size_t (*history)(void *context, const char *namespace_name, const char *name, uint32_t since_s,
                       struct usage_point *ret_points);
+    /* Passes what a metrics adapter reported to the core, as an EVENT_METRIC. */
+    void (*report_metric)(void *context, const json_t *report);
 };
 
 struct api_host_metrics {

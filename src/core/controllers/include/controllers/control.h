@@ -164,6 +164,11 @@ void control_free(struct control *control);
  * the data to the coordinators of the autoscalers that need it. O(autoscalers * (pods + rates)). */
 void control_report_usage(struct control *control, const struct control_view *view,
                           const struct wire_usage *usage, const struct control_output *output);
+/* See shoal/autoscaling.h. */
+bool control_coordinates_autoscaler(const struct control *control, const struct control_view *view,
+                                    const char *key);
+void control_report_metric(struct control *control, const struct store *store, const json_t *report,
+                           boot_ms_t now_boot_ms);
 void control_usage_received(struct control *control, uint64_t node, const struct wire_usage *usage,
                             boot_ms_t now_boot_ms);
 /* Reports that this node accepts pods again, so pending slots are retried. O(workloads). */

@@ -20,7 +20,14 @@ bool model_decision_target(const char *key, char ret_target[static MODEL_KEY_TEX
  * none. */
 uint32_t model_decided_replicas(struct bytes body, uint32_t replicas);
 
-/* The Ingress or Service metric that autoscalers can use. */
-#define MODEL_METRIC_REQUESTS "requests-per-second"
+/* The metrics that Shoal measures itself: the API group of CPU and memory usage, and the Object
+ * metric of an Ingress or Service. */
+#define MODEL_RESOURCE_METRICS_GROUP "metrics.k8s.io"
+#define MODEL_METRIC_REQUESTS        "requests-per-second"
+
+/* Returns the member of a MetricSpec or MetricStatus that belongs to its type, or NULL. */
+json_t *model_metric_source(const json_t *metric);
+/* Returns true if a MetricSpec is read from the custom or external metrics API. */
+bool model_metric_needs_adapter(const json_t *metric);
 
 #endif

@@ -1,0 +1,339 @@
+/* The table of extensions, and the check that yields their availability and their discovery. */
+#include <stdio.h>
+#include <string.h>
+
+#include "aggregation.h"
+#include "base/bytes.h"
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "calls/destination.h"
+#include "kinds/kinds.h"
+#include "model/custom/definition.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_slice.h"
+#include "model/schema/limits.h"
+#include "service/service.h"
+
+/* As in kube-apiserver. */
+#define CHECK_INTERVAL_MS 30000
+#define CHECK_TIMEOUT_MS  5000
+/* After a failure. The delay doubles up to CHECK_INTERVAL_MS. */
+#define RETRY_MS 250
+
+TAILQ_HEAD(extension_list, extension);
+
+struct extensions {
+    struct extension_list all;
+    bool is_stale;
+};
+
+struct extensions *extensions_new(void)
+{
+    struct extensions *extensions = MEM_NEW(struct extensions);
+    TAILQ_INIT(&extensions->all);
+    extensions->is_stale = true;
+    return extensions;
+}
+
+static void free_all(struct extension_list *list)
+{
+    for (struct extension *extension; (extension = TAILQ_FIRST(list)) != NULL;) {
+        TAILQ_REMOVE(list, extension, link);
+        call_cancel(extension->check);
+        json_decref(extension->spec);
+        json_decref(extension->resources);
+        buf_fini(&extension->message);
+        mem_free(extension);
+    }
+}
+
+void extensions_free(struct extensions *extensions)
+{
+    free_all(&extensions->all);
+    mem_free(extensions);
+}
+
+/* ---- Following the store */
+
+static bool precedes(const struct extension *a, const struct extension *b)
+{
+    const bool same_group = strcmp(a->group, b->group) == 0;
+    const char *field = same_group ? "versionPriority" : "groupPriorityMinimum";
+    int64_t order = field_number(b->spec, field, 0) - field_number(a->spec, field, 0);
+    if (order == 0)
+        order =
+            same_group ? model_version_compare(a->version, b->version) : strcmp(a->group, b->group);
+    return order < 0;
+}
+
+/* Keeps the versions of a group together. */
+static void insert(struct extension_list *list, struct extension *extension)
+{
+    struct extension *next = NULL;
+    TAILQ_FOREACH (next, list, link)
+        if (strcmp(next->group, extension->group) == 0)
+            break;
+    const bool is_new_group = next == NULL;
+    for (next = is_new_group ? TAILQ_FIRST(list) : next; next != NULL;
+         next = TAILQ_NEXT(next, link))
+        if (precedes(extension, next) ||
+            (!is_new_group && strcmp(next->group, extension->group) != 0))
+            break;
+    if (next != NULL)
+        TAILQ_INSERT_BEFORE(next, extension, link);
+    else
+        TAILQ_INSERT_TAIL(list, extension, link);
+}
+
+struct refresh {
+    struct api *api;
+    struct extension_list before;
+};
+
+static bool add_stored(void *context, const struct core_object *object)
+{
+    struct refresh *refresh = context;
+    struct extension *extension = NULL;
+    json_t *spec = slice_parse(slice_member(object->body, "spec"));
+    if (field_at(spec, "service") == NULL || !model_group_is_custom(field_text(spec, "group"))) {
+        json_decref(spec);
+        return true;
+    }
+    TAILQ_FOREACH (extension, &refresh->before, link)
+        if (strcmp(extension->key, object->key) == 0)
+            break;
+    if (extension != NULL)
+        TAILQ_REMOVE(&refresh->before, extension, link);
+    else
+        extension = MEM_NEW(struct extension);
+    if (!json_equal(spec, extension->spec)) {
+        call_cancel(extension->check);
+        extension->check = NULL;
+        extension->due_boot_ms = 0;
+        extension->failures_count = 0;
+    }
+    json_decref(extension->spec);
+    extension->api = refresh->api;
+    extension->spec = spec;
+    extension->group = field_text(spec, "group");
+    extension->version = field_text(spec, "version");
+    (void)snprintf(extension->key, sizeof(extension->key), "%s", object->key);
+    insert(&refresh->api->extensions->all, extension);
+    return true;
+}
+
+static struct extension_list *refreshed(struct api *api)
+{
+    struct extensions *extensions = api->extensions;
+    struct refresh refresh = {.api = api};
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    if (!extensions->is_stale)
+        return &extensions->all;
+    extensions->is_stale = false;
+    TAILQ_INIT(&refresh.before);
+    TAILQ_CONCAT(&refresh.before, &extensions->all, link);
+    core_each_object(api->host.core, model_key_prefix(&model_kind_apiservice, "", prefix),
+                     add_stored, &refresh);
+    free_all(&refresh.before);
+    return &extensions->all;
+}
+
+void extensions_note_change(struct api *api, const char *key)
+{
+    (void)key;
+    api->extensions->is_stale = true;
+    api->host.wake(api->host.context);
+}
+
+const struct extension *extensions_next(struct api *api, const struct extension *after)
+{
+    return after != NULL ? TAILQ_NEXT(after, link) : TAILQ_FIRST(refreshed(api));
+}
+
+const struct extension *extensions_find(struct api *api, const char *group, const char *version)
+{
+    const struct extension *extension = NULL;
+    while ((extension = extensions_next(api, extension)) != NULL)
+        if (strcmp(extension->group, group) == 0 && strcmp(extension->version, version) == 0)
+            break;
+    return extension;
+}
+
+/* ---- Discovery. One value of the wrong type would break discovery for all groups in a client. */
+
+static json_t *only_strings(const json_t *list)
+{
+    json_t *strings = json_array();
+    for (size_t i = 0; i < json_array_size(list); i++)
+        if (json_is_string(json_array_get(list, i)))
+            (void)json_array_append(strings, json_array_get(list, i));
+    return strings;
+}
+
+static json_t *read_resource(const json_t *given)
+{
+    static const char *const texts[] = {"name", "singularName", "kind", "group", "version"};
+    static const char *const lists[] = {"shortNames", "categories"};
+    json_t *entry = json_pack("{s:b, s:o}", "namespaced", (int)field_true(given, "namespaced"),
+                              "verbs", only_strings(json_object_get(given, "verbs")));
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+        if (field_text(given, texts[i])[0] != '\0')
+            (void)json_object_set(entry, texts[i], json_object_get(given, texts[i]));
+    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
+        if (json_array_size(json_object_get(given, lists[i])) > 0)
+            (void)json_object_set_new(entry, lists[i],
+                                      only_strings(json_object_get(given, lists[i])));
+    return entry;
+}
+
+/* Returns NULL if the body is not an APIResourceList. */
+static json_t *read_resources(struct bytes body)
+{
+    struct error ignored = ERROR_INIT;
+    json_t *list = model_parse_bounded(body, MODEL_REQUEST_VALUES_MAX, &ignored);
+    const json_t *given = json_object_get(list, "resources");
+    json_t *resources = json_is_object(list) ? json_array() : NULL;
+    for (size_t i = 0; i < json_array_size(given); i++)
+        if (field_text(json_array_get(given, i), "name")[0] != '\0')
+            (void)json_array_append_new(resources, read_resource(json_array_get(given, i)));
+    json_decref(list);
+    return resources;
+}
+
+/* ---- Checks */
+
+/* A NULL `reason` means that the check has passed. */
+static void conclude(struct extension *extension, const char *reason, const char *message)
+{
+    struct api *api = extension->api;
+    const struct instant now = api->host.now(api->host.context);
+    const bool passed = reason == NULL;
+    uint64_t delay_ms =
+        passed ? CHECK_INTERVAL_MS : (uint64_t)RETRY_MS << extension->failures_count;
+    extension->failures_count =
+        passed ? 0 : extension->failures_count + (delay_ms < CHECK_INTERVAL_MS);
+    extension->due_boot_ms =
+        now.boot_ms + (delay_ms < CHECK_INTERVAL_MS ? delay_ms : CHECK_INTERVAL_MS);
+    /* One failure may be that of a single pod. */
+    if (extension->is_available && extension->failures_count == 1)
+        return;
+    if (extension->reason == NULL || extension->is_available != passed)
+        extension->since_wall_ms = now.wall_ms;
+    extension->is_available = passed;
+    extension->reason = passed ? "Passed" : reason;
+    buf_clear(&extension->message);
+    buf_append_text(&extension->message, message);
+    change_note(api, extension->key, EFFECT_CHANGED, (struct bytes){.data = NULL});
+    if (passed)
+        metric_polls_resume(api->metric_polls);
+}
+
+static struct call *get(struct extension *extension, const char *path, call_done done)
+{
+    const struct call_request request = {
+        .server = {.config = extension->spec, .as_front_proxy = true},
+        .suffix = path,
+        .headers = AGGREGATION_OWN_HEADERS("system:kube-aggregator"),
+        .timeout_ms = CHECK_TIMEOUT_MS};
+    return call_start(extension->api, &request, done, extension);
+}
+
+static void on_openapi_index(void *user, const struct call_result *result)
+{
+    struct extension *extension = user;
+    struct error ignored = ERROR_INIT;
+    struct buf path = BUF_INIT;
+    json_t *index = result->status == 200
+                        ? model_parse_bounded(result->body, MODEL_REQUEST_VALUES_MAX, &ignored)
+                        : NULL;
+    extension->check = NULL;
+    buf_printf(&path, "apis/%s/%s", extension->group, extension->version);
+    extension->has_openapi =
+        json_object_get(json_object_get(index, "paths"), buf_text(&path)) != NULL;
+    buf_fini(&path);
+    json_decref(index);
+}
+
+static void on_checked(void *user, const struct call_result *result)
+{
+    struct extension *extension = user;
+    struct buf message = BUF_INIT;
+    extension->check = NULL;
+    if (result->error == NULL && result->status / 100 == 2) {
+        json_decref(extension->resources);
+        extension->resources = read_resources(result->body);
+        conclude(extension, NULL, "all checks passed");
+        extension->check = get(extension, "/openapi/v3", on_openapi_index);
+        return;
+    }
+    buf_append_text(&message, "failing or missing response: ");
+    if (result->error != NULL)
+        buf_append_text(&message, result->error->message);
+    else
+        buf_printf(&message, "bad status from /apis/%s/%s: %u", extension->group,
+                   extension->version, result->status);
+    conclude(extension, "FailedDiscoveryCheck", buf_text(&message));
+    buf_fini(&message);
+}
+
+/* Returns 0 if the Service does not exist. */
+static uint64_t service_revision(const struct extension *extension)
+{
+    const struct service *service = services_find(core_services(extension->api->host.core),
+                                                  field_text(extension->spec, "service.namespace"),
+                                                  field_text(extension->spec, "service.name"));
+    return service != NULL ? service->revision : 0;
+}
+
+static void start_check(struct extension *extension)
+{
+    const struct call_server server = {.config = extension->spec};
+    struct call_destination destination;
+    struct error error = ERROR_INIT;
+    struct buf path = BUF_INIT;
+    extension->service_revision = service_revision(extension);
+    buf_printf(&path, "/apis/%s/%s", extension->group, extension->version);
+    if (call_destination_init(&destination, extension->api, &server, &error) == 0)
+        extension->check = get(extension, buf_text(&path), on_checked);
+    else
+        conclude(extension,
+                 extension->service_revision == 0  ? "ServiceNotFound"
+                 : error.code == ERROR_NOT_FOUND   ? "ServicePortError"
+                 : error.code == ERROR_UNAVAILABLE ? "MissingEndpoints"
+                                                   : "FailedDiscoveryCheck",
+                 error.message);
+    call_destination_fini(&destination);
+    buf_fini(&path);
+}
+
+void extensions_note_services(struct api *api)
+{
+    struct extension *extension = NULL;
+    TAILQ_FOREACH (extension, refreshed(api), link) {
+        if (extension->service_revision == service_revision(extension))
+            continue;
+        call_cancel(extension->check);
+        extension->check = NULL;
+        extension->due_boot_ms = 0;
+        extension->failures_count = 0;
+    }
+}
+
+boot_ms_t extensions_deadline(const struct api *api)
+{
+    boot_ms_t deadline_boot_ms = api->extensions->is_stale ? 0 : BOOT_MS_NEVER;
+    const struct extension *extension = NULL;
+    TAILQ_FOREACH (extension, &api->extensions->all, link)
+        if (extension->check == NULL && extension->due_boot_ms < deadline_boot_ms)
+            deadline_boot_ms = extension->due_boot_ms;
+    return deadline_boot_ms;
+}
+
+void extensions_tick(struct api *api)
+{
+    const boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
+    struct extension *extension = NULL;
+    TAILQ_FOREACH (extension, refreshed(api), link)
+        if (extension->check == NULL && extension->due_boot_ms <= now_boot_ms)
+            start_check(extension);
+}

@@ -1,0 +1,122 @@
+/* Forwards requests to extensions. The request is built again from what the API has parsed, so the
+ * extension sees the URL that was authorized, and none of the client's credentials or X-Remote
+ * headers. */
+#include <string.h>
+
+#include "aggregation.h"
+#include "api/peer_target.h"
+#include "auth/authorize.h"
+#include "auth/sessions.h"
+#include "base/ascii.h"
+#include "base/json_text.h"
+#include "calls/destination.h"
+#include "model/encoding/json_field.h"
+#include "proxy/proxy.h"
+#include "server/peer_request.h"
+
+const struct extension *extension_of_request(struct api_connection *connection)
+{
+    const struct request *request = &connection->request;
+    const size_t at = string_has_prefix(request->path, "/openapi/v3/") ? 2 : 0;
+    if (request->parts_count < at + 3 || strcmp(request->parts[at], "apis") != 0 ||
+        (at > 0 && request->route == NULL))
+        return NULL;
+    return extensions_find(connection->api, request->parts[at + 1], request->parts[at + 2]);
+}
+
+static void add_target(const struct request *request, struct buf *head)
+{
+    struct peer_target target = PEER_TARGET("");
+    for (size_t i = 0; i < request->parts_count; i++)
+        peer_target_segment(&target, request->parts[i]);
+    for (size_t i = 0; i < request->queries_count; i++) {
+        const struct query *query = &request->queries[i];
+        /* Go takes more values for true than authorization does. */
+        if (strcmp(query->name, "watch") != 0 || request_flag(request, "watch"))
+            peer_target_query(&target, query->name, query->value);
+    }
+    buf_printf(head, "%s %s HTTP/1.1\r\n", http1_method_str(request->method),
+               buf_text(&target.text));
+    peer_target_fini(&target);
+}
+
+static void add_header(struct buf *head, const char *name, const char *value)
+{
+    if (value[0] != '\0')
+        buf_printf(head, "%s: %s\r\n", name, value);
+}
+
+/* An owner's rights may come from the way it connects, which an access review cannot see. */
+static void add_user(const struct access_user *user, struct buf *head)
+{
+    json_t *info = access_present_user(user), *values = NULL;
+    const json_t *groups = json_object_get(info, "groups");
+    const char *key = NULL;
+    add_header(head, "X-Remote-User", field_text(info, "username"));
+    for (size_t i = 0; i < json_array_size(groups); i++)
+        add_header(head, "X-Remote-Group", json_text(json_array_get(groups, i)));
+    if (access_is_owner(user))
+        add_header(head, "X-Remote-Group", AGGREGATION_MASTERS);
+    json_object_foreach(json_object_get(info, "extra"), key, values)
+    {
+        buf_append_text(head, "X-Remote-Extra-");
+        for (const char *at = key; *at != '\0'; at++)
+            buf_printf(head, *at == '/' ? "%%%02X" : "%c", *at);
+        buf_printf(head, ": %s\r\n", json_text(json_array_get(values, 0)));
+    }
+    json_decref(info);
+}
+
+static void add_upgrade(const struct request *request, struct buf *head)
+{
+    const bool is_websocket = request->websocket_key.size_bytes > 0;
+    add_header(head, "Connection", "Upgrade");
+    add_header(head, "Upgrade", buf_text(&request->upgrade));
+    add_header(head, "Sec-WebSocket-Key", buf_text(&request->websocket_key));
+    add_header(head, "Sec-WebSocket-Version", is_websocket ? "13" : "");
+    for (const char *at = buf_text(&request->subprotocols); *(at += strspn(at, ", \t")) != '\0';) {
+        size_t length = strcspn(at, ", \t");
+        if (memmem(at, length, ACCESS_TOKEN_SUBPROTOCOL, strlen(ACCESS_TOKEN_SUBPROTOCOL)) == NULL)
+            buf_printf(head, "%s: %.*s\r\n",
+                       is_websocket ? "Sec-WebSocket-Protocol" : "X-Stream-Protocol-Version",
+                       (int)length, at);
+        at += length;
+    }
+}
+
+static void format_head(const struct api_connection *connection, const char *host, struct buf *head)
+{
+    const struct request *request = &connection->request;
+    add_target(request, head);
+    add_header(head, "Host", host);
+    add_header(head, "Accept", buf_text(&request->accept));
+    add_header(head, "Content-Type", buf_text(&request->content_type));
+    add_header(head, "User-Agent", buf_text(&request->user_agent));
+    add_user(&connection->user, head);
+    if (peer_request_upgrades(request))
+        add_upgrade(request, head);
+    else
+        add_header(head, "Connection", "close");
+    buf_printf(head, "Content-Length: %zu\r\n\r\n", request->body.size_bytes);
+}
+
+void extension_forward(struct api_connection *connection, const struct extension *extension)
+{
+    const struct call_server server = {.config = extension->spec, .as_front_proxy = true};
+    struct call_destination destination;
+    struct error error = ERROR_INIT;
+    struct buf head = BUF_INIT;
+    if (call_destination_init(&destination, connection->api, &server, &error) < 0 ||
+        !extension->is_available) {
+        respond_failure(connection, 503, "ServiceUnavailable", NULL,
+                        "the server is currently unable to handle the request: APIService %s.%s is "
+                        "not available",
+                        extension->version, extension->group);
+    } else {
+        const struct api_https_target target = call_destination_target(&destination);
+        format_head(connection, target.authority, &head);
+        proxy_exchange_extension(connection, &target, &head);
+    }
+    call_destination_fini(&destination);
+    buf_fini(&head);
+}
