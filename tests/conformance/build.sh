@@ -12,9 +12,9 @@ conformance_build() {
     (
         flock 9
         [[ -e $_conformance_source/go.mod ]] || _conformance_fetch_source
-        [[ -e $_conformance_bin/kubectl ]] || _conformance_fetch_tools
-        # The pause program is built last.
-        [[ -e $_conformance_bin/pause ]] || _conformance_compile
+        [[ -e $_conformance_bin/kubectl && -e $conformance_cache/debs/root/usr/bin/etcd ]] || _conformance_fetch_tools
+        # The sample API server is built last.
+        [[ -e $_conformance_bin/sample-apiserver ]] || _conformance_compile
         _conformance_build_images
     ) 9>"$conformance_cache/lock"
 }
@@ -42,7 +42,7 @@ _conformance_fetch_tools() {
     rm -rf -- "$conformance_cache/debs"
     mkdir "$conformance_cache/debs"
     packages_unpack_for "$(dpkg --print-architecture)" "$conformance_cache/debs/root" \
-        bash bind9-dnsutils curl iproute2 kubernetes-client libc-bin netcat-openbsd
+        bash bind9-dnsutils curl etcd-server iproute2 kubernetes-client libc-bin netcat-openbsd
     install -- "$conformance_cache/debs/root/usr/bin/kubectl" "$_conformance_bin/kubectl"
 }
 
@@ -70,6 +70,7 @@ _conformance_compile() (
     go build "${unoptimized[@]}" -o "$_conformance_bin/agnhost" ./test/images/agnhost
     go build "${unoptimized[@]}" -o "$_conformance_bin/nnp" ./test/images/nonewprivs
     gcc -Os -static -s -o "$_conformance_bin/pause" build/pause/linux/pause.c
+    go build "${unoptimized[@]}" -o "$_conformance_bin/sample-apiserver" ./vendor/k8s.io/sample-apiserver
 )
 
 _conformance_build_images() {

@@ -82,17 +82,23 @@ def busybox_layer():
     return layer.file('etc/group', b'root:x:0:\nnogroup:x:65534:\n').pack()
 
 
-def tools_layer(debian):
+def debian_programs(debian, programs):
+    """Returns an archive of programs and their libraries. `programs` is like TOOLS."""
     triplet = subprocess.check_output(['gcc', '-print-multiarch'], text=True).strip()
     environment = {**os.environ, 'LD_LIBRARY_PATH': f'{debian}/lib/{triplet}:{debian}/usr/lib/{triplet}'}
     layer = Archive()
-    for path, origin in TOOLS.items():
+    for path, origin in programs.items():
         layer.file(path, debian / origin, 0o755)
         needs = subprocess.check_output(['ldd', debian / origin], text=True, env=environment)
         for name, library in re.findall(r'(\S+) => (/\S+)', needs):
             layer.file(f'lib/{triplet}/{Path(name).name}', Path(library), 0o755)
         for linker in re.findall(r'^\s*/(\S+)', needs, re.M):
             layer.file(linker, debian / 'lib' / triplet / Path(linker).name, 0o755)
+    return layer
+
+
+def tools_layer(debian):
+    layer = debian_programs(debian, TOOLS)
     # The shell of BusyBox would prefer its own nc and nslookup.
     return layer.link('bin/sh', 'bash').file('etc/nsswitch.conf', b'hosts: files dns\n').pack()
 
@@ -112,7 +118,10 @@ def describe_images(source, programs, debian):
     agnhost = agnhost.pack()
     images = {
         'Agnhost': ([base, tools, agnhost], {'Entrypoint': ['/agnhost'], 'Cmd': ['pause']}),
+        'APIServer': ([base, Archive().file('sample-apiserver', programs / 'sample-apiserver', 0o755).pack()],
+                      {'Entrypoint': ['/sample-apiserver']}),
         'BusyBox': ([base], {'Cmd': ['sh']}),
+        'Etcd': ([base, debian_programs(debian, {'usr/local/bin/etcd': 'usr/bin/etcd'}).pack()], {'Cmd': ['etcd']}),
         'JessieDnsutils': ([base, tools], {'Cmd': ['bash']}),
         'Nonewprivs': ([base, Archive().file('usr/local/bin/nnp', programs / 'nnp', 0o6755).pack()], {'Cmd': ['nnp']}),
         'NonRoot': ([base], {'User': '1234', 'Cmd': ['sh']}),
