@@ -100,18 +100,36 @@ static void format_head(const struct api_connection *connection, const char *hos
     buf_printf(head, "Content-Length: %zu\r\n\r\n", request->body.size_bytes);
 }
 
-void extension_forward(struct api_connection *connection, const struct extension *extension)
+static void respond_unavailable(struct api_connection *connection,
+                                const struct extension *extension)
+{
+    respond_failure(connection, 503, "ServiceUnavailable", NULL,
+                    "the server is currently unable to handle the request: APIService %s.%s is not "
+                    "available",
+                    extension->version, extension->group);
+}
+
+/* Clients read the discovery of all groups, so it must not wait for any one server. */
+static void respond_discovery(struct api_connection *connection, const struct extension *extension)
+{
+    if (extension->resources == NULL)
+        respond_unavailable(connection, extension);
+    else
+        respond_json(connection, 200,
+                     json_pack("{s:s, s:s, s:o, s:O}", "kind", "APIResourceList", "apiVersion",
+                               "v1", "groupVersion",
+                               json_sprintf("%s/%s", extension->group, extension->version),
+                               "resources", extension->resources));
+}
+
+static void forward(struct api_connection *connection, const struct extension *extension)
 {
     const struct call_server server = {.config = extension->spec, .as_front_proxy = true};
     struct call_destination destination;
     struct error error = ERROR_INIT;
     struct buf head = BUF_INIT;
-    if (call_destination_init(&destination, connection->api, &server, &error) < 0 ||
-        !extension->is_available) {
-        respond_failure(connection, 503, "ServiceUnavailable", NULL,
-                        "the server is currently unable to handle the request: APIService %s.%s is "
-                        "not available",
-                        extension->version, extension->group);
+    if (call_destination_init(&destination, connection->api, &server, &error) < 0) {
+        respond_unavailable(connection, extension);
     } else {
         const struct api_https_target target = call_destination_target(&destination);
         format_head(connection, target.authority, &head);
@@ -119,4 +137,20 @@ void extension_forward(struct api_connection *connection, const struct extension
     }
     call_destination_fini(&destination);
     buf_fini(&head);
+}
+
+void extension_serve(struct api_connection *connection, const struct extension *extension)
+{
+    static const char *const verbs[] = {"watch", "proxy", NULL};
+    const struct request *request = &connection->request;
+    /* The server would take this segment for the verb, which is not what was authorized. */
+    if (request->url.resource != NULL && string_in_list(request->parts[3], verbs))
+        respond_failure(connection, 400, "BadRequest", NULL,
+                        "paths that begin with /%s are not supported", request->parts[3]);
+    else if (!extension->is_available)
+        respond_unavailable(connection, extension);
+    else if (request->parts_count == 3 && request->method == HTTP1_GET)
+        respond_discovery(connection, extension);
+    else
+        forward(connection, extension);
 }

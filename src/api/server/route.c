@@ -617,7 +617,7 @@ void route(struct api_connection *connection)
                         "node %s is in safe mode and serves only objects; use another node",
                         connection->api->host.node_name);
     else if ((extension = extension_of_request(connection)) != NULL)
-        extension_forward(connection, extension);
+        extension_serve(connection, extension);
     else if (demands_table(request))
         respond_failure(connection, 406, "NotAcceptable", NULL,
                         "the result cannot be converted to a Table; accept application/json");
