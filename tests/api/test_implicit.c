@@ -121,7 +121,8 @@ START_TEST(every_namespace_has_the_root_ca)
     again("POST", SHOP "/configmaps", NAMED("z"), 201);
     ck_assert_str_eq(listed("/api/v1/configmaps"),
                      "default/kube-root-ca.crt kube-node-lease/kube-root-ca.crt "
-                     "kube-public/kube-root-ca.crt kube-system/kube-root-ca.crt "
+                     "kube-public/kube-root-ca.crt kube-system/extension-apiserver-authentication "
+                     "kube-system/kube-root-ca.crt "
                      "shop-b/kube-root-ca.crt shop/a shop/kube-root-ca.crt shop/z ");
     ck_assert_str_eq(listed("/api/v1/namespaces/none/configmaps"), "");
     again("GET", "/api/v1/namespaces/none" ROOT_CA, NULL, 404);

@@ -54,7 +54,8 @@ struct access_attrs access_attrs_of(const struct request *request)
                                  .namespace_name = url->namespace_name,
                                  .name = url->name};
     bool reads = strcmp(attrs.verb, "get") == 0 || strcmp(attrs.verb, "list") == 0;
-    if (reads && url->name[0] == '\0' && request->method == HTTP1_GET)
+    /* The handlers of fixed routes may ignore the selector. */
+    if (url->name[0] == '\0' && request->method == HTTP1_GET && request->route == NULL)
         attrs.name = selected_name(request);
     if (reads && url->subresource[0] == '\0' && request_flag(request, "watch"))
         attrs.verb = "watch";

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "auth/authorize.h"
 #include "base/memory.h"
 #include "custom/conversion.h"
 #include "kinds/implicit.h"
@@ -193,8 +194,11 @@ static void put_remaining_count(struct list_response *list_response)
     const struct model_query *query = &list_response->view.query;
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     size_t count = 0;
+    const bool has_implicit = path->namespace_name[0] == '\0'
+                                  ? api_kind(path->kind)->implicit != NULL
+                                  : implicit_next(path->kind, path->namespace_name, NULL) != NULL;
     if (query->labels_count + query->fields_count > 0 || api_kind(path->kind)->each != NULL ||
-        api_kind(path->kind)->implicit != NULL || conversion_queue_selects(list_response->queue))
+        has_implicit || conversion_queue_selects(list_response->queue))
         return;
     (void)model_key_prefix(path->kind,
                            path->namespace_name[0] != '\0' ? path->namespace_name : NULL, prefix);
@@ -322,7 +326,9 @@ static void put_list(struct api_connection *connection, const struct resource_pa
         path->name != NULL ? mem_strdup(path->name) : NULL;
     connection->pending =
         (struct pending){.state = list_response, .cancel = list_response_free, .writable = pump};
-    if (view->table && path->name == NULL && api_kind(path->kind)->warn != NULL)
+    /* A user who lists one name may not be allowed to learn about others. */
+    if (view->table && path->name == NULL && api_kind(path->kind)->warn != NULL &&
+        access_attrs_of(&connection->request).name[0] == '\0')
         api_kind(path->kind)->warn(connection, path->namespace_name);
     view_list_head(view, api, &list_response->text);
     pump(list_response);
