@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
+#include "output/output.h"
 
 struct entry {
     struct entry *next;
@@ -66,6 +67,17 @@ static struct model_kind_info *add(struct cli *cli, const char *api_version, jso
     return info;
 }
 
+/* An extension server may have resources that are not objects, such as metrics. */
+static bool holds_objects(const json_t *resource)
+{
+    const json_t *verbs = json_object_get(resource, "verbs");
+    for (size_t i = 0; i < json_array_size(verbs); i++)
+        if (strcmp(json_text(json_array_get(verbs, i)), "list") == 0)
+            return true;
+    return false;
+}
+
+/* Skips the version if its extension server is unavailable. */
 static int load_version(struct cli *cli, struct client *client, const char *api_version,
                         struct error *error)
 {
@@ -74,12 +86,17 @@ static int load_version(struct cli *cli, struct client *client, const char *api_
     struct model_kind_info *parent = NULL;
     buf_printf(&path, "/apis/%s", api_version);
     int result = client_get(client, buf_text(&path), &list, error);
+    if (result < 0 && error->code == ERROR_UNAVAILABLE) {
+        output_warning(cli, error->message);
+        *error = (struct error)ERROR_INIT;
+        result = 0;
+    }
     const json_t *resources = json_object_get(list, "resources");
     for (size_t i = 0; i < json_array_size(resources); i++) {
         json_t *resource = json_array_get(resources, i);
         const char *subresource = strchr(field_text(resource, "name"), '/');
         if (subresource == NULL)
-            parent = add(cli, api_version, json_incref(resource));
+            parent = holds_objects(resource) ? add(cli, api_version, json_incref(resource)) : NULL;
         else if (parent != NULL && strcmp(subresource, "/scale") == 0)
             parent->scalable = true;
     }
