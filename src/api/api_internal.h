@@ -57,6 +57,7 @@ struct api {
     struct definitions *definitions;
     struct extensions *extensions;
     struct metric_polls *metric_polls;
+    struct rescaler *rescaler;
     json_t *local_apiservices; /* See aggregation/api_services.c; NULL until needed. */
     LIST_HEAD(, trace) traces;
     size_t traces_count;

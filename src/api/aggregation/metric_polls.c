@@ -104,26 +104,11 @@ static void add_selector(struct peer_target *url, const char *name, json_t *labe
     buf_fini(&text);
 }
 
-/* Ignores the version in the reference. Returns NULL if no such kind is served. */
-static const struct model_kind_info *kind_of(struct api *api, const json_t *reference,
-                                             const char *api_version_default)
-{
-    const char *given = field_text(reference, "apiVersion");
-    const char *api_version = given[0] != '\0' ? given : api_version_default;
-    const size_t length = strchr(api_version, '/') != NULL ? strcspn(api_version, "/") : 0;
-    const struct model_kind_info *kind = NULL;
-    for (size_t i = 0; (kind = kinds_served(api, i)) != NULL; i++)
-        if (strcmp(kind->name, field_text(reference, "kind")) == 0 &&
-            strlen(kind->group) == length && strncmp(kind->group, api_version, length) == 0)
-            break;
-    return kind;
-}
-
 /* Appends the object's resource and name. The metrics of a Namespace are always those of the
  * autoscaler's own. */
 static bool add_object(struct api *api, const json_t *reference, struct peer_target *url)
 {
-    const struct model_kind_info *kind = kind_of(api, reference, "v1");
+    const struct model_kind_info *kind = autoscaler_kind_of(api, reference, "v1");
     struct buf resource = BUF_INIT;
     if (kind == NULL)
         return false;
@@ -138,13 +123,22 @@ static bool add_object(struct api *api, const json_t *reference, struct peer_tar
 static void add_pod_selector(struct api *api, const char *namespace_name, const json_t *reference,
                              struct peer_target *url)
 {
-    const struct model_kind_info *kind = kind_of(api, reference, "apps/v1");
-    const struct resource_path path = {kind, namespace_name, field_text(reference, "name"), NULL};
-    json_t *target = kind != NULL ? object_stored_at(api, &path) : NULL;
-    add_selector(url, "labelSelector", field_selector(target),
-                 field_at(target, "spec.selector.matchExpressions"));
-    url->invalid = url->invalid || target == NULL;
-    json_decref(target);
+    struct autoscaled target;
+    if (!autoscaled_find(api, namespace_name, reference, &target)) {
+        url->invalid = true;
+        return;
+    }
+    const char *selector = field_text(target.scale, "status.selector");
+    json_t *workload = target.kind->is_custom ? NULL : object_stored(api, target.key);
+    if (workload != NULL)
+        add_selector(url, "labelSelector", field_selector(workload),
+                     field_at(workload, "spec.selector.matchExpressions"));
+    else if (selector[0] != '\0')
+        peer_target_query(url, "labelSelector", selector);
+    else
+        url->invalid = true;
+    json_decref(workload);
+    json_decref(target.scale);
 }
 
 /* Completes the URL after the namespace. It is invalid if an object or kind is missing. */

@@ -1,9 +1,51 @@
 /* Presents autoscaler decisions in the target's replica count and in the autoscaler's status. */
+#include <string.h>
+
 #include "kinds.h"
+#include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
 #include "model/object/scale_decision.h"
+#include "write/write.h"
 
-static bool find_decision(struct api *api, const char *target, struct core_object *ret_decision)
+const struct model_kind_info *autoscaler_kind_of(struct api *api, const json_t *reference,
+                                                 const char *api_version_default)
+{
+    const char *given = field_text(reference, "apiVersion");
+    const char *api_version = given[0] != '\0' ? given : api_version_default;
+    const size_t length = strchr(api_version, '/') != NULL ? strcspn(api_version, "/") : 0;
+    const struct model_kind_info *kind = NULL;
+    for (size_t i = 0; (kind = kinds_served(api, i)) != NULL; i++)
+        if (strcmp(kind->name, field_text(reference, "kind")) == 0 &&
+            strlen(kind->group) == length && strncmp(kind->group, api_version, length) == 0)
+            break;
+    return kind;
+}
+
+bool autoscaled_find(struct api *api, const char *namespace_name, const json_t *reference,
+                     struct autoscaled *ret_target)
+{
+    const struct model_kind_info *kind = autoscaler_kind_of(api, reference, "apps/v1");
+    const struct resource_path path = {kind, namespace_name, field_text(reference, "name"), NULL};
+    struct model_key key;
+    if (kind == NULL || !kind->namespaced || !model_key_of(&key, kind, namespace_name, path.name))
+        return false;
+    json_t *object = object_find(api, &path);
+    /* An object that a webhook would have to convert is in the version in which it is stored. */
+    const struct model_custom_version *version =
+        kind->custom != NULL ? model_definition_api_version(kind->custom->definition,
+                                                            field_text(object, "apiVersion"))
+                             : NULL;
+    ret_target->kind = version != NULL ? &version->info : kind;
+    if (object == NULL || !ret_target->kind->scalable) {
+        json_decref(object);
+        return false;
+    }
+    (void)model_key_format(&key, ret_target->key);
+    ret_target->scale = scale_of_object(ret_target->kind, object);
+    return true;
+}
+
+bool autoscaled_decision(struct api *api, const char *target, struct core_object *ret_decision)
 {
     char key[MODEL_KEY_TEXT_BYTES_MAX];
     return model_decision_key(target, key) && core_object(api->host.core, key, ret_decision);
@@ -13,7 +55,7 @@ void scaled_enrich(struct api *api, const struct core_object *object, json_t *js
 {
     struct core_object decision;
     json_t *spec = json_object_get(json, "spec");
-    if (!find_decision(api, object->key, &decision))
+    if (!autoscaled_decision(api, object->key, &decision))
         return;
     uint32_t replicas = (uint32_t)field_number(spec, "replicas", 1);
     (void)json_object_set_new(
@@ -21,7 +63,7 @@ void scaled_enrich(struct api *api, const struct core_object *object, json_t *js
         json_integer((json_int_t)model_decided_replicas(decision.body, replicas)));
 }
 
-/* Fills in the autoscaler's status from `target`, the scaled object as clients see it. Transition
+/* Fills in the autoscaler's status from `target`, the Scale of the scaled object. Transition
  * times are not tracked, so the conditions date from the creation of the autoscaler or of its first
  * decision. */
 static void fill_status(struct api *api, const json_t *target, const char *key,
@@ -40,7 +82,7 @@ static void fill_status(struct api *api, const json_t *target, const char *key,
                                 created_wall_ms);
         return;
     }
-    if (!find_decision(api, key, &decision)) {
+    if (!autoscaled_decision(api, key, &decision)) {
         (void)present_condition(status, "ScalingActive", false, "FailedGetResourceMetric",
                                 "no metrics are available for the target's pods yet",
                                 created_wall_ms);
@@ -64,28 +106,19 @@ static void fill_status(struct api *api, const json_t *target, const char *key,
 
 json_t *autoscaler_status(struct api *api, const struct core_object *object)
 {
-    json_t *json = present_body(api, object);
-    const json_t *reference = field_at(json, "spec.scaleTargetRef");
-    const char *version = field_text(reference, "apiVersion");
-    const struct model_kind_info *info = model_kind_find_api(
-        version[0] != '\0' ? version : "apps/v1", field_text(reference, "kind"));
-    struct model_key own, key;
-    char text[MODEL_KEY_TEXT_BYTES_MAX];
-    json_t *status = json_object();
-    json_t *target = NULL;
-    if (info != NULL && model_key_parse(object->key, &own) &&
-        model_key_set(&key, info->kind, own.namespace_name, field_text(reference, "name"))) {
-        const struct resource_path path = {
-            .kind = info, .namespace_name = key.namespace_name, .name = key.name};
-        target = object_find(api, &path);
-    }
-    if (target != NULL)
-        fill_status(api, target, model_key_format(&key, text), object->created_wall_ms, status);
-    else
+    json_t *json = present_body(api, object), *status = json_object();
+    struct autoscaled target;
+    struct model_key own;
+    if (model_key_parse(object->key, &own) &&
+        autoscaled_find(api, own.namespace_name, field_at(json, "spec.scaleTargetRef"), &target)) {
+        fill_status(api, target.scale, target.key, object->created_wall_ms, status);
+        json_decref(target.scale);
+    } else {
         (void)present_condition(status, "AbleToScale", false, "FailedGetScale",
-                                "the object named in scaleTargetRef does not exist",
+                                "the object named in scaleTargetRef does not exist, or has no "
+                                "scale subresource",
                                 object->created_wall_ms);
-    json_decref(target);
+    }
     json_decref(json);
     return status;
 }

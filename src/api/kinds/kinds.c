@@ -7,6 +7,7 @@
 #include "auth/rbac.h"
 #include "certificate_requests.h"
 #include "custom/custom.h"
+#include "custom/rescaler.h"
 #include "events/events.h"
 #include "events/recorder.h"
 #include "floating/floating.h"
@@ -101,6 +102,7 @@ static const struct api_kind kinds[MODEL_KINDS_COUNT] = {
     [MODEL_KIND_HORIZONTALPODAUTOSCALER] = {.status = autoscaler_status,
                                             .initial_status = empty_status,
                                             .choose = autoscaler_choose},
+    [MODEL_KIND_SCALEDECISION] = {.record_change = rescaler_note_decision},
     [MODEL_KIND_REPLICASET] = {.status = workload_status,
                                .enrich = scaled_enrich,
                                .complete = complete_replicaset,

@@ -188,6 +188,19 @@ bool service_choose(struct api_connection *connection, const struct resource_pat
 /* ---- autoscalers.c: hooks for `struct api_kind` */
 void scaled_enrich(struct api *api, const struct core_object *object, json_t *json);
 json_t *autoscaler_status(struct api *api, const struct core_object *object);
+/* Returns the kind that a reference in an autoscaler names, in any version, or NULL. */
+const struct model_kind_info *autoscaler_kind_of(struct api *api, const json_t *reference,
+                                                 const char *api_version_default);
+/* The object that an autoscaler scales. */
+struct autoscaled {
+    const struct model_kind_info *kind;
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    json_t *scale; /* Its Scale, which the caller owns. */
+};
+/* Returns false if the `scaleTargetRef` names no object that can be scaled. */
+bool autoscaled_find(struct api *api, const char *namespace_name, const json_t *reference,
+                     struct autoscaled *ret_target);
+bool autoscaled_decision(struct api *api, const char *target, struct core_object *ret_decision);
 
 /* ---- secrets.c: hooks for `struct api_kind` */
 bool secret_choose(struct api_connection *connection, const struct resource_path *path,

@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "calls/call.h"
 #include "custom/definitions.h"
+#include "custom/rescaler.h"
 #include "events/events.h"
 #include "events/recorder.h"
 #include "kinds/deleted_pods.h"
@@ -337,6 +338,7 @@ struct api *api_new(const struct api_host *host)
     api->definitions = definitions_new();
     api->extensions = extensions_new();
     api->metric_polls = metric_polls_new(api);
+    api->rescaler = rescaler_new(api);
     api->request_seed = hash64(host->node_name, strlen(host->node_name), 0);
     api->webhooks = webhooks_new();
     api->volumes_review = volumes_review_new(api);
@@ -348,6 +350,7 @@ void api_free(struct api *api)
 {
     if (api == NULL)
         return;
+    rescaler_free(api->rescaler);
     ASSERT(api->connections == NULL);
     events_free(api->events);
     backend_caches_free(api->caches);
@@ -394,6 +397,8 @@ boot_ms_t api_deadline(const struct api *api)
         deadline_boot_ms = extensions_deadline(api);
     if (metric_polls_deadline(api->metric_polls) < deadline_boot_ms)
         deadline_boot_ms = metric_polls_deadline(api->metric_polls);
+    if (rescaler_deadline(api->rescaler) < deadline_boot_ms)
+        deadline_boot_ms = rescaler_deadline(api->rescaler);
     if (recorder_deadline(api) < deadline_boot_ms)
         deadline_boot_ms = recorder_deadline(api);
     if (volumes_review_deadline(api->volumes_review) < deadline_boot_ms)
@@ -459,6 +464,7 @@ void api_tick(struct api *api)
     alerter_tick(api->alerter);
     extensions_tick(api);
     metric_polls_tick(api->metric_polls);
+    rescaler_tick(api->rescaler);
     definitions_tick(api);
     webhooks_tick(api);
     watches_tick(api);

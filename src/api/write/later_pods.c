@@ -128,6 +128,25 @@ static bool scales_no_further(const json_t *before, const json_t *after)
                field_number(before, "spec.maxReplicas", 0);
 }
 
+/* The right to write autoscalers must not include that to scale custom objects. Only a user who may
+ * scale everything in the group can name a kind that is not defined yet. */
+static bool custom_target_is_allowed(struct api_connection *connection, const char *namespace_name,
+                                     const json_t *reference)
+{
+    const struct model_kind_info *kind = autoscaler_kind_of(connection->api, reference, "");
+    const char *api_version = field_text(reference, "apiVersion");
+    char *group = mem_strndup(api_version, strcspn(api_version, "/"));
+    const bool allowed = access_requires(
+        connection, &(struct access_attrs){.verb = "update",
+                                           .group = group,
+                                           .resource = kind != NULL ? kind->plural : "*",
+                                           .subresource = "scale",
+                                           .namespace_name = namespace_name,
+                                           .name = field_text(reference, "name")});
+    mem_free(group);
+    return allowed;
+}
+
 /* Admits an autoscaler as if the user had scaled its target up. */
 static bool target_is_allowed(struct api_connection *connection, const char *key,
                               const struct model_object *autoscaler)
@@ -136,6 +155,10 @@ static bool target_is_allowed(struct api_connection *connection, const char *key
     json_t *after = model_stored_parse(autoscaler->canonical, autoscaler->size_bytes);
     json_t *before = object_stored(connection->api, key);
     bool grows = !scales_no_further(before, after), allowed = true;
+    const json_t *reference = field_at(after, "spec.scaleTargetRef");
+    if (model_scale_target_is_custom(reference) &&
+        !json_equal(json_object_get(before, "spec"), json_object_get(after, "spec")))
+        allowed = custom_target_is_allowed(connection, autoscaler->key.namespace_name, reference);
     for (int kind = 0; kind < MODEL_KINDS_COUNT && grows && allowed; kind++) {
         const struct model_kind_info *info = model_kind_info((enum model_kind)kind);
         struct model_object target = {.canonical = NULL};

@@ -84,6 +84,11 @@ static json_t *scale_of(json_t *workload, struct scale_paths paths)
     return scale;
 }
 
+json_t *scale_of_object(const struct model_kind_info *kind, json_t *object)
+{
+    return scale_of(object, paths_of(kind));
+}
+
 /* Like `scale_of`, but omits a count of zero, as Kubernetes does. */
 static json_t *present_at(json_t *workload, struct scale_paths paths)
 {

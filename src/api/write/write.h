@@ -85,6 +85,8 @@ void patch_object(struct api_connection *connection, const struct resource_path 
 void delete_object(struct api_connection *connection, const struct resource_path *path);
 
 /* ---- scale.c */
+/* Returns the Scale of an object as clients see it. Takes ownership of `object`. */
+json_t *scale_of_object(const struct model_kind_info *kind, json_t *object);
 void scale_handle(struct api_connection *connection, const struct resource_path *path);
 
 /* ---- apply.c */

@@ -1,8 +1,10 @@
 #include "model/object/scale_decision.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "model/decode/workload.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
@@ -10,6 +12,13 @@
 bool model_decision_name(const struct model_key *target,
                          char ret_name[static MODEL_NAME_CHARS_MAX + 1])
 {
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    if (model_kind_info(target->kind)->is_custom) { /* Its key is too long for a name. */
+        (void)model_key_format(target, key);
+        (void)snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "custom.%016" PRIx64,
+                       hash64(key, strlen(key), 0));
+        return true;
+    }
     int length = snprintf(ret_name, MODEL_NAME_CHARS_MAX + 1, "%s.%s",
                           model_kind_info(target->kind)->singular, target->name);
     return length <= MODEL_NAME_CHARS_MAX;
@@ -19,7 +28,8 @@ bool model_decision_key(const char *target, char ret_key[static MODEL_KEY_TEXT_B
 {
     struct model_key key, decision;
     char name[MODEL_NAME_CHARS_MAX + 1];
-    if (!model_key_parse(target, &key) || !model_kind_info(key.kind)->scalable ||
+    if (!model_key_parse(target, &key) ||
+        !(model_kind_info(key.kind)->scalable || model_kind_info(key.kind)->is_custom) ||
         !model_decision_name(&key, name) ||
         !model_key_set(&decision, MODEL_KIND_SCALEDECISION, key.namespace_name, name))
         return false;
@@ -56,6 +66,14 @@ uint32_t model_decided_replicas(struct bytes body, uint32_t replicas)
         json_integer_value(json_object_get(json_object_get(json, "spec"), "replicas"));
     json_decref(json);
     return decided > 0 && decided <= MODEL_REPLICAS_MAX ? (uint32_t)decided : replicas;
+}
+
+bool model_scale_target_is_custom(const json_t *reference)
+{
+    const char *api_version = field_text(reference, "apiVersion");
+    char group[MODEL_NAME_CHARS_MAX + 1];
+    (void)snprintf(group, sizeof(group), "%.*s", (int)strcspn(api_version, "/"), api_version);
+    return model_group_is_custom(group);
 }
 
 json_t *model_metric_source(const json_t *metric)

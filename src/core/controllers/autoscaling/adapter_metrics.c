@@ -62,7 +62,7 @@ static bool add_pod(void *context, const struct wire_assignment *assignment)
     return true;
 }
 
-void metric_sample_read(const struct store *store, const struct store_object *target,
+void metric_sample_read(const struct store *store, const struct scale_target *target,
                         const json_t *report, struct metric_sample *ret_sample)
 {
     const json_t *values = json_object_get(report, "values");
@@ -85,8 +85,7 @@ void metric_sample_read(const struct store *store, const struct store_object *ta
         }
     }
     if (of_pods)
-        store_each_assignment_of(store, target->uid, add_pod,
-                                 &(struct reading){by_pod, ret_sample});
+        scale_target_each_pod(target, store, add_pod, &(struct reading){by_pod, ret_sample});
     json_decref(by_pod);
 }
 
@@ -141,8 +140,7 @@ void metric_of_adapter(const struct metric_context *ctx, const json_t *metric,
     else if (is_average)
         load.measured_count = ctx->replicas;
     else /* A `value` applies to the total, so each ready pod counts as having all of it. */
-        store_each_assignment_brief_of(ctx->view->store, ctx->target->uid, count_ready,
-                                       &load.measured_count);
+        scale_target_each_brief(ctx->target, ctx->view->store, count_ready, &load.measured_count);
     (void)read_amount(json_object_get(target, field), &wanted);
     set_amounts(&load, sample->total_milli, is_average ? 1 : load.measured_count, wanted);
     uint64_t shown = sample->total_milli / (is_average ? load.measured_count : 1);

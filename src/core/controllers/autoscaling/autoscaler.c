@@ -21,31 +21,6 @@ static const json_t *member(const json_t *json, const char *first, const char *s
     return json_object_get(json_object_get(json, first), second);
 }
 
-/* Formats the key of a `scaleTargetRef` or `describedObject`. Returns false if the reference is
- * invalid. */
-static bool reference_key(const struct store_object *autoscaler, const json_t *reference,
-                          char ret_key[static MODEL_KEY_TEXT_BYTES_MAX])
-{
-    const char *version = json_string_value(json_object_get(reference, "apiVersion"));
-    const struct model_kind_info *info = model_kind_find_api(
-        version != NULL ? version : "apps/v1", json_text(json_object_get(reference, "kind")));
-    struct model_key own, key;
-    if (info == NULL || !model_key_parse(autoscaler->key, &own) ||
-        !model_key_set(&key, info->kind, own.namespace_name,
-                       json_text(json_object_get(reference, "name"))))
-        return false;
-    (void)model_key_format(&key, ret_key);
-    return true;
-}
-
-/* Returns the referenced object, or NULL if it does not exist. */
-static const struct store_object *
-referred(const struct store *store, const struct store_object *autoscaler, const json_t *reference)
-{
-    char key[MODEL_KEY_TEXT_BYTES_MAX];
-    return reference_key(autoscaler, reference, key) ? store_object(store, key) : NULL;
-}
-
 /* ---- Reporting usage and request rates */
 
 struct reporter {
@@ -65,14 +40,14 @@ static void report(const struct reporter *reporter, uint64_t node, const struct 
 }
 
 static void report_usages(const struct reporter *reporter, uint64_t node,
-                          const struct store_object *target)
+                          const struct scale_target *target)
 {
     struct wire_pod_usage part[WIRE_USAGE_USAGES_COUNT_MAX];
     struct wire_usage usage = {.usages = part};
     for (size_t i = 0; i < reporter->usage->usages_count; i++) {
         const struct wire_pod_usage *use = &reporter->usage->usages[i];
         const struct control_pod *pod = pod_find(reporter->ctx->control, use->pod_uid);
-        if (pod == NULL || memcmp(pod->workload->uid, target->uid, sizeof(target->uid)) != 0)
+        if (pod == NULL || !scale_target_has_workload(target, pod->workload->uid))
             continue;
         part[usage.usages_count++] = *use;
         if (usage.usages_count == WIRE_USAGE_USAGES_COUNT_MAX) {
@@ -91,7 +66,8 @@ static void report_rates(const struct reporter *reporter, uint64_t node,
     for (size_t i = 0; i < json_array_size(metrics) && i < WIRE_USAGE_RATES_COUNT_MAX; i++) {
         const json_t *counted = member(json_array_get(metrics, i), "object", "describedObject");
         const struct store_object *object =
-            counted != NULL ? referred(reporter->ctx->view->store, autoscaler, counted) : NULL;
+            counted != NULL ? scale_reference_find(reporter->ctx->view->store, autoscaler, counted)
+                            : NULL;
         for (size_t j = 0; j < reporter->usage->rates_count && object != NULL; j++) {
             const struct wire_request_rate *rate = &reporter->usage->rates[j];
             if (memcmp(rate->object_uid, object->uid, sizeof(object->uid)) != 0)
@@ -108,12 +84,12 @@ static bool report_autoscaler(void *context, const struct store_object *object)
     const struct reporter *reporter = context;
     const struct reconcile_context *ctx = reporter->ctx;
     json_t *json = model_body_parse(object->body);
-    const struct store_object *target =
-        referred(ctx->view->store, object, member(json, "spec", "scaleTargetRef"));
-    if (target != NULL) {
+    struct scale_target target;
+    if (scale_target_init(&target, ctx->view->store, object, json_object_get(json, "spec"))) {
         uint64_t node = object_coordinator(ctx->view, object);
-        report_usages(reporter, node, target);
+        report_usages(reporter, node, &target);
         report_rates(reporter, node, object, member(json, "spec", "metrics"));
+        scale_target_fini(&target);
     }
     json_decref(json);
     return true;
@@ -153,12 +129,14 @@ void control_report_metric(struct control *control, const struct store *store, c
         store_object(store, json_text(json_object_get(report, "autoscaler")));
     json_t *json = object != NULL ? model_body_parse(object->body) : NULL;
     const json_t *metric = json_object_get(report, "metric");
-    const struct store_object *target =
-        json != NULL ? referred(store, object, member(json, "spec", "scaleTargetRef")) : NULL;
-    if (target != NULL && metric != NULL)
+    struct scale_target target;
+    if (json != NULL && metric != NULL &&
+        scale_target_init(&target, store, object, json_object_get(json, "spec"))) {
         metric_sample_read(
-            store, target, report,
+            store, &target, report,
             autoscalers_put_sample(&control->autoscalers, object->uid, metric, now_boot_ms));
+        scale_target_fini(&target);
+    }
     json_decref(json);
 }
 
@@ -226,6 +204,7 @@ static struct scaling_spec spec_of(const json_t *json)
 
 struct decision {
     uint32_t replicas;
+    uint32_t from_replicas; /* The count of a custom object before the decision; otherwise 0. */
     const char *reason;
     json_t *metrics; /* The metrics as shown to users. */
 };
@@ -233,7 +212,7 @@ struct decision {
 /* Returns the largest replica count that any metric needs. An unknown metric prevents scaling
  * down. */
 static uint32_t propose(const struct object_view *view, const json_t *metrics,
-                        const struct store_object *target, const struct model_workload *workload,
+                        const struct scale_target *target, const struct model_workload *workload,
                         const struct scaling_spec *scaling, uint32_t current,
                         struct decision *decision)
 {
@@ -247,7 +226,8 @@ static uint32_t propose(const struct object_view *view, const json_t *metrics,
         if (model_metric_needs_adapter(metric))
             metric_of_adapter(&ctx, metric, &value);
         else if (counted != NULL)
-            metric_of_requests(&ctx, metric, referred(view->store, view->object, counted), &value);
+            metric_of_requests(&ctx, metric,
+                               scale_reference_find(view->store, view->object, counted), &value);
         else
             metric_of_pods(&ctx, metric, &value);
         uint32_t replicas =
@@ -267,9 +247,12 @@ static bool is_to_be_written(const struct object_view *view, const struct store_
         return true;
     json_t *json = model_body_parse(before->body);
     bool same = json_equal(member(json, "spec", "currentMetrics"), decision->metrics) == 1;
+    /* An earlier decision about a custom object must not apply later. */
+    bool is_outdated =
+        decision->from_replicas > 0 && number(json_object_get(json, "spec"), "replicas") != current;
     json_decref(json);
     wall_ms_t written_wall_ms = store_written_wall_ms(view->store, view->now, before->version.hlc);
-    return !same && written_wall_ms + SHOW_AGAIN_MS <= view->now.wall_ms;
+    return is_outdated || (!same && written_wall_ms + SHOW_AGAIN_MS <= view->now.wall_ms);
 }
 
 static void write(const struct object_writer *writer, const struct model_key *target,
@@ -277,28 +260,35 @@ static void write(const struct object_writer *writer, const struct model_key *ta
 {
     char name[MODEL_NAME_CHARS_MAX + 1];
     if (model_decision_name(target, name))
-        object_write(writer,
-                     json_pack("{s:s, s:s, s:{s:s, s:s}, s:{s:I, s:s, s:O}}", "apiVersion",
-                               "shoal.dev/v1", "kind", "ScaleDecision", "metadata", "name", name,
-                               "namespace", target->namespace_name, "spec", "replicas",
-                               (json_int_t)decision->replicas, "reason", decision->reason,
-                               "currentMetrics", decision->metrics),
-                     false);
+        object_write(
+            writer,
+            json_pack("{s:s, s:s, s:{s:s, s:s}, s:{s:I, s:o*, s:s, s:O}}", "apiVersion",
+                      "shoal.dev/v1", "kind", "ScaleDecision", "metadata", "name", name,
+                      "namespace", target->namespace_name, "spec", "replicas",
+                      (json_int_t)decision->replicas, "fromReplicas",
+                      decision->from_replicas > 0 ? json_integer(decision->from_replicas) : NULL,
+                      "reason", decision->reason, "currentMetrics", decision->metrics),
+            false);
 }
 
 static void decide(const struct object_view *view, const struct object_writer *writer,
-                   const json_t *json, const struct store_object *target,
+                   const json_t *json, const struct scale_target *target,
                    const struct model_workload *workload)
 {
     char decision_key[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key key;
-    if (!model_key_parse(target->key, &key) || !model_decision_key(target->key, decision_key))
+    if (!model_key_parse(target->object->key, &key) ||
+        !model_decision_key(target->object->key, decision_key))
         return;
     const struct store_object *before = store_object(view->store, decision_key);
     const struct scaling_spec scaling = spec_of(json);
-    uint32_t current = model_decided_replicas(
-        before != NULL ? before->body : (struct bytes){.data = NULL}, workload->replicas);
-    struct decision decision = {.reason = "", .metrics = json_array()};
+    uint32_t current =
+        target->is_custom
+            ? target->custom_replicas
+            : model_decided_replicas(before != NULL ? before->body : (struct bytes){.data = NULL},
+                                     workload->replicas);
+    struct decision decision = {
+        .from_replicas = target->custom_replicas, .reason = "", .metrics = json_array()};
     uint32_t proposal = propose(view, member(json, "spec", "metrics"), target, workload, &scaling,
                                 current, &decision);
     struct scaling_history *history =
@@ -317,14 +307,19 @@ static void decide(const struct object_view *view, const struct object_writer *w
 static boot_ms_t reconcile(const struct object_view *view, const struct object_writer *writer)
 {
     struct error error = ERROR_INIT;
-    struct model_workload workload;
+    struct model_workload workload = {.replicas = 0};
+    struct scale_target target;
     json_t *json = model_body_parse(view->object->body);
-    const struct store_object *target =
-        referred(view->store, view->object, member(json, "spec", "scaleTargetRef"));
-    if (target != NULL && model_workload_decode(target->body, &workload, &error) == 0) {
-        if (workload.replicas > 0)
-            decide(view, writer, json, target, &workload);
-        model_workload_fini(&workload);
+    if (scale_target_init(&target, view->store, view->object, json_object_get(json, "spec"))) {
+        /* The first workload of a custom object stands for the resource requests of all. */
+        const bool is_decoded =
+            target.workloads_count > 0 &&
+            model_workload_decode(target.workloads[0]->body, &workload, &error) == 0;
+        if (target.is_custom ? target.custom_replicas > 0 : is_decoded && workload.replicas > 0)
+            decide(view, writer, json, &target, &workload);
+        if (is_decoded)
+            model_workload_fini(&workload);
+        scale_target_fini(&target);
     }
     json_decref(json);
     return view->now.boot_ms + SCALING_STEP_MS;

@@ -94,13 +94,15 @@ void metric_of_pods(const struct metric_context *ctx, const json_t *metric,
                                   .unknown = "only the resources cpu and memory are measured"};
         return;
     }
-    store_each_assignment_brief_of(ctx->view->store, ctx->target->uid, count_pod, &counting);
+    scale_target_each_brief(ctx->target, ctx->view->store, count_pod, &counting);
     load->target =
         target_of_pod(json_object_get(resource, "target"), counting.is_memory, requested);
     load->assumed = load->target > requested ? load->target : requested;
     *ret_value =
         (struct metric_value){.load = *load, .shown = shown_resource(name, &counting, requested)};
-    if (load->target == 0)
+    if (ctx->target->workloads_count == 0)
+        ret_value->unknown = "no pod matches the selector of the scale subresource";
+    else if (load->target == 0)
         ret_value->unknown = "the containers have no request for the target resource";
     else if (load->measured_count == 0)
         ret_value->unknown = "no pod metrics are available yet";

@@ -8,12 +8,13 @@
 #include "algorithm.h"
 #include "model/decode/workload.h"
 #include "objects/object_controller.h"
+#include "scale_target.h"
 
 struct metric_context {
     const struct object_view *view;
-    const struct store_object *target; /* The scaled workload. */
-    const struct model_workload *workload;
-    uint32_t replicas; /* The current replica count. */
+    const struct scale_target *target;
+    const struct model_workload *workload; /* The first of `target`; zeroed if it has none. */
+    uint32_t replicas;                     /* The current replica count. */
 };
 
 struct metric_value {
@@ -33,8 +34,8 @@ void metric_of_requests(const struct metric_context *ctx, const json_t *metric,
 
 /* ---- adapter_metrics.c */
 struct metric_sample;
-/* Reduces an adapter's report (shoal/autoscaling.h) for the scaled workload `target`. */
-void metric_sample_read(const struct store *store, const struct store_object *target,
+/* Reduces an adapter's report (shoal/autoscaling.h). */
+void metric_sample_read(const struct store *store, const struct scale_target *target,
                         const json_t *report, struct metric_sample *ret_sample);
 /* Evaluates a "Pods", "Object" or "External" metric from its last sample. */
 void metric_of_adapter(const struct metric_context *ctx, const json_t *metric,

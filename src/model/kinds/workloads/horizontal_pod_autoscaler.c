@@ -29,6 +29,8 @@ static void check_target_kind(struct model_checker *checker, json_t *object,
         info = model_removed_version_find(version, kind);
         model_json_put(object, "apiVersion", json_string(info->api_version));
     }
+    if (model_scale_target_is_custom(object))
+        return;
     if (info == NULL)
         model_check_dubious(checker, MODEL_PATH_KEY(path, "kind"), MODEL_REASON_NOT_SUPPORTED,
                             NOT_SCALABLE);

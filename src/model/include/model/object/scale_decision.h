@@ -20,6 +20,10 @@ bool model_decision_target(const char *key, char ret_target[static MODEL_KEY_TEX
  * none. */
 uint32_t model_decided_replicas(struct bytes body, uint32_t replicas);
 
+/* Returns true if a `scaleTargetRef` names a custom object. Its decision does not replace its
+ * count, but is written to it, and also has "fromReplicas": the count to which it applies. */
+bool model_scale_target_is_custom(const json_t *reference);
+
 /* The metrics that Shoal measures itself: the API group of CPU and memory usage, and the Object
  * metric of an Ingress or Service. */
 #define MODEL_RESOURCE_METRICS_GROUP "metrics.k8s.io"

@@ -1,0 +1,273 @@
+#include "rescaler.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "api/peer_target.h"
+#include "base/bytes.h"
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "kinds/kinds.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_slice.h"
+#include "model/object/owner.h"
+#include "model/object/scale_decision.h"
+#include "shoal/autoscaling.h"
+
+/* Between rounds after a change of a decision, and while any autoscaler has a custom target. */
+#define SOON_MS            1000
+#define ROUND_MS           15000
+#define WRITES_MAX         16
+#define RESPONSE_BYTES_MAX 8192
+
+/* A request on a connection within this process. */
+struct rescale {
+    LIST_ENTRY(rescale) link;
+    struct rescaler *rescaler;
+    struct api_connection *connection;
+    struct model_key autoscaler;
+    char uid[MODEL_UID_TEXT_BYTES];
+    struct buf response;
+    bool has_ended;
+};
+
+struct rescaler {
+    struct api *api;
+    LIST_HEAD(, rescale) writes;
+    size_t writes_count;
+    bool has_ended_writes, has_targets, is_paused;
+    boot_ms_t round_boot_ms;
+    char after[MODEL_KEY_TEXT_BYTES_MAX]; /* The last autoscaler of this round so far. */
+};
+
+struct rescaler *rescaler_new(struct api *api)
+{
+    struct rescaler *rescaler = MEM_NEW(struct rescaler);
+    rescaler->api = api;
+    return rescaler;
+}
+
+static void rescale_free(struct rescale *write)
+{
+    LIST_REMOVE(write, link);
+    write->rescaler->writes_count--;
+    api_connection_closed(write->connection);
+    buf_fini(&write->response);
+    mem_free(write);
+}
+
+void rescaler_free(struct rescaler *rescaler)
+{
+    while (!LIST_EMPTY(&rescaler->writes))
+        rescale_free(LIST_FIRST(&rescaler->writes));
+    mem_free(rescaler);
+}
+
+/* ---- The connection */
+
+static void on_write(void *context, struct bytes data)
+{
+    struct rescale *write = context;
+    buf_append_bytes(&write->response, data);
+}
+
+static size_t on_queued_bytes(void *context)
+{
+    (void)context;
+    return 0;
+}
+
+static void on_pause(void *context, bool paused)
+{
+    (void)context, (void)paused;
+}
+
+static void on_close(void *context)
+{
+    struct rescale *write = context;
+    const struct api_host *host = &write->rescaler->api->host;
+    write->has_ended = write->rescaler->has_ended_writes = true;
+    host->wake(host->context);
+}
+
+/* ---- Writes */
+
+static void report(struct rescale *write)
+{
+    const char *response = buf_text(&write->response), *body = strstr(response, "\r\n\r\n");
+    json_t *json = body != NULL ? json_loads(body, 0, NULL) : NULL;
+    const bool failed = strcmp(field_text(json, "kind"), "Scale") != 0;
+    struct buf message = BUF_INIT;
+    if (failed)
+        buf_printf(&message, "Cannot scale the target: %s", field_text(json, "message"));
+    else
+        buf_printf(&message, "New size: %d", (int)field_number(json, "spec.replicas", 0));
+    api_object_event(
+        write->rescaler->api,
+        &(struct api_object_event){.kind = &model_kind_horizontalpodautoscaler,
+                                   .namespace_name = write->autoscaler.namespace_name,
+                                   .name = write->autoscaler.name,
+                                   .uid = write->uid,
+                                   .owner_name = "",
+                                   .container = "",
+                                   .warning = failed,
+                                   .reason = failed ? "FailedRescale" : "SuccessfulRescale",
+                                   .message = buf_text(&message)});
+    buf_fini(&message);
+    json_decref(json);
+}
+
+/* The resourceVersion keeps the write from undoing another, such as one that stops the target. */
+static void format_request(const struct autoscaled *target, int64_t replicas, struct buf *request)
+{
+    struct peer_target url = PEER_TARGET("/apis");
+    struct buf body = BUF_INIT;
+    peer_target_segment(&url, target->kind->group);
+    peer_target_segment(&url, target->kind->version);
+    peer_target_segment(&url, "namespaces");
+    peer_target_segment(&url, field_text(target->scale, "metadata.namespace"));
+    peer_target_segment(&url, target->kind->plural);
+    peer_target_segment(&url, field_text(target->scale, "metadata.name"));
+    peer_target_segment(&url, "scale");
+    buf_printf(&body, "{\"metadata\":{\"resourceVersion\":\"%s\"},\"spec\":{\"replicas\":%d}}",
+               field_text(target->scale, "metadata.resourceVersion"), (int)replicas);
+    buf_printf(request,
+               "PATCH %s?fieldManager=horizontal-pod-autoscaler HTTP/1.1\r\nHost: shoal\r\n"
+               "Connection: close\r\nContent-Type: application/merge-patch+json\r\n"
+               "Content-Length: %zu\r\n\r\n%s",
+               buf_text(&url.text), body.size_bytes, buf_text(&body));
+    buf_fini(&body);
+    peer_target_fini(&url);
+}
+
+static void start(struct rescaler *rescaler, const struct model_key *autoscaler,
+                  const uint8_t uid[static 16], const struct buf *request)
+{
+    struct rescale *write = MEM_NEW(struct rescale);
+    const struct api_transport transport = {.context = write,
+                                            .local = true,
+                                            .write = on_write,
+                                            .queued_bytes = on_queued_bytes,
+                                            .pause = on_pause,
+                                            .close = on_close,
+                                            .abort = on_close};
+    write->connection = api_connection_new(rescaler->api, &transport, false);
+    if (write->connection == NULL) {
+        mem_free(write);
+        return;
+    }
+    write->rescaler = rescaler;
+    write->autoscaler = *autoscaler;
+    (void)model_uid_format(uid, write->uid);
+    buf_init(&write->response, RESPONSE_BYTES_MAX);
+    LIST_INSERT_HEAD(&rescaler->writes, write, link);
+    rescaler->writes_count++;
+    buf_append_bytes(&write->connection->waiting, bytes_of_buf(request));
+}
+
+/* ---- Rounds */
+
+static bool is_writing(const struct rescaler *rescaler, const struct model_key *autoscaler)
+{
+    const struct rescale *write = NULL;
+    LIST_FOREACH (write, &rescaler->writes, link)
+        if (strcmp(write->autoscaler.name, autoscaler->name) == 0 &&
+            strcmp(write->autoscaler.namespace_name, autoscaler->namespace_name) == 0)
+            break;
+    return write != NULL;
+}
+
+/* A decision applies only to the replica count from which it was made. */
+static void apply(struct rescaler *rescaler, const struct core_object *object,
+                  const struct model_key *key, const json_t *reference)
+{
+    struct autoscaled target;
+    struct core_object decision;
+    struct buf request = BUF_INIT;
+    if (!autoscaled_find(rescaler->api, key->namespace_name, reference, &target))
+        return;
+    json_t *spec = autoscaled_decision(rescaler->api, target.key, &decision)
+                       ? slice_parse(slice_member(decision.body, "spec"))
+                       : NULL;
+    const int64_t current = field_number(target.scale, "spec.replicas", 0);
+    const int64_t wanted = field_number(spec, "replicas", current);
+    if (wanted != current && field_number(spec, "fromReplicas", -1) == current) {
+        format_request(&target, wanted, &request);
+        start(rescaler, key, object->uid, &request);
+    }
+    buf_fini(&request);
+    json_decref(spec);
+    json_decref(target.scale);
+}
+
+static bool visit(void *context, const struct core_object *object)
+{
+    struct rescaler *rescaler = context;
+    struct model_key key;
+    rescaler->is_paused = rescaler->writes_count >= WRITES_MAX || !work_has_budget(rescaler->api);
+    if (rescaler->is_paused)
+        return false;
+    (void)snprintf(rescaler->after, sizeof(rescaler->after), "%s", object->key);
+    json_t *reference =
+        slice_parse(slice_member(slice_member(object->body, "spec"), "scaleTargetRef"));
+    if (model_scale_target_is_custom(reference) && model_key_parse(object->key, &key)) {
+        rescaler->has_targets = true;
+        if (core_coordinates_autoscaler(rescaler->api->host.core, object->key) &&
+            !is_writing(rescaler, &key))
+            apply(rescaler, object, &key, reference);
+    }
+    json_decref(reference);
+    return true;
+}
+
+static void run_round(struct rescaler *rescaler, boot_ms_t now_boot_ms)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX], after[MODEL_KEY_TEXT_BYTES_MAX];
+    rescaler->is_paused = false;
+    memcpy(after, rescaler->after, sizeof(after));
+    core_each_object_after(rescaler->api->host.core,
+                           model_key_prefix(&model_kind_horizontalpodautoscaler, NULL, prefix),
+                           after, visit, rescaler);
+    if (rescaler->is_paused)
+        return;
+    rescaler->round_boot_ms = rescaler->has_targets ? now_boot_ms + ROUND_MS : BOOT_MS_NEVER;
+    rescaler->has_targets = false;
+    rescaler->after[0] = '\0';
+}
+
+void rescaler_note_decision(struct api *api, const char *key)
+{
+    const boot_ms_t soon_boot_ms = api->host.now(api->host.context).boot_ms + SOON_MS;
+    char target[MODEL_KEY_TEXT_BYTES_MAX];
+    if (model_decision_target(key, target) || soon_boot_ms >= api->rescaler->round_boot_ms)
+        return;
+    api->rescaler->round_boot_ms = soon_boot_ms;
+    api->host.wake(api->host.context);
+}
+
+boot_ms_t rescaler_deadline(const struct rescaler *rescaler)
+{
+    if (rescaler->has_ended_writes)
+        return 0;
+    return rescaler->writes_count < WRITES_MAX ? rescaler->round_boot_ms : BOOT_MS_NEVER;
+}
+
+void rescaler_tick(struct rescaler *rescaler)
+{
+    const boot_ms_t now_boot_ms = rescaler->api->host.now(rescaler->api->host.context).boot_ms;
+    if (now_boot_ms < rescaler_deadline(rescaler))
+        return;
+    if (now_boot_ms >= rescaler->round_boot_ms)
+        run_round(rescaler, now_boot_ms);
+    rescaler->has_ended_writes = false;
+    /* New requests run only now, because the store must not change during a round. */
+    for (struct rescale *write = LIST_FIRST(&rescaler->writes), *next = NULL; write != NULL;
+         write = next) {
+        next = LIST_NEXT(write, link);
+        connection_feed(write->connection);
+        if (write->has_ended) {
+            report(write);
+            rescale_free(write);
+        }
+    }
+}

@@ -1,0 +1,195 @@
+#include "scale_target.h"
+
+#include <string.h>
+
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "model/custom/object.h"
+#include "model/decode/workload.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_slice.h"
+#include "model/object/selectors.h"
+#include "model/object/status_register.h"
+#include "model/schema/limits.h"
+
+const struct store_object *scale_reference_find(const struct store *store,
+                                                const struct store_object *autoscaler,
+                                                const json_t *reference)
+{
+    const char *version = json_string_value(json_object_get(reference, "apiVersion"));
+    const struct model_kind_info *info =
+        model_kind_find_api(version != NULL ? version : "apps/v1", field_text(reference, "kind"));
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key own, key;
+    if (info == NULL || !model_key_parse(autoscaler->key, &own) ||
+        !model_key_set(&key, info->kind, own.namespace_name, field_text(reference, "name")))
+        return NULL;
+    return store_object(store, model_key_format(&key, text));
+}
+
+static void add_workload(struct scale_target *target, const struct store_object *workload)
+{
+    MEM_GROW(target->workloads, target->workloads_count, target->workloads_capacity);
+    target->workloads[target->workloads_count++] = workload;
+}
+
+/* ---- The pods of a custom object */
+
+struct selection {
+    const struct store *store;
+    const struct model_kind_info *kind;
+    struct model_query query;
+    struct scale_target *target;
+};
+
+static bool note_pod(void *has_pods, const struct store_assignment_brief *assignment)
+{
+    (void)assignment;
+    *(bool *)has_pods = true;
+    return false;
+}
+
+static bool select_workload(void *context, const struct store_object *workload)
+{
+    struct selection *selection = context;
+    struct bytes pod = workload->body;
+    bool has_pods = false;
+    store_each_assignment_brief_of(selection->store, workload->uid, note_pod, &has_pods);
+    if (!has_pods)
+        return true;
+    for (const char *const *key = selection->kind->pod_keys; *key != NULL; key++)
+        pod = slice_member(pod, *key);
+    json_t *labeled = json_pack("{s:{s:o*}}", "metadata", "labels",
+                                slice_parse(slice_member(slice_member(pod, "metadata"), "labels")));
+    if (model_query_matches(&selection->query, labeled))
+        add_workload(selection->target, workload);
+    json_decref(labeled);
+    return true;
+}
+
+/* As in Kubernetes, an empty selector is an error, so it selects nothing. */
+static void select_workloads(struct scale_target *target, const struct store *store,
+                             const char *namespace_name, const char *selector)
+{
+    struct selection selection = {.store = store, .target = target};
+    struct error ignored = ERROR_INIT;
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    if (model_query_parse(&model_kind_pod, selector, NULL, &selection.query, &ignored) < 0)
+        return;
+    for (int kind = 0; kind < MODEL_KINDS_COUNT && selection.query.labels_count > 0; kind++) {
+        selection.kind = model_kind_info((enum model_kind)kind);
+        if (model_kind_is_workload(selection.kind))
+            store_each_object(store, model_key_prefix(selection.kind, namespace_name, prefix),
+                              select_workload, &selection);
+    }
+    model_query_fini(&selection.query);
+}
+
+/* ---- The Scale of a custom object */
+
+/* Returns the `scale` of the version in which the object is stored, or NULL. */
+static json_t *scale_paths(const struct store *store, const struct store_object *object)
+{
+    char api_version[MODEL_KEY_TEXT_BYTES_MAX], name[MODEL_NAME_CHARS_MAX + 1];
+    struct model_owner origin;
+    const struct store_object *definition =
+        model_custom_origin(object->body, &origin) ? store_object(store, origin.key) : NULL;
+    (void)slice_text(slice_member(object->body, "apiVersion"), api_version, sizeof(api_version));
+    const char *slash = strchr(api_version, '/');
+    if (definition == NULL || slash == NULL)
+        return NULL;
+    const struct bytes versions = slice_member(slice_member(definition->body, "spec"), "versions");
+    for (size_t i = 0; i < MODEL_VERSIONS_MAX; i++) {
+        const struct bytes version = slice_item(versions, i);
+        if (!slice_text(slice_member(version, "name"), name, sizeof(name)))
+            break;
+        if (strcmp(name, slash + 1) == 0)
+            return slice_parse(slice_member(slice_member(version, "subresources"), "scale"));
+    }
+    return NULL;
+}
+
+/* Returns the value at a path such as ".status.selector", or NULL. */
+static json_t *read_field(const struct store *store, const struct store_object *object,
+                          const char *path)
+{
+    char key[MODEL_KEY_TEXT_BYTES_MAX];
+    const bool in_status = strncmp(path, ".status.", strlen(".status.")) == 0;
+    const struct store_object *status =
+        in_status && model_status_key_of(object->key, object->uid, key) ? store_object(store, key)
+                                                                        : NULL;
+    const struct bytes body =
+        status != NULL && !model_custom_status_is_superseded(object->body, status->version.hlc)
+            ? status->body
+            : object->body;
+    const char *rest = path[0] == '.' ? strchr(path + 1, '.') : NULL;
+    json_t *part = slice_parse(slice_member(body, in_status ? "status" : "spec"));
+    json_t *value = rest != NULL ? json_incref(field_at(part, rest + 1)) : NULL;
+    json_decref(part);
+    return value;
+}
+
+static bool init_custom(struct scale_target *target, const struct store *store,
+                        const struct store_object *autoscaler, const json_t *reference)
+{
+    char text[MODEL_KEY_TEXT_BYTES_MAX];
+    struct model_key own, key;
+    if (model_key_parse(autoscaler->key, &own) &&
+        model_key_of_custom(&key, field_text(reference, "apiVersion"),
+                            field_text(reference, "kind"), own.namespace_name,
+                            field_text(reference, "name")))
+        target->object = store_object(store, model_key_format(&key, text));
+    json_t *paths = target->object != NULL ? scale_paths(store, target->object) : NULL;
+    if (paths == NULL)
+        return false;
+    json_t *replicas = read_field(store, target->object, field_text(paths, "specReplicasPath"));
+    json_t *selector = read_field(store, target->object, field_text(paths, "labelSelectorPath"));
+    const json_int_t count = json_integer_value(replicas);
+    target->is_custom = true;
+    target->custom_replicas = count > 0 && count <= INT32_MAX ? (uint32_t)count : 0;
+    select_workloads(target, store, own.namespace_name, json_text(selector));
+    json_decref(selector);
+    json_decref(replicas);
+    json_decref(paths);
+    return true;
+}
+
+/* ---- Targets */
+
+bool scale_target_init(struct scale_target *target, const struct store *store,
+                       const struct store_object *autoscaler, const json_t *spec)
+{
+    const json_t *reference = json_object_get(spec, "scaleTargetRef");
+    *target = (struct scale_target){.object = scale_reference_find(store, autoscaler, reference)};
+    if (target->object == NULL)
+        return init_custom(target, store, autoscaler, reference);
+    add_workload(target, target->object);
+    return true;
+}
+
+void scale_target_fini(struct scale_target *target)
+{
+    mem_free(target->workloads);
+}
+
+bool scale_target_has_workload(const struct scale_target *target, const uint8_t uid[static 16])
+{
+    for (size_t i = 0; i < target->workloads_count; i++)
+        if (memcmp(target->workloads[i]->uid, uid, sizeof(target->workloads[i]->uid)) == 0)
+            return true;
+    return false;
+}
+
+void scale_target_each_pod(const struct scale_target *target, const struct store *store,
+                           store_assignment_visit visit, void *context)
+{
+    for (size_t i = 0; i < target->workloads_count; i++)
+        store_each_assignment_of(store, target->workloads[i]->uid, visit, context);
+}
+
+void scale_target_each_brief(const struct scale_target *target, const struct store *store,
+                             store_assignment_brief_visit visit, void *context)
+{
+    for (size_t i = 0; i < target->workloads_count; i++)
+        store_each_assignment_brief_of(store, target->workloads[i]->uid, visit, context);
+}

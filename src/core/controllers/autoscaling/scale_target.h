@@ -1,0 +1,37 @@
+/* The object that an autoscaler scales, and the workloads whose pods it measures. */
+#ifndef SHOAL_CONTROLLERS_AUTOSCALING_SCALE_TARGET_H
+#define SHOAL_CONTROLLERS_AUTOSCALING_SCALE_TARGET_H
+
+#include <jansson.h>
+
+#include "store/assignments.h"
+#include "store/objects.h"
+
+/* The pointers are valid until the store changes. */
+struct scale_target {
+    const struct store_object *object; /* A workload or a custom object. */
+    bool is_custom;
+    uint32_t custom_replicas; /* What the custom object asks for. */
+    /* `object` itself, or the workloads with pods that match the selector in its Scale. */
+    const struct store_object **workloads;
+    size_t workloads_count, workloads_capacity;
+};
+
+/* Returns the built-in object that a reference in the autoscaler names, or NULL. */
+const struct store_object *scale_reference_find(const struct store *store,
+                                                const struct store_object *autoscaler,
+                                                const json_t *reference);
+
+/* `spec` is that of the autoscaler. Returns false, with nothing to free, if the target does not
+ * exist or has no scale subresource. O(workloads in the namespace) for a custom object. */
+bool scale_target_init(struct scale_target *target, const struct store *store,
+                       const struct store_object *autoscaler, const json_t *spec);
+void scale_target_fini(struct scale_target *target);
+bool scale_target_has_workload(const struct scale_target *target, const uint8_t uid[static 16]);
+/* Visit the assignments of all its workloads. `visit` must return true. */
+void scale_target_each_pod(const struct scale_target *target, const struct store *store,
+                           store_assignment_visit visit, void *context);
+void scale_target_each_brief(const struct scale_target *target, const struct store *store,
+                             store_assignment_brief_visit visit, void *context);
+
+#endif
