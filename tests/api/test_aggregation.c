@@ -5,6 +5,7 @@
 
 #include "client.h"
 #include "model/encoding/json_field.h"
+#include "model/kind.h"
 
 #define API_SERVICES "/apis/apiregistration.k8s.io/v1/apiservices"
 #define RBAC         "/apis/rbac.authorization.k8s.io/v1"
@@ -22,7 +23,7 @@ static struct response response;
 static struct fake_response reply; /* For everything but discovery. */
 static const char *value;          /* If set, the server is a metrics adapter. */
 static char head[2048], token[256];
-static bool is_down;
+static bool is_down, is_hanging;
 
 static void submit(const char *method, const char *url, const char *body, int status)
 {
@@ -55,6 +56,8 @@ static json_t *metric_list(bool of_pods)
 static void serve(const struct fake_request *request, struct fake_response *answer)
 {
     ck_assert(request->server->as_front_proxy);
+    if (is_hanging)
+        return;
     if (is_down) {
         answer->failure = "refused";
     } else if (strstr(request->target, "/namespaces/") == NULL) {
@@ -74,7 +77,7 @@ static void setup(void)
     rig_init(&rig);
     rig.https.serve = serve;
     reply = (struct fake_response){.raw = NULL};
-    is_down = false;
+    is_down = is_hanging = false;
     value = NULL;
     submit("POST", "/api/v1/namespaces/default/services",
            "{'metadata':{'name':'x'},'spec':{'type':'ExternalName','externalName':'x.example'}}",
@@ -120,14 +123,48 @@ START_TEST(availability_and_discovery_follow_the_server)
     expect_part(response.text, "\"resource\":\"things\"");
     ck_assert_ptr_null(strstr(response.text, "Stale"));
     is_down = true;
+    submit("GET", "/apis/example.com/v1", "", 200); /* It does not wait for the server. */
+    expect_part(response.text, "\"things\"");
     pass_seconds(33);
     submit("GET", API_SERVICES "/v1.example.com", "", 200);
     expect_part(response.text, "FailedDiscoveryCheck");
     ck_assert_int_eq(ask_as_ann(accept, "/apis"), 200);
     expect_part(response.text, "Stale");
     submit("GET", THINGS, "", 503);
+    submit("GET", "/apis/example.com/v1", "", 503);
+    ck_assert_ptr_null(strstr(response.head, "Retry-After"));
+    submit("GET", "/openapi/v3", "", 200);
+    submit("POST", "/api/v1/namespaces", "{'metadata':{'name':'a'}}", 201);
+    submit("DELETE", "/api/v1/namespaces/a", "", 200);
+    pass_seconds(3);
+    submit("GET", "/api/v1/namespaces/a", "", 404);
     submit("DELETE", API_SERVICES "/v1.example.com", "", 200);
     submit("GET", THINGS, "", 404);
+}
+END_TEST
+
+START_TEST(a_hanging_server_delays_only_its_own_requests)
+{
+    struct rig_connection client;
+    is_hanging = true;
+    rig_connect(&rig, &client);
+    put_request(&client, "GET", THINGS, "", "");
+    submit("GET", "/apis", "", 200);
+    submit("GET", "/apis/example.com/v1", "", 200);
+    submit("GET", "/openapi/v3", "", 200);
+    submit("POST", "/api/v1/namespaces", "{'metadata':{'name':'a'}}", 201);
+    submit("DELETE", "/api/v1/namespaces/a", "", 200);
+    pass_seconds(3);
+    submit("GET", "/api/v1/namespaces/a", "", 404);
+    ck_assert_uint_eq(client.output.size_bytes, 0);
+    pass_seconds(40);
+    expect_part(buf_text(&client.output), "HTTP/1.1 504");
+    rig_hang_up(&client);
+    ck_assert_uint_le(rig.https.open_count, 1); /* The next check. */
+    submit("GET", THINGS, "", 503);
+    is_hanging = false;
+    pass_seconds(10);
+    submit("GET", "/apis/example.com/v1", "", 200);
 }
 END_TEST
 
@@ -138,6 +175,8 @@ START_TEST(built_in_groups_stay_local)
     submit("GET", API_SERVICES "/v1.", "", 200);
     submit("DELETE", API_SERVICES "/v1.apps", "", 403);
     submit("POST", API_SERVICES, API_SERVICE("v9", "rbac.authorization.k8s.io"), 422);
+    submit("POST", API_SERVICES, API_SERVICE("v9", "shoal.dev"), 422);
+    submit("POST", API_SERVICES, API_SERVICE("v1", "authentication.k8s.io"), 422);
     submit("POST", API_SERVICES, API_SERVICE("v1beta1", "metrics.k8s.io"), 201);
     expect_part(response.head, "Warning");
     rig.https.requests_count = 0;
@@ -155,13 +194,18 @@ START_TEST(the_server_learns_only_who_the_user_is)
         "{'metadata':{'name':'r','labels':{'rbac.authorization.k8s.io/aggregate-to-edit':'true'}},"
         "'rules':[{'apiGroups':['example.com'],'resources':['things'],'verbs':['list']}]}",
         201);
-    ck_assert_int_eq(ask_as_ann("X-Remote-User: root\r\nX-Remote-Group: system:masters\r\n",
+    ck_assert_int_eq(ask_as_ann("X-Remote-User: root\r\nx-remote-group: system:masters\r\n"
+                                "X-Remote-Extra-Scopes: root\r\nConnection: X-Remote-User\r\n",
                                 THINGS "?watch=yes&limit=1"),
                      200);
     expect_part(head, "GET " THINGS "?limit=1 HTTP/1.1\r\n");
     expect_part(head, "X-Remote-User: ann\r\n");
     ck_assert(strstr(head, "root") == NULL && strstr(head, "masters") == NULL &&
               strstr(head, token) == NULL);
+    ck_assert_int_eq(ask_as_ann("", THINGS "?a=%0D%0AX-Remote-Group:%20b&%0A=c"), 200);
+    expect_part(head, "?a=%0D%0AX-Remote-Group:%20b&%0A=c HTTP/1.1\r\n");
+    ck_assert_int_eq(ask_as_ann("Impersonate-User: root\r\n", THINGS), 403);
+    submit("GET", "/apis/example.com/v1/watch/things", "", 400);
     submit("POST", THINGS, "{'a':1}", 200);
     expect_part(head, "system:masters");
     expect_part(head, "\r\n\r\n{\"a\":1}");
@@ -199,6 +243,38 @@ START_TEST(the_reader_role_grants_one_config_map)
     ck_assert_int_eq(ask_as_ann("", CONFIG_MAPS "?fieldSelector=metadata.name!%3D" CONFIG), 403);
     submit("POST", CONFIG_MAPS, "{'metadata':{'name':'" CONFIG "'}}", 409);
     submit("PUT", CONFIG_MAPS "/" CONFIG, "{'metadata':{'name':'" CONFIG "'}}", 403);
+    submit("DELETE", CONFIG_MAPS "/" CONFIG, "", 200); /* It is re-created at once. */
+    submit("GET", CONFIG_MAPS "/" CONFIG, "", 200);
+}
+END_TEST
+
+/* A rule with resourceNames allows a list that selects that name, so every list must obey it. */
+START_TEST(a_list_by_name_shows_nothing_else)
+{
+    char url[256];
+    submit("POST", DEPLOYMENTS, DEPLOYMENT("web", 2), 201);
+    submit("POST", "/shoal/v1/access", "{'name':'bob','role':'none'}", 200);
+    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
+    submit("POST", RBAC "/clusterroles",
+           "{'metadata':{'name':'r'},'rules':[{'apiGroups':['*'],'resources':['*'],"
+           "'verbs':['list'],'resourceNames':['absent']}]}",
+           201);
+    submit("POST", RBAC "/clusterrolebindings",
+           "{'metadata':{'name':'b'},'subjects':[{'kind':'User','name':'bob'}],"
+           "'roleRef':{'kind':'ClusterRole','name':'r'}}",
+           201);
+    pass_seconds(2);
+    for (int i = 0; i < MODEL_NAMED_KINDS_COUNT; i++) {
+        const struct model_kind_info *kind = model_kind_info((enum model_kind)i);
+        (void)snprintf(url, sizeof(url), "/api%s/%s/%s?fieldSelector=metadata.name%%3Dabsent",
+                       kind->group[0] != '\0' ? "s" : "", kind->api_version, kind->plural);
+        const int status = ask_as_ann("", url);
+        ck_assert_msg(status == 200 && json_array_size(field_at(response.json, "items")) == 0,
+                      "%s: %.300s", url, response.text);
+    }
+    ck_assert_int_eq(ask_as_ann("", "/apis/shoal.dev/v1/namespaces/default/namespacedimages"
+                                    "?fieldSelector=metadata.name%3Dabsent"),
+                     403);
 }
 END_TEST
 
@@ -251,6 +327,96 @@ START_TEST(an_autoscaler_follows_an_adapter)
 }
 END_TEST
 
+#define FLEETS "/apis/fleet.example/v1/namespaces/default/fleets"
+#define FLEET_AUTOSCALER(kind, metric)                                                             \
+    "{'metadata':{'name':'a'},'spec':{'scaleTargetRef':{'apiVersion':'fleet.example/v1','kind':"   \
+    "'" kind "','name':'a'},'maxReplicas':9,'metrics':[{'type':" metric "}]}}"
+#define LOAD "'Pods','pods':{'metric':{'name':'m'}," AVERAGE("10") "}"
+
+static void define_fleets(void)
+{
+    submit("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+           "{'metadata':{'name':'fleets.fleet.example'},'spec':{'group':'fleet.example','scope':"
+           "'Namespaced','names':{'plural':'fleets','kind':'Fleet'},'versions':[{'name':'v1',"
+           "'served':true,'storage':true,'subresources':{'status':{},'scale':{'specReplicasPath':"
+           "'.spec.size','statusReplicasPath':'.status.size','labelSelectorPath':'.status.pods'}},"
+           "'schema':{'openAPIV3Schema':{'type':'object','x-kubernetes-preserve-unknown-fields':"
+           "true,'properties':{'spec':{'type':'object','properties':{'size':{'type':'integer',"
+           "'maximum':3}}}}}}}]}}",
+           201);
+}
+
+static void patch_fleet(const char *url, const char *body)
+{
+    response_free(&response);
+    ask(&rig, "PATCH", url, "application/merge-patch+json", body, &response);
+    ck_assert_msg(response.status == 200, "%s", response.text);
+}
+
+static void expect_fleet(int size, int generation)
+{
+    pass_seconds(35);
+    submit("GET", FLEETS "/a", "", 200);
+    ck_assert_int_eq(field_number(response.json, "spec.size", -1), size);
+    ck_assert_int_eq(field_number(response.json, "metadata.generation", 0), generation);
+}
+
+START_TEST(an_autoscaler_writes_to_a_custom_object)
+{
+    value = "15";
+    define_fleets();
+    submit("POST", FLEETS,
+           "{'apiVersion':'fleet.example/v1','kind':'Fleet','metadata':{'name':'a'},"
+           "'spec':{'size':2}}",
+           201);
+    patch_fleet(FLEETS "/a/status", "{\"status\":{\"size\":2,\"pods\":\"app=web\"}}");
+    submit("POST", DEPLOYMENTS, DEPLOYMENT("web", 2), 201);
+    pass_seconds(2);
+    submit("GET", PODS, "", 200);
+    pod_names = json_incref(json_object_get(response.json, "items"));
+    submit("POST", AUTOSCALERS, FLEET_AUTOSCALER("Fleet", LOAD), 201);
+    submit("POST", API_SERVICES, API_SERVICE("v1beta2", "custom.metrics.k8s.io"), 201);
+    expect_fleet(3, 2);
+    expect_part(head, "/m?labelSelector=app%3Dweb ");
+    submit("GET", AUTOSCALERS "/a", "", 200);
+    expect_part(response.text, "ValidMetricFound");
+
+    value = "20"; /* The schema does not allow 4 replicas. */
+    expect_fleet(3, 2);
+    submit("GET", "/api/v1/namespaces/default/events", "", 200);
+    expect_part(response.text, "New size: 3");
+    expect_part(response.text, "less than or equal to 3");
+    value = "15";
+    patch_fleet(FLEETS "/a", "{\"spec\":{\"size\":0}}");
+    expect_fleet(0, 3);
+}
+END_TEST
+
+static int create_as_ann(const char *body)
+{
+    char text[1024];
+    (void)snprintf(text, sizeof(text), "%s", body);
+    for (char *at = text; (at = strchr(at, '\'')) != NULL;)
+        *at = '"';
+    response_free(&response);
+    return ask_as(&rig, token, "", "POST", AUTOSCALERS, text, &response);
+}
+
+START_TEST(autoscaling_a_custom_object_needs_the_right_to_scale_it)
+{
+    define_fleets();
+    ck_assert_int_eq(create_as_ann(FLEET_AUTOSCALER("Fleet", LOAD)), 403);
+    expect_part(response.text, "fleets/scale");
+    submit("POST", RBAC "/clusterroles",
+           "{'metadata':{'name':'r','labels':{'rbac.authorization.k8s.io/aggregate-to-edit':"
+           "'true'}},'rules':[{'apiGroups':['fleet.example'],'resources':['fleets/scale'],"
+           "'verbs':['update']}]}",
+           201);
+    ck_assert_int_eq(create_as_ann(FLEET_AUTOSCALER("Later", LOAD)), 403);
+    ck_assert_int_eq(create_as_ann(FLEET_AUTOSCALER("Fleet", LOAD)), 201);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("aggregation");
@@ -258,12 +424,16 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, availability_and_discovery_follow_the_server);
+    tcase_add_test(tcase, a_hanging_server_delays_only_its_own_requests);
     tcase_add_test(tcase, built_in_groups_stay_local);
     tcase_add_test(tcase, the_server_learns_only_who_the_user_is);
     tcase_add_test(tcase, a_watch_outlasts_the_request_timeout);
     tcase_add_test(tcase, the_reader_role_grants_one_config_map);
+    tcase_add_test(tcase, a_list_by_name_shows_nothing_else);
     tcase_add_loop_test(tcase, an_autoscaler_follows_an_adapter, 0,
                         sizeof(metrics) / sizeof(metrics[0]));
+    tcase_add_test(tcase, an_autoscaler_writes_to_a_custom_object);
+    tcase_add_test(tcase, autoscaling_a_custom_object_needs_the_right_to_scale_it);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

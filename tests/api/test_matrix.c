@@ -529,6 +529,41 @@ START_TEST(no_role_includes_a_custom_resource)
 }
 END_TEST
 
+static void serve_extension(const struct fake_request *request, struct fake_response *response)
+{
+    const bool is_own = strstr(request->head, "X-Remote-User: system:kube-aggregator\r\n") != NULL;
+    if (!is_own && role->letter != 'O')
+        ck_assert_msg(role->letter == 'R' && strstr(request->head, "system:masters") == NULL,
+                      "'%c' has reached the extension server:\n%s", role->letter, request->head);
+    response->json = json_object();
+}
+
+START_TEST(no_role_includes_an_aggregated_resource)
+{
+    static const char *const methods[] = {"GET", "POST", "DELETE"};
+    static const struct resource resources[] = {
+        {"/apis/example.com/v1", "widgets", "", true},
+        {"/apis/example.com/v1", "gadgets", "", false},
+    };
+    struct response response;
+    begin(_i);
+    rig.https.serve = serve_extension;
+    create("/api/v1/namespaces/other/services",
+           "{\"metadata\":{\"name\":\"x\"},"
+           "\"spec\":{\"type\":\"ExternalName\",\"externalName\":\"x.example\"}}");
+    create("/apis/apiregistration.k8s.io/v1/apiservices",
+           "{\"metadata\":{\"name\":\"v1.example.com\"},\"spec\":{\"group\":\"example.com\","
+           "\"version\":\"v1\",\"groupPriorityMinimum\":1,\"versionPriority\":1,"
+           "\"service\":{\"namespace\":\"other\",\"name\":\"x\"}}}");
+    rig_turn(&rig, 20);
+    EXPECT(&rig, "GET", "/apis/example.com/v1", NULL, 200, &response);
+    response_free(&response);
+    for (size_t i = 0; i < COUNT(resources) * COUNT(methods); i++)
+        expect_resource(methods[i % COUNT(methods)], &resources[i / COUNT(methods)], true, i == 0);
+    expect("POST", "/apis/example.com/v1", strchr("RO", role->letter) != NULL, false);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/matrix");
@@ -538,6 +573,7 @@ int main(void)
     tcase_add_loop_test(tcase, every_route_admits_exactly_its_roles, 0, CELLS_COUNT);
     tcase_add_loop_test(tcase, every_resource_admits_exactly_its_roles, 0, CELLS_COUNT);
     tcase_add_loop_test(tcase, no_role_includes_a_custom_resource, 0, CELLS_COUNT);
+    tcase_add_loop_test(tcase, no_role_includes_an_aggregated_resource, 0, CELLS_COUNT);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -286,7 +286,9 @@ kubectl_matrix() {
     local plural
     kubectl_passed=0 kubectl_failed=()
     for plural in ${KINDS:-$(kubectl api-resources --verbs=create,delete,patch -o name --no-headers | cut -d. -f1)}; do
-        if [[ -e $_kubectl_kinds/$plural.yaml ]]; then
+        if [[ $plural =~ ^(apiservices|customresourcedefinitions)$ ]]; then
+            continue # Their names follow from their specs, and have their own cases in tests/cluster.
+        elif [[ -e $_kubectl_kinds/$plural.yaml ]]; then
             _kubectl_kind "$plural"
         else
             kubectl_failed+=("$plural: no manifest in tests/cluster/kinds")

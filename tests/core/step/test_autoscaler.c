@@ -7,7 +7,9 @@
 
 #include "base/memory.h"
 #include "cluster.h"
+#include "model/encoding/json_field.h"
 #include "model/validation/canonical.h"
+#include "shoal/autoscaling.h"
 
 #define DEPLOYMENT "deployments.apps/default/web"
 #define AUTOSCALER "horizontalpodautoscalers.autoscaling/default/web"
@@ -16,8 +18,9 @@
 #define STEP_MS    15000
 
 static struct cluster c;
-static uint32_t load_milli;     /* Total CPU usage of all pods. */
-static uint32_t requests_milli; /* Ingress requests per second on each node. */
+static uint32_t load_milli;      /* Total CPU usage of all pods. */
+static uint32_t requests_milli;  /* Ingress requests per second on each node. */
+static const char *queue_length; /* The external metric; NULL if the adapter is down. */
 
 static void put(const char *key, const char *text)
 {
@@ -76,6 +79,7 @@ static void setup(void)
     put_autoscaler("'type':'Resource','resource':{'name':'cpu','target':{'type':'Utilization',"
                    "'averageUtilization':50}}");
     requests_milli = 0;
+    queue_length = NULL;
     cluster_run(&c, 3000);
 }
 
@@ -118,6 +122,24 @@ static void meter(void)
     }
 }
 
+/* Reports `queue_length` to the coordinator, as its API does after it has read an adapter. */
+static void poll_adapter(void)
+{
+    for (size_t i = 0; i < 3 && queue_length != NULL; i++) {
+        struct core_object object;
+        if (c.peers[i].core == NULL || !core_coordinates_autoscaler(c.peers[i].core, AUTOSCALER))
+            continue;
+        ck_assert(core_object(c.peers[i].core, AUTOSCALER, &object));
+        json_t *json = json_loadb((const char *)object.body.data, object.body.size_bytes, 0, NULL);
+        json_t *report = json_pack("{s:s, s:O, s:[[s, s]]}", "autoscaler", AUTOSCALER, "metric",
+                                   json_array_get(field_at(json, "spec.metrics"), 0), "values", "",
+                                   queue_length);
+        cluster_step(&c, i, &(struct event){.kind = EVENT_METRIC, .metric = report});
+        json_decref(report);
+        json_decref(json);
+    }
+}
+
 /* Returns how often the number of pods changed. */
 static unsigned run(uint32_t milli, unsigned steps)
 {
@@ -126,6 +148,7 @@ static unsigned run(uint32_t milli, unsigned steps)
     for (unsigned i = 0; i < steps; i++) {
         size_t before = pods_count();
         meter();
+        poll_adapter();
         cluster_run(&c, STEP_MS);
         changes += pods_count() != before;
     }
@@ -171,6 +194,31 @@ START_TEST(replicas_follow_the_request_rate)
 }
 END_TEST
 
+START_TEST(replicas_follow_an_external_metric)
+{
+    put_autoscaler("'type':'External','external':{'metric':{'name':'queue'},'target':{'type':"
+                   "'AverageValue','averageValue':'10'}}");
+    queue_length = "55";
+    (void)run(0, 3);
+    ck_assert_uint_eq(pods_count(), 6);
+    queue_length = "0"; /* This value expires before the stabilization window has passed. */
+    (void)run(0, 1);
+    queue_length = NULL;
+    ck_assert_uint_eq(run(0, 8), 0);
+    queue_length = "junk";
+    ck_assert_uint_eq(run(0, 6), 0);
+    queue_length = "15";
+    (void)run(0, 6);
+    ck_assert_uint_eq(pods_count(), 2);
+    for (size_t i = 0; i < 3; i++)
+        if (core_coordinates_autoscaler(c.peers[i].core, AUTOSCALER))
+            cluster_kill(&c, i);
+    queue_length = "40";
+    (void)run(0, 4);
+    ck_assert_uint_eq(pods_count(), 4);
+}
+END_TEST
+
 /* Without a seeded first recommendation, the new coordinator would scale down immediately. */
 START_TEST(the_next_coordinator_takes_over)
 {
@@ -211,6 +259,7 @@ int main(void)
     tcase_set_timeout(tcase, 120);
     tcase_add_test(tcase, replicas_follow_cpu_usage);
     tcase_add_test(tcase, replicas_follow_the_request_rate);
+    tcase_add_test(tcase, replicas_follow_an_external_metric);
     tcase_add_test(tcase, the_next_coordinator_takes_over);
     tcase_add_test(tcase, scaling_to_zero_disables_autoscaling);
     suite_add_tcase(suite, tcase);
