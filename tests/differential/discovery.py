@@ -4,7 +4,7 @@ import dataclasses
 # kube-apiserver has no counterpart of these groups: one is Shoal's own, and metrics-server serves the other.
 UNCOMPARED_GROUPS = ("shoal.dev", "metrics.k8s.io")
 # These groups exist only while their scenarios run.
-UNCOMPARED_GROUPS += ("admission.example.com", "definitions.example.com")
+UNCOMPARED_GROUPS += ("admission.example.com", "definitions.example.com", "aggregated.example.com")
 
 
 @dataclasses.dataclass

@@ -8,6 +8,7 @@ import sys
 import yaml
 
 import admission
+import api_services
 import compare
 import conversion
 import definitions
@@ -25,6 +26,7 @@ HERE = pathlib.Path(__file__).parent
 THREADS = 8
 # The exit status if a recording is missing and no reference server was given.
 NEEDS_REFERENCE = 3
+SPECIAL_SCENARIOS = {definitions.RESOURCE: definitions.DefinitionScenario, api_services.RESOURCE: api_services.ApiServiceScenario}
 
 
 def read_samples():
@@ -54,7 +56,7 @@ def record(server, peer, schema, resources, samples, names):
             return expressions.SCENARIOS[name](Client(*server), samples.get(name))
         if name == conversion.NAME:
             return conversion.transcript(Client(*server), peer)
-        kind = definitions.DefinitionScenario if name == definitions.RESOURCE else Scenario
+        kind = SPECIAL_SCENARIOS.get(name, Scenario)
         return kind(Client(*server), schema, resources[name], samples[name]).run()
     with concurrent.futures.ThreadPoolExecutor(THREADS) as pool:
         return dict(zip(names, pool.map(run, names)))

@@ -86,3 +86,29 @@ events.v1.events.k8s.io:
   mutate: [full]
   variants:
     full: {reportingController: example.com/test, reportingInstance: a, action: Test, reason: Tested, type: Warning}
+
+apiservices.v1.apiregistration.k8s.io:
+  object:
+    metadata: {name: v1.aggregated.example.com}
+    spec:
+      group: aggregated.example.com
+      version: v1
+      groupPriorityMinimum: 100
+      versionPriority: 10
+      service: {namespace: default, name: absent}
+  settled: ServiceNotFound
+  change: {spec: {versionPriority: 20}}
+  mutate: [full]
+  variants:
+    other-name: {metadata: {name: v2.aggregated.example.com}}
+    local: {spec: {service: null}}
+    local-unverified: {spec: {service: null, insecureSkipTLSVerify: true}}
+    bundle-unverified: {spec: {caBundle: YQ==, insecureSkipTLSVerify: true}}
+    high-priority: {spec: {groupPriorityMinimum: 20001, versionPriority: 1001}}
+    full:
+      spec:
+        group: aggregated.example.com
+        version: v1
+        groupPriorityMinimum: 100
+        versionPriority: 10
+        service: {namespace: default, name: absent, port: 8443}

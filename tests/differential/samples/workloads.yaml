@@ -277,6 +277,18 @@ horizontalpodautoscalers.v2.autoscaling:
   mutate: [full]
   variants:
     inverted: {spec: {minReplicas: 4}}
+    pods: {spec: {metrics: [{type: Pods, pods: {metric: {name: a}, target: {type: AverageValue, averageValue: "1"}}}]}}
+    pods-total: {spec: {metrics: [{type: Pods, pods: {metric: {name: a}, target: {type: Value, value: "1"}}}]}}
+    object:
+      spec:
+        metrics:
+          - type: Object
+            object: {describedObject: {kind: Service, name: a}, metric: {name: a}, target: {type: Value, value: 1k}}
+    external:
+      spec:
+        metrics:
+          - type: External
+            external: {metric: {name: a, selector: {matchLabels: {a: b}}}, target: {type: Value, value: 500m}}
     full:
       spec:
         minReplicas: 2
