@@ -8,6 +8,7 @@
 #include "model/kind.h"
 
 #define API_SERVICES "/apis/apiregistration.k8s.io/v1/apiservices"
+#define ADMISSION    "/apis/admissionregistration.k8s.io/v1"
 #define RBAC         "/apis/rbac.authorization.k8s.io/v1"
 #define THINGS       "/apis/example.com/v1/namespaces/default/things"
 #define AUTOSCALERS  "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers"
@@ -392,6 +393,36 @@ START_TEST(an_autoscaler_writes_to_a_custom_object)
 }
 END_TEST
 
+/* A tenant may have written the autoscaler, so its writes get no exemption for administrators. */
+START_TEST(an_autoscaler_is_no_administrator_to_a_policy)
+{
+    static const char *const exemptions[] = {
+        "request.userInfo.username == \\'root\\'",
+        "authorizer.group(\\'\\').resource(\\'nodes\\').check(\\'update\\').allowed()"};
+    char policy[1024];
+    (void)snprintf(policy, sizeof(policy),
+                   "{'metadata':{'name':'p'},'spec':{'matchConstraints':{'resourceRules':[{"
+                   "'operations':['UPDATE'],'apiGroups':['*'],'apiVersions':['*'],'resources':"
+                   "['fleets/scale']}]},'validations':[{'expression':'%s','messageExpression':"
+                   "'request.userInfo.username'}]}}",
+                   exemptions[_i]);
+    value = "30";
+    define_fleets();
+    submit("POST", ADMISSION "/validatingadmissionpolicies", policy, 201);
+    submit("POST", ADMISSION "/validatingadmissionpolicybindings",
+           "{'metadata':{'name':'b'},'spec':{'policyName':'p','validationActions':['Deny']}}", 201);
+    submit("POST", FLEETS, "{'metadata':{'name':'a'},'spec':{'size':2}}", 201);
+    submit("POST", AUTOSCALERS,
+           FLEET_AUTOSCALER("Fleet",
+                            "'External','external':{'metric':{'name':'q'}," AVERAGE("10") "}"),
+           201);
+    submit("POST", API_SERVICES, API_SERVICE("v1beta1", "external.metrics.k8s.io"), 201);
+    expect_fleet(2, 1);
+    submit("GET", "/api/v1/namespaces/default/events", "", 200);
+    expect_part(response.text, "system:serviceaccount:kube-system:horizontal-pod-autoscaler");
+}
+END_TEST
+
 static int create_as_ann(const char *body)
 {
     char text[1024];
@@ -433,6 +464,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_autoscaler_follows_an_adapter, 0,
                         sizeof(metrics) / sizeof(metrics[0]));
     tcase_add_test(tcase, an_autoscaler_writes_to_a_custom_object);
+    tcase_add_loop_test(tcase, an_autoscaler_is_no_administrator_to_a_policy, 0, 2);
     tcase_add_test(tcase, autoscaling_a_custom_object_needs_the_right_to_scale_it);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

@@ -6,6 +6,7 @@
 #include "auth/authorize.h"
 #include "base/json_text.h"
 #include "base/memory.h"
+#include "custom/rescaler.h"
 #include "kinds/kinds.h"
 #include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
@@ -43,7 +44,8 @@ static void attributes_init(struct attributes *attributes, const struct api_conn
         .kind = kind->name,
         .namespace_name = kind->defines_namespace ? request->url.name : request->url.namespace_name,
         .name = request->url.name,
-        .is_by_administrator = access_is_owner(&connection->user)};
+        .is_by_administrator = access_is_owner(&connection->user) &&
+                               strcmp(connection->user.name, RESCALER_USER) != 0};
     if (subresource == NULL || subresource->kind == NULL || subresource->kind[0] == '\0')
         return;
     attributes->request.kind = subresource->kind;

@@ -133,6 +133,7 @@ static void format_request(const struct autoscaled *target, int64_t replicas, st
                field_text(target->scale, "metadata.resourceVersion"), (int)replicas);
     buf_printf(request,
                "PATCH %s?fieldManager=horizontal-pod-autoscaler HTTP/1.1\r\nHost: shoal\r\n"
+               "Impersonate-User: " RESCALER_USER "\r\nImpersonate-Group: system:masters\r\n"
                "Connection: close\r\nContent-Type: application/merge-patch+json\r\n"
                "Content-Length: %zu\r\n\r\n%s",
                buf_text(&url.text), body.size_bytes, buf_text(&body));

@@ -6,6 +6,10 @@
 
 #include "api_internal.h"
 
+/* The user of these writes, as in Kubernetes. Its permissions are those of an administrator, but a
+ * tenant may have written the autoscaler, so admission does not treat it as one. */
+#define RESCALER_USER "system:serviceaccount:kube-system:horizontal-pod-autoscaler"
+
 struct rescaler *rescaler_new(struct api *api);
 /* Cancels the writes in progress. */
 void rescaler_free(struct rescaler *rescaler);
