@@ -6,6 +6,7 @@
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "model/kind.h"
+#include "model/object/owner.h"
 
 #define API_SERVICES "/apis/apiregistration.k8s.io/v1/apiservices"
 #define ADMISSION    "/apis/admissionregistration.k8s.io/v1"
@@ -393,6 +394,43 @@ START_TEST(an_autoscaler_writes_to_a_custom_object)
 }
 END_TEST
 
+/* Both targets share one report of this node, in which only the pod of "a" is busy. */
+START_TEST(custom_targets_get_the_usage_of_their_own_pods)
+{
+    struct wire_pod_usage usages[] = {{.cpu_milli = 150}, {.cpu_milli = 50}};
+    char url[128], body[512];
+    define_fleets();
+    submit("POST", DEPLOYMENTS, DEPLOYMENT("a", 1), 201);
+    submit("POST", DEPLOYMENTS, DEPLOYMENT("b", 1), 201);
+    pass_seconds(2);
+    for (int i = 0; i < 2; i++) {
+        const char name = (char)('a' + i);
+        (void)snprintf(body, sizeof(body), "{'metadata':{'name':'%c'},'spec':{'size':1}}", name);
+        submit("POST", FLEETS, body, 201);
+        (void)snprintf(url, sizeof(url), FLEETS "/%c/status", name);
+        (void)snprintf(body, sizeof(body), "{\"status\":{\"pods\":\"app=%c\"}}", name);
+        patch_fleet(url, body);
+        (void)snprintf(body, sizeof(body),
+                       "{'metadata':{'name':'%c'},'spec':{'scaleTargetRef':{'apiVersion':"
+                       "'fleet.example/v1','kind':'Fleet','name':'%c'},'maxReplicas':3}}",
+                       name, name);
+        submit("POST", AUTOSCALERS, body, 201);
+        (void)snprintf(url, sizeof(url), PODS "?labelSelector=app%%3D%c", name);
+        submit("GET", url, "", 200);
+        const json_t *pod = json_array_get(json_object_get(response.json, "items"), 0);
+        ck_assert(model_uid_parse(field_text(pod, "metadata.uid"), usages[i].pod_uid));
+    }
+    const struct wire_usage usage = {.usages = usages, .usages_count = 2};
+    for (int i = 0; i < 4; i++) {
+        rig_event(&rig, &(struct event){.kind = EVENT_USAGE, .usage = &usage});
+        pass_seconds(15);
+    }
+    expect_fleet(2, 2);
+    submit("GET", FLEETS "/b", "", 200);
+    ck_assert_int_eq(field_number(response.json, "spec.size", 0), 1);
+}
+END_TEST
+
 /* A tenant may have written the autoscaler, so its writes get no exemption for administrators. */
 START_TEST(an_autoscaler_is_no_administrator_to_a_policy)
 {
@@ -464,6 +502,7 @@ int main(void)
     tcase_add_loop_test(tcase, an_autoscaler_follows_an_adapter, 0,
                         sizeof(metrics) / sizeof(metrics[0]));
     tcase_add_test(tcase, an_autoscaler_writes_to_a_custom_object);
+    tcase_add_test(tcase, custom_targets_get_the_usage_of_their_own_pods);
     tcase_add_loop_test(tcase, an_autoscaler_is_no_administrator_to_a_policy, 0, 2);
     tcase_add_test(tcase, autoscaling_a_custom_object_needs_the_right_to_scale_it);
     suite_add_tcase(suite, tcase);

@@ -26,6 +26,7 @@ static const json_t *member(const json_t *json, const char *first, const char *s
 struct reporter {
     const struct reconcile_context *ctx;
     const struct wire_usage *usage;
+    struct scale_cache *cache;
 };
 
 static void report(const struct reporter *reporter, uint64_t node, const struct wire_usage *usage)
@@ -85,7 +86,8 @@ static bool report_autoscaler(void *context, const struct store_object *object)
     const struct reconcile_context *ctx = reporter->ctx;
     json_t *json = model_body_parse(object->body);
     struct scale_target target;
-    if (scale_target_init(&target, ctx->view->store, object, json_object_get(json, "spec"))) {
+    if (scale_target_init_cached(&target, reporter->cache, ctx->view->store, object,
+                                 json_object_get(json, "spec"))) {
         uint64_t node = object_coordinator(ctx->view, object);
         report_usages(reporter, node, &target);
         report_rates(reporter, node, object, member(json, "spec", "metrics"));
@@ -99,12 +101,14 @@ void control_report_usage(struct control *control, const struct control_view *vi
                           const struct wire_usage *usage, const struct control_output *output)
 {
     const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
-    struct reporter reporter = {.ctx = &ctx, .usage = usage};
+    struct scale_cache cache = {.node = control->config.node};
+    struct reporter reporter = {.ctx = &ctx, .usage = usage, .cache = &cache};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
     autoscalers_expire(&control->autoscalers, view->now.boot_ms);
     store_each_object(view->store,
                       model_key_prefix(&model_kind_horizontalpodautoscaler, NULL, prefix),
                       report_autoscaler, &reporter);
+    scale_cache_fini(&cache);
 }
 
 void control_usage_received(struct control *control, uint64_t node, const struct wire_usage *usage,

@@ -1,5 +1,6 @@
 #include "scale_target.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/json_text.h"
@@ -35,66 +36,97 @@ static void add_workload(struct scale_target *target, const struct store_object 
 
 /* ---- The pods of a custom object */
 
-struct selection {
-    const struct store *store;
-    const struct model_kind_info *kind;
-    struct model_query query;
-    struct scale_target *target;
+struct scale_candidate {
+    const struct store_object *workload;
+    json_t *labeled; /* An object with the labels of its pods. */
 };
 
-static bool note_pod(void *has_pods, const struct store_assignment_brief *assignment)
+struct scan {
+    const struct store *store;
+    const struct model_kind_info *kind;
+    struct scale_cache *cache;
+    bool has_pods;
+};
+
+static bool note_pod(void *context, const struct store_assignment_brief *assignment)
 {
-    (void)assignment;
-    *(bool *)has_pods = true;
-    return false;
+    struct scan *scan = context;
+    scan->has_pods = scan->cache->node == 0 || assignment->node == scan->cache->node;
+    return !scan->has_pods;
 }
 
-static bool select_workload(void *context, const struct store_object *workload)
+static bool add_candidate(void *context, const struct store_object *workload)
 {
-    struct selection *selection = context;
+    struct scan *scan = context;
+    struct scale_cache *cache = scan->cache;
     struct bytes pod = workload->body;
-    bool has_pods = false;
-    store_each_assignment_brief_of(selection->store, workload->uid, note_pod, &has_pods);
-    if (!has_pods)
+    scan->has_pods = false;
+    store_each_assignment_brief_of(scan->store, workload->uid, note_pod, scan);
+    if (!scan->has_pods)
         return true;
-    for (const char *const *key = selection->kind->pod_keys; *key != NULL; key++)
+    for (const char *const *key = scan->kind->pod_keys; *key != NULL; key++)
         pod = slice_member(pod, *key);
     json_t *labeled = json_pack("{s:{s:o*}}", "metadata", "labels",
                                 slice_parse(slice_member(slice_member(pod, "metadata"), "labels")));
-    if (model_query_matches(&selection->query, labeled))
-        add_workload(selection->target, workload);
-    json_decref(labeled);
+    MEM_GROW(cache->candidates, cache->candidates_count, cache->candidates_capacity);
+    cache->candidates[cache->candidates_count++] = (struct scale_candidate){workload, labeled};
     return true;
 }
 
-/* As in Kubernetes, an empty selector is an error, so it selects nothing. */
-static void select_workloads(struct scale_target *target, const struct store *store,
-                             const char *namespace_name, const char *selector)
+static void clear_candidates(struct scale_cache *cache)
 {
-    struct selection selection = {.store = store, .target = target};
-    struct error ignored = ERROR_INIT;
+    while (cache->candidates_count > 0)
+        json_decref(cache->candidates[--cache->candidates_count].labeled);
+}
+
+static void find_candidates(struct scale_cache *cache, const struct store *store,
+                            const char *namespace_name)
+{
+    struct scan scan = {.store = store, .cache = cache};
     char prefix[MODEL_KEY_TEXT_BYTES_MAX];
-    if (model_query_parse(&model_kind_pod, selector, NULL, &selection.query, &ignored) < 0)
+    if (strcmp(cache->namespace_name, namespace_name) == 0)
         return;
-    for (int kind = 0; kind < MODEL_KINDS_COUNT && selection.query.labels_count > 0; kind++) {
-        selection.kind = model_kind_info((enum model_kind)kind);
-        if (model_kind_is_workload(selection.kind))
-            store_each_object(store, model_key_prefix(selection.kind, namespace_name, prefix),
-                              select_workload, &selection);
+    clear_candidates(cache);
+    (void)snprintf(cache->namespace_name, sizeof(cache->namespace_name), "%s", namespace_name);
+    for (int kind = 0; kind < MODEL_KINDS_COUNT; kind++) {
+        scan.kind = model_kind_info((enum model_kind)kind);
+        if (model_kind_is_workload(scan.kind))
+            store_each_object(store, model_key_prefix(scan.kind, namespace_name, prefix),
+                              add_candidate, &scan);
     }
-    model_query_fini(&selection.query);
+}
+
+void scale_cache_fini(struct scale_cache *cache)
+{
+    clear_candidates(cache);
+    mem_free(cache->candidates);
+    json_decref(cache->paths);
+}
+
+/* As in Kubernetes, an empty selector is an error, so it selects nothing. */
+static void select_workloads(struct scale_target *target, const struct scale_cache *cache,
+                             const char *selector)
+{
+    struct model_query query;
+    struct error ignored = ERROR_INIT;
+    if (model_query_parse(&model_kind_pod, selector, NULL, &query, &ignored) < 0)
+        return;
+    for (size_t i = 0; i < cache->candidates_count && query.labels_count > 0; i++)
+        if (model_query_matches(&query, cache->candidates[i].labeled))
+            add_workload(target, cache->candidates[i].workload);
+    model_query_fini(&query);
 }
 
 /* ---- The Scale of a custom object */
 
 /* Returns the `scale` of the version in which the object is stored, or NULL. */
-static json_t *scale_paths(const struct store *store, const struct store_object *object)
+static json_t *read_paths(const struct store *store, const struct store_object *object,
+                          const char *api_version)
 {
-    char api_version[MODEL_KEY_TEXT_BYTES_MAX], name[MODEL_NAME_CHARS_MAX + 1];
+    char name[MODEL_NAME_CHARS_MAX + 1];
     struct model_owner origin;
     const struct store_object *definition =
         model_custom_origin(object->body, &origin) ? store_object(store, origin.key) : NULL;
-    (void)slice_text(slice_member(object->body, "apiVersion"), api_version, sizeof(api_version));
     const char *slash = strchr(api_version, '/');
     if (definition == NULL || slash == NULL)
         return NULL;
@@ -107,6 +139,24 @@ static json_t *scale_paths(const struct store *store, const struct store_object 
             return slice_parse(slice_member(slice_member(version, "subresources"), "scale"));
     }
     return NULL;
+}
+
+/* Like `read_paths`, but returns a borrowed reference. A definition can have a megabyte. */
+static const json_t *cached_paths(struct scale_cache *cache, const struct store *store,
+                                  const struct store_object *object, const char *kind)
+{
+    char api_version[MODEL_KEY_TEXT_BYTES_MAX];
+    struct buf key = BUF_INIT;
+    (void)slice_text(slice_member(object->body, "apiVersion"), api_version, sizeof(api_version));
+    buf_printf(&key, "%s %s", api_version, kind);
+    if (cache->paths == NULL)
+        cache->paths = json_object();
+    if (json_object_get(cache->paths, buf_text(&key)) == NULL)
+        (void)json_object_set_new(cache->paths, buf_text(&key),
+                                  json_pack("[o*]", read_paths(store, object, api_version)));
+    const json_t *paths = json_array_get(json_object_get(cache->paths, buf_text(&key)), 0);
+    buf_fini(&key);
+    return paths;
 }
 
 /* Returns the value at a path such as ".status.selector", or NULL. */
@@ -129,8 +179,9 @@ static json_t *read_field(const struct store *store, const struct store_object *
     return value;
 }
 
-static bool init_custom(struct scale_target *target, const struct store *store,
-                        const struct store_object *autoscaler, const json_t *reference)
+static bool init_custom(struct scale_target *target, struct scale_cache *cache,
+                        const struct store *store, const struct store_object *autoscaler,
+                        const json_t *reference)
 {
     char text[MODEL_KEY_TEXT_BYTES_MAX];
     struct model_key own, key;
@@ -139,7 +190,9 @@ static bool init_custom(struct scale_target *target, const struct store *store,
                             field_text(reference, "kind"), own.namespace_name,
                             field_text(reference, "name")))
         target->object = store_object(store, model_key_format(&key, text));
-    json_t *paths = target->object != NULL ? scale_paths(store, target->object) : NULL;
+    const json_t *paths = target->object != NULL ? cached_paths(cache, store, target->object,
+                                                                field_text(reference, "kind"))
+                                                 : NULL;
     if (paths == NULL)
         return false;
     json_t *replicas = read_field(store, target->object, field_text(paths, "specReplicasPath"));
@@ -147,24 +200,34 @@ static bool init_custom(struct scale_target *target, const struct store *store,
     const json_int_t count = json_integer_value(replicas);
     target->is_custom = true;
     target->custom_replicas = count > 0 && count <= INT32_MAX ? (uint32_t)count : 0;
-    select_workloads(target, store, own.namespace_name, json_text(selector));
+    find_candidates(cache, store, own.namespace_name);
+    select_workloads(target, cache, json_text(selector));
     json_decref(selector);
     json_decref(replicas);
-    json_decref(paths);
     return true;
 }
 
 /* ---- Targets */
 
-bool scale_target_init(struct scale_target *target, const struct store *store,
-                       const struct store_object *autoscaler, const json_t *spec)
+bool scale_target_init_cached(struct scale_target *target, struct scale_cache *cache,
+                              const struct store *store, const struct store_object *autoscaler,
+                              const json_t *spec)
 {
     const json_t *reference = json_object_get(spec, "scaleTargetRef");
     *target = (struct scale_target){.object = scale_reference_find(store, autoscaler, reference)};
     if (target->object == NULL)
-        return init_custom(target, store, autoscaler, reference);
+        return init_custom(target, cache, store, autoscaler, reference);
     add_workload(target, target->object);
     return true;
+}
+
+bool scale_target_init(struct scale_target *target, const struct store *store,
+                       const struct store_object *autoscaler, const json_t *spec)
+{
+    struct scale_cache cache = {.node = 0};
+    const bool is_found = scale_target_init_cached(target, &cache, store, autoscaler, spec);
+    scale_cache_fini(&cache);
+    return is_found;
 }
 
 void scale_target_fini(struct scale_target *target)

@@ -4,6 +4,7 @@
 
 #include <jansson.h>
 
+#include "model/kind.h"
 #include "store/assignments.h"
 #include "store/objects.h"
 
@@ -26,6 +27,21 @@ const struct store_object *scale_reference_find(const struct store *store,
  * exist or has no scale subresource. O(workloads in the namespace) for a custom object. */
 bool scale_target_init(struct scale_target *target, const struct store *store,
                        const struct store_object *autoscaler, const json_t *spec);
+/* What the targets of many autoscalers share, so that each does not parse its definition and all
+ * workloads of its namespace again. Zero all members but `node`. It is valid until a workload or a
+ * definition changes. */
+struct scale_cache {
+    uint64_t node; /* Unless it is 0, selectors match only the workloads with a pod on this node. */
+    json_t *paths; /* The `scale` of each version and kind. */
+    char namespace_name[MODEL_NAMESPACE_CHARS_MAX + 1]; /* Of `candidates`. */
+    struct scale_candidate *candidates;
+    size_t candidates_count, candidates_capacity;
+};
+void scale_cache_fini(struct scale_cache *cache);
+/* Like `scale_target_init`. Visit the autoscalers in the order of their keys. */
+bool scale_target_init_cached(struct scale_target *target, struct scale_cache *cache,
+                              const struct store *store, const struct store_object *autoscaler,
+                              const json_t *spec);
 void scale_target_fini(struct scale_target *target);
 bool scale_target_has_workload(const struct scale_target *target, const uint8_t uid[static 16]);
 /* Visit the assignments of all its workloads. `visit` must return true. */
