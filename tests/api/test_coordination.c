@@ -487,6 +487,71 @@ START_TEST(a_write_of_an_event_survives_a_fault_of_its_holder)
 }
 END_TEST
 
+/* ---- Custom resources */
+
+static char definition[600];
+
+static void request_unseen(enum core_verb verb, const char *at, const char *body)
+{
+    step_peer(&(struct event){.kind = EVENT_REQUEST,
+                              .request = {.id = 1,
+                                          .verb = verb,
+                                          .key = at,
+                                          .body = {(const uint8_t *)body, strlen(body)}}},
+              false);
+}
+
+/* Chooses a definition that the peer coordinates, and writes it there. Sets `url` to its objects.
+ */
+static void define_unseen(void)
+{
+    for (int i = 0; i == 0 || core_coordinator(rig.core, key) != PEER_NODE; i++) {
+        (void)snprintf(name, sizeof(name), "x%d", i);
+        (void)snprintf(key, sizeof(key), "customresourcedefinitions.apiextensions.k8s.io//%s.a.io",
+                       name);
+    }
+    (void)snprintf(definition, sizeof(definition),
+                   "{\"apiVersion\":\"apiextensions.k8s.io/v1\",\"kind\":"
+                   "\"CustomResourceDefinition\",\"metadata\":{\"name\":\"%s.a.io\"},\"spec\":{"
+                   "\"group\":\"a.io\",\"names\":{\"kind\":\"X\",\"listKind\":\"XList\",\"plural\":"
+                   "\"%s\",\"singular\":\"x\"},\"scope\":\"Cluster\",\"versions\":[{\"name\":"
+                   "\"v1\",\"served\":true,\"storage\":true}]}}",
+                   name, name);
+    (void)snprintf(url, sizeof(url), "/apis/a.io/v1/%s", name);
+    request_unseen(CORE_CREATE, key, definition);
+}
+
+START_TEST(a_definition_that_arrives_after_its_objects_is_fetched)
+{
+    rig_store(&rig, "custom:X.a.io//early",
+              "{\"apiVersion\":\"a.io/v1\",\"kind\":\"X\",\"metadata\":{\"name\":\"early\"}}");
+    run(500);
+    define_unseen();
+    expect("GET", url, "", "", 200);
+    ck_assert_ptr_nonnull(strstr(response.text, "\"early\""));
+    expect("GET", "/apis/a.io/v1/absent", "", "", 404);
+}
+END_TEST
+
+START_TEST(an_object_survives_if_its_node_missed_the_recreation_of_its_definition)
+{
+    struct core_object before, after;
+    define_unseen();
+    expect("GET", url, "", "", 200);
+    run(500);
+    ck_assert(core_object(rig.core, key, &before));
+    request_unseen(CORE_DELETE, key, "");
+    request_unseen(CORE_REPLACE, key, definition); /* Removes the finalizer. */
+    request_unseen(CORE_CREATE, key, definition);
+    expect("POST", url, JSON, "{metadata: {name: new}}", 201);
+    run(8000);
+    ck_assert(core_object(rig.core, key, &after));
+    ck_assert_mem_ne(before.uid, after.uid, sizeof(after.uid));
+    expect("GET", url, "", "", 200);
+    ck_assert_ptr_nonnull(strstr(response.text, "\"new\""));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/coordination");
@@ -505,6 +570,8 @@ int main(void)
     tcase_add_loop_test(tcase, a_write_of_an_event_survives_a_fault_of_its_holder, 0,
                         HOLDER_FAULTS_COUNT);
     tcase_add_test(tcase, an_event_is_not_missing_because_its_holder_is_slow);
+    tcase_add_test(tcase, a_definition_that_arrives_after_its_objects_is_fetched);
+    tcase_add_test(tcase, an_object_survives_if_its_node_missed_the_recreation_of_its_definition);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

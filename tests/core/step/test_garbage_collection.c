@@ -978,44 +978,153 @@ START_TEST(a_status_whose_object_has_not_arrived_is_kept)
 }
 END_TEST
 
-#define DEFINITION "customresourcedefinitions.apiextensions.k8s.io//widgets.example.com"
-#define DEFINITION_BODY                                                                            \
-    "{\"metadata\":{\"name\":\"widgets.example.com\"},\"spec\":{\"group\":\"example.com\","        \
-    "\"names\":{\"kind\":\"Widget\"}}}"
+/* ---- Custom objects */
 
-static void put_widget(size_t peer, const char *key, const uint8_t definition_uid[static 16])
+#define DEFINITION(plural) "customresourcedefinitions.apiextensions.k8s.io//" plural ".example.com"
+#define WIDGETS            DEFINITION("widgets")
+#define WIDGET(name)       "custom:Widget.example.com/lab/" name
+#define DEFINITION_BODY                                                                            \
+    "{\"metadata\":{},\"spec\":{\"group\":\"example.com\",\"names\":{\"kind\":\"Widget\"}}}"
+
+static void put_widget_of(size_t peer, const char *key, const char *definition_key,
+                          const uint8_t definition_uid[static 16], const char *metadata)
 {
     char uid[MODEL_UID_TEXT_BYTES], body[200];
-    (void)snprintf(
-        body, sizeof(body),
-        "{\"metadata\":{},\"shoal\":{\"definition\":\"widgets.example.com\",\"uid\":\"%s\"}}",
-        model_uid_format(definition_uid, uid));
+    (void)snprintf(body, sizeof(body),
+                   "{\"metadata\":{%s},\"shoal\":{\"definition\":\"%s\",\"uid\":\"%s\"}}", metadata,
+                   strrchr(definition_key, '/') + 1, model_uid_format(definition_uid, uid));
     put(peer, key, body);
 }
 
-/* One object belongs to a later definition of the same name, which has not arrived. */
+/* Like the API server, records the definition that the peer has. */
+static void put_widget(size_t peer, const char *key, const char *definition_key,
+                       const char *metadata)
+{
+    struct core_object definition;
+    ck_assert(core_object(c.peers[peer].core, definition_key, &definition));
+    put_widget_of(peer, key, definition_key, definition.uid, metadata);
+}
+
+static void cut_off_last_peer(bool is_cut)
+{
+    cluster_cut(&c, 2, 0, is_cut);
+    cluster_cut(&c, 2, 1, is_cut);
+}
+
+static void expect_on_all_peers(const char *key, bool exists)
+{
+    for (size_t peer = 0; peer < 3; peer++)
+        ck_assert_msg(cluster_has(&c, peer, key) == exists, "%s on peer %zu", key, peer);
+}
+
+static void delete_definition(size_t peer, const char *key)
+{
+    delete (peer, key);
+    cluster_run(&c, 10000);
+    ck_assert(!cluster_has(&c, peer, key));
+}
+
+static void reconnect_last_peer(void)
+{
+    cut_off_last_peer(false);
+    (void)cluster_agree(&c, 60000);
+    cluster_run(&c, 10000);
+}
+
+/* One object belongs to another definition of the same name, which has not arrived. */
 START_TEST(a_definition_deletes_only_the_objects_that_it_admitted)
 {
-    static const char *const keys[] = {"custom:Widget.example.com/lab/own",
-                                       "custom:Widget.example.com/lab/late",
-                                       "custom:Widget.example.com/lab/early"};
-    struct core_object object;
-    uint8_t uid[16];
-    put_widget(1, keys[2], (const uint8_t[16]){1});
-    put(0, DEFINITION, DEFINITION_BODY);
-    ck_assert(core_object(c.peers[0].core, DEFINITION, &object));
-    memcpy(uid, object.uid, sizeof(uid));
-    put_widget(0, keys[0], uid);
+    put_widget_of(1, WIDGET("foreign"), WIDGETS, (const uint8_t[16]){1}, "");
+    put(0, WIDGETS, DEFINITION_BODY);
+    put_widget(0, WIDGET("own"), WIDGETS, "");
     (void)cluster_agree(&c, 10000);
-    delete (2, DEFINITION);
+    cut_off_last_peer(true);
+    put_widget(2, WIDGET("unseen"), WIDGETS, "");
+    delete_definition(0, WIDGETS);
+    reconnect_last_peer();
+    expect_on_all_peers(WIDGET("own"), false);
+    expect_on_all_peers(WIDGET("unseen"), false);
+    expect_on_all_peers(WIDGET("foreign"), true);
+}
+END_TEST
+
+enum { RECREATED, RECREATED_WITH_CLOCK_AHEAD, RECREATED_LATER, STILL_TERMINATING, STALE_CASES };
+
+/* The last peer has missed the deletion, and records the UID of the deleted definition. */
+START_TEST(an_object_outlives_an_earlier_deletion_of_its_definition)
+{
+    put(0, WIDGETS, DEFINITION_BODY);
+    if (_i == STILL_TERMINATING)
+        put_widget(0, WIDGET("held"), WIDGETS, "\"finalizers\":[\"example.com/hold\"]");
+    (void)cluster_agree(&c, 10000);
+    cut_off_last_peer(true);
+    if (_i == RECREATED_WITH_CLOCK_AHEAD)
+        c.peers[0].wall_ahead_ms = c.peers[1].wall_ahead_ms = 15000;
+    delete (0, WIDGETS);
     cluster_run(&c, 10000);
-    put_widget(1, keys[1], uid);
-    cluster_run(&c, 10000);
-    for (size_t peer = 0; peer < 3; peer++) {
-        ck_assert(!core_object(c.peers[peer].core, DEFINITION, &object));
-        for (size_t i = 0; i < 3; i++)
-            ck_assert_int_eq(core_object(c.peers[peer].core, keys[i], &object), i == 2);
+    if (_i <= RECREATED_WITH_CLOCK_AHEAD)
+        put(0, WIDGETS, DEFINITION_BODY);
+    put_widget(2, WIDGET("new"), WIDGETS, "");
+    reconnect_last_peer();
+    if (_i == STILL_TERMINATING) {
+        put_widget(0, WIDGET("held"), WIDGETS, "");
+        cluster_run(&c, 10000);
     }
+    expect_on_all_peers(WIDGETS, _i <= RECREATED_WITH_CLOCK_AHEAD);
+    put(0, WIDGETS, DEFINITION_BODY);
+    cluster_run(&c, 10000);
+    expect_on_all_peers(WIDGET("new"), true);
+    /* It now belongs to the new definition. */
+    delete_definition(1, WIDGETS);
+    expect_on_all_peers(WIDGET("new"), false);
+}
+END_TEST
+
+START_TEST(an_object_without_a_definition_does_not_hold_its_namespace)
+{
+    put(0, NAMESPACE, NAMESPACE_BODY);
+    put(0, WIDGETS, DEFINITION_BODY);
+    (void)cluster_agree(&c, 10000);
+    cut_off_last_peer(true);
+    delete_definition(0, WIDGETS);
+    put_widget(2, WIDGET("new"), WIDGETS, "\"finalizers\":[\"example.com/hold\"]");
+    reconnect_last_peer();
+    expect_on_all_peers(WIDGET("new"), true);
+    delete (0, NAMESPACE);
+    cluster_run(&c, 15000);
+    expect_on_all_peers(WIDGET("new"), false);
+    expect_on_all_peers(NAMESPACE, false);
+}
+END_TEST
+
+/* Both sides of a partition define the kind, under the same name or under different ones. */
+START_TEST(the_objects_of_concurrent_definitions_stay_until_theirs_is_deleted)
+{
+    const char *other = _i == 0 ? WIDGETS : DEFINITION("copies");
+    cut_off_last_peer(true);
+    put(0, WIDGETS, DEFINITION_BODY);
+    put(2, other, DEFINITION_BODY);
+    put_widget(0, WIDGET("a"), WIDGETS, "");
+    put_widget(2, WIDGET("b"), other, "");
+    reconnect_last_peer();
+    expect_on_all_peers(WIDGET("a"), true);
+    expect_on_all_peers(WIDGET("b"), true);
+    delete_definition(1, WIDGETS);
+    expect_on_all_peers(WIDGET("a"), false);
+    expect_on_all_peers(WIDGET("b"), _i == 1);
+}
+END_TEST
+
+START_TEST(a_deletion_spares_the_objects_of_a_definition_that_it_has_not_seen)
+{
+    cut_off_last_peer(true);
+    put(2, WIDGETS, DEFINITION_BODY);
+    put_widget(2, WIDGET("b"), WIDGETS, "");
+    put(0, WIDGETS, DEFINITION_BODY);
+    delete_definition(0, WIDGETS);
+    reconnect_last_peer();
+    expect_on_all_peers(WIDGETS, true);
+    expect_on_all_peers(WIDGET("b"), true);
 }
 END_TEST
 
@@ -1063,6 +1172,12 @@ int main(void)
     tcase_add_test(tcase, a_stale_statefulset_does_not_share_its_pvc_with_the_recreated_one);
     tcase_add_test(tcase, a_lease_ends_with_its_namespace_and_not_with_an_earlier_one);
     tcase_add_test(tcase, a_definition_deletes_only_the_objects_that_it_admitted);
+    tcase_add_loop_test(tcase, an_object_outlives_an_earlier_deletion_of_its_definition, 0,
+                        STALE_CASES);
+    tcase_add_test(tcase, an_object_without_a_definition_does_not_hold_its_namespace);
+    tcase_add_loop_test(tcase, the_objects_of_concurrent_definitions_stay_until_theirs_is_deleted,
+                        0, 2);
+    tcase_add_test(tcase, a_deletion_spares_the_objects_of_a_definition_that_it_has_not_seen);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

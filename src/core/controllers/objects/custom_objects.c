@@ -1,5 +1,6 @@
-/* An object records the UID of its definition, and is deleted only if this node has seen the
- * deletion of that UID. A missing definition proves nothing, because it may still be in transit. */
+/* An object records the name and UID of the definition that admitted it. It is deleted only if this
+ * node has seen the deletion of that UID, and a deletion of that name began after the object was
+ * created. A missing definition proves nothing, because it may still be in transit. */
 #include "custom_objects.h"
 
 #include <stdio.h>
@@ -10,6 +11,7 @@
 #include "model/custom/object.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/finalizers.h"
+#include "store/deleted_version.h"
 #include "store/hlc.h"
 #include "store/quarantine.h"
 
@@ -112,32 +114,61 @@ size_t custom_objects_owners_of(const struct store *store, struct bytes body,
 
 /* ---- Objects */
 
-static bool is_condemned(const struct store *store, const struct store_object *object,
-                         struct model_owner *ret_origin)
+static bool has_uid(const struct store_object *object, const uint8_t uid[static 16])
 {
-    if (!model_custom_origin(object->body, ret_origin))
-        return false;
-    const struct store_object *definition = store_object(store, ret_origin->key);
-    if (definition != NULL &&
-        memcmp(definition->uid, ret_origin->uid, sizeof(definition->uid)) == 0)
-        return is_terminating(definition);
-    /* A duplicate of a definition is discarded only when a client deletes that name. */
-    return store_has_tombstone(store, ret_origin->key, ret_origin->uid);
+    return object != NULL && memcmp(object->uid, uid, sizeof(object->uid)) == 0;
 }
 
-/* Once the definition is gone, no client can remove a finalizer, and the object would keep its
- * namespace from being deleted. */
+/* Returns the current definition with the origin's name, unless it now defines another kind. */
+static const struct store_object *definition_of(const struct store *store,
+                                                const struct store_object *object,
+                                                const struct model_owner *origin)
+{
+    const struct store_object *definition = store_object(store, origin->key);
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    return has_uid(definition, origin->uid) ||
+                   (prefix_of(definition, NULL, prefix) && string_has_prefix(object->key, prefix))
+               ? definition
+               : NULL;
+}
+
+enum fate {
+    FATE_KEPT,
+    FATE_DELETED,
+    /* The definition is gone, so no client can remove the finalizers of the deleted object, and it
+     * would keep its namespace from being deleted. */
+    FATE_RELEASED,
+};
+
+/* The node that admitted the object may have missed a deletion. A recreated definition therefore
+ * takes over the objects that it finds. Without one, an object that is newer than the deletion
+ * waits for it. The time of a tombstone does not count, because a stale node may write it late. */
+static enum fate fate_of(const struct store *store, const struct store_object *object)
+{
+    struct model_owner origin;
+    if (!model_custom_origin(object->body, &origin))
+        return FATE_KEPT;
+    const struct store_object *definition = definition_of(store, object, &origin);
+    /* A duplicate of a definition is discarded only when a client deletes that name. */
+    if ((definition != NULL && !is_terminating(definition)) ||
+        (!has_uid(definition, origin.uid) && !store_has_tombstone(store, origin.key, origin.uid)))
+        return FATE_KEPT;
+    if (definition == NULL && is_terminating(object))
+        return FATE_RELEASED;
+    const uint64_t began_hlc =
+        definition != NULL ? definition->version.hlc : store_deleted_version(store, origin.key);
+    return object->created_wall_ms <= hlc_wall_ms(began_hlc) ? FATE_DELETED : FATE_KEPT;
+}
+
 static void delete_object(const struct object_view *view, const struct object_writer *writer)
 {
     const struct bytes finalizers =
         slice_member(slice_member(view->object->body, "metadata"), "finalizers");
-    struct model_owner origin;
-    if (!is_condemned(view->store, view->object, &origin))
-        return;
+    const enum fate fate = fate_of(view->store, view->object);
     json_t *first = slice_parse(slice_item(finalizers, 0));
-    if (!is_terminating(view->object))
+    if (fate == FATE_DELETED && !is_terminating(view->object))
         object_delete(writer, view->object->key);
-    else if (json_is_string(first) && store_raw_object(view->store, origin.key) == NULL)
+    else if (fate == FATE_RELEASED && json_is_string(first))
         object_release(writer, json_text(first));
     json_decref(first);
 }
@@ -155,8 +186,9 @@ static bool find_object(void *context, const struct store_object *object)
 {
     struct search *search = context;
     struct model_owner origin;
-    search->found = is_condemned(search->store, object, &origin) &&
-                    strcmp(origin.key, search->definition_key) == 0;
+    search->found = model_custom_origin(object->body, &origin) &&
+                    strcmp(origin.key, search->definition_key) == 0 &&
+                    fate_of(search->store, object) == FATE_DELETED;
     return !search->found;
 }
 
@@ -183,9 +215,8 @@ static boot_ms_t release_definition(const struct object_view *view,
 static bool concerns(const struct object_view *view)
 {
     const struct model_kind_info *kind = model_key_kind(view->object->key);
-    struct model_owner origin;
     return kind != NULL &&
-           (kind->is_custom ? is_condemned(view->store, view->object, &origin)
+           (kind->is_custom ? fate_of(view->store, view->object) != FATE_KEPT
                             : kind->defines_resource && is_terminating(view->object));
 }
 

@@ -26,8 +26,8 @@ void model_custom_prune(const struct model_custom_version *version, json_t *obje
 /* Like `model_custom_prune`, and adds defaults. */
 void model_custom_complete(const struct model_custom_version *version, json_t *object);
 
-/* A stored object records which definition admitted it. Only the deletion of that one deletes the
- * object. Sets the member "shoal" of `object` to that record. */
+/* A stored object records which definition admitted it, so that the deletion of a concurrent one
+ * spares it. Sets the member "shoal" of `object` to that record. */
 void model_custom_set_origin(const char *name, const uint8_t uid[static 16], json_t *object);
 /* A body can take over what its stored status holds (docs/adr/0116). It then names that version of
  * the status, which no longer counts. `object` must have the member "shoal". */
