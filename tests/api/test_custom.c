@@ -470,6 +470,25 @@ START_TEST(a_malformed_definition_from_a_peer_is_harmless)
 }
 END_TEST
 
+START_TEST(only_an_administrator_may_skip_the_schema)
+{
+    static const char large[] = "{metadata: {name: a}, spec: {size: 10}}";
+    char token[512];
+    define_widgets();
+    POST(RBAC "/clusterroles", 201,
+         "{metadata: {name: r, labels: {rbac.authorization.k8s.io/aggregate-to-edit: "
+         "'true'}}, " WIDGET_RULES("create") "}");
+    POST("/shoal/v1/access", 200, "{`name`:`ann`,`role`:`admin`,`namespace`:`default`}");
+    (void)snprintf(token, sizeof(token), "%s", at(&response, "token"));
+    ck_assert_int_eq(ask_as_tenant(token, "POST", WIDGETS, large), 422);
+    ck_assert_int_eq(ask_as_tenant(token, "POST", WIDGETS "?schemaValidation=Ignore", large), 403);
+    POST(WIDGETS "?schemaValidation=Strict", 422, "%s", large);
+    POST(WIDGETS "?schemaValidation=Ignore", 422, "{metadata: {name: A}}");
+    POST(WIDGETS "?schemaValidation=Ignore", 201, "%s", large);
+    ck_assert_int_eq(number("spec.size"), 10);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/custom");
@@ -494,6 +513,7 @@ int main(void)
     tcase_add_test(tcase, patterns_match_as_in_go);
     tcase_add_test(tcase, expensive_schemas_and_objects_are_rejected);
     tcase_add_loop_test(tcase, a_malformed_definition_from_a_peer_is_harmless, 0, 3);
+    tcase_add_test(tcase, only_an_administrator_may_skip_the_schema);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -187,7 +187,7 @@ int custom_load(struct api_connection *connection, const struct resource_path *p
     const bool is_converted = find_current(connection, path, &old);
     ASSERT(is_converted);
     const struct model_custom_write write = {definitions_load(connection->api, path->kind), json,
-                                             old, unknown};
+                                             old, unknown, connection->request.skips_schema};
     int result =
         model_custom_load(&write, path->namespace_name[0] != '\0' ? path->namespace_name : NULL,
                           ret_object, ret_issues);

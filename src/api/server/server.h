@@ -90,6 +90,7 @@ struct request {
     bool fetched; /* The object was missing, and its coordinator has been asked for it. */
     bool fetched_definition; /* Likewise, for the definition of a custom resource. */
     bool relay_failed;       /* The node that should have handled the request did not respond. */
+    bool skips_schema;       /* The write of a custom object has schemaValidation=Ignore. */
     struct attempt attempt;
     struct answers *answers; /* See answers.h; NULL until the request waits for one. */
     /* The time and the randomness for the values that the server puts into an object. Every attempt

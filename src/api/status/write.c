@@ -206,7 +206,7 @@ static bool check_status(struct change *change)
             (void)json_object_del(status, name);
     }
     const struct model_custom_write custom = {change->kind.custom, change->document, change->object,
-                                              unknown};
+                                              unknown, connection->request.skips_schema};
     change->written = change->kind.is_custom ? model_custom_check_status(&custom, &issues)
                                              : check_types(change, status, unknown, &issues);
     bool valid = field_validation_allows(connection, &issues);

@@ -1,6 +1,7 @@
 /* Create, replace and patch: turns the request into the document that enters the pipeline. */
 #include <string.h>
 
+#include "auth/authorize.h"
 #include "base/bytes.h"
 #include "custom/conversion.h"
 #include "kinds/implicit.h"
@@ -27,6 +28,24 @@ bool write_begin(struct api_connection *connection, const struct model_kind_info
     return write_parse_options(connection, request);
 }
 
+/* A stored custom object can violate a schema that was tightened later. `shoal restore` uses this
+ * extension to write it again. */
+static bool parse_schema_validation(struct api_connection *connection)
+{
+    const char *value = request_query(&connection->request, "schemaValidation");
+    if (value == NULL)
+        return true;
+    if (strcmp(value, "Ignore") != 0)
+        respond_bad_option(connection, "schemaValidation", "FieldValueNotSupported",
+                           "must be Ignore");
+    else if (!access_is_owner(&connection->user))
+        respond_failure(connection, 403, "Forbidden", NULL,
+                        "only a cluster administrator can set schemaValidation");
+    else
+        return connection->request.skips_schema = true;
+    return false;
+}
+
 bool write_parse_options(struct api_connection *connection, struct core_request *request)
 {
     const char *dry_run = request_query(&connection->request, "dryRun");
@@ -35,7 +54,8 @@ bool write_parse_options(struct api_connection *connection, struct core_request 
         return false;
     }
     request->dry_run = dry_run != NULL && dry_run[0] != '\0';
-    return managers_check_options(connection, write_is_apply(connection)) &&
+    return parse_schema_validation(connection) &&
+           managers_check_options(connection, write_is_apply(connection)) &&
            ack_parse(connection, &request->ack, &request->ack_timeout_ms);
 }
 

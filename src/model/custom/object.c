@@ -109,10 +109,11 @@ int model_custom_load(const struct model_custom_write *write, const char *namesp
         (void)json_object_del(object, "status");
         (void)json_object_set(object, "status", json_object_get(write->old, "status"));
     }
-    structural_validate(&checker, version->schema, object, write->old, MODEL_PATH_ROOT,
-                        &steps_left);
+    if (!write->skips_schema)
+        structural_validate(&checker, version->schema, object, write->old, MODEL_PATH_ROOT,
+                            &steps_left);
     check_replicas(&checker, version, object, "specReplicasPath");
-    if (version->has_rules)
+    if (version->has_rules && !write->skips_schema)
         rules_validate(&checker, version->schema, object, write->old);
     if (version->has_status)
         (void)json_object_del(object, "status");
@@ -145,13 +146,13 @@ json_t *model_custom_check_status(const struct model_custom_write *write,
     struct model_checker checker;
     begin(write, &checker, ret_issues);
     json_t *object = coerce(&checker, write), *status = json_object_get(object, "status");
-    if (json_is_object(status))
+    if (json_is_object(status) && !write->skips_schema)
         structural_validate(&checker, schema_property(write->version->schema, "status"), status,
                             json_object_get(write->old, "status"), path, &steps_left);
-    else if (status != NULL && !json_is_null(status))
+    else if (status != NULL && !json_is_null(status) && !json_is_object(status))
         model_check_report(&checker, path, MODEL_REASON_TYPE_INVALID, "must be of type object");
     check_replicas(&checker, write->version, object, "statusReplicasPath");
-    if (write->version->has_rules)
+    if (write->version->has_rules && !write->skips_schema)
         check_status_rules(&checker, write, status);
     status = json_is_object(status) ? json_incref(status) : model_json_require(json_object());
     json_decref(object);

@@ -11,6 +11,7 @@ struct model_custom_write {
     json_t *document;  /* The object as the client wants it. Not modified. */
     const json_t *old; /* The object as clients read it now, or NULL. */
     enum model_unknown unknown;
+    bool skips_schema; /* Prunes and defaults, but does not validate values or evaluate rules. */
 };
 
 /* Like `model_load_json_as`: prunes, defaults and validates an object. The result is still in
