@@ -8,6 +8,10 @@
 #define OWNED                                                                                      \
     "{\"metadata\":{\"ownerReferences\":[{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\","     \
     "\"name\":\"web\",\"uid\":\"old\"}]}}"
+#define GEARS_DEFINITION                                                                           \
+    "{\"metadata\":{},\"spec\":{\"group\":\"example.com\",\"scope\":\"Namespaced\",\"names\":{"    \
+    "\"kind\":\"Gear\",\"plural\":\"gears\",\"shortNames\":[\"gr\"]},\"versions\":[{\"name\":"     \
+    "\"v1\",\"served\":true}]}}"
 
 static const struct {
     const char *key, *body;
@@ -37,6 +41,19 @@ static const struct {
     {"services/lab/owned",
      "{\"metadata\":{\"ownerReferences\":[{\"apiVersion\":\"example.com/v1\",\"kind\":\"Gadget\","
      "\"name\":\"g\",\"uid\":\"old\"}]}}",
+     false, false},
+    {"custom:Gear.example.com/fab/a",
+     "{\"apiVersion\":\"example.com/v0\",\"kind\":\"Gear\",\"metadata\":{\"namespace\":\"fab\"},"
+     "\"shoal\":{\"definition\":\"gears.example.com\"},\"status\":{\"id\":7}}",
+     false, false},
+    {"custom:Stray.example.com/fab/a",
+     "{\"apiVersion\":\"example.com/v1\",\"kind\":\"Stray\",\"metadata\":{\"namespace\":\"fab\"},"
+     "\"shoal\":{\"definition\":\"strays.example.com\"}}",
+     false, false},
+    {"customresourcedefinitions.apiextensions.k8s.io//gears.example.com", GEARS_DEFINITION, false,
+     false},
+    {"validatingwebhookconfigurations.admissionregistration.k8s.io//guard",
+     "{\"metadata\":{},\"webhooks\":[{\"clientConfig\":{\"service\":{\"namespace\":\"shop\"}}}]}",
      false, false},
     {"secrets/other/lost", "{\"metadata\":{}}", false, true},
 };
@@ -211,6 +228,73 @@ START_TEST(objects_are_restored_after_their_definitions_changed)
 }
 END_TEST
 
+#define DEFINITIONS "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+#define GEARS       "/apis/example.com/v1/namespaces/fab/gears"
+#define GUARDS      "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations"
+
+START_TEST(custom_objects_are_selected_by_the_definitions_in_the_backup)
+{
+    static const char *const names[] = {"gr", "gears.example.com", "gear/a"};
+    struct fake_run run = FAKE_RUN_ALONE("restore", "file", "--list", "-n", "fab", names[_i]);
+    ck_assert_str_eq(run.out, "NAMESPACE   OBJECT                LAST WRITTEN           NOTE\n"
+                              "fab         gears.example.com/a   1970-01-02T00:00:00Z   \n");
+    fake_run_fini(&run);
+}
+END_TEST
+
+/* The gear's version was removed and its schema tightened. Nothing defines the other object. */
+START_TEST(a_custom_object_is_restored_with_its_definition_and_status)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET /version", .status = 200, .body = "{}"},
+        {.request = "GET " DEFINITIONS "/gears.example.com", .status = 404, .body = "{}"},
+        {.contains = "\"gears\"", .status = 201, .body = "{}"},
+        {.request = "GET " DEFINITIONS "/gears.example.com",
+         .status = 200,
+         .body = GEARS_DEFINITION},
+        {.request = "GET " GEARS "/a", .status = 404, .body = "{}"},
+        {.request = "POST " GEARS "?fieldManager=shoal&fieldValidation=Warn",
+         .status = 422,
+         .body = "{\"kind\":\"Status\",\"message\":\"too large\"}"},
+        {.request =
+             "POST " GEARS "?fieldManager=shoal&fieldValidation=Warn&schemaValidation=Ignore",
+         .status = 201,
+         .body = "{}"},
+        {.request = "PATCH " GEARS "/a/status?fieldManager=shoal",
+         .contains = "{\"id\":7}",
+         .status = 200,
+         .body = "{}"},
+        {.request = "GET " DEFINITIONS "/strays.example.com", .status = 404, .body = "{}"},
+    };
+    struct fake_run run = FAKE_RUN(script, "restore", "file", "-n", "fab");
+    ck_assert_int_eq(run.code, 0);
+    EXPECT_HAS(run.err, "too large");
+    EXPECT_HAS(run.out, "strays.example.com/a in fab skipped: its CustomResourceDefinition");
+    fake_run_fini(&run);
+}
+END_TEST
+
+/* Without its pods, the webhook would block the next attempt. */
+START_TEST(a_webhook_is_restored_last_and_only_with_its_pods)
+{
+    const struct fake_exchange script[] = {
+        {.request = "GET /version", .status = 200, .body = "{}"},
+        {.request = "GET " NAMESPACE, .status = 200, .body = "{}"},
+        {.request = "GET " DEPLOYMENT "/web", .status = 404, .body = "{}"},
+        {.contains = "\"web\"", .status = _i == 0 ? 201 : 500, .body = "{}"},
+        {.request = "GET " GUARDS "/guard", .status = 404, .body = "{}"},
+        {.contains = "\"webhooks\"", .status = 201, .body = "{}"},
+    };
+    struct fake_run run =
+        fake_run_list(script, _i == 0 ? 6 : 5,
+                      (const char *const[]){"restore", "file", "-n", "shop",
+                                            "validatingwebhookconfigurations,deployments", NULL});
+    ck_assert_int_eq(run.code, _i);
+    EXPECT_HAS(run.out, _i == 0 ? "guard restored" : "guard skipped");
+    fake_run_fini(&run);
+}
+END_TEST
+
 static const struct {
     const char *first, *second, *message;
 } mistakes[] = {
@@ -241,6 +325,9 @@ int main(void)
     tcase_add_test(tcase, a_secret_that_cannot_be_unsealed_is_not_written);
     tcase_add_test(tcase, the_owner_of_a_host_is_restored_first);
     tcase_add_test(tcase, objects_are_restored_after_their_definitions_changed);
+    tcase_add_loop_test(tcase, custom_objects_are_selected_by_the_definitions_in_the_backup, 0, 3);
+    tcase_add_test(tcase, a_custom_object_is_restored_with_its_definition_and_status);
+    tcase_add_loop_test(tcase, a_webhook_is_restored_last_and_only_with_its_pods, 0, 2);
     tcase_add_loop_test(tcase, invalid_arguments_change_nothing, 0,
                         sizeof(mistakes) / sizeof(mistakes[0]));
     suite_add_tcase(suite, tcase);

@@ -15,6 +15,9 @@
 #include "output/table.h"
 
 struct selection {
+    struct cli *cli;
+    const struct cli_arguments *arguments;
+    const json_t *lines;        /* Of an off-site backup, or NULL. */
     struct resources resources; /* Empty selects every kind. */
     const char *namespace_name; /* NULL selects every namespace. */
     bool found[RESOURCES_MAX];
@@ -41,6 +44,8 @@ static bool matches(struct selection *selection, struct backup_object *object)
     for (size_t i = 0; i < selection->resources.count; i++) {
         const struct resource *resource = &selection->resources.items[i];
         if (resource->kind->kind != object->key.kind ||
+            (resource->kind->is_custom &&
+             strcmp(resource->kind->key_type, object->key.type) != 0) ||
             (resource->name != NULL && strcmp(resource->name, object->key.name) != 0))
             continue;
         matched = selection->found[i] = true;
@@ -69,24 +74,45 @@ static void visit(void *context, const char *key, const uint8_t uid[static 16],
     if (!model_key_parse(key, &object.key) || !model_kind_info(object.key.kind)->writable)
         return;
     object.is_implied = !matches(selection, &object);
-    if (object.is_implied && !model_kind_info(object.key.kind)->defines_namespace)
+    const struct model_kind_info *kind = model_kind_info(object.key.kind);
+    if (object.is_implied && !kind->defines_namespace && !kind->defines_resource)
         return;
     json_incref(json);
     MEM_GROW(objects->items, objects->count, objects->capacity);
     objects->items[objects->count++] = object;
 }
 
-static void visit_lines(struct selection *selection, const json_t *lines)
+static void visit_definition(void *context, const char *key, const uint8_t uid[static 16],
+                             wall_ms_t created_wall_ms, wall_ms_t written_wall_ms, json_t *json,
+                             bool is_sealed)
 {
-    for (size_t i = 0; i < json_array_size(lines); i++) {
-        const json_t *line = json_array_get(lines, i);
+    const struct selection *selection = context;
+    const struct model_kind_info *kind = model_key_kind(key);
+    (void)uid, (void)created_wall_ms, (void)written_wall_ms, (void)is_sealed;
+    if (kind != NULL && kind->defines_resource)
+        catalog_add_definition(selection->cli, json);
+}
+
+static int read_backup(struct selection *selection,
+                       void (*take)(void *context, const char *key, const uint8_t uid[static 16],
+                                    wall_ms_t created_wall_ms, wall_ms_t written_wall_ms,
+                                    json_t *json, bool is_sealed),
+                       struct error *error)
+{
+    const struct cli_arguments *arguments = selection->arguments;
+    if (selection->lines == NULL)
+        return selection->cli->program->backup_each_object(
+            cli_operand(arguments, 0), cli_value(arguments, "data-dir"), take, selection, error);
+    for (size_t i = 0; i < json_array_size(selection->lines); i++) {
+        const json_t *line = json_array_get(selection->lines, i);
         uint8_t uid[16] = {0};
         (void)model_uid_parse(field_text(line, "uid"), uid);
         selection->line = line;
-        visit(selection, field_text(line, "key"), uid, (wall_ms_t)field_number(line, "created", 0),
-              (wall_ms_t)field_number(line, "written", 0), field_at(line, "object"),
-              field_true(line, "sealed"));
+        take(selection, field_text(line, "key"), uid, (wall_ms_t)field_number(line, "created", 0),
+             (wall_ms_t)field_number(line, "written", 0), field_at(line, "object"),
+             field_true(line, "sealed"));
     }
+    return 0;
 }
 
 /* The body of a custom object can have a status too, and can supersede the stored one. */
@@ -109,12 +135,16 @@ static void attach_status(const struct selection *selection, struct backup_objec
         (void)json_object_set(object->json, "status", json_object_get(object->status, "status"));
 }
 
-static void drop_unused_namespaces(struct backup_objects *objects)
+/* The name of a definition has a dot, and that of a namespace does not. */
+static void drop_unused_implied(struct backup_objects *objects)
 {
     json_t *used = json_object();
     size_t kept_count = 0;
-    for (size_t i = 0; i < objects->count; i++)
-        (void)json_object_set_new(used, objects->items[i].key.namespace_name, json_true());
+    for (size_t i = 0; i < objects->count; i++) {
+        const struct backup_object *object = &objects->items[i];
+        (void)json_object_set_new(used, object->key.namespace_name, json_true());
+        (void)json_object_set_new(used, field_text(object->json, "shoal.definition"), json_true());
+    }
     for (size_t i = 0; i < objects->count; i++) {
         const struct backup_object *object = &objects->items[i];
         if (object->is_implied && json_object_get(used, object->key.name) == NULL)
@@ -141,16 +171,30 @@ static int check_found(const struct selection *selection, struct error *error)
     return 0;
 }
 
-static int parse_selection(const struct cli_arguments *arguments, struct selection *selection,
-                           struct error *error)
+/* A kind that is not built in takes another pass over the backup, which has its definition. */
+static int parse_operands(struct selection *selection, const struct cli_arguments *operands,
+                          struct error *error)
 {
+    struct error unknown = ERROR_INIT;
+    if (operands->operands_count == 0 ||
+        resources_parse(operands, &selection->resources, &unknown) == 0)
+        return 0;
+    resources_fini(&selection->resources);
+    if (unknown.code == ERROR_NOT_FOUND && read_backup(selection, visit_definition, error) < 0)
+        return -1;
+    return resources_resolve(selection->cli, operands, &selection->resources, error);
+}
+
+static int parse_selection(struct selection *selection, struct error *error)
+{
+    const struct cli_arguments *arguments = selection->arguments;
     struct cli_arguments *rest = MEM_NEW(struct cli_arguments);
     *rest = *arguments;
     if (!selection->objects->is_offsite) {
         rest->operands++;
         rest->operands_count--;
     }
-    int result = rest->operands_count > 0 ? resources_parse(rest, &selection->resources, error) : 0;
+    int result = parse_operands(selection, rest, error);
     mem_free(rest);
     /* Without a namespace option, only --list without object names covers every namespace. */
     bool has_names = selection->resources.count > 0 && selection->resources.items[0].name != NULL;
@@ -167,21 +211,24 @@ int backup_objects_select(struct cli *cli, const struct cli_arguments *arguments
                           const json_t *lines, struct backup_objects *ret_objects,
                           struct error *error)
 {
-    struct selection selection = {.objects = ret_objects, .statuses = json_object()};
+    struct selection selection = {.cli = cli,
+                                  .arguments = arguments,
+                                  .lines = lines,
+                                  .objects = ret_objects,
+                                  .statuses = json_object()};
     *ret_objects = (struct backup_objects){.is_offsite = lines != NULL, .failures = json_object()};
-    int result = parse_selection(arguments, &selection, error);
-    if (result == 0 && lines != NULL)
-        visit_lines(&selection, lines);
-    else if (result == 0)
-        result = cli->program->backup_each_object(
-            cli_operand(arguments, 0), cli_value(arguments, "data-dir"), visit, &selection, error);
+    int result = parse_selection(&selection, error);
+    if (result == 0)
+        result = read_backup(&selection, visit, error);
     if (result == 0)
         result = check_found(&selection, error);
-    drop_unused_namespaces(ret_objects);
+    drop_unused_implied(ret_objects);
     for (size_t i = 0; i < ret_objects->count; i++)
         attach_status(&selection, &ret_objects->items[i]);
     json_decref(selection.statuses);
     resources_fini(&selection.resources);
+    catalog_free(cli->catalog); /* The cluster may serve other versions than the backup has. */
+    cli->catalog = NULL;
     return result;
 }
 

@@ -17,7 +17,7 @@ struct backup_object {
     bool is_sealed;    /* A Secret that no key on this node or in the backup decrypts. */
     bool is_generated; /* Created by a controller. */
     bool is_named;     /* Named on the command line. */
-    bool is_implied;   /* A Namespace included only because it contains selected objects. */
+    bool is_implied; /* A Namespace or definition included only because selected objects need it. */
 
     /* For a PVC in an off-site backup. */
     const json_t *volume; /* Its volume (agent/backup/export.h). */
@@ -56,5 +56,9 @@ int backup_objects_print(struct cli *cli, const struct cli_arguments *arguments,
                          const struct backup_objects *objects);
 int backup_objects_restore(struct cli *cli, const struct cli_arguments *arguments,
                            const struct backup_objects *objects);
+/* Restores the webhooks and policies, which `backup_objects_restore` leaves out because they would
+ * apply to its writes. Call it after all other writes. Returns an exit code. */
+int backup_objects_restore_admission(struct cli *cli, const struct cli_arguments *arguments,
+                                     const struct backup_objects *objects);
 
 #endif

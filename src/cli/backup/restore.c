@@ -60,6 +60,14 @@ static int restore_state(struct cli *cli, const struct cli_arguments *arguments)
     return CLI_OK;
 }
 
+static int restore_selected(struct cli *cli, const struct cli_arguments *arguments,
+                            const struct backup_objects *objects)
+{
+    int objects_code = backup_objects_restore(cli, arguments, objects);
+    int admission_code = backup_objects_restore_admission(cli, arguments, objects);
+    return objects_code != CLI_OK ? objects_code : admission_code;
+}
+
 static int use_objects(struct cli *cli, const struct cli_arguments *arguments)
 {
     struct error error = ERROR_INIT;
@@ -70,7 +78,7 @@ static int use_objects(struct cli *cli, const struct cli_arguments *arguments)
     else if (cli_flag(arguments, "list", false))
         code = backup_objects_print(cli, arguments, &objects);
     else
-        code = backup_objects_restore(cli, arguments, &objects);
+        code = restore_selected(cli, arguments, &objects);
     backup_objects_fini(&objects);
     return code;
 }

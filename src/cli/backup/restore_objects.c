@@ -2,27 +2,25 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "backup_objects.h"
 #include "base/integer.h"
 #include "base/json_text.h"
 #include "base/memory.h"
-#include "client/catalog.h"
 #include "client/resource.h"
+#include "model/admission/request.h"
 #include "model/decode/address_pool.h"
 #include "model/encoding/json_field.h"
 #include "output/output.h"
+#include "restore_write.h"
 
 /* Order in which objects are restored. A failure stops its namespace at the end of its stage, so
  * that no pod starts without its Secret or NetworkPolicy. */
-enum stage { STAGE_NAMESPACES, STAGE_SETTINGS, STAGE_WORKLOADS, STAGE_DEPENDENTS, STAGES_COUNT };
-
-struct restore {
-    struct cli *cli;
-    struct client *client;
-    const struct cli_arguments *arguments;
-    const struct backup_objects *objects;
-    json_t *versions; /* Caches `served_versions` by the name of the definition. */
-    bool overwrite, dry_run;
+enum stage {
+    STAGE_NAMESPACES,
+    STAGE_SETTINGS,
+    STAGE_WORKLOADS,
+    STAGE_DEPENDENTS,
+    STAGE_ADMISSION, /* Webhooks and policies, which must not block or change the other objects. */
+    STAGES_COUNT
 };
 
 static enum stage stage_of(const struct backup_object *object)
@@ -30,6 +28,8 @@ static enum stage stage_of(const struct backup_object *object)
     const struct model_kind_info *kind = model_kind_info(object->key.kind);
     if (kind->defines_namespace)
         return STAGE_NAMESPACES;
+    if (strcmp(kind->group, MODEL_ADMISSION_GROUP) == 0)
+        return STAGE_ADMISSION;
     if (kind->defines_resource) /* Even one that has an owner must precede its objects. */
         return STAGE_SETTINGS;
     /* A token is issued for a ServiceAccount that exists. */
@@ -144,6 +144,25 @@ static const struct data_rule {
          .reports_generated = true},
 };
 
+static enum stage failed_stage(const struct backup_objects *objects, const char *namespace_name)
+{
+    const json_t *stage = json_object_get(objects->failures, namespace_name);
+    return stage != NULL ? (enum stage)json_integer_value(stage) : STAGES_COUNT;
+}
+
+/* Returns true if the restore has failed before the pods of one of the object's webhooks. */
+static bool lacks_webhook_pods(const struct restore *restore, const struct backup_object *object)
+{
+    const json_t *webhooks = json_object_get(object->json, "webhooks");
+    for (size_t i = 0; i < json_array_size(webhooks); i++) {
+        const char *name =
+            field_text(json_array_get(webhooks, i), "clientConfig.service.namespace");
+        if (name[0] != '\0' && failed_stage(restore->objects, name) <= STAGE_WORKLOADS)
+            return true;
+    }
+    return false;
+}
+
 /* Returns why the object is not restored, or NULL if it is. */
 static const char *why_skip(const struct restore *restore, const struct backup_object *object)
 {
@@ -155,6 +174,8 @@ static const char *why_skip(const struct restore *restore, const struct backup_o
         return is_strict ? rule->offsite_reason : rule->reason;
     if (object->is_named)
         return NULL;
+    if (lacks_webhook_pods(restore, object))
+        return "the namespace of its Service is incomplete, so it could block the next attempt";
     if (field_at(object->json, "shoal.workload") != NULL)
         return "its workload creates a new pod; name it to restore it as a standalone Pod";
     if (kind->runs_to_completion ||
@@ -178,176 +199,6 @@ static void print(const struct restore *restore, const struct backup_object *obj
     buf_fini(&line);
 }
 
-/* ---- The object to write */
-
-/* Returns the API versions in which the cluster serves a custom resource, the storage version
- * first. The list is empty if the definition cannot be read, or if its versions need conversion. */
-static const json_t *served_versions(const struct restore *restore, const char *name)
-{
-    struct error ignored = ERROR_INIT; /* The write of the object reports it. */
-    json_t *served = json_object_get(restore->versions, name), *definition = NULL;
-    if (served != NULL)
-        return served;
-    served = json_array();
-    (void)resource_get(restore->client, &model_kind_customresourcedefinition, "", name, &definition,
-                       &ignored);
-    const json_t *versions = field_at(definition, "spec.versions");
-    bool converts = strcmp(field_text(definition, "spec.conversion.strategy"), "Webhook") == 0;
-    for (size_t i = 0; i < json_array_size(versions) && !converts; i++) {
-        const json_t *version = json_array_get(versions, i);
-        if (field_true(version, "served"))
-            (void)json_array_insert_new(
-                served, field_true(version, "storage") ? 0 : json_array_size(served),
-                json_sprintf("%s/%s", field_text(definition, "spec.group"),
-                             field_text(version, "name")));
-    }
-    json_decref(definition);
-    (void)json_object_set_new(restore->versions, name, served);
-    return json_object_get(restore->versions, name);
-}
-
-/* A custom object stays stored in the version of its last write, which may have been removed. */
-static void use_served_version(const struct restore *restore, json_t *object)
-{
-    const json_t *served = served_versions(restore, field_text(object, "shoal.definition"));
-    for (size_t i = 0; i < json_array_size(served); i++)
-        if (strcmp(json_text(json_array_get(served, i)), field_text(object, "apiVersion")) == 0)
-            return;
-    if (json_array_size(served) > 0)
-        (void)json_object_set(object, "apiVersion", json_array_get(served, 0));
-}
-
-/* Sets `*ret_kind` to NULL if the cluster has no such kind. The definitions in the backup have been
- * restored by now. */
-static int find_owner_kind(const struct restore *restore, const json_t *reference,
-                           const struct model_kind_info **ret_kind, struct error *error)
-{
-    const char *api_version = field_text(reference, "apiVersion"),
-               *kind = field_text(reference, "kind");
-    *ret_kind = model_kind_find_api(api_version, kind);
-    if (*ret_kind != NULL)
-        return 0;
-    int result = catalog_load(restore->cli, restore->arguments, error);
-    /* The version in the reference may have been removed. */
-    json_t *typed = json_sprintf("%s.%.*s", kind, (int)strcspn(api_version, "/"), api_version);
-    *ret_kind = catalog_find(restore->cli, json_text(typed));
-    json_decref(typed);
-    return result;
-}
-
-/* The garbage collector recognizes such an owner even after its definition was deleted. */
-static bool is_custom_reference(const json_t *reference)
-{
-    struct model_key key;
-    return model_key_of_custom(&key, field_text(reference, "apiVersion"),
-                               field_text(reference, "kind"), "", field_text(reference, "name"));
-}
-
-/* Points each owner reference at the current owner of that name, or removes it. A restored owner
- * has a new UID, and a stale reference would get the object garbage collected. */
-static int rebind_owners(const struct restore *restore, const char *namespace_name,
-                         json_t *metadata, struct error *error)
-{
-    json_t *owners = json_object_get(metadata, "ownerReferences");
-    for (size_t i = json_array_size(owners); i-- > 0;) {
-        json_t *reference = json_array_get(owners, i), *owner = NULL;
-        struct error failure = ERROR_INIT;
-        const struct model_kind_info *kind = NULL;
-        if (find_owner_kind(restore, reference, &kind, error) < 0)
-            return -1;
-        if (kind == NULL && !is_custom_reference(reference))
-            continue;
-        if (kind != NULL && resource_get(restore->client, kind, namespace_name,
-                                         field_text(reference, "name"), &owner, &failure) == 0)
-            (void)json_object_set(reference, "uid", field_at(owner, "metadata.uid"));
-        else if (kind == NULL || failure.code == ERROR_NOT_FOUND)
-            (void)json_array_remove(owners, i);
-        else
-            return error_set(error, failure.code, "%s", failure.message);
-        json_decref(owner);
-    }
-    return 0;
-}
-
-static int prepare(const struct restore *restore, const struct backup_object *object,
-                   json_t **ret_json, struct error *error)
-{
-    *ret_json = json_deep_copy(object->json);
-    json_t *metadata = json_object_get(*ret_json, "metadata");
-    (void)json_object_del(metadata, "deletionTimestamp");
-    (void)json_object_del(metadata, "deletionGracePeriodSeconds");
-    return rebind_owners(restore, object->key.namespace_name, metadata, error);
-}
-
-/* POSTs the object, or PUTs it over `current`. `*ret_changed` is false if nothing changed. */
-static int write_object(const struct restore *restore, const struct backup_object *object,
-                        json_t *json, const json_t *current, bool dry_run, bool *ret_changed,
-                        struct error *error)
-{
-    struct client_response response;
-    struct buf path = BUF_INIT;
-    const struct model_key *key = &object->key;
-    const struct model_kind_info *kind = backup_object_kind(restore->cli, object);
-    if (kind->is_custom || kind->defines_resource) /* These kinds have no unconditional update. */
-        (void)json_object_set(json_object_get(json, "metadata"), "resourceVersion",
-                              field_at(current, "metadata.resourceVersion"));
-    if (current != NULL)
-        (void)json_object_set_new(json_object_get(json, "metadata"), "uid",
-                                  json_string(field_text(current, "metadata.uid")));
-    char *text = json_dumps(json, JSON_COMPACT);
-    resource_path(kind, key->namespace_name, current != NULL ? key->name : NULL, &path);
-    /* A stored custom object keeps the fields that were later removed from its schema. */
-    buf_printf(&path, "?fieldManager=shoal&fieldValidation=%s%s",
-               kind->is_custom ? "Warn" : "Strict", dry_run ? "&dryRun=All" : "");
-    const struct client_request request = {
-        .method = current != NULL ? "PUT" : "POST",
-        .path = buf_text(&path),
-        .content_type = "application/json",
-        .body = {(const uint8_t *)text, text != NULL ? strlen(text) : 0},
-    };
-    int result = client_request(restore->client, &request, &response, error);
-    if (result == 0) {
-        result = client_response_check(&response, error);
-        *ret_changed = strcmp(response.result, "unchanged") != 0;
-        for (size_t i = 0; i < response.warnings_count && kind->is_custom; i++)
-            output_warning(restore->cli, response.warnings[i]);
-        client_response_fini(&response);
-    }
-    free(text);
-    buf_fini(&path);
-    return result;
-}
-
-/* Operators keep state in the status, such as the identifiers of what they have provisioned. If
- * there is no status subresource, it was written with the object. */
-static int write_status(const struct restore *restore, const struct backup_object *object,
-                        struct error *error)
-{
-    struct buf path = BUF_INIT;
-    if (object->status == NULL || restore->dry_run)
-        return 0;
-    json_t *typed = json_copy(object->json);
-    json_t *patch = json_pack("[{s:s, s:s, s:O}]", "op", "add", "path", "/status", "value",
-                              json_object_get(object->status, "status"));
-    (void)json_object_update(typed, object->status);
-    resource_path(catalog_add_stored(restore->cli, typed), object->key.namespace_name,
-                  object->key.name, &path);
-    buf_append_text(&path, "/status?fieldManager=shoal");
-    char *text = json_dumps(patch, JSON_COMPACT);
-    const struct client_request request = {
-        .method = "PATCH",
-        .path = buf_text(&path),
-        .content_type = "application/json-patch+json",
-        .body = {(const uint8_t *)text, text != NULL ? strlen(text) : 0},
-    };
-    int result = client_call(restore->client, &request, NULL, error);
-    free(text);
-    buf_fini(&path);
-    json_decref(patch);
-    json_decref(typed);
-    return result < 0 && error->code != ERROR_NOT_FOUND ? error_prefix(error, "its status") : 0;
-}
-
 /* ---- One object */
 
 static int create(const struct restore *restore, const struct backup_object *object, json_t *json,
@@ -360,10 +211,10 @@ static int create(const struct restore *restore, const struct backup_object *obj
         return 0;
     }
     /* In a dry run, ignore a missing namespace, which a real run would have created. */
-    if (write_object(restore, object, json, NULL, restore->dry_run, &changed, error) < 0 &&
+    if (restore_write(restore, object, json, NULL, restore->dry_run, &changed, error) < 0 &&
         !(restore->dry_run && error->code == ERROR_NOT_FOUND))
         return -1;
-    if (write_status(restore, object, error) < 0)
+    if (restore_write_status(restore, object, error) < 0)
         return -1;
     print(restore, object, "restored", NULL);
     return 0;
@@ -380,12 +231,12 @@ static int replace(const struct restore *restore, const struct backup_object *ob
                          "the object is being deleted; try again when it is gone");
     if (object->is_implied)
         return 0;
-    if (write_object(restore, object, json, current, dry_run, &changed, error) < 0 &&
+    if (restore_write(restore, object, json, current, dry_run, &changed, error) < 0 &&
         restore->overwrite)
         return -1;
     /* An earlier run may have stopped between the two writes. */
     if ((!changed || restore->overwrite) && json_object_get(current, "status") == NULL &&
-        write_status(restore, object, error) < 0)
+        restore_write_status(restore, object, error) < 0)
         return -1;
     if (!changed)
         print(restore, object, "unchanged", NULL);
@@ -414,6 +265,18 @@ static int skip_sealed(const struct restore *restore, const struct backup_object
     return 0;
 }
 
+/* A dry run has not created the definitions in the backup. */
+static bool would_restore_definition(const struct restore *restore, const json_t *json)
+{
+    for (size_t i = 0; i < restore->objects->count && restore->dry_run; i++) {
+        const struct model_key *key = &restore->objects->items[i].key;
+        if (model_kind_info(key->kind)->defines_resource &&
+            strcmp(key->name, field_text(json, "shoal.definition")) == 0)
+            return true;
+    }
+    return false;
+}
+
 static int restore_one(const struct restore *restore, const struct backup_object *object,
                        struct error *error)
 {
@@ -425,13 +288,18 @@ static int restore_one(const struct restore *restore, const struct backup_object
         return error_set(error, ERROR_UNAVAILABLE,
                          "no key on this node or in the backup decrypts the Secret; use a backup "
                          "created with --with-keys");
-    if (model_kind_info(key->kind)->is_custom)
-        use_served_version(restore, object->json);
+    const struct model_kind_info *kind = model_kind_info(key->kind);
+    if (kind->is_custom && !restore_use_served_version(restore, object->json) &&
+        !would_restore_definition(restore, object->json)) {
+        print(restore, object, "skipped", "its CustomResourceDefinition does not exist");
+        return 0;
+    }
     if (resource_get(restore->client, backup_object_kind(restore->cli, object), key->namespace_name,
                      key->name, &current, error) < 0 &&
         error->code != ERROR_NOT_FOUND)
-        return -1;
-    int result = prepare(restore, object, &json, error);
+        /* A user may be allowed to restore custom objects, but not to read their definition. */
+        return object->is_implied && kind->defines_resource && error->code == ERROR_DENIED ? 0 : -1;
+    int result = restore_prepare(restore, object, &json, error);
     if (result == 0)
         result = current == NULL ? create(restore, object, json, error)
                                  : replace(restore, object, json, current, error);
@@ -441,12 +309,6 @@ static int restore_one(const struct restore *restore, const struct backup_object
 }
 
 /* ---- Failures */
-
-static enum stage failed_stage(const struct backup_objects *objects, const char *namespace_name)
-{
-    const json_t *stage = json_object_get(objects->failures, namespace_name);
-    return stage != NULL ? (enum stage)json_integer_value(stage) : STAGES_COUNT;
-}
 
 static void stop_after(const struct backup_objects *objects, const char *namespace_name,
                        enum stage stage)
@@ -500,9 +362,11 @@ static bool is_left_to_controller(const struct backup_object *object)
            !data_rules[object->key.kind].reports_generated;
 }
 
-static void restore_stage(const struct restore *restore, const struct backup_object *const *sorted,
+/* Returns false if an object failed. */
+static bool restore_stage(const struct restore *restore, const struct backup_object *const *sorted,
                           enum stage stage)
 {
+    bool succeeded = true;
     for (size_t i = 0; i < restore->objects->count; i++) {
         const struct backup_object *object = sorted[i];
         const char *scope = model_kind_info(object->key.kind)->defines_namespace
@@ -510,7 +374,8 @@ static void restore_stage(const struct restore *restore, const struct backup_obj
                                 : object->key.namespace_name;
         struct error error = ERROR_INIT;
         if (stage_of(object) != stage || object->is_handled || is_left_to_controller(object) ||
-            is_stopped_before(restore->objects, scope, stage) ||
+            is_stopped_before(restore->objects, scope,
+                              stage < STAGE_DEPENDENTS ? stage : STAGE_DEPENDENTS) ||
             restore_one(restore, object, &error) == 0)
             continue;
         (void)error_prefix(&error, "%s %s%s%s", backup_object_kind(restore->cli, object)->singular,
@@ -520,46 +385,68 @@ static void restore_stage(const struct restore *restore, const struct backup_obj
         /* A custom object may need a webhook that one of the workloads serves. */
         stop_after(restore->objects, scope,
                    model_kind_info(object->key.kind)->is_custom ? STAGE_DEPENDENTS : stage);
+        succeeded = false;
     }
+    return succeeded;
 }
 
-static void restore_all(const struct restore *restore)
+/* Restores the stages from `first` through `last`. Returns false if an object failed. */
+static bool restore_stages(struct cli *cli, const struct cli_arguments *arguments,
+                           struct client *client, const struct backup_objects *objects,
+                           enum stage first, enum stage last)
 {
-    const struct backup_objects *objects = restore->objects;
+    const struct restore restore = {.cli = cli,
+                                    .client = client,
+                                    .arguments = arguments,
+                                    .objects = objects,
+                                    .versions = json_object(),
+                                    .overwrite = cli_flag(arguments, "overwrite", false),
+                                    .dry_run = cli_flag(arguments, "dry-run", false)};
     const struct backup_object **sorted =
         MEM_NEW_ARRAY(const struct backup_object *, objects->count);
+    bool succeeded = true;
     for (size_t i = 0; i < objects->count; i++)
         sorted[i] = &objects->items[i];
     qsort(sorted, objects->count, sizeof(*sorted), compare_objects);
-    for (enum stage stage = 0; stage < STAGES_COUNT; stage++)
-        restore_stage(restore, sorted, stage);
+    for (enum stage stage = first; stage <= last; stage++)
+        succeeded = restore_stage(&restore, sorted, stage) && succeeded;
     mem_free(sorted);
+    json_decref(restore.versions);
+    return succeeded;
 }
 
 int backup_objects_restore(struct cli *cli, const struct cli_arguments *arguments,
                            const struct backup_objects *objects)
 {
     struct error error = ERROR_INIT;
+    struct client *client = NULL;
     json_t *version = NULL;
-    struct restore restore = {.cli = cli,
-                              .arguments = arguments,
-                              .objects = objects,
-                              .overwrite = cli_flag(arguments, "overwrite", false),
-                              .dry_run = cli_flag(arguments, "dry-run", false)};
     if (objects->count == 0) {
         (void)error_set(&error, ERROR_NOT_FOUND,
                         "no matching objects found in the backup; use --list to see its contents");
         return cli_fail(cli, &error);
     }
     /* Check the connection first, so that an unreachable agent causes only one error. */
-    if (cli_connect(cli, arguments, &restore.client, &error) < 0 ||
-        client_get(restore.client, "/version", &version, &error) < 0) {
+    if (cli_connect(cli, arguments, &client, &error) < 0 ||
+        client_get(client, "/version", &version, &error) < 0) {
         backup_objects_stop(objects, "");
         return cli_fail(cli, &error);
     }
     json_decref(version);
-    restore.versions = json_object();
-    restore_all(&restore);
-    json_decref(restore.versions);
+    (void)restore_stages(cli, arguments, client, objects, STAGE_NAMESPACES, STAGE_DEPENDENTS);
     return json_object_size(objects->failures) > 0 ? report_failures(cli, objects) : CLI_OK;
+}
+
+int backup_objects_restore_admission(struct cli *cli, const struct cli_arguments *arguments,
+                                     const struct backup_objects *objects)
+{
+    struct error error = ERROR_INIT;
+    struct client *client = NULL;
+    if (objects->count == 0 || is_stopped_before(objects, "", STAGE_DEPENDENTS))
+        return CLI_OK; /* The failure has been reported. */
+    if (cli_connect(cli, arguments, &client, &error) < 0)
+        return cli_fail(cli, &error);
+    return restore_stages(cli, arguments, client, objects, STAGE_ADMISSION, STAGE_ADMISSION)
+               ? CLI_OK
+               : report_failures(cli, objects);
 }

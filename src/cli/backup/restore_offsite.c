@@ -255,7 +255,11 @@ static int restore_selected(struct volume_restore *restore, const json_t *lines,
         return cli_fail(offsite->cli, &error);
     int objects_code = backup_objects_restore(offsite->cli, offsite->arguments, objects);
     int volumes_code = volume_restore_run(restore, objects);
-    return objects_code != CLI_OK ? objects_code : volumes_code;
+    int admission_code =
+        backup_objects_restore_admission(offsite->cli, offsite->arguments, objects);
+    return objects_code != CLI_OK   ? objects_code
+           : volumes_code != CLI_OK ? volumes_code
+                                    : admission_code;
 }
 
 static void print_source(struct cli *cli, const json_t *backup)

@@ -138,9 +138,10 @@ void catalog_add_definition(struct cli *cli, const json_t *definition)
         json_t *api_version = json_sprintf("%s/%s", field_text(definition, "spec.group"),
                                            field_text(json_array_get(versions, i), "name"));
         (void)add(cli, json_text(api_version),
-                  json_pack("{s:s, s:s, s:s, s:b}", "name", field_text(names, "plural"),
-                            "singularName", field_text(names, "singular"), "kind",
-                            field_text(names, "kind"), "namespaced",
+                  json_pack("{s:s, s:O*, s:s, s:s, s:b}", "name", field_text(names, "plural"),
+                            "shortNames", json_object_get(names, "shortNames"), "singularName",
+                            field_text(names, "singular"), "kind", field_text(names, "kind"),
+                            "namespaced",
                             strcmp(field_text(definition, "spec.scope"), "Namespaced") == 0));
         json_decref(api_version);
     }

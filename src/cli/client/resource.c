@@ -50,7 +50,7 @@ int resource_resolve_kind(struct cli *cli, const struct cli_arguments *arguments
 {
     struct error ignored = ERROR_INIT; /* Without a cluster, a typing error is more likely. */
     if (cli != NULL && model_kind_find(typed) == NULL &&
-        catalog_load(cli, arguments, &ignored) == 0 &&
+        (catalog_find(cli, typed) != NULL || catalog_load(cli, arguments, &ignored) == 0) &&
         (*ret_kind = catalog_find(cli, typed)) != NULL)
         return 0;
     return resource_find_kind(typed, ret_kind, error);

@@ -1,0 +1,200 @@
+#include "restore_write.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/json_text.h"
+#include "client/catalog.h"
+#include "client/resource.h"
+#include "model/encoding/json_field.h"
+#include "output/output.h"
+
+/* ---- The object to write */
+
+/* Returns the API versions in which the cluster serves a custom resource, the storage version
+ * first. The list is empty if the definition cannot be read, or if its versions need conversion.
+ * It is null if the definition does not exist. */
+static const json_t *served_versions(const struct restore *restore, const char *name)
+{
+    struct error error = ERROR_INIT; /* The write of the object reports other failures. */
+    json_t *served = json_object_get(restore->versions, name), *definition = NULL;
+    if (served != NULL)
+        return served;
+    (void)resource_get(restore->client, &model_kind_customresourcedefinition, "", name, &definition,
+                       &error);
+    served = error.code == ERROR_NOT_FOUND ? json_null() : json_array();
+    const json_t *versions = field_at(definition, "spec.versions");
+    bool converts = strcmp(field_text(definition, "spec.conversion.strategy"), "Webhook") == 0;
+    for (size_t i = 0; i < json_array_size(versions) && !converts; i++) {
+        const json_t *version = json_array_get(versions, i);
+        if (field_true(version, "served"))
+            (void)json_array_insert_new(
+                served, field_true(version, "storage") ? 0 : json_array_size(served),
+                json_sprintf("%s/%s", field_text(definition, "spec.group"),
+                             field_text(version, "name")));
+    }
+    json_decref(definition);
+    (void)json_object_set_new(restore->versions, name, served);
+    return json_object_get(restore->versions, name);
+}
+
+bool restore_use_served_version(const struct restore *restore, json_t *object)
+{
+    const json_t *served = served_versions(restore, field_text(object, "shoal.definition"));
+    for (size_t i = 0; i < json_array_size(served); i++)
+        if (strcmp(json_text(json_array_get(served, i)), field_text(object, "apiVersion")) == 0)
+            return true;
+    if (json_array_size(served) > 0)
+        (void)json_object_set(object, "apiVersion", json_array_get(served, 0));
+    return !json_is_null(served);
+}
+
+/* Sets `*ret_kind` to NULL if the cluster has no such kind. The definitions in the backup have been
+ * restored by now. */
+static int find_owner_kind(const struct restore *restore, const json_t *reference,
+                           const struct model_kind_info **ret_kind, struct error *error)
+{
+    const char *api_version = field_text(reference, "apiVersion"),
+               *kind = field_text(reference, "kind");
+    *ret_kind = model_kind_find_api(api_version, kind);
+    if (*ret_kind != NULL)
+        return 0;
+    int result = catalog_load(restore->cli, restore->arguments, error);
+    /* The version in the reference may have been removed. */
+    json_t *typed = json_sprintf("%s.%.*s", kind, (int)strcspn(api_version, "/"), api_version);
+    *ret_kind = catalog_find(restore->cli, json_text(typed));
+    json_decref(typed);
+    return result;
+}
+
+/* The garbage collector recognizes such an owner even after its definition was deleted. */
+static bool is_custom_reference(const json_t *reference)
+{
+    struct model_key key;
+    return model_key_of_custom(&key, field_text(reference, "apiVersion"),
+                               field_text(reference, "kind"), "", field_text(reference, "name"));
+}
+
+/* Points each owner reference at the current owner of that name, or removes it. A restored owner
+ * has a new UID, and a stale reference would get the object garbage collected. */
+static int rebind_owners(const struct restore *restore, const char *namespace_name,
+                         json_t *metadata, struct error *error)
+{
+    json_t *owners = json_object_get(metadata, "ownerReferences");
+    for (size_t i = json_array_size(owners); i-- > 0;) {
+        json_t *reference = json_array_get(owners, i), *owner = NULL;
+        struct error failure = ERROR_INIT;
+        const struct model_kind_info *kind = NULL;
+        if (find_owner_kind(restore, reference, &kind, error) < 0)
+            return -1;
+        if (kind == NULL && !is_custom_reference(reference))
+            continue;
+        if (kind != NULL && resource_get(restore->client, kind, namespace_name,
+                                         field_text(reference, "name"), &owner, &failure) == 0)
+            (void)json_object_set(reference, "uid", field_at(owner, "metadata.uid"));
+        else if (kind == NULL || failure.code == ERROR_NOT_FOUND)
+            (void)json_array_remove(owners, i);
+        else
+            return error_set(error, failure.code, "%s", failure.message);
+        json_decref(owner);
+    }
+    return 0;
+}
+
+int restore_prepare(const struct restore *restore, const struct backup_object *object,
+                    json_t **ret_json, struct error *error)
+{
+    *ret_json = json_deep_copy(object->json);
+    json_t *metadata = json_object_get(*ret_json, "metadata");
+    (void)json_object_del(metadata, "deletionTimestamp");
+    (void)json_object_del(metadata, "deletionGracePeriodSeconds");
+    return rebind_owners(restore, object->key.namespace_name, metadata, error);
+}
+
+/* ---- Writing */
+
+static int send_once(const struct restore *restore, const struct client_request *request,
+                     bool is_custom, unsigned *ret_status, bool *ret_changed, struct error *error)
+{
+    struct client_response response;
+    if (client_request(restore->client, request, &response, error) < 0)
+        return -1;
+    int result = client_response_check(&response, error);
+    *ret_status = (unsigned)response.status;
+    *ret_changed = strcmp(response.result, "unchanged") != 0;
+    for (size_t i = 0; i < response.warnings_count && is_custom; i++)
+        output_warning(restore->cli, response.warnings[i]);
+    client_response_fini(&response);
+    return result;
+}
+
+/* A custom object that violates its schema was stored before the schema was tightened. It is
+ * written all the same if the user may do so. `path` must have a query. */
+static int send_document(const struct restore *restore, struct client_request request,
+                         struct buf *path, const json_t *document, bool is_custom,
+                         bool *ret_changed, struct error *error)
+{
+    struct error ignored = ERROR_INIT; /* The first error says more. */
+    unsigned status = 0;
+    char *text = json_dumps(document, JSON_COMPACT);
+    request.path = buf_text(path);
+    request.body = (struct bytes){(const uint8_t *)text, text != NULL ? strlen(text) : 0};
+    int result = send_once(restore, &request, is_custom, &status, ret_changed, error);
+    if (is_custom && status == 422) {
+        buf_append_text(path, "&schemaValidation=Ignore");
+        request.path = buf_text(path);
+        result = send_once(restore, &request, is_custom, &status, ret_changed, &ignored);
+        if (result == 0) {
+            (void)error_prefix(error, "ignoring a violation of the current schema");
+            output_warning(restore->cli, error->message);
+        }
+    }
+    free(text);
+    return result;
+}
+
+int restore_write(const struct restore *restore, const struct backup_object *object, json_t *json,
+                  const json_t *current, bool dry_run, bool *ret_changed, struct error *error)
+{
+    struct buf path = BUF_INIT;
+    const struct model_key *key = &object->key;
+    const struct model_kind_info *kind = backup_object_kind(restore->cli, object);
+    if (kind->is_custom || kind->defines_resource) /* These kinds have no unconditional update. */
+        (void)json_object_set(json_object_get(json, "metadata"), "resourceVersion",
+                              field_at(current, "metadata.resourceVersion"));
+    if (current != NULL)
+        (void)json_object_set_new(json_object_get(json, "metadata"), "uid",
+                                  json_string(field_text(current, "metadata.uid")));
+    resource_path(kind, key->namespace_name, current != NULL ? key->name : NULL, &path);
+    /* A stored custom object keeps the fields that were later removed from its schema. */
+    buf_printf(&path, "?fieldManager=shoal&fieldValidation=%s%s",
+               kind->is_custom ? "Warn" : "Strict", dry_run ? "&dryRun=All" : "");
+    const struct client_request request = {.method = current != NULL ? "PUT" : "POST",
+                                           .content_type = "application/json"};
+    int result = send_document(restore, request, &path, json, kind->is_custom, ret_changed, error);
+    buf_fini(&path);
+    return result;
+}
+
+int restore_write_status(const struct restore *restore, const struct backup_object *object,
+                         struct error *error)
+{
+    struct buf path = BUF_INIT;
+    if (object->status == NULL || restore->dry_run)
+        return 0;
+    json_t *typed = json_copy(object->json);
+    json_t *patch = json_pack("[{s:s, s:s, s:O}]", "op", "add", "path", "/status", "value",
+                              json_object_get(object->status, "status"));
+    (void)json_object_update(typed, object->status);
+    (void)restore_use_served_version(restore, typed);
+    resource_path(catalog_add_stored(restore->cli, typed), object->key.namespace_name,
+                  object->key.name, &path);
+    buf_append_text(&path, "/status?fieldManager=shoal");
+    const struct client_request request = {.method = "PATCH",
+                                           .content_type = "application/json-patch+json"};
+    int result = send_document(restore, request, &path, patch, true, &(bool){false}, error);
+    buf_fini(&path);
+    json_decref(patch);
+    json_decref(typed);
+    return result < 0 && error->code != ERROR_NOT_FOUND ? error_prefix(error, "its status") : 0;
+}
