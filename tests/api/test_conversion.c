@@ -393,6 +393,48 @@ START_TEST(a_policy_sees_parameters_in_the_version_that_it_names)
 }
 END_TEST
 
+START_TEST(a_user_cannot_skip_a_policy_by_using_up_their_calls)
+{
+    static struct rig_connection flood[512 / 16 + 1]; /* A user can have 512 calls. */
+    const size_t last = sizeof(flood) / sizeof(flood[0]) - 1;
+    struct buf webhooks = BUF_INIT;
+    char header[200];
+    POST("/shoal/v1/access", 200, "{`name`:`ann`,`role`:`edit`}");
+    (void)snprintf(header, sizeof(header), "Authorization: Bearer %s\r\n", at(&response, "token"));
+    POST(V1, 201, "{metadata: {name: a}}");
+    POST(ADMISSION "/validatingadmissionpolicies", 201,
+         "{metadata: {name: p}, spec: {paramKind: {apiVersion: example.com/v2, kind: Widget}, "
+         "matchConstraints: {resourceRules: [{operations: [CREATE], apiGroups: [''], apiVersions: "
+         "[v1], resources: [configmaps]}]}, failurePolicy: Ignore, validations: [{expression: "
+         "'false'}]}}");
+    POST(ADMISSION "/validatingadmissionpolicybindings", 201,
+         "{metadata: {name: b}, spec: {policyName: p, validationActions: [Deny], paramRef: "
+         "{name: a, parameterNotFoundAction: Deny}}}");
+    for (int i = 0; i < 16; i++)
+        buf_printf(&webhooks,
+                   "{name: v%d.example.com, sideEffects: None, admissionReviewVersions: [v1], "
+                   "clientConfig: {url: 'https://127.0.0.2'}, rules: [{operations: [CREATE], "
+                   "apiGroups: [''], apiVersions: [v1], resources: [secrets]}]},",
+                   i);
+    POST(ADMISSION "/validatingwebhookconfigurations", 201, "{metadata: {name: v}, webhooks: [%s]}",
+         buf_text(&webhooks));
+    rig.https.serve = hang;
+    for (size_t i = 0; i <= last; i++) {
+        rig_connect_as(&rig, &flood[i], RIG_GUARDED);
+        put_request(&flood[i], "POST", i < last ? "/api/v1/namespaces/default/secrets" : CONFIGMAPS,
+                    header, "{metadata: {name: a}}");
+        rig_turn(&rig, 1);
+    }
+    settle();
+    response_free(&response);
+    take_response(&flood[last], &response);
+    ck_assert_int_eq(response.status, 429);
+    for (size_t i = 0; i <= last; i++)
+        rig_hang_up(&flood[i]);
+    buf_fini(&webhooks);
+}
+END_TEST
+
 /* The second webhook cannot be reached, so the write fails if its condition holds. */
 START_TEST(a_client_cannot_tell_the_server_to_skip_a_conversion)
 {
@@ -424,6 +466,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_request_fails_when_the_webhook_hangs, 0, 2);
     tcase_add_test(tcase, nothing_is_kept_from_deletion_by_a_dead_webhook);
     tcase_add_test(tcase, a_policy_sees_parameters_in_the_version_that_it_names);
+    tcase_add_test(tcase, a_user_cannot_skip_a_policy_by_using_up_their_calls);
     tcase_add_loop_test(tcase, a_client_cannot_tell_the_server_to_skip_a_conversion, 0, 3);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);

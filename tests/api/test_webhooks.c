@@ -9,6 +9,7 @@
 #include "base/ascii.h"
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "calls/call.h"
 #include "client.h"
 #include "model/encoding/json_field.h"
 #include "server/route.h"
@@ -505,6 +506,119 @@ START_TEST(a_reviewed_dry_run_adds_no_container)
     ck_assert_ptr_nonnull(field_at(response.json, "spec.ephemeralContainers"));
 }
 
+/* The webhook's own requests arrive while the first one waits. One of them is reviewed too. */
+START_TEST(a_webhook_may_call_back_into_the_api)
+{
+    struct rig_connection first;
+    CONFIGURE(MUTATING, WEBHOOK("allow", ""));
+    delay_ms = 5000;
+    begin(&first, "POST", CONFIGMAPS, NULL, "{metadata: {name: a}}");
+    while (json_array_size(reviews) == 0)
+        rig_turn(&rig, 1);
+    delay_ms = 0;
+    CALL("GET", CONFIGMAPS "/a", NULL, "", 404);
+    POST(CONFIGMAPS, _i == 0 ? "{metadata: {name: b}}" : "{metadata: {name: a}}", 201);
+    ck_assert_uint_eq(first.output.size_bytes, 0);
+    ck_assert_int_eq(end(&first), _i == 0 ? 201 : 409);
+}
+
+/* Returns the Authorization header of a new user with the role "edit". */
+static void add_user(const char *name, char header[static 200])
+{
+    char body[100];
+    (void)snprintf(body, sizeof(body), "{\"name\":\"%s\",\"role\":\"edit\"}", name);
+    POST("/shoal/v1/access", body, 200);
+    (void)snprintf(header, 200, "Authorization: Bearer %s\r\n", at(&response, "token"));
+}
+
+static void begin_as(struct rig_connection *connection, const char *header, const char *method,
+                     const char *url, const char *body)
+{
+    rig_connect_as(&rig, connection, RIG_GUARDED);
+    put_request(connection, method, url, header, body);
+}
+
+START_TEST(a_match_condition_can_ask_the_authorizer)
+{
+    struct rig_connection connection;
+    char ann[200];
+    add_user("ann", ann);
+    CONFIGURE(VALIDATING,
+              WEBHOOK("deny", "matchConditions: [{name: a, expression: \"!authorizer.group('')."
+                              "resource('nodes').check('delete').allowed() && "
+                              "authorizer.requestResource.check('create').allowed()\"}]"));
+    POST(CONFIGMAPS, "{metadata: {name: a}}", 201);
+    begin_as(&connection, ann, "POST", CONFIGMAPS, "{metadata: {name: b}}");
+    ck_assert_int_eq(end(&connection), 400);
+    ASSERT_MESSAGE("denied the request");
+}
+
+/* ---- Limits */
+
+#define HANGING(name)                                                                              \
+    WEBHOOK_WITH("hang" name,                                                                      \
+                 "{operations: ['*'], apiGroups: [''], apiVersions: [v1], resources: [secrets]}",  \
+                 "failurePolicy: Ignore")
+#define HANGING_4(name)                                                                            \
+    HANGING(name "a") "," HANGING(name "b") "," HANGING(name "c") "," HANGING(name "d")
+#define SECRETS "/api/v1/namespaces/default/secrets"
+
+/* The webhooks fail open, so a user must not be able to skip them by exceeding the limit. */
+START_TEST(one_user_cannot_use_up_the_calls_of_a_node)
+{
+    static struct rig_connection flood[CALLS_MAX / 16 + 1];
+    struct rig_connection connection;
+    char ann[200], bob[200];
+    add_user("ann", ann);
+    add_user("bob", bob);
+    CONFIGURE(VALIDATING, HANGING_4("a") "," HANGING_4("b") "," HANGING_4("c") "," HANGING_4("d"));
+    CONFIGURE(MUTATING, WEBHOOK_WITH("allow",
+                                     "{operations: ['*'], apiGroups: [''], apiVersions: [v1], "
+                                     "resources: [configmaps]}",
+                                     "timeoutSeconds: 1"));
+    const size_t count = sizeof(flood) / sizeof(flood[0]);
+    for (size_t i = 0; i < count; i++) {
+        begin_as(&flood[i], ann, "POST", SECRETS, "{metadata: {generateName: a}}");
+        rig_turn(&rig, 1);
+    }
+    begin_as(&connection, bob, "POST", CONFIGMAPS, "{metadata: {name: a}}");
+    ck_assert_int_eq(end(&connection), 201);
+    ck_assert_int_eq(end(&flood[count - 1]), 429);
+    ck_assert_ptr_nonnull(strstr(response.head, "Retry-After: 1"));
+    for (size_t i = 0; i < count - 1; i++)
+        rig_hang_up(&flood[i]);
+    begin_as(&connection, ann, "POST", CONFIGMAPS, "{metadata: {name: b}}");
+    ck_assert_int_eq(end(&connection), 201);
+}
+
+/* The requests are tiny, but each review holds a large object. */
+START_TEST(waiting_reviews_count_as_the_memory_of_their_clients)
+{
+    static struct rig_connection flood[64];
+    struct buf body = BUF_INIT;
+    char users[2][200]; /* One alone would reach the limit on calls first. */
+    size_t aborted_count = 0;
+    add_user("ann", users[0]);
+    add_user("bob", users[1]);
+    buf_append_text(&body, "{\"metadata\":{\"name\":\"a\"},\"data\":{\"a\":\"\"");
+    for (int i = 0; i < 4000; i++)
+        buf_printf(&body, ",\"%d\":\"%0150d\"", i, 0);
+    buf_append_text(&body, "}}");
+    POST(CONFIGMAPS, buf_text(&body), 201);
+    CONFIGURE(VALIDATING, WEBHOOK("hang", ""));
+    const size_t count = sizeof(flood) / sizeof(flood[0]);
+    for (size_t i = 0; i < count; i++)
+        begin_as(&flood[i], users[i % 2], "DELETE", _i == 0 ? CONFIGMAPS "/a" : CONFIGMAPS, "");
+    for (size_t i = 0; i < 2 * count; i++)
+        rig_turn(&rig, 1);
+    for (size_t i = 0; i < count; i++) {
+        aborted_count += flood[i].aborted;
+        rig_hang_up(&flood[i]);
+    }
+    ck_assert(aborted_count > 0 && aborted_count < count - 8);
+    buf_fini(&body);
+}
+
 int main(void)
 {
     Suite *suite = suite_create("api/webhooks");
@@ -529,6 +643,10 @@ int main(void)
     tcase_add_test(tcase, a_build_cannot_pose_as_a_command);
     tcase_add_test(tcase, an_encoded_proxy_path_is_reviewed_as_the_pod_reads_it);
     tcase_add_test(tcase, a_reviewed_dry_run_adds_no_container);
+    tcase_add_loop_test(tcase, a_webhook_may_call_back_into_the_api, 0, 2);
+    tcase_add_test(tcase, a_match_condition_can_ask_the_authorizer);
+    tcase_add_test(tcase, one_user_cannot_use_up_the_calls_of_a_node);
+    tcase_add_loop_test(tcase, waiting_reviews_count_as_the_memory_of_their_clients, 0, 1);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -1,5 +1,6 @@
 #include "admit.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -87,6 +88,7 @@ static struct admission_chain *start(struct api_connection *connection, unsigned
             kind->defines_namespace ? request->name : field_text(named, "metadata.namespace");
     request->object = object;
     request->old_object = old_object;
+    request->tenant = limits_tenant(connection);
     request->user_info = access_present_user(&connection->user);
     if (strcmp(operation, "CONNECT") != 0)
         request->options = admit_write_options(connection, operation);
@@ -152,6 +154,12 @@ bool admit_accepts(struct api_connection *connection, json_t *failure, const jso
 {
     for (size_t i = 0; i < json_array_size(warnings); i++)
         respond_warning(connection, json_text(json_array_get(warnings, i)));
+    if (field_number(failure, "details.retryAfterSeconds", 0) > 0) {
+        char seconds[24];
+        (void)snprintf(seconds, sizeof(seconds), "%" PRId64,
+                       field_number(failure, "details.retryAfterSeconds", 0));
+        respond_header(connection, "Retry-After", seconds);
+    }
     if (failure != NULL)
         respond_json(connection, (int)field_number(failure, "code", 500), json_incref(failure));
     return failure == NULL;

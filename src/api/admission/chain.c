@@ -151,6 +151,15 @@ void admission_fail_internal(struct admission_chain *chain, const char *format, 
     buf_fini(&message);
 }
 
+void admission_throttle(struct admission_chain *chain, const char *why)
+{
+    if (chain->result.failure != NULL)
+        return;
+    admission_fail(chain, 429, "TooManyRequests", json_pack("{s:i}", "retryAfterSeconds", 1),
+                   "cannot call a webhook: %s", why);
+    chain->result.is_denial = false;
+}
+
 void admission_forbid(struct admission_chain *chain, const char *why)
 {
     const struct model_admission_request *request = &chain->request;

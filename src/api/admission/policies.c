@@ -201,10 +201,13 @@ static void on_param_converted(void *user, json_t *objects, const char *failure)
 {
     struct admission_chain *chain = user;
     struct progress *progress = chain->state;
+    const bool is_throttled = conversion_is_throttled(progress->conversion);
     progress->conversion = NULL;
     json_decref(progress->param);
     progress->param = json_incref(json_array_get(objects, 0));
-    if (objects == NULL)
+    if (is_throttled)
+        admission_throttle(chain, failure);
+    else if (objects == NULL)
         misconfigured(progress, json_array_get(progress->bindings, progress->index), false,
                       failure);
     admission_resume(chain);
@@ -221,8 +224,8 @@ static bool evaluate_next_param(struct admission_chain *chain, const json_t *bin
         find_next_param(chain, binding, kind);
     if (conversion_is_needed(kind, progress->param)) {
         json_t *objects = json_pack("[O]", progress->param);
-        progress->conversion =
-            conversion_start(chain->api, kind, objects, on_param_converted, chain);
+        progress->conversion = conversion_start(chain->api, chain->request.tenant, kind, objects,
+                                                on_param_converted, chain);
         json_decref(objects);
         return false;
     }

@@ -214,9 +214,14 @@ static void on_response(void *user, const struct call_result *result)
     struct review *review = user;
     struct api *api = review->chain->api;
     struct error error = ERROR_INIT;
+    review->call = NULL;
+    if (result->is_throttled) {
+        admission_throttle(review->chain, result->error->message);
+        admission_resume(review->chain);
+        return;
+    }
     json_t *document = parse(result, &error);
     const enum webhook_outcome outcome = read_response(review, document, &error);
-    review->call = NULL;
     if (outcome == WEBHOOK_FAILED && !fails_open(review))
         admission_fail_internal(review->chain, "failed calling webhook \"%s\": %s", name_of(review),
                                 error.message);
@@ -254,7 +259,8 @@ void review_start(struct review *review, json_t *object, json_t *old_object)
                                .suffix = suffix,
                                .body = bytes_of_buf(&body),
                                .timeout_ms = (uint32_t)timeout_s * 1000,
-                               .response_bytes_max = RESPONSE_BYTES_MAX},
+                               .response_bytes_max = RESPONSE_BYTES_MAX,
+                               .tenant = review->chain->request.tenant},
         on_response, review);
     buf_fini(&body);
     json_decref(document);

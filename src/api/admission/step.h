@@ -46,6 +46,9 @@ void admission_fail_internal(struct admission_chain *chain, const char *format, 
     __attribute__((format(printf, 2, 3)));
 /* Fails the chain with 403, in Kubernetes' wording: `pods "a" is forbidden: WHY`. */
 void admission_forbid(struct admission_chain *chain, const char *why);
+/* Fails the chain with 429 because a call was throttled. No failure policy applies, or a user could
+ * skip a check that fails open by exceeding the limit. */
+void admission_throttle(struct admission_chain *chain, const char *why);
 void admission_warn(struct admission_chain *chain, const char *text);
 /* Gets the request's objects in the API version in which a rule matched, as borrowed references.
  * Returns false if the step must return false, because the chain has failed or will be resumed. */

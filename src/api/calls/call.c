@@ -19,6 +19,17 @@
 /* Limit for the heads of a response, including informational ones. */
 #define HEADS_BYTES_MAX (2 * HTTP1_HEAD_BYTES_MAX)
 
+struct load {
+    size_t count, active_count, size_bytes;
+};
+
+/* Exists while the tenant has calls. */
+struct tenant {
+    LIST_ENTRY(tenant) entry;
+    uint64_t id;
+    struct load load;
+};
+
 struct link {
     TAILQ_ENTRY(link) entry; /* While idle. */
     struct api *api;
@@ -31,6 +42,7 @@ struct link {
 struct call {
     TAILQ_ENTRY(call) entry;
     struct api *api;
+    struct tenant *tenant; /* May be NULL. */
     struct call_destination destination;
     struct buf label; /* For errors: `Post "URL"`. */
     struct buf request;
@@ -44,14 +56,16 @@ struct call {
     size_t heads_bytes;
     unsigned status; /* 0 until the head is complete. */
     struct http1_framing framing;
-    bool closes;
+    bool closes, is_throttled;
     struct error error;
 };
 
 struct calls {
     TAILQ_HEAD(, call) all;  /* Oldest first. */
     TAILQ_HEAD(, link) idle; /* Oldest first. */
-    size_t count, active_count, idle_count;
+    LIST_HEAD(, tenant) tenants;
+    struct load load, tenants_load;
+    size_t idle_count;
     uint16_t active_counts[SERVER_BUCKETS];
     bool may_admit; /* A call has ended since the waiting calls were last examined. */
 };
@@ -66,6 +80,51 @@ static uint16_t *server_active_count(const struct call *call)
     const struct buf *authority = &call->destination.authority;
     uint64_t hash = hash64(authority->data, authority->size_bytes, 0);
     return &call->api->calls->active_counts[hash % SERVER_BUCKETS];
+}
+
+/* ---- Budgets */
+
+static struct tenant *tenant_of(struct calls *calls, uint64_t id)
+{
+    struct tenant *tenant = NULL;
+    LIST_FOREACH (tenant, &calls->tenants, entry)
+        if (tenant->id == id)
+            return tenant;
+    tenant = MEM_NEW(struct tenant);
+    tenant->id = id;
+    LIST_INSERT_HEAD(&calls->tenants, tenant, entry);
+    return tenant;
+}
+
+/* Adds `change` to the loads that include the call, or subtracts it. */
+static void count_load(const struct call *call, struct load change, bool adds)
+{
+    struct calls *calls = call->api->calls;
+    struct load *loads[] = {&calls->load, &calls->tenants_load,
+                            call->tenant != NULL ? &call->tenant->load : NULL};
+    for (size_t i = 0; i < (call->tenant != NULL ? 3 : 1); i++) {
+        loads[i]->count += adds ? change.count : -change.count;
+        loads[i]->active_count += adds ? change.active_count : -change.active_count;
+        loads[i]->size_bytes += adds ? change.size_bytes : -change.size_bytes;
+    }
+}
+
+static bool exceeds(const struct load *load, size_t eighths)
+{
+    return load->count > CALLS_MAX / 8 * eighths ||
+           load->size_bytes > CALLS_BYTES_MAX / 8 * eighths;
+}
+
+/* Returns why the call, which has been counted, must not be made, or NULL. */
+static const char *why_throttle(const struct call *call)
+{
+    const struct calls *calls = call->api->calls;
+    if (call->tenant != NULL && exceeds(&call->tenant->load, CALLS_TENANT_EIGHTHS))
+        return "too many calls are in progress for this user or namespace";
+    if (exceeds(&calls->load, 8) ||
+        (call->tenant != NULL && exceeds(&calls->tenants_load, CALLS_TENANTS_EIGHTHS)))
+        return "too many calls are in progress on this node";
+    return NULL;
 }
 
 /* ---- Links */
@@ -118,7 +177,7 @@ static void release_link(struct call *call, bool is_reusable)
     link->call = NULL;
     (is_reusable ? keep_idle : link_free)(link);
     (*server_active_count(call))--;
-    call->api->calls->active_count--;
+    count_load(call, (struct load){.active_count = 1}, false);
     call->api->calls->may_admit = true;
 }
 
@@ -143,7 +202,11 @@ void call_cancel(struct call *call)
     release_link(call, false);
     work_cancel(api, &call->report);
     TAILQ_REMOVE(&api->calls->all, call, entry);
-    api->calls->count--;
+    count_load(call, (struct load){.count = 1, .size_bytes = call->request.size_bytes}, false);
+    if (call->tenant != NULL && call->tenant->load.count == 0) {
+        LIST_REMOVE(call->tenant, entry);
+        mem_free(call->tenant);
+    }
     call_destination_fini(&call->destination);
     buf_fini(&call->label);
     buf_fini(&call->request);
@@ -160,7 +223,7 @@ static void report(void *state)
     struct call_result result = {.status = call->status, .body = bytes_of_buf(&call->body)};
     if (call->error.code != ERROR_NONE) {
         (void)error_prefix(&call->error, "%s", buf_text(&call->label));
-        result = (struct call_result){.error = &call->error};
+        result = (struct call_result){.error = &call->error, .is_throttled = call->is_throttled};
     }
     call->done(call->user, &result);
     call_cancel(call);
@@ -275,14 +338,15 @@ static void send_request(struct call *call, bool may_reuse)
     }
     call->link->call = call;
     (*server_active_count(call))++;
-    call->api->calls->active_count++;
+    count_load(call, (struct load){.active_count = 1}, true);
     host->https->write(host->context, call->link->stream, bytes_of_buf(&call->request));
 }
 
 static void admit(struct call *call)
 {
     if (call->link == NULL && !call->report.waits &&
-        call->api->calls->active_count < CALLS_ACTIVE_MAX &&
+        call->api->calls->load.active_count < CALLS_ACTIVE_MAX &&
+        (call->tenant == NULL || call->tenant->load.active_count < CALLS_ACTIVE_PER_TENANT_MAX) &&
         *server_active_count(call) < CALLS_ACTIVE_PER_SERVER_MAX)
         send_request(call, true);
 }
@@ -320,13 +384,15 @@ struct call *call_start(struct api *api, const struct call_request *request, cal
     buf_init(&call->body,
              request->response_bytes_max != 0 ? request->response_bytes_max : API_BODY_BYTES_MAX);
     TAILQ_INSERT_TAIL(&api->calls->all, call, entry);
-    api->calls->count++;
+    call->tenant = request->tenant != 0 ? tenant_of(api->calls, request->tenant) : NULL;
     int result = call_destination_init(&call->destination, api, &request->server, &call->error);
     format_request(call, request);
+    count_load(call, (struct load){.count = 1, .size_bytes = call->request.size_bytes}, true);
+    call->is_throttled = result == 0 && why_throttle(call) != NULL;
     if (result < 0)
         finish(call, false);
-    else if (api->calls->count > CALLS_MAX)
-        fail(call, ERROR_LIMIT, "too many calls are in progress on this node");
+    else if (call->is_throttled)
+        fail(call, ERROR_LIMIT, why_throttle(call));
     else if (!api->calls->may_admit) /* Otherwise, older calls go first. */
         admit(call);
     api->host.wake(api->host.context);

@@ -10,8 +10,15 @@
  * hangs can occupy only a quarter of the total. */
 #define CALLS_ACTIVE_MAX            256
 #define CALLS_ACTIVE_PER_SERVER_MAX 64
-/* Limit on all calls, including those that wait. Further calls fail with ERROR_LIMIT. */
+/* A tenant cannot occupy all connections to a server. */
+#define CALLS_ACTIVE_PER_TENANT_MAX 48
+/* Limit on all calls, including those that wait. Further calls are throttled. */
 #define CALLS_MAX 2048
+/* Limit on the total size of their requests. A review of the largest object has about 4 MiB. */
+#define CALLS_BYTES_MAX ((size_t)128 << 20)
+/* The eighths of these two limits that one tenant, and all tenants together, may use. */
+#define CALLS_TENANT_EIGHTHS  2
+#define CALLS_TENANTS_EIGHTHS 7
 
 struct call_server {
     /* A WebhookClientConfig, or the spec of an APIService: `url` or `service` (`namespace`, `name`,
@@ -33,6 +40,7 @@ struct call_request {
     struct bytes body;         /* JSON to POST. If it is empty, the request is a GET. */
     uint32_t timeout_ms;       /* For the whole call. */
     size_t response_bytes_max; /* For the body; 0 selects API_BODY_BYTES_MAX. */
+    uint64_t tenant;           /* Whose budget the call uses (`limits_tenant`); 0 for none. */
 };
 
 /* Valid during the callback. */
@@ -42,6 +50,7 @@ struct call_result {
      * ERROR_TIMEOUT, ERROR_LIMIT, ERROR_CORRUPT (invalid HTTP), ERROR_DENIED (certificate or
      * address), ERROR_NOT_FOUND (Service or host), ERROR_INVALID (config) or ERROR_UNAVAILABLE. */
     const struct error *error;
+    bool is_throttled; /* The error is a limit of this node, and says nothing about the server. */
     unsigned status;
     struct bytes body;
 };

@@ -26,11 +26,13 @@
 
 struct conversion {
     struct api *api;
+    uint64_t tenant;
     const struct model_kind_info *kind;
     json_t *objects;
     json_t *sent, *review; /* The objects of the current call, and its body. */
     bool joins_status;     /* That call converts them to the version of their status. */
     struct call *call;
+    bool is_throttled;
     conversion_done done;
     void *user;
 };
@@ -123,7 +125,8 @@ static bool call_next(struct conversion *conversion)
                                                          .suffix = "?timeout=20s",
                                                          .body = bytes_of_buf(&body),
                                                          .timeout_ms = TIMEOUT_MS,
-                                                         .response_bytes_max = RESPONSE_BYTES_MAX},
+                                                         .response_bytes_max = RESPONSE_BYTES_MAX,
+                                                         .tenant = conversion->tenant},
                                   on_response, conversion);
     buf_fini(&body);
     return true;
@@ -183,6 +186,7 @@ static void on_response(void *user, const struct call_result *result)
     struct conversion *conversion = user;
     struct error error = ERROR_INIT;
     conversion->call = NULL;
+    conversion->is_throttled = result->is_throttled;
     if (take_response(conversion, result, &error) < 0) {
         (void)error_prefix(&error, "conversion webhook for %.320s, Kind=%s failed",
                            field_text(json_array_get(conversion->sent, 0), "apiVersion"),
@@ -196,11 +200,13 @@ static void on_response(void *user, const struct call_result *result)
     conversion_cancel(conversion);
 }
 
-struct conversion *conversion_start(struct api *api, const struct model_kind_info *kind,
-                                    const json_t *objects, conversion_done done, void *user)
+struct conversion *conversion_start(struct api *api, uint64_t tenant,
+                                    const struct model_kind_info *kind, const json_t *objects,
+                                    conversion_done done, void *user)
 {
     struct conversion *conversion = MEM_NEW(struct conversion);
     *conversion = (struct conversion){.api = api,
+                                      .tenant = tenant,
                                       .kind = kind,
                                       .objects = json_copy((json_t *)(uintptr_t)objects),
                                       .sent = json_array(),
@@ -210,6 +216,11 @@ struct conversion *conversion_start(struct api *api, const struct model_kind_inf
     const bool has_started = call_next(conversion);
     ASSERT(has_started);
     return conversion;
+}
+
+bool conversion_is_throttled(const struct conversion *conversion)
+{
+    return conversion->is_throttled;
 }
 
 void conversion_cancel(struct conversion *conversion)

@@ -21,9 +21,13 @@ json_t *custom_in_version(struct api *api, const struct model_kind_info *kind, j
 /* Receives the converted objects in their order, or NULL and a message. Both are borrowed. */
 typedef void (*conversion_done)(void *user, json_t *objects, const char *failure);
 /* Converts an array of objects, of which at least one needs the webhook. Does not modify them.
- * Unless the conversion is canceled, `done` runs once, from a later `api_tick`. */
-struct conversion *conversion_start(struct api *api, const struct model_kind_info *kind,
-                                    const json_t *objects, conversion_done done, void *user);
+ * Unless the conversion is canceled, `done` runs once, from a later `api_tick`. `tenant` is from
+ * `limits_tenant`. */
+struct conversion *conversion_start(struct api *api, uint64_t tenant,
+                                    const struct model_kind_info *kind, const json_t *objects,
+                                    conversion_done done, void *user);
+/* Returns true if the failure that `done` is receiving is a limit of this node (calls/call.h). */
+bool conversion_is_throttled(const struct conversion *conversion);
 void conversion_cancel(struct conversion *conversion); /* Accepts NULL. */
 
 /* ---- conversion_requests.c */
@@ -69,8 +73,8 @@ struct conversion_sink {
     void *state;
 };
 /* Moves those selectors out of `view`. */
-struct conversion_queue *conversion_queue_new(struct api *api, struct view *view,
-                                              struct conversion_sink sink);
+struct conversion_queue *conversion_queue_new(const struct api_connection *connection,
+                                              struct view *view, struct conversion_sink sink);
 void conversion_queue_free(struct conversion_queue *queue);
 /* Returns false if the queue passes every item on at once, as a match. */
 bool conversion_queue_is_active(const struct conversion_queue *queue);

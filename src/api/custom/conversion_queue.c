@@ -14,6 +14,7 @@
 
 struct conversion_queue {
     struct api *api;
+    uint64_t tenant;
     const struct model_kind_info *kind;
     struct conversion_sink sink;
     bool converts;
@@ -40,11 +41,14 @@ static void take_selectors(struct conversion_queue *queue, struct model_query *f
     from->fields_count = kept_count;
 }
 
-struct conversion_queue *conversion_queue_new(struct api *api, struct view *view,
-                                              struct conversion_sink sink)
+struct conversion_queue *conversion_queue_new(const struct api_connection *connection,
+                                              struct view *view, struct conversion_sink sink)
 {
     struct conversion_queue *queue = MEM_NEW(struct conversion_queue);
-    *queue = (struct conversion_queue){.api = api, .kind = view->kind, .sink = sink};
+    *queue = (struct conversion_queue){.api = connection->api,
+                                       .tenant = limits_tenant(connection),
+                                       .kind = view->kind,
+                                       .sink = sink};
     if (view->kind->custom == NULL)
         return queue;
     take_selectors(queue, &view->query);
@@ -129,7 +133,7 @@ static void on_converted(void *user, json_t *objects, const char *failure)
 bool conversion_queue_flush(struct conversion_queue *queue)
 {
     if (!conversion_queue_is_empty(queue) && queue->conversion == NULL)
-        queue->conversion =
-            conversion_start(queue->api, queue->kind, queue->items, on_converted, queue);
+        queue->conversion = conversion_start(queue->api, queue->tenant, queue->kind, queue->items,
+                                             on_converted, queue);
     return conversion_queue_is_empty(queue);
 }

@@ -103,7 +103,8 @@ static void convert(struct converter *converter, const struct model_kind_info *k
     } else if (converter->waits) {
         struct wait *wait = MEM_NEW(struct wait);
         json_t *objects = json_pack("[o]", json_deep_copy(*object));
-        wait->conversion = conversion_start(connection->api, kind, objects, on_answer, wait);
+        wait->conversion = conversion_start(connection->api, limits_tenant(connection), kind,
+                                            objects, on_answer, wait);
         wait->awaited = answers_await(connection, &question, wait_cancel, wait);
         json_decref(objects);
     }
@@ -180,9 +181,10 @@ void conversion_respond(struct api_connection *connection, const struct model_ki
     }
     struct response *response = MEM_NEW(struct response);
     json_t *objects = json_pack("[o]", object);
-    *response = (struct response){
-        connection, conversion_start(connection->api, kind, objects, on_converted, response),
-        status, send};
+    *response = (struct response){connection,
+                                  conversion_start(connection->api, limits_tenant(connection), kind,
+                                                   objects, on_converted, response),
+                                  status, send};
     connection->pending = (struct pending){.state = response, .cancel = response_cancel};
     json_decref(objects);
 }

@@ -314,8 +314,9 @@ static void put_list(struct api_connection *connection, const struct resource_pa
                                .cursor = options->cursor,
                                .limit = options->limit,
                                .revision = has_revision ? options->revision : revision_now(api)};
-    list_response->queue = conversion_queue_new(
-        api, &list_response->view, (struct conversion_sink){put_converted, resume, list_response});
+    list_response->queue =
+        conversion_queue_new(connection, &list_response->view,
+                             (struct conversion_sink){put_converted, resume, list_response});
     list_response->position = revision_position(api, list_response->revision);
     list_response->cursor.position = list_response->position;
     list_response->cursor.takes_text =

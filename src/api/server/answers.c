@@ -27,7 +27,7 @@ struct answers {
 
 struct question question_of(const char *topic, const json_t *content)
 {
-    struct question question;
+    struct question question = {.content_bytes = limits_json_bytes((json_t *)(uintptr_t)content)};
     struct buf text = BUF_INIT;
     uint8_t digest[SEAL_DIGEST_BYTES];
     buf_printf(&text, "%s\n", topic);
@@ -84,6 +84,7 @@ struct awaited *answers_await(struct api_connection *connection, const struct qu
     *awaited = (struct awaited){
         .answers = answers, .question = *question, .cancel = cancel, .state = state};
     LIST_INSERT_HEAD(&answers->awaited, awaited, link);
+    connection->request.held_bytes += question->content_bytes;
     work_cancel(connection->api, &answers->work);
     answers->waiting_since_boot_ms = now_boot_ms(connection);
     connection->pending = (struct pending){
@@ -94,6 +95,8 @@ struct awaited *answers_await(struct api_connection *connection, const struct qu
 void answers_give(struct awaited *awaited, json_t *answer)
 {
     struct answers *answers = awaited->answers;
+    answers->connection->request.held_bytes -= awaited->question.content_bytes;
+    answers->connection->request.held_bytes += limits_json_bytes(answer);
     (void)json_object_set_new(answers->known, awaited->question.hash, answer);
     LIST_REMOVE(awaited, link);
     mem_free(awaited);

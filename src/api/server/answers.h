@@ -19,6 +19,7 @@
 /* The cryptographic hash of everything that an answer depends on. */
 struct question {
     char hash[2 * 32 + 1];
+    size_t content_bytes; /* Counts as the client's memory until the answer arrives. */
 };
 /* `topic` keeps the questions of different callers apart. */
 struct question question_of(const char *topic, const json_t *content);

@@ -432,6 +432,16 @@ static void time_out(struct api_connection *connection)
         connection->transport.abort(connection->transport.context);
 }
 
+/* Work can start reviews, which hold memory although their clients have sent nothing new. */
+static void run_work(struct api *api)
+{
+    const bool has_work = !TAILQ_EMPTY(&api->work);
+    struct api_connection *largest = NULL;
+    work_tick(api);
+    while (has_work && (largest = limits_largest_connection(api)) != NULL)
+        largest->transport.abort(largest->transport.context);
+}
+
 void api_tick(struct api *api)
 {
     boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
@@ -457,7 +467,7 @@ void api_tick(struct api *api)
     events_tick(api);
     backends_tick(api);
     calls_tick(api);
-    work_tick(api);
+    run_work(api);
     recorder_tick(api);
     deleted_pods_tick(api);
     volumes_review_tick(api->volumes_review);

@@ -7,6 +7,7 @@
 #include "base/ascii.h"
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "base/memory.h"
 
 /* Time to receive all request headers, measured from the first byte. */
@@ -21,6 +22,8 @@
 #define IDLE_MS_MAX 300000
 /* Maximum total size of pending requests and unread responses, across all clients. */
 #define HELD_BYTES_MAX ((size_t)64 << 20)
+/* The typical size of a parsed JSON value with its key, apart from the bytes of a string. */
+#define VALUE_BYTES 128
 
 /* Limits for open requests, such as watches, per tenant and for all tenants. The rest of
  * API_CONNECTIONS_REMOTE_MAX is reserved for cluster administrators and peers. */
@@ -127,6 +130,21 @@ static struct bytes tenant_of(const struct access_user *user)
     return (struct bytes){(const uint8_t *)name, strcspn(name, ":")};
 }
 
+static uint64_t tenant_id(struct bytes name)
+{
+    return hash64(name.data, name.size_bytes, 0) | 1;
+}
+
+uint64_t limits_tenant(const struct api_connection *connection)
+{
+    return is_tenant(connection) ? tenant_id(tenant_of(&connection->user)) : 0;
+}
+
+uint64_t limits_namespace_tenant(const char *namespace_name)
+{
+    return tenant_id(bytes_of_string(namespace_name));
+}
+
 bool limits_admit(const struct api_connection *connection)
 {
     if (!is_tenant(connection))
@@ -182,12 +200,22 @@ void limits_route(struct api_connection *connection)
 
 /* ---- Memory */
 
+size_t limits_json_bytes(json_t *value)
+{
+    size_t size_bytes = value != NULL ? VALUE_BYTES + json_string_length(value) : 0;
+    for (size_t i = 0; i < json_array_size(value); i++)
+        size_bytes += limits_json_bytes(json_array_get(value, i));
+    for (void *at = json_object_iter(value); at != NULL; at = json_object_iter_next(value, at))
+        size_bytes += limits_json_bytes(json_object_iter_value(at));
+    return size_bytes;
+}
+
 static size_t held_bytes(const struct api_connection *connection)
 {
     if (connection->transport.local)
         return 0;
     return connection->waiting.size_bytes + connection->request.body.size_bytes +
-           queued_bytes(connection);
+           connection->request.held_bytes + queued_bytes(connection);
 }
 
 struct api_connection *limits_largest_connection(struct api *api)

@@ -93,6 +93,7 @@ struct request {
     bool skips_schema;       /* The write of a custom object has schemaValidation=Ignore. */
     struct attempt attempt;
     struct answers *answers; /* See answers.h; NULL until the request waits for one. */
+    size_t held_bytes;       /* An estimate of the objects and answers that it holds meanwhile. */
     /* The time and the randomness for the values that the server puts into an object. Every attempt
      * must produce the same object, or webhooks would be asked about it without end. */
     wall_ms_t arrived_wall_ms;
@@ -191,6 +192,12 @@ bool limits_admit(const struct api_connection *connection);
 /* Routes a complete request. That of a tenant waits while other work does, or while this iteration
  * of the event loop has no time left, because a handler can take 100 ms to run CEL rules. */
 void limits_route(struct api_connection *connection);
+/* Return the nonzero ID of the tenant that a connection's requests count against, or 0 for a
+ * cluster administrator, and the ID of a namespace. */
+uint64_t limits_tenant(const struct api_connection *connection);
+uint64_t limits_namespace_tenant(const char *namespace_name);
+/* Estimates the memory of a parsed value, which may be NULL. */
+size_t limits_json_bytes(json_t *value);
 
 /* ---- request.c */
 void request_clear(struct request *request);

@@ -169,7 +169,7 @@ static struct watch *watch_new(struct api_connection *connection, const struct r
     watch->path = *path;
     watch->view = *view;
     watch->queue = conversion_queue_new(
-        api, &watch->view, (struct conversion_sink){watch_take_item, on_converted, watch});
+        connection, &watch->view, (struct conversion_sink){watch_take_item, on_converted, watch});
     watch->path.namespace_name = watch->namespace_name = mem_strdup(path->namespace_name);
     (void)model_key_prefix(
         path->kind, path->namespace_name[0] != '\0' ? path->namespace_name : NULL, watch->prefix);

@@ -285,7 +285,7 @@ void delete_collection(struct api_connection *connection, const struct resource_
     collection->path.namespace_name = collection->namespace_name = mem_strdup(path->namespace_name);
     collection->view = view;
     collection->queue =
-        conversion_queue_new(connection->api, &collection->view,
+        conversion_queue_new(connection, &collection->view,
                              (struct conversion_sink){add_to_batch, on_converted, collection});
     collection->response = BUF_INIT;
     view_list_head(&view, connection->api, &collection->response);

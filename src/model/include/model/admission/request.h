@@ -21,6 +21,7 @@ struct model_admission_request {
     bool dry_run;
     bool is_name_unknown;     /* It matches if it would under some name. */
     bool is_by_administrator; /* A quarantined configuration does not block it. */
+    uint64_t tenant;          /* Whose budget the calls of webhooks use; 0 for none. */
     json_t *equivalents;      /* The resource's other API versions, as an array of strings. */
     json_t *namespace_object; /* NULL if there is no namespace, or it does not exist. */
 };
