@@ -619,6 +619,16 @@ START_TEST(waiting_reviews_count_as_the_memory_of_their_clients)
     buf_fini(&body);
 }
 
+START_TEST(the_deletion_of_a_collection_has_a_deadline)
+{
+    for (int i = 0; i < 3 * 16; i++)
+        POST(CONFIGMAPS, "{metadata: {generateName: a}}", 201);
+    CONFIGURE(VALIDATING, WEBHOOK("hang", "failurePolicy: Ignore, timeoutSeconds: 25"));
+    CALL("DELETE", CONFIGMAPS, NULL, "", 504);
+    rig_turn(&rig, 30000);
+    CALL("DELETE", CONFIGMAPS, NULL, "", 200);
+}
+
 int main(void)
 {
     Suite *suite = suite_create("api/webhooks");
@@ -646,7 +656,8 @@ int main(void)
     tcase_add_loop_test(tcase, a_webhook_may_call_back_into_the_api, 0, 2);
     tcase_add_test(tcase, a_match_condition_can_ask_the_authorizer);
     tcase_add_test(tcase, one_user_cannot_use_up_the_calls_of_a_node);
-    tcase_add_loop_test(tcase, waiting_reviews_count_as_the_memory_of_their_clients, 0, 1);
+    tcase_add_loop_test(tcase, waiting_reviews_count_as_the_memory_of_their_clients, 0, 2);
+    tcase_add_test(tcase, the_deletion_of_a_collection_has_a_deadline);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -13,6 +13,8 @@
 #include "write.h"
 
 #define BATCH_COUNT 16 /* Concurrent deletions. */
+/* The deadline of a request that waits for webhooks, as in Kubernetes. */
+#define WEBHOOKS_TIMEOUT_MS 60000
 /* The response is held until the last deletion has succeeded, so it lists only this much. */
 #define RESPONSE_BYTES_MAX ((size_t)4 << 20)
 
@@ -206,17 +208,29 @@ static void on_admitted(void *user, const struct admission_result *result)
     on_reply(collection, ERROR_NONE, "", (struct bytes){.data = NULL});
 }
 
+static void time_out(void *state)
+{
+    struct api_connection *connection = ((struct collection *)state)->connection;
+    connection->pending = (struct pending){.state = NULL};
+    collection_cancel(state);
+    respond_failure(connection, 504, "Timeout", NULL,
+                    "Timeout: request did not complete within requested timeout; some objects may "
+                    "have been deleted");
+}
+
 static void submit(struct collection *collection)
 {
     size_t count = collection->items_count;
+    struct api_connection *connection = collection->connection;
     collection->items_count = 0;
+    connection->request.held_bytes = collection->response.size_bytes;
     for (size_t i = 0; i < count; i++) {
         struct item *item = &collection->items[i];
-        if (admit_is_needed(collection->connection, ADMISSION_MUTATE | ADMISSION_VALIDATE,
-                            "DELETE")) {
+        if (admit_is_needed(connection, ADMISSION_MUTATE | ADMISSION_VALIDATE, "DELETE")) {
+            connection->pending.due = time_out;
+            connection->request.held_bytes += limits_json_bytes(item->object);
             item->has_uid = model_uid_parse(field_text(item->object, "metadata.uid"), item->uid);
-            item->chain =
-                admit_item_deletion(collection->connection, item->object, on_admitted, item);
+            item->chain = admit_item_deletion(connection, item->object, on_admitted, item);
         }
         json_decref(item->object);
     }
@@ -240,8 +254,10 @@ static void proceed(void *state)
         work_later(collection->api, &collection->work);
         return;
     }
-    if (!conversion_queue_flush(collection->queue))
+    if (!conversion_queue_flush(collection->queue)) {
+        collection->connection->pending.due = time_out;
         return;
+    }
     if (collection->items_count > 0)
         submit(collection);
     else if (collection->listed)
@@ -291,6 +307,9 @@ void delete_collection(struct api_connection *connection, const struct resource_
     view_list_head(&view, connection->api, &collection->response);
     if (!collection->options.dry_run)
         access_log(connection, "DELETE", path->kind->plural);
-    connection->pending = (struct pending){.state = collection, .cancel = collection_cancel};
+    connection->pending =
+        (struct pending){.state = collection,
+                         .cancel = collection_cancel,
+                         .due_boot_ms = connection->busy_since_boot_ms + WEBHOOKS_TIMEOUT_MS};
     proceed(collection);
 }
