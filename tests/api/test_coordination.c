@@ -552,6 +552,60 @@ START_TEST(an_object_survives_if_its_node_missed_the_recreation_of_its_definitio
 }
 END_TEST
 
+/* ---- Admission */
+
+#define CONFIGURATIONS "/apis/admissionregistration.k8s.io/v1/"
+#define DEAD_WEBHOOK                                                                               \
+    "{metadata: {name: a}, webhooks: [{name: a.example.com, clientConfig: {url: "                  \
+    "'https://hooks.example.com'}, sideEffects: None, admissionReviewVersions: [v1], rules: "      \
+    "[{operations: [CREATE], apiGroups: [''], apiVersions: [v1], resources: [secrets, "            \
+    "pods/eviction]}]}]}"
+
+START_TEST(a_forwarded_write_is_not_reviewed_here)
+{
+    struct rig_connection connection;
+    rig.host.peers.open = tunnel_open;
+    rig.host.peers.write = tunnel_write;
+    create_quota(PEER_NODE);
+    expect("POST",
+           _i == 0 ? CONFIGURATIONS "mutatingwebhookconfigurations"
+                   : CONFIGURATIONS "validatingwebhookconfigurations",
+           JSON, DEAD_WEBHOOK, 201);
+    buf_clear(&forwarded);
+    begin(&connection, "POST", url, JSON, "{metadata: {name: a}}");
+    ck_assert_ptr_nonnull(strstr(buf_text(&forwarded), "/secrets"));
+    tunnel.on_closed(tunnel.context, NULL);
+    finish(&connection, 1, 502);
+    buf_fini(&forwarded);
+}
+END_TEST
+
+START_TEST(a_forwarded_eviction_is_not_reviewed_here)
+{
+    static const char budgets[] = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";
+    struct rig_connection connection;
+    rig.host.peers.open = tunnel_open;
+    rig.host.peers.write = tunnel_write;
+    expect("POST", PODS, JSON,
+           "{metadata: {name: a}, spec: {nodeName: n1, containers: [{name: a, image: 'a:1'}]}}",
+           201);
+    run(500);
+    expect("POST", CONFIGURATIONS "validatingwebhookconfigurations", JSON, DEAD_WEBHOOK, 201);
+    /* The UID of a budget decides which node coordinates it. */
+    for (int i = 0; strstr(buf_text(&forwarded), "/eviction") == NULL; i++) {
+        ck_assert_int_lt(i, 30);
+        if (i > 0)
+            finish(&connection, 20, 500);
+        expect("DELETE", budgets, "", "", 200);
+        expect("POST", budgets, JSON, "{metadata: {name: b}, spec: {selector: {}}}", 201);
+        begin(&connection, "POST", PODS "/a/eviction", JSON, "{metadata: {name: a}}");
+    }
+    tunnel.on_closed(tunnel.context, NULL);
+    finish(&connection, 1, 502);
+    buf_fini(&forwarded);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("api/coordination");
@@ -572,6 +626,8 @@ int main(void)
     tcase_add_test(tcase, an_event_is_not_missing_because_its_holder_is_slow);
     tcase_add_test(tcase, a_definition_that_arrives_after_its_objects_is_fetched);
     tcase_add_test(tcase, an_object_survives_if_its_node_missed_the_recreation_of_its_definition);
+    tcase_add_loop_test(tcase, a_forwarded_write_is_not_reviewed_here, 0, 2);
+    tcase_add_test(tcase, a_forwarded_eviction_is_not_reviewed_here);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

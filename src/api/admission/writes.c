@@ -21,6 +21,7 @@
 #include "write/defaults.h"
 #include "write/managers.h"
 #include "write/pipeline.h"
+#include "write/quota_coordinator.h"
 
 /* Takes ownership of `object`, which may be NULL. */
 static json_t *in_request_version(const struct api_connection *connection, json_t *object)
@@ -213,7 +214,11 @@ static bool mutate(struct write *write, bool is_unnamed, json_t *old)
 {
     struct api_connection *connection = write->connection;
     json_t *decoded = decode(write);
-    if (decoded == NULL || !enter_namespace(write, decoded) || !record_managers(write, decoded)) {
+    if (decoded == NULL || !enter_namespace(write, decoded) ||
+        (old == NULL && !write->path->kind->unreplicated &&
+         quota_coordinator_takes_creation(connection, write->request,
+                                          field_text(decoded, "metadata.namespace"))) ||
+        !record_managers(write, decoded)) {
         json_decref(decoded);
         return false;
     }
@@ -281,7 +286,8 @@ bool admit_submission(struct api_connection *connection, const struct core_reque
     json_t *old = NULL, *object = NULL;
     if (connection->request.attempt.is_admitted || !may_apply(connection, phases, request->verb))
         return true;
-    bool admitted = find_old(connection, request, &old);
+    bool admitted =
+        !quota_coordinator_takes(connection, request) && find_old(connection, request, &old);
     if (admitted) {
         object = deletes ? NULL : show_result(connection, request, old);
         admitted = admit_objects(connection, phases, &object, old);

@@ -13,6 +13,7 @@
 /* How long after startup a coordinator denies evictions. It may not yet know all pods, or which
  * evictions the previous coordinator allowed. */
 #define COORDINATOR_WARMUP_MS 3000
+#define COORDINATOR_NAME      "the coordinator of the pod's disruption budget"
 
 /* ---- Choosing the coordinator */
 
@@ -108,7 +109,7 @@ static bool check_budget(struct api_connection *connection, const json_t *pod,
     else if (connection->from_peer)
         defer(connection, "nodes do not agree on the budget's coordinator yet");
     else
-        relay(connection, coordinator.node, "the coordinator of the pod's disruption budget");
+        relay(connection, coordinator.node, COORDINATOR_NAME);
     return false;
 }
 
@@ -138,6 +139,27 @@ static bool budgets_allow(struct api_connection *connection, const struct resour
     return allowed;
 }
 
+/* Forwards the request before webhooks see it, because the coordinator calls them too. */
+static bool forwards_early(struct api_connection *connection, const struct resource_path *path)
+{
+    struct match match;
+    struct coordinator coordinator = {.budget_uid = match.uid, .self = true};
+    if (connection->from_peer ||
+        !admit_is_needed(connection, ADMISSION_MUTATE | ADMISSION_VALIDATE, "CREATE"))
+        return false;
+    json_t *pod = pods_find(connection->api, path->namespace_name, path->name);
+    if (pod != NULL && !is_exempt(pod)) {
+        budget_find_match(connection->api, pod, &match);
+        if (match.count == 1)
+            core_each_member(connection->api->host.core, compare_member, &coordinator);
+        budget_match_fini(&match);
+    }
+    json_decref(pod);
+    if (!coordinator.self)
+        relay(connection, coordinator.node, COORDINATOR_NAME);
+    return !coordinator.self;
+}
+
 void evict_handle(struct api_connection *connection, const struct resource_path *path)
 {
     struct delete_options options;
@@ -145,7 +167,7 @@ void evict_handle(struct api_connection *connection, const struct resource_path 
     json_t *eviction = body_document(connection);
     if (eviction == NULL)
         return;
-    if (admit_subresource(connection, &eviction, NULL) &&
+    if (!forwards_early(connection, path) && admit_subresource(connection, &eviction, NULL) &&
         delete_options_read(connection, path->kind, json_object_get(eviction, "deleteOptions"),
                             &options) &&
         budgets_allow(connection, path, options.dry_run || (dry_run != NULL && dry_run[0] != '\0')))

@@ -93,16 +93,42 @@ static bool forward(struct api_connection *connection, const struct core_request
     uint64_t node = core_coordinator(core, model_key_format(&key, text));
     if (node == relay_self(connection->api))
         return false;
-    if (connection->request.relay_failed) {
-        respond_warning(connection, "this node checked the namespace's quotas by itself, because "
-                                    "the node that enforces them did not respond");
+    if (connection->request.relay_failed)
         return false;
-    }
     if (request->commit == CORE_COMMIT_PREFER_COORDINATED)
         relay_or_restart(connection, node, who);
     else
         relay(connection, node, who);
     return true;
+}
+
+bool quota_coordinator_takes(struct api_connection *connection, const struct core_request *request)
+{
+    struct model_key key;
+    return connection->request.attempt.charges_quota && !request->dry_run &&
+           model_key_parse(request->key, &key) && forward(connection, request, key.namespace_name);
+}
+
+static bool note_quota(void *context, const struct core_object *object)
+{
+    (void)object;
+    *(bool *)context = true;
+    return false;
+}
+
+bool quota_coordinator_takes_creation(struct api_connection *connection,
+                                      const struct core_request *request,
+                                      const char *namespace_name)
+{
+    char prefix[MODEL_KEY_TEXT_BYTES_MAX];
+    bool has_quota = false;
+    if (request->dry_run || namespace_name[0] == '\0' ||
+        strlen(namespace_name) > MODEL_NAMESPACE_CHARS_MAX)
+        return false;
+    core_each_object(connection->api->host.core,
+                     model_key_prefix(&model_kind_resourcequota, namespace_name, prefix),
+                     note_quota, &has_quota);
+    return has_quota && forward(connection, request, namespace_name);
 }
 
 bool quota_coordinator_admits(struct api_connection *connection, const struct core_request *request)
@@ -113,6 +139,9 @@ bool quota_coordinator_admits(struct api_connection *connection, const struct co
         return true;
     if (forward(connection, request, key.namespace_name))
         return false;
+    if (connection->request.relay_failed)
+        respond_warning(connection, "this node checked the namespace's quotas by itself, because "
+                                    "the node that enforces them did not respond");
     if (!has_open_charge(connection->api, key.namespace_name))
         return true;
     restart_later(connection, &key);

@@ -15,6 +15,13 @@ struct quota_charge {
  * namespace's coordinator, or will be restarted after an earlier write. */
 bool quota_coordinator_admits(struct api_connection *connection,
                               const struct core_request *request);
+/* These forward the request before webhooks see it, because the coordinator calls them too. They
+ * return false if this node handles it. A mutation can change whether an object raises a usage, so
+ * the second one forwards every creation in a namespace with a quota. */
+bool quota_coordinator_takes(struct api_connection *connection, const struct core_request *request);
+bool quota_coordinator_takes_creation(struct api_connection *connection,
+                                      const struct core_request *request,
+                                      const char *namespace_name);
 /* Holds back the namespace's other charges until the version of `key` differs from `base_hlc`, or
  * until `quota_charge_end`. `charge` and `key` must stay valid until then. */
 void quota_charge_begin(struct api *api, struct quota_charge *charge, const char *key,
