@@ -119,6 +119,9 @@ static const struct {
     {SLICES, SLICE("IPv4", "192.0.2.1", "{'port':65616}")},
     {SLICES, SLICE("IPv4", "10.96.0.1", "{'port':80}")},
     {IN("policy/v1", "poddisruptionbudgets"), "{'metadata':{'name':'A'}}"},
+    {IN("batch/v1", "jobs"),
+     "{'metadata':{'name':'a'},'spec':{'template':{'metadata':{'ownerReferences':[{'kind':'A'}]},"
+     "'spec':{'restartPolicy':'Never','containers':[{'name':'a','image':'a:1'}]}}}}"},
 };
 
 START_TEST(a_value_that_cannot_work_is_accepted_once_all_nodes_expect_it)
