@@ -27,7 +27,6 @@ static const struct misuse misuses[] = {
     {{"get", "pods", "-n", "a", "-nb"}, 2, "--namespace is given twice"},
     {{"get"}, 2, "specify a kind, such as pods, deployments, namespaces, nodes or all"},
     {{"get", "pods", "x", "-A"}, 2, "a name cannot be used with --all-namespaces"},
-    {{"get", "pods,deployments", "x"}, 2, "names require a single kind"},
     {{"get", "pods", "deploy/web"}, 2, "either KIND NAME... or KIND/NAME..., not both"},
     {{"get", "pod/"}, 2, "'pod/' is not KIND/NAME"},
     {{"get", "podz"}, 1, "unknown resource type 'podz'; did you mean pod"},

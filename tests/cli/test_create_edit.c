@@ -277,6 +277,21 @@ START_TEST(test_expose)
 }
 END_TEST
 
+START_TEST(test_each_name_applies_to_each_kind)
+{
+    static const struct fake_exchange script[] = {
+        {.request = "GET " CONFIGMAPS "/c", .status = 200, .body = CONFIG("1", "blue")},
+        {.request = "GET /api/v1/namespaces/default/services/c",
+         .status = 200,
+         .body = "{\"kind\":\"Service\",\"metadata\":{\"name\":\"c\"}}"},
+    };
+    struct fake_run run = FAKE_RUN(script, "get", "configmaps,services", "c", "-o", "name");
+    ck_assert_str_eq(run.out, "configmap/c\nservice/c\n");
+    ck_assert_int_eq(run.code, 0);
+    fake_run_fini(&run);
+}
+END_TEST
+
 START_TEST(test_delete_by_labels)
 {
     static const struct fake_exchange script[] = {
@@ -318,6 +333,7 @@ int main(void)
     tcase_add_test(tcase, test_patch_command);
     tcase_add_test(tcase, test_create_job);
     tcase_add_test(tcase, test_expose);
+    tcase_add_test(tcase, test_each_name_applies_to_each_kind);
     tcase_add_test(tcase, test_delete_by_labels);
     suite_add_tcase(suite, tcase);
     TCase *large = tcase_create("large");

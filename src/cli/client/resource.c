@@ -75,7 +75,24 @@ static const char *kinds_of_category(const char *category, char text[static MODE
     return text;
 }
 
-/* Parses "pods,deployments" or "all". Names are allowed only with a single kind. */
+/* Adds the objects that the operands after the first one name, or else the whole kind. */
+static int add_names(const struct cli_arguments *arguments, struct resources *resources,
+                     const struct model_kind_info *kind, struct error *error)
+{
+    if (cli_operands_count(arguments) == 1)
+        return add(resources, kind, NULL, error);
+    for (size_t i = 1; i < cli_operands_count(arguments); i++) {
+        if (strchr(cli_operand(arguments, i), '/') != NULL)
+            return error_set(error, ERROR_INVALID,
+                             "use either KIND NAME... or KIND/NAME..., not both: '%.100s'",
+                             cli_operand(arguments, i));
+        if (add(resources, kind, cli_operand(arguments, i), error) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+/* Parses "pods,deployments" or "all". As in kubectl, each name applies to each kind. */
 static int parse_kinds(const struct cli_arguments *arguments, struct resources *resources,
                        struct error *error)
 {
@@ -93,22 +110,9 @@ static int parse_kinds(const struct cli_arguments *arguments, struct resources *
     }
     if (count == 0)
         return error_set(error, ERROR_INVALID, "unknown kind '%.100s'", typed);
-    if (cli_operands_count(arguments) == 1)
-        for (size_t i = 0; i < count; i++)
-            if (add(resources, kinds[i], NULL, error) < 0)
-                return -1;
-    if (cli_operands_count(arguments) > 1 && count > 1)
-        return error_set(error, ERROR_INVALID,
-                         "object names require a single kind, but '%.100s' lists several kinds",
-                         typed);
-    for (size_t i = 1; i < cli_operands_count(arguments); i++) {
-        if (strchr(cli_operand(arguments, i), '/') != NULL)
-            return error_set(error, ERROR_INVALID,
-                             "use either KIND NAME... or KIND/NAME..., not both: '%.100s'",
-                             cli_operand(arguments, i));
-        if (add(resources, kinds[0], cli_operand(arguments, i), error) < 0)
+    for (size_t i = 0; i < count; i++)
+        if (add_names(arguments, resources, kinds[i], error) < 0)
             return -1;
-    }
     resources->many_kinds = count > 1;
     return 0;
 }

@@ -30,9 +30,9 @@ struct resources {
  * suggestion. */
 int resource_find_kind(const char *typed, const struct model_kind_info **ret_kind,
                        struct error *error);
-/* Parses operands such as "pods", "pods,deploy", "all", "pod NAME..." or "pod/NAME deploy/NAME...".
- * Fails with ERROR_NOT_FOUND for an unknown kind and ERROR_INVALID for bad syntax. Always free
- * `ret_resources`. */
+/* Parses operands such as "pods", "pods,deploy", "all", "pod,svc NAME..." or "pod/NAME
+ * svc/NAME...". Fails with ERROR_NOT_FOUND for an unknown kind and ERROR_INVALID for bad syntax.
+ * Always free `ret_resources`. */
 int resources_parse(const struct cli_arguments *arguments, struct resources *ret_resources,
                     struct error *error);
 /* Like the two functions above, but they ask the cluster about a kind that is not built in. */
