@@ -27,6 +27,13 @@ traces_of() {
     machine_exec "$1" ip -brief link show type bridge
 }
 
+# _api_nodes NAME: prints the nodes that answer four connections from that machine to the Service "kubernetes".
+_api_nodes() {
+    machine_exec "$1" bash -c 'for _ in 1 2 3 4; do
+        openssl s_client -connect 10.96.0.1:443 </dev/null 2>/dev/null | openssl x509 -noout -ext subjectAltName || echo DNS:none,
+    done' | grep -oE 'DNS:(m[0-9]+|none),' | tr -d , | cut -d: -f2 | sort -u | xargs
+}
+
 case_an_agent_that_ends_takes_what_holds_no_pod_with_it() {
     local before pids
     given_cluster
@@ -37,15 +44,18 @@ case_an_agent_that_ends_takes_what_holds_no_pod_with_it() {
     await_spread m1 10
     before=$(container_pids m2)
     expect_match "container processes of m2" '[0-9]' "$before"
+    expect_equal "the API that the pods of m2 use" m2 "$(_api_nodes m2)"
     machine_signal m2 agent TERM
     expect_soon 10 "the agent has ended" eval '! machine_spawned m2 agent'
     expect_equal "container processes" "$before" "$(container_pids m2)"
     expect_match "traces" 'shoal0' "$(traces_of m2)"
+    expect_match "the API that they use without their agent" '^(m[13-9] ?)+$' "$(_api_nodes m2)"
     # A node that has already joined must start even if its token was deleted.
     mv "$(machine_dir m2)/disk/etc-shoal/token" "$(machine_dir m2)/disk/etc-shoal/away"
     cluster_agent_start m2
     mv "$(machine_dir m2)/disk/etc-shoal/away" "$(machine_dir m2)/disk/etc-shoal/token"
     await_ready m1 10
+    expect_soon 10 "they use their own node again" eval '[[ $(_api_nodes m2) == m2 ]]'
     then_deleted web
 }
 

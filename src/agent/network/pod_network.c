@@ -75,8 +75,8 @@ void network_free(struct agent *agent)
 {
     floating_free(agent);
     network_watch_free(agent);
-    podnet_close(agent->podnet);
     services_release(agent);
+    podnet_close(agent->podnet);
     policies_release(agent);
     mem_free(agent->network);
 }

@@ -41,6 +41,7 @@ struct service_feed {
     uint64_t api_revision; /* Revision of the API Service in the last batch. */
     uint64_t node_hash; /* Hash of the frontends of the Ingresses and the API in the last batch. */
     uint32_t dns_ip;    /* The backend of "kube-dns" in the last batch. */
+    bool has_api;       /* The last batch had the API Service, which a stored one can hide. */
     bool was_installed; /* A batch has reached the kernel. */
     /* Inputs and results of the worker: */
     struct arena arena;
@@ -387,7 +388,9 @@ static void on_timer(uv_timer_t *timer)
     arena_clear(&feed->arena);
     feed->owners_count = 0;
     const uint64_t node_hash = put_node_frontends(feed, services);
-    const struct service *api = api_service_build(feed->agent->core, &feed->arena);
+    /* A pod that uses its own node reads its own writes, and its connections do not hang when
+     * another node fails. */
+    const struct service *api = api_service_preferring(core, API_SERVICE_THIS_NODE, &feed->arena);
     if (feed->settled && feed->revision == services_revision(services) &&
         feed->api_revision == api->revision && feed->node_hash == node_hash)
         return;
@@ -399,7 +402,8 @@ static void on_timer(uv_timer_t *timer)
     feed->begin = !services_each_changed(services, feed->revision, visit, feed);
     if (feed->begin)
         services_each(services, NULL, visit, feed);
-    if (services_find(services, api->namespace_name, api->name) == NULL)
+    feed->has_api = services_find(services, api->namespace_name, api->name) == NULL;
+    if (feed->has_api)
         (void)visit(feed, api);
     put_dns_frontends(feed, services);
     feed->revision = services_revision(services);
@@ -478,11 +482,25 @@ void services_close(struct agent *agent)
     uv_close((uv_handle_t *)&agent->network->services->retry_timer, NULL);
 }
 
+/* Sends the pods to the API of the other nodes, until the next agent has synchronized. */
+static void hand_over_api(struct service_feed *feed)
+{
+    struct core *core = feed->agent->core;
+    struct error error = ERROR_INIT;
+    const struct service *api = api_service_preferring(core, API_SERVICE_OTHER_NODES, &feed->arena);
+    feed->owners_count = 0;
+    (void)visit(feed, api);
+    if (podnet_set_frontends(feed->agent->podnet, feed->owners, feed->owners_count, &error) < 0)
+        agent_log("pods cannot reach the API until the agent starts again: %s", error.message);
+}
+
 void services_release(struct agent *agent)
 {
     struct service_feed *feed = agent->network->services;
     if (feed == NULL)
         return;
+    if (feed->has_api)
+        hand_over_api(feed);
     arena_fini(&feed->arena);
     mem_free(feed->owners);
     mem_free(feed->names);

@@ -21,7 +21,8 @@ void services_member_changed(struct agent *agent);
 bool services_are_installed(const struct agent *agent);
 /* Schedules an update of all Services, because the host's own addresses have changed. */
 void services_reinstall(struct agent *agent);
-/* Call `services_release` after the event loop has stopped. */
+/* Call `services_release` after the event loop has stopped, and before the pod network is closed.
+ */
 void services_close(struct agent *agent);
 void services_release(struct agent *agent);
 /* Retries soon, because a host port that a Service needs may have become free. */

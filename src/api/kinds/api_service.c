@@ -12,6 +12,7 @@
 
 struct collector {
     struct arena *arena;
+    enum api_service_nodes nodes;
     struct service_endpoint *endpoints;
     size_t count;
     uint64_t hash;
@@ -41,13 +42,16 @@ static bool visit(void *context, const struct core_member *member)
     struct collector *collector = context;
     const struct wire_member *record = member->record;
     bool is_live = member->status == CORE_MEMBER_ALIVE || member->status == CORE_MEMBER_SUSPECT;
-    if (is_live && !member->banned && record->api_port != 0 &&
+    bool is_wanted =
+        collector->nodes != (member->self ? API_SERVICE_OTHER_NODES : API_SERVICE_THIS_NODE);
+    if (is_wanted && is_live && !member->banned && record->api_port != 0 &&
         memcmp(record->address.ip, ipv4, sizeof(ipv4)) == 0)
         add(collector, member);
     return collector->count < ENDPOINTS_MAX;
 }
 
-const struct service *api_service_build(const struct core *core, struct arena *arena)
+const struct service *api_service_preferring(const struct core *core, enum api_service_nodes nodes,
+                                             struct arena *arena)
 {
     static const struct model_service_port port = {.name = "https",
                                                    .protocol = MODEL_PROTOCOL_TCP,
@@ -63,9 +67,14 @@ const struct service *api_service_build(const struct core *core, struct arena *a
     static const uint16_t none = 0;
     struct collector collector = {
         .arena = arena,
+        .nodes = nodes,
         .endpoints = arena_alloc(arena, ENDPOINTS_MAX, sizeof(*collector.endpoints))};
     struct service *service = arena_alloc(arena, 1, sizeof(*service));
     core_each_member(core, visit, &collector);
+    if (collector.count == 0) {
+        collector.nodes = API_SERVICE_ALL_NODES;
+        core_each_member(core, visit, &collector);
+    }
     *service = (struct service){.spec = &spec,
                                 .namespace_name = spec.namespace_name,
                                 .name = spec.name,
@@ -77,6 +86,11 @@ const struct service *api_service_build(const struct core *core, struct arena *a
                                 .generates_slices = true,
                                 .revision = collector.hash};
     return service;
+}
+
+const struct service *api_service_build(const struct core *core, struct arena *arena)
+{
+    return api_service_preferring(core, API_SERVICE_ALL_NODES, arena);
 }
 
 /* ---- The built-in Services as API objects */
