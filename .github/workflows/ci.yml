@@ -34,7 +34,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [seeds, large, mutations, fuzz, kill, chaos, machines, conformance, differential, tidy]
+        part: [seeds, large, mutations, fuzz, kill, chaos, machines, operators, conformance, differential, tidy]
     steps:
       - uses: actions/checkout@v4
         with:
