@@ -19,21 +19,8 @@
 static const struct {
     const char *expression, *result;
 } differences[] = {
-    {"self.count.all(x, true)", "got 'int', expected iterable type"},
-    {"self.ints[dyn(1u)] == 1", "true"},
-    {"self.ints[dyn(1.0)] == 1", "true"},
-    {"self.ints[dyn(1.5)] == 1", "unsupported index type 'double' in list"},
-    {"[?1].size() == 1", "expected type 'optional_type(dyn)'"},
-    {"{'?': true}['%s %s'.format([1])]", "index 1 out of range"},
-    {"{'?': true}['%s'.format([1, 2])]", "no such key: 1"},
-    {"{'?': true}['%d'.format(['a'])]", "decimal clause can only be used on integers"},
-    {"ip('1.2.3.256').family() == 4", "unable to parse IP"},
-    {"cidr('10.0.0.0/8').containsIP(self.s)", "unable to parse IP"},
-    {"self.ints.filter(x, x) == []", "expected type 'bool' but found 'int'"},
-    {"Foo{a: 1} == 1", "mismatched input '{'"},
     {"'É'.matches('(?i)é')", "false"},
     {"'€'.matches(r'^\\p{L}$')", "true"},
-    {"* 2", "mismatched input '*'"},
 };
 
 static struct cel_budget budget;

@@ -196,6 +196,16 @@ static void qualify_call(struct cel_compiler *compiler, struct cel_node *call)
 
 /* ---- Lists, maps and loops */
 
+/* Returns the type of what an entry such as the one in [?a] adds. */
+static const struct cel_type *unwrap_entry(struct cel_compiler *compiler,
+                                           const struct cel_node *entry)
+{
+    if (entry->type->kind == CEL_OPTIONAL || is_unknown(entry->type))
+        return expect_kind(compiler, entry, CEL_OPTIONAL)->parameters[0];
+    expect(compiler, entry, wrap(compiler, entry->type, true));
+    return entry->type;
+}
+
 static const struct cel_type *check_entries(struct cel_compiler *compiler,
                                             const struct cel_node *node)
 {
@@ -205,8 +215,7 @@ static const struct cel_type *check_entries(struct cel_compiler *compiler,
     for (const struct cel_node *entry = node->first; entry != NULL; entry = entry->next) {
         const struct cel_type **joined = &types[index++ % width];
         const struct cel_type *type =
-            entry->is_optional_entry ? expect_kind(compiler, entry, CEL_OPTIONAL)->parameters[0]
-                                     : entry->type;
+            entry->is_optional_entry ? unwrap_entry(compiler, entry) : entry->type;
         if (*joined != NULL)
             type = fits(compiler, *joined, type) ? cel_type_general(compiler, *joined, type)
                                                  : CEL_SIMPLE(compiler, CEL_DYN);
@@ -238,6 +247,21 @@ static void check_range(struct cel_compiler *compiler, const struct cel_node *lo
     }
 }
 
+/* Returns `result`. cel-go expands the loop into a conditional that chooses between two results. */
+static const struct cel_type *expect_filter(struct cel_compiler *compiler,
+                                            const struct cel_node *loop,
+                                            const struct cel_node *filter,
+                                            const struct cel_type *result)
+{
+    if (fits(compiler, filter->type, CEL_SIMPLE(compiler, CEL_BOOL)))
+        return result;
+    const char *name = cel_type_name(compiler, result);
+    cel_report(compiler, loop->offset,
+               "found no matching overload for '_?_:_' applied to '(%s, %s, %s)'",
+               cel_type_name(compiler, filter->type), name, name);
+    return CEL_SIMPLE(compiler, CEL_ERROR);
+}
+
 static const struct cel_type *check_loop(struct cel_compiler *compiler, struct cel_node *node,
                                          const struct scope *scope)
 {
@@ -260,8 +284,8 @@ static const struct cel_type *check_loop(struct cel_compiler *compiler, struct c
     const struct cel_type *body = check(compiler, node->last, scope);
     switch (node->macro->loop) {
     case CEL_LOOP_FILTER:
-        expect(compiler, node->last, boolean);
-        return cel_type_new(compiler, CEL_LIST, types[0], NULL);
+        return expect_filter(compiler, node, node->last,
+                             cel_type_new(compiler, CEL_LIST, types[0], NULL));
     case CEL_LOOP_TO_LIST:
         return cel_type_new(compiler, CEL_LIST, body, NULL);
     case CEL_LOOP_TO_MAP:

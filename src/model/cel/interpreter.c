@@ -51,15 +51,26 @@ static struct cel_value run_variable(struct cel_evaluation *evaluation, size_t i
 }
 
 /* Returns the position that `key` names in a list, or an error. */
-static struct cel_value position_of(struct cel_meter *meter, const struct cel_value *key)
+static struct cel_value position_of(struct cel_meter *meter, const struct cel_value *list,
+                                    const struct cel_value *key)
 {
-    if (key->kind == CEL_INT || (key->kind == CEL_UINT && key->natural <= INT64_MAX))
-        return CEL_INT_OF(key->integer);
-    if (key->kind == CEL_DOUBLE && key->real > -0x1p63 && key->real < 0x1p63 &&
-        (double)(int64_t)key->real == key->real)
-        return CEL_INT_OF(key->real);
-    return cel_printf(meter, CEL_ERROR, "unsupported index type '%s' in list",
-                      cel_kind_name(key->kind));
+    struct buf message = CEL_BUF;
+    if (key->kind == CEL_INT)
+        return *key;
+    if (key->kind != CEL_UINT && key->kind != CEL_DOUBLE)
+        return cel_printf(meter, CEL_ERROR, "unsupported index type '%s' in list",
+                          cel_kind_name(key->kind));
+    const bool is_whole = key->kind == CEL_UINT ? key->natural <= INT64_MAX
+                                                : key->real > -0x1p63 && key->real < 0x1p63 &&
+                                                      (double)(int64_t)key->real == key->real;
+    /* In Kubernetes, a list of a custom object accepts only an int. */
+    if (is_whole && list->collection.schema == NULL)
+        return key->kind == CEL_UINT ? CEL_INT_OF(key->natural) : CEL_INT_OF(key->real);
+    (void)cel_spend(meter, CEL_DOUBLE_STEPS);
+    buf_append_text(&message, is_whole ? "unsupported index: " : "unsupported index value ");
+    (void)cel_append_scalar(key, &message);
+    buf_append_text(&message, is_whole ? "" : " in list");
+    return cel_take_text(meter, CEL_ERROR, &message);
 }
 
 /* Returns false if `from` has no such entry. */
@@ -67,7 +78,7 @@ static bool look_up(struct cel_meter *meter, const struct cel_value *from, struc
                     struct cel_value *ret_value)
 {
     if (from->kind == CEL_LIST) {
-        *ret_value = key = position_of(meter, &key);
+        *ret_value = key = position_of(meter, from, &key);
         if (key.kind == CEL_INT && key.natural >= from->collection.count)
             return false;
         if (key.kind == CEL_INT)

@@ -102,6 +102,17 @@ void cel_append_duration(int64_t duration_ns, struct buf *out);
 void cel_append_quoted(struct bytes text, struct buf *out);
 /* Returns the quoted text for a message. */
 const char *cel_quote(struct cel_meter *meter, const char *text);
+struct cel_clause {
+    char verb;
+    int precision;
+};
+/* Reads the clause of format() after a '%', which is for the argument at `index`. Returns an error,
+ * or any other value. */
+struct cel_value cel_read_clause(struct cel_meter *meter, const char **at, size_t index,
+                                 size_t arguments_count, struct cel_clause *ret_clause);
+/* Returns NULL if the clause accepts a value of this kind, and otherwise what it accepts. */
+const char *cel_clause_demand(char verb, enum cel_kind kind);
+#define CEL_CLAUSE_ERROR "error during formatting: %s, was given %s"
 
 /* ---- regex.c */
 /* Returns a bool, or an error if the pattern is invalid. */

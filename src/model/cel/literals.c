@@ -47,6 +47,52 @@ static struct cel_value run(struct cel_compiler *compiler, const struct cel_node
     return value;
 }
 
+/* Reports an argument of format() whose type the clause cannot accept, and returns false then. */
+static bool check_argument(struct cel_compiler *compiler, char verb, const struct cel_node *node)
+{
+    const enum cel_kind kind = node->type->kind;
+    /* cel-go has strings such as "NaN" in mind. */
+    const bool may_be_real = kind == CEL_STRING && (verb == 'f' || verb == 'e');
+    const char *demand = kind >= CEL_DYN || may_be_real ? NULL : cel_clause_demand(verb, kind);
+    if (demand != NULL) {
+        cel_report(compiler, node->offset, CEL_CLAUSE_ERROR, demand,
+                   kind == CEL_OBJECT ? cel_type_name(compiler, node->type) : cel_kind_name(kind));
+        return false;
+    }
+    if (node->kind != CEL_NODE_LIST && node->kind != CEL_NODE_MAP)
+        return true;
+    const struct cel_node *entry = node->first;
+    while (entry != NULL && cel_spend(&compiler->meter, 8) && check_argument(compiler, verb, entry))
+        entry = entry->next;
+    return entry == NULL;
+}
+
+/* Checks a call of format() that has a constant string and a list literal. */
+static void check_format(struct cel_compiler *compiler, const struct cel_node *call)
+{
+    const char *at = cel_c_string(&compiler->meter, call->first->value.text);
+    const struct cel_node *argument = call->last->first;
+    size_t count = 0;
+    while (*at != '\0' && cel_spend(&compiler->meter, 1)) {
+        struct cel_clause clause = {.verb = 's'};
+        if (*at != '%' || *++at == '%') {
+            at++;
+            continue;
+        }
+        const struct cel_value read =
+            cel_read_clause(&compiler->meter, &at, count++, call->last->count, &clause);
+        if (read.kind == CEL_ERROR)
+            cel_report(compiler, call->offset, "%.*s", CEL_TEXT(read.text));
+        if (read.kind == CEL_ERROR || !check_argument(compiler, clause.verb, argument))
+            return;
+        argument = argument->next;
+    }
+    if (argument != NULL)
+        cel_report(compiler, call->offset,
+                   "too many arguments supplied to string.format (expected %zu, got %u)", count,
+                   (unsigned)call->last->count);
+}
+
 /* The arguments of format() may be of mixed types. */
 static void check_literals(struct cel_compiler *compiler, const struct cel_node *node,
                            bool may_be_mixed)
@@ -59,6 +105,8 @@ static void check_literals(struct cel_compiler *compiler, const struct cel_node 
     if (is_call(node, "matches") && node->has_receiver && is_string(node->last) &&
         cel_regex_matches(&compiler->meter, node->last->value.text, "").kind == CEL_ERROR)
         cel_report(compiler, node->last->offset, "invalid matches argument");
+    if (is_call(node, "format") && is_string(node->first) && node->last->kind == CEL_NODE_LIST)
+        check_format(compiler, node);
     for (const struct cel_node *operand = node->first; operand != NULL; operand = operand->next)
         check_literals(compiler, operand, may_be_mixed || is_call(node, "format"));
 }

@@ -129,6 +129,16 @@ static struct cel_value run_optional(struct cel_evaluation *evaluation, const st
     return is_flat ? value : cel_some(evaluation->meter, value);
 }
 
+/* cel-go names its own type of a scalar. */
+static struct cel_value not_iterable(struct cel_meter *meter, enum cel_kind kind)
+{
+    static const char *const names[] = {"Null",   "Bool",  "Int",      "Uint",     "Double",
+                                        "String", "Bytes", "Duration", "Timestamp"};
+    const bool is_scalar = kind < CEL_COUNT(names);
+    return cel_printf(meter, CEL_ERROR, "got '%s%s', expected iterable type",
+                      is_scalar ? "types." : "", is_scalar ? names[kind] : cel_kind_name(kind));
+}
+
 struct cel_value cel_run_loop(struct cel_evaluation *evaluation, const struct cel_node *node)
 {
     struct cel_meter *meter = evaluation->meter;
@@ -141,8 +151,7 @@ struct cel_value cel_run_loop(struct cel_evaluation *evaluation, const struct ce
     if (kind >= CEL_LOOP_OPTIONAL)
         return run_optional(evaluation, node, range, meter->cost - cost_before);
     if (range.kind != CEL_LIST && range.kind != CEL_MAP && range.kind != CEL_OBJECT)
-        return cel_printf(meter, CEL_ERROR, "got '%s', expected iterable type",
-                          cel_kind_name(range.kind));
+        return not_iterable(meter, range.kind);
     cel_charge(meter, 1);
     if (kind == CEL_LOOP_ALL || kind == CEL_LOOP_EXISTS)
         return run_quantifier(&loop, kind == CEL_LOOP_EXISTS);

@@ -36,6 +36,32 @@ void cel_append_ip(const struct cel_network *network, struct buf *out)
         append_ipv6(ip, out);
 }
 
+/* Explains in Go's words why `text` is not an address. IPv6 addresses get no details. */
+static const char *ip_problem(struct cel_meter *meter, const char *text)
+{
+    const char *at = text;
+    if (text[strcspn(text, ".:")] != '.')
+        return "unable to parse IP";
+    for (size_t index = 0;; index++, at++) {
+        const size_t length = strspn(at, "0123456789");
+        if (length > 1 && at[0] == '0')
+            return "IPv4 field has octet with leading zero";
+        if (length > 0 && strtoul(at, NULL, 10) > 255)
+            return "IPv4 field has value >255";
+        at += length;
+        if (*at == '\0')
+            return "IPv4 address too short";
+        if (*at != '.' || length == 0 || at[1] == '\0')
+            break;
+        if (index == 3)
+            return "IPv4 address too long";
+    }
+    const char *problem =
+        *at != '.' ? "unexpected character" : "IPv4 field must have at least one digit";
+    return (const char *)cel_printf(meter, CEL_ERROR, "%s (at %s)", problem, cel_quote(meter, at))
+        .text.data;
+}
+
 static struct cel_value parse_ip(struct cel_meter *meter, const char *text)
 {
     const char *colon = strchr(text, ':');
@@ -50,8 +76,8 @@ static struct cel_value parse_ip(struct cel_meter *meter, const char *text)
         const char *quoted = cel_quote(meter, text);
         return cel_printf(meter, CEL_ERROR,
                           "IP Address %s parse error during conversion from string: ParseAddr(%s): "
-                          "unable to parse IP",
-                          quoted, quoted);
+                          "%s",
+                          quoted, quoted, ip_problem(meter, text));
     }
     if (colon != NULL && address_is_ipv4(&address))
         return cel_printf(meter, CEL_ERROR, "IPv4-mapped IPv6 address %s is not allowed",
@@ -158,6 +184,8 @@ static struct cel_value contains(const struct cel_call *call)
         cel_charge(call->meter, cel_scan_cost(size_bytes) + 1);
     if (call->arguments[1].kind == CEL_STRING)
         cel_charge(call->meter, cel_scan_cost(cel_size(&call->arguments[1])));
+    if (other.kind == CEL_ERROR && call->variant == CEL_IP) /* Kubernetes loses the reason. */
+        return cel_error(CEL_NO_OVERLOAD);
     if (other.kind == CEL_ERROR || !cel_spend(call->meter, 32))
         return other;
     const struct cel_network a = mask(call->arguments[0].network, bits),

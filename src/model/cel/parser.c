@@ -174,13 +174,23 @@ static struct cel_node *parse_primary(struct parser *parser)
         return parse_entries(parser, node, node->kind == CEL_NODE_LIST ? "]" : "}");
     }
     if (!take(parser, ".") && parser->token.kind != CEL_TOKEN_NAME) {
-        reject(parser, "mismatched input '", "' expecting {" OPERANDS "}");
+        const struct cel_token next = peek(parser);
+        const bool precedes_operand =
+            next.kind == CEL_TOKEN_SYMBOL
+                ? next.text.size_bytes == 1 && strchr("[{(.-!", next.text.data[0]) != NULL
+                : next.kind != CEL_TOKEN_END;
+        reject(parser, precedes_operand ? "extraneous input '" : "mismatched input '",
+               "' expecting {" OPERANDS "}");
         return node;
     }
     node->kind = CEL_NODE_NAME;
     node->name = take_name(parser);
     if (cel_is_reserved(bytes_of_string(node->name)) && parser->compiler->problems == NULL)
         cel_report(parser->compiler, node->offset, "reserved identifier: %s", node->name);
+    /* No type has literals such as Type{field: 1}. */
+    if (is_symbol(&parser->token, "{") && parser->compiler->problems == NULL)
+        cel_report(parser->compiler, parser->token.offset,
+                   "undeclared reference to '%s' (in container '')", node->name);
     return is_symbol(&parser->token, "(") ? parse_call(parser, node) : node;
 }
 

@@ -145,44 +145,58 @@ static void append_real(double number, char verb, int precision, struct buf *out
     buf_fini(&plain);
 }
 
-/* Returns NULL, or what the clause accepts. */
-static const char *append_clause(struct cel_meter *meter, const struct cel_value *value, char verb,
-                                 int precision, struct buf *out)
+const char *cel_clause_demand(char verb, enum cel_kind kind)
 {
-    const bool is_integer = value->kind == CEL_INT || value->kind == CEL_UINT;
-    const bool is_hex = verb == 'x' || verb == 'X', is_real = verb == 'f' || verb == 'e';
-    if (verb == 's')
-        return append_value(meter, value, 0, out) ? NULL
-                                                  : "string clause can only be used on strings, "
-                                                    "bools, bytes, ints, doubles, maps, "
-                                                    "lists, types, durations, and timestamps";
-    if (!cel_spend(meter, is_real ? 4 * CEL_DOUBLE_STEPS : 32 + 32 * cel_weight(value)))
-        return NULL;
-    if (is_real && value->kind == CEL_DOUBLE)
-        append_real(value->real, verb, precision, out);
-    else if (is_real)
-        return verb == 'f' ? "fixed-point clause can only be used on doubles"
-                           : "scientific clause can only be used on doubles";
-    else if (is_integer || (verb == 'b' && value->kind == CEL_BOOL))
-        append_integer(value, verb, out);
-    else if (is_hex && (value->kind == CEL_STRING || value->kind == CEL_BYTES))
+    static const uint32_t integers = CEL_KIND(INT) | CEL_KIND(UINT);
+    static const struct {
+        const char *verbs;
+        uint32_t kinds;
+        const char *demand;
+    } clauses[] = {
+        {"s", (CEL_KIND(OBJECT) - 1) | CEL_KIND(TYPE),
+         "string clause can only be used on strings, bools, bytes, ints, doubles, maps, lists, "
+         "types, durations, and timestamps"},
+        {"f", CEL_KIND(DOUBLE), "fixed-point clause can only be used on doubles"},
+        {"e", CEL_KIND(DOUBLE), "scientific clause can only be used on doubles"},
+        {"xX", integers | CEL_TEXTS,
+         "only integers, byte buffers, and strings can be formatted as hex"},
+        {"b", integers | CEL_KIND(BOOL), "only integers and bools can be formatted as binary"},
+        {"o", integers, "octal clause can only be used on integers"},
+        {"d", integers, "decimal clause can only be used on integers"},
+    };
+    size_t i = 0;
+    while (i + 1 < CEL_COUNT(clauses) && strchr(clauses[i].verbs, verb) == NULL)
+        i++;
+    return (clauses[i].kinds & 1u << kind) != 0 ? NULL : clauses[i].demand;
+}
+
+/* Returns NULL, or what the clause accepts. */
+static const char *append_clause(struct cel_meter *meter, const struct cel_value *value,
+                                 struct cel_clause clause, struct buf *out)
+{
+    const char *demand = cel_clause_demand(clause.verb, value->kind);
+    const bool is_real = value->kind == CEL_DOUBLE;
+    if (clause.verb == 's')
+        return append_value(meter, value, 0, out) ? NULL : cel_clause_demand('s', CEL_ERROR);
+    if (demand != NULL ||
+        !cel_spend(meter, is_real ? 4 * CEL_DOUBLE_STEPS : 32 + 32 * cel_weight(value)))
+        return demand;
+    if (is_real)
+        append_real(value->real, clause.verb, clause.precision, out);
+    else if (value->kind == CEL_STRING || value->kind == CEL_BYTES)
         for (size_t i = 0; i < value->text.size_bytes; i++)
-            buf_printf(out, verb == 'x' ? "%02x" : "%02X", value->text.data[i]);
+            buf_printf(out, clause.verb == 'x' ? "%02x" : "%02X", value->text.data[i]);
     else
-        return is_hex        ? "only integers, byte buffers, and strings can be formatted as hex"
-               : verb == 'b' ? "only integers and bools can be formatted as binary"
-               : verb == 'o' ? "octal clause can only be used on integers"
-                             : "decimal clause can only be used on integers";
+        append_integer(value, clause.verb, out);
     return NULL;
 }
 
-/* Formats the next argument by the clause after a '%'. Returns an error, or any other value. */
-static struct cel_value take_clause(struct cel_meter *meter, const char **at,
-                                    struct cel_cursor *arguments, struct buf *out)
+struct cel_value cel_read_clause(struct cel_meter *meter, const char **at, size_t index,
+                                 size_t arguments_count, struct cel_clause *ret_clause)
 {
     long precision = 6;
-    if (!cel_next(meter, arguments))
-        return cel_printf(meter, CEL_ERROR, "index %zu out of range", arguments->visited_count);
+    if (**at != '\0' && index >= arguments_count)
+        return cel_printf(meter, CEL_ERROR, "index %zu out of range", index);
     if (**at == '.' && is_digit((*at)[1])) {
         precision = strtol(*at + 1, NULL, 10);
         *at += 1 + strspn(*at + 1, "0123456789");
@@ -196,10 +210,23 @@ static struct cel_value take_clause(struct cel_meter *meter, const char **at,
         return cel_printf(
             meter, CEL_ERROR,
             "could not parse formatting clause: unrecognized formatting clause \"%c\"", verb);
-    const char *problem = append_clause(meter, &arguments->value, verb, (int)precision, out);
-    if (problem == NULL || arguments->value.kind == CEL_ERROR)
+    *ret_clause = (struct cel_clause){verb, (int)precision};
+    return CEL_NONE;
+}
+
+/* Formats the next argument by the clause after a '%'. Returns an error, or any other value. */
+static struct cel_value take_clause(struct cel_meter *meter, const char **at,
+                                    struct cel_cursor *arguments, struct buf *out)
+{
+    struct cel_clause clause = {.verb = 's'};
+    const struct cel_value read = cel_read_clause(meter, at, arguments->visited_count,
+                                                  arguments->of->collection.count, &clause);
+    if (read.kind == CEL_ERROR || !cel_next(meter, arguments))
+        return read;
+    const char *demand = append_clause(meter, &arguments->value, clause, out);
+    if (demand == NULL || arguments->value.kind == CEL_ERROR)
         return arguments->value;
-    return cel_printf(meter, CEL_ERROR, "error during formatting: %s, was given %s", problem,
+    return cel_printf(meter, CEL_ERROR, CEL_CLAUSE_ERROR, demand,
                       cel_kind_name(arguments->value.kind));
 }
 
