@@ -22,7 +22,6 @@ def problems(response):
     def line(cause):
         message = re.sub(r"^(Invalid value: (\{.*?\}|\"(\\.|[^\"])*\"|true|false)|Required value): ", "", cause["message"], flags=re.S) \
             if "openAPIV3Schema" in cause["field"] and ".default" not in cause["field"] else cause["message"]
-        message = message.replace("\\n", "\n")  # Shoal escapes line breaks in messages.
         message = re.sub(r"(Syntax error[^\n]*).*", r"\1", re.sub(r"selfType\d+", "selfType", message), flags=re.S)
         return f"{cause['field']} {cause['reason']} {message}"
     causes = response["body"].get("details", {}).get("causes", []) if response["code"] >= 400 else []

@@ -98,7 +98,7 @@ static void compile_part(struct policy_programs *programs, enum policy_part part
         if (error.code != ERROR_NONE && programs->error.code == ERROR_NONE)
             programs->error = error;
         if (error.code != ERROR_NONE && checker != NULL)
-            model_check_report(
+            model_check_report_lines(
                 checker, MODEL_PATH_KEY(MODEL_PATH_INDEX(path, i), parts[part].field),
                 cel_trim(source).size_bytes > 0 || part == POLICY_MESSAGES ? MODEL_REASON_INVALID
                                                                            : MODEL_REASON_REQUIRED,

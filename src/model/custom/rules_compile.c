@@ -204,8 +204,9 @@ static void check_programs(struct walk *walk, const struct node *node, const jso
     check_estimate(walk, rule, rule->program, node->count, AT(path, "rule"));
     check_estimate(walk, rule, rule->message, 1, AT(path, "messageExpression"));
     if (rule->error != NULL)
-        REPORT(walk, AT(path, rule->program == NULL ? "rule" : "messageExpression"), INVALID, "%s",
-               rule->error->message);
+        model_check_report_lines(walk->checker,
+                                 AT(path, rule->program == NULL ? "rule" : "messageExpression"),
+                                 MODEL_REASON_INVALID, "%s", rule->error->message);
     if (is_transition && node->uncorrelatable != NULL) {
         struct buf list = BUF_INIT;
         model_path_format(node->uncorrelatable, &list);

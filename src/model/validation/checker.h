@@ -53,6 +53,11 @@ void model_checker_finish(struct model_checker *checker);
 void model_check_report(struct model_checker *checker, const struct model_path *path,
                         enum model_reason reason, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
+/* Like `model_check_report`, but keeps line breaks. The error of a CEL expression has one line with
+ * the source, and one that points into it. */
+void model_check_report_lines(struct model_checker *checker, const struct model_path *path,
+                              enum model_reason reason, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
 void model_check_warn(struct model_checker *checker, const struct model_path *path,
                       const char *format, ...) __attribute__((format(printf, 3, 4)));
 

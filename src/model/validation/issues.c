@@ -45,13 +45,13 @@ static size_t character_bytes(const unsigned char *text)
 
 /* Appends `text` with control characters escaped and partial UTF-8 characters dropped. Messages
  * quote truncated user input, and end up in terminals, HTTP headers and JSON. */
-static void append_clean(struct buf *clean, const char *text)
+static void append_clean(struct buf *clean, const char *text, bool has_lines)
 {
     const unsigned char *at = (const unsigned char *)text;
     while (*at != '\0') {
         size_t count = character_bytes(at);
         if (*at == '\n')
-            buf_append_text(clean, "\\n");
+            buf_append_text(clean, has_lines ? "\n" : "\\n");
         else if (*at < 0x20 || *at == 0x7f)
             buf_printf(clean, "\\x%02x", *at);
         else
@@ -72,7 +72,7 @@ void model_issues_add(struct model_issues *issues, const struct model_issue *iss
     struct buf raw, message = BUF_INIT;
     buf_init(&raw, 4096);
     buf_vprintf(&raw, format, arguments);
-    append_clean(&message, buf_text(&raw));
+    append_clean(&message, buf_text(&raw), issue->has_lines);
     buf_fini(&raw);
     MEM_GROW(issues->items, issues->count, issues->capacity);
     struct model_issue *added = &issues->items[issues->count++];
@@ -119,7 +119,7 @@ void model_issue_format(const struct model_issue *issue, const char *file, struc
         buf_append_text(text, issue->warning ? ": warning: " : ": ");
     }
     if (issue->path[0] != '\0') {
-        append_clean(text, issue->path);
+        append_clean(text, issue->path, false);
         buf_append_text(text, ": ");
     }
     buf_append_text(text, issue->message);
@@ -169,11 +169,12 @@ void model_checker_finish(struct model_checker *checker)
     }
 }
 
-__attribute__((format(printf, 5, 0))) static void add(struct model_checker *checker,
+__attribute__((format(printf, 4, 0))) static void add(struct model_checker *checker,
                                                       const struct model_path *path,
-                                                      enum model_reason reason, bool warning,
-                                                      const char *format, va_list arguments)
+                                                      struct model_issue issue, const char *format,
+                                                      va_list arguments)
 {
+    const bool warning = issue.warning;
     if (!warning)
         checker->errors_count++;
     size_t *kept = warning ? &checker->warnings_kept : &checker->errors_kept;
@@ -186,8 +187,7 @@ __attribute__((format(printf, 5, 0))) static void add(struct model_checker *chec
     struct buf text;
     buf_init(&text, 4096);
     model_path_format(path, &text);
-    struct model_issue issue = {
-        .reason = reason, .warning = warning, .document = checker->document_index};
+    issue.document = checker->document_index;
     if (checker->documents != NULL)
         issue.position = model_documents_locate(checker->documents, checker->document, path);
     model_issues_add(checker->issues, &issue, buf_text(&text), format, arguments);
@@ -200,7 +200,19 @@ void model_check_report(struct model_checker *checker, const struct model_path *
     va_list arguments;
     va_start(arguments, format);
     if (reason != MODEL_REASON_UNKNOWN_FIELD || checker->unknown != MODEL_UNKNOWN_DROPPED)
-        add(checker, path, reason, is_warning(checker, reason), format, arguments);
+        add(checker, path,
+            (struct model_issue){.reason = reason, .warning = is_warning(checker, reason)}, format,
+            arguments);
+    va_end(arguments);
+}
+
+void model_check_report_lines(struct model_checker *checker, const struct model_path *path,
+                              enum model_reason reason, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    add(checker, path, (struct model_issue){.reason = reason, .has_lines = true}, format,
+        arguments);
     va_end(arguments);
 }
 
@@ -209,18 +221,18 @@ void model_check_warn(struct model_checker *checker, const struct model_path *pa
 {
     va_list arguments;
     va_start(arguments, format);
-    add(checker, path, MODEL_REASON_NOT_SUPPORTED, true, format, arguments);
+    add(checker, path, (struct model_issue){.reason = MODEL_REASON_NOT_SUPPORTED, .warning = true},
+        format, arguments);
     va_end(arguments);
 }
 
 void model_check_ratcheted(struct model_checker *checker, const struct model_path *path,
                            enum model_reason reason, const char *format, ...)
 {
-    const size_t index = checker->issues->count;
     va_list arguments;
     va_start(arguments, format);
-    add(checker, path, reason, true, format, arguments);
+    add(checker, path,
+        (struct model_issue){.reason = reason, .warning = true, .is_ratcheted = true}, format,
+        arguments);
     va_end(arguments);
-    if (index < checker->issues->count)
-        checker->issues->items[index].is_ratcheted = true;
 }

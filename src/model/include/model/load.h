@@ -47,6 +47,7 @@ struct model_issue {
     bool warning; /* The document is still accepted. */
     /* A warning about a rule that earlier releases lacked. See `model_issues_ratchet`. */
     bool is_ratcheted;
+    bool has_lines;  /* The message may contain line breaks, which are otherwise escaped. */
     size_t document; /* Index of the document in the file. */
     struct model_position position;
     char *path; /* Field path, such as "spec.containers[0].image", or "" for the whole document. */

@@ -149,7 +149,7 @@ void model_check_match_conditions(struct model_checker *checker, const json_t *l
         if (source[0] == '\0')
             model_check_report(checker, at, MODEL_REASON_REQUIRED, "must not be empty");
         else if (cel_compile(source, variables, variables_count, budget, &program, &error) < 0)
-            model_check_report(checker, at, MODEL_REASON_INVALID, "%s", error.message);
+            model_check_report_lines(checker, at, MODEL_REASON_INVALID, "%s", error.message);
         else if (strcmp(cel_program_type(program), "bool") != 0)
             model_check_report(checker, at, MODEL_REASON_INVALID,
                                "must evaluate to bool but got %s", cel_program_type(program));
