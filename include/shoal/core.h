@@ -239,6 +239,10 @@ struct core_request {
     /* The expected resourceVersion, or 0. A mismatch fails with ERROR_CONFLICT. */
     uint64_t precondition_hlc;
     const uint8_t *precondition_uid; /* The expected UID (16 bytes), or NULL. */
+    /* The UID, which must be unique, of the object that the write creates. Without one, the core
+     * chooses it. */
+    bool has_new_uid;
+    uint8_t new_uid[16];
     enum core_commit commit;
     /* The body was derived from the version `base_hlc`, where 0 means that there was no object. The
      * write fails with ERROR_CONFLICT if the coordinator has another version. */

@@ -305,6 +305,43 @@ START_TEST(a_generated_name_is_the_one_that_was_validated)
     ck_assert_str_eq(reviewed(1, "object.metadata.name"), at(&response, "metadata.name"));
 }
 
+START_TEST(an_object_without_a_name_is_rejected_after_the_mutation)
+{
+    CONFIGURE(MUTATING, WEBHOOK("first", ""));
+    POST(CONFIGMAPS "?fieldManager=a", "{metadata: {}, data: {a: b}}", 422);
+    POST(CONFIGMAPS "?fieldManager=a", "{metadata: null, data: {a: b}}", 422);
+    ck_assert_str_eq(buf_text(&paths), "/first");
+}
+
+START_TEST(a_new_object_has_the_uid_that_was_validated)
+{
+    static const char *const collections[] = {
+        CONFIGMAPS, "/apis/coordination.k8s.io/v1/namespaces/default/leases"};
+    CONFIGURE(MUTATING, WEBHOOK("first", ""));
+    CONFIGURE(VALIDATING, WEBHOOK("second", ""));
+    POST(collections[_i], "{metadata: {name: a}}", 201);
+    ck_assert_str_eq(reviewed(0, "object.metadata.uid"), "");
+    ck_assert_str_ne(reviewed(1, "object.metadata.uid"), "");
+    ck_assert_str_eq(reviewed(1, "object.metadata.uid"), at(&response, "metadata.uid"));
+}
+
+START_TEST(reviews_have_the_fields_that_kubernetes_has_set_by_then)
+{
+    POST(PODS, "{metadata: {name: a}, spec: {schedulerName: a, containers: [{name: a, image: a}]}}",
+         201);
+    CONFIGURE(MUTATING, WEBHOOK("first", ""));
+    CONFIGURE(VALIDATING, WEBHOOK("second", ""));
+    POST("/api/v1/namespaces/default/services", "{metadata: {name: a}, spec: {ports: [{port: 1}]}}",
+         201);
+    ck_assert_str_eq(reviewed(0, "object.spec.ipFamilyPolicy"), "");
+    ck_assert_str_eq(reviewed(1, "object.spec.ipFamilyPolicy"), "SingleStack");
+    POST("/api/v1/namespaces/default/serviceaccounts/default/token", "{spec: {}}", 201);
+    ck_assert_str_eq(reviewed(0, "object.metadata.name"), "");
+    ck_assert_str_eq(reviewed(1, "object.metadata.name"), "default");
+    CALL("DELETE", PODS "/a?gracePeriodSeconds=5", NULL, "", 200);
+    ck_assert_int_eq(field_number(json_array_get(reviews, 0), "options.gracePeriodSeconds", -1), 0);
+}
+
 START_TEST(a_change_during_the_review_is_reviewed_again)
 {
     struct rig_connection connection;
@@ -696,6 +733,9 @@ int main(void)
     tcase_add_test(tcase, no_other_route_lets_a_user_write_objects);
     tcase_add_test(tcase, the_checks_of_shoal_see_the_mutated_object);
     tcase_add_test(tcase, a_generated_name_is_the_one_that_was_validated);
+    tcase_add_test(tcase, an_object_without_a_name_is_rejected_after_the_mutation);
+    tcase_add_loop_test(tcase, a_new_object_has_the_uid_that_was_validated, 0, 2);
+    tcase_add_test(tcase, reviews_have_the_fields_that_kubernetes_has_set_by_then);
     tcase_add_test(tcase, a_change_during_the_review_is_reviewed_again);
     tcase_add_test(tcase, a_patch_cannot_change_which_object_is_written);
     tcase_add_test(tcase, an_invalid_response_follows_the_failure_policy);

@@ -14,6 +14,7 @@
 #include "server/answers.h"
 #include "server/route.h"
 #include "shoal/quarantine.h"
+#include "write/delete.h"
 
 #define BOTH_PHASES (ADMISSION_MUTATE | ADMISSION_VALIDATE)
 
@@ -92,6 +93,11 @@ static struct admission_chain *start(struct api_connection *connection, unsigned
     request->user_info = access_present_user(&connection->user);
     if (strcmp(operation, "CONNECT") != 0)
         request->options = admit_write_options(connection, operation);
+    if (kind->standalone && object == NULL && connection->request.url.name[0] != '\0')
+        (void)json_object_set_new(
+            request->options, "gracePeriodSeconds",
+            json_integer(delete_grace_s(old_object,
+                                        field_number(request->options, "gracePeriodSeconds", -1))));
     request->dry_run = json_array_size(json_object_get(request->options, "dryRun")) > 0;
     struct admission_chain *chain = admission_start(connection->api, phases, request, done, user);
     json_decref(request->user_info);
@@ -257,10 +263,8 @@ bool admit_subresource(struct api_connection *connection, json_t **body, json_t 
     const struct model_kind_info *kind = request->subject.kind;
     admit_complete(connection, *body);
     /* Handlers act on the object in the URL, so webhooks must see its name. A Namespace's handler
-     * compares the two names itself, and a TokenRequest needs none. */
-    if (field_text(*body, "metadata.name")[0] != '\0'
-            ? !kind->defines_namespace
-            : strcmp(request->url.subresource, "token") != 0)
+     * compares the two names itself. */
+    if (field_text(*body, "metadata.name")[0] == '\0' || !kind->defines_namespace)
         (void)json_object_set_new(json_object_get(*body, "metadata"), "name",
                                   json_string(request->url.name));
     return admit_objects(connection, BOTH_PHASES, body, old_object);

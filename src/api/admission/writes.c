@@ -12,6 +12,7 @@
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/object/generation.h"
+#include "model/object/owner.h"
 #include "model/validation/canonical.h"
 #include "model/validation/status.h"
 #include "server/field_validation.h"
@@ -124,6 +125,11 @@ static bool record_managers(struct write *write, const json_t *decoded)
     if (!path->kind->is_custom || status_is_writable(path->kind))
         (void)json_object_del(body, "status");
     defaults_match(write->connection->api, path, body);
+    /* A canonical object has a name, which a mutation may still supply. */
+    if (!json_is_object(json_object_get(body, "metadata")))
+        (void)json_object_set_new(body, "metadata", json_object());
+    if (field_text(body, "metadata.name")[0] == '\0')
+        (void)json_object_set_new(json_object_get(body, "metadata"), "name", json_string("new"));
     (void)model_key_of(&object.key, path->kind, field_text(body, "metadata.namespace"),
                        path->name != NULL ? path->name : "(new)");
     object.canonical = model_dump_generated(body, &object.size_bytes);
@@ -149,13 +155,24 @@ static void add_status(const struct model_kind_info *kind, const json_t *old, js
     }
 }
 
-/* Puts back the fields of a Service that validation drops because they are redundant. */
-static void keep_addresses(const json_t *source, json_t *object)
+/* Kubernetes fills in these fields of a Service after the mutation. Until then they are the
+ * client's, or for an apply those of `old`, although validation drops the redundant ones. */
+static void show_addresses(const struct write *write, const json_t *old, json_t *object)
 {
-    static const char *const names[] = {"clusterIPs", "ipFamilies"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-        (void)json_object_set(json_object_get(object, "spec"), names[i],
-                              json_object_get(json_object_get(source, "spec"), names[i]));
+    static const char *const names[] = {"clusterIPs", "ipFamilies", "ipFamilyPolicy"};
+    json_t *spec = json_object_get(object, "spec");
+    const bool inherits =
+        write->source == WRITE_APPLY &&
+        json_equal(field_at(old, "spec.type"), json_object_get(spec, "type")) &&
+        json_equal(field_at(old, "spec.clusterIP"), json_object_get(spec, "clusterIP"));
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        json_t *value = json_object_get(json_object_get(write->document, "spec"), names[i]);
+        if (value == NULL && inherits)
+            value = json_object_get(json_object_get(old, "spec"), names[i]);
+        if (old == NULL)
+            (void)json_object_del(spec, names[i]);
+        (void)json_object_set(spec, names[i], value);
+    }
 }
 
 /* Adds what the server sets to the decoded document, which it consumes. */
@@ -183,7 +200,7 @@ static json_t *show_document(const struct write *write, json_t *decoded, const j
                       : old,
                   "resourceVersion", shown);
     if (path->kind->routes_to_pods)
-        keep_addresses(write->document, shown);
+        show_addresses(write, old, shown);
     copy_metadata(NULL, "managedFields", shown);
     (void)json_object_set(json_object_get(shown, "metadata"), "managedFields", write->managers);
     if (json_object_get(shown, "status") == NULL && status_is_writable(path->kind))
@@ -256,17 +273,30 @@ bool admit_document(struct write *write)
 
 /* ---- The validating phase */
 
+/* Chooses the UID of a new object. It is the same in every attempt. */
+static void choose_uid(struct api_connection *connection, uint8_t ret_uid[static 16])
+{
+    struct request *request = &connection->request;
+    const uint64_t words[4] = {request->seed, request->arrived_wall_ms,
+                               relay_self(connection->api)};
+    model_uid_generate(words, 0, request->attempt.new_uid);
+    request->attempt.has_new_uid = true;
+    memcpy(ret_uid, request->attempt.new_uid, 16);
+}
+
 /* Returns the object as clients would read it after the write. */
 static json_t *show_result(struct api_connection *connection, const struct core_request *request,
                            const json_t *old)
 {
-    static const char *const from_old[] = {"uid", "resourceVersion", "deletionTimestamp",
+    static const char *const from_old[] = {"resourceVersion", "deletionTimestamp",
                                            "deletionGracePeriodSeconds"};
     struct api *api = connection->api;
     const struct resource_path *path = &connection->request.subject;
     struct core_object view = {.created_wall_ms = connection->request.arrived_wall_ms};
     const bool is_stored =
         request->verb != CORE_CREATE && core_raw_object(api->host.core, request->key, &view);
+    if (old == NULL)
+        choose_uid(connection, view.uid);
     view.key = request->key;
     view.generation += !is_stored || model_changed(view.body, request->body);
     view.body = request->body;
@@ -274,8 +304,10 @@ static json_t *show_result(struct api_connection *connection, const struct core_
     computed_fields_add(api, path, shown);
     for (size_t i = 0; i < sizeof(from_old) / sizeof(from_old[0]); i++)
         copy_metadata(old, from_old[i], shown);
-    if (old != NULL)
+    if (old != NULL) {
+        copy_metadata(old, "uid", shown);
         copy_metadata(old, "creationTimestamp", shown);
+    }
     return in_request_version(connection, shown);
 }
 

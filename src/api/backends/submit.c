@@ -45,7 +45,8 @@ static int check_preconditions(const struct core_request *request, const struct 
     return 0;
 }
 
-static void set_identity(struct cache *cache, const json_t *live, json_t *object)
+static void set_identity(struct cache *cache, const struct core_request *request,
+                         const json_t *live, json_t *object)
 {
     static const char *const kept[] = {"uid", "creationTimestamp", "resourceVersion"};
     struct api *api = cache->api;
@@ -62,7 +63,9 @@ static void set_identity(struct cache *cache, const json_t *live, json_t *object
     uint8_t uid[16];
     char text[MODEL_UID_TEXT_BYTES];
     model_uid_generate(words, (uint64_t)cache->kind->kind, uid);
-    (void)json_object_set_new(metadata, "uid", json_string(model_uid_format(uid, text)));
+    (void)json_object_set_new(
+        metadata, "uid",
+        json_string(model_uid_format(request->has_new_uid ? request->new_uid : uid, text)));
     (void)json_object_set_new(metadata, "creationTimestamp", present_time(now.wall_ms));
 }
 
@@ -86,7 +89,7 @@ static json_t *next_object(struct cache *cache, const struct core_request *reque
     json_t *object = result == 0 ? model_body_parse(bytes_of_buf(&text)) : NULL;
     buf_fini(&text);
     if (object != NULL) {
-        set_identity(cache, live, object);
+        set_identity(cache, request, live, object);
         if (field_at(object, "metadata.deletionTimestamp") != NULL)
             (void)json_object_set_new(json_object_get(object, "metadata"),
                                       "deletionGracePeriodSeconds", json_integer(0));

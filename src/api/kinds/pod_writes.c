@@ -15,6 +15,7 @@
 #include "model/pod/scheduling.h"
 #include "shoal/features.h"
 #include "shoal/pod_objects.h"
+#include "write/managers.h"
 #include "write/pipeline.h"
 #include "write/quarantine.h"
 
@@ -232,7 +233,11 @@ void binding_handle(struct api_connection *connection, const struct resource_pat
     struct core_request request = {.verb = CORE_REPLACE};
     json_t *binding =
         write_begin(connection, path->kind, &request) ? body_document(connection) : NULL;
-    if (binding == NULL || !admit_subresource(connection, &binding, NULL)) {
+    if (binding == NULL)
+        return;
+    admit_complete(connection, binding);
+    (void)managed_response(connection, NULL, binding);
+    if (!admit_subresource(connection, &binding, NULL)) {
         json_decref(binding);
         return;
     }

@@ -135,6 +135,25 @@ static void issue_token(struct api_connection *connection, const struct resource
     buf_fini(&token);
 }
 
+/* As in Kubernetes, a TokenRequest gets the identity of its account between the two phases. */
+static bool admit_request(struct api_connection *connection, const json_t *account,
+                          json_t **document)
+{
+    json_t *name = field_at(account, "metadata.name");
+    admit_complete(connection, *document);
+    (void)json_object_set_new(*document, "status", json_pack("{s:s}", "token", ""));
+    (void)managed_response(connection, json_object_get(*document, "spec"), *document);
+    if (field_at(*document, "metadata.name") != NULL)
+        (void)json_object_set(json_object_get(*document, "metadata"), "name", name);
+    if (!admit_objects(connection, ADMISSION_MUTATE, document, NULL))
+        return false;
+    (void)json_object_update_new(json_object_get(*document, "metadata"),
+                                 json_pack("{s:O*, s:O*, s:o}", "name", name, "uid",
+                                           field_at(account, "metadata.uid"), "creationTimestamp",
+                                           present_time(connection->request.arrived_wall_ms)));
+    return admit_objects(connection, ADMISSION_VALIDATE, document, NULL);
+}
+
 void serviceaccounts_token_handle(struct api_connection *connection,
                                   const struct resource_path *path)
 {
@@ -144,7 +163,7 @@ void serviceaccounts_token_handle(struct api_connection *connection,
         return;
     }
     json_t *document = body_document(connection);
-    if (document != NULL && admit_subresource(connection, &document, NULL))
+    if (document != NULL && admit_request(connection, account, &document))
         issue_token(connection, path, account, document);
     json_decref(document);
     json_decref(account);

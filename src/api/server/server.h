@@ -49,6 +49,8 @@ struct attempt {
     bool charges_quota;      /* The write raises the usage of a ResourceQuota. */
     bool has_checked_fields; /* The client's unknown and duplicate fields have been reported. */
     bool is_admitted;        /* See admission/admit.h. */
+    bool has_new_uid;        /* Admission has seen a new object, which must get `new_uid`. */
+    uint8_t new_uid[16];
 };
 
 /* The request that a connection is processing. */

@@ -157,15 +157,13 @@ static bool returns_object(const struct model_kind_info *kind)
     return kinds[kind->kind];
 }
 
-/* A pod gets no grace period unless it may have running containers. */
-static int64_t grace_s_of(const json_t *pod, uint32_t grace_ms)
+int64_t delete_grace_s(const json_t *pod, int64_t given_s)
 {
     const char *phase = field_text(pod, "status.phase");
     if (field_at(pod, "spec.nodeName") == NULL || strcmp(phase, "Succeeded") == 0 ||
         strcmp(phase, "Failed") == 0)
         return 0;
-    return grace_ms != 0 ? grace_ms / 1000
-                         : field_number(pod, "spec.terminationGracePeriodSeconds", 0);
+    return given_s >= 0 ? given_s : field_number(pod, "spec.terminationGracePeriodSeconds", 0);
 }
 
 void delete_show_started(struct api *api, const struct model_kind_info *kind, uint32_t grace_ms,
@@ -176,7 +174,9 @@ void delete_show_started(struct api *api, const struct model_kind_info *kind, ui
                    json_object_get(metadata, "finalizers") != NULL;
     if (!lingers || json_object_get(metadata, "deletionTimestamp") != NULL)
         return;
-    int64_t grace_s = kind->standalone ? grace_s_of(object, grace_ms) : 0;
+    int64_t grace_s = kind->standalone
+                          ? delete_grace_s(object, grace_ms != 0 ? (int64_t)grace_ms / 1000 : -1)
+                          : 0;
     int64_t generation = field_number(metadata, "generation", 0);
     field_set_time(metadata, "deletionTimestamp",
                    api->host.now(api->host.context).wall_ms + (uint64_t)grace_s * 1000);

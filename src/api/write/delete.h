@@ -23,6 +23,9 @@ bool delete_options_read(struct api_connection *connection, const struct model_k
 void delete_submit(struct api_connection *connection, const struct resource_path *path,
                    const struct delete_options *options, json_t *(*present)(json_t *object));
 
+/* Returns the grace period of a pod's deletion. `given_s` is the client's, or -1. A pod gets none
+ * unless it may have running containers. */
+int64_t delete_grace_s(const json_t *pod, int64_t given_s);
 /* Marks `object`, the result of a deletion, as terminating if Kubernetes would: it is a Pod or a
  * Namespace, or has finalizers. `grace_ms` is as in `delete_options`. */
 void delete_show_started(struct api *api, const struct model_kind_info *kind, uint32_t grace_ms,

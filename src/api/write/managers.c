@@ -201,8 +201,9 @@ bool managed_apply(struct api_connection *connection, const struct resource_path
 
 json_t *managed_response(struct api_connection *connection, json_t *spec, json_t *response)
 {
-    static const struct model_schema_field fields[] = {{.name = "spec"}};
-    static const struct model_schema_object schema = {"Request", fields, 1, NULL};
+    static const struct model_schema_field fields[] = {{.name = "spec"},
+                                                       {.name = "target", .atomic = true}};
+    static const struct model_schema_object schema = {"Request", fields, 2, NULL};
     /* The kind has no tables of its own, like any kind that cannot be written. */
     const struct model_kind_info kind = {.kind = MODEL_KIND_NODE,
                                          .name = field_text(response, "kind"),
@@ -210,7 +211,9 @@ json_t *managed_response(struct api_connection *connection, json_t *spec, json_t
                                          .schema = &schema};
     const struct resource_path path = {.kind = &kind,
                                        .subresource = connection->request.url.subresource};
-    json_t *after = json_pack("{s:O*}", "spec", spec), *managed = NULL;
+    json_t *after = json_pack("{s:O*, s:O*}", "spec", spec, "target",
+                              json_object_get(response, "target")),
+           *managed = NULL;
     (void)managers_compute(connection, &path,
                            &(struct model_managed_write){.kind = &kind, .after = after}, &managed);
     (void)json_object_set_new(json_object_get(response, "metadata"), "managedFields", managed);

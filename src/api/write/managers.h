@@ -36,7 +36,7 @@ bool managed_update(struct api_connection *connection, const struct resource_pat
 bool managed_apply(struct api_connection *connection, const struct resource_path *path,
                    json_t *live, json_t *config, struct model_object *object);
 /* Records the client as the manager of `spec` in the response to a request that stores nothing,
- * such as a review. Returns `response`. */
+ * such as a review, and of the target of a Binding. Returns `response`. */
 json_t *managed_response(struct api_connection *connection, json_t *spec, json_t *response);
 
 #endif

@@ -162,6 +162,8 @@ static void respond_dry_run(struct submitted_write *write)
     struct bytes body = {write->body.data, write->body.size_bytes};
     bool same = exists && bytes_equal(view.body, body);
     view.key = write->key;
+    if (!exists)
+        memcpy(view.uid, write->connection->request.attempt.new_uid, sizeof(view.uid));
     if (write->verb != CORE_DELETE) {
         view.generation += !exists || model_changed(view.body, body);
         view.body = body;
@@ -321,8 +323,10 @@ void write_submit(struct api_connection *connection, const struct model_kind_inf
     struct core_request stored = *request;
     if (!admit_submission(connection, request))
         return;
+    stored.has_new_uid = connection->request.attempt.has_new_uid;
+    memcpy(stored.new_uid, connection->request.attempt.new_uid, sizeof(stored.new_uid));
     if (kind->unreplicated) {
-        backend_submit(connection, kind, request);
+        backend_submit(connection, kind, &stored);
         return;
     }
     if (!quota_coordinator_admits(connection, request))

@@ -249,6 +249,8 @@ int request_prepare(struct core *core, const struct core_request *request,
         .orphans = request->orphans,
     };
     generate_uid(core, ret_write->new_uid);
+    if (request->has_new_uid)
+        memcpy(ret_write->new_uid, request->new_uid, sizeof(ret_write->new_uid));
     pods_choose_uid(ret_write);
     deletion_scope_set(core, NULL, ret_write);
     if (pods_mark_orphaning(core, current, request, ret_write, body))

@@ -67,6 +67,7 @@ static const struct model_schema_field webhook[] = {
      .shape = MODEL_SHAPE_LIST,
      .format = MODEL_FORMAT_LABEL_NAME,
      .items_max = 32,
+     .is_checked_further = true,
      .required = true},
     MODEL_FIELD_MATCH_CONDITIONS,
     /* Last, because a validating webhook lacks it. */
