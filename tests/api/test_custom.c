@@ -113,6 +113,7 @@ START_TEST(rules_are_checked_with_their_definition)
 {
     static const char *const cases[][2] = {
         {"a: {type: integer, " RULES "[{rule: self.b > 0}]}", "does not support field selection"},
+        {"a: {type: integer, " RULES "[{rule: b}]}", "(in container '')\\n | b\\n | ^"},
         {"a: {type: integer, " RULES "[{rule: self}]}", "must evaluate to a bool"},
         {"a: {type: integer, " RULES "[{rule: 'true', messageExpression: self}]}", "to a string"},
         {"a: {type: object, " RULES "[{rule: 'true', fieldPath: .b}]}", "must be a valid path"},
@@ -151,6 +152,52 @@ START_TEST(rules_see_old_values_and_are_ratcheted)
           "{`spec`: {`ports`: [{`name`: `b`, `note`: `y`}, {`name`: `a`, `note`: `x`}]}}");
     PATCH(WIDGETS "/a", 422, "{`spec`: {`ports`: [{`name`: `a`, `note`: `y`}]}}");
     expect_text("spec.ports[0].note");
+    ck_assert_ptr_nonnull(strstr(response.head, "7 is large"));
+    PATCH(WIDGETS "/a/status", 422, "{`status`: {`size`: `a`}}");
+    PATCH(WIDGETS "/a/status", 200, "{`status`: {`size`: 1}}");
+    ck_assert_ptr_nonnull(strstr(response.head, "7 is large"));
+}
+END_TEST
+
+START_TEST(errors_have_the_details_that_kubernetes_gives_custom_resources)
+{
+    static const struct {
+        const char *method, *url, *body;
+        int status;
+        const char *kind, *name;
+    } cases[] = {
+        {"POST", WIDGETS, "{kind: Other, metadata: {name: b}}", 422, "Other", "b"},
+        {"PUT", WIDGETS, "{metadata: {name: a}}", 400, "", ""},
+        {"PUT", WIDGETS "/a", "{metadata: {name: a}}", 422, "widgets", "a"},
+        {"PUT", WIDGETS "/a/scale", "{spec: {replicas: -1}}", 422, "Widget", "a"},
+        {"GET", WIDGETS "/a/absent", "", 404, "widgets", "a"},
+        {"DELETE", WIDGETS "/a/status", "", 405, "widgets", ""},
+    };
+    define_widgets();
+    POST(WIDGETS, 201, "{metadata: {name: a}, spec: {}}");
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        call(cases[i].method, cases[i].url, NULL, cases[i].status, "%s", cases[i].body);
+        ck_assert_str_eq(field_text(response.json, "details.kind"), cases[i].kind);
+        ck_assert_str_eq(field_text(response.json, "details.name"), cases[i].name);
+    }
+    DELETE(DEFINITION);
+    ck_assert_int_eq(number("metadata.generation"), 1);
+}
+END_TEST
+
+START_TEST(a_value_that_fits_no_choice_gets_the_errors_of_the_closest)
+{
+    define("widgets", "Widget", "Namespaced",
+           "source: {type: object, oneOf: [{required: [a, b]}, {required: [c]}], properties: "
+           "{a: {type: string}, b: {type: string}, c: {type: string}}}",
+           201);
+    POST(WIDGETS, 422, "{metadata: {name: a}, spec: {source: {}}}");
+    expect_text("must validate one and only one schema");
+    expect_text("spec.source.c: Required value");
+    ck_assert_uint_eq(json_array_size(field_at(response.json, "details.causes")), 2);
+    POST(WIDGETS, 422, "{metadata: {name: a}, spec: {source: {a: a, b: b, c: c}}}");
+    ck_assert_uint_eq(json_array_size(field_at(response.json, "details.causes")), 1);
+    POST(WIDGETS, 201, "{metadata: {name: a}, spec: {source: {c: c}}}");
 }
 END_TEST
 
@@ -498,6 +545,8 @@ int main(void)
     tcase_add_test(tcase, objects_are_pruned_defaulted_and_validated);
     tcase_add_test(tcase, rules_are_checked_with_their_definition);
     tcase_add_test(tcase, rules_see_old_values_and_are_ratcheted);
+    tcase_add_test(tcase, errors_have_the_details_that_kubernetes_gives_custom_resources);
+    tcase_add_test(tcase, a_value_that_fits_no_choice_gets_the_errors_of_the_closest);
     tcase_add_test(tcase, expensive_rules_end_at_a_limit);
     tcase_add_test(tcase, stored_objects_follow_a_changed_schema);
     tcase_add_test(tcase, status_and_scale_change_only_their_parts);

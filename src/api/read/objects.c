@@ -106,6 +106,8 @@ void objects_serve(struct api_connection *connection, const struct resource_path
         delete_object(connection, path);
     else if (method == HTTP1_DELETE)
         delete_collection(connection, path);
+    else if (path->kind->is_custom && (method == HTTP1_PUT || method == HTTP1_PATCH))
+        respond_failure(connection, 400, "BadRequest", NULL, "name must be provided");
     else
         respond_failure(connection, 405, "MethodNotAllowed", NULL, "%s is not allowed here",
                         http1_method_str(method));

@@ -196,7 +196,8 @@ json_t *present_object(struct api *api, const struct core_object *object,
     if (shows_generation(kind))
         (void)json_object_set_new(metadata, "generation",
                                   json_integer((json_int_t)object->generation));
-    if (json_object_get(metadata, "deletionTimestamp") != NULL && !kind->defines_namespace)
+    if (json_object_get(metadata, "deletionTimestamp") != NULL && !kind->defines_namespace &&
+        !kind->defines_resource)
         (void)json_object_set_new(metadata, "deletionGracePeriodSeconds", json_integer(0));
     (void)json_object_set_new(metadata, "creationTimestamp", present_time(object->created_wall_ms));
     if (quarantine_shows_raw(api, object))

@@ -335,6 +335,8 @@ bool body_check(struct api_connection *connection, const struct resource_path *p
     runtime_class_complete(connection->api, path, json);
     bool valid = load(connection, path, json, unknown, &object, &issues);
     if (field_validation_allows(connection, &issues)) {
+        if (!valid && path->kind->is_custom) /* They are about rules that were ratcheted. */
+            respond_warnings(connection, &issues);
         if (valid)
             taken = (!path->kind->namespaced || namespace_admits(connection, path, &object.key)) &&
                     admission_has_feature(

@@ -62,18 +62,22 @@ static json_t *subject_details(const struct request *request, int status)
     const struct resource_path *subject = &request->subject;
     const struct model_kind_info *kind = subject->kind;
     const char *name = subject->name != NULL ? subject->name : request->subject_name;
-    if (status == 422 && subject->subresource != NULL && strcmp(subject->subresource, "scale") == 0)
+    if (status == 422 && !kind->is_custom && subject->subresource != NULL &&
+        strcmp(subject->subresource, "scale") == 0)
         return status_details("autoscaling", "Scale", name);
     if (status == 422 ||
         (status == 409 && request->method == HTTP1_DELETE && !kind->defines_namespace))
         return status_details(kind->group, kind->name, name);
-    return status_details(requested_group(request, kind), kind->plural, name);
+    return status_details(requested_group(request, kind), kind->plural,
+                          status != 405 ? name : NULL);
 }
 
-/* Returns true if Kubernetes sends the error before it chooses a resource's handler. */
+/* Returns true if Kubernetes sends the error before it chooses a resource's handler. One handler
+ * serves all requests for a custom resource. */
 static bool is_about_route(const struct request *request, int status)
 {
-    return status == 405 || status == 406 || (status == 415 && request->method == HTTP1_PATCH);
+    return request->definition == NULL &&
+           (status == 405 || status == 406 || (status == 415 && request->method == HTTP1_PATCH));
 }
 
 /* Builds Status.details, which clients use in their own messages. Takes ownership of `causes`.
@@ -81,7 +85,7 @@ static bool is_about_route(const struct request *request, int status)
 static json_t *details_of(const struct request *request, int status, json_t *causes)
 {
     const struct model_kind_info *kind = request->subject.kind;
-    if (status == 400 || (status == 415 && request->method != HTTP1_PATCH)) {
+    if (status == 400 || ((status == 406 || status == 415) && !is_about_route(request, status))) {
         json_decref(causes);
         return NULL;
     }
@@ -128,6 +132,18 @@ void respond_bad_option(struct api_connection *connection, const char *name, con
         details, "causes",
         json_pack("[{s:s, s:s, s:s}]", "reason", reason, "field", name, "message", problem));
     buf_printf(&message, "%s %s", name, problem);
+    respond_status(connection, 422, "Invalid", details, buf_text(&message));
+    buf_fini(&message);
+}
+
+void respond_invalid_field(struct api_connection *connection, const char *kind, const char *name,
+                           const char *field, const char *problem)
+{
+    struct buf message = BUF_INIT;
+    json_t *details = status_details(connection->request.subject.kind->group, "", name);
+    buf_printf(&message, "%s: %s", field, problem);
+    (void)json_object_set_new(details, "kind", present_text(bytes_of_string(kind)));
+    (void)json_object_set_new(details, "causes", causes_from(buf_text(&message)));
     respond_status(connection, 422, "Invalid", details, buf_text(&message));
     buf_fini(&message);
 }

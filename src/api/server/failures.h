@@ -14,4 +14,8 @@ void respond_status(struct api_connection *connection, int status, const char *r
 void respond_bad_option(struct api_connection *connection, const char *name, const char *reason,
                         const char *problem);
 
+/* Responds with 422 for one field, where Kubernetes does not name the request's kind but `kind`. */
+void respond_invalid_field(struct api_connection *connection, const char *kind, const char *name,
+                           const char *field, const char *problem);
+
 #endif

@@ -365,6 +365,10 @@ static bool is_connection(const struct subresource *subresource)
 static void serve_subresource(struct api_connection *connection, const struct resource_path *path)
 {
     const struct subresource *found = subresource_find(path->kind, path->subresource);
+    if (found == NULL && path->kind->is_custom) {
+        respond_not_found(connection, path->kind, path->name);
+        return;
+    }
     if (found == NULL) {
         struct buf message = BUF_INIT;
         buf_printf(&message, "%s/%s is not served", path->kind->plural, path->subresource);

@@ -210,11 +210,12 @@ static bool check_status(struct change *change)
     change->written = change->kind.is_custom ? model_custom_check_status(&custom, &issues)
                                              : check_types(change, status, unknown, &issues);
     bool valid = field_validation_allows(connection, &issues);
+    if (valid)
+        respond_warnings(connection, &issues);
     if (valid && issues.errors_count > 0) {
         respond_issues(connection, 422, "Invalid", &issues);
         valid = false;
     }
-    respond_warnings(connection, &issues);
     model_issues_fini(&issues);
     return valid && (rules->check == NULL ||
                      rules->check(connection, change->path, change->object, change->written));
@@ -464,6 +465,8 @@ static bool admit_result(const struct change *change, bool with_metadata)
     json_t *result = admit_is_needed(change->connection, ADMISSION_VALIDATE, "UPDATE")
                          ? result_of(change, with_metadata)
                          : json_incref(change->object);
+    if (result != change->object && changes_status(change))
+        status_add_managers(result, change->next);
     const bool admitted =
         admit_objects(change->connection, ADMISSION_VALIDATE, &result, change->object);
     json_decref(result);

@@ -99,11 +99,24 @@ static bool has_needed_version(struct api_connection *connection, const struct r
         field_text(json, "metadata.resourceVersion")[0] != '\0' ||
         !object_exists(connection->api, path))
         return true;
-    respond_failure(connection, 422, "Invalid",
-                    json_pack("[{s:s, s:s, s:s}]", "reason", "FieldValueInvalid", "message",
-                              "must be specified for an update", "field",
-                              "metadata.resourceVersion"),
-                    "metadata.resourceVersion: must be specified for an update");
+    respond_invalid_field(connection, path->kind->plural, path->name, "metadata.resourceVersion",
+                          "must be specified for an update");
+    return false;
+}
+
+/* Sends an error response and returns false for a custom object of another kind. Kubernetes
+ * decodes it anyway, so it is invalid rather than malformed. */
+static bool has_own_kind(struct api_connection *connection, const struct model_kind_info *kind,
+                         const json_t *json)
+{
+    const char *given = field_text(json, "kind");
+    struct buf problem = BUF_INIT;
+    if (!kind->is_custom || given[0] == '\0' || strcmp(given, kind->name) == 0)
+        return true;
+    buf_printf(&problem, "must be %s", kind->name);
+    respond_invalid_field(connection, given, field_text(json, "metadata.name"), "kind",
+                          buf_text(&problem));
+    buf_fini(&problem);
     return false;
 }
 
@@ -114,8 +127,8 @@ void write_object(struct api_connection *connection, const struct resource_path 
     if (!write_begin(connection, path->kind, &request))
         return;
     json_t *json = body_document(connection);
-    if (json != NULL && has_needed_version(connection, path, json) &&
-        status_is_unchanged(connection, path, json)) {
+    if (json != NULL && has_own_kind(connection, path->kind, json) &&
+        has_needed_version(connection, path, json) && status_is_unchanged(connection, path, json)) {
         if (verb == CORE_REPLACE && creates_on_update(path->kind, json) &&
             !object_exists(connection->api, path))
             request.verb = CORE_APPLY;

@@ -329,21 +329,44 @@ static void check_object(struct validation *validation, const struct subject *su
 
 /* ---- Any value */
 
-static bool satisfies(const struct validation *validation, const struct subject *subject,
-                      const json_t *schema)
+static size_t count_errors(const struct validation *validation, const struct subject *subject,
+                           const json_t *schema)
 {
     struct validation trial = {.steps_left = validation->steps_left};
     validate(&trial, &(struct subject){schema, subject->value, NULL, subject->path});
-    return trial.errors_count == 0;
+    return trial.errors_count;
 }
 
-static size_t count_satisfied(const struct validation *validation, const struct subject *subject,
-                              const json_t *schemas)
+/* Kubernetes names the value in the message, and "<nil>" as the field. */
+static void report_junctor(struct validation *validation, const struct subject *subject,
+                           const char *problem)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < json_array_size(schemas); i++)
-        count += satisfies(validation, subject, json_array_get(schemas, i));
-    return count;
+    struct buf path = BUF_INIT;
+    if (!fails(validation, subject->path))
+        return;
+    model_path_format(subject->path, &path);
+    model_check_report(validation->checker, MODEL_PATH_KEY(MODEL_PATH_ROOT, "<nil>"),
+                       MODEL_REASON_INVALID, "Invalid value: \"\": \"%.1000s\" %s", buf_text(&path),
+                       problem);
+    buf_fini(&path);
+}
+
+/* If no choice fits, also reports the errors of the one that has the fewest. */
+static void check_choices(struct validation *validation, const struct subject *subject,
+                          const json_t *choices, size_t satisfied_max, const char *problem)
+{
+    size_t satisfied_count = 0, errors_min = SIZE_MAX;
+    const json_t *closest = NULL;
+    for (size_t i = 0; i < json_array_size(choices); i++) {
+        const size_t errors_count = count_errors(validation, subject, json_array_get(choices, i));
+        satisfied_count += errors_count == 0;
+        closest = errors_count < errors_min ? json_array_get(choices, i) : closest;
+        errors_min = errors_count < errors_min ? errors_count : errors_min;
+    }
+    if (choices != NULL && (satisfied_count == 0 || satisfied_count > satisfied_max))
+        report_junctor(validation, subject, problem);
+    if (satisfied_count == 0 && validation->checker != NULL)
+        validate(validation, &(struct subject){closest, subject->value, NULL, subject->path});
 }
 
 static void check_junctors(struct validation *validation, const struct subject *subject)
@@ -355,14 +378,10 @@ static void check_junctors(struct validation *validation, const struct subject *
     for (size_t i = 0; i < json_array_size(all); i++)
         validate(validation,
                  &(struct subject){json_array_get(all, i), subject->value, NULL, subject->path});
-    if (any != NULL && count_satisfied(validation, subject, any) == 0)
-        report(validation, subject, MODEL_REASON_INVALID,
-               "must validate at least one schema (anyOf)");
-    if (one != NULL && count_satisfied(validation, subject, one) != 1)
-        report(validation, subject, MODEL_REASON_INVALID,
-               "must validate one and only one schema (oneOf)");
-    if (none != NULL && satisfies(validation, subject, none))
-        report(validation, subject, MODEL_REASON_INVALID, "must not validate the schema (not)");
+    check_choices(validation, subject, any, SIZE_MAX, "must validate at least one schema (anyOf)");
+    check_choices(validation, subject, one, 1, "must validate one and only one schema (oneOf)");
+    if (none != NULL && count_errors(validation, subject, none) == 0)
+        report_junctor(validation, subject, "must not validate the schema (not)");
 }
 
 static void validate(struct validation *validation, const struct subject *subject)

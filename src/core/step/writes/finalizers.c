@@ -55,7 +55,8 @@ int deletion_apply_finalizers(const struct core *core, const struct store_object
         return 0;
     if (write->verb == STORE_DELETE) {
         write->verb = STORE_REPLACE;
-        write->spec_changed = !deletion.marked; /* Controllers may watch only the generation. */
+        /* Controllers may watch only the generation. Kubernetes keeps that of a definition. */
+        write->spec_changed = !deletion.marked && !has_objects;
         mark(core, current, has_objects, foreground, body);
     } else if (model_deletion_keep(current->body, write->body, body, error) < 0) {
         return -1;
