@@ -15,14 +15,6 @@
 #define DIRECTORY    MANIFESTS "/../cel/"
 #define STEPS        20000000
 
-/* Where Shoal's result differs. src/model/cel/README.md explains why. */
-static const struct {
-    const char *expression, *result;
-} differences[] = {
-    {"'É'.matches('(?i)é')", "false"},
-    {"'€'.matches(r'^\\p{L}$')", "true"},
-};
-
 static struct cel_budget budget;
 static struct error error;
 static size_t polls_left;
@@ -70,9 +62,6 @@ static bool agrees(const json_t *row, const json_t *self)
     const char *result = run(expression, &variable, &value, 1);
     const long long cost = CEL_OBJECT_COST_MAX - budget.cost_left;
     const long long expected_cost = json_integer_value(json_array_get(row, 2));
-    for (int i = 0; i < COUNT(differences); i++)
-        if (strcmp(expression, differences[i].expression) == 0)
-            return strstr(result, differences[i].result) != NULL && strcmp(expected, result) != 0;
     /* Shoal reports only the first syntax error. */
     const bool is_same = strstr(result, "Syntax error") != NULL
                              ? string_has_prefix(expected, result)

@@ -1,14 +1,13 @@
 /* The `pattern` of a schema: a regular expression in the syntax of Go's regexp package (RE2).
- * Matching takes time linear in the text, so no pattern is catastrophic.
- *
- * There are no Unicode tables. A class that contains \p or \P accepts every character outside
- * ASCII, and (?i) folds only ASCII letters. */
+ * Matching takes time linear in the text, so no pattern is catastrophic. */
 #ifndef SHOAL_MODEL_CUSTOM_PATTERN_H
 #define SHOAL_MODEL_CUSTOM_PATTERN_H
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+
+#include "unicode.h"
 
 #define PATTERN_BYTES_MAX        8192
 #define PATTERN_INSTRUCTIONS_MAX 16384
@@ -20,8 +19,12 @@ enum pattern_operation {
     PATTERN_ASSERT, /* Continues if the position is of the type `assertion`. */
 };
 
+/* A part of a class. */
 struct pattern_range {
-    int32_t low, high;
+    int32_t low, high;                       /* Characters, or values of `property`. */
+    const struct unicode_property *property; /* May be NULL. */
+    const char *pairs; /* If not NULL, it holds the bounds of several ASCII ranges instead. */
+    bool is_negated;
 };
 
 struct pattern_instruction {
@@ -29,7 +32,7 @@ struct pattern_instruction {
     int32_t offset; /* Relative to this instruction, so that code can be copied. */
     uint32_t first_range, ranges_count;
     char assertion; /* 'A', 'z', 'b' or 'B' as in the escapes, or '^' or '$' for a line. */
-    bool is_negated, folds_case, accepts_non_ascii;
+    bool is_negated, folds_case;
     bool prefers_offset; /* Of a split. It decides only where a match ends. */
 };
 

@@ -73,45 +73,15 @@ static struct pattern_instruction split(int32_t offset, bool prefers_offset)
 static const struct {
     const char *name, *ranges;
 } classes[] = {
-    {"\\d", "09"},
-    {"\\s", "\t\n\f\r  "},
-    {"\\w", "09AZ__az"},
-    {":alnum", "09AZaz"},
-    {":alpha", "AZaz"},
-    {":ascii", "\x01\x7f"},
-    {":blank", "\t\t  "},
-    {":cntrl", "\x01\x1f\x7f\x7f"},
-    {":digit", "09"},
-    {":graph", "!~"},
-    {":lower", "az"},
-    {":print", " ~"},
-    {":punct", "!/:@[`{~"},
-    {":space", "\t\r  "},
-    {":upper", "AZ"},
-    {":word", "09AZ__az"},
+    {"\\d", "09"},          {"\\s", "\t\n\f\r  "},
+    {"\\w", "09AZ__az"},    {":alnum", "09AZaz"},
+    {":alpha", "AZaz"},     {":ascii", "\x01\x7f"},
+    {":blank", "\t\t  "},   {":cntrl", "\x01\x1f\x7f\x7f"},
+    {":digit", "09"},       {":graph", "!~"},
+    {":lower", "az"},       {":print", " ~"},
+    {":punct", "!/:@[`{~"}, {":space", "\t\r  "},
+    {":upper", "AZ"},       {":word", "09AZ__az"},
     {":xdigit", "09AFaf"},
-    /* The Unicode classes that have ASCII members. */
-    {"pAny", "\x01\x7f"},
-    {"pC", "\x01\x1f\x7f\x7f"},
-    {"pCc", "\x01\x1f\x7f\x7f"},
-    {"pL", "AZaz"},
-    {"pLatin", "AZaz"},
-    {"pLl", "az"},
-    {"pLu", "AZ"},
-    {"pN", "09"},
-    {"pNd", "09"},
-    {"pP", "!#%*,/:;?@[]__{{}}"},
-    {"pPc", "__"},
-    {"pPd", "--"},
-    {"pPe", "))]]}}"},
-    {"pPo", "!#%'**,,./:;?@\\\\"},
-    {"pPs", "(([[{{"},
-    {"pS", "$$++<>^^``||~~"},
-    {"pSc", "$$"},
-    {"pSk", "^^``"},
-    {"pSm", "++<>||~~"},
-    {"pZ", "  "},
-    {"pZs", "  "},
 };
 
 static const char *find_class(char family, const char *name, size_t length)
@@ -123,42 +93,61 @@ static const char *find_class(char family, const char *name, size_t length)
     return NULL;
 }
 
-static void add_range(struct compiler *compiler, int32_t low, int32_t high)
+static void add_part(struct compiler *compiler, struct pattern_range range)
 {
     struct pattern *pattern = compiler->pattern;
     MEM_GROW(pattern->ranges, pattern->ranges_count, pattern->ranges_capacity);
-    pattern->ranges[pattern->ranges_count++] = (struct pattern_range){low, high};
+    pattern->ranges[pattern->ranges_count++] = range;
+}
+
+static void add_range(struct compiler *compiler, int32_t low, int32_t high)
+{
+    add_part(compiler, (struct pattern_range){.low = low, .high = high});
 }
 
 static void add_ranges(struct compiler *compiler, const char *ranges, bool is_negated)
 {
-    int32_t gap = 0;
-    for (; *ranges != '\0'; ranges += 2) {
-        add_range(compiler, is_negated ? gap : ranges[0], is_negated ? ranges[0] - 1 : ranges[1]);
-        gap = ranges[1] + 1;
+    add_part(compiler, (struct pattern_range){.pairs = ranges, .is_negated = is_negated});
+}
+
+/* Finds the values with this name. A single letter stands for the categories that start with it. */
+static bool find_values(const struct unicode_property *property, const char *name, size_t length,
+                        struct pattern_range *range)
+{
+    const bool is_prefix = length == 1 && property == &unicode_category;
+    for (size_t i = 1; i < property->names_count; i++) {
+        if (strncmp(property->names[i], name, length) != 0 ||
+            (!is_prefix && property->names[i][length] != '\0'))
+            continue;
+        range->low = range->property == NULL ? (int32_t)i : range->low;
+        range->high = (int32_t)i;
+        range->property = property;
     }
-    if (is_negated)
-        add_range(compiler, gap, CHARACTER_MAX);
+    return range->property != NULL;
 }
 
 /* Parses the rest of \pL or \p{Greek}. */
 static void take_unicode_class(struct compiler *compiler, bool is_negated)
 {
     const bool has_braces = take(compiler, "{");
-    is_negated = is_negated != (has_braces && take(compiler, "^"));
+    struct pattern_range range = {.high = CHARACTER_MAX,
+                                  .is_negated = is_negated != (has_braces && take(compiler, "^"))};
     const char *name = compiler->at;
-    const size_t length = has_braces ? strcspn(name, "}") : 1;
-    if (name[0] < 'A' || name[0] > 'Z' || (has_braces && name[length] == '\0')) {
+    const size_t length = has_braces ? strcspn(name, "}") : name[0] != '\0';
+    *compiler->steps_left -= (int64_t)unicode_script.names_count;
+    if ((has_braces && name[length] == '\0') ||
+        (!(length == 3 && string_has_prefix(name, "Any")) &&
+         !find_values(&unicode_category, name, length, &range) &&
+         !find_values(&unicode_script, name, length, &range))) {
         fail(compiler, "invalid character class range");
         return;
     }
-    const char *ranges = find_class('p', name, length);
-    add_ranges(compiler, ranges != NULL ? ranges : "", is_negated);
+    add_part(compiler, range);
     compiler->at += length + has_braces;
 }
 
 /* Parses an escape that stands for a class, such as \d. Returns false if there is none. */
-static bool take_class_escape(struct compiler *compiler, struct pattern_instruction *class)
+static bool take_class_escape(struct compiler *compiler)
 {
     if (compiler->at[0] != '\\' || compiler->at[1] == '\0' ||
         strchr("dDsSwWpP", compiler->at[1]) == NULL)
@@ -166,7 +155,6 @@ static bool take_class_escape(struct compiler *compiler, struct pattern_instruct
     const char letter = (char)(compiler->at[1] | 0x20);
     const bool is_negated = letter != compiler->at[1];
     compiler->at += 2;
-    class->accepts_non_ascii = class->accepts_non_ascii || letter == 'p';
     if (letter == 'p')
         take_unicode_class(compiler, is_negated);
     else
@@ -237,7 +225,7 @@ static void take_bracketed(struct compiler *compiler, struct pattern_instruction
     do {
         if (*compiler->at == '\0')
             fail(compiler, "missing closing ]");
-        if (take_posix_class(compiler) || take_class_escape(compiler, class))
+        if (take_posix_class(compiler) || take_class_escape(compiler))
             continue;
         const int32_t low = take_character(compiler);
         const bool is_range = !string_has_prefix(compiler->at, "-]") && take(compiler, "-");
@@ -258,7 +246,7 @@ static void take_class(struct compiler *compiler, bool is_quoted)
         take_bracketed(compiler, &class);
     } else if (!is_quoted && take(compiler, ".")) {
         add_ranges(compiler, compiler->flags.dot_matches_newline ? "" : "\n\n", true);
-    } else if (is_quoted || !take_class_escape(compiler, &class)) {
+    } else if (is_quoted || !take_class_escape(compiler)) {
         int32_t character =
             is_quoted ? pattern_next_character(&compiler->at) : take_character(compiler);
         add_range(compiler, character, character);

@@ -3,6 +3,9 @@
 #include "base/memory.h"
 #include "pattern.h"
 
+#define SEARCH_STEPS 6 /* Of a lookup in a Unicode table. */
+#define CASES_MAX    4 /* The most forms that a letter has, as theta does. */
+
 struct automaton {
     const struct pattern *pattern;
     int64_t *steps_left;
@@ -53,17 +56,35 @@ static bool holds(const struct automaton *automaton, char assertion)
     }
 }
 
+static bool is_in(const struct automaton *automaton, const struct pattern_range *range,
+                  int32_t character)
+{
+    const char *pair = range->pairs;
+    *automaton->steps_left -= range->property != NULL ? SEARCH_STEPS : 1;
+    if (range->property != NULL)
+        character = unicode_value(range->property, character);
+    if (pair == NULL)
+        return character >= range->low && character <= range->high;
+    while (*pair != '\0' && character > pair[1])
+        pair += 2;
+    return *pair != '\0' && character >= pair[0];
+}
+
+/* As in Go, a part is folded before it is negated. */
 static bool accepts(const struct automaton *automaton, const struct pattern_instruction *class)
 {
-    const int32_t character = automaton->next;
-    const int32_t folded = class->folds_case && is_letter(character) ? character ^ 0x20 : character;
-    *automaton->steps_left -= class->ranges_count;
-    if (class->accepts_non_ascii && character >= 0x80)
-        return true;
+    int32_t cases[CASES_MAX] = {automaton->next};
+    size_t count = 1;
+    while (class->folds_case && count < CASES_MAX &&
+           (cases[count] = unicode_next_case(cases[count - 1])) != cases[0])
+        count++;
+    *automaton->steps_left -= class->folds_case ? SEARCH_STEPS * (int64_t)count : 0;
     for (uint32_t i = 0; i < class->ranges_count; i++) {
         const struct pattern_range *range = &automaton->pattern->ranges[class->first_range + i];
-        if ((character >= range->low && character <= range->high) ||
-            (folded >= range->low && folded <= range->high))
+        size_t at = 0;
+        while (at < count && !is_in(automaton, range, cases[at]))
+            at++;
+        if ((at < count) != range->is_negated)
             return !class->is_negated;
     }
     return class->is_negated;
