@@ -90,7 +90,9 @@ static void compile_part(struct policy_programs *programs, enum policy_part part
         const char *source = field_text(json_array_get(list, i), parts[part].field);
         struct cel_program **program = &programs->programs[part][i];
         struct error error = ERROR_INIT;
-        if (source[0] == '\0' && part == POLICY_MESSAGES)
+        /* A checker has already reported a variable without an expression. */
+        if (source[0] == '\0' &&
+            (part == POLICY_MESSAGES || (part == POLICY_VARIABLES && checker != NULL)))
             continue;
         if (cel_compile(source, programs->variables, programs->variables_count, budget, program,
                         &error) == 0)

@@ -27,6 +27,7 @@ static const char *const atomic_types[] = {
     "SecretKeySelector",
     "ServiceBackendPort",
     "TypedLocalObjectReference",
+    "Variable",
 };
 
 /* The members of an untyped value, one for each level of nesting. Deeper values are atomic, which

@@ -136,20 +136,22 @@ static const struct model_schema_field annotation[] = {
 static const struct model_schema_object schema_annotation = {"AuditAnnotation", annotation,
                                                              MODEL_COUNT(annotation), NULL};
 
-static void check_variable(struct model_checker *checker, json_t *object,
-                           const struct model_path *path)
+static void check_variable_names(struct model_checker *checker, const json_t *list,
+                                 const struct model_path *path)
 {
-    const char *name = field_text(object, "name");
-    if (!is_word(name, "_") || cel_is_reserved(bytes_of_string(name)))
-        REPORT(path, "name", INVALID, "must be a valid CEL identifier");
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *name = field_text(json_array_get(list, i), "name");
+        if (name[0] != '\0' && (!is_word(name, "_") || cel_is_reserved(bytes_of_string(name))))
+            REPORT(MODEL_PATH_INDEX(path, i), "name", INVALID, "must be a valid CEL identifier");
+    }
 }
 
 static const struct model_schema_field variable[] = {
-    {.name = "name", .type = MODEL_TYPE_STRING, .required = true},
-    {EXPRESSION("expression"), .required = true},
+    {.name = "name", .type = MODEL_TYPE_STRING, .required = true, .is_checked_further = true},
+    {EXPRESSION("expression"), .required = true, .is_checked_further = true},
 };
 static const struct model_schema_object schema_variable = {"Variable", variable,
-                                                           MODEL_COUNT(variable), check_variable};
+                                                           MODEL_COUNT(variable), NULL};
 
 static void check_policy_spec(struct model_checker *checker, json_t *spec,
                               const struct model_path *path)
@@ -157,7 +159,8 @@ static void check_policy_spec(struct model_checker *checker, json_t *spec,
     const json_t *annotations = json_object_get(spec, "auditAnnotations");
     struct cel_budget budget = CEL_REQUEST_BUDGET;
     struct policy_programs programs;
-    if (json_array_size(field_at(spec, "matchConstraints.resourceRules")) == 0)
+    if (json_object_get(spec, "matchConstraints") != NULL &&
+        json_array_size(field_at(spec, "matchConstraints.resourceRules")) == 0)
         REPORT(MODEL_PATH_KEY(path, "matchConstraints"), "resourceRules", REQUIRED, "is required");
     model_check_reach(checker, field_at(spec, "matchConstraints.resourceRules"),
                       MODEL_PATH_KEY(MODEL_PATH_KEY(path, "matchConstraints"), "resourceRules"));
@@ -166,6 +169,8 @@ static void check_policy_spec(struct model_checker *checker, json_t *spec,
         REPORT(path, "auditAnnotations", REQUIRED, "is required unless validations is set");
     }
     check_distinct(checker, annotations, "key", MODEL_PATH_KEY(path, "auditAnnotations"));
+    check_variable_names(checker, json_object_get(spec, "variables"),
+                         MODEL_PATH_KEY(path, "variables"));
     policy_programs_init(&programs, spec, NULL);
     model_check_match_conditions(checker, json_object_get(spec, "matchConditions"),
                                  MODEL_PATH_KEY(path, "matchConditions"), programs.variables,
@@ -185,6 +190,7 @@ static const struct model_schema_field policy_spec[] = {
      .object = &schema_resources,
      .required = true,
      .if_missing = MODEL_CAUSES(MODEL_AS(REQUIRED)),
+     .is_checked_further = true,
      .atomic = true},
     {LIST_OF("validations", schema_validation)},
     {CHOICE("failurePolicy", "Fail", "Ignore"), .default_value = "Fail"},

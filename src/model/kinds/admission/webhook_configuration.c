@@ -26,7 +26,7 @@ static void check_review_versions(struct model_checker *checker, const json_t *l
                                "duplicate version");
         has_known = has_known || strcmp(version, "v1") == 0 || strcmp(version, "v1beta1") == 0;
     }
-    if (!has_known)
+    if (!has_known && list != NULL)
         model_check_report(checker, path, MODEL_REASON_INVALID,
                            "must include at least one of v1, v1beta1");
 }

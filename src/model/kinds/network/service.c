@@ -311,7 +311,11 @@ static const struct model_schema_object schema_spec = {"ServiceSpec", service_sp
 
 static const struct model_schema_field fields[] = {
     MODEL_FIELDS_BEGIN,
-    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &schema_spec, .required = true},
+    {.name = "spec",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &schema_spec,
+     .required = true,
+     .if_missing = MODEL_CAUSES(MODEL_AT("spec.ports", REQUIRED, NULL))},
     MODEL_FIELD_STATUS,
 };
 
