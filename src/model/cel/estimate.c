@@ -95,11 +95,15 @@ static uint64_t cost_of_two_scans(const struct call *call)
     return scaled(size, 0.2);
 }
 
+#define FORMAT_NAME_BYTES_MAX 64 /* What Kubernetes assumes. */
+
 static uint64_t cost_of_comparison(const struct call *call, const struct cel_candidate *candidate)
 {
     const enum cel_kind kind = candidate->kinds[0];
     const uint64_t a = call->operands[0].size, b = call->operands[1].size;
     const enum cel_kind type = call->node->first->type->kind;
+    if (is_named(call, "_==_") && type == CEL_FORMAT)
+        return scan(FORMAT_NAME_BYTES_MAX);
     if ((kind != CEL_DYN && kind != CEL_STRING && kind != CEL_BYTES) ||
         (is_named(call, "_==_") && type >= CEL_URL && type < CEL_ERROR))
         return 1;
