@@ -254,7 +254,8 @@ START_TEST(a_version_stays_until_its_objects_and_statuses_are_migrated)
     GET(V1 "/b", 200);
     ck_assert(strcmp(at(&response, "status.state"), "down") == 0 && size_of("shoal") == 0);
     remove_v1(422);
-    PATCH(DEFINITION "/status", 200, "{`status`:{`storedVersions`:[`v2`]}}");
+    PATCH(DEFINITION "/status", 200, "{`status`:{`storedVersions`:[]}}"); /* The default is v2. */
+    ck_assert_uint_eq(size_of("status.storedVersions"), 1);
     PATCH(V2 "/a", 200, "{}");
     ck_assert_int_eq(number("metadata.generation"), 1);
     remove_v1(422);

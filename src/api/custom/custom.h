@@ -36,6 +36,8 @@ json_t *definition_status(struct api *api, const struct core_object *object);
 json_t *definition_initial_status(const json_t *item);
 void definition_finish(struct api *api, struct model_object *object);
 bool definition_admit(struct api_connection *connection, const struct model_object *object);
+bool definition_complete_status(struct api_connection *connection, const struct resource_path *path,
+                                const json_t *object, json_t *status);
 void definition_keep_status(const json_t *shown, const json_t *stored, const json_t *written,
                             json_t *kept);
 

@@ -192,6 +192,17 @@ bool definition_admit(struct api_connection *connection, const struct model_obje
     return is_admitted;
 }
 
+bool definition_complete_status(struct api_connection *connection, const struct resource_path *path,
+                                const json_t *object, json_t *status)
+{
+    (void)connection, (void)path;
+    if (json_array_size(json_object_get(status, "storedVersions")) == 0)
+        (void)json_object_set_new(
+            status, "storedVersions",
+            json_pack("[s]", storage_version(json_object_get(object, "spec"))));
+    return true;
+}
+
 void definition_keep_status(const json_t *shown, const json_t *stored, const json_t *written,
                             json_t *kept)
 {

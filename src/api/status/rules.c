@@ -89,6 +89,7 @@ static const struct status_rules rules[MODEL_KINDS_COUNT] = {
                                               .check = certificate_request_check_status},
     [MODEL_KIND_APISERVICE] = {.fields = only_conditions},
     [MODEL_KIND_CUSTOMRESOURCEDEFINITION] = {.fields = only_conditions,
+                                             .check = definition_complete_status,
                                              .keep = definition_keep_status},
     [MODEL_KIND_VALIDATINGADMISSIONPOLICY] = {.fields = only_conditions},
     [MODEL_KIND_CUSTOM] = {.all = true},
