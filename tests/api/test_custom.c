@@ -265,12 +265,14 @@ START_TEST(status_and_scale_change_only_their_parts)
     PATCH(WIDGETS "/a/status", 422, "{`status`:{`size`:`a`}}");
     PATCH(WIDGETS "/a/status", 200, "{`spec`:{`size`:7},`status`:{`size`:0}}");
     PATCH(WIDGETS "/a/scale", 422, "{`spec`:{`replicas`:10}}");
-    PATCH(WIDGETS "/a/scale", 200, "{`spec`:{`replicas`:3}}");
+    PATCH(WIDGETS "/a/scale?fieldManager=scaler", 200, "{`spec`:{`replicas`:3}}");
     ck_assert_int_eq(number("spec.replicas"), 3);
     PATCH(WIDGETS "/a", 200, "{`status`:{`size`:2}}");
     ck_assert(number("spec.size") == 3 && number("status.size") == 0);
     ck_assert_int_eq(number("metadata.generation"), 2);
     GET(OLD_WIDGETS "/a/scale", 404);
+    GET(WIDGETS "/a", 200);
+    expect_text("scaler");
 }
 END_TEST
 

@@ -9,6 +9,7 @@
 #include "fields.h"
 #include "managed_entries.h"
 #include "managed_versions.h"
+#include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
@@ -433,6 +434,14 @@ json_t *model_apply_managed(const struct model_managed_write *write,
 
 /* ---- Other writes */
 
+const char *model_replicas_path(const struct model_kind_info *kind)
+{
+    if (kind->custom == NULL)
+        return "spec.replicas";
+    const char *path = field_text(kind->custom->spec, "subresources.scale.specReplicasPath");
+    return path + (path[0] == '.');
+}
+
 /* Returns true for [] and [{}], with which a client clears the managers. */
 static bool is_reset(const json_t *given)
 {
@@ -464,7 +473,7 @@ json_t *model_update_managed(const struct model_managed_write *write,
     json_t *changed = difference_in(&differences, &type)->changed;
     /* A Scale omits a count of zero, so scaling to zero leaves the field without an owner. */
     bool disowns = strcmp(writer->subresource, "scale") == 0 &&
-                   field_number(write->after, "spec.replicas", 0) == 0;
+                   field_number(write->after, model_replicas_path(write->kind), 0) == 0;
     if (json_object_size(changed) > 0 && !disowns) {
         json_t *entry = entries_require(entries, OPERATION_UPDATE, writer);
         fieldset_add(entry_set(entry), changed);

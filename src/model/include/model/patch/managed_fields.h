@@ -78,4 +78,7 @@ bool model_manages_status(const json_t *entry);
  * managedFields yet. */
 void model_object_set_managed(struct model_object *object, json_t *managed);
 
+/* Returns the dotted path of the field that the scale subresource writes. `kind` owns it. */
+const char *model_replicas_path(const struct model_kind_info *kind);
+
 #endif
