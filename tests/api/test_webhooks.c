@@ -21,6 +21,7 @@
 #define MUTATING       CONFIGURATIONS "mutatingwebhookconfigurations"
 #define VALIDATING     CONFIGURATIONS "validatingwebhookconfigurations"
 #define CONFIGMAPS     "/api/v1/namespaces/default/configmaps"
+#define DEPLOYMENTS    "/apis/apps/v1/namespaces/default/deployments"
 #define EVERYTHING     "{operations: ['*'], apiGroups: ['*'], apiVersions: ['*'], resources: ['*/*']}"
 /* The path of a webhook selects its behavior in `serve`. */
 #define WEBHOOK_WITH(path, rule, more)                                                             \
@@ -340,6 +341,33 @@ START_TEST(reviews_have_the_fields_that_kubernetes_has_set_by_then)
     ck_assert_str_eq(reviewed(1, "object.metadata.name"), "default");
     CALL("DELETE", PODS "/a?gracePeriodSeconds=5", NULL, "", 200);
     ck_assert_int_eq(field_number(json_array_get(reviews, 0), "options.gracePeriodSeconds", -1), 0);
+}
+
+static const json_t *reviewed_manager(size_t index, const char *object, const char *name)
+{
+    const json_t *shown = json_object_get(json_array_get(reviews, index), object);
+    return field_find(field_at(shown, "metadata.managedFields"), "manager", name);
+}
+
+START_TEST(a_mutating_webhook_sees_the_managers_of_a_subresource)
+{
+    POST(DEPLOYMENTS "?fieldManager=creator",
+         "{metadata: {name: a}, spec: {replicas: 2, selector: {matchLabels: {a: a}}, template: "
+         "{metadata: {labels: {a: a}}, spec: {containers: [{name: a, image: a}]}}}}",
+         201);
+    CONFIGURE(MUTATING, WEBHOOK("first", ""));
+    CONFIGURE(VALIDATING, WEBHOOK("second", ""));
+    CALL("PATCH", DEPLOYMENTS "/a/scale?fieldManager=scaler", MERGE, "{\"spec\":{\"replicas\":3}}",
+         200);
+    ck_assert_ptr_nonnull(reviewed_manager(0, "oldObject", "creator"));
+    ck_assert_ptr_nonnull(reviewed_manager(0, "object", "scaler"));
+    ck_assert_ptr_null(reviewed_manager(0, "object", "creator"));
+    ck_assert_ptr_null(reviewed_manager(1, "object", "scaler"));
+    CALL("PATCH", DEPLOYMENTS "/a/status?fieldManager=writer", MERGE,
+         "{\"status\":{\"conditions\":[{\"type\":\"A\",\"status\":\"True\"}]}}", 200);
+    ck_assert_ptr_nonnull(reviewed_manager(0, "object", "writer"));
+    CALL("PATCH", DEPLOYMENTS "/a/status", MERGE, "{\"status\":{\"conditions\":[1,{},{}]}}", 400);
+    CALL("PUT", DEPLOYMENTS "/a/scale", NULL, "{metadata: 1, spec: [1]}", 200);
 }
 
 START_TEST(a_change_during_the_review_is_reviewed_again)
@@ -736,6 +764,7 @@ int main(void)
     tcase_add_test(tcase, an_object_without_a_name_is_rejected_after_the_mutation);
     tcase_add_loop_test(tcase, a_new_object_has_the_uid_that_was_validated, 0, 2);
     tcase_add_test(tcase, reviews_have_the_fields_that_kubernetes_has_set_by_then);
+    tcase_add_test(tcase, a_mutating_webhook_sees_the_managers_of_a_subresource);
     tcase_add_test(tcase, a_change_during_the_review_is_reviewed_again);
     tcase_add_test(tcase, a_patch_cannot_change_which_object_is_written);
     tcase_add_test(tcase, an_invalid_response_follows_the_failure_policy);

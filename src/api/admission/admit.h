@@ -17,7 +17,7 @@ bool admit_objects(struct api_connection *connection, unsigned phases, json_t **
                    json_t *old_object);
 /* Gives the body of a subresource the type and the namespace that the URL implies. */
 void admit_complete(const struct api_connection *connection, json_t *body);
-/* Completes such a body, for example an Eviction or a Scale, and runs both phases on it. */
+/* Completes such a body, for example an Eviction or a Binding, and runs both phases on it. */
 bool admit_subresource(struct api_connection *connection, json_t **body, json_t *old_object);
 /* Runs both phases on a request that opens a stream or a proxy. */
 bool admit_connection(struct api_connection *connection);

@@ -179,14 +179,6 @@ static bool check_identity(struct change *change)
     return status_is_unchanged(connection, change->path, change->document);
 }
 
-static bool mutate(struct change *change)
-{
-    if (!admit_is_needed(change->connection, ADMISSION_MUTATE, "UPDATE"))
-        return true;
-    admit_complete(change->connection, change->document);
-    return admit_objects(change->connection, ADMISSION_MUTATE, &change->document, change->object);
-}
-
 static bool check_status(struct change *change)
 {
     struct api_connection *connection = change->connection;
@@ -266,8 +258,9 @@ static json_t *managed_form(const struct change *change, json_t *metadata, json_
     return object;
 }
 
-/* Sets the managers of `next`. They own what they changed in the status that clients see. */
-static bool record_managers(struct change *change)
+/* Sets the managers of `body`, for a write of `status`. They own what they changed in the status
+ * that clients see. */
+static bool record_managers(const struct change *change, json_t *status, json_t *body)
 {
     const char *version = field_text(change->object, "apiVersion");
     json_t *managers = NULL;
@@ -275,18 +268,30 @@ static bool record_managers(struct change *change)
         .kind = &change->kind,
         .live = managed_form(change, json_object_get(change->stored, "metadata"),
                              lacks_status(change) ? NULL : change->shown),
-        .after = managed_form(change, NULL, change->written),
+        .after = managed_form(change, NULL, status),
         .config = change->config != NULL ? json_pack("{s:s, s:O*}", "apiVersion", version, "status",
                                                      json_object_get(change->config, "status"))
                                          : NULL};
     bool resolved = managers_compute(change->connection, change->path, &write, &managers);
     if (managers != NULL)
-        (void)json_object_set_new(change->next, "metadata",
-                                  json_pack("{s:o}", "managedFields", managers));
+        (void)json_object_set_new(body, "metadata", json_pack("{s:o}", "managedFields", managers));
     json_decref(write.config);
     json_decref(write.after);
     json_decref(write.live);
     return resolved;
+}
+
+static bool mutate(struct change *change)
+{
+    if (!admit_is_needed(change->connection, ADMISSION_MUTATE, "UPDATE"))
+        return true;
+    json_t *status = json_object_get(change->document, "status"), *body = json_object();
+    admit_complete(change->connection, change->document);
+    const bool resolved = !json_is_object(status) || record_managers(change, status, body);
+    status_add_managers(change->document, body);
+    json_decref(body);
+    return resolved &&
+           admit_objects(change->connection, ADMISSION_MUTATE, &change->document, change->object);
 }
 
 /* The status of a custom object is stored in the storage version, and says which that was. */
@@ -319,7 +324,7 @@ static bool build_next(struct change *change)
     if (change->old_version == NULL && !change->kind.is_custom &&
         !status_rules(change->path->kind)->has_addresses)
         keep_written(change);
-    bool valid = record_managers(change) && convert_next(change);
+    bool valid = record_managers(change, change->written, change->next) && convert_next(change);
     if (valid && json_dumpb(change->next, NULL, 0, JSON_COMPACT) > MODEL_STATUS_BYTES_MAX) {
         respond_failure(change->connection, 422, "Invalid", NULL,
                         "status: must be at most %zu bytes", MODEL_STATUS_BYTES_MAX);

@@ -9,6 +9,7 @@
 #include "base/json_text.h"
 #include "custom/custom.h"
 #include "kinds/kinds.h"
+#include "model/custom/definition.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
 #include "server/failures.h"
@@ -199,16 +200,23 @@ bool managed_apply(struct api_connection *connection, const struct resource_path
                   object);
 }
 
-json_t *managed_response(struct api_connection *connection, json_t *spec, json_t *response)
+/* ---- Bodies that are not stored */
+
+/* Returns a kind that has no tables of its own, like any kind that cannot be written. */
+static struct model_kind_info unstored_kind(const json_t *body)
 {
     static const struct model_schema_field fields[] = {{.name = "spec"},
                                                        {.name = "target", .atomic = true}};
     static const struct model_schema_object schema = {"Request", fields, 2, NULL};
-    /* The kind has no tables of its own, like any kind that cannot be written. */
-    const struct model_kind_info kind = {.kind = MODEL_KIND_NODE,
-                                         .name = field_text(response, "kind"),
-                                         .api_version = field_text(response, "apiVersion"),
-                                         .schema = &schema};
+    return (struct model_kind_info){.kind = MODEL_KIND_NODE,
+                                    .name = field_text(body, "kind"),
+                                    .api_version = field_text(body, "apiVersion"),
+                                    .schema = &schema};
+}
+
+json_t *managed_response(struct api_connection *connection, json_t *spec, json_t *response)
+{
+    const struct model_kind_info kind = unstored_kind(response);
     const struct resource_path path = {.kind = &kind,
                                        .subresource = connection->request.url.subresource};
     json_t *after = json_pack("{s:O*, s:O*}", "spec", spec, "target",
@@ -219,4 +227,63 @@ json_t *managed_response(struct api_connection *connection, json_t *spec, json_t
     (void)json_object_set_new(json_object_get(response, "metadata"), "managedFields", managed);
     json_decref(after);
     return response;
+}
+
+static bool owns_replicas(const struct model_kind_info *kind, const json_t *entry)
+{
+    const struct model_custom_version *version =
+        kind->custom != NULL ? model_definition_api_version(kind->custom->definition,
+                                                            field_text(entry, "apiVersion"))
+                             : NULL;
+    const json_t *set = json_object_get(entry, "fieldsV1");
+    struct buf key = BUF_INIT;
+    for (const char *at = model_replicas_path(version != NULL ? &version->info : kind);
+         *at != '\0';) {
+        const size_t length = strcspn(at, ".");
+        buf_clear(&key);
+        buf_printf(&key, "f:%.*s", (int)length, at);
+        set = json_object_get(set, buf_text(&key));
+        at += length + (at[length] == '.');
+    }
+    buf_fini(&key);
+    return set != NULL;
+}
+
+/* Returns the managers of a workload's replica count as those of its Scale. */
+static json_t *scale_managers(const struct model_kind_info *kind, const json_t *workload)
+{
+    const json_t *entries = field_at(workload, "metadata.managedFields");
+    json_t *managers = json_array();
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        if (!owns_replicas(kind, json_array_get(entries, i)))
+            continue;
+        json_t *entry = json_copy(json_array_get(entries, i));
+        (void)json_object_update_new(entry, json_pack("{s:s, s:{s:{s:{}}}}", "apiVersion",
+                                                      "autoscaling/v1", "fieldsV1", "f:spec",
+                                                      "f:replicas"));
+        (void)json_array_append_new(managers, entry);
+    }
+    return managers;
+}
+
+void managed_scale(struct api_connection *connection, const json_t *workload, bool is_apply,
+                   json_t *old, json_t *scale)
+{
+    const struct model_kind_info kind = unstored_kind(old);
+    json_t *managers = scale_managers(connection->request.subject.kind, workload);
+    struct author author;
+    if (json_array_size(managers) > 0)
+        (void)json_object_set(json_object_get(old, "metadata"), "managedFields", managers);
+    json_decref(managers);
+    /* Unlike the entry in the workload, this one has a time. */
+    author_init(connection, &(struct resource_path){.kind = &kind}, &author);
+    author.writer.subresource = "scale";
+    json_t *after = json_pack("{s:O*}", "spec", json_object_get(scale, "spec"));
+    const struct model_managed_write write = {
+        .kind = &kind, .live = old, .after = after, .config = is_apply ? after : NULL};
+    /* The write of the workload reports conflicts. */
+    (void)json_object_set_new(json_object_get(scale, "metadata"), "managedFields",
+                              is_apply ? model_apply_managed(&write, &author.writer, NULL, NULL)
+                                       : model_update_managed(&write, &author.writer));
+    json_decref(after);
 }

@@ -38,5 +38,8 @@ bool managed_apply(struct api_connection *connection, const struct resource_path
 /* Records the client as the manager of `spec` in the response to a request that stores nothing,
  * such as a review, and of the target of a Binding. Returns `response`. */
 json_t *managed_response(struct api_connection *connection, json_t *spec, json_t *response);
+/* Adds managedFields to the Scale of `workload` before and after a write. Both have metadata. */
+void managed_scale(struct api_connection *connection, const json_t *workload, bool is_apply,
+                   json_t *old, json_t *scale);
 
 #endif

@@ -3,6 +3,7 @@
 #include "model/encoding/json_field.h"
 
 #include "admission/admit.h"
+#include "managers.h"
 #include "model/custom/definition.h"
 #include "read/read.h"
 #include "status/status.h"
@@ -40,8 +41,7 @@ static struct scale_paths paths_of(const struct model_kind_info *kind)
 {
     if (kind->custom == NULL)
         return workload_paths;
-    return (struct scale_paths){custom_path(kind, "specReplicasPath"),
-                                custom_path(kind, "statusReplicasPath"),
+    return (struct scale_paths){model_replicas_path(kind), custom_path(kind, "statusReplicasPath"),
                                 custom_path(kind, "labelSelectorPath")};
 }
 
@@ -143,11 +143,20 @@ static bool apply_scale(struct api_connection *connection, const struct resource
     return true;
 }
 
+/* As in Kubernetes, only the mutating phase sees the managers of a Scale. */
 static bool admit_scale(struct api_connection *connection, const struct resource_path *path,
                         json_t *workload, json_t **scale)
 {
     json_t *old = present_at(json_incref(workload), paths_of(path->kind));
-    const bool admitted = admit_subresource(connection, scale, old);
+    json_t *managed_old = json_deep_copy(old);
+    admit_complete(connection, *scale);
+    (void)json_object_set_new(json_object_get(*scale, "metadata"), "name", json_string(path->name));
+    if (admit_is_needed(connection, ADMISSION_MUTATE, "UPDATE"))
+        managed_scale(connection, workload, write_is_apply(connection), managed_old, *scale);
+    bool admitted = admit_objects(connection, ADMISSION_MUTATE, scale, managed_old);
+    json_decref(managed_old);
+    (void)json_object_del(json_object_get(*scale, "metadata"), "managedFields");
+    admitted = admitted && admit_objects(connection, ADMISSION_VALIDATE, scale, old);
     json_decref(old);
     return admitted;
 }
