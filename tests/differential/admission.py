@@ -103,6 +103,9 @@ class AdmissionScenario:
         own = [review for review in self.reviews if (parts[0], parts[2]) ==
                (review["request"]["requestResource"]["resource"], review["request"].get("requestSubResource", ""))]
         response["reviews"] = {review["webhook"]: review for review in reversed(own)}
+        if response["code"] == 201 and "validating" in response["reviews"]:  # The comparison masks UIDs.
+            uids = [body.get("metadata", {}).get("uid") for body in (response["body"], response["reviews"]["validating"]["request"]["object"])]
+            response["has_reviewed_uid"] = uids[0] == uids[1]
         if exact:
             response["message"] = re.sub(r"https://[^/]+/\d+", "", response["body"].get("message", ""))
         self.steps[name] = response
@@ -133,6 +136,9 @@ class AdmissionScenario:
         pod, widget = f"{CORE}/pods/a", WIDGETS.format("v2") + "/a"
         self.step("scale", "PATCH", OBJECTS["statefulset"][0] + "/a/scale", {"spec": {"replicas": 1}}, MERGE_PATCH, dryRun="All")
         self.step("widget-scale", "PATCH", f"{widget}/scale", {"spec": {"replicas": 2}}, MERGE_PATCH)
+        self.step("scale-apply", "PATCH", OBJECTS["statefulset"][0] + "/a/scale",
+                  {"apiVersion": "autoscaling/v1", "kind": "Scale", "metadata": {"name": "a"}, "spec": {"replicas": 3}},
+                  APPLY_PATCH, fieldManager="applier", force="true", dryRun="All")
         self.step("widget-status", "PATCH", f"{widget}/status", {"status": {"size": 2}}, MERGE_PATCH)
         self.step("token", "POST", f"{CORE}/serviceaccounts/default/token", {"spec": {"audiences": ["a"], "expirationSeconds": 600}})
         self.step("eviction", "POST", f"{pod}/eviction",

@@ -90,7 +90,8 @@ def _mask(value, keeps_status):
         if not value["annotations"]:
             del value["annotations"]
     if isinstance(value.get("managedFields"), list):
-        value["managedFields"] = {f"{entry['manager']}/{entry['operation']}/{entry.get('subresource', '')}": entry
+        # The order of the entries depends on their times. An updater has one for each version.
+        value["managedFields"] = {"/".join(entry.get(key, "") for key in ("manager", "operation", "subresource", "apiVersion")): entry
                                   for entry in value["managedFields"] if entry.get("manager") in MANAGERS}
     if isinstance(value.get("conditions"), list):
         value["conditions"] = {entry["type"]: {**entry, "message": None} for entry in value["conditions"]}

@@ -108,7 +108,9 @@ class ConversionScenario:
 
     def writes(self):
         path = f"{self.v2}/a"
-        events = self.client.watch(self.v2, fieldSelector="metadata.name=a")
+        # Without a version, kube-apiserver waits for its cache to catch up with etcd, and may give up.
+        events = self.client.watch(self.v2, fieldSelector="metadata.name=a",
+                                   resourceVersion=self.client.get(self.v2)["body"]["metadata"]["resourceVersion"])
         self.create("create", self.v2, "a", host="h", port="1", replicas=1)
         self.step("get-storage", "GET", f"{self.v1}/a")
         self.step("update", "PUT", path, merged(self.step("get", "GET", path)["body"], {"spec": {"port": "2"}}))

@@ -13,6 +13,7 @@ TABLE = HERE.parent / "model" / "cel"
 ADMISSION = "/apis/admissionregistration.k8s.io/v1"
 GROUP = "cel.example.com"
 BATCH = 40  # The estimated cost of all rules of one definition is limited.
+EVALUATED_MIN = 200  # Two servers that reject every rule would agree.
 # A rule for the items of such lists is too expensive, and the error reveals its estimated cost.
 LIST_SIZES = (10**7, 10**5)
 
@@ -67,6 +68,7 @@ def expressions(client, _):
             accepted[name] = schema
             steps[f"estimate:{name}"] = dry_run({f"list{size}": {"type": "array", "maxItems": size, "items": schema}
                                                  for size in LIST_SIZES})
+    assert len(accepted) >= EVALUATED_MIN, f"only {len(accepted)} expressions are valid rules"
     for start in range(0, len(accepted), BATCH):
         batch = dict(list(accepted.items())[start:start + BATCH])
         collection, empty = install(client, f"Batch{start}", {"properties": batch})

@@ -2,7 +2,7 @@
 import dataclasses
 import re
 
-CLASSES = ("design", "extensions", "open")
+CLASSES = ("design", "quirk", "open")
 
 
 @dataclasses.dataclass

@@ -3,6 +3,7 @@ import argparse
 import collections
 import concurrent.futures
 import pathlib
+import re
 import sys
 
 import yaml
@@ -27,6 +28,10 @@ THREADS = 8
 # The exit status if a recording is missing and no reference server was given.
 NEEDS_REFERENCE = 3
 SPECIAL_SCENARIOS = {definitions.RESOURCE: definitions.DefinitionScenario, api_services.RESOURCE: api_services.ApiServiceScenario}
+# The scenarios of the extension mechanisms, by a pattern for their names. Each area has a figure of its own.
+AREAS = {"custom resources": r"customresourcedefinitions\..*|.*\.example\.com", "conversion": "conversion",
+         "webhooks": r"admission|\w+webhookconfigurations\..*", "policies": r"cel-policies|validatingadmissionpolic.*",
+         "aggregation": r"apiservices\..*", "CEL rules": "cel-rules|cel-expressions"}
 
 
 def read_samples():
@@ -101,6 +106,10 @@ def judge(ours, theirs, samples, is_complete, shows_all):
     print(f"figures: {total - len(differing)} of {total} responses are equal, and {total - len(differing_elsewhere)} apart "
           "from managedFields; differences: " +
           ", ".join(f"{counts[kind]} {kind}" for kind in (*known.CLASSES, "new")))
+    for area, pattern in AREAS.items():
+        steps = {(name, step) for name in ours if re.fullmatch(pattern, name) for step in ours[name]}
+        if steps:
+            print(f"figures: {area}: {len(steps - differing)} of {len(steps)} responses are equal")
     if "cel-expressions" in ours:
         print(expressions.summary(ours["cel-expressions"], [step for name, step in differing if name == "cel-expressions"]))
     return counts["new"] + len(stale)
