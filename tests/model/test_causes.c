@@ -20,6 +20,8 @@
     OBJECT("batch/v1", "Job",                                                                      \
            "spec: {template: {metadata: {labels: {a: b}}, spec: {restartPolicy: Never, " MAIN      \
            "}}, " fields "}")
+#define POLICY(fields)                                                                             \
+    OBJECT("admissionregistration.k8s.io/v1", "ValidatingAdmissionPolicy", "spec: {" fields "}")
 
 /* Loads the text as a request, and describes its errors as "path:Reason ...". */
 static bool load_request(const char *text, struct buf *causes, struct model_object *ret_object,
@@ -64,6 +66,14 @@ static const struct {
     {JOB("manualSelector: true"), "spec.selector:Required"},
     {JOB("manualSelector: true, selector: {matchLabels: {a: c}}"),
      "spec.template.metadata.labels:Invalid"},
+    {OBJECT("v1", "Service", "status: {}"), "spec.ports:Required"},
+    {POLICY(""),
+     "spec.matchConstraints:Required spec.validations:Required spec.auditAnnotations:Required"},
+    {POLICY("variables: [{name: a}, {name: in, expression: '1'}, {expression: '1'}], "
+            "validations: [{expression: variables.a}]"),
+     "spec.variables[0].expression:Required spec.variables[2].name:Required "
+     "spec.matchConstraints:Required spec.variables[1].name:Invalid "
+     "spec.validations[0].expression:Invalid"},
     /* Tolerance ends where a value could do harm. */
     {VOLUME("hostPath: {path: a/../b}"), "spec.volumes[0].hostPath.path:Invalid"},
     {WITH("dnsConfig: {options: [{name: \"a\\nb\"}]}"), "spec.dnsConfig.options[0].name:Invalid"},
