@@ -366,8 +366,8 @@ START_TEST(a_mutating_webhook_sees_the_managers_of_a_subresource)
     CALL("PATCH", DEPLOYMENTS "/a/status?fieldManager=writer", MERGE,
          "{\"status\":{\"conditions\":[{\"type\":\"A\",\"status\":\"True\"}]}}", 200);
     ck_assert_ptr_nonnull(reviewed_manager(0, "object", "writer"));
-    CALL("PATCH", DEPLOYMENTS "/a/status", MERGE, "{\"status\":{\"conditions\":[1,{},{}]}}", 400);
-    CALL("PUT", DEPLOYMENTS "/a/scale", NULL, "{metadata: 1, spec: [1]}", 200);
+    CALL("PATCH", DEPLOYMENTS "/a/status", MERGE, "{\"status\":{\"conditions\":[1,{},{}]}}", 422);
+    CALL("PUT", DEPLOYMENTS "/a/scale", NULL, "{metadata: {name: a}, spec: [1]}", 422);
 }
 
 START_TEST(a_change_during_the_review_is_reviewed_again)

@@ -132,7 +132,9 @@ static bool apply_scale(struct api_connection *connection, const struct resource
     const json_t *replicas = field_at(scale, "spec.replicas");
     json_t *metadata = json_object_get(workload, "metadata");
     const char *version = field_text(scale, "metadata.resourceVersion");
-    if (replicas != NULL && !json_is_integer(replicas)) {
+    const json_t *spec = json_object_get(scale, "spec");
+    if (replicas != NULL ? !json_is_integer(replicas)
+                         : spec != NULL && !json_is_null(spec) && !json_is_object(spec)) {
         respond_failure(connection, 422, "Invalid", NULL, "spec.replicas: must be a number");
         return false;
     }
