@@ -23,12 +23,9 @@ static void check_group(struct model_checker *checker, const json_t *spec,
                         const struct model_path *path)
 {
     const char *group = field_text(spec, "group");
-    if (group[0] == '\0' && strcmp(field_text(spec, "version"), "v1") != 0)
-        model_check_report(checker, path, MODEL_REASON_REQUIRED,
-                           "is required unless version is v1");
-    else if (json_object_get(spec, "service") == NULL || model_group_is_custom(group))
+    if (json_object_get(spec, "service") == NULL || model_group_is_custom(group))
         return;
-    else if (strcmp(group, MODEL_RESOURCE_METRICS_GROUP) == 0)
+    if (strcmp(group, MODEL_RESOURCE_METRICS_GROUP) == 0)
         model_check_warn(checker, path, "Shoal serves %s itself, and does not call the Service",
                          group);
     else
@@ -41,10 +38,12 @@ static void check_spec(struct model_checker *checker, json_t *spec, const struct
     const bool is_local = json_object_get(spec, "service") == NULL;
     const bool has_bundle = field_text(spec, "caBundle")[0] != '\0';
     const char first = field_text(spec, "version")[0];
-    if (first < 'a' || first > 'z')
+    if (first >= '0' && first <= '9')
         model_check_report(checker, MODEL_PATH_KEY(path, "version"), MODEL_REASON_INVALID,
                            "must start with a letter");
-    check_group(checker, spec, MODEL_PATH_KEY(path, "group"));
+    if (field_text(spec, "group")[0] == '\0' && strcmp(field_text(spec, "version"), "v1") != 0)
+        model_check_report(checker, MODEL_PATH_KEY(path, "group"), MODEL_REASON_REQUIRED,
+                           "is required unless version is v1");
     if (is_local && has_bundle)
         model_check_report(checker, MODEL_PATH_KEY(path, "caBundle"), MODEL_REASON_INVALID,
                            "requires service");
@@ -56,12 +55,16 @@ static void check_spec(struct model_checker *checker, json_t *spec, const struct
 
 static const struct model_schema_field spec[] = {
     {.name = "service", .type = MODEL_TYPE_OBJECT, .object = &schema_service, .keep_zero = true},
-    {.name = "group", .type = MODEL_TYPE_STRING, .format = MODEL_FORMAT_SUBDOMAIN},
+    {.name = "group",
+     .type = MODEL_TYPE_STRING,
+     .format = MODEL_FORMAT_SUBDOMAIN,
+     .is_checked_further = true},
     {.name = "version",
      .type = MODEL_TYPE_STRING,
      .format = MODEL_FORMAT_LABEL_NAME,
      .required = true,
-     .if_missing = MODEL_CAUSES(MODEL_AS(INVALID))},
+     .if_missing = MODEL_CAUSES(MODEL_AS(INVALID)),
+     .is_checked_further = true},
     {.name = "insecureSkipTLSVerify", .type = MODEL_TYPE_BOOL},
     {.name = "caBundle",
      .type = MODEL_TYPE_STRING,
@@ -77,7 +80,7 @@ static const struct model_schema_field spec[] = {
 static const struct model_schema_object schema_spec = {"APIServiceSpec", spec, MODEL_COUNT(spec),
                                                        check_spec};
 
-static void check_name(struct model_checker *checker, json_t *object, const struct model_path *path)
+static void check_root(struct model_checker *checker, json_t *object, const struct model_path *path)
 {
     struct buf name = BUF_INIT;
     buf_printf(&name, "%s.%s", field_text(object, "spec.version"),
@@ -86,16 +89,27 @@ static void check_name(struct model_checker *checker, json_t *object, const stru
         model_check_report(checker, MODEL_PATH_KEY(MODEL_PATH_KEY(path, "metadata"), "name"),
                            MODEL_REASON_INVALID, "must be the version and the group: \"%s\"",
                            buf_text(&name));
+    else
+        check_group(checker, json_object_get(object, "spec"),
+                    MODEL_PATH_KEY(MODEL_PATH_KEY(path, "spec"), "group"));
     buf_fini(&name);
 }
 
 static const struct model_schema_field fields[] = {
     MODEL_FIELDS_BEGIN,
-    {.name = "spec", .type = MODEL_TYPE_OBJECT, .object = &schema_spec, .required = true},
+    {.name = "spec",
+     .type = MODEL_TYPE_OBJECT,
+     .object = &schema_spec,
+     .required = true,
+     .if_missing = MODEL_CAUSES(
+         MODEL_AT("metadata.name", INVALID, "must be the version and the group"),
+         MODEL_AT("spec.group", REQUIRED, NULL), MODEL_AT("spec.version", INVALID, "is required"),
+         MODEL_AT("spec.groupPriorityMinimum", INVALID, "is required"),
+         MODEL_AT("spec.versionPriority", INVALID, "is required"))},
     MODEL_FIELD_STATUS,
 };
 static const struct model_schema_object schema = {"APIService", fields, MODEL_COUNT(fields),
-                                                  check_name};
+                                                  check_root};
 
 static void fill_service(const json_t *object, wall_ms_t now_wall_ms, struct model_cell *cell)
 {

@@ -17,6 +17,16 @@ spec:
   groupPriorityMinimum: 1
   versionPriority: 1
   service: {namespace: default, name: server}
+---
+apiVersion: apiregistration.k8s.io/v1
+kind: APIService
+metadata: {name: 1v.example.com}
+spec:
+  group: example.com
+  version: 1v
+  groupPriorityMinimum: 1
+  versionPriority: 1
+  service: {namespace: default, name: server}
   caBundle: YQ==
   insecureSkipTLSVerify: true
 ---
