@@ -104,6 +104,7 @@ NEEDS = {
     "PolicyRule": lambda i: {"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]},
     "Subject": lambda i: {"kind": "ServiceAccount", "namespace": "default"},
     "MetricSpec": lambda i: {"resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 50}}},
+    "MetricTarget": lambda i: {"type": "AverageValue", "averageValue": "1"},
     "ScopedResourceSelectorRequirement": lambda i: {"scopeName": "PriorityClass", "operator": "In", "values": ["x"]},
     "PipelineStep": lambda i: {"template": {"spec": {"containers": [{"name": "main", "image": IMAGE}]}},
                                "after": ["main"]},
@@ -158,6 +159,7 @@ CHOICES = {
     "VolumeProjection": "configMap secret downwardAPI serviceAccountToken",
     "Probe": "tcpSocket exec httpGet grpc",
     "LifecycleHandler": "sleep exec httpGet",
+    "MetricSpec": "resource object pods external",
     "PodFailurePolicyRule": "onExitCodes onPodConditions",
     "NetworkPolicyPeer": "podSelector ipBlock",
     "ServiceBackendPort": "number name",
@@ -273,10 +275,12 @@ def name_definition(document, plural):
 
 
 def name_api_service(document, group):
-    """Gives an APIService a group of its own, and the name that follows from it."""
+    """Gives an APIService a group of its own, the name that follows from it, and the Service that a CA bundle needs."""
     spec, metadata = document.get("spec"), document.get("metadata")
     if isinstance(spec, dict) and spec.get("group") == "thing.example.com":
         spec["group"] = group
+    if isinstance(spec, dict) and "caBundle" in spec:
+        spec.setdefault("service", {"namespace": "default", "name": "thing", "port": 80})
     if isinstance(spec, dict) and isinstance(metadata, dict) and metadata.get("name") == "v1.thing.example.com":
         metadata["name"] = f"{spec.get('version')}.{spec.get('group')}"
 
@@ -290,6 +294,8 @@ def reach(site):
         for other in choices if key in choices else ():
             if other != key:
                 holder.pop(other, None)
+        if owner == "MetricSpec" and key in choices:
+            holder["type"] = key.capitalize()
         if step is site.route[-1]:
             return document, holder
         if not holder.get(key):
