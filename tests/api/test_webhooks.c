@@ -656,31 +656,25 @@ START_TEST(one_user_cannot_use_up_the_calls_of_a_node)
     ck_assert_int_eq(end(&connection), 201);
 }
 
-/* The requests are tiny, but each review holds a large object. */
+/* The request is tiny, but its review holds a large object. Another client has nearly filled the
+ * node's 64 MiB, so it is the one that is disconnected. */
 START_TEST(waiting_reviews_count_as_the_memory_of_their_clients)
 {
-    static struct rig_connection flood[64];
+    struct rig_connection largest, connection;
     struct buf body = BUF_INIT;
-    char users[2][200]; /* One alone would reach the limit on calls first. */
-    size_t aborted_count = 0;
-    add_user("ann", users[0]);
-    add_user("bob", users[1]);
-    buf_append_text(&body, "{\"metadata\":{\"name\":\"a\"},\"data\":{\"a\":\"\"");
-    for (int i = 0; i < 4000; i++)
-        buf_printf(&body, ",\"%d\":\"%0150d\"", i, 0);
-    buf_append_text(&body, "}}");
+    char ann[200];
+    add_user("ann", ann);
+    buf_printf(&body, "{metadata: {name: a}, data: {a: '%0100000d'}}", 0);
     POST(CONFIGMAPS, buf_text(&body), 201);
     CONFIGURE(VALIDATING, WEBHOOK("hang", ""));
-    const size_t count = sizeof(flood) / sizeof(flood[0]);
-    for (size_t i = 0; i < count; i++)
-        begin_as(&flood[i], users[i % 2], "DELETE", _i == 0 ? CONFIGMAPS "/a" : CONFIGMAPS, "");
-    for (size_t i = 0; i < 2 * count; i++)
-        rig_turn(&rig, 1);
-    for (size_t i = 0; i < count; i++) {
-        aborted_count += flood[i].aborted;
-        rig_hang_up(&flood[i]);
-    }
-    ck_assert(aborted_count > 0 && aborted_count < count - 8);
+    rig_connect_as(&rig, &largest, RIG_GUARDED);
+    largest.queued_bytes = (64 << 20) - 50000;
+    begin_as(&connection, ann, "DELETE", _i == 0 ? CONFIGMAPS "/a" : CONFIGMAPS, "");
+    ck_assert(!largest.aborted);
+    rig_turn(&rig, 1);
+    ck_assert(largest.aborted && !connection.aborted);
+    rig_hang_up(&largest);
+    rig_hang_up(&connection);
     buf_fini(&body);
 }
 
