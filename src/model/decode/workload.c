@@ -11,6 +11,7 @@
 #include "decoder.h"
 #include "encoding/json/json.h"
 #include "model/object/finalizers.h"
+#include "model/pod/admitted.h"
 #include "model/pod/status.h"
 #include "pod/pvc_templates.h"
 
@@ -375,6 +376,7 @@ int model_workload_decode(struct bytes canonical, struct model_workload *ret_wor
         .template_hash = template_hash(template == root, template),
     };
     const struct model_deletion deletion = model_deletion_of_metadata(meta);
+    (void)model_admitted_is_mutated(root, &workload.template_hash);
     workload.terminating = deletion.marked && (deletion.foreground || info->standalone);
     decode_pod(&decoder, template, model_claim_templates(root), &workload);
     if (info->decode != NULL)

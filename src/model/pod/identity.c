@@ -8,6 +8,7 @@
 #include "model/encoding/json_field.h"
 #include "model/object/owner.h"
 #include "model/object/revision.h"
+#include "model/pod/admitted.h"
 
 /* The value that tells a workload's pods from those of other workloads or revisions. */
 enum distinction { BY_NOTHING, BY_REVISION_HASH, BY_REVISION_NAME, BY_UID };
@@ -24,6 +25,8 @@ void model_pod_add_labels(const struct model_kind_info *kind, const json_t *work
 {
     char hash[MODEL_REVISION_HASH_BYTES], uid[MODEL_UID_TEXT_BYTES];
     struct buf name = BUF_INIT;
+    if (model_admitted_is_mutated(workload, NULL))
+        return;
     switch (distinctions[kind->kind]) {
     case BY_NOTHING:
         return;
@@ -67,7 +70,8 @@ bool model_pod_individualize(struct bytes canonical, const struct model_pod_orig
     if (model_decode_begin(canonical, &decoder, &root, &kind, &template, &error) != 0)
         return false;
     const struct model_kind_info *info = model_kind_info(kind);
-    if (info->individualize == NULL && distinctions[kind] == BY_NOTHING) {
+    if ((info->individualize == NULL && distinctions[kind] == BY_NOTHING) ||
+        model_admitted_is_mutated(root, NULL)) {
         json_decref(root);
         return false;
     }

@@ -9,6 +9,8 @@
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
 #include "model/object/adoption.h"
+#include "model/pod/admitted.h"
+#include "model/pod/scheduling.h"
 #include "model/validation/canonical.h"
 
 #define MARK "shoal"
@@ -84,7 +86,8 @@ static json_t *pod_of(const json_t *workload, const struct model_mirror_source *
     const json_t *template = field_at(workload, "spec.template");
     json_t *spec = json_object_get(template, "spec");
     if (!json_is_object(spec) ||
-        json_object_set_new(spec, "nodeName", json_string(source->node_name)) != 0)
+        (source->node_name != NULL &&
+         json_object_set_new(spec, "nodeName", json_string(source->node_name)) != 0))
         return NULL;
     json_t *pod = json_pack("{s:s, s:s, s:{s:s, s:s, s:[O]}, s:O}", "apiVersion", "v1", "kind",
                             "Pod", "metadata", "name", source->place.name, "namespace",
@@ -95,6 +98,9 @@ static json_t *pod_of(const json_t *workload, const struct model_mirror_source *
         if (json_object_size(map) > 0)
             model_json_put(json_object_get(pod, "metadata"), maps[i], json_incref(map));
     }
+    if (model_admitted_is_mutated(workload, NULL))
+        (void)json_object_set(json_object_get(pod, "metadata"), "finalizers",
+                              field_at(template, "metadata.finalizers"));
     return pod;
 }
 
@@ -147,6 +153,19 @@ void model_pod_mirror_release(struct bytes mirror, const uint8_t owner_uid[stati
     buf_fini(&disowned);
 }
 
+void model_pod_mirror_bind(struct bytes mirror, uint64_t node, struct bytes node_name,
+                           struct buf *ret_body)
+{
+    json_t *pod = model_body_parse(mirror);
+    (void)json_object_set_new(json_object_get(pod, MARK), "node",
+                              json_sprintf("%016" PRIx64, node));
+    /* The update that removed them may reach this node later than the pod's admission. */
+    (void)json_object_del(json_object_get(pod, "spec"), "schedulingGates");
+    (void)json_object_set_new(json_object_get(pod, "spec"), "nodeName",
+                              json_stringn((const char *)node_name.data, node_name.size_bytes));
+    model_json_dump_into(pod, ret_body);
+}
+
 static struct bytes label_of(struct bytes pod, const char *name)
 {
     return slice_member(slice_member(slice_member(pod, "metadata"), "labels"), name);
@@ -176,7 +195,10 @@ enum model_mirror_update model_pod_mirror_update(struct bytes before, struct byt
     struct model_owner old = {.key = ""}, next;
     struct model_key owner;
     struct buf marked = BUF_INIT;
-    if (!slice_equal(slice_member(before, "spec"), slice_member(after, "spec")))
+    struct model_mirror mirror;
+    const bool is_gated = model_pod_mirror_read(before, &mirror) && mirror.node == 0 &&
+                          model_pod_hold_of(before) == MODEL_HOLD_GATES;
+    if (!is_gated && !slice_equal(slice_member(before, "spec"), slice_member(after, "spec")))
         return MODEL_MIRROR_SPEC_CHANGED;
     json_t *pod = model_body_parse(after);
     (void)json_object_set_new(pod, MARK, slice_parse(mark_of(before)));

@@ -40,6 +40,7 @@ ALLOWED = [
      "jansson on files"),
     ("yaml_*", {"model"}, "libyaml on memory"),
     ("yaml_parser_set_input_file yaml_emitter_set_output_file", set(), "libyaml on files"),
+    ("crypto_hash_sha256 sodium_bin2hex", {"model"}, "libsodium on memory; these two need no sodium_init"),
     ("msgpack_*", {"wire", "wire_runtime"}, "msgpack-c on memory"),
 ]
 # Symbols that compilers add for 128-bit division, the stack protector, PIC, sanitizers, coverage and fuzzing.

@@ -24,6 +24,7 @@
     X(CONTROLLERREVISION, controllerrevision)                                                      \
     X(HORIZONTALPODAUTOSCALER, horizontalpodautoscaler)                                            \
     X(SCALEDECISION, scaledecision)                                                                \
+    X(PODADMISSION, podadmission)                                                                  \
     X(JOB, job)                                                                                    \
     X(JOBPROGRESS, jobprogress)                                                                    \
     X(CRONJOB, cronjob)                                                                            \

@@ -11,7 +11,7 @@
 struct model_mirror {
     uint8_t pod_uid[16];
     uint8_t workload_uid[16];
-    uint64_t node;
+    uint64_t node; /* 0 until a node starts a pod that had schedulingGates (docs/adr/0114). */
 };
 
 /* Returns false if the Pod is not a mirror. Cheap. */
@@ -26,8 +26,8 @@ struct model_mirror_source {
     struct model_mirror mirror;
     uint64_t template_hash;
     struct model_pod_identity place;
-    const char *node_name;
-    json_t *owner; /* The controller reference; borrowed. */
+    const char *node_name; /* NULL if the pod has no node. */
+    json_t *owner;         /* The controller reference; borrowed. */
 };
 /* Appends the mirror of a pod of `workload`. Returns false if the workload cannot be decoded. */
 bool model_pod_mirror_build(struct bytes workload, const struct model_mirror_source *source,
@@ -35,6 +35,9 @@ bool model_pod_mirror_build(struct bytes workload, const struct model_mirror_sou
 /* Returns the spec that the mirrors of a ReplicaSet's pods have, without nodeName, as a new
  * reference. Returns NULL if there is no template. */
 json_t *model_pod_mirror_spec(struct bytes workload);
+/* Appends the mirror with the node that has taken its pod. */
+void model_pod_mirror_bind(struct bytes mirror, uint64_t node, struct bytes node_name,
+                           struct buf *ret_body);
 /* Appends the mirror as a standalone Pod, without its references to `owner_uid`. */
 void model_pod_mirror_release(struct bytes mirror, const uint8_t owner_uid[static 16],
                               struct buf *ret_body);
@@ -47,7 +50,8 @@ enum model_mirror_update {
 };
 /* Appends what to store when a client replaces the mirror `before` by the validated Pod `after`. A
  * pod that its workload still selects keeps its controller reference. `workload` is empty if the
- * pod is terminating, and is then never released. */
+ * pod is terminating, and is then never released. The spec can change only while it has
+ * schedulingGates and no node; the caller must validate that change. */
 enum model_mirror_update model_pod_mirror_update(struct bytes before, struct bytes after,
                                                  const struct model_kind_info *kind,
                                                  struct bytes workload, struct buf *ret_body);

@@ -1,0 +1,183 @@
+#include "model/pod/admitted.h"
+
+#include <inttypes.h>
+#include <sodium.h>
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/hash.h"
+#include "encoding/json/json.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/encoding/json_search.h"
+#include "model/encoding/json_slice.h"
+#include "model/object/owner.h"
+#include "model/pod/scheduling.h"
+
+#define MARK "shoal"
+
+/* ---- The request */
+
+static json_t *ensure(json_t *object, const char *key, json_t *(*create)(void))
+{
+    if (json_object_get(object, key) == NULL)
+        model_json_put(object, key, create());
+    return json_object_get(object, key);
+}
+
+/* Replaces the required node affinity, as the DaemonSet controller of Kubernetes does. */
+static void require_node(json_t *spec, const char *name)
+{
+    model_json_put(ensure(ensure(spec, "affinity", json_object), "nodeAffinity", json_object),
+                   "requiredDuringSchedulingIgnoredDuringExecution",
+                   json_pack("{s:[{s:[{s:s, s:s, s:[s]}]}]}", "nodeSelectorTerms", "matchFields",
+                             "key", "metadata.name", "operator", "In", "values", name));
+}
+
+json_t *model_admitted_request(struct bytes workload, const struct model_mirror_source *source)
+{
+    struct buf mirror = BUF_INIT;
+    json_t *pod = model_pod_mirror_build(workload, source, &mirror)
+                      ? model_body_parse(bytes_of_buf(&mirror))
+                      : NULL;
+    buf_fini(&mirror);
+    if (pod == NULL)
+        return NULL;
+    json_t *root = model_body_parse(workload);
+    const struct model_kind_info *kind =
+        model_kind_find_api(field_text(root, "apiVersion"), field_text(root, "kind"));
+    json_t *metadata = json_object_get(pod, "metadata"), *spec = json_object_get(pod, "spec");
+    const char *owner = field_text(source->owner, "name");
+    const bool is_indexed =
+        kind->has_indexed_hostnames != NULL && kind->has_indexed_hostnames(root);
+    model_json_put(metadata, "generateName",
+                   is_indexed ? json_sprintf("%s-%" PRIu32 "-", owner, source->place.ordinal)
+                              : json_sprintf("%s-", owner));
+    if (kind->name_label == NULL)
+        (void)json_object_del(metadata, "name");
+    (void)json_object_del(pod, MARK);
+    (void)json_object_del(spec, "nodeName");
+    (void)json_object_set(spec, "nodeName", field_at(root, "spec.template.spec.nodeName"));
+    if (kind->runs_per_node)
+        require_node(spec, source->node_name);
+    json_decref(root);
+    return pod;
+}
+
+static bool differs(const json_t *before, const json_t *after, const char *path)
+{
+    return field_at(before, path) != field_at(after, path) &&
+           !json_equal(field_at(before, path), field_at(after, path));
+}
+
+/* Returns true if a volume no longer uses the pod's own PVC, which decides its placement. */
+static bool redirects_claim(const json_t *before, const json_t *after)
+{
+    const json_t *volumes = field_at(before, "spec.volumes");
+    const char *pod = field_text(before, "metadata.name");
+    for (size_t i = 0; i < json_array_size(volumes) && pod[0] != '\0'; i++) {
+        const json_t *volume = json_array_get(volumes, i);
+        const char *name = field_text(volume, "name");
+        const char *claim = field_text(volume, "persistentVolumeClaim.claimName");
+        if (strncmp(claim, name, strlen(name)) == 0 && claim[strlen(name)] == '-' &&
+            strcmp(claim + strlen(name) + 1, pod) == 0 &&
+            differs(volume, field_find(field_at(after, "spec.volumes"), "name", name),
+                    "persistentVolumeClaim.claimName"))
+            return true;
+    }
+    return false;
+}
+
+int model_admitted_check(const json_t *before, struct bytes after, struct error *error)
+{
+    json_t *pod = model_body_parse(after);
+    const char *field = differs(before, pod, "spec.schedulerName") ? "spec.schedulerName"
+                        : redirects_claim(before, pod) ? "the volume of a volumeClaimTemplate"
+                                                       : NULL;
+    json_decref(pod);
+    return field == NULL ? 0
+                         : error_set(error, ERROR_INVALID,
+                                     "a webhook changed %s, which Shoal does not support for the "
+                                     "pods of a workload",
+                                     field);
+}
+
+/* ---- Mutated workloads */
+
+void model_admitted_workload(struct bytes workload, uint64_t template_hash, struct bytes pod,
+                             struct buf *ret_body)
+{
+    static const char *const kept[] = {"annotations", "finalizers", "labels"};
+    json_t *root = model_body_parse(workload), *metadata = model_json_require(json_object());
+    json_t *own = json_object_get(root, "metadata");
+    for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++)
+        (void)json_object_set_new(
+            metadata, kept[i], slice_parse(slice_member(slice_member(pod, "metadata"), kept[i])));
+    (void)json_object_set_new(json_object_get(root, "spec"), "template",
+                              json_pack("{s:o, s:o*}", "metadata", metadata, "spec",
+                                        slice_parse(slice_member(pod, "spec"))));
+    /* These are large, and no pod depends on them. */
+    (void)json_object_del(own, "managedFields");
+    (void)json_object_del(json_object_get(own, "annotations"),
+                          "kubectl.kubernetes.io/last-applied-configuration");
+    model_json_put(root, MARK,
+                   json_pack("{s:o}", "template", json_sprintf("%016" PRIx64, template_hash)));
+    model_json_dump_into(root, ret_body);
+}
+
+bool model_admitted_is_mutated(const json_t *workload, uint64_t *ret_template_hash)
+{
+    const char *text = model_json_text(json_object_get(workload, MARK), "template");
+    if (text != NULL && ret_template_hash != NULL)
+        (void)model_node_id_parse(text, strlen(text), ret_template_hash);
+    return text != NULL;
+}
+
+struct bytes model_admitted_template(struct bytes workload)
+{
+    return slice_member(slice_member(workload, "spec"), "template");
+}
+
+bool model_admitted_is_gated(struct bytes workload)
+{
+    return workload.size_bytes > 0 && model_json_contains(workload, "\"schedulingGates\":[", 11) &&
+           model_pod_hold_of(model_admitted_template(workload)) == MODEL_HOLD_GATES;
+}
+
+bool model_admitted_has_finalizers(struct bytes workload)
+{
+    return slice_member(slice_member(model_admitted_template(workload), "metadata"), "finalizers")
+               .size_bytes > 0;
+}
+
+uint64_t model_admitted_placement(struct bytes workload)
+{
+    static const char *const fields[] = {"affinity", "nodeName", "nodeSelector", "tolerations",
+                                         "topologySpreadConstraints"};
+    const struct bytes spec = slice_member(model_admitted_template(workload), "spec");
+    uint64_t hash = 0;
+    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+        const struct bytes value = slice_member(spec, fields[i]);
+        if (value.size_bytes > 0)
+            hash = hash64(value.data, value.size_bytes, hash + i);
+    }
+    return hash;
+}
+
+void model_admitted_digest(struct bytes workload, char ret_text[static MODEL_DIGEST_TEXT_BYTES])
+{
+    const struct bytes template = model_admitted_template(workload);
+    const struct bytes metadata = slice_member(template, "metadata");
+    const struct bytes parts[] = {slice_member(metadata, "labels"),
+                                  slice_member(metadata, "annotations"),
+                                  slice_member(template, "spec")};
+    uint8_t digest[crypto_hash_sha256_BYTES];
+    struct buf text = BUF_INIT;
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+        buf_append(&text, parts[i].data, parts[i].size_bytes);
+        buf_append_byte(&text, ',');
+    }
+    (void)crypto_hash_sha256(digest, text.data, text.size_bytes);
+    (void)sodium_bin2hex(ret_text, MODEL_DIGEST_TEXT_BYTES, digest, sizeof(digest));
+    buf_fini(&text);
+}
