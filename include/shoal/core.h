@@ -124,8 +124,9 @@ enum event_kind {
     /* Sent every 15 s if there is anything to report. `usage` holds this node's pod usage and proxy
      * request rates. */
     EVENT_USAGE,
-    EVENT_METRIC,    /* `metric` is what a metrics adapter reported (shoal/autoscaling.h). */
-    EVENT_PERSISTED, /* All writes up to `sequence` are on disk. */
+    EVENT_METRIC,         /* `metric` is what a metrics adapter reported (shoal/autoscaling.h). */
+    EVENT_PERSISTED,      /* All writes up to `sequence` are on disk. */
+    EVENT_ADMIT_RESPONSE, /* `admitted` is the result of an EFFECT_ADMIT. */
 };
 
 /* The runtime's report on one pod. `state` is starting, running, waiting, stopping, succeeded,
@@ -283,6 +284,7 @@ struct event {
     size_t seeds_count;
     const struct wire_usage *usage;
     const json_t *metric;
+    const struct admit_response *admitted;
     struct core_request request;
     struct core_pod pod;
 };

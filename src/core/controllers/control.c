@@ -62,6 +62,8 @@ void control_free(struct control *control)
     replication_free(control->replication);
     tasks_fini(&control->tasks);
     autoscalers_fini(&control->autoscalers);
+    hooks_fini(&control->hooks);
+    reviews_fini(&control->reviews);
     mem_free(control->balance.known);
     place_allocator_fini(&control->allocator);
     mem_free(control);
@@ -77,6 +79,7 @@ void control_object_changed(struct control *control, const uint8_t workload_uid[
 
 void control_name_changed(struct control *control, const char *key, boot_ms_t now_boot_ms)
 {
+    admission_key_changed(control, key, now_boot_ms);
     workloads_schedule_by_key(control, key, now_boot_ms);
 }
 
@@ -167,8 +170,10 @@ static bool note_taken(void *context, const struct store_assignment_brief *assig
     struct occupancy *occupancy = context;
     if (slot_is_released(occupancy->workload, assignment->state))
         return true;
-    bool moves = assignment->wants_move ||
-                 pod_must_leave_node(occupancy->view, occupancy->workload->spec, assignment->node);
+    bool moves =
+        assignment->wants_move ||
+        pod_must_leave_node(occupancy->view, occupancy->workload, occupancy->workload->spec,
+                            assignment->node, assignment->pod_uid);
     occupancy->taken =
         occupancy->alone || (assignment->template_hash == occupancy->template_hash && !moves);
     return !occupancy->taken;
@@ -183,7 +188,8 @@ static void handle_offer(const struct reconcile_context *ctx, struct control_wor
     const struct control_member *self = member_of(view, ctx->control->config.node);
     if (workload->deleted || !workload->spec_valid ||
         workload->generation != offer->object_generation ||
-        offer->slot.ordinal >= workload->slots_count || self == NULL)
+        offer->slot.ordinal >= workload->slots_count || self == NULL ||
+        (offer->needs_admission && !admission_is_required(workload)))
         return;
     /* The slot may still have an old pod, whose node sent this offer because the new pod does not
      * fit there. */
@@ -195,17 +201,21 @@ static void handle_offer(const struct reconcile_context *ctx, struct control_wor
                                   .template_hash = workload->template_hash,
                                   .alone = surge == 0 || workload->spec->paused};
     store_each_assignment_brief_of_slot(view->store, &offer->slot, note_taken, &occupancy);
-    char reason[PLACE_REASON_BYTES];
-    enum place_verdict verdict = place_explain(workload->spec, self->record, reason);
     if (occupancy.taken || workload_awaits_predecessor(ctx, workload) ||
         (offer->rebalance && !balance_accepts(ctx, workload, &offer->slot)))
         return;
+    char reason[PLACE_REASON_BYTES];
+    /* `pod_assign` checks an admitted pod, whose spec may be its own. */
+    enum place_verdict verdict = admission_is_required(workload)
+                                     ? PLACE_ELIGIBLE
+                                     : place_explain(workload->spec, self->record, reason);
     struct volume_constraints place;
     volume_constraints(view, workload->spec, offer->slot.ordinal, &place);
     ctx->control->run_bytes += place.read_bytes + workload->attempt_bytes;
     if (verdict == PLACE_ELIGIBLE && affinity_forbids(ctx->control, view, workload, reason))
         decline_slot(ctx, workload, offer->slot.ordinal, reason, APART_HOLD_MS);
-    else if (verdict == PLACE_ELIGIBLE && volumes_allow(&place, self->record, reason))
+    else if (verdict == PLACE_ELIGIBLE &&
+             (admission_is_required(workload) || volumes_allow(&place, self->record, reason)))
         (void)pod_assign_current(ctx, workload, offer->slot.ordinal,
                                  &(struct assign_options){.decline_if_full = true});
     else

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/queue.h>
 
+#include "admission/admission.h"
 #include "autoscaling/usage_cache.h"
 #include "base/prng.h"
 #include "base/tree.h"
@@ -173,6 +174,8 @@ struct control_workload {
     bool orphans;     /* The workload is being deleted, and its pods become standalone Pods. */
     bool adopts_none; /* It had no adopted objects when they were last counted. */
     struct waiting_pods waiting_pods;
+    struct workload_admission *admission; /* NULL unless webhooks or policies concern it. */
+    uint64_t hooks_epoch; /* One more than that of the hooks that it was matched against, or 0. */
     bool has_parent;
     uint8_t parent_uid[16]; /* The workload that adopted this one, or that runs a mirror's pod. */
 };
@@ -221,6 +224,7 @@ struct control_pod {
     boot_ms_t tainted_boot_ms;
     boot_ms_t edited_boot_ms; /* When an edit of its standalone Pod first outdated it; or 0. */
     bool containers_ready;    /* As the runtime last reported. */
+    bool needs_object;        /* A webhook gave it finalizers, and its mirror is not stored yet. */
     /* The cached state of the readiness gates (pods/readiness.c). */
     enum { GATES_UNKNOWN, GATES_OPEN, GATES_CLOSED } gates;
 };
@@ -325,6 +329,8 @@ struct control {
     uint64_t tickets_count;
     struct object_tasks tasks;
     struct autoscalers autoscalers;
+    struct hooks hooks;
+    struct reviews reviews;
     struct control_decline declines[DECLINES_REMEMBERED_MAX];
     size_t declines_count;
     size_t declines_next; /* Index of the oldest entry once `declines` is full. */
@@ -467,6 +473,8 @@ void object_create_owned(const struct reconcile_context *ctx, const struct store
                          json_t *document);
 /* Schedules the object's controllers no later than `boot_ms`. */
 void tasks_schedule(struct control *control, const char *key, boot_ms_t boot_ms);
+/* Returns this node's position in the object's preference list, at most 10. O(members). */
+uint32_t object_rank(const struct reconcile_context *ctx, const struct store_object *object);
 
 /* ---- batch/outcomes.c */
 /* Updates the outcomes of a run-to-completion workload from its assignments and progress object.
@@ -475,6 +483,8 @@ void tasks_schedule(struct control *control, const char *key, boot_ms_t boot_ms)
 void run_refresh(const struct control_view *view, struct control_workload *workload);
 void run_show(const struct control_workload *workload, struct workload_view *view);
 void run_free(struct control_workload *workload);
+/* Returns true if the slot of a run-to-completion workload will get no more pods. */
+bool run_has_ended(const struct control_workload *workload, uint32_t ordinal);
 /* Returns true if the pod was evicted rather than exiting by itself. */
 bool assignment_is_evicted(const struct wire_assignment *assignment);
 
@@ -501,9 +511,10 @@ void workload_view_init(const struct control *control, const struct control_view
                         struct workload_view *ret_view);
 void workload_view_fini(struct workload_view *view);
 
-/* Returns true if pods with this spec must leave `node`. */
-bool pod_must_leave_node(const struct control_view *view, const struct model_workload *spec,
-                         uint64_t node);
+/* Returns true if the pod, whose workload has this spec, must leave `node`. */
+bool pod_must_leave_node(const struct control_view *view, const struct control_workload *workload,
+                         const struct model_workload *spec, uint64_t node,
+                         const uint8_t pod_uid[static 16]);
 
 /* ---- status/pending_reason.c */
 /* Writes why `node` has no Ready pod of a per-node workload. `pod_info` describes the node's pod,
@@ -557,6 +568,7 @@ bool pod_info_is_available(const struct pod_info *pod_info, uint32_t min_ready_s
                            wall_ms_t now_wall_ms, uint64_t *ret_in_ms);
 
 /* ---- pods/lifecycle.c */
+void pod_generate_uid(struct control *control, uint8_t ret_uid[static 16]);
 struct control_pod *pod_find(const struct control *control, const uint8_t uid[static 16]);
 struct control_pod *pod_new(struct control *control, struct control_workload *workload,
                             const struct wire_assignment *assignment);
@@ -662,10 +674,14 @@ void workload_reconcile(const struct reconcile_context *ctx, struct control_work
 /* Returns false if there is no valid current version. Free the result with `version_fini`. */
 bool version_current(const struct control_view *view, const struct control_workload *workload,
                      struct version *ret_version);
-/* Finds the version with this generation and template hash. Returns false if it is not in the local
- * history. */
+/* Finds the version that a pod runs, as webhooks mutated it. Returns false if it is not stored on
+ * this node. */
 bool version_of(const struct control_view *view, const struct control_workload *workload,
-                uint64_t generation, uint64_t template_hash, struct version *ret_version);
+                const struct wire_assignment *assignment, struct version *ret_version);
+bool version_decode(struct bytes body, uint64_t generation, struct version *ret_version);
+/* Returns true if a pod can be created from a slot's previous template. */
+bool version_is_stored(const struct control_view *view, const struct control_workload *workload,
+                       struct slot_history history);
 /* Finds the newest version with this template and at least this generation, for creating a pod of
  * an old template. It must be the newest, because the slot may already have run that version on
  * this node. */

@@ -129,6 +129,24 @@ void effects_track(struct effects *effects, const char *key)
     append(effects, EFFECT_TRACK)->key = copy_text(effects, key);
 }
 
+void effects_admit(struct effects *effects, uint64_t ticket, const char *key, const char *account,
+                   struct bytes body, uint64_t timeout_ms)
+{
+    struct effect *effect = append(effects, EFFECT_ADMIT);
+    effect->duration_ms = timeout_ms;
+    effect->request = ticket;
+    effect->key = copy_text(effects, key);
+    effect->text = copy_text(effects, account);
+    effect->body = copy(effects, body);
+}
+
+void effects_failed_create(struct effects *effects, const char *key, const char *reason)
+{
+    struct effect *effect = append(effects, EFFECT_FAILED_CREATE);
+    effect->key = copy_text(effects, key);
+    effect->text = copy_text(effects, reason);
+}
+
 void effects_pod_start(struct effects *effects, const uint8_t pod_uid[static 16], const char *key,
                        struct bytes tag, struct bytes body)
 {

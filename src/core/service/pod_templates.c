@@ -99,9 +99,10 @@ struct workload *services_workload(const struct services *services, const uint8_
 bool services_template_covers(const struct pod_template *pod_template,
                               const struct wire_assignment *assignment)
 {
-    return pod_template->is_of_one_pod ? memcmp(pod_template->pod_uid, assignment->pod_uid,
-                                                sizeof(pod_template->pod_uid)) == 0
-                                       : pod_template->template_hash == assignment->template_hash;
+    return pod_template->is_of_one_pod
+               ? memcmp(pod_template->pod_uid, assignment->pod_uid,
+                        sizeof(pod_template->pod_uid)) == 0
+               : pod_template->template_hash == (assignment->template_hash ^ assignment->mutation);
 }
 
 struct pod_template *services_template(const struct workload *workload,
@@ -201,7 +202,8 @@ static bool read_template(const struct reading *reading, const struct wire_assig
                           bool is_of_one_pod, struct pod_template *ret_template)
 {
     struct error ignored = ERROR_INIT;
-    struct pod_template pod_template = {.template_hash = assignment->template_hash,
+    struct pod_template pod_template = {.template_hash =
+                                            assignment->template_hash ^ assignment->mutation,
                                         .is_of_one_pod = is_of_one_pod};
     const struct store_object *object = is_of_one_pod ? object_of(reading, assignment) : NULL;
     struct bytes body = object != NULL ? object->body : (struct bytes){.data = NULL};

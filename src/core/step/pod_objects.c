@@ -99,7 +99,7 @@ void pods_object_changed(struct core *core, const struct store_change *change)
         return;
     services_workload_changed(core->services, mirror.workload_uid);
     /* Gossip could deliver the client's next write, such as the workload's deletion, first. */
-    if (object->version.node == core->node && change->spread) {
+    if (object->version.node == core->node && change->spread && mirror.node != 0) {
         struct buf record = BUF_INIT;
         store_put_record(core->store, change, &record);
         if (record.size_bytes > 0)
@@ -129,4 +129,6 @@ void pods_update_tag(struct wire_assignment *tag, const struct wire_assignment *
     tag->workload_key = last->workload_key;
     tag->template_hash = last->template_hash;
     tag->object_generation = last->object_generation;
+    tag->admission = last->admission;
+    tag->mutation = last->mutation;
 }

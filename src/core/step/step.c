@@ -273,6 +273,13 @@ static void metered(struct core *core, const struct event *event)
     control_report_usage(core->control, &view, event->usage, &output);
 }
 
+static void admitted(struct core *core, const struct event *event)
+{
+    struct control_view view = control_view_of(core);
+    struct control_output output = control_output_of(core);
+    control_on_admit_response(core->control, &view, event->admitted, &output);
+}
+
 static void note(char text[static CORE_PRESSURE_BYTES_MAX + 1], struct bytes reason)
 {
     size_t size_bytes =
@@ -382,6 +389,9 @@ static void dispatch(struct core *core, const struct event *event)
         return;
     case EVENT_METRIC:
         control_report_metric(core->control, core->store, event->metric, core->now.boot_ms);
+        return;
+    case EVENT_ADMIT_RESPONSE:
+        admitted(core, event);
         return;
     case EVENT_PERSISTED:
         ASSERT(event->sequence <= core->persist_sequence);

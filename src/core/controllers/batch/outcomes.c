@@ -238,6 +238,13 @@ void run_refresh(const struct control_view *view, struct control_workload *workl
         store_each_assignment_of(view->store, workload->uid, count_restarts, workload->run);
 }
 
+bool run_has_ended(const struct control_workload *workload, uint32_t ordinal)
+{
+    const struct control_run *run = workload->run;
+    return run != NULL && ordinal < run->slots_count &&
+           (run->slots[ordinal].succeeded || run->slots[ordinal].given_up);
+}
+
 void run_show(const struct control_workload *workload, struct workload_view *view)
 {
     const struct control_run *run = workload->run;

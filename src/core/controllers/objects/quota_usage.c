@@ -236,6 +236,9 @@ static void add_body(struct tally *tally, const char *key, struct bytes body,
     if (info->autoscales)
         note_autoscaler(tally, json);
     add(tally, &object);
+    if (stored != NULL && !finished && info->pod_keys != NULL)
+        admission_add_usage(tally->control, tally->view->store, stored->uid, tally->quota,
+                            tally->used);
     json_decref(json);
 }
 

@@ -314,8 +314,7 @@ static uint64_t preference_list_seed(const struct store *store, const struct sto
     return hash64(object->uid, sizeof(object->uid), 5);
 }
 
-/* Returns this node's position in the object's preference list. O(members). */
-static uint32_t rank_of(const struct reconcile_context *ctx, const struct store_object *object)
+uint32_t object_rank(const struct reconcile_context *ctx, const struct store_object *object)
 {
     uint64_t seed = preference_list_seed(ctx->view->store, object),
              self = ctx->control->config.node;
@@ -419,6 +418,14 @@ static bool quotas_admit(const struct object_writer *writer, const struct contro
     return false;
 }
 
+/* Returns false if the creation has to wait for webhooks or policies, which may mutate it. */
+static bool hooks_admit(const struct object_writer *writer, struct control_write *write)
+{
+    const bool is_allowed = reviews_allow_object(writer->ctx, write);
+    *writer->failed = *writer->failed || !is_allowed;
+    return is_allowed;
+}
+
 static void put(const struct object_writer *writer, const char *key, struct bytes body,
                 bool never_again)
 {
@@ -432,7 +439,7 @@ static void put(const struct object_writer *writer, const char *key, struct byte
     if (current != NULL && !is_own(writer, current) && !is_left_over(writer, current))
         object_report(writer, "cannot create a dependent: a user's object has the same name");
     else if (current != NULL || (!store_has_tombstone(ctx->view->store, key, write.uid) &&
-                                 quotas_admit(writer, &write)))
+                                 hooks_admit(writer, &write) && quotas_admit(writer, &write)))
         object_submit(writer, &write);
 }
 
@@ -634,12 +641,14 @@ static void note_child(void *context, const char *child)
     children->keys[children->count++] = mem_strdup(child);
 }
 
-/* An autoscaler's decision is never orphaned. No user could delete it, and it would keep overriding
- * the replicas. */
-static bool is_decision_of(const char *owner_key, const char *key)
+/* An autoscaler's decision and a PodAdmission are never orphaned. No user could delete them, and a
+ * decision would keep overriding the replicas. */
+static bool stays_with(const char *owner_key, const char *key)
 {
     const struct model_kind_info *owner = model_key_kind(owner_key), *kind = model_key_kind(key);
-    return owner != NULL && owner->autoscales && kind != NULL && !kind->writable;
+    uint8_t uid[16];
+    return records_workload_of(key, uid) ||
+           (owner != NULL && owner->autoscales && kind != NULL && !kind->writable);
 }
 
 void control_disown(struct control *control, const struct control_view *view, const char *owner_key,
@@ -650,7 +659,7 @@ void control_disown(struct control *control, const struct control_view *view, co
     for (size_t i = 0; i < children.count; i++) {
         const struct store_object *object = store_object(view->store, children.keys[i]);
         struct buf body = BUF_INIT;
-        if (object != NULL && !is_decision_of(owner_key, object->key)) {
+        if (object != NULL && !stays_with(owner_key, object->key)) {
             model_remove_owner(object->body, owner_uid, &body);
             (void)output->write_object(
                 output->context, &(struct control_write){.key = children.keys[i],
@@ -743,7 +752,7 @@ void tasks_run(const struct reconcile_context *ctx)
          i++) {
         struct object_task *task = RB_MIN(tasks_by_due, &tasks->by_due);
         const struct store_object *object = store_object(ctx->view->store, task->key);
-        uint32_t rank = object != NULL && !task->waited ? rank_of(ctx, object) : 0;
+        uint32_t rank = object != NULL && !task->waited ? object_rank(ctx, object) : 0;
         if (object == NULL) {
             task_free(tasks, task);
         } else if (rank > 0) {

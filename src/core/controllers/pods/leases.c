@@ -251,8 +251,7 @@ static bool was_leased(const struct reconcile_context *ctx, const struct control
     struct version version = {.spec = NULL};
     bool leased = pod->workload->leased;
     if (!leased && pod->workload->controller->leased &&
-        version_of(ctx->view, pod->workload, assignment->object_generation,
-                   assignment->template_hash, &version))
+        version_of(ctx->view, pod->workload, assignment, &version))
         leased = !volumes_pin_pod(ctx->view, version.spec, pod->ordinal);
     version_fini(&version);
     return leased;

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "control_internal.h"
 #include "model/object/owner.h"
+#include "model/pod/admitted.h"
 #include "model/pod/identity.h"
 #include "scheduling/scheduling.h"
 
@@ -70,7 +71,7 @@ bool workload_has_pods(const struct control_workload *workload)
 /* ---- Creating pods */
 
 /* Generates a unique UID from the node ID, the node's generation, a counter and random bits. */
-static void generate_uid(struct control *control, uint8_t ret_uid[static 16])
+void pod_generate_uid(struct control *control, uint8_t ret_uid[static 16])
 {
     const uint64_t words[] = {control->config.node, control->config.generation,
                               control->pods_created_count++, prng_next(&control->prng)};
@@ -173,9 +174,19 @@ static bool has_volumes(const struct reconcile_context *ctx, const struct model_
     return volumes_allow(&place, self->record, ret_reason);
 }
 
-bool pod_assign(const struct reconcile_context *ctx, struct control_workload *workload,
-                const struct version *version, uint32_t ordinal,
-                const struct assign_options *options)
+/* Returns false if webhooks have made the pod unsuitable for this node. */
+static bool is_eligible(const struct control_member *self, const struct model_workload *spec,
+                        const struct admission_record *record,
+                        char ret_reason[static PLACE_REASON_BYTES])
+{
+    return record->name.id == 0 || self == NULL ||
+           place_explain(spec, self->record, ret_reason) == PLACE_ELIGIBLE;
+}
+
+/* `record` is zeroed if the pod needs no admission. */
+static bool assign(const struct reconcile_context *ctx, struct control_workload *workload,
+                   const struct version *version, const struct admission_record *record,
+                   uint32_t ordinal, const struct assign_options *options)
 {
     struct control *control = ctx->control;
     const struct model_workload *spec = version->spec;
@@ -185,6 +196,8 @@ bool pod_assign(const struct reconcile_context *ctx, struct control_workload *wo
         .slot.ordinal = ordinal,
         .object_generation = version->generation,
         .template_hash = spec->template_hash,
+        .admission = record->name.id,
+        .mutation = record->mutation,
         .created_wall_ms = ctx->view->now.wall_ms,
         .workload_key = bytes_of_string(workload->key),
         .rank = options->rank,
@@ -201,11 +214,13 @@ bool pod_assign(const struct reconcile_context *ctx, struct control_workload *wo
     };
     char reason[PLACE_REASON_BYTES];
     memcpy(assignment.slot.workload_uid, workload->uid, sizeof(assignment.slot.workload_uid));
-    generate_uid(control, assignment.pod_uid);
+    pod_generate_uid(control, assignment.pod_uid);
+    if (record->has_pod)
+        memcpy(assignment.pod_uid, record->pod_uid, sizeof(assignment.pod_uid));
     control->run_bytes += workload->attempt_bytes;
     if (mirrors_block_slot(ctx, workload, spec, ordinal))
         return false;
-    if (!has_volumes(ctx, spec, ordinal, reason) ||
+    if (!is_eligible(self, spec, record, reason) || !has_volumes(ctx, spec, ordinal, reason) ||
         !reserve(ctx, spec, assignment.pod_uid, options->preempts, reason)) {
         if (options->decline_if_full)
             decline_slot(ctx, workload, ordinal, reason, DECLINE_HOLD_MS);
@@ -224,6 +239,19 @@ bool pod_assign(const struct reconcile_context *ctx, struct control_workload *wo
     buf_fini(&name);
     workload_schedule(control, workload, pod->intent_until_boot_ms);
     return true;
+}
+
+bool pod_assign(const struct reconcile_context *ctx, struct control_workload *workload,
+                const struct version *version, uint32_t ordinal,
+                const struct assign_options *options)
+{
+    struct admission_record record;
+    struct version admitted;
+    bool assigned = admission_allows_pod(ctx, workload, version, ordinal, &record, &admitted) &&
+                    assign(ctx, workload, admitted.spec != NULL ? &admitted : version, &record,
+                           ordinal, options);
+    version_fini(&admitted);
+    return assigned;
 }
 
 bool pod_assign_current(const struct reconcile_context *ctx, struct control_workload *workload,
@@ -247,7 +275,9 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
     struct version version;
     if (now == NULL || store_object_by_uid(ctx->view->store, workload->uid) == NULL)
         return; /* Retried when the workload object arrives. */
-    if (!version_of(ctx->view, workload, now->object_generation, now->template_hash, &version)) {
+    if (!version_of(ctx->view, workload, now, &version) ||
+        !admission_allows_start(ctx->view->store, workload, now, version.body)) {
+        version_fini(&version);
         pod_stop(ctx, pod, "the pod's template is no longer in the history", true);
         return;
     }
@@ -268,6 +298,8 @@ void pod_start(const struct reconcile_context *ctx, struct control_workload *wor
     struct wire_assignment assignment = *now;
     assignment.state = WIRE_ASSIGNMENT_STATE_STARTING;
     pod->intent_until_boot_ms = BOOT_MS_NEVER;
+    pod->needs_object = assignment.mutation != 0 && model_admitted_has_finalizers(version.body);
+    admission_note_start(workload, &assignment);
     struct buf tag = BUF_INIT;
     struct buf key = BUF_INIT;
     buf_printf(&key, "%s/%.*s", version.spec->namespace_name, (int)assignment.pod_name.size_bytes,
@@ -312,6 +344,7 @@ void pod_rebind(const struct reconcile_context *ctx, struct control_pod *pod,
     assignment.template_hash = workload->template_hash;
     assignment.object_generation = workload->generation;
     assignment.wants_move = false;
+    assignment.admission = assignment.mutation = 0;
     pod_publish(ctx, &assignment, NULL, 0);
 }
 

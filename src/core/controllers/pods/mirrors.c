@@ -149,6 +149,24 @@ static bool has_other_owner(const struct store *store, struct bytes mirror,
     return false;
 }
 
+/* Writes the object of a started pod that webhooks gave finalizers or schedulingGates. */
+static void store_admitted(const struct reconcile_context *ctx, struct control_pod *pod,
+                           const char *key, const struct store_object *object)
+{
+    const uint64_t self = ctx->control->config.node;
+    struct model_mirror mirror;
+    struct buf body = BUF_INIT;
+    if (object != NULL && model_pod_mirror_read(object->body, &mirror) && mirror.node == 0)
+        model_pod_mirror_bind(object->body, self, unreachable_find_node(ctx->view, self).name,
+                              &body);
+    else if (object == NULL)
+        (void)control_pod_mirror(ctx->control, ctx->view,
+                                 store_assignment(ctx->view->store, self, pod->uid), &body);
+    if (body.size_bytes == 0 || write_pod(ctx, pod->workload, key, &body))
+        pod->needs_object = false;
+    buf_fini(&body);
+}
+
 static void follow_object(const struct reconcile_context *ctx, struct control_pod *pod,
                           const char *key, const struct store_object *object)
 {
@@ -162,6 +180,8 @@ static void follow_object(const struct reconcile_context *ctx, struct control_po
     } else if ((workload->deleted || workload->terminating) && !workload->controller->leased &&
                has_other_owner(ctx->view->store, object->body, workload->uid)) {
         release(ctx, pod, key, object->body, workload->uid);
+    } else if (pod->intent_until_boot_ms == BOOT_MS_NEVER) {
+        store_admitted(ctx, pod, key, object);
     }
 }
 
@@ -181,6 +201,8 @@ static void follow(const struct reconcile_context *ctx, struct control_pod *pod)
         pod_disrupt(ctx, pod, "the pod was deleted");
     else if (pod->workload->orphans && ctx->view->stores_pods)
         orphan_unstored(ctx, pod, key);
+    else if (object == NULL && pod->needs_object)
+        store_admitted(ctx, pod, key, NULL);
     else if (object != NULL && pod->intent_until_boot_ms == BOOT_MS_NEVER &&
              pod->workload->controller->has_stable_names && model_pod_is_mirror(object->body))
         /* This pod has replaced one of the same name, whose node is unreachable. */
@@ -195,7 +217,7 @@ static bool has_lost_pod(const struct reconcile_context *ctx, const struct store
                          const struct model_mirror *mirror)
 {
     const struct control_view *view = ctx->view;
-    if (!view->may_heal)
+    if (!view->may_heal || mirror->node == 0)
         return false;
     if (mirror->node == ctx->control->config.node)
         return pod_find(ctx->control, mirror->pod_uid) == NULL;
@@ -266,6 +288,13 @@ void mirrors_reconcile(const struct reconcile_context *ctx, struct control_workl
         follow(ctx, pod);
         pod = workload_pods_after(workload, uid);
     }
+}
+
+bool mirrors_is_deleted(const struct store *store, const char *key, const uint8_t uid[static 16])
+{
+    const struct store_object *object = store_object_by_uid(store, uid);
+    return object != NULL ? model_deletion_of(object->body).marked
+                          : store_has_tombstone(store, key, uid);
 }
 
 /* ---- New pods */

@@ -76,7 +76,8 @@ static json_t *amounts_of(struct usage *usage, const struct wire_assignment *ass
     uint64_t uid[2];
     memcpy(uid, assignment->slot.workload_uid, sizeof(uid));
     (void)snprintf(key, sizeof(key), "%016" PRIx64 "%016" PRIx64 "%016" PRIx64, uid[0], uid[1],
-                   rollout != NULL ? rollout->template_hash : assignment->template_hash);
+                   rollout != NULL ? rollout->template_hash
+                                   : assignment->template_hash ^ assignment->mutation);
     json_t *amounts = json_object_get(usage->templates, key);
     if (amounts != NULL)
         return amounts;

@@ -64,8 +64,7 @@ static struct control_pod *reserve_recovered(const struct reconcile_context *ctx
     struct model_workload bare;
     struct version version;
     char reason[PLACE_REASON_BYTES];
-    (void)version_of(ctx->view, workload, assignment->object_generation, assignment->template_hash,
-                     &version);
+    (void)version_of(ctx->view, workload, assignment, &version);
     spec_of_assignment(assignment, extended, &names, &bare);
     const struct model_workload *spec = version.spec != NULL ? version.spec : &bare;
     struct control_pod *pod = NULL;

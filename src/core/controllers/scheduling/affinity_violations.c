@@ -200,7 +200,7 @@ static void keep_pod(const struct reconcile_context *ctx, const struct control_w
                      const struct control_pod *pod, struct pod_info *own)
 {
     pod_mark_moves(ctx, pod, false, 0);
-    own->moves = pod_must_leave_node(ctx->view, workload->spec, own->node);
+    own->moves = pod_must_leave_node(ctx->view, workload, workload->spec, own->node, own->pod_uid);
 }
 
 /* Returns true if a replacement may start before the old pod stops. */
@@ -308,7 +308,7 @@ void pods_check_affinity(const struct reconcile_context *ctx, struct control_wor
         bool is_followed = own->moves && slot->running > 1; /* A replacement has started. */
         if (pod == NULL || pod->stopping || pod_info_is_finished(own) || is_followed ||
             pod->offered_boot_ms != 0 || own->template_hash != workload->template_hash ||
-            pod_must_leave_node(ctx->view, workload->spec, own->node))
+            pod_must_leave_node(ctx->view, workload, workload->spec, own->node, own->pod_uid))
             continue;
         enum violation violation =
             check_pod(ctx, workload, &candidates->affinity, view, own, stable || own->moves);

@@ -155,6 +155,7 @@ static void send_to(const struct reconcile_context *ctx, struct control_workload
         offer->slot.ordinal = i;
         offer->workload_key = bytes_of_string(workload->key);
         offer->object_generation = workload->generation;
+        offer->needs_admission = admission_is_required(workload);
         const struct control_offer before = offer_of(workload, i);
         again = again || before.node == node;
         note_offer(workload, i,

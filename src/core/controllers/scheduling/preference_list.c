@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "control_internal.h"
+#include "model/pod/admitted.h"
 #include "scheduling.h"
 
 const struct control_member *member_of(const struct control_view *view, uint64_t node)
@@ -130,8 +131,21 @@ struct preferences slot_preference_list(const struct reconcile_context *ctx,
                                         const struct control_workload *workload,
                                         struct candidates *candidates, uint32_t ordinal)
 {
+    struct version own = {.spec = NULL};
+    struct candidates others = {.found = false};
+    const bool is_own = admission_slot_version(ctx, workload, ordinal, &own);
+    const struct model_workload *spec = is_own ? own.spec : workload->spec;
     candidates_find(ctx, workload, workload->spec, candidates);
-    return build_preference_list(ctx, workload, workload->spec, candidates, ordinal, false);
+    /* Webhooks may have sent this pod to other nodes than its siblings. */
+    if (is_own && model_admitted_placement(own.body) != workload->admission->placement) {
+        candidates = &others;
+        candidates_find(ctx, workload, spec, candidates);
+    }
+    struct preferences preferences =
+        build_preference_list(ctx, workload, spec, candidates, ordinal, false);
+    candidates_fini(&others);
+    version_fini(&own);
+    return preferences;
 }
 
 struct preferences slot_full_preference_list(const struct reconcile_context *ctx,

@@ -194,7 +194,7 @@ bool balance_may_move(const struct control_workload *workload)
     model_strategy_resolve(&spec->strategy, spec->replicas, &surge, &unavailable);
     return surge > 0 && !spec->paused && !spec->packs && !spec->no_rebalance && !spec->has_data &&
            !workload->controller->has_stable_names && !workload->controller->runs_to_completion &&
-           !workload->controller->per_node;
+           !workload->controller->per_node && !admission_is_required(workload);
 }
 
 static bool is_same_zone(const struct control_member *a, const struct control_member *b)

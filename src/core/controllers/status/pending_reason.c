@@ -155,6 +155,8 @@ static void describe_vacancy(const struct control *control, const struct control
         why_name_node(view, node, why);
         return;
     }
+    if (admission_why(control, view, workload, slot->ordinal, 0, why))
+        return;
     boot_ms_t pause_end_boot_ms = deaths_pause_end(workload, view->now.boot_ms);
     if (pause_end_boot_ms > view->now.boot_ms) {
         buf_printf(why,
@@ -193,7 +195,8 @@ const char *why_node(const struct control *control, const struct control_view *v
     memcpy(slot.workload_uid, workload->uid, sizeof(slot.workload_uid));
     if (pod_info->present) {
         describe_assignment(view, pod_info, &why);
-    } else if (member != NULL && version_current(view, workload, &version)) {
+    } else if (member != NULL && !admission_why(control, view, workload, 0, node, &why) &&
+               version_current(view, workload, &version)) {
         char reason[PLACE_REASON_BYTES];
         struct affinity affinity;
         affinity_find(control, view, workload, version.spec, &affinity);

@@ -77,6 +77,7 @@ json_t *control_status(const struct control *control, const struct control_view 
     workload_view_init(control, view, workload, version.spec, &workload_view);
     workload->controller->status(&workload_view, status);
     rollout_status(view, workload, status);
+    admission_status(view->store, workload, status);
     add_pending(control, view, workload, &workload_view, status);
     workload_view_fini(&workload_view);
     version_fini(&version);

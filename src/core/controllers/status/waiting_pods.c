@@ -98,6 +98,17 @@ static bool keep(const struct reconcile_context *ctx, const struct control_workl
     return true;
 }
 
+/* A pod does not exist before it is admitted, and one that had schedulingGates has an object. */
+static bool may_show(const struct reconcile_context *ctx, const struct control_workload *workload,
+                     uint32_t ordinal)
+{
+    struct admission_record record;
+    return !admission_is_required(workload) ||
+           (admission_find_fresh(ctx->control, ctx->view->store, workload, ordinal,
+                                 workload->template_hash, &record) &&
+            !record.has_pod);
+}
+
 void waiting_reconcile(const struct reconcile_context *ctx, struct control_workload *workload,
                        struct candidates *candidates, const struct slot_assignments *slots)
 {
@@ -111,7 +122,7 @@ void waiting_reconcile(const struct reconcile_context *ctx, struct control_workl
     for (uint32_t i = 0; i < workload->slots_count && next.count < PER_WORKLOAD_MAX; i++) {
         boot_ms_t since_boot_ms = slot_vacant_since(workload, i);
         struct waiting_pod pod;
-        if (slots[i].count > 0 || since_boot_ms == BOOT_MS_NEVER)
+        if (slots[i].count > 0 || since_boot_ms == BOOT_MS_NEVER || !may_show(ctx, workload, i))
             continue;
         if (ctx->view->now.boot_ms < since_boot_ms + VACANT_MS) {
             workload_schedule(control, workload, since_boot_ms + VACANT_MS);

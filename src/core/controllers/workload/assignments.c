@@ -90,11 +90,22 @@ static void count_pod(const struct collection *collection, const struct pod_info
     pods->updated += pod_info->template_hash == collection->view->spec->template_hash;
 }
 
-bool pod_must_leave_node(const struct control_view *view, const struct model_workload *spec,
-                         uint64_t node)
+bool pod_must_leave_node(const struct control_view *view, const struct control_workload *workload,
+                         const struct model_workload *spec, uint64_t node,
+                         const uint8_t pod_uid[static 16])
 {
     const struct control_member *holder = view->repelled ? member_of(view, node) : NULL;
-    return holder != NULL && place_evicts(spec, holder->record);
+    if (holder == NULL || !place_evicts(spec, holder->record))
+        return false;
+    /* A webhook may have given this pod a toleration that the others lack. */
+    const struct wire_assignment *assignment =
+        workload->admission != NULL ? store_assignment(view->store, node, pod_uid) : NULL;
+    struct version own = {.spec = NULL};
+    const bool stays = assignment != NULL && assignment->mutation != 0 &&
+                       version_of(view, workload, assignment, &own) &&
+                       !place_evicts(own.spec, holder->record);
+    version_fini(&own);
+    return !stays;
 }
 
 #define NO_SLOT UINT32_MAX
@@ -117,7 +128,8 @@ static bool collect(void *context, const struct store_assignment_brief *assignme
     struct workload_view *view = collection->view;
     struct pod_info pod_info = pod_info_of(assignment);
     pod_info.moves =
-        pod_info.moves || pod_must_leave_node(collection->world, view->spec, assignment->node);
+        pod_info.moves || pod_must_leave_node(collection->world, collection->workload, view->spec,
+                                              assignment->node, pod_info.pod_uid);
     uint64_t in_ms;
     pod_info.available =
         pod_info_is_available(&pod_info, view->spec->min_ready_seconds, view->now.wall_ms, &in_ms);

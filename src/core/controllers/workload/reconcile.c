@@ -36,7 +36,8 @@ static void stop_unwanted(const struct reconcile_context *ctx,
 
 static bool same_pod(const struct pod_info *a, const struct pod_info *b)
 {
-    return memcmp(a->pod_uid, b->pod_uid, sizeof(a->pod_uid)) == 0;
+    /* Two nodes can take one gated pod at once (admission/gates.c). */
+    return memcmp(a->pod_uid, b->pod_uid, sizeof(a->pod_uid)) == 0 && a->node == b->node;
 }
 
 /* Stops a surplus local pod once the slot's best pod is Ready. If both have old templates, the
@@ -327,6 +328,7 @@ static void reconcile_slots(const struct reconcile_context *ctx, struct control_
     struct slot_action *all_actions = decide(ctx, workload, &view);
     if (workload->once.applies)
         once_restrict_action(ctx, slots, closed, all_actions);
+    admission_restrict(ctx, workload, slots, all_actions + view.first);
     const struct slot_action *actions = all_actions + view.first;
     note_slots(ctx, workload, slots, actions);
     workload->settled =
@@ -376,6 +378,7 @@ void workload_reconcile(const struct reconcile_context *ctx, struct control_work
     if (!workload->deleted && workload->spec_valid && has_slots) {
         reconcile_slots(ctx, workload);
         tolerations_reconcile(ctx, workload);
+        admission_sweep(ctx, workload);
     } else {
         waiting_clear(ctx, workload);
     }

@@ -24,15 +24,20 @@ static bool may_be_meant(const struct version_search *search, const struct store
     return fits && memcmp(object->uid, search->workload->uid, sizeof(object->uid)) == 0;
 }
 
-static bool decode(const struct store_object *object, struct version *version)
+bool version_decode(struct bytes body, uint64_t generation, struct version *ret_version)
 {
     struct error error = ERROR_INIT;
-    if (model_workload_decode(object->body, &version->decoded, &error) < 0)
+    if (model_workload_decode(body, &ret_version->decoded, &error) < 0)
         return false;
-    version->generation = object->version.hlc;
-    version->spec = &version->decoded;
-    version->body = object->body;
+    ret_version->generation = generation;
+    ret_version->spec = &ret_version->decoded;
+    ret_version->body = body;
     return true;
+}
+
+static bool decode(const struct store_object *object, struct version *version)
+{
+    return version_decode(object->body, object->version.hlc, version);
 }
 
 static bool decode_if_meant(void *context, const struct store_object *object)
@@ -75,8 +80,12 @@ static bool find(const struct control_view *view, const struct control_workload 
     *ret_version = (struct version){.spec = NULL};
     /* Use the current version if it has the same template. Other differences, such as replicas, do
      * not affect the pod. */
-    if (workload->spec_valid && workload->template_hash == template_hash)
-        return version_current(view, workload, ret_version);
+    if (workload->spec_valid && workload->template_hash == template_hash) {
+        bool is_mutated = workload->admission != NULL && workload->admission->mutation != 0;
+        return version_current(view, workload, ret_version) &&
+               (!is_mutated || workload->spec == NULL ||
+                version_decode(ret_version->body, ret_version->generation, ret_version));
+    }
     struct version_search search = {.workload = workload,
                                     .generation = generation,
                                     .template_hash = template_hash,
@@ -90,10 +99,37 @@ static bool find(const struct control_view *view, const struct control_workload 
     return search.found;
 }
 
-bool version_of(const struct control_view *view, const struct control_workload *workload,
-                uint64_t generation, uint64_t template_hash, struct version *ret_version)
+/* Returns the mutated workload that the pod runs, or nothing if its record is missing. */
+static struct bytes mutated_body(const struct store *store, const struct control_workload *workload,
+                                 const struct wire_assignment *assignment)
 {
-    return find(view, workload, generation, template_hash, false, ret_version);
+    struct admission_record record;
+    const struct record_name name = records_name_of(workload, assignment);
+    return records_find(store, workload, name, &record) && record.mutation == assignment->mutation
+               ? record.workload
+               : (struct bytes){.data = NULL};
+}
+
+bool version_of(const struct control_view *view, const struct control_workload *workload,
+                const struct wire_assignment *assignment, struct version *ret_version)
+{
+    if (assignment->mutation == 0)
+        return find(view, workload, assignment->object_generation, assignment->template_hash, false,
+                    ret_version);
+    *ret_version = (struct version){.spec = NULL};
+    const struct bytes body = mutated_body(view->store, workload, assignment);
+    return body.size_bytes > 0 && version_decode(body, assignment->object_generation, ret_version);
+}
+
+bool version_is_stored(const struct control_view *view, const struct control_workload *workload,
+                       struct slot_history history)
+{
+    struct version version = {.spec = NULL};
+    const bool is_stored =
+        history.template_hash == workload->template_hash ||
+        find(view, workload, history.generation, history.template_hash, true, &version);
+    version_fini(&version);
+    return is_stored;
 }
 
 bool version_newest_of(const struct control_view *view, const struct control_workload *workload,
@@ -108,6 +144,8 @@ struct bytes control_assignment_body(const struct control *control, const struct
     const struct control_workload *workload = workload_find(control, assignment->slot.workload_uid);
     struct version version = {.spec = NULL};
     struct bytes body = {.data = NULL};
+    if (workload != NULL && assignment->mutation != 0)
+        return mutated_body(view->store, workload, assignment);
     if (workload != NULL && version_newest_of(view, workload, assignment->object_generation,
                                               assignment->template_hash, &version))
         body = version.body;

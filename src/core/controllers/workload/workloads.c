@@ -234,6 +234,7 @@ void workload_free(struct control *control, struct control_workload *workload)
     free_spec(control, workload);
     run_free(workload);
     waiting_free(control, &workload->waiting_pods);
+    admission_free(workload);
     affinity_free_labels(workload);
     mem_free(workload->slots);
     mem_free(workload->vacant_since_boot_ms);
@@ -329,8 +330,10 @@ static void decode_spec(const struct reconcile_context *ctx, struct control_work
         return;
     workload->spec = MEM_NEW(struct model_workload);
     *workload->spec = spec;
-    workload_apply_autoscaling(ctx->view->store, workload->key, workload->spec);
     workload->template_hash = spec.template_hash;
+    (void)admission_refresh(ctx, workload, body);
+    admission_mutate_spec(ctx, workload, body);
+    workload_apply_autoscaling(ctx->view->store, workload->key, workload->spec);
     workload->terminating = spec.terminating;
     mirrors_note_spec(workload, body);
     adopted_note_spec(ctx, workload, body);
@@ -352,6 +355,7 @@ static bool is_known(const struct control_workload *workload, const struct wire_
 static void take_version(const struct reconcile_context *ctx, struct control_workload *workload,
                          const struct store_object *object)
 {
+    workload->hooks_epoch = 0;
     decode_spec(ctx, workload, object->body);
     workload->rescaled = false;
     workload->hlc = object->version.hlc;
@@ -405,7 +409,8 @@ void workload_refresh(const struct reconcile_context *ctx, struct control_worklo
         workload->hlc = 0; /* Forces a reload if the object reappears. */
     } else if (!is_known(workload, &object->version) || workload->rescaled) {
         take_version(ctx, workload, object);
-    } else if (workload->spec == NULL && workload->spec_valid) {
+    } else if (workload->spec_valid &&
+               (workload->spec == NULL || admission_refresh(ctx, workload, object->body))) {
         decode_spec(ctx, workload, object->body);
     }
     store_leave(store);

@@ -183,6 +183,9 @@ static struct store_assignment_brief brief_of(const struct store *store,
         case 23:
             brief.wants_move = wire_peek_unsigned(&peek) != 0;
             break;
+        case 27:
+            brief.admission = wire_peek_unsigned(&peek);
+            break;
         default:
             wire_peek_skip(&peek);
         }

@@ -285,6 +285,11 @@ void control_on_lease_response(struct control *control,
                                const struct control_lease_response *response,
                                boot_ms_t now_boot_ms);
 
+/* Takes the result of an EFFECT_ADMIT. Ignores unknown tickets. */
+void control_on_admit_response(struct control *control, const struct control_view *view,
+                               const struct admit_response *response,
+                               const struct control_output *output);
+
 /* Reconciles everything that is marked as changed or is due. */
 void control_run(struct control *control, const struct control_view *view,
                  const struct control_output *output);

@@ -43,6 +43,13 @@ enum effect_kind {
      * the node ID. */
     EFFECT_NOTIFY,
     EFFECT_TRACK, /* Report the finished PipelineRun `key` to its MLflow server. */
+    /* Run admission on the creation of the object `key`, whose JSON is `body`, as the service
+     * account `text` of kube-system. EVENT_ADMIT_RESPONSE must follow, with the ticket `request`.
+     * A response after `duration_ms` is of no use. */
+    EFFECT_ADMIT,
+    /* Record that the controller of the object `key` could not create a pod or other object, for
+     * the reason `text`. */
+    EFFECT_FAILED_CREATE,
     /* Services may have changed. This effect is not repeated until the driver has read the
      * Services. */
     EFFECT_SERVICES,
@@ -105,6 +112,15 @@ struct effect {
     struct bytes text; /* NUL-terminated. */
 };
 
+/* The result of EFFECT_ADMIT. */
+struct admit_response {
+    uint64_t ticket;
+    const char *message; /* Why the object may not be created, as valid UTF-8; NULL if it may. */
+    /* The result depends on a webhook that gave no answer. */
+    bool is_incomplete;
+    struct bytes object; /* The mutated object in canonical form; empty if it is unchanged. */
+};
+
 struct effects {
     struct effect *items;
     size_t count;
@@ -130,6 +146,9 @@ void effects_persist(struct effects *effects, uint64_t sequence, enum effect_tab
                      struct bytes key, struct bytes payload);
 void effects_services(struct effects *effects);
 void effects_track(struct effects *effects, const char *key);
+void effects_admit(struct effects *effects, uint64_t ticket, const char *key, const char *account,
+                   struct bytes body, uint64_t timeout_ms);
+void effects_failed_create(struct effects *effects, const char *key, const char *reason);
 void effects_pod_start(struct effects *effects, const uint8_t pod_uid[static 16], const char *key,
                        struct bytes tag, struct bytes body);
 void effects_pod_stop(struct effects *effects, const uint8_t pod_uid[static 16], uint64_t grace_ms,

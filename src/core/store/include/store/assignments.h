@@ -110,6 +110,7 @@ struct store_assignment_brief {
     uint32_t rank;
     uint32_t node_deaths;
     uint64_t object_generation, template_hash;
+    uint64_t admission;
     wall_ms_t created_wall_ms, ready_wall_ms;
 };
 typedef bool (*store_assignment_brief_visit)(void *context,

@@ -1,0 +1,139 @@
+/* Admission of the pods of workloads (docs/adr/0114, proto/placement.md 15).
+ *
+ * If a webhook or policy matches a workload's pods, a slot gets a new pod only from a *fresh*
+ * record: one that is newer than the record of the slot's last started pod. The workload's
+ * coordinator obtains the records from its driver. If a webhook does not respond, and the slot ran
+ * the same template before, it copies the previous record instead. */
+#ifndef SHOAL_CONTROLLERS_ADMISSION_ADMISSION_H
+#define SHOAL_CONTROLLERS_ADMISSION_ADMISSION_H
+
+#include "controllers/control.h"
+#include "hooks.h"
+#include "records.h"
+#include "reviews.h"
+#include "workload/controller.h"
+
+struct version;
+
+struct admission_slot {
+    uint64_t used_id;       /* The highest record ID of the slot's started pods. */
+    uint64_t failed_hash;   /* The template that was not admitted since a pod last ran; or 0. */
+    boot_ms_t lost_boot_ms; /* When the slot's last pod was found on a dead node; or 0. */
+};
+
+/* Exists only while the workload is matched or has records. */
+struct workload_admission {
+    bool is_template_matched; /* A hook matches the current template. */
+    bool is_matched;          /* That, or a hook matches the template that a vacant slot keeps. */
+    /* The newest record of the current template stands for all pods in the workload's `spec`. These
+     * are its mutation, and `model_admitted_placement` of that spec. */
+    uint64_t mutation, placement;
+    bool has_changed; /* A record or failure has changed since they were computed. */
+    struct admission_slot *slots;
+    uint32_t slots_count;
+
+    /* The state of admitter.c. */
+    uint32_t failures_count, successes_count; /* In a row. */
+    uint32_t next_ordinal;                    /* The slot after the last one that failed. */
+    boot_ms_t retry_boot_ms;
+    boot_ms_t unavailable_until_boot_ms; /* Replacements do not call a webhook before then. */
+    boot_ms_t waiting_boot_ms;           /* Since when slots have waited without any progress. */
+
+    /* The state of sweep.c. */
+    boot_ms_t sweep_boot_ms; /* 0 if no sweep is planned. */
+    uint64_t swept_version;  /* Changes with the generation and the number of slots. */
+    uint64_t *condemned;     /* The IDs of the records that the last sweep found unused. */
+    size_t condemned_count;
+};
+
+/* A slot that lacks a fresh record. */
+struct admission_need {
+    uint32_t ordinal;
+    bool is_vacant;
+    bool wants_history; /* It is to run its previous template. */
+};
+
+/* ---- slots.c: what every node does */
+void admission_key_changed(struct control *control, const char *key, boot_ms_t now_boot_ms);
+/* Matches the workload's decoded version against the hooks, if either has changed. Returns true if
+ * its spec must be decoded again. O(1) if there are no hooks. */
+bool admission_refresh(const struct reconcile_context *ctx, struct control_workload *workload,
+                       struct bytes body);
+/* Applies the representative record to the spec that was just decoded from `body`. */
+void admission_mutate_spec(const struct reconcile_context *ctx, struct control_workload *workload,
+                           struct bytes body);
+bool admission_is_required(const struct control_workload *workload);
+/* Holds back the actions that need a pod that is not admitted, and has those pods admitted. */
+void admission_restrict(const struct reconcile_context *ctx, struct control_workload *workload,
+                        const struct slot_assignments *slots, struct slot_action *actions);
+/* Finds the slot's fresh record for a template. A gated record is not fresh once its pod was
+ * deleted. */
+bool admission_find_fresh(const struct control *control, const struct store *store,
+                          const struct control_workload *workload, uint32_t ordinal,
+                          uint64_t template_hash, struct admission_record *ret_record);
+/* Returns false if the slot may not get a pod of `version` now. Otherwise sets `ret_record` and, if
+ * admission is required, decodes `ret_version`. Free that with `version_fini` in any case. */
+bool admission_allows_pod(const struct reconcile_context *ctx, struct control_workload *workload,
+                          const struct version *version, uint32_t ordinal,
+                          struct admission_record *ret_record, struct version *ret_version);
+/* Decodes the slot's next pod if the workload's `spec` does not stand for it. */
+bool admission_slot_version(const struct reconcile_context *ctx,
+                            const struct control_workload *workload, uint32_t ordinal,
+                            struct version *ret_version);
+/* Returns false if `body` is not the template that the assignment's record has admitted. */
+bool admission_allows_start(const struct store *store, const struct control_workload *workload,
+                            const struct wire_assignment *assignment, struct bytes body);
+void admission_note_start(struct control_workload *workload,
+                          const struct wire_assignment *assignment);
+/* Appends why a vacant slot has no admitted pod. Returns false if that is not the reason. */
+bool admission_why(const struct control *control, const struct control_view *view,
+                   const struct control_workload *workload, uint32_t ordinal, uint64_t node,
+                   struct buf *why);
+/* Adds the ReplicaFailure condition if pods cannot be created. */
+void admission_status(const struct store *store, const struct control_workload *workload,
+                      json_t *status);
+void admission_free(struct control_workload *workload);
+
+/* ---- admitter.c: what the coordinator does */
+/* Returns the request for a pod of `body` as a new reference, or NULL. Sets `ret_key`. */
+json_t *admitter_build_pod(const struct reconcile_context *ctx,
+                           const struct control_workload *workload, const struct version *version,
+                           uint32_t ordinal, const uint8_t uid[static 16],
+                           char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
+void admitter_run(const struct reconcile_context *ctx, struct control_workload *workload,
+                  const struct admission_need *needs, size_t needs_count);
+void admitter_take_response(const struct reconcile_context *ctx, const struct review *review,
+                            const struct admit_response *response);
+/* Writes `record` with a new ID. */
+bool admitter_write(const struct reconcile_context *ctx, struct control_workload *workload,
+                    uint32_t ordinal, struct admission_record *record);
+/* Returns this node's position among those that admit the workload's pods. */
+uint32_t admitter_rank(const struct reconcile_context *ctx,
+                       const struct control_workload *workload);
+
+/* ---- gates.c: pods with schedulingGates */
+/* Formats the key of the record's Pod. Returns false if it has none. */
+bool gates_pod_key(const struct control_workload *workload, const struct admission_record *record,
+                   uint32_t ordinal, char ret_key[static MODEL_KEY_TEXT_BYTES_MAX]);
+/* Creates the Pod of a gated record, and writes a new record once the gates are removed. */
+void gates_reconcile(const struct reconcile_context *ctx, struct control_workload *workload,
+                     uint32_t ordinal, const struct admission_record *record);
+/* Deletes the record's Pod if no node has taken it. */
+void gates_discard(const struct reconcile_context *ctx, const struct control_workload *workload,
+                   struct record_name name);
+
+/* ---- sweep.c */
+/* Deletes the records that no pod needs. Frees the workload's state if nothing is left. */
+void admission_sweep(const struct reconcile_context *ctx, struct control_workload *workload);
+
+/* ---- quota.c */
+/* Adds what the workload's mutated pods use beyond its template to `used`. */
+void admission_add_usage(const struct control *control, const struct store *store,
+                         const uint8_t workload_uid[static 16], const json_t *quota, json_t *used);
+/* Appends a message and returns false if the mutated workload's pod does not fit the quotas. */
+bool admission_fits_quotas(const struct reconcile_context *ctx,
+                           const struct control_workload *workload,
+                           const struct admission_record *record, struct bytes original,
+                           struct buf *message);
+
+#endif

@@ -1,0 +1,189 @@
+#include "reviews.h"
+
+#include <stdio.h>
+
+#include "base/bytes.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "control_internal.h"
+#include "model/encoding/json_parser.h"
+
+/* A request is forgotten after this time, which is longer than several webhooks can take. */
+#define REVIEW_MS 180000
+/* An admitted object that could not be written for this long is admitted again. */
+#define RESULT_MS      30000
+#define BACKOFF_MS_MIN 1000
+#define BACKOFF_MS_MAX 60000
+
+/* The service account in kube-system as which the controller of a kind acts. */
+static const char *const accounts[MODEL_KINDS_COUNT] = {
+    [MODEL_KIND_DEPLOYMENT] = "replicaset-controller",
+    [MODEL_KIND_REPLICASET] = "replicaset-controller",
+    [MODEL_KIND_REPLICATIONCONTROLLER] = "replication-controller",
+    [MODEL_KIND_STATEFULSET] = "statefulset-controller",
+    [MODEL_KIND_DAEMONSET] = "daemon-set-controller",
+    [MODEL_KIND_JOB] = "job-controller",
+    [MODEL_KIND_CRONJOB] = "cronjob-controller",
+    [MODEL_KIND_PIPELINERUN] = "pipeline-controller",
+};
+
+void reviews_remove(struct reviews *reviews, struct review *review)
+{
+    size_t at = 0;
+    while (reviews->items[at] != review)
+        at++;
+    reviews->items[at] = reviews->items[--reviews->count];
+    json_decref(review->pod);
+    buf_fini(&review->mutated);
+    mem_free(review);
+}
+
+void reviews_fini(struct reviews *reviews)
+{
+    while (reviews->count > 0)
+        reviews_remove(reviews, reviews->items[0]);
+    mem_free(reviews->items);
+}
+
+struct review *reviews_add(const struct reconcile_context *ctx, const char *key,
+                           const uint8_t owner_uid[static 16])
+{
+    struct reviews *reviews = &ctx->control->reviews;
+    for (size_t i = reviews->count; i > 0; i--)
+        if (reviews->items[i - 1]->expires_boot_ms <= ctx->view->now.boot_ms)
+            reviews_remove(reviews, reviews->items[i - 1]);
+    if (reviews->count >= REVIEWS_MAX)
+        return NULL;
+    struct review *review = MEM_NEW(struct review);
+    (void)snprintf(review->key, sizeof(review->key), "%s", key);
+    memcpy(review->owner_uid, owner_uid, sizeof(review->owner_uid));
+    MEM_GROW(reviews->items, reviews->count, reviews->capacity);
+    return reviews->items[reviews->count++] = review;
+}
+
+void reviews_send(const struct reconcile_context *ctx, struct review *review,
+                  const struct model_kind_info *owner_kind, struct bytes body)
+{
+    review->ticket = ++ctx->control->tickets_count;
+    review->expires_boot_ms = ctx->view->now.boot_ms + REVIEW_MS;
+    ctx->control->run_bytes += 2 * body.size_bytes;
+    effects_admit(ctx->output->effects, review->ticket, review->key, accounts[owner_kind->kind],
+                  body, REVIEW_MS);
+}
+
+uint64_t reviews_backoff_ms(uint32_t failures_count)
+{
+    uint64_t delay_ms = BACKOFF_MS_MIN;
+    for (uint32_t i = 1; i < failures_count && delay_ms < BACKOFF_MS_MAX; i++)
+        delay_ms *= 2;
+    return delay_ms < BACKOFF_MS_MAX ? delay_ms : BACKOFF_MS_MAX;
+}
+
+/* ---- Objects other than pods */
+
+/* Limits how many reviews one owner can hold, such as for the PVCs of a StatefulSet. */
+#define OBJECTS_PER_OWNER_MAX 8
+
+static bool is_matched(const struct reconcile_context *ctx, const struct control_write *write)
+{
+    const struct model_kind_info *kind = model_key_kind(write->key);
+    if (kind->standalone || !hooks_exist(&ctx->control->hooks, ctx->view->store, kind))
+        return false;
+    json_t *json = model_body_parse(write->body);
+    bool matches = hooks_match(&ctx->control->hooks, ctx->view->store, kind, json, NULL);
+    json_decref(json);
+    return matches;
+}
+
+/* Finds or adds the review of an object. Returns NULL if a limit is reached. */
+static struct review *review_of(const struct reconcile_context *ctx,
+                                const uint8_t owner_uid[static 16], const char *key,
+                                uint64_t body_hash)
+{
+    struct reviews *reviews = &ctx->control->reviews;
+    size_t own_count = 0, all_count = 0;
+    for (size_t i = reviews->count; i > 0; i--) {
+        struct review *review = reviews->items[i - 1];
+        const bool is_same = strcmp(review->key, key) == 0;
+        if (review->pod != NULL)
+            continue;
+        if (review->expires_boot_ms <= ctx->view->now.boot_ms ||
+            (is_same && review->body_hash != body_hash) ||
+            store_object(ctx->view->store, review->key) != NULL) {
+            reviews_remove(reviews, review);
+        } else if (is_same) {
+            return review;
+        } else {
+            own_count += memcmp(review->owner_uid, owner_uid, 16) == 0;
+            all_count++;
+        }
+    }
+    /* Pods keep half of the capacity, because these reviews stay during their backoff. */
+    return own_count < OBJECTS_PER_OWNER_MAX && all_count < REVIEWS_MAX / 2
+               ? reviews_add(ctx, key, owner_uid)
+               : NULL;
+}
+
+bool reviews_allow_object(const struct reconcile_context *ctx, struct control_write *write)
+{
+    if (!is_matched(ctx, write))
+        return true;
+    const struct store_object *owner = store_object(ctx->view->store, write->creator_key);
+    if (owner == NULL || object_coordinator(ctx->view, owner) != ctx->control->config.node)
+        return false;
+    const struct model_kind_info *owner_kind = model_key_kind(owner->key);
+    const uint64_t hash =
+        hash64(write->body.data, write->body.size_bytes, ctx->control->hooks.epoch);
+    if (accounts[owner_kind->kind] == NULL)
+        return true;
+    struct review *review = review_of(ctx, owner->uid, write->key, hash);
+    if (review == NULL || review->ticket != 0)
+        return false;
+    review->body_hash = hash;
+    if (!review->is_allowed && ctx->view->now.boot_ms >= review->retry_boot_ms)
+        reviews_send(ctx, review, owner_kind, write->body);
+    if (review->mutated.size_bytes > 0)
+        write->body = bytes_of_buf(&review->mutated);
+    return review->is_allowed;
+}
+
+static void take_object(const struct reconcile_context *ctx, struct review *review,
+                        const struct admit_response *response)
+{
+    const struct store_object *owner = store_object_by_uid(ctx->view->store, review->owner_uid);
+    const boot_ms_t now_boot_ms = ctx->view->now.boot_ms;
+    if (owner == NULL)
+        return;
+    review->is_allowed = response->message == NULL;
+    if (review->is_allowed) {
+        buf_append(&review->mutated, response->object.data, response->object.size_bytes);
+        review->expires_boot_ms = now_boot_ms + RESULT_MS;
+    } else {
+        review->retry_boot_ms = now_boot_ms + reviews_backoff_ms(++review->failures_count);
+        effects_failed_create(ctx->output->effects, owner->key, response->message);
+    }
+    tasks_schedule(ctx->control, owner->key,
+                   review->is_allowed ? now_boot_ms : review->retry_boot_ms);
+}
+
+/* ---- Responses */
+
+void control_on_admit_response(struct control *control, const struct control_view *view,
+                               const struct admit_response *response,
+                               const struct control_output *output)
+{
+    const struct reconcile_context ctx = {.control = control, .view = view, .output = output};
+    for (size_t i = 0; i < control->reviews.count && response->ticket != 0; i++) {
+        struct review *review = control->reviews.items[i];
+        if (review->ticket != response->ticket)
+            continue;
+        review->ticket = 0;
+        if (review->pod == NULL) {
+            take_object(&ctx, review, response);
+        } else {
+            admitter_take_response(&ctx, review, response);
+            reviews_remove(&control->reviews, review);
+        }
+        return;
+    }
+}
