@@ -14,6 +14,7 @@
 #include "pods/usage.h"
 #include "seal/random.h"
 #include "state/online_backup.h"
+#include "step.h"
 #include "submit.h"
 #include "volumes/volumes.h"
 
@@ -46,6 +47,11 @@ static void host_wake(void *context)
     listeners_arm(context);
 }
 
+static void host_admitted(void *context, const struct admit_response *response)
+{
+    agent_step(context, &(struct event){.kind = EVENT_ADMIT_RESPONSE, .admitted = response});
+}
+
 void host_init(struct agent *agent, struct api_host *ret_host)
 {
     *ret_host = (struct api_host){
@@ -62,6 +68,7 @@ void host_init(struct agent *agent, struct api_host *ret_host)
         .random = host_random,
         .log = host_log,
         .submit = host_submit,
+        .admitted = host_admitted,
         .node = &host_node,
         .peers = &host_peers,
         .keys = &host_keys,

@@ -263,6 +263,14 @@ static void execute_effect(struct agent *agent, const struct effect *effect)
         mlflow_send(agent, (const char *)effect->key.data);
         core_leave(agent->core);
         return;
+    case EFFECT_ADMIT:
+        if (agent->api != NULL)
+            api_admit(agent->api, effect);
+        return;
+    case EFFECT_FAILED_CREATE:
+        if (agent->api != NULL)
+            api_failed_create(agent->api, effect);
+        return;
     case EFFECT_SERVICES:
         ingress_proxy_services_changed(agent);
         services_changed(agent);

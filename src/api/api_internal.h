@@ -62,7 +62,8 @@ struct api {
     LIST_HEAD(, trace) traces;
     size_t traces_count;
     struct webhooks *webhooks;
-    json_t *policy_bindings; /* See `policies_bindings`. NULL until it is needed. */
+    LIST_HEAD(, creation) creations; /* See admission/controllers.c. */
+    json_t *policy_bindings;         /* See `policies_bindings`. NULL until it is needed. */
     uint64_t policies_fingerprint;
     uint64_t request_seed; /* Differs between nodes, and counts requests. */
     struct credentials credentials;

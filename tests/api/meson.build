@@ -11,10 +11,10 @@ foreach name, suite : {'list': 'unit', 'list_text': 'unit', 'watch': 'unit', 'wa
     executable('test_api_' + name, 'test_' + name + '.c', dependencies: api_test_dep,
       include_directories: include_directories('../../src/api'), c_args: gnu_source), suite: suite, timeout: 120)
 endforeach
-foreach name : ['calls', 'coordination', 'computed_status', 'escalation', 'events', 'lease_writes', 'log_history', 'matrix', 'namespaces', 'proxy', 'relay', 'status', 'streams', 'validation', 'volumes']
+foreach name : ['calls', 'coordination', 'computed_status', 'escalation', 'events', 'lease_writes', 'log_history', 'matrix', 'namespaces', 'pod_admission', 'proxy', 'relay', 'status', 'streams', 'validation', 'volumes']
   test('api/' + name,
     executable('test_api_' + name, 'test_' + name + '.c', dependencies: api_test_dep,
-      link_args: name == 'escalation' ? ['-Wl,--wrap=hash64'] : [],
+      link_args: name in ['escalation', 'pod_admission'] ? ['-Wl,--wrap=hash64'] : [],
       include_directories: include_directories('../../src/api'), c_args: gnu_source), suite: 'unit', timeout: 120)
 endforeach
 test('api/webhooks',

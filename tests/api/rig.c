@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "base/memory.h"
 #include "shoal/problems.h"
 
@@ -119,6 +120,12 @@ static void step(struct rig *rig, const struct event *event)
         case EFFECT_TRACE:
             trace(rig, effect);
             break;
+        case EFFECT_ADMIT:
+            api_admit(rig->api, effect);
+            break;
+        case EFFECT_FAILED_CREATE:
+            api_failed_create(rig->api, effect);
+            break;
         case EFFECT_SERVICES:
             (void)core_services(rig->core);
             break;
@@ -152,6 +159,11 @@ static void host_submit(void *context, const struct core_request *request,
         (struct rig_submit){.id = ++rig->submits_made_count, .reply = reply, .user = user};
     event.request.id = rig->submits_made_count;
     step(rig, &event);
+}
+
+static void host_admitted(void *context, const struct admit_response *response)
+{
+    step(context, &(struct event){.kind = EVENT_ADMIT_RESPONSE, .admitted = response});
 }
 
 struct rig_log {
@@ -561,6 +573,23 @@ static void ignore_reply(void *user, enum error_code code, const char *message, 
     ASSERT(code == ERROR_NONE);
 }
 
+void rig_taint(struct rig *rig, bool present)
+{
+    struct core_member self;
+    struct buf encoded = BUF_INIT;
+    struct wire_taint taints[] = {
+        {.name = bytes_of_string("t"), .effect = bytes_of_string("NoExecute")}};
+    const bool is_member = core_member(rig->core, RIG_NODE, &self);
+    ASSERT(is_member);
+    struct wire_member record = *self.record;
+    record.taints = taints;
+    record.taints_count = present;
+    wire_member_encode(&record, &encoded);
+    rig_event(rig, &(struct event){.kind = EVENT_NODE_METADATA,
+                                   .payload = {encoded.data, encoded.size_bytes}});
+    buf_fini(&encoded);
+}
+
 void rig_store(struct rig *rig, const char *key, const char *body)
 {
     const struct core_request request = {
@@ -629,6 +658,7 @@ static void init(struct rig *rig, bool safe_mode, bool joining)
         .cluster_id = "0123456789abcdef0123456789abcdef",
         .data_dir = "/nowhere",
         .submit = host_submit,
+        .admitted = host_admitted,
         .log = host_log,
         .random = host_random,
         .node = &rig->host.node,

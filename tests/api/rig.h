@@ -126,6 +126,8 @@ void rig_report(struct rig *rig, const struct core_pod *pod);
 /* Returns a key as api_host_keys.find does. `context` is the rig. */
 bool rig_key_secret(void *context, enum wire_key_purpose purpose, uint64_t fingerprint,
                     struct wire_ring_key *ret_key);
+/* Gives the node the NoExecute taint "t", or removes it. */
+void rig_taint(struct rig *rig, bool present);
 /* Writes an object directly to the core, bypassing the API. */
 void rig_store(struct rig *rig, const char *key, const char *body);
 

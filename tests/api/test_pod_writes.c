@@ -382,8 +382,6 @@ END_TEST
 START_TEST(gates_and_bindings_decide_when_a_pod_starts)
 {
     static const char binding[] = "{'kind':'Binding','target':{'kind':'Node','name':'n1'}}";
-    again("POST", APPS "/deployments", WORKLOAD(SELECTOR, "'schedulingGates':[{'name':'a'}],"),
-          422);
     again("POST", APPS "/deployments?dryRun=All", WORKLOAD(SELECTOR, "'schedulerName':'other',"),
           201);
     ck_assert_ptr_nonnull(strstr(response.head, "schedulerName: ignored"));

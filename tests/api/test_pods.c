@@ -329,22 +329,6 @@ END_TEST
 
 /* ---- placement, eviction and readiness gates */
 
-/* Gives the node a NoExecute taint, or removes it. */
-static void taint(bool present)
-{
-    struct core_member self;
-    struct buf encoded = BUF_INIT;
-    struct wire_taint taints[] = {{.name = text_of("t"), .effect = text_of("NoExecute")}};
-    ck_assert(core_member(rig.core, RIG_NODE, &self));
-    struct wire_member record = *self.record;
-    record.taints = taints;
-    record.taints_count = present;
-    wire_member_encode(&record, &encoded);
-    rig_event(&rig, &(struct event){.kind = EVENT_NODE_METADATA,
-                                    .payload = {encoded.data, encoded.size_bytes}});
-    buf_fini(&encoded);
-}
-
 static void wait_seconds(int seconds)
 {
     for (int i = 0; i < seconds * 10; i++)
@@ -362,11 +346,11 @@ START_TEST(a_pod_is_deleted_when_its_toleration_expires)
     again("POST", PODS, POD_WITH("p", TOLERATION(",\"tolerationSeconds\":10"), ""), 201);
     again("POST", PODS, POD_WITH("stays", TOLERATION(""), ""), 201);
     wait_seconds(1);
-    taint(true);
+    rig_taint(&rig, true);
     wait_seconds(6);
-    taint(false); /* This restarts the time. */
+    rig_taint(&rig, false); /* This restarts the time. */
     wait_seconds(1);
-    taint(true);
+    rig_taint(&rig, true);
     wait_seconds(9);
     again("GET", PODS "/p", NULL, 200);
     wait_seconds(2);

@@ -143,18 +143,6 @@ static const char *reviewed(size_t index, const char *path)
 
 /* ---- Coverage */
 
-START_TEST(a_rule_that_controllers_evade_gets_a_warning)
-{
-    CONFIGURE(VALIDATING, WEBHOOK("allow", ""));
-    ck_assert_ptr_nonnull(strstr(response.head, "the pods of Deployments"));
-    CONFIGURE(MUTATING, WEBHOOK_WITH("allow",
-                                     "{operations: [DELETE], apiGroups: [''], apiVersions: [v1], "
-                                     "resources: [pods]}",
-                                     ""));
-    ck_assert_ptr_null(strstr(response.head, "Warning"));
-}
-END_TEST
-
 static void assert_denied(const char *method, const char *url, const char *type, const char *body)
 {
     const int status = send_request(method, url, type, body);
@@ -245,7 +233,8 @@ START_TEST(every_write_of_every_kind_is_admitted)
     } else if (sample != NULL && strcmp(kind->group, "admissionregistration.k8s.io") != 0) {
         CONFIGURE(MUTATING, WEBHOOK("patch", ""));
         POST(collection, sample, 201);
-        ck_assert_str_eq(buf_text(&paths), "/patch");
+        for (size_t i = 0; i < json_array_size(reviews); i++) /* The others are its dependents. */
+            ck_assert_int_eq(strcmp(reviewed(i, "resource.resource"), kind->plural) == 0, i == 0);
         ck_assert_str_eq(at(&response, "metadata.annotations.mutated"), "yes");
         char *created = strdup(response.text);
         CALL("DELETE", MUTATING "/a", NULL, "", 200);
@@ -751,7 +740,6 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_set_timeout(tcase, 60);
     tcase_add_loop_test(tcase, every_write_of_every_kind_is_admitted, 0, MODEL_NAMED_KINDS_COUNT);
-    tcase_add_test(tcase, a_rule_that_controllers_evade_gets_a_warning);
     tcase_add_test(tcase, no_other_route_lets_a_user_write_objects);
     tcase_add_test(tcase, the_checks_of_shoal_see_the_mutated_object);
     tcase_add_test(tcase, a_generated_name_is_the_one_that_was_validated);

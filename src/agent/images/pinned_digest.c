@@ -53,7 +53,8 @@ static bool visit_assignment(void *context, const struct wire_assignment *assign
     struct search *search = context;
     struct image_reference image = {.name = ""};
     bool older = search->digest[0] == '\0' || assignment->created_wall_ms < search->created_wall_ms;
-    if (assignment->template_hash != search->own->template_hash || !older ||
+    if (assignment->template_hash != search->own->template_hash ||
+        assignment->mutation != search->own->mutation || !older ||
         memcmp(assignment->pod_uid, search->own->pod_uid, sizeof(assignment->pod_uid)) == 0 ||
         !running_image_digest(assignment, search->container, image.digest) ||
         (search->prefetched_in != NULL && !is_prefetched(search->prefetched_in, &image)))
@@ -97,7 +98,7 @@ void pinned_image_digest(const struct agent *agent, const struct agent_pod *pod,
     const struct wire_assignment own = *found; /* Looking up a stale assignment overwrites it. */
     struct search search = {.own = &own, .container = container, .digest = ret_digest};
     core_each_assignment_of(agent->core, search.own->slot.workload_uid, visit_assignment, &search);
-    if (ret_digest[0] == '\0')
+    if (ret_digest[0] == '\0' && own.mutation == 0)
         search_history(agent, &search);
     /* The record of a failed node can outlast its pods by weeks. It must not pin the tag for that
      * long, so it counts only until a pod has used the image that was prefetched for it. */

@@ -9,10 +9,11 @@
 enum admission_phase { ADMISSION_MUTATE = 1, ADMISSION_VALIDATE = 2 };
 
 struct admission_result {
-    json_t *failure;  /* A Status with a code, or NULL if the request is admitted. */
-    bool is_denial;   /* `failure` is a decision, and not a failure to get one. */
-    json_t *object;   /* The mutated object, or NULL if no webhook changed it. */
-    json_t *warnings; /* An array of strings. */
+    json_t *failure;          /* A Status with a code, or NULL if the request is admitted. */
+    bool is_denial;           /* `failure` is a decision, and not a failure to get one. */
+    bool has_ignored_failure; /* A webhook failed, and was skipped. */
+    json_t *object;           /* The mutated object, or NULL if no webhook changed it. */
+    json_t *warnings;         /* An array of strings. */
 };
 
 /* The members of `result` are borrowed for the duration of the call. */

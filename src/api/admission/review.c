@@ -222,6 +222,7 @@ static void on_response(void *user, const struct call_result *result)
     }
     json_t *document = parse(result, &error);
     const enum webhook_outcome outcome = read_response(review, document, &error);
+    review->chain->result.has_ignored_failure |= outcome == WEBHOOK_FAILED && fails_open(review);
     if (outcome == WEBHOOK_FAILED && !fails_open(review))
         admission_fail_internal(review->chain, "failed calling webhook \"%s\": %s", name_of(review),
                                 error.message);

@@ -60,6 +60,10 @@ bool escalation_allows_pods(struct api_connection *connection, const struct mode
                             struct bytes body);
 /* Returns true if a namespace's own users may not create the pods of a canonical object. */
 bool escalation_excludes_tenants(struct api *api, const struct model_key *key, struct bytes body);
+/* Returns true, and appends why, if `after` has a privilege or a service account that tenants may
+ * not use, and that `before` lacks. */
+bool escalation_is_gained(struct api *api, const struct model_key *key, struct bytes before,
+                          struct bytes after, struct buf *reason);
 /* Checks a change of a Pod's labels or annotations. If the pod reads them through the downward API,
  * or the change affects a snapshot hook, the user must be allowed to create it. */
 bool escalation_allows_metadata(struct api_connection *connection, const struct model_key *key,

@@ -150,6 +150,23 @@ bool escalation_excludes_tenants(struct api *api, const struct model_key *key, s
     return api_excludes_tenants(api, key->namespace_name, account, body);
 }
 
+bool escalation_is_gained(struct api *api, const struct model_key *key, struct bytes before,
+                          struct bytes after, struct buf *reason)
+{
+    char was[MODEL_NAME_CHARS_MAX + 1], is[MODEL_NAME_CHARS_MAX + 1];
+    struct buf ignored = BUF_INIT;
+    const bool is_by_administrator = model_needs_administrator(before, &ignored);
+    buf_fini(&ignored);
+    if (is_by_administrator)
+        return false;
+    account_of(key, before, was);
+    account_of(key, after, is);
+    if (strcmp(was, is) == 0 || !api_protects_account(api, key->namespace_name, is))
+        return model_needs_administrator(after, reason);
+    buf_printf(reason, "service account \"%s\" has permissions outside its namespace", is);
+    return true;
+}
+
 static bool changes_hooks(struct bytes before, struct bytes after)
 {
     static const char *const keys[] = {MODEL_HOOK_PRE, MODEL_HOOK_POST, MODEL_HOOK_CONTAINER};

@@ -9,6 +9,7 @@
 #include "kinds.h"
 #include "model/encoding/json_field.h"
 #include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
 #include "model/object/finalizers.h"
 #include "model/object/owner.h"
 #include "model/pod/mirror.h"
@@ -126,6 +127,27 @@ static bool finalizers_are_allowed(struct api_connection *connection, const char
     return quotas_allow(connection, key, &mirror);
 }
 
+/* A pod that had schedulingGates will run as its object says. Until a node has taken it, the rules
+ * for a standalone Pod therefore apply to its spec and annotations. */
+static bool gated_update_is_allowed(struct api_connection *connection, const char *key,
+                                    const struct model_object *object, struct bytes before,
+                                    struct buf *after)
+{
+    const struct model_object mirror = {
+        .key = object->key, .canonical = (char *)after->data, .size_bytes = after->size_bytes};
+    const struct bytes body = bytes_of_buf(after);
+    struct model_issues issues = {.items = NULL};
+    if (slice_equal(slice_member(before, "spec"), slice_member(body, "spec")) &&
+        slice_equal(slice_member(slice_member(before, "metadata"), "annotations"),
+                    slice_member(slice_member(body, "metadata"), "annotations")))
+        return true;
+    const bool is_valid = model_check_update(before, body, &issues) == 0;
+    if (!is_valid)
+        respond_issues(connection, 422, "Invalid", &issues);
+    model_issues_fini(&issues);
+    return is_valid && admission_allows_usage(connection, key, &mirror);
+}
+
 /* Builds the body to store. Sends an error response and returns false if the update is invalid. */
 static bool build_update(struct api_connection *connection, const struct model_object *object,
                          const struct target *target, const struct core_request *request,
@@ -147,6 +169,9 @@ static bool build_update(struct api_connection *connection, const struct model_o
                         object->key.name, problem);
         return false;
     }
+    if (target->mirror.node == 0 &&
+        !gated_update_is_allowed(connection, request->key, object, before, ret_body))
+        return false;
     if (update == MODEL_MIRROR_KEPT)
         return escalation_allows_metadata(connection, &object->key, before, request->body) &&
                finalizers_are_allowed(connection, request->key, object, before, ret_body);
@@ -205,6 +230,16 @@ static const char *binding_conflict(const json_t *pod)
     return field_at(pod, "spec.nodeName") != NULL ? "the pod is already assigned to a node" : NULL;
 }
 
+static bool is_of_workload(struct api *api, const struct resource_path *path)
+{
+    struct target target = {.body = BUF_INIT};
+    struct model_key key;
+    const bool found = model_key_set(&key, MODEL_KIND_POD, path->namespace_name, path->name) &&
+                       find_target(api, &key, &target);
+    buf_fini(&target.body);
+    return found;
+}
+
 static void bind_pod(struct api_connection *connection, const struct resource_path *path,
                      const json_t *binding, struct core_request *request)
 {
@@ -252,6 +287,11 @@ void binding_handle(struct api_connection *connection, const struct resource_pat
         respond_failure(connection, 409, "Conflict", NULL,
                         "Operation cannot be fulfilled on pods/binding \"%s\": %s", path->name,
                         binding_conflict(shown));
+    else if (is_of_workload(connection->api, path))
+        respond_failure(connection, 409, "Conflict", NULL,
+                        "Operation cannot be fulfilled on pods/binding \"%s\": only its workload "
+                        "can place the pod",
+                        path->name);
     else
         bind_pod(connection, path, binding, &request);
     json_decref(shown);

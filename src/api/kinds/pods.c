@@ -75,6 +75,12 @@ static json_t *spec_of_assignment(const struct wire_assignment *assignment)
     return spec;
 }
 
+/* Returns a hash that is equal for the pods of a workload that run the same version. */
+static uint64_t version_hash(const struct wire_assignment *assignment)
+{
+    return assignment->template_hash ^ assignment->mutation;
+}
+
 /* Returns the workload version that the pod runs, or JSON null if it is no longer stored. */
 static const json_t *version_of(struct pod_listing *listing,
                                 const struct wire_assignment *assignment)
@@ -86,7 +92,7 @@ static const json_t *version_of(struct pod_listing *listing,
         listing->shared = NULL;
     }
     memcpy(listing->workload_uid, assignment->slot.workload_uid, sizeof(listing->workload_uid));
-    (void)snprintf(hash, sizeof(hash), "%016" PRIx64, assignment->template_hash);
+    (void)snprintf(hash, sizeof(hash), "%016" PRIx64, version_hash(assignment));
     if (json_object_get(listing->versions, hash) == NULL) {
         struct bytes body = core_assignment_body(listing->api->host.core, assignment);
         if (body.size_bytes == 0 && !listing->needs_exact_version)
@@ -125,7 +131,7 @@ static void individualize(const json_t *version, const struct wire_assignment *a
 {
     struct buf name = BUF_INIT;
     json_t *metadata = json_object_get(pod, "metadata");
-    if (kind->individualize == NULL || !json_is_object(version))
+    if (kind->individualize == NULL || !json_is_object(version) || assignment->mutation != 0)
         return;
     json_t *labels = json_copy(json_object_get(metadata, "labels"));
     json_t *spec = json_deep_copy(json_object_get(pod, "spec"));
@@ -214,9 +220,9 @@ static json_t *shared_metadata(struct api *api, const struct wire_assignment *as
 static json_t *shared_of(struct pod_listing *listing, const struct wire_assignment *assignment,
                          const struct model_kind_info *kind, const json_t *version)
 {
-    if (listing->shared == NULL || listing->shared_hash != assignment->template_hash) {
+    if (listing->shared == NULL || listing->shared_hash != version_hash(assignment)) {
         listing->shared = shared_metadata(listing->api, assignment, kind, version);
-        listing->shared_hash = assignment->template_hash;
+        listing->shared_hash = version_hash(assignment);
         (void)json_object_set_new(listing->versions, "shared", listing->shared);
     }
     return listing->shared;
@@ -448,7 +454,9 @@ static json_t *present_recorded(struct api *api, const struct core_object *objec
 /* Presents a Pod that has no assignment, with the reason why it is pending. */
 static json_t *present_unassigned(struct api *api, const struct core_object *object)
 {
-    if (model_pod_is_mirror(object->body) && !model_deletion_of(object->body).marked)
+    struct model_mirror mirror;
+    if (model_pod_mirror_read(object->body, &mirror) && mirror.node != 0 &&
+        !model_deletion_of(object->body).marked)
         return NULL; /* Its pod is gone, or is on an unreachable node. */
     json_t *recorded = present_recorded(api, object);
     if (recorded != NULL)

@@ -231,8 +231,8 @@ static bool was_shown(struct api *api, const char *text, const struct effect *ef
 }
 
 /* Returns true for a deleted Pod that is still visible because its containers have not stopped, and
- * remembers its body. A mirror is visible only with its assignment, unless it waits for finalizers.
- */
+ * remembers its body. A mirror is visible only with its assignment, unless it waits for finalizers
+ * or a node. */
 static bool is_still_shown(struct api *api, const char *text, const struct effect *effect)
 {
     struct wire_assignment assignment;
@@ -243,8 +243,9 @@ static bool is_still_shown(struct api *api, const char *text, const struct effec
         !model_key_parse(text, &key) || !model_kind_info(key.kind)->standalone ||
         wire_object_decode(effect->payload, &api->arena, &object) != WIRE_OK)
         return false;
-    if (model_pod_is_mirror(object.body))
-        return !model_deletion_of(object.body).marked ||
+    struct model_mirror mirror;
+    if (model_pod_mirror_read(object.body, &mirror))
+        return (mirror.node != 0 && !model_deletion_of(object.body).marked) ||
                core_assignment_of_pod(api->host.core, object.uid) != NULL;
     struct wire_slot slot = {.ordinal = 0};
     memcpy(slot.workload_uid, object.uid, sizeof(slot.workload_uid));

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "admin/admin.h"
+#include "admission/controllers.h"
 #include "admission/webhooks.h"
 #include "aggregation/aggregation.h"
 #include "alerts/alerter.h"
@@ -352,6 +353,7 @@ void api_free(struct api *api)
         return;
     rescaler_free(api->rescaler);
     ASSERT(api->connections == NULL);
+    creations_free(api);
     events_free(api->events);
     backend_caches_free(api->caches);
     recorder_free(api->recorder);

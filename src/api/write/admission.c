@@ -13,6 +13,7 @@
 #include "model/decode/workload.h"
 #include "model/encoding/json_parser.h"
 #include "model/encoding/json_slice.h"
+#include "model/pod/admitted.h"
 #include "model/pod/compose_settings.h"
 #include "model/pod/user.h"
 #include "port_conflicts.h"
@@ -51,10 +52,10 @@ static struct bytes template_of(const struct model_kind_info *info, struct bytes
 /* Returns true if the pod templates are byte-for-byte equal. Comparing hashes is not enough,
  * because they could collide. Ignores a Pod's metadata, which may change while the Pod runs. */
 static bool same_template(const struct model_kind_info *info, struct bytes before,
-                          struct bytes after, bool with_metadata)
+                          struct bytes after)
 {
     const struct bytes old = template_of(info, before), next = template_of(info, after);
-    if (with_metadata && info->pod_keys[0] != NULL)
+    if (info->pod_keys[0] != NULL)
         return slice_equal(old, next);
     return slice_equal(slice_member(old, "spec"), slice_member(next, "spec"));
 }
@@ -68,14 +69,27 @@ struct hash_search {
 static bool find_hash(void *context, const struct wire_assignment *assignment)
 {
     struct hash_search *search = context;
-    if (assignment->template_hash == search->template_hash)
+    if (assignment->template_hash == search->template_hash && assignment->mutation == 0)
         search->body = core_assignment_body(search->core, assignment);
     return search->body.size_bytes == 0;
 }
 
+/* Returns true if two templates with the same hash are equal in all that the hash covers. */
+static bool same_hash_input(const struct model_kind_info *info, struct bytes before,
+                            struct bytes after)
+{
+    char was[MODEL_DIGEST_TEXT_BYTES], is[MODEL_DIGEST_TEXT_BYTES];
+    const bool is_same = same_template(info, before, after);
+    if (is_same || info->standalone)
+        return is_same;
+    model_admitted_digest(before, was);
+    model_admitted_digest(after, is);
+    return strcmp(was, is) == 0;
+}
+
 /* Rejects a template whose hash collides with a running pod's template hash. Nodes look up a pod's
- * spec by this hash, so a collision could let a privileged pod pass the exec checks. Sends an error
- * response and returns false on a collision. */
+ * spec by this hash, so a collision could let a privileged pod pass the exec checks, or give a pod
+ * labels that no webhook has seen. Sends an error response and returns false on a collision. */
 static bool hash_is_unique(struct api_connection *connection, const struct model_kind_info *info,
                            const char *key, struct bytes after)
 {
@@ -89,7 +103,7 @@ static bool hash_is_unique(struct api_connection *connection, const struct model
     search.template_hash = next.template_hash;
     model_workload_fini(&next);
     core_each_assignment_of(search.core, stored.uid, find_hash, &search);
-    if (search.body.size_bytes == 0 || same_template(info, search.body, after, false))
+    if (search.body.size_bytes == 0 || same_hash_input(info, search.body, after))
         return true;
     respond_failure(connection, 409, "Conflict", NULL,
                     "the pod template has the same hash as a different template that is running: "
@@ -104,7 +118,7 @@ static bool creates_no_pods(const struct model_kind_info *info, struct bytes bef
 {
     struct model_workload old, next;
     struct error ignored = ERROR_INIT;
-    if (before.data == NULL || !same_template(info, before, after, true))
+    if (before.data == NULL || !same_template(info, before, after))
         return false;
     if (slice_equal(slice_member(before, "spec"), slice_member(after, "spec")))
         return true;
@@ -226,6 +240,7 @@ static bool values_are_supported(struct api_connection *connection,
         uint16_t feature;
     } values[] = {
         {"\"readinessGates\":[", "readinessGates", CORE_FEATURE_READINESS_GATES},
+        {"\"schedulingGates\":[", "schedulingGates", CORE_FEATURE_ADMISSION},
         {"\"matchFields\":[", "matchFields", CORE_FEATURE_MATCH_FIELDS},
         {"\"manualSelector\":true", "manualSelector", CORE_FEATURE_MORE_JOB_VALUES},
         {"\"" MODEL_INGRESS_ANNOTATION "auth-type\":", "auth-type", CORE_FEATURE_INGRESS_ACCESS},

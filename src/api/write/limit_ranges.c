@@ -60,17 +60,23 @@ void limitranges_complete(struct api *api, const struct resource_path *path, jso
                  &(struct visit){.info = path->kind, .document = json});
 }
 
+void limitranges_check(struct api *api, const struct model_object *object,
+                       struct model_issues *issues)
+{
+    struct visit visit = {
+        .info = model_kind_info(object->key.kind), .checked = object, .issues = issues};
+    visit_ranges(api, object->key.namespace_name, &visit);
+    json_decref(visit.object);
+}
+
 bool limitranges_allow(struct api_connection *connection, const struct model_object *object)
 {
     struct model_issues issues = {.items = NULL};
-    struct visit visit = {
-        .info = model_kind_info(object->key.kind), .checked = object, .issues = &issues};
-    visit_ranges(connection->api, object->key.namespace_name, &visit);
+    limitranges_check(connection->api, object, &issues);
     bool allowed = issues.errors_count == 0;
     if (!allowed)
         respond_issues(connection, 403, "Forbidden", &issues);
     model_issues_fini(&issues);
-    json_decref(visit.object);
     return allowed;
 }
 

@@ -8,7 +8,8 @@
 #include "write.h"
 
 struct write_check {
-    struct api_connection *connection;
+    struct api *api;
+    bool is_by_owner;
     struct core *core;
     const char *key, *namespace_name, *name;
     struct bytes body;
@@ -26,7 +27,7 @@ static bool is_api_port(struct write_check *check, const struct model_host_port 
 {
     struct core_member self;
     return port->protocol == MODEL_PROTOCOL_TCP &&
-           core_member(check->core, relay_self(check->connection->api), &self) &&
+           core_member(check->core, relay_self(check->api), &self) &&
            port->port == self.record->api_port;
 }
 
@@ -77,7 +78,7 @@ static void check_balancer_port(struct write_check *check, const struct service 
                    "port %u on the nodes is used by Service %s/%s; use another port", port->port,
                    holder->namespace_name, holder->name);
     else if (is_ingress_port(services, port->protocol, port->port) &&
-             (stored != NULL || !access_is_owner(&check->connection->user)) &&
+             (stored != NULL || !check->is_by_owner) &&
              services_others_have_ingresses(services, check->namespace_name))
         buf_printf(&check->reason,
                    "port %u on the nodes serves the Ingresses of other namespaces; use an Ingress "
@@ -144,8 +145,7 @@ static void check_host_ports(struct write_check *check)
     struct model_workload workload, stored = {.host_ports_count = 0};
     struct core_object object;
     struct error ignored = ERROR_INIT;
-    if (access_is_owner(&check->connection->user) ||
-        model_workload_decode(check->body, &workload, &ignored) < 0)
+    if (check->is_by_owner || model_workload_decode(check->body, &workload, &ignored) < 0)
         return;
     bool is_stored = workload.host_ports_count > 0 &&
                      core_object(check->core, check->key, &object) &&
@@ -166,7 +166,8 @@ bool exposure_allows(struct api_connection *connection, const char *key,
                      const struct model_object *object)
 {
     const struct model_kind_info *info = model_kind_info(object->key.kind);
-    struct write_check check = {.connection = connection,
+    struct write_check check = {.api = connection->api,
+                                .is_by_owner = access_is_owner(&connection->user),
                                 .core = connection->api->host.core,
                                 .key = key,
                                 .namespace_name = object->key.namespace_name,
@@ -182,4 +183,27 @@ bool exposure_allows(struct api_connection *connection, const char *key,
                         info->plural, object->key.name, buf_text(&check.reason));
     buf_fini(&check.reason);
     return allowed;
+}
+
+bool exposure_is_gained(struct api *api, struct bytes before, struct bytes after,
+                        struct buf *reason)
+{
+    struct model_workload was = {.host_ports_count = 0}, is = {.host_ports_count = 0};
+    struct error ignored = ERROR_INIT;
+    struct write_check check = {.api = api, .core = api->host.core};
+    if (model_workload_decode(after, &is, &ignored) < 0)
+        return false;
+    const bool has_before =
+        is.host_ports_count > 0 && model_workload_decode(before, &was, &ignored) == 0;
+    check.namespace_name = is.namespace_name;
+    for (size_t i = 0; i < is.host_ports_count && check.reason.size_bytes == 0; i++)
+        if (!has_host_port(&was, &is.host_ports[i]))
+            check_host_port(&check, &was, &is.host_ports[i]);
+    const bool is_gained = check.reason.size_bytes > 0;
+    buf_append(reason, check.reason.data, check.reason.size_bytes);
+    buf_fini(&check.reason);
+    if (has_before)
+        model_workload_fini(&was);
+    model_workload_fini(&is);
+    return is_gained;
 }

@@ -8,5 +8,9 @@
  * host ports. Sends an error response and returns false on denial. */
 bool exposure_allows(struct api_connection *connection, const char *key,
                      const struct model_object *object);
+/* Returns true, and appends why, if the pods of `after` have a host port that tenants may not use,
+ * and that those of `before` lack. */
+bool exposure_is_gained(struct api *api, struct bytes before, struct bytes after,
+                        struct buf *reason);
 
 #endif

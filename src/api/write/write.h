@@ -17,6 +17,9 @@ bool limitrange_choose(struct api_connection *connection, const struct resource_
                        json_t *json);
 /* Applies the defaults of the namespace's LimitRanges to a document before validation. */
 void limitranges_complete(struct api *api, const struct resource_path *path, json_t *json);
+/* Adds an error to `issues` for each violation of a LimitRange. */
+void limitranges_check(struct api *api, const struct model_object *object,
+                       struct model_issues *issues);
 /* Checks the object against the LimitRanges. Sends an error response and returns false if it
  * fails. */
 bool limitranges_allow(struct api_connection *connection, const struct model_object *object);

@@ -339,11 +339,6 @@ static void check_template(struct model_checker *checker, json_t *object,
 {
     json_t *spec = json_object_get(object, "spec");
     const struct model_path *here = MODEL_PATH_KEY(path, "spec");
-    /* Ignoring a gate would start pods that must wait, whereas any scheduler starts them. */
-    if (json_object_get(spec, "schedulingGates") != NULL)
-        model_check_report(checker, MODEL_PATH_KEY(here, "schedulingGates"),
-                           MODEL_REASON_NOT_SUPPORTED,
-                           "is supported only in a Pod: " REASON_NODES_PLACE);
     if (json_object_del(spec, "schedulerName") == 0)
         model_check_warn(checker, MODEL_PATH_KEY(here, "schedulerName"),
                          "ignored: " REASON_NODES_PLACE);

@@ -65,6 +65,10 @@ void api_changed(struct api *api, const struct effect *effect);
 /* Logs the recorded changes and sends them to watches. Call it after the effects of each step of
  * the core, before its replies are delivered. */
 void api_stepped(struct api *api);
+/* Handles an EFFECT_ADMIT. Calls the host's `admitted` from a later `api_tick`. */
+void api_admit(struct api *api, const struct effect *effect);
+/* Records the Event for an EFFECT_FAILED_CREATE. */
+void api_failed_create(struct api *api, const struct effect *effect);
 /* Tells the API that Services changed. Call it at agent start, and after each EFFECT_SERVICES once
  * `core_refresh_services` is done. */
 void api_services_changed(struct api *api);

@@ -44,6 +44,8 @@ struct api_host {
                    void (*reply)(void *user, enum error_code code, const char *message,
                                  struct bytes object),
                    void *user);
+    /* Passes the result of `api_admit` to the core. */
+    void (*admitted)(void *context, const struct admit_response *response);
 
     const struct api_host_node *node;
     const struct api_host_peers *peers;

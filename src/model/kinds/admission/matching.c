@@ -83,33 +83,6 @@ void model_check_rule(struct model_checker *checker, json_t *rule, const struct 
     check_resources(checker, json_object_get(rule, "resources"), MODEL_PATH_KEY(path, "resources"));
 }
 
-void model_check_reach(struct model_checker *checker, const json_t *rules,
-                       const struct model_path *path)
-{
-    static const struct {
-        const char *api_version, *resource, *unseen;
-    } created[] = {
-        {"v1", "pods", "the pods of Deployments, Jobs and other workloads"},
-        {"batch/v1", "jobs", "the Jobs of CronJobs and Pipelines"},
-        {"v1", "persistentvolumeclaims", "the PersistentVolumeClaims of StatefulSets"},
-    };
-    for (size_t i = 0; i < MODEL_COUNT(created); i++) {
-        const struct model_admission_request request = {.operation = "CREATE",
-                                                        .api_version = created[i].api_version,
-                                                        .resource = created[i].resource,
-                                                        .subresource = "",
-                                                        .kind_api_version = "",
-                                                        .kind = "",
-                                                        .namespace_name = "default",
-                                                        .name = ""};
-        if (model_admission_match_rules(rules, "Exact", &request) != NULL)
-            model_check_warn(checker, path,
-                             "Shoal does not apply these rules to %s; match the objects that have "
-                             "the templates as well",
-                             created[i].unseen);
-    }
-}
-
 /* ---- Match conditions */
 
 static const struct model_schema_field condition[] = {

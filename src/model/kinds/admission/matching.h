@@ -32,10 +32,6 @@ extern const char *const model_admission_operations[], *const model_admission_sc
 /* clang-format on */
 
 void model_check_rule(struct model_checker *checker, json_t *rule, const struct model_path *path);
-/* Warns if `rules` match the creation of a kind that Shoal's controllers create without admission.
- */
-void model_check_reach(struct model_checker *checker, const json_t *rules,
-                       const struct model_path *path);
 
 extern const struct model_schema_object model_schema_match_condition;
 /* Checks that the conditions have different names, and compile to a bool. `budget` is shared by all

@@ -162,8 +162,6 @@ static void check_policy_spec(struct model_checker *checker, json_t *spec,
     if (json_object_get(spec, "matchConstraints") != NULL &&
         json_array_size(field_at(spec, "matchConstraints.resourceRules")) == 0)
         REPORT(MODEL_PATH_KEY(path, "matchConstraints"), "resourceRules", REQUIRED, "is required");
-    model_check_reach(checker, field_at(spec, "matchConstraints.resourceRules"),
-                      MODEL_PATH_KEY(MODEL_PATH_KEY(path, "matchConstraints"), "resourceRules"));
     if (json_array_size(annotations) + json_array_size(field_at(spec, "validations")) == 0) {
         REPORT(path, "validations", REQUIRED, "is required unless auditAnnotations is set");
         REPORT(path, "auditAnnotations", REQUIRED, "is required unless validations is set");

@@ -40,7 +40,6 @@ static void check_webhook(struct model_checker *checker, json_t *webhook,
                            "should be a domain with at least three segments separated by dots");
     check_review_versions(checker, json_object_get(webhook, "admissionReviewVersions"),
                           MODEL_PATH_KEY(path, "admissionReviewVersions"));
-    model_check_reach(checker, json_object_get(webhook, "rules"), MODEL_PATH_KEY(path, "rules"));
 }
 
 /* clang-format off */

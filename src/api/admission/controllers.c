@@ -1,0 +1,276 @@
+/* Admits the pods, Jobs and PVCs that the core's controllers create (docs/adr/0114). */
+#include "controllers.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "api/tenants.h"
+#include "api/token.h"
+#include "auth/authorize.h"
+#include "base/bytes.h"
+#include "base/json_text.h"
+#include "base/memory.h"
+#include "chain.h"
+#include "defaults.h"
+#include "kinds/kinds.h"
+#include "kinds/pod_defaults.h"
+#include "model/admission/pod_security.h"
+#include "model/encoding/json_field.h"
+#include "model/encoding/json_parser.h"
+#include "model/encoding/json_slice.h"
+#include "model/pod/scheduling.h"
+#include "model/validation/status.h"
+#include "write/port_conflicts.h"
+#include "write/runtime_classes.h"
+#include "write/write.h"
+
+/* The message is replicated, and shown in a condition and an Event. */
+#define MESSAGE_BYTES_MAX 900
+/* With this label set to "privileged", webhooks may add privileges to the namespace's pods. */
+#define ENFORCE MODEL_POD_SECURITY_PREFIX "enforce"
+
+struct creation {
+    LIST_ENTRY(creation) link;
+    struct api *api;
+    uint64_t ticket;
+    boot_ms_t expires_boot_ms;
+    struct model_key key;
+    struct buf body;             /* As the controller wants it. */
+    struct model_object mutated; /* Zeroed unless a webhook has changed it. */
+    json_t *user_info;
+    struct admission_chain *chain; /* NULL while its result is handled. */
+    bool is_incomplete;
+};
+
+static void creation_free(struct creation *creation)
+{
+    LIST_REMOVE(creation, link);
+    if (creation->chain != NULL)
+        admission_cancel(creation->chain);
+    buf_fini(&creation->body);
+    model_object_fini(&creation->mutated);
+    json_decref(creation->user_info);
+    mem_free(creation);
+}
+
+void creations_free(struct api *api)
+{
+    while (!LIST_EMPTY(&api->creations))
+        creation_free(LIST_FIRST(&api->creations));
+}
+
+static struct bytes mutated_body(const struct creation *creation)
+{
+    return (struct bytes){(const uint8_t *)creation->mutated.canonical,
+                          creation->mutated.size_bytes};
+}
+
+/* Responds to the core, and frees the creation. `problem` is NULL if it is allowed. */
+static void finish(struct creation *creation, const char *problem)
+{
+    const struct api_host *host = &creation->api->host;
+    struct admit_response response = {.ticket = creation->ticket,
+                                      .is_incomplete = creation->is_incomplete};
+    struct model_object mutated = creation->mutated;
+    json_t *message = NULL;
+    if (problem != NULL) {
+        message = present_text(
+            (struct bytes){(const uint8_t *)problem, strnlen(problem, MESSAGE_BYTES_MAX)});
+        response.message = json_text(message);
+    } else {
+        response.object = mutated_body(creation);
+    }
+    creation->mutated = (struct model_object){.canonical = NULL};
+    creation_free(creation); /* First, because the core may request another admission. */
+    host->admitted(host->context, &response);
+    model_object_fini(&mutated);
+    json_decref(message);
+}
+
+/* Runs one phase on the object as Kubernetes would show it. */
+static void start(struct creation *creation, enum admission_phase phase, admission_done done)
+{
+    struct api *api = creation->api;
+    const struct model_kind_info *kind = model_kind_info(creation->key.kind);
+    struct model_issues issues;
+    json_t *json =
+        model_body_parse(creation->mutated.canonical != NULL ? mutated_body(creation)
+                                                             : bytes_of_buf(&creation->body));
+    json_t *object = admission_decode(api, kind, json, MODEL_UNKNOWN_DROPPED, &issues);
+    if (kind->standalone)
+        pod_defaults_add(api, creation->key.namespace_name, json_object_get(object, "spec"));
+    present_implied(api, kind, object);
+    (void)json_object_set_new(object, "status", json_object());
+    model_status_normalize(kind->api_version, kind->name, object);
+    if (phase == ADMISSION_VALIDATE)
+        (void)json_object_set_new(json_object_get(object, "metadata"), "name",
+                                  json_string(creation->key.name));
+    const struct model_admission_request request = {
+        .operation = "CREATE",
+        .api_version = kind->api_version,
+        .resource = kind->plural,
+        .subresource = "",
+        .kind_api_version = kind->api_version,
+        .kind = kind->name,
+        .namespace_name = creation->key.namespace_name,
+        .name = field_text(object, "metadata.name"),
+        .object = object,
+        .options = json_pack("{s:s, s:s}", "kind", "CreateOptions", "apiVersion", "meta.k8s.io/v1"),
+        .user_info = creation->user_info};
+    creation->chain = admission_start(api, phase, &request, done, creation);
+    model_issues_fini(&issues);
+    json_decref(request.options);
+    json_decref(object);
+    json_decref(json);
+}
+
+/* ---- Checking what the mutating webhooks returned */
+
+static void append_errors(const struct model_issues *issues, struct buf *problem)
+{
+    for (size_t i = 0; i < issues->count; i++) {
+        if (issues->items[i].warning)
+            continue;
+        buf_append_text(problem, problem->size_bytes > 0 ? "; " : "");
+        model_issue_format(&issues->items[i], NULL, problem);
+    }
+}
+
+/* The controller finds its objects by these fields. */
+static void check_identity(const json_t *before, const json_t *after, struct buf *problem)
+{
+    static const char *const paths[] = {"metadata.name", "metadata.namespace",
+                                        "metadata.generateName", "metadata.ownerReferences"};
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]) && problem->size_bytes == 0; i++) {
+        const json_t *was = field_at(before, paths[i]), *is = field_at(after, paths[i]);
+        if (was != is && !json_equal(was, is))
+            buf_printf(problem, "%s: cannot be changed in an object that a controller creates",
+                       paths[i]);
+    }
+}
+
+/* Validates `json`, which it modifies, and sets `creation->mutated`. */
+static void load(struct creation *creation, json_t *json, struct buf *problem)
+{
+    struct api *api = creation->api;
+    const struct resource_path path = {.kind = model_kind_info(creation->key.kind),
+                                       .namespace_name = creation->key.namespace_name};
+    struct model_issues issues;
+    struct model_object object;
+    (void)json_object_del(json, "shoal");
+    (void)json_object_del(json, "status");
+    (void)json_object_set_new(json_object_get(json, "metadata"), "name",
+                              json_string(creation->key.name));
+    if (path.kind->standalone)
+        pod_defaults_remove(api, path.namespace_name, NULL, json_object_get(json, "spec"));
+    limitranges_complete(api, &path, json);
+    runtime_class_complete(api, &path, json);
+    if (model_load_json_as(json, path.namespace_name, MODEL_UNKNOWN_DROPPED, &object, &issues) ==
+        0) {
+        creation->mutated = object;
+        limitranges_check(api, &object, &issues);
+    }
+    append_errors(&issues, problem);
+    if (creation->mutated.canonical == NULL && problem->size_bytes == 0)
+        buf_append_text(problem, "the object is invalid");
+    model_issues_fini(&issues);
+}
+
+/* The writer of the template was allowed its privileges, and perhaps no others. A template can
+ * often choose what a webhook injects, so an administrator must allow more for the namespace. */
+static void check_privileges(const struct creation *creation, struct buf *problem)
+{
+    struct api *api = creation->api;
+    const struct bytes before = bytes_of_buf(&creation->body), after = mutated_body(creation);
+    char key[MODEL_KEY_TEXT_BYTES_MAX], level[16] = "";
+    struct core_object namespace = {.body = {.data = NULL}};
+    struct model_issues issues = {.items = NULL};
+    struct model_key name;
+    if (model_key_set(&name, MODEL_KIND_NAMESPACE, "", creation->key.namespace_name) &&
+        core_object(api->host.core, model_key_format(&name, key), &namespace))
+        (void)slice_text(
+            slice_member(slice_member(slice_member(namespace.body, "metadata"), "labels"), ENFORCE),
+            level, sizeof(level));
+    const struct model_pod_security enforced = model_pod_security_of(namespace.body, "enforce");
+    if (model_pod_security_check(after, &enforced, false, &issues) > 0)
+        append_errors(&issues, problem);
+    else if (strcmp(level, "privileged") != 0 &&
+             (escalation_is_gained(api, &creation->key, before, after, problem) ||
+              exposure_is_gained(api, before, after, problem)))
+        buf_append_text(problem,
+                        "; to let webhooks add this, label the namespace " ENFORCE "=privileged");
+    model_issues_fini(&issues);
+}
+
+/* ---- The phases */
+
+static void on_validated(void *user, const struct admission_result *result)
+{
+    struct creation *creation = user;
+    creation->chain = NULL;
+    creation->is_incomplete |= result->failure != NULL && !result->is_denial;
+    finish(creation, result->failure != NULL ? field_text(result->failure, "message") : NULL);
+}
+
+static void on_mutated(void *user, const struct admission_result *result)
+{
+    struct creation *creation = user;
+    const struct model_kind_info *kind = model_kind_info(creation->key.kind);
+    struct buf problem = BUF_INIT, message = BUF_INIT;
+    creation->chain = NULL;
+    /* Without an ignored mutation, a replacement would lack its sidecar, or be denied for that. */
+    creation->is_incomplete = result->has_ignored_failure;
+    if (result->failure != NULL) {
+        on_validated(creation, result);
+        return;
+    }
+    /* Clients update a gated pod, so it is stored even if no webhook has changed it. */
+    if (result->object != NULL || (kind->standalone && model_pod_hold_of(bytes_of_buf(
+                                                           &creation->body)) == MODEL_HOLD_GATES)) {
+        json_t *before = model_body_parse(bytes_of_buf(&creation->body));
+        json_t *after = json_deep_copy(result->object != NULL ? result->object : before);
+        check_identity(before, after, &problem);
+        if (problem.size_bytes == 0)
+            load(creation, after, &problem);
+        if (problem.size_bytes == 0 && kind->pod_keys != NULL)
+            check_privileges(creation, &problem);
+        json_decref(after);
+        json_decref(before);
+    }
+    if (problem.size_bytes == 0) {
+        start(creation, ADMISSION_VALIDATE, on_validated);
+    } else {
+        buf_printf(&message, "the %s that the mutating webhooks returned is rejected: %s",
+                   kind->name, buf_text(&problem));
+        finish(creation, buf_text(&message));
+    }
+    buf_fini(&message);
+    buf_fini(&problem);
+}
+
+void api_admit(struct api *api, const struct effect *effect)
+{
+    const boot_ms_t now_boot_ms = api->host.now(api->host.context).boot_ms;
+    struct access_user user = {.role = ACCESS_NONE};
+    struct creation *creation = NULL, *next = NULL;
+    struct model_key key;
+    /* The core limits its requests, but does not count those that it has given up. */
+    for (creation = LIST_FIRST(&api->creations); creation != NULL; creation = next) {
+        next = LIST_NEXT(creation, link);
+        if (creation->expires_boot_ms <= now_boot_ms)
+            creation_free(creation);
+    }
+    if (!model_key_parse((const char *)effect->key.data, &key))
+        return;
+    (void)snprintf(user.name, sizeof(user.name), TOKEN_ACCOUNT "kube-system:%s",
+                   (const char *)effect->text.data);
+    creation = MEM_NEW(struct creation);
+    *creation = (struct creation){.api = api,
+                                  .ticket = effect->request,
+                                  .expires_boot_ms = now_boot_ms + effect->duration_ms,
+                                  .key = key,
+                                  .user_info = access_present_user(&user)};
+    buf_append(&creation->body, effect->body.data, effect->body.size_bytes);
+    LIST_INSERT_HEAD(&api->creations, creation, link);
+    start(creation, ADMISSION_MUTATE, on_mutated);
+}
