@@ -30,6 +30,7 @@ static const char usage[] =
     "  --liar              add a malicious node that forges records and accusations\n"
     "  --writes COUNT      limit user writes (default: one every 0.3 to 3 s)\n"
     "  --run-once          create only Pods and CronJobs that must not run twice\n"
+    "  --admission         let an unreliable webhook mutate all pods\n"
     "  --replicas          create only replicated volumes, and make their nodes fail\n"
     "  --cron-runs COUNT   run a CronJob COUNT times without faults and check for leaks\n"
     "  --cron-forbids      with --cron-runs, use concurrencyPolicy Forbid instead of Allow\n"
@@ -80,6 +81,7 @@ enum option_id {
     NO_FAULTS,
     LIAR,
     RUN_ONCE,
+    ADMISSION,
     REPLICAS,
     CRON_FORBIDS,
     NO_SHRINK,
@@ -102,6 +104,7 @@ static const struct option long_options[] = {
     {"faults", required_argument, NULL, FAULTS},
     {"liar", no_argument, NULL, LIAR},
     {"run-once", no_argument, NULL, RUN_ONCE},
+    {"admission", no_argument, NULL, ADMISSION},
     {"replicas", no_argument, NULL, REPLICAS},
     {"cron-runs", required_argument, NULL, CRON_RUNS},
     {"cron-forbids", no_argument, NULL, CRON_FORBIDS},
@@ -198,6 +201,9 @@ static int take_option(struct command *command, int id, const char *value)
     case LIAR:
         command->options.liar = true;
         return -1;
+    case ADMISSION:
+        command->options.admission = true;
+        return -1;
     case RUN_ONCE:
         command->options.run_once = true;
         return -1;
@@ -258,6 +264,8 @@ static void print_replay(const struct sim_options *options)
     print_faults(options->faults);
     if (options->writes_max != UINT32_MAX)
         (void)printf(" --writes %" PRIu32, options->writes_max);
+    if (options->admission)
+        (void)fputs(" --admission", stdout);
     if (options->run_once)
         (void)fputs(" --run-once", stdout);
     if (options->replicas)

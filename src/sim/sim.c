@@ -99,6 +99,10 @@ static void settle(struct sim *sim)
         return;
     }
     statefulset_faults_end(sim);
+    if (sim->options.admission) {
+        admission_sim_settle(sim);
+        return;
+    }
     (void)sim_await_quiet(sim, "after the last fault");
     sim->result->settled_ms = sim->now_ms - begin_ms;
     for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]) && !sim->result->broken; i++)
@@ -132,6 +136,8 @@ static void init(struct sim *sim, const struct sim_options *options, struct sim_
     durability_init(sim);
     leases_init(sim);
     stats_init(sim);
+    if (options->admission)
+        admission_sim_init(sim);
 }
 
 static void run_scenario(struct sim *sim)
@@ -199,6 +205,7 @@ void sim_run(const struct sim_options *options, struct sim_result *ret_result)
     mem_free(sim->volumes);
     mem_free(sim->once);
     apps_free(sim);
+    admission_sim_free(sim);
     durability_free(sim);
     intern_free(sim->shared);
     stats_free(sim);

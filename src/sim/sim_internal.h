@@ -19,6 +19,7 @@ enum sim_event_kind {
     SIM_WATCH_LOST,
     SIM_REJECTED,
     SIM_PERSISTED,
+    SIM_ADMITTED, /* The webhook's answer to request `number` arrives. */
     SIM_POD_READY,
     SIM_POD_ENDED, /* A Job's pod exits on its own. */
     SIM_POD_GONE,
@@ -237,6 +238,7 @@ struct sim {
     struct sim_absences *absences;         /* NULL outside the `absences` statement. */
     struct sim_apps *apps;                 /* NULL before the `apps` statement. */
     struct sim_once *once;                 /* NULL without `options.run_once`. */
+    struct sim_admission *admission;       /* NULL without `options.admission`. */
     struct sim_replicas *replicas;         /* NULL without `options.replicas`. */
     struct sim_copy *copy; /* The disk copy being checked (checks/copied_disks.c), or NULL. */
     struct sim_rollout rollout;
@@ -386,6 +388,21 @@ bool once_has_ended(struct sim_node *node, uint32_t number, const char *phase);
 /* Creates a CronJob "f" that runs each minute. */
 void once_create_cronjob(struct sim *sim, struct sim_node *node, const char *policy,
                          uint32_t parallelism);
+
+/* ---- workloads/admission.c, for `options.admission` */
+void admission_sim_init(struct sim *sim);
+void admission_sim_free(struct sim *sim);
+/* Occasionally registers the webhook. */
+void admission_sim_write(struct sim *sim, struct sim_node *node);
+/* Handle EFFECT_ADMIT and SIM_ADMITTED. */
+void admission_sim_request(struct sim *sim, struct sim_node *node, const struct effect *effect);
+void admission_sim_deliver(struct sim *sim, struct sim_node *node, const struct sim_event *event);
+/* Call for each EFFECT_PERSIST, to note the pods that are assigned before the webhook is known. */
+void admission_sim_assigned(struct sim *sim, struct sim_node *node, const struct effect *effect);
+void admission_sim_pod_started(struct sim *sim, const struct sim_node *node,
+                               const struct wire_assignment *assignment, struct bytes body);
+/* Runs the final checks after the faults, in place of the usual checks. */
+void admission_sim_settle(struct sim *sim);
 
 /* ---- workloads/replicas.c and cluster/replica_disks.c, for `options.replicas` */
 void replicas_run(struct sim *sim);

@@ -6,6 +6,7 @@ test('sim/liar', sim_run, args: ['--nodes', '5', '--first-seed', '1', '--seeds',
 foreach nodes : ['1', '2', '3']
   test('sim/run-once-' + nodes, sim_run, args: ['--run-once', '--nodes', nodes, '--duration', '60', '--faults', 'partition,stall,full-disk,crash,power', '--quiet'], suite: 'sim', timeout: 300)
 endforeach
+test('sim/admission', sim_run, args: ['--admission', '--nodes', '4', '--duration', '20', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/replicas', sim_run, args: ['--replicas', '--nodes', '3', '--duration', '200', '--no-faults', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/cron', sim_run, args: ['--nodes', '1', '--cron-runs', '120', '--cron-forbids', '--quiet'], suite: 'sim', timeout: 300)
 test('sim/registers', sim_run, args: ['--registers', '--histories', '300', '--quiet'], suite: 'sim', timeout: 600)

@@ -58,6 +58,7 @@ static void apply_effect(struct sim *sim, struct sim_node *node, const struct ef
         sim_watch(sim, node, effect);
         return;
     case EFFECT_PERSIST:
+        admission_sim_assigned(sim, node, effect);
         sim_disk_collect(batch, effect);
         *sequence = node->requested_sequence = effect->sequence;
         return;
@@ -85,6 +86,13 @@ static void apply_effect(struct sim *sim, struct sim_node *node, const struct ef
         return;
     case EFFECT_SERVICES:
         (void)core_services(node->core);
+        return;
+    case EFFECT_ADMIT:
+        admission_sim_request(sim, node, effect);
+        return;
+    case EFFECT_FAILED_CREATE:
+        sim_trace(sim, "m%u cannot create a pod of %s: %s", node->index,
+                  (const char *)effect->key.data, (const char *)effect->text.data);
         return;
     case EFFECT_TRACK: /* No MLflow server is simulated. */
     case EFFECT_KEYS:  /* The simulated network is not encrypted. */
@@ -247,6 +255,9 @@ static void deliver_now(struct sim *sim, struct sim_node *node, const struct sim
         out.kind = EVENT_UNREACHABLE;
         out.refused = true;
         break;
+    case SIM_ADMITTED:
+        admission_sim_deliver(sim, node, event);
+        return;
     case SIM_PERSISTED:
         sim_disk_apply(sim, node, event->payload);
         node->persisted_sequence = event->number;

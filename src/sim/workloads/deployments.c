@@ -81,6 +81,7 @@ void users_write(struct sim *sim)
     if (node == NULL || sim->writes_left == 0)
         return;
     sim->writes_left--;
+    admission_sim_write(sim, node);
     jobs_write(sim, node);
     daemons_write(sim, node);
     affinity_write(sim, node);

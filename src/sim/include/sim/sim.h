@@ -53,6 +53,7 @@ struct sim_options {
     uint32_t writes_max;   /* The limit on user writes. */
     bool liar;             /* The last node is malicious. Needs at least three nodes. */
     bool run_once;         /* Users create only work that must not run twice. */
+    bool admission;        /* An unreliable webhook mutates all pods. */
     bool replicas;         /* Users create only replicated volumes and their pods. */
     uint32_t cron_runs;    /* If nonzero, the only workload is a CronJob with this many runs. */
     bool cron_forbids;     /* The CronJob of `cron_runs` has concurrencyPolicy: Forbid. */
