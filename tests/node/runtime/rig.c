@@ -125,6 +125,8 @@ void rig_open_podnet(struct rig *rig)
     ck_assert_int_eq(podnet_parse_cidr("10.99.0.0/24", &config.subnet, &config.prefix_bits, &error),
                      0);
     ck_assert_msg(podnet_open(&config, &podnet, &error) == 0, "%s", error.message);
+    /* As in the agent. Until then, every new pod is isolated in a table that does not exist. */
+    ck_assert_msg(podnet_set_policies(podnet, NULL, &error) == 0, "%s", error.message);
     rig->podnet = podnet;
     rig->config.network = (struct runtime_network){
         .user = podnet, .attach = attach, .adopt = adopt, .release = release};
